@@ -192,18 +192,18 @@ var rooms = []room{
 		"a network with delays knows nothing of what it delays",
 	},
 	{
-		"cmd/trunkline/child",
+		"process",
 		nil,
 		"starting and ending processes knows nothing of what they do",
 	},
 	{
 		"cmd/trunkline/bench",
-		[]string{"cluster", "cluster/trust", "cmd/trunkline/child", "pipe", "placement", "sdk", "wire", "wire/hathora"},
+		[]string{"cluster", "cluster/trust", "process", "pipe", "placement", "sdk", "wire", "wire/hathora"},
 		"a program of its own that measures from outside, like any other client; its backend does I/O as the SDK does, and creates and the table, which have no port of their own, are measured in its processes",
 	},
 	{
 		"cmd/trunkline/demo",
-		[]string{"cmd/trunkline/child", "sdk", "wire"},
+		[]string{"process", "sdk", "wire"},
 		"a program of its own on the public packages; the demo must not know more than a user does",
 	},
 	{

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/chromium"
 	"github.com/trunkline-edge/trunkline/test/suite"
@@ -28,7 +28,7 @@ var app = wire.AppIDOf(secret).String()
 // world has the processes of a test: nodes, and a page in Chromium.
 type world struct {
 	t     *testing.T
-	nodes []*child.Dev
+	nodes []*process.Dev
 	page  *chromium.Page
 }
 

@@ -18,7 +18,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/test/suite"
 )
 
@@ -56,7 +56,7 @@ func Missing() string {
 }
 
 // Open starts Chromium in the group. The test skips if there is none.
-func Open(t *testing.T, group *child.Group) *Page {
+func Open(t *testing.T, group *process.Group) *Page {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -66,7 +66,7 @@ func Open(t *testing.T, group *child.Group) *Page {
 }
 
 // OpenWith is Open with a listener for the page and a command that starts Chromium, for example in a network namespace.
-func OpenWith(t *testing.T, group *child.Group, ln net.Listener, command []string) *Page {
+func OpenWith(t *testing.T, group *process.Group, ln net.Listener, command []string) *Page {
 	t.Helper()
 	if missing := Missing(); missing != "" {
 		_ = ln.Close()
@@ -103,7 +103,7 @@ func OpenWith(t *testing.T, group *child.Group, ln net.Listener, command []strin
 		flags = append(flags, "--no-sandbox")
 	}
 	args := slices.Concat(command[1:], flags, []string{server.URL})
-	if _, err := group.Start(t.Context(), child.Command{Name: "chromium", Path: command[0], Args: args}); err != nil {
+	if _, err := group.Start(t.Context(), process.Command{Name: "chromium", Path: command[0], Args: args}); err != nil {
 		t.Fatal(err)
 	}
 	return p

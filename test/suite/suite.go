@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 var (
@@ -114,13 +114,13 @@ func Start(cmd *exec.Cmd) error {
 }
 
 // Children returns a group that starts trunkline and other programs. They end with the test.
-func Children(t *testing.T) *child.Group {
+func Children(t *testing.T) *process.Group {
 	t.Helper()
 	path, err := Binary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	group := child.NewGroup()
+	group := process.NewGroup()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

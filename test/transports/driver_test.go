@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // driver is one client in one room.
@@ -33,7 +33,7 @@ type kind struct {
 
 // place is where a client connects to.
 type place struct {
-	nodes            []*child.Dev
+	nodes            []*process.Dev
 	app, room, token string
 }
 

@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -22,7 +22,7 @@ type goClient struct {
 }
 
 // inGo is the client of package sdk at the addresses that addr returns.
-func inGo(name, transport string, addr func(*child.Dev) string) kind {
+func inGo(name, transport string, addr func(*process.Dev) string) kind {
 	return kind{name: name, transport: transport, open: func(w *world, at place) (driver, error) {
 		var addrs []string
 		roots := x509.NewCertPool()

@@ -8,19 +8,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/test/relay"
 	"github.com/trunkline-edge/trunkline/test/suite"
 )
 
 // Transports with datagrams, and how a client reaches a node through a relay.
-var throughRelay = map[string]func(t *testing.T, n *child.Dev) *relay.UDP{
-	"quic": func(t *testing.T, n *child.Dev) *relay.UDP {
+var throughRelay = map[string]func(t *testing.T, n *process.Dev) *relay.UDP{
+	"quic": func(t *testing.T, n *process.Dev) *relay.UDP {
 		r := relay.StartUDP(t, n.Client)
 		n.Client = r.Addr()
 		return r
 	},
-	"udp": func(t *testing.T, n *child.Dev) *relay.UDP {
+	"udp": func(t *testing.T, n *process.Dev) *relay.UDP {
 		r := relay.StartUDP(t, n.UDP)
 		n.UDP = r.Addr()
 		return r
@@ -56,7 +56,7 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			p := &player{kind: k, backend: b, user: k.name}
-			if p.driver, err = p.open(w, place{[]*child.Dev{&node}, b.app(), "lossy", token}); err != nil {
+			if p.driver, err = p.open(w, place{[]*process.Dev{&node}, b.app(), "lossy", token}); err != nil {
 				t.Fatal(err)
 			}
 			if err := p.asks(ctx, "hello"); err != nil {

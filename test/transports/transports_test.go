@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/test/chromium"
 	"github.com/trunkline-edge/trunkline/test/relay"
 	"github.com/trunkline-edge/trunkline/test/suite"
@@ -26,9 +26,9 @@ func TestMain(m *testing.M) {
 
 // clients are all clients on all of their transports.
 var clients = []kind{
-	inGo("Go-WebSocket", "websocket", func(n *child.Dev) string { return "wss://" + n.Client }),
-	inGo("Go-TCP", "tcp", func(n *child.Dev) string { return "tls://" + n.TCP }),
-	inGo("Go-QUIC", "quic", func(n *child.Dev) string { return "quic://" + n.Client }),
+	inGo("Go-WebSocket", "websocket", func(n *process.Dev) string { return "wss://" + n.Client }),
+	inGo("Go-TCP", "tcp", func(n *process.Dev) string { return "tls://" + n.TCP }),
+	inGo("Go-QUIC", "quic", func(n *process.Dev) string { return "quic://" + n.Client }),
 	inPage("JavaScript-WebSocket", "websocket"),
 	inPage("JavaScript-WebTransport", "webtransport"),
 	inC("C-DTLS", "udp"),
@@ -38,11 +38,11 @@ var clients = []kind{
 // world has what a case may use.
 type world struct {
 	t     *testing.T
-	nodes []*child.Dev   // a cluster
+	nodes []*process.Dev // a cluster
 	page  *chromium.Page // nil without Chromium
 }
 
-func startNodes(t *testing.T, group *child.Group, count int) []*child.Dev {
+func startNodes(t *testing.T, group *process.Group, count int) []*process.Dev {
 	t.Helper()
 	nodes, err := group.StartNodes(t.Context(), t.TempDir(), count)
 	if err != nil {
@@ -82,10 +82,10 @@ func (w *world) settle() {
 // home says where a backend and its clients are. Each tries its nodes in turn.
 type home struct {
 	name             string
-	backend, clients []*child.Dev
+	backend, clients []*process.Dev
 }
 
-func homesIn(cluster []*child.Dev) []home {
+func homesIn(cluster []*process.Dev) []home {
 	return []home{
 		{"backend at the same node", cluster, cluster},
 		{"backend at another node", cluster[2:], cluster},
@@ -98,7 +98,7 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 	if chromium.Missing() == "" {
 		page = chromium.Open(t, group)
 	}
-	calm, alone, deadly := startNodes(t, group, 3), startNodes(t, group, 1), map[string][]*child.Dev{}
+	calm, alone, deadly := startNodes(t, group, 3), startNodes(t, group, 1), map[string][]*process.Dev{}
 	for _, c := range cases { // early, since a cluster needs some seconds to settle
 		if c.deadly {
 			deadly[c.name] = startNodes(t, group, 3)
@@ -170,7 +170,7 @@ func (c *testCase) run(w *world, homes []home) {
 }
 
 // backend starts a backend at the first of the nodes that it reaches.
-func (c *testCase) backend(w *world, nodes []*child.Dev) *backend {
+func (c *testCase) backend(w *world, nodes []*process.Dev) *backend {
 	w.t.Helper()
 	secret := "canary-secret-" + w.t.Name() + nodes[0].Tunnel // an app of its own
 	if c.cuts {
@@ -187,7 +187,7 @@ func (c *testCase) backend(w *world, nodes []*child.Dev) *backend {
 }
 
 // with plays a case with one client.
-func (c *testCase) with(w *world, nodes []*child.Dev, p *player) error {
+func (c *testCase) with(w *world, nodes []*process.Dev, p *player) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
 	token, err := p.backend.token(p.user)

@@ -10,7 +10,7 @@
 // order ends the run with an error, and what was lost is counted and printed.
 //
 // Goroutines: every run waits for the connections' readers and the pacer it started; children belong to the lab's
-// child.Group, which ends them all before Run returns.
+// process.Group, which ends them all before Run returns.
 package bench
 
 import (
@@ -23,7 +23,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // ErrUsage is wrapped by errors about the command line itself; the program then ends with status 2.
@@ -69,7 +69,7 @@ func measure(ctx context.Context, o options, progress io.Writer) (*Report, error
 	}
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithCancel(ctx)
-	group, ended := child.NewGroup(), make(chan error, 1)
+	group, ended := process.NewGroup(), make(chan error, 1)
 	go func() { ended <- group.Run(ctx) }()
 	defer func() {
 		cancel()

@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // runChild is the other side of the lab's start functions: one process that ends with its parent.
@@ -17,7 +17,7 @@ func runChild(ctx context.Context, mode string, args []string, stdout io.Writer)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		child.WaitForParent(ctx)
+		process.WaitForParent(ctx)
 		cancel()
 	}()
 	switch mode {

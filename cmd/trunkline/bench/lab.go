@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // startLimit is how long a child may take until it is ready.
@@ -26,7 +26,7 @@ const maxMessage = 64 << 10
 
 // lab starts the processes that a benchmark compares, in a temporary folder of its own.
 type lab struct {
-	group *child.Group
+	group *process.Group
 	dir   string
 	count int
 }
@@ -66,7 +66,7 @@ func (c *contender) connect(ctx context.Context, n, size int) ([]*conn, error) {
 	return conns, nil
 }
 
-func (l *lab) start(ctx context.Context, c child.Command) (*child.Process, error) {
+func (l *lab) start(ctx context.Context, c process.Command) (*process.Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
 	return l.group.Start(ctx, c)
@@ -90,7 +90,7 @@ func (l *lab) startFloor(ctx context.Context, hub, secure bool) (*contender, err
 
 // startBare starts a server that is not a node.
 func (l *lab) startBare(ctx context.Context, mode string, args ...string) (*server, error) {
-	p, err := l.start(ctx, child.Command{Name: mode, Args: append([]string{"bench", mode}, args...), Ready: true})
+	p, err := l.start(ctx, process.Command{Name: mode, Args: append([]string{"bench", mode}, args...), Ready: true})
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (l *lab) startServer(ctx context.Context) (*server, error) {
 }
 
 // serverOf describes a node that was started, with clients and tunnels at the same.
-func (l *lab) serverOf(d *child.Dev) (s *server, err error) {
+func (l *lab) serverOf(d *process.Dev) (s *server, err error) {
 	s = &server{client: d.Client, tcp: d.TCP, udp: d.UDP, tunnel: d.Tunnel, admin: "http://" + d.Admin, meter: devMeter(d)}
 	if d.CAFile != "" {
 		if s.secure, err = serverTLS(d.CAFile, "localhost"); err != nil {
@@ -144,7 +144,7 @@ func (l *lab) serverOf(d *child.Dev) (s *server, err error) {
 }
 
 // devMeter looks at a node's process.
-func devMeter(d *child.Dev) meter {
+func devMeter(d *process.Dev) meter {
 	admin := newAdminMeter("http://" + d.Admin)
 	return childMeter{processMeter: processMeter{pid: d.PID()}, admin: &admin}
 }
@@ -183,7 +183,7 @@ func (l *lab) startBackend(ctx context.Context, s *server, cfg backendConfig) (a
 	if cfg.unreliable {
 		args = append(args, "--unreliable")
 	}
-	_, err = l.start(ctx, child.Command{
+	_, err = l.start(ctx, process.Command{
 		Name: "backend", Args: args, Env: []string{secretVariable + "=" + cfg.secret}, Ready: true,
 	})
 	return appOf(cfg.secret), err

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -17,7 +17,7 @@ import (
 func startLab(t *testing.T) *lab {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	g, ended := child.NewGroup(), make(chan error, 1)
+	g, ended := process.NewGroup(), make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()

@@ -14,12 +14,12 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // listeners are the clients of one room, in a process of their own. They receive the messages of sender, a client in this process.
 type listeners struct {
-	process *child.Process
+	process *process.Process
 	sender  *conn
 	size    int
 	sent    atomic.Int64
@@ -35,7 +35,7 @@ type roomInfo struct {
 // startListeners connects o.Conns clients to a room of an app, or to a server without apps. Their process has the lowest
 // priority, since clients normally run on other machines than the nodes.
 func (l *lab) startListeners(ctx context.Context, address, app string, o options) (*listeners, error) {
-	p, err := l.start(ctx, child.Command{
+	p, err := l.start(ctx, process.Command{
 		Name: "listeners", Ready: true,
 		Args: []string{"bench", "child-listeners", "--address", address, "--app", app, "--conns", strconv.Itoa(o.Conns), "--size", strconv.Itoa(o.Size)},
 	})

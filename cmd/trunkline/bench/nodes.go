@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // joinLimit is how long a cluster may take until all its nodes take clients.
@@ -46,7 +46,7 @@ func (l *lab) startNodes(ctx context.Context, n int, stored bool) (*server, erro
 }
 
 // awaitReady asks a node until it says that it takes clients.
-func awaitReady(ctx context.Context, d *child.Dev) error {
+func awaitReady(ctx context.Context, d *process.Dev) error {
 	client := http.Client{Timeout: 5 * time.Second}
 	defer client.CloseIdleConnections()
 	last := errors.New("it does not answer")

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // Other people's proxies in front of the floor, as ordinary child processes with a configuration in the lab's folder.
@@ -101,7 +101,7 @@ func (l *lab) startPeer(ctx context.Context, p peer, floor *contender) (*contend
 	if err := os.WriteFile(file, []byte(p.config(dir, port, floor.endpoint.address)), 0o600); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.name, err)
 	}
-	proc, err := l.start(ctx, child.Command{Name: p.name, Path: path, Args: p.args(dir, file), Dir: dir})
+	proc, err := l.start(ctx, process.Command{Name: p.name, Path: path, Args: p.args(dir, file), Dir: dir})
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func findPeer(name string) (string, error) {
 	return "", fmt.Errorf("%s: %w", name, errNoPeer)
 }
 
-func waitForListener(ctx context.Context, address string, p *child.Process) error {
+func waitForListener(ctx context.Context, address string, p *process.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
 	var d net.Dialer

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // roomNodes is how many nodes the cluster has in which rooms are created.
@@ -90,17 +90,17 @@ type members struct {
 	lab      *lab
 	dir, key string
 	join     string
-	started  []*child.Process
+	started  []*process.Process
 }
 
 // command is that of the next member.
-func (m *members) command(args ...string) child.Command {
+func (m *members) command(args ...string) process.Command {
 	id := fmt.Sprintf("node-%d", len(m.started)+1)
 	line := append([]string{"bench", "child-member", "--node-id", id, "--dir", filepath.Join(m.dir, id), "--key-file", m.key}, args...)
 	if m.join != "" {
 		line = append(line, "--join", m.join)
 	}
-	return child.Command{Name: "member " + id, Args: line, Ready: true}
+	return process.Command{Name: "member " + id, Args: line, Ready: true}
 }
 
 // start starts a member that only votes. The first one leads, and its profile is of interest.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -29,7 +29,7 @@ func runBackend(ctx context.Context, args []string, stdout io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		child.WaitForParent(ctx)
+		process.WaitForParent(ctx)
 		cancel()
 	}()
 	var node atomic.Value

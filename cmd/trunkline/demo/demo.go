@@ -7,7 +7,7 @@
 // It is a program on package sdk. It listens on free ports of 127.0.0.1, writes to a temporary folder only, and
 // refuses to leave anything behind: processes and folder are gone when Run returns.
 //
-// Goroutines: Run waits for the clients' and for the child.Group, which owns the processes.
+// Goroutines: Run waits for the clients' and for the process.Group, which owns the processes.
 package demo
 
 import (
@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 var (
@@ -123,14 +123,14 @@ func show(ctx context.Context, o options, progress io.Writer) (Summary, error) {
 	}
 	defer os.RemoveAll(dir)
 	groupCtx, endGroup := context.WithCancel(context.WithoutCancel(ctx))
-	group, ended := child.NewGroup(), make(chan error, 1)
+	group, ended := process.NewGroup(), make(chan error, 1)
 	go func() { ended <- group.Run(groupCtx) }()
 	defer func() {
 		endGroup()
 		<-ended
 	}()
 	w := &world{
-		o: o, group: group, began: time.Now(), names: make(map[string]string), backends: make(map[string]*child.Process),
+		o: o, group: group, began: time.Now(), names: make(map[string]string), backends: make(map[string]*process.Process),
 		http: http.Client{Transport: &http.Transport{}},
 	}
 	var printing sync.Mutex

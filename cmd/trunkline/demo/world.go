@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/child"
+	"github.com/trunkline-edge/trunkline/process"
 )
 
 // Limits of setting the world up.
@@ -30,7 +30,7 @@ var backendNames = []string{"alpha", "beta"}
 // world is a cluster of nodes, backends and clients.
 type world struct {
 	o     options
-	group *child.Group
+	group *process.Group
 	say   func(format string, args ...any)
 	began time.Time
 
@@ -39,7 +39,7 @@ type world struct {
 	names    map[string]string // of nodes, by what clients and backends dial
 	secret   string
 	app      string
-	backends map[string]*child.Process
+	backends map[string]*process.Process
 	rooms    []string
 	clients  []*client
 	ledger   *ledger
@@ -49,7 +49,7 @@ type world struct {
 
 // node is one process of the cluster.
 type node struct {
-	*child.Dev
+	*process.Dev
 	name   string
 	killed bool
 }
@@ -150,7 +150,7 @@ func (w *world) agreement(ctx context.Context, n *node) (leader string, voters i
 
 // startBackend starts a backend that attaches to a node if it can, and to the others when not.
 func (w *world) startBackend(ctx context.Context, name string, home int) error {
-	p, err := w.group.Start(ctx, child.Command{
+	p, err := w.group.Start(ctx, process.Command{
 		Name: "backend " + name, Ready: true, Env: []string{secretVariable + "=" + w.secret},
 		Args: []string{
 			"demo", "child-backend", "--name", name,

@@ -1,4 +1,4 @@
-// Package child starts helper processes that never outlive the program that started them.
+// Package process starts helper processes that never outlive the program that started them.
 //
 // A Group owns its children: each leads a process group of its own, on Linux gets SIGKILL from the kernel when the
 // thread that started it dies, and sees its standard input end. Everything is ended by process id; nothing is looked up
@@ -8,7 +8,7 @@
 //
 // Goroutines: Run owns one locked thread (the kernel ties the death signal to the thread, not to the process) and one
 // waiting goroutine per child; all have ended when Run returns.
-package child
+package process
 
 import (
 	"bufio"
@@ -26,7 +26,7 @@ import (
 )
 
 // ErrEnded is returned by Start after the group's Run has ended.
-var ErrEnded = errors.New("child: the group has ended")
+var ErrEnded = errors.New("process: the group has ended")
 
 // killAfter is how long a child has between SIGTERM and SIGKILL when its group ends.
 const killAfter = 3 * time.Second
