@@ -262,7 +262,6 @@ var bans = []struct {
 }{
 	{"wire", "", `^(net|os|net/http|time|sync|context|math/rand.*|log.*)$`, "wire has no socket, no goroutine, no clock"},
 	{"placement", "", `^(net|os|net/http|math/rand.*|crypto/rand|log.*)$`, "time and randomness are inputs of placement, files and sockets none of its business"},
-	{"sdk", "sdk/examples", `^net/http$`, "the sdk stays light"},
 	{"tunnel", "", `^net/http$`, "the sdk imports tunnel and stays light"},
 }
 

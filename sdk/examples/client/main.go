@@ -9,11 +9,9 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"log"
-	"net/http"
 	"os"
 
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -21,35 +19,17 @@ import (
 
 const app = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736" // the app of `trunkline dev`
 
-var node = flag.String("node", "localhost:8080", "`address` of a node for clients")
-
-// login creates an anonymous user and returns its token.
-func login(ctx context.Context) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+*node+"/"+app+"/login/anonymous", nil)
-	if err != nil {
-		return "", err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("log in: %s", resp.Status)
-	}
-	var answer struct{ Token string }
-	err = json.NewDecoder(resp.Body).Decode(&answer)
-	return answer.Token, err
-}
+var node = flag.String("node", "localhost:8080", "`address` of a node's client port")
 
 func main() {
 	flag.Parse()
+	api := sdk.API{URL: "http://" + *node, App: app}
 	token := ""
 	client, err := sdk.NewClient(sdk.ClientConfig{
 		Addrs: []string{"ws://" + *node}, App: app, Room: "lobby",
 		TokenSource: func(ctx context.Context, renew bool) (_ string, err error) {
 			if token == "" || renew { // each login creates a new user, so keep the token
-				token, err = login(ctx)
+				token, err = api.LoginAnonymous(ctx)
 			}
 			return token, err
 		},
