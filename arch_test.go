@@ -53,6 +53,10 @@ var rooms = []room{
 		"it counts durations and does not know of what",
 	},
 	{
+		"ratelimit", nil,
+		"it counts by key, and the caller decides what a key means",
+	},
+	{
 		"panics", nil,
 		"every package that recovers from panics logs them by the same rule",
 	},
@@ -72,7 +76,7 @@ var rooms = []room{
 	},
 	{
 		"cluster/nodeport",
-		[]string{"cluster/trust", "panics", "pipe"},
+		[]string{"cluster/trust", "panics", "pipe", "ratelimit"},
 		"the port between nodes carries bytes for others and understands none of them",
 	},
 	{
@@ -106,22 +110,22 @@ var rooms = []room{
 	},
 	{
 		"edge",
-		[]string{"auth", "edge/api", "edge/client", "edge/link", "histogram", "panics", "pipe", "placement", "tunnel", "wire", "wire/hathora"},
+		[]string{"auth", "edge/api", "edge/client", "edge/link", "histogram", "panics", "pipe", "placement", "ratelimit", "tunnel", "wire", "wire/hathora"},
 		"it moves frames by what the table says; how the table is agreed on (cluster) is handed in by interface",
 	},
 	{
 		"edge/api",
-		[]string{"auth", "panics", "pipe", "sdk/js", "wire"},
+		[]string{"auth", "panics", "pipe", "ratelimit", "sdk/js", "wire"},
 		"HTTP in front of small interfaces; it never touches a tunnel or a session, and shares their memory budget (pipe)",
 	},
 	{
 		"edge/client",
-		[]string{"panics", "pipe", "wire", "wire/hathora"},
+		[]string{"panics", "pipe", "ratelimit", "wire", "wire/hathora"},
 		"a client's pipe hands frames up and takes frames; only the router knows what comes next",
 	},
 	{
 		"edge/quicport",
-		[]string{"pipe"},
+		[]string{"pipe", "ratelimit"},
 		"it accepts QUIC connections and hands them out; what is said on them is the business of others",
 	},
 	{
@@ -131,7 +135,7 @@ var rooms = []room{
 	},
 	{
 		"edge/udpport",
-		[]string{"pipe"},
+		[]string{"pipe", "ratelimit"},
 		"it makes a stream of datagrams and hands it out; what is said on it is the business of others",
 	},
 	{
@@ -141,7 +145,7 @@ var rooms = []room{
 	},
 	{
 		"dns",
-		[]string{"panics"},
+		[]string{"panics", "ratelimit"},
 		"it leads clients to nodes that it is told of, and knows neither the cluster nor sessions",
 	},
 	{
@@ -224,7 +228,7 @@ type guest struct {
 var guests = []guest{
 	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "test"}, "system calls belong to the pipes, locks of files and the measuring of processes"},
 	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "cmd/trunkline", "test"}, "tunnel and sdk stay at the standard library and gobwas/ws"},
-	{"golang.org/x/time", []string{"auth", "edge", "cmd/trunkline"}, "rates are limited where strangers connect and where issuers are asked for keys"},
+	{"golang.org/x/time", []string{"auth", "edge", "ratelimit", "cmd/trunkline"}, "rates are limited where strangers connect and where issuers are asked for keys"},
 	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline/bench", "test"}, "WebSocket is spoken to clients, by sdk clients and by what measures them"},
 	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline/bench"}, "QUIC is spoken to clients, by sdk clients and by what measures them"},
 	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline/bench"}, "WebTransport is spoken to browsers, and by what measures them"},

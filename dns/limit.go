@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
 const (
@@ -28,11 +30,7 @@ type limiter struct {
 func (l *limiter) allow(from netip.Addr, now time.Time) bool {
 	const each = int64(time.Second / answersPerSecond)
 	l.seed.Do(func() { l.hash = maphash.MakeSeed() })
-	length := 24
-	if from.Is6() {
-		length = 56
-	}
-	network, _ := from.Prefix(length)
+	network := ratelimit.Network(from, 24, 56)
 	due, at := &l.due[maphash.Comparable(l.hash, network)%limited], now.UnixNano()
 	for {
 		was := due.Load()

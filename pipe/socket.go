@@ -115,3 +115,6 @@ var errWouldBlock net.Error = wouldBlock{}
 func (wouldBlock) Error() string   { return "pipe: would block" }
 func (wouldBlock) Timeout() bool   { return true }
 func (wouldBlock) Temporary() bool { return true }
+
+// IsTLS reports whether a connection that starts with the given byte uses TLS.
+func IsTLS(first byte) bool { return first == 0x16 }

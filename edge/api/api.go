@@ -22,11 +22,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
 // DefaultLogins is how many logins a second an address may make.
@@ -54,7 +56,7 @@ type API struct {
 	deps     Deps
 	mux      *http.ServeMux
 	public   *endpoint // nil: from the request
-	buckets  *buckets
+	buckets  *ratelimit.Buckets[netip.Prefix]
 	attempts *attempts
 	counters counters
 }
@@ -77,7 +79,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 		cfg:      cfg,
 		deps:     deps,
 		mux:      http.NewServeMux(),
-		buckets:  newBuckets(cfg.LoginsPerSecond, 2*cfg.LoginsPerSecond),
+		buckets:  ratelimit.NewBuckets[netip.Prefix](cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
 		attempts: newAttempts(maxAttempts),
 	}
 	if cfg.PublicURL != "" {

@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"mime"
 	"net/http"
+	"net/netip"
 	"net/url"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
 const (
@@ -17,8 +19,9 @@ const (
 
 // mayLogin takes one login out of the address's bucket.
 func (a *API) mayLogin(r *http.Request) bool {
-	from := remote(r)
-	if a.cfg.LiftLoopback && from.IsLoopback() || a.buckets.take(from, a.deps.Clock()) {
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the server has already applied the headers of trusted proxies
+	from := remote.Addr()
+	if a.cfg.LiftLoopback && from.IsLoopback() || a.buckets.Allow(ratelimit.Host(from), a.deps.Clock()) {
 		return true
 	}
 	a.counters.limited.Add(1)

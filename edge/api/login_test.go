@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -192,28 +191,6 @@ func TestLoginLimit(t *testing.T) {
 	for range 50 {
 		expect(t, "lifted", from("127.0.0.1:1", path), 200, "")
 		expect(t, "lifted", from("[::1]:1", path), 200, "")
-	}
-}
-
-func TestBucketsAreBounded(t *testing.T) {
-	b := newBuckets(1, 2)
-	now := time.Unix(0, 0)
-	for i := range maxBuckets + 1000 {
-		b.take(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), now)
-		if len(b.of) > maxBuckets {
-			t.Fatalf("%d buckets", len(b.of))
-		}
-	}
-	// All full again: room is made without forgetting those in use.
-	now = now.Add(time.Minute)
-	for i := range maxBuckets {
-		b.take(netip.AddrFrom4([4]byte{11, byte(i >> 16), byte(i >> 8), byte(i)}), now)
-	}
-	if len(b.of) > maxBuckets {
-		t.Errorf("%d buckets", len(b.of))
-	}
-	if !b.take(netip.Addr{}, now) || b.take(netip.AddrFrom4([4]byte{11, 0, 255, 255}), now.Add(-time.Hour)) == false {
-		t.Error("an address that is none, or a clock that goes back, is refused")
 	}
 }
 

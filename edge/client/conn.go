@@ -262,9 +262,9 @@ func (c *client) hangUp() {
 	c.rd.Discard(len(c.rd.Buffered()))
 	c.t.release()
 	if c.session != nil {
-		c.srv.count.closed.add(why, 1)
-		c.srv.limits.leaveApp(c.app)
-		c.srv.count.sessions.add(c.via, -1)
+		c.srv.count.closed.Add(why, 1)
+		c.srv.perApp.Release(c.app)
+		c.srv.count.sessions.Add(c.via, -1)
 	}
 	c.srv.departed(c.addr)
 }

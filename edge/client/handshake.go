@@ -53,13 +53,13 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 // enter adds the client to its room and starts its reader.
 func (hs *handshake) enter(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
-	if !s.limits.enterApp(c.app) {
+	if !s.perApp.Acquire(c.app, s.cfg.ConnsPerApp) {
 		hs.full()
 		return false
 	}
 	defer func() {
 		if c.session == nil { // refused, or a panic
-			s.limits.leaveApp(c.app)
+			s.perApp.Release(c.app)
 		}
 	}()
 	c.pc.SetOwner(c.app.Hash())
@@ -73,8 +73,8 @@ func (hs *handshake) enter(ctx context.Context) bool {
 	if c.quiet {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
-	s.count.joined.add(hs.revision, 1)
-	s.count.sessions.add(c.via, 1)
+	s.count.joined.Add(hs.revision, 1)
+	s.count.sessions.Add(c.via, 1)
 	hs.kept = true
 	hs.measured(hs.request.RTT)
 	s.wheel.add(c)
@@ -84,7 +84,7 @@ func (hs *handshake) enter(ctx context.Context) bool {
 
 // full refuses a client because its app has reached its limit of sessions.
 func (hs *handshake) full() {
-	hs.srv.count.refused.add("per_app", 1)
+	hs.srv.count.refused.Add("per_app", 1)
 	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
 }
 

@@ -225,18 +225,8 @@ func TestConnectionsPerApp(t *testing.T) {
 	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // before it has said anything
 	s.out.Close(wire.CodeNormal, "")
 	s.left(t)
-	eventually(t, "its place is free", func() bool { return !w.srv.limits.appFull(testApp) })
+	eventually(t, "its place is free", func() bool { return !w.srv.appFull(testApp) })
 	w.joinD()
-}
-
-func TestNeighbourhoods(t *testing.T) {
-	for in, want := range map[string]string{
-		"1.2.3.4": "1.2.3.4", "2001:db8:1:2:3:4:5:6": "2001:db8:1:2::", "fe80::1%eth0": "fe80::",
-	} {
-		if got := neighbourhood(mustAddr(in)); got != mustAddr(want) {
-			t.Errorf("%s belongs to %s, want %s", in, got, want)
-		}
-	}
 }
 
 func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {

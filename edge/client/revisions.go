@@ -48,7 +48,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 		c.t = n
 	}
 	switch {
-	case hs.srv.limits.appFull(app): // browsers hide the status of a refused upgrade from the page, so the client gets a code
+	case hs.srv.appFull(app): // browsers hide the status of a refused upgrade from the page, so the client gets a code
 		hs.full()
 	case isNative:
 	case echo: // Hathora's clients measure round trips there

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -236,7 +237,7 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 		s.left(t)
 	}
 	// However many codes backends have, they are one label: none pushes out another reason.
-	for code := range 2 * maxTally {
+	for code := range 2 * ratelimit.MaxLabels {
 		ws, s := w.joinD()
 		s.out.Close(wire.Code(4600+code), "")
 		ws.expectClose(wire.Code(4600 + code))
@@ -247,7 +248,7 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 	ws.expectClose(wire.CodeRestart)
 	_ = ws.Close()
 	eventually(t, "all are counted", func() bool {
-		return w.metric("client_closed_total", "reason", "own_code") == 2*maxTally+2 && w.metric("client_closed_total", "reason", "restart") == 1
+		return w.metric("client_closed_total", "reason", "own_code") == 2*ratelimit.MaxLabels+2 && w.metric("client_closed_total", "reason", "restart") == 1
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,12 +27,13 @@ type Server struct {
 	web     *http.Server
 	handoff *handoff
 	wheel   wheel
-	limits  limits
+	perHost ratelimit.Quota[netip.Prefix]
+	perApp  ratelimit.Quota[wire.AppID]
+	half    ratelimit.HalfOpen[*handshake]
 	count   counters
 
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections whose client has not joined, and those of the HTTP server
-	half       map[*handshake]struct{} // those with an unfinished handshake
 	open       int                     // all connections
 	ending     bool
 	ended      chan struct{} // closed when ending and none is open
@@ -53,8 +55,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	if d.Clock == nil {
 		d.Clock = systemClock{}
 	}
-	s := &Server{cfg: cfg, d: d, handshakes: make(map[*handshake]struct{}), half: make(map[*handshake]struct{}), ended: make(chan struct{})}
-	s.limits.init(cfg)
+	s := &Server{cfg: cfg, d: d, handshakes: make(map[*handshake]struct{}), ended: make(chan struct{})}
 	if d.TLS != nil {
 		// Small records at the beginning of a connection would make many system calls of one flush.
 		s.tcpTLS = d.TLS.Clone()
@@ -227,34 +228,25 @@ func (s *Server) admit(nc net.Conn) *handshake {
 		_ = nc.Close()
 		return nil
 	}
-	evicted := s.evictLocked()
 	s.running.Add(1)
-	s.half[hs] = struct{}{}
 	s.open++
 	s.handshakes[hs] = struct{}{}
 	s.mu.Unlock()
-	if evicted != nil {
+	if evicted, ok := s.half.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
-		s.count.refused.add("half_open", 1)
+		s.count.refused.Add("half_open", 1)
 	}
 	return hs
 }
 
-// evictLocked returns a connection that the caller has to close because there are too many unfinished handshakes, or nil.
-func (s *Server) evictLocked() *handshake {
-	if len(s.half) < s.cfg.MaxHalfOpen {
-		return nil
-	}
-	for hs := range s.half { // in random order, so the client with the most connections loses the most
-		delete(s.half, hs)
-		return hs
-	}
-	return nil
+// appFull reports whether the app has reached its session limit.
+func (s *Server) appFull(app wire.AppID) bool {
+	return s.cfg.ConnsPerApp > 0 && s.perApp.Used(app) >= s.cfg.ConnsPerApp
 }
 
 // departed is called when a connection that admit has counted is closed.
 func (s *Server) departed(addr netip.Addr) {
-	s.limits.leaveIP(addr)
+	s.perHost.Release(ratelimit.Host(addr))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open--

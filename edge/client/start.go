@@ -5,17 +5,16 @@ import (
 	"crypto/tls"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	headBuffer    = 4 << 10  // a Reader's buffer before a session
 	sessionBuffer = 16 << 10 // and in one
-	tlsRecord     = 0x16     // the first byte of TLS
 )
 
 // handshake is a connection before its client has joined a room. It runs in a goroutine of its own, which ends when the client
@@ -70,24 +69,13 @@ func (hs *handshake) forget() {
 
 // settled is called when the client has sent its request. From then on the handshake does not count as unfinished.
 func (hs *handshake) settled() {
-	hs.srv.mu.Lock()
-	delete(hs.srv.half, hs)
-	hs.srv.mu.Unlock()
+	hs.srv.half.Remove(hs)
 }
 
 // fail counts why a handshake has failed.
-func (hs *handshake) fail(reason string) { hs.srv.count.failed.add(reason, 1) }
+func (hs *handshake) fail(reason string) { hs.srv.count.failed.Add(reason, 1) }
 
-// peer returns the address at the other end of the socket.
-func (hs *handshake) peer() netip.Addr {
-	switch a := hs.pc.RemoteAddr().(type) {
-	case interface{ AddrPort() netip.AddrPort }:
-		return a.AddrPort().Addr().Unmap()
-	default:
-		ap, _ := netip.ParseAddrPort(a.String())
-		return ap.Addr().Unmap()
-	}
-}
+func (hs *handshake) peer() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
 
 // measured passes the connection's round trip to Deps.OnRTT, unless the peer is a proxy.
 func (hs *handshake) measured(rtt time.Duration) {
@@ -116,8 +104,9 @@ func (hs *handshake) locate(header bool) bool {
 
 // count counts the connection for the address of its client, unless that has too many.
 func (hs *handshake) count(addr netip.Addr) bool {
-	if !hs.srv.limits.enterIP(addr) {
-		hs.srv.count.refused.add("per_ip", 1)
+	exempt := !addr.IsValid() || hs.srv.cfg.LiftLoopback && addr.IsLoopback()
+	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
+		hs.srv.count.refused.Add("per_ip", 1)
 		return false
 	}
 	hs.addr = addr
@@ -132,7 +121,7 @@ func (hs *handshake) secure(cfg *tls.Config, plain bool) (ok bool) {
 			hs.fail("silent")
 			return false
 		}
-		if first == tlsRecord {
+		if pipe.IsTLS(first) {
 			tc := tls.Server(hs.pc, cfg)
 			if err := tc.Handshake(); err != nil {
 				hs.fail("tls")
@@ -160,7 +149,7 @@ func (hs *handshake) bye() {
 
 // tcp serves one connection of port 7148.
 func (hs *handshake) tcp(ctx context.Context) {
-	if !hs.locate(hs.srv.cfg.ProxyTCP) || !hs.count(hs.from) || !hs.secure(hs.srv.tcpTLS, within(hs.srv.cfg.PlainFrom, hs.peer())) {
+	if !hs.locate(hs.srv.cfg.ProxyTCP) || !hs.count(hs.from) || !hs.secure(hs.srv.tcpTLS, ratelimit.Contains(hs.srv.cfg.PlainFrom, hs.peer())) {
 		return
 	}
 	b, err := hs.rd.Fill(len(wire.Magic))
@@ -183,8 +172,4 @@ func (hs *handshake) tcp(ctx context.Context) {
 }
 
 // isProxy reports whether an address is that of a load balancer or HTTP proxy, which names the address of the client.
-func (s *Server) isProxy(addr netip.Addr) bool { return within(s.cfg.ProxyFrom, addr) }
-
-func within(networks []netip.Prefix, addr netip.Addr) bool {
-	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(addr) })
-}
+func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }

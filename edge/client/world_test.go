@@ -275,12 +275,12 @@ func (w *world) end() {
 	}
 	w.srv.mu.Lock()
 	defer w.srv.mu.Unlock()
-	if w.srv.open != 0 || len(w.srv.half) != 0 || len(w.srv.handshakes) != 0 || w.srv.wheel.len() != 0 {
+	if w.srv.open != 0 || w.srv.half.Len() != 0 || len(w.srv.handshakes) != 0 || w.srv.wheel.len() != 0 {
 		w.t.Errorf("left behind: %d open, %d half-open, %d handshakes, %d sessions",
-			w.srv.open, len(w.srv.half), len(w.srv.handshakes), w.srv.wheel.len())
+			w.srv.open, w.srv.half.Len(), len(w.srv.handshakes), w.srv.wheel.len())
 	}
-	if len(w.srv.limits.ips) != 0 || len(w.srv.limits.apps) != 0 {
-		w.t.Errorf("limits left behind: %v %v", w.srv.limits.ips, w.srv.limits.apps)
+	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 {
+		w.t.Errorf("limits left behind: %v %v", w.srv.perHost.Len(), w.srv.perApp.Len())
 	}
 	for _, secret := range []string{goodToken, "0123456789012345"} {
 		if strings.Contains(w.log.String(), secret) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
 var errFull = errors.New("too many unfinished handshakes")
@@ -26,11 +28,7 @@ var unproved = netip.IPv4Unspecified()
 
 // networks returns the network of one client, and the wider network around it. One IPv6 subscriber often has 256 /64 networks.
 func networks(a netip.Addr) (narrow, wide netip.Prefix) {
-	narrow, wide = netip.PrefixFrom(a, 32), netip.PrefixFrom(a, 24)
-	if a.Is6() {
-		narrow, wide = netip.PrefixFrom(a, 64), netip.PrefixFrom(a, 48)
-	}
-	return narrow.Masked(), wide.Masked()
+	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
 
 // full reports whether the handshakes of an address plus those of its network reach the number of free places. So neither one address
@@ -102,8 +100,7 @@ func arrivalOf(conn *quic.Conn) *arrival { return conn.Context().Value(arrivalKe
 func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
 	from := unproved
 	if info.AddrVerified {
-		at, _ := netip.ParseAddrPort(info.RemoteAddr.String())
-		from = at.Addr().Unmap().WithZone("")
+		from = ratelimit.Addr(info.RemoteAddr)
 	}
 	if !p.half.enter(from, p.cfg.MaxHalfOpen) {
 		p.count.refused.Add(1)

@@ -15,6 +15,8 @@ import (
 	dtlsnet "github.com/pion/dtls/v4/pkg/net"
 	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/logging"
+
+	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
 // Native is the ALPN of the native protocol.
@@ -52,9 +54,7 @@ type Port struct {
 	count struct {
 		evicted, failed, again atomic.Uint64
 	}
-
-	mu   sync.Mutex
-	half map[*dtls.Conn]context.CancelFunc // unfinished handshakes
+	half ratelimit.HalfOpen[*context.CancelFunc]
 }
 
 // New checks cfg and d; it starts nothing.
@@ -67,7 +67,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 	}
 	boundQueues()
 	screenSuites()
-	return &Port{cfg: cfg, d: d, half: make(map[*dtls.Conn]context.CancelFunc)}, nil
+	return &Port{cfg: cfg, d: d}, nil
 }
 
 // boundQueues limits the packets that wait in a connection. The library has no other way to say it, and no limit by default.
@@ -171,31 +171,17 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 func (p *Port) shakeHands(ctx context.Context, conn *dtls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Handshake)
 	defer cancel()
-	p.mu.Lock()
-	if len(p.half) >= p.cfg.MaxHalfOpen {
-		for other, end := range p.half { // in random order, so the address with the most loses the most
-			end()
-			delete(p.half, other)
-			p.count.evicted.Add(1)
-			break
-		}
+	if evicted, ok := p.half.Add(&cancel, p.cfg.MaxHalfOpen); ok {
+		(*evicted)()
+		p.count.evicted.Add(1)
 	}
-	p.half[conn] = cancel
-	p.mu.Unlock()
-	defer func() {
-		p.mu.Lock()
-		delete(p.half, conn)
-		p.mu.Unlock()
-	}()
+	defer p.half.Remove(&cancel)
 	return conn.HandshakeContext(ctx)
 }
 
 // Collect reports the counters: names without a prefix, labels as pairs of key and value.
 func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
-	p.mu.Lock()
-	half := len(p.half)
-	p.mu.Unlock()
-	emit("udp_half_open", float64(half))
+	emit("udp_half_open", float64(p.half.Len()))
 	emit("udp_handshakes_failed_total", float64(p.count.failed.Load()))
 	emit("udp_handshakes_evicted_total", float64(p.count.evicted.Load()))
 	emit("udp_datagrams_repeated_total", float64(p.count.again.Load()))

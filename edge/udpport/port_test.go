@@ -113,10 +113,7 @@ func TestUnfinishedHandshakesAreLimitedAndKeepNoClientOut(t *testing.T) {
 		if _, err := out.Read(make([]byte, maxRead)); err != nil { // the node has begun the handshake
 			t.Fatal(err)
 		}
-		n.mu.Lock()
-		half := len(n.half)
-		n.mu.Unlock()
-		if half > most {
+		if half := n.half.Len(); half > most {
 			t.Fatalf("%d handshakes are unfinished", half)
 		}
 	}

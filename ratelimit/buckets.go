@@ -1,0 +1,54 @@
+package ratelimit
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+const maxBuckets = 1 << 16
+
+// Buckets keeps one token bucket per key. It evicts buckets when it has 65,536 of them, so it needs no periodic cleanup.
+type Buckets[K comparable] struct {
+	limit rate.Limit
+	burst int
+
+	mu      sync.Mutex
+	buckets map[K]*rate.Limiter
+}
+
+// NewBuckets returns buckets that hold burst tokens and gain perSecond tokens each second. A rate of 0 disables the limit.
+func NewBuckets[K comparable](perSecond float64, burst int) *Buckets[K] {
+	return &Buckets[K]{limit: rate.Limit(perSecond), burst: max(1, burst), buckets: make(map[K]*rate.Limiter)}
+}
+
+// Allow reports whether the key's bucket has a token, and consumes it.
+func (b *Buckets[K]) Allow(key K, now time.Time) bool {
+	if b.limit == 0 {
+		return true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	bucket := b.buckets[key]
+	if bucket == nil {
+		if len(b.buckets) >= maxBuckets {
+			b.evictLocked(now)
+		}
+		bucket = rate.NewLimiter(b.limit, b.burst)
+		b.buckets[key] = bucket
+	}
+	return bucket.AllowN(now, 1)
+}
+
+// evictLocked deletes all full buckets. It then deletes random ones until an eighth of the map is free, which keeps scans rare.
+func (b *Buckets[K]) evictLocked(now time.Time) {
+	maps.DeleteFunc(b.buckets, func(_ K, bucket *rate.Limiter) bool { return bucket.TokensAt(now) >= float64(b.burst) })
+	for key := range b.buckets {
+		if len(b.buckets) <= maxBuckets-maxBuckets/8 {
+			return
+		}
+		delete(b.buckets, key)
+	}
+}

@@ -1,0 +1,123 @@
+package ratelimit
+
+import "sync"
+
+// Quota counts the resources that each key holds, such as connections per address. The zero value is ready to use.
+type Quota[K comparable] struct {
+	mu   sync.Mutex
+	used map[K]int
+}
+
+// Acquire reports whether key holds fewer than limit resources, and counts one more if so. A limit of 0 means unlimited.
+func (q *Quota[K]) Acquire(key K, limit int) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if limit > 0 && q.used[key] >= limit {
+		return false
+	}
+	if q.used == nil {
+		q.used = make(map[K]int)
+	}
+	q.used[key]++
+	return true
+}
+
+// Release undoes one successful Acquire.
+func (q *Quota[K]) Release(key K) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.used[key] > 1 {
+		q.used[key]--
+	} else {
+		delete(q.used, key)
+	}
+}
+
+// Used returns the number of resources that key holds.
+func (q *Quota[K]) Used(key K) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.used[key]
+}
+
+// Len returns the number of keys that hold resources.
+func (q *Quota[K]) Len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.used)
+}
+
+// HalfOpen is a bounded set of connections with an unfinished handshake. The zero value is ready to use.
+//
+// A full set evicts a random member, so idle connections cannot lock out new ones. The peer with the most connections loses the most.
+type HalfOpen[C comparable] struct {
+	mu    sync.Mutex
+	conns map[C]struct{}
+}
+
+// Add inserts conn. If the set already has limit members, Add evicts one and returns it for the caller to close.
+func (h *HalfOpen[C]) Add(conn C, limit int) (evicted C, ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.conns == nil {
+		h.conns = make(map[C]struct{})
+	}
+	if len(h.conns) >= limit {
+		for evicted = range h.conns {
+			delete(h.conns, evicted)
+			ok = true
+			break
+		}
+	}
+	h.conns[conn] = struct{}{}
+	return evicted, ok
+}
+
+// Remove deletes conn and reports whether it was still in the set.
+func (h *HalfOpen[C]) Remove(conn C) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, ok := h.conns[conn]
+	delete(h.conns, conn)
+	return ok
+}
+
+// Len returns the number of connections in the set.
+func (h *HalfOpen[C]) Len() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.conns)
+}
+
+// MaxLabels is the number of labels that a Tally keeps.
+const MaxLabels = 64
+
+// Tally counts events by label, such as rejections by reason. The zero value is ready to use.
+//
+// Peers choose some labels, so a Tally keeps MaxLabels of them and counts the rest as "other".
+type Tally struct {
+	mu     sync.Mutex
+	counts map[string]int64
+}
+
+// Add adds n to the count of label.
+func (t *Tally) Add(label string, n int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.counts == nil {
+		t.counts = make(map[string]int64)
+	}
+	if _, known := t.counts[label]; !known && len(t.counts) >= MaxLabels {
+		label = "other"
+	}
+	t.counts[label] += n
+}
+
+// Collect emits each count as the metric name{key=label}.
+func (t *Tally) Collect(emit func(name string, value float64, labels ...string), name, key string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for label, n := range t.counts {
+		emit(name, float64(n), key, label)
+	}
+}

@@ -1,0 +1,36 @@
+// Package ratelimit limits how often a key may act and how many resources it may hold. A key is typically a network, a user or an app.
+//
+// The package only counts. The caller chooses the limits, passes in the time and closes connections. All types are safe for
+// concurrent use, and the package starts no goroutines.
+package ratelimit
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// Addr returns the IP address of a, or the zero Addr if it has none.
+func Addr(a net.Addr) netip.Addr {
+	addrPort, _ := netip.ParseAddrPort(a.String())
+	return addrPort.Addr().Unmap()
+}
+
+// Host returns the network that limits treat as one address: an IPv4 /32 or an IPv6 /64.
+func Host(addr netip.Addr) netip.Prefix { return Network(addr, 32, 64) }
+
+// Network returns the network of addr, with a prefix length of bits4 for IPv4 and bits6 for IPv6.
+// It returns the zero Prefix for the zero Addr.
+func Network(addr netip.Addr, bits4, bits6 int) netip.Prefix {
+	bits := bits6
+	if addr = addr.Unmap(); addr.Is4() {
+		bits = bits4
+	}
+	network, _ := addr.Prefix(bits)
+	return network
+}
+
+// Contains reports whether any of the networks contains addr.
+func Contains(networks []netip.Prefix, addr netip.Addr) bool {
+	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(addr) })
+}
