@@ -1,6 +1,5 @@
-// Package trunkline knows the version of the module. The program is cmd/trunkline, the packages for backends and clients are in
-// sdk, and docs/architecture.md says what every other folder is for. arch_test.go here keeps the law of which folder may import
-// which.
+// Package trunkline provides the version of the module and nothing else. It starts no goroutines. The server is in
+// cmd/trunkline, and the library for backends and clients is in sdk.
 package trunkline
 
 import (

@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// Limits of a registration, of a client's hello and of what a backend learns of a client, in bytes.
+// Size limits of the handshake and join fields, in bytes.
 const (
 	MaxSecret      = 1 << 10  // an app's secret
 	MaxBackendName = 256      // the name of a backend
@@ -16,22 +16,22 @@ const (
 	MaxTransport   = 32       // the name of a client's transport
 )
 
-// RegisterBody is the Payload of a Register frame, with which a backend identifies itself. Hold frames with Held rooms in all
-// follow it.
+// RegisterBody is the Payload of a Register frame, which identifies a backend. Hold frames follow it, and list Held rooms in
+// total.
 type RegisterBody struct {
-	Incarnation [16]byte // random, made when the process started
-	Capacity    uint32   // rooms it would like to hold at most; 0 = not said
+	Incarnation [16]byte // random ID of the process
+	Capacity    uint32   // preferred maximum number of rooms; 0 if unspecified
 	Held        uint32   // rooms named in the Hold frames that follow, at most MaxHeld
-	Credit      uint32   // bytes of each room that the backend takes before it gives Credit
-	MaxMessage  uint32   // bytes of the largest message that it takes; 0 = not said
+	Credit      uint32   // the backend's initial receive window per room, in bytes
+	MaxMessage  uint32   // largest message that the backend accepts; 0 if unspecified
 	Secret      []byte   // 1 to MaxSecret bytes
 	BackendName []byte   // 1 to MaxBackendName bytes
-	Region      []byte   // at most MaxRegion bytes; empty = the node's
-	Login       []byte   // at most MaxLogin bytes of JSON; empty = says nothing about logins
-	Version     []byte   // of the backend's program, at most MaxVersionText bytes; empty = not said
+	Region      []byte   // at most MaxRegion bytes; defaults to the node's region
+	Login       []byte   // optional login configuration, at most MaxLogin bytes of JSON
+	Version     []byte   // optional program version, at most MaxVersionText bytes
 }
 
-// Append appends b's bytes to dst. A field beyond its limit panics: Check tells before.
+// Append appends the encoded body to dst. It panics if Check fails.
 func (b *RegisterBody) Append(dst []byte) []byte {
 	must(b.Check())
 	dst = append(dst, b.Incarnation[:]...)
@@ -46,7 +46,7 @@ func (b *RegisterBody) Append(dst []byte) []byte {
 	return appendField(dst, b.Version)
 }
 
-// Check says whether every field is within its limits: ErrTooBig, or ErrField for one that may not be empty.
+// Check returns ErrTooBig if a field exceeds its limit, and ErrField if a required field is empty.
 func (b *RegisterBody) Check() error {
 	switch {
 	case len(b.Secret) > MaxSecret, len(b.BackendName) > MaxBackendName, len(b.Region) > MaxRegion, len(b.Login) > MaxLogin,
@@ -71,13 +71,13 @@ func (b *RegisterBody) Decode(p []byte) error {
 	return b.Check()
 }
 
-// RegisteredBody is the Payload of a Registered frame: the node took the registration.
+// RegisteredBody is the Payload of a Registered frame, which accepts a registration.
 type RegisteredBody struct {
 	Backend     BackendID
 	Gen         Gen
 	HeartbeatMs uint32 // how often the backend sends a Heartbeat, in milliseconds
-	Credit      uint32 // bytes of each room that the node takes before it gives Credit
-	LeaseMs     uint32 // how long the backend may go on without hearing from its node, in milliseconds; 0 = no limit
+	Credit      uint32 // the node's initial receive window per room, in bytes
+	LeaseMs     uint32 // how long the backend may run without contact with its node; 0 is unlimited
 }
 
 // Append appends b's bytes to dst.
@@ -117,8 +117,8 @@ func AppendHolds(dst []byte, held []Held) []byte {
 	return dst
 }
 
-// DecodeHolds appends the rooms named by the Payload of a Hold frame to dst, at most max in all: more is ErrTooBig.
-// An empty payload is ErrShort.
+// DecodeHolds appends the rooms in a Hold payload to dst. It returns ErrTooBig if the total exceeds max, and ErrShort for an
+// empty payload.
 func DecodeHolds(dst []Held, p []byte, max int) ([]Held, error) {
 	if len(p) == 0 || len(p)%heldSize != 0 {
 		return dst, ErrShort
@@ -135,16 +135,16 @@ func DecodeHolds(dst []Held, p []byte, max int) ([]Held, error) {
 
 // ConnectBody is the Payload of a Connect frame, with which a client identifies itself and names its room.
 type ConnectBody struct {
-	App     AppID    // zero: the audience of the token
-	Client  ClientID // random, kept over reconnects (then with flag Resumed)
-	Next    uint64   // the number that the client's next Data will carry; its first is 1
+	App     AppID    // defaults to the audience of the token
+	Client  ClientID // random, and stable across reconnects
+	Next    uint64   // sequence number of the client's next Data frame, starting at 1
 	Seen    uint64   // the last number that the client received, 0 if none
 	Room    []byte   // the room's name, see RoomOf
 	Token   []byte   // at most MaxToken bytes
-	Version []byte   // of the client's program, at most MaxVersionText bytes; empty = not said
+	Version []byte   // optional program version, at most MaxVersionText bytes
 }
 
-// Append appends b's bytes to dst. A field beyond its limit panics: Check tells before.
+// Append appends the encoded body to dst. It panics if Check fails.
 func (b *ConnectBody) Append(dst []byte) []byte {
 	must(b.Check())
 	dst = append(dst, b.App[:]...)
@@ -156,7 +156,7 @@ func (b *ConnectBody) Append(dst []byte) []byte {
 	return appendField(dst, b.Version)
 }
 
-// Check says whether every field is within its limits: ErrTooBig, or ErrRoomName.
+// Check returns ErrTooBig if a field exceeds its limit, and ErrRoomName for an invalid room name.
 func (b *ConnectBody) Check() error {
 	if len(b.Token) > MaxToken || len(b.Version) > MaxVersionText {
 		return ErrTooBig
@@ -179,7 +179,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 // ConnectedBody is the Payload of a Connected frame: the client's session is registered.
 type ConnectedBody struct {
 	Room RoomID // the id of the room, see RoomOf
-	Next uint64 // the number expected of the client next; it repeats what it still has from there
+	Next uint64 // next expected sequence number; the client resends from there
 	Down uint64 // the number that the first Data towards the client will carry
 }
 
@@ -197,18 +197,18 @@ func (b *ConnectedBody) Decode(p []byte) error {
 	return r.end()
 }
 
-// JoinBody is the Payload of an Open frame: what a backend learns of the client. Any field may be empty.
+// JoinBody is the Payload of an Open frame. It describes the client to the backend. Any field may be empty.
 type JoinBody struct {
 	Room      []byte // the room's name as the client gave it, at most MaxRoomName bytes; empty if the client used the id
 	Name      []byte // the user's display name, at most MaxName bytes
-	Data      []byte // what the token has for the backend, at most MaxJoinData bytes
+	Data      []byte // the token's data claim, at most MaxJoinData bytes
 	Addr      []byte // the client's IP address, as text
 	Transport []byte // how the client is connected: "websocket", "tcp" and others
 	RTTMs     uint32 // the round trip between client and node when the client joined, in milliseconds; 0 = unknown
 	Version   []byte // of the client's program, at most MaxVersionText bytes
 }
 
-// Append appends b's bytes to dst. A field beyond its limit panics: Check tells before.
+// Append appends the encoded body to dst. It panics if Check fails.
 func (b *JoinBody) Append(dst []byte) []byte {
 	must(b.Check())
 	dst = appendField(dst, b.Room)
@@ -220,7 +220,7 @@ func (b *JoinBody) Append(dst []byte) []byte {
 	return appendField(dst, b.Version)
 }
 
-// Check says whether every field is within its limits: ErrTooBig if not.
+// Check returns ErrTooBig if a field exceeds its limit.
 func (b *JoinBody) Check() error {
 	if len(b.Room) > MaxRoomName || len(b.Name) > MaxName || len(b.Data) > MaxJoinData || len(b.Addr) > MaxAddr ||
 		len(b.Transport) > MaxTransport || len(b.Version) > MaxVersionText {
@@ -252,7 +252,7 @@ func appendField(dst, b []byte) []byte {
 	return append(dst, b...)
 }
 
-// reader takes fields from the front of b; once b is too short it only returns zeros, and end says so.
+// reader reads fields from the front of b. After a short read it returns zero values, and end returns an error.
 type reader struct {
 	b     []byte
 	short bool

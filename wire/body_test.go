@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// body is what all bodies of the handshake can do.
+// body is implemented by all handshake bodies.
 type body interface {
 	Append([]byte) []byte
 	Decode([]byte) error

@@ -2,15 +2,14 @@ package wire
 
 import "fmt"
 
-// Code says why a session, a room or a connection ended. It is the close code of a WebSocket and stands in Close,
-// RoomRefuse and GoAway frames. docs/close-codes.md is the same table for readers, and testdata/codes.json for clients in
-// other languages.
+// Code is the reason why a session, room or connection ended. It appears in WebSocket close frames and in Close, RoomRefuse
+// and GoAway frames. docs/close-codes.md and testdata/codes.json repeat the table of codes.
 type Code uint16
 
-// Reconnect says whether, when and where a client connects again after the end of a connection.
+// Reconnect is a client's reconnect policy after a close code.
 type Reconnect string
 
-// All clients follow these. They send what they have sent before: the same room and the same token.
+// The reconnect policies. A client reconnects with the same room and token.
 const (
 	ReconnectNever     Reconnect = "never"
 	ReconnectNow       Reconnect = "now"       // at once, to the same node
@@ -49,37 +48,37 @@ const codeNone Code = 1006
 // CodeInfo is one line of the table of codes.
 type CodeInfo struct {
 	Code      Code
-	Name      string // lower case, words joined by underscores: a metric's label
-	Reason    string // what the peer reads, at most MaxReason bytes
+	Name      string // snake case, used as a metric label
+	Reason    string // text sent to the peer, at most MaxReason bytes
 	Reconnect Reconnect
-	Advice    string // what a client (from 4500 on: a backend) should do, or what has happened
+	Advice    string // guidance for the developer; codes from 4500 concern backends
 }
 
 var codeTable = [...]CodeInfo{
-	{CodeNormal, "normal", "Closed", ReconnectNever, "Nothing: either side was done."},
-	{CodeGoingAway, "going_away", "Going away", ReconnectElsewhere, "The node is being drained, or has not heard from the client."},
+	{CodeNormal, "normal", "Closed", ReconnectNever, "One side closed the connection normally."},
+	{CodeGoingAway, "going_away", "Going away", ReconnectElsewhere, "The node is draining, or the client timed out."},
 	{CodeProtocol, "protocol", "Protocol error", ReconnectNever, "Fix the client: it sent bytes that the protocol does not allow."},
-	{CodeUnsupported, "unsupported", "Unsupported data", ReconnectNever, "Fix the client: it sent a kind of message that this endpoint does not take."},
+	{CodeUnsupported, "unsupported", "Unsupported data", ReconnectNever, "Fix the client: this endpoint does not accept that message type."},
 	{CodeBadData, "bad_data", "Malformed data", ReconnectNever, "Fix the client: a text message or a close reason was not UTF-8."},
-	{CodePolicy, "policy", "Not allowed", ReconnectNever, "Do not repeat what was sent: it broke a rule that the reason names."},
-	{CodeTooBig, "too_big", "Message too big", ReconnectNever, "Send smaller messages; the limit is the app's."},
-	{CodeInternal, "internal", "Internal error", ReconnectLater, "If it comes back, report it."},
+	{CodePolicy, "policy", "Not allowed", ReconnectNever, "Fix the client: it broke the rule that the reason names."},
+	{CodeTooBig, "too_big", "Message too big", ReconnectNever, "Send smaller messages, or raise the app's limit."},
+	{CodeInternal, "internal", "Internal error", ReconnectLater, "Report a bug if it happens again."},
 	{CodeRestart, "restart", "Service restart", ReconnectElsewhere, "The node is stopping."},
 	{CodeTryLater, "try_later", "Try again later", ReconnectLater, "A limit is reached, or the node is overloaded."},
 	{CodeRoomNotFound, "room_not_found", "Room not found", ReconnectNever, "The backend does not know the room, or closed this user's connection."},
-	{CodeNoBackend, "no_backend", "No backend of this app is connected", ReconnectLater, "Start a backend. Clients connect when it is there."},
+	{CodeNoBackend, "no_backend", "No backend of this app is connected", ReconnectLater, "Start a backend. Clients reconnect automatically."},
 	{CodeBadToken, "bad_token", "Invalid token", ReconnectNever, "Log in again. The client tries one new token."},
 	{CodeBadRoomID, "bad_room_id", "Invalid room id", ReconnectNever, "Fix the room: a name has 1 to 64 bytes of UTF-8, and an id is a 64-bit number in base 36."},
 	{CodeTokenExpired, "token_expired", "Token expired", ReconnectNever, "Log in again. The client tries one new token."},
-	{CodeSlow, "slow", "Reading too slowly", ReconnectLater, "Read faster: what was waiting was dropped."},
+	{CodeSlow, "slow", "Reading too slowly", ReconnectLater, "Read faster. The queued messages were dropped."},
 	{CodeUndelivered, "undelivered", "Messages may be lost", ReconnectNow, "Load the room again: messages to or from the backend may have been lost."},
-	{CodeVersion, "version", "No common protocol version", ReconnectNever, "Upgrade the SDK or the node: their version ranges do not meet."},
+	{CodeVersion, "version", "No common protocol version", ReconnectNever, "Upgrade the SDK or the node: their version ranges do not overlap."},
 	{CodeBadRegistration, "bad_registration", "Malformed registration", ReconnectNever, "Fix the registration: a field is missing, malformed or too long."},
-	{CodeUnknownApp, "unknown_app", "Unknown app or secret", ReconnectNever, "Have an operator make the app, or correct the secret."},
+	{CodeUnknownApp, "unknown_app", "Unknown app or secret", ReconnectNever, "Ask an operator to create the app, or correct the secret."},
 	{CodeTakenOver, "taken_over", "Replaced by a newer connection", ReconnectNever, "A newer connection of this backend has taken its place."},
 }
 
-// Codes is the table of all codes that Trunkline sends, ascending. The caller must not change it.
+// Codes returns all codes that Trunkline sends, in ascending order. The caller must not modify the slice.
 func Codes() []CodeInfo { return codeTable[:] }
 
 func (c Code) info() *CodeInfo {
@@ -91,7 +90,7 @@ func (c Code) info() *CodeInfo {
 	return nil
 }
 
-// Reason is what the peer reads when nothing better is known. Never empty: some clients show nothing else.
+// Reason returns the default close reason. It is never empty, because some clients display only the reason.
 func (c Code) Reason() string {
 	if i := c.info(); i != nil {
 		return i.Reason
@@ -99,8 +98,8 @@ func (c Code) Reason() string {
 	return fmt.Sprintf("Closed with code %d", uint16(c))
 }
 
-// Reconnect returns what a client does after the code. Backends may use codes of their own: clients connect again after 3000 to
-// 3499 and 4000 to 4499, and not after others. 1005 and 1006 stand for a connection that has ended without a code.
+// Reconnect returns the reconnect policy of the code. Among custom codes, clients reconnect only after 3000 to 3499 and 4000
+// to 4499. The codes 1005 and 1006 mean that a connection ended without a code.
 func (c Code) Reconnect() Reconnect {
 	if i := c.info(); i != nil {
 		return i.Reconnect
@@ -114,11 +113,10 @@ func (c Code) Reconnect() Reconnect {
 	return ReconnectNever
 }
 
-// NewToken reports whether the node has rejected the client's token. A client that can get a new one tries it once, now.
+// NewToken reports whether the node rejected the client's token. The client may retry once with a new token.
 func (c Code) NewToken() bool { return c == CodeBadToken || c == CodeTokenExpired }
 
-// CodeOfStatus returns the code that means the same as an HTTP status with which a connection or a login was refused. For a
-// status without such a code it returns 1006.
+// CodeOfStatus maps the HTTP status of a rejected connection or login to a code. It returns 1006 for other statuses.
 func CodeOfStatus(status int) Code {
 	switch status {
 	case 401:
@@ -129,16 +127,15 @@ func CodeOfStatus(status int) Code {
 	return codeNone
 }
 
-// Sendable says whether a WebSocket close frame may carry the code (RFC 6455 §7.4: 1005, 1006, 1015 and others may
-// not be sent).
+// Sendable reports whether a WebSocket close frame may carry the code (RFC 6455 §7.4).
 func (c Code) Sendable() bool {
 	return c >= 1000 && c <= 1014 && c != 1004 && c != 1005 && c != 1006 || c >= 3000 && c < 5000
 }
 
-// Known says whether the code is one of Codes.
+// Known reports whether the code is in Codes.
 func (c Code) Known() bool { return c.info() != nil }
 
-// String is the code's name, for metrics and logs.
+// String returns the code's name, for metrics and logs.
 func (c Code) String() string {
 	if i := c.info(); i != nil {
 		return i.Name

@@ -52,7 +52,7 @@ func TestUnknownCodes(t *testing.T) {
 	}
 }
 
-// Clients in other languages are tested with testdata/codes.json: in "reconnect" each answer holds from its code to the next one.
+// Clients in other languages are tested with testdata/codes.json. Each "reconnect" entry applies up to the next listed code.
 func TestGoldenCodesForOtherLanguages(t *testing.T) {
 	all := struct {
 		Reconnect map[Code]Reconnect `json:"reconnect"`
@@ -77,7 +77,6 @@ func TestGoldenCodesForOtherLanguages(t *testing.T) {
 	checkGolden(t, "testdata/codes.json", all)
 }
 
-// TestDocListsEveryCode keeps docs/close-codes.md and the table from differing.
 func TestDocListsEveryCode(t *testing.T) {
 	doc, err := os.ReadFile("../docs/close-codes.md")
 	if err != nil {

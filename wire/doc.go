@@ -1,15 +1,14 @@
-// Package wire turns the values that Trunkline's parts exchange into bytes and back: ids, close codes and the frames
-// of the native protocol, which tunnels, SDK clients and links between nodes speak. Package hathora beside it does the
-// same for the legacy protocols.
+// Package wire encodes and decodes the IDs, close codes and frames of the native protocol. Tunnels, SDK clients and links
+// between nodes use this protocol.
 //
-// It has no socket, no goroutine and no clock, and imports the standard library only. It refuses what is not allowed
-// (see "What it refuses") before it takes memory for it, and takes none at all per frame.
+// The package does no I/O, starts no goroutines and allocates nothing per frame. It rejects invalid input before it
+// allocates memory for it.
 //
 // # A native connection
 //
-// The dialing end writes a hello and one Register (a backend, with its Hold frames) or Connect frame (a client). The
-// other one answers with a hello that names the version and features chosen, and a Registered or Connected frame, or with
-// a Close frame that says why not. Then both write frames. Numbers are big-endian.
+// The dialer sends a hello. A backend then sends Register and its Hold frames, and a client sends Connect. The node responds
+// with a hello and with Registered or Connected. To reject the connection, it sends Close with a reason. Numbers are
+// big-endian.
 //
 //	 0      1      2      3      4      5      6                           10
 //	┌──────┬──────┬──────┬──────┬──────┬──────┬──────────────────────────┐
@@ -21,18 +20,18 @@
 //	│ follows, 2 to MaxFrame-4  │      │      │                          │
 //	└───────────────────────────┴──────┴──────┴──────────────────────────┘
 //
-// On a native WebSocket (subprotocol trunkline.v1) the bytes are the same; a binary message holds whole frames, one or
-// more, and the first one the hello as well.
+// A native WebSocket (subprotocol trunkline.v1) carries the same bytes. Each binary message holds one or more whole frames.
+// The first message starts with the hello.
 //
 // # Frames
 //
-// C is a client, B a backend's SDK, E an edge node and O the owner node, which holds B's tunnel. E and O may be one.
-// "payload" and "reason" are what is left of the frame, at most MaxFragment and MaxReason bytes. A user is its length
-// (u16, at most MaxUser) and its bytes.
+// C is a client, B is a backend, and E is the client's node. O is the owner node, which holds B's tunnel. E and O may be the
+// same node. "payload" and "reason" extend to the end of the frame, up to MaxFragment and MaxReason bytes. "user" is a u16
+// length and up to MaxUser bytes.
 //
 //	 1 Open           │ channel u32 │ seq u64 │ room u64 │ epoch u64 │ gen u32 │ node u64 │ conn u64 │ client 16 │ user │
 //	                  │ JoinBody │
-//	                  E to O to B: a session begins (flag Resumed: goes on) on this channel; everything later names the
+//	                  E to O to B: a session begins (flag Resumed: resumes) on this channel; everything later names the
 //	                  channel. node and conn are its ConnID. seq is the number of the next reliable message.
 //	 2 Data           │ channel u32 │ seq u64 │ payload
 //	                  any direction: one message, or with More a first fragment:
@@ -47,9 +46,9 @@
 //	 5 Repeat         │ channel u32 │ seq u64 │
 //	                  to the sender of messages: continue with number seq, because those from there on did not arrive.
 //	 6 Stale          │ channel u32 │ index u64 │
-//	                  O to E: the epoch or gen of your Open is older than my table, which is at index. Not used yet.
+//	                  O to E: the epoch or gen of the Open is older than O's table, which is at index. Not used yet.
 //	 7 Behind         │ channel u32 │ index u64 │
-//	                  O to E: it is newer than my table; I will say Stale or Accept when I have that index. Not used yet.
+//	                  O to E: the Open is newer than O's table. Stale or Accept follows at that index. Not used yet.
 //	 8 Accept         │ channel u32 │
 //	                  B to O to E: the session has joined; broadcasts reach it from here on.
 //	 9 Credit         │ room u64 │ size u32 │
@@ -62,9 +61,9 @@
 //	11 NewRoom       │ seq u64 │ room u64 │ epoch u64 │ [size u32] │ user │ payload
 //	                  O to B: a client created the room with this payload. Answered by RoomAccept or RoomRefuse.
 //	12 RoomAccept    │ room u64 │ epoch u64 │
-//	                  B to O: I have the room.
+//	                  B to O: the backend has the room.
 //	13 RoomRefuse    │ room u64 │ epoch u64 │ code u16 │ reason
-//	                  B to O: I do not take the room; give it to another backend.
+//	                  B to O: the backend rejects the room, and O tries another one.
 //	14 RoomRelease   │ room u64 │ epoch u64 │
 //	                  B to O: the room has ended, or is stored and no longer in memory. Answered by RoomReleased.
 //	15 RoomReleased  │ room u64 │ epoch u64 │
@@ -73,7 +72,7 @@
 //	                  O to B: another backend has the room now; drop it without storing it.
 //	17 Heartbeat      │ seq u64 │ index u64 │ size u32 │
 //	                  either end, on a tunnel every RegisteredBody.HeartbeatMs; from B with its load: index sessions,
-//	                  size permille of what it can bear. From E to C each second while E does not read C.
+//	                  size permille of its capacity. From E to C each second while E does not read C.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
 //	                  the answer, with the same seq: it measures the round trip. O to B: size is as RegisteredBody.LeaseMs;
 //	                  not used yet, so 0. Otherwise 0.
@@ -110,29 +109,25 @@
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
 //	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │
 //
-// The lease is not used yet and 0. A room in a body is its name, 1 to MaxRoomName bytes of UTF-8; RoomOf turns it into the id
-// that stands in frames.
+// The lease is reserved and always 0. A body contains the room's name, and RoomOf converts it to the ID used in frames.
 //
 // # Unreliable messages
 //
-// A message with the flag Unreliable is dropped where it would have to wait, and may be lost. It is never acknowledged,
-// repeated or cut, so it has at most MaxFragment bytes. Its seq counts the unreliable messages of one direction of a client's
-// connection, or of a channel since its Open, and begins at 1. The receiver drops a message whose seq is not above the
-// last one. Reliable messages have numbers without holes, whatever happens to unreliable ones.
+// A message with the flag Unreliable is dropped if it would have to wait. It is never acknowledged, resent or fragmented.
+// Unreliable messages have their own sequence numbers per channel and direction, starting at 1. The receiver drops those
+// that arrive out of order.
 //
 // An unreliable message needs no credit and may overtake reliable frames, even the Open of its channel. Then it is dropped.
 //
 // # Fragments
 //
-// A message of more than MaxFragment bytes is cut. Every fragment repeats the fields and flags of its type and has the
-// message's seq; all but the last have More, all but the first have Cont, the first has the size of the whole, which
-// is larger than what it carries itself and at most MaxMessage. Fragments of one message follow each other in order;
-// frames of other rooms, unreliable messages and control frames may stand between them.
+// A message above MaxFragment bytes is split. Every fragment repeats the message's fields, flags and seq. All but the last
+// have More, and all but the first have Cont. The first carries the total size, at most MaxMessage. Fragments arrive in
+// order, possibly interleaved with other rooms' frames, unreliable messages and control frames.
 //
-// # What it refuses
+// # Invalid input
 //
-// Lengths above the limit before the bytes are there, unknown types, flags that a type does not take, fields that are
-// too long or end outside the frame, bytes after the last field, a first fragment whose size makes no sense. Each is
-// an error that ends the connection. New types and flags need a feature or a version, so a peer that follows the hello
-// never sends them.
+// The decoder rejects oversized lengths, unknown types, invalid flags, truncated fields, trailing bytes and inconsistent
+// fragment sizes. Each of these errors ends the connection. A new type or flag therefore needs a feature or version in the
+// hello.
 package wire

@@ -11,10 +11,10 @@ import (
 const (
 	MaxFragment = 32 << 10         // bytes of payload in one frame
 	MaxFrame    = 34 << 10         // bytes of one whole frame, its length field included
-	MaxDatagram = 1_100            // bytes of a frame that is sent as a datagram, which every path carries
-	MaxMessage  = 16 << 20         // bytes of a message put together from fragments; nodes and apps allow less
+	MaxDatagram = 1_100            // bytes of a datagram frame; fits the MTU of every path
+	MaxMessage  = 16 << 20         // bytes of a reassembled message; nodes and apps set lower limits
 	MaxUser     = 1 << 10          // bytes of a user's name
-	MaxReason   = 123              // bytes of a reason: what fits into a WebSocket close frame
+	MaxReason   = 123              // bytes of a close reason, as in WebSocket
 	MaxToken    = 8 << 10          // bytes of a token
 	headerSize  = 4 + bodyStart    // length, type, flags
 	bodyStart   = 2                // type, flags
@@ -22,37 +22,37 @@ const (
 	maxHolds    = MaxFragment / 16 // Held in one frame
 )
 
-// Errors of Decode and SplitFrame. All of them end the connection: what follows cannot be trusted.
+// Errors returned by Decode and SplitFrame. The caller must close the connection after any of them.
 var (
 	ErrShort    = errors.New("frame is shorter than its type needs")
 	ErrTrailing = errors.New("frame is longer than its type allows")
 	ErrType     = errors.New("frame has an unknown type")
-	ErrFlags    = errors.New("frame has flags that its type does not take")
+	ErrFlags    = errors.New("frame has invalid flags for its type")
 	ErrTooBig   = errors.New("frame or one of its fields is too big")
-	ErrField    = errors.New("frame has a field whose value is not allowed")
+	ErrField    = errors.New("frame has an invalid field value")
 )
 
-// Frame is any native frame. Which fields travel depends on Type (see the package doc); the others are ignored by
-// AppendFrame and set to zero by Decode. After Decode, User and Payload alias the bytes decoded.
+// Frame is a native frame. Type selects the encoded fields, as the package comment shows. AppendFrame ignores the other
+// fields, and Decode zeroes them. After Decode, User and Payload alias the input.
 type Frame struct {
 	Type    Type
 	Flags   Flags
 	Channel uint32 // the session on this connection; 0 is the connection itself, or a client's only session
-	Seq     uint64 // the message's number; for Broadcast and NewRoom it only groups fragments; for Heartbeat an echo
+	Seq     uint64 // sequence number; only groups fragments in Broadcast and NewRoom
 	Room    RoomID //
 	Epoch   Epoch  //
 	Gen     Gen    //
 	Conn    ConnID //
 	Client  ClientID
 	Code    Code
-	Index   uint64 // Stale, Behind: a table index; Heartbeat: sessions; Gap, Lost: first number missing; Handled: a number
-	Size    uint32 // first of several fragments: bytes of the message; for other types see the package doc
+	Index   uint64 // meaning depends on Type; see the package comment
+	Size    uint32 // total message size in a first fragment; otherwise depends on Type
 	User    []byte // at most MaxUser bytes
 	Payload []byte // at most MaxFragment bytes; in Close, RoomRefuse and GoAway a reason
 }
 
-// AppendFrame appends f's bytes to dst. It allocates only if dst must grow. A reason is clipped to MaxReason. A User,
-// Payload, Flags or Type that Decode would refuse is a bug of the caller, and AppendFrame panics.
+// AppendFrame appends the encoded frame to dst, and truncates a reason to MaxReason. It allocates only to grow dst. It
+// panics if Decode would reject the frame.
 func AppendFrame(dst []byte, f *Frame) []byte {
 	fields, err := fieldsOf(f.Type, f.Flags)
 	if err != nil {
@@ -113,8 +113,7 @@ func appendFields(dst []byte, f *Frame, fields field) []byte {
 	return dst
 }
 
-// Decode reads one frame's body as SplitFrame returned it: type, flags and the fields. It allocates nothing; User and
-// Payload alias body. Every error is one of this package's and ends the connection.
+// Decode parses a frame body returned by SplitFrame. It does not allocate, so User and Payload alias body.
 func (f *Frame) Decode(body []byte) error {
 	if len(body) < bodyStart {
 		return ErrShort
@@ -141,7 +140,7 @@ func (f *Frame) Decode(body []byte) error {
 	return f.decodePayload(rest, fields)
 }
 
-// decodeFields reads the fields of fixed size; the caller has checked that they are there.
+// decodeFields reads the fixed-size fields. The caller has checked the length of b.
 func (f *Frame) decodeFields(b []byte, fields field) []byte {
 	be := binary.BigEndian
 	if fields&fChannel != 0 {
@@ -209,9 +208,8 @@ func (f *Frame) decodePayload(b []byte, fields field) error {
 	return nil
 }
 
-// SplitFrame finds the first frame in b. n is how many bytes of b it takes, and body what Decode reads; n == 0 means
-// that more bytes are needed. A whole frame of more than max bytes (at most MaxFrame) is ErrTooBig, and one too short
-// for type and flags is ErrShort, both as soon as its length is there.
+// SplitFrame returns the body and total length of the first frame in b. The length is 0 if the frame is incomplete. It
+// returns ErrTooBig or ErrShort as soon as the length prefix is out of range. max must be at most MaxFrame.
 func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	if len(b) < 4 {
 		return nil, 0, nil
@@ -230,7 +228,7 @@ func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	return b[4:n:n], n, nil
 }
 
-// ClipReason cuts a reason to MaxReason bytes, not within a UTF-8 character.
+// ClipReason truncates a reason to MaxReason bytes, at a UTF-8 character boundary.
 func ClipReason[S ~string | ~[]byte](s S) S {
 	if len(s) <= MaxReason {
 		return s

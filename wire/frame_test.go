@@ -119,7 +119,7 @@ func TestGoldenFrames(t *testing.T) {
 			if err != nil || n != len(want) {
 				t.Fatalf("split: %d bytes, %v", n, err)
 			}
-			f := Frame{Channel: 99, Size: 99, User: []byte("old"), Code: 99} // whatever was there must go
+			f := Frame{Channel: 99, Size: 99, User: []byte("old"), Code: 99} // Decode must overwrite these
 			if err := f.Decode(body); err != nil {
 				t.Fatalf("decode: %v", err)
 			}
@@ -152,7 +152,7 @@ func goldenName(t Type) string {
 	return "?"
 }
 
-// same compares frames, where no bytes and nil are the same.
+// same compares frames, and treats nil and empty slices as equal.
 func same(a, b Frame) bool {
 	for _, f := range []*Frame{&a, &b} {
 		if len(f.User) == 0 {
@@ -265,7 +265,7 @@ func TestReasonsAreClippedBetweenCharacters(t *testing.T) {
 		"a" + strings.Repeat("é", 100):  MaxReason,
 		strings.Repeat("é", 100):        MaxReason - 1,
 		strings.Repeat("😀", 100):        120,
-		strings.Repeat("\x80", 500):     MaxReason - 4, // not UTF-8: cut anyhow
+		strings.Repeat("\x80", 500):     MaxReason - 4, // invalid UTF-8 is truncated too
 		strings.Repeat("a", 122) + "😀b": 122,
 	} {
 		if got := ClipReason(in); len(got) != want || !strings.HasPrefix(in, got) {

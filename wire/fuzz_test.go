@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// withinMemory runs f and fails if it allocates more than twice its input and 64 KiB. Other goroutines of the test
-// binary count too, so only what ten runs in a row exceed is blamed on f.
+// withinMemory fails if f allocates more than twice its input plus 64 KiB. It tries ten times, because other goroutines
+// allocate too.
 func withinMemory(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)
@@ -62,7 +62,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// What stands in a handshake: hello, bodies, and the texts of ids.
+// FuzzHandshake covers the hello, the bodies and the text forms of IDs.
 func FuzzHandshake(f *testing.F) {
 	for _, g := range goldenBodies {
 		f.Add(unhex(g.hex))
@@ -94,7 +94,7 @@ func FuzzHandshake(f *testing.F) {
 	})
 }
 
-// checkIDs reads a text as an app's id and as a room's.
+// checkIDs parses s as an app ID and as a room ID.
 func checkIDs(t *testing.T, s string) {
 	t.Helper()
 	withinMemory(t, len(s), func() {
@@ -108,7 +108,7 @@ func checkIDs(t *testing.T, s string) {
 		alphabet = false
 	}
 	want, ok := new(big.Int), false
-	if alphabet { // math/big takes memory for texts of any length
+	if alphabet { // math/big allocates for input of any length
 		want, ok = want.SetString(s, 36)
 	}
 	if ok = ok && want.IsUint64(); ok != (err == nil) {

@@ -17,24 +17,24 @@ const (
 	MaxVersion = 1
 )
 
-// Features are optional parts of the protocol; a connection uses those that both ends name. None exists yet.
+// Features is a set of optional protocol features. A connection uses those that both ends offer. None is defined yet.
 type Features uint32
 
-// Hello is the prefix of a native connection in each direction: which versions and features its sender can speak. In
-// the answer Min and Max are the version chosen, and Features those in use.
+// Hello starts each direction of a native connection. The dialer offers its versions and features, and the response contains
+// the chosen ones.
 type Hello struct {
 	Min, Max uint8
 	Features Features
 }
 
 var (
-	// ErrMagic says that the peer does not speak the native protocol.
+	// ErrMagic means that the peer uses another protocol.
 	ErrMagic = errors.New("connection does not begin with TRK1")
-	// ErrVersion says that two version ranges do not meet, or that one is empty.
+	// ErrVersion means that two version ranges do not overlap.
 	ErrVersion = errors.New("no common protocol version")
 )
 
-// OurHello is what this package can speak.
+// OurHello returns the versions and features that this package supports.
 func OurHello() Hello { return Hello{Min: MinVersion, Max: MaxVersion} }
 
 // AppendHello appends h's HelloSize bytes to dst.
@@ -61,8 +61,8 @@ func ParseHello(b []byte) (h Hello, n int, err error) {
 	return h, HelloSize, nil
 }
 
-// Answer chooses the highest version and the features that both sides know. The result has Min == Max; it is what the
-// accepting side sends back, and what both sides then speak. Ranges that do not meet are ErrVersion.
+// Answer returns the response to theirs, with the highest common version and the common features. It returns ErrVersion if
+// the ranges do not overlap.
 func (h Hello) Answer(theirs Hello) (Hello, error) {
 	v := min(h.Max, theirs.Max)
 	if v < h.Min || v < theirs.Min {
@@ -71,7 +71,7 @@ func (h Hello) Answer(theirs Hello) (Hello, error) {
 	return Hello{Min: v, Max: v, Features: h.Features & theirs.Features}, nil
 }
 
-// Check is for the side that spoke first: it says whether answer chose one version and features that h offered.
+// Check verifies that answer selects one version and only features that h offered.
 func (h Hello) Check(answer Hello) error {
 	if answer.Min != answer.Max || answer.Min < h.Min || answer.Min > h.Max || answer.Features&^h.Features != 0 {
 		return ErrVersion

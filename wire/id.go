@@ -13,10 +13,10 @@ import (
 // AppID names an app: the SHA-256 of its first secret. Its text form is 64 lowercase hex digits.
 type AppID [32]byte
 
-// ErrAppID is what ParseAppID says of any text that is not exactly 64 lowercase hex digits.
+// ErrAppID is returned by ParseAppID for invalid input.
 var ErrAppID = errors.New("app id is not 64 lowercase hex digits")
 
-// Hash returns a 64-bit hash of the id. The id is a hash itself, so its first bytes serve.
+// Hash returns the first 8 bytes of the ID, which is already a hash.
 func (id AppID) Hash() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
 // ParseAppID reads the text form of an app id. Upper case is refused, since paths and table keys compare bytes.
@@ -48,26 +48,26 @@ func hexDigit(c byte) byte {
 // AppIDOf derives the id of the app that has this secret.
 func AppIDOf(secret string) AppID { return sha256.Sum256([]byte(secret)) }
 
-// String is the text form, 64 lowercase hex digits.
+// String returns the ID as 64 lowercase hex digits.
 func (a AppID) String() string { return hex.EncodeToString(a[:]) }
 
-// IsZero says whether no app is named.
+// IsZero reports whether the ID is unset.
 func (a AppID) IsZero() bool { return a == AppID{} }
 
 // RoomID names a room within its app, for example a match or a document.
 type RoomID uint64
 
-// ErrRoomID is what ParseRoomID says of any text that is not an unsigned 64-bit number in base 36.
+// ErrRoomID is returned by ParseRoomID for invalid input.
 var ErrRoomID = errors.New("room id is not a 64-bit number in base 36")
 
 // MaxRoomName is the largest size of a room's name, and of the text form of a room id with leading zeros.
 const MaxRoomName = 64
 
-// ErrRoomName is what RoomOf says of a name that no room can have.
-var ErrRoomName = errors.New("a room's name has 1 to 64 bytes of UTF-8")
+// ErrRoomName is returned by RoomOf for an invalid name.
+var ErrRoomName = errors.New("room name must be 1 to 64 bytes of UTF-8")
 
-// RoomOf returns the id of the room with this name. A name that is the canonical text form of an id means that id. Any other
-// name is hashed together with the app's id. An empty name, one above MaxRoomName and one that is not UTF-8 are ErrRoomName.
+// RoomOf returns the ID of the named room, or ErrRoomName. A name that is a canonical base-36 ID maps to that ID. Any other
+// name is hashed with the app ID.
 func RoomOf(app AppID, name string) (RoomID, error) {
 	if err := checkRoomName(name); err != nil {
 		return 0, err
@@ -86,8 +86,8 @@ func checkRoomName[S ~string | ~[]byte](name S) error {
 	return nil
 }
 
-// ParseRoomID reads a room id in base 36, in either case, with any leading zeros up to 64 characters in all. The
-// empty text, any other character (a sign, a space, an underscore) and a value beyond 64 bits are ErrRoomID.
+// ParseRoomID parses a case-insensitive base-36 room ID of up to 64 characters, including leading zeros. It returns
+// ErrRoomID for any other input.
 func ParseRoomID(s string) (RoomID, error) {
 	if s == "" || len(s) > MaxRoomName {
 		return 0, ErrRoomID
@@ -115,7 +115,7 @@ func ParseRoomID(s string) (RoomID, error) {
 	return RoomID(v), nil
 }
 
-// String is the canonical text form: lowercase base 36 without leading zeros, 1 to 13 characters.
+// String returns the canonical form: lowercase base 36 without leading zeros.
 func (s RoomID) String() string { return strconv.FormatUint(uint64(s), 36) }
 
 // Append appends the canonical text form to dst.
@@ -124,14 +124,14 @@ func (s RoomID) Append(dst []byte) []byte { return strconv.AppendUint(dst, uint6
 // LeaseID names a node lease: the index of the entry that opened it. Never reused.
 type LeaseID uint64
 
-// BackendID is one life of a backend process: the index of the entry that registered it. Never reused.
+// BackendID identifies a backend by the index of the log entry that registered it. IDs are never reused.
 type BackendID uint64
 
-// Gen counts the attachments of one backend: it grows when its tunnel does, the BackendID does not.
+// Gen counts the tunnels of one backend. It increases with each reconnect.
 type Gen uint32
 
-// Epoch says which assignment of a room is meant: 24 bits of cluster generation above 40 bits of the index of the
-// entry that assigned it. Later assignments compare greater.
+// Epoch identifies one assignment of a room to a backend. The upper 24 bits are the cluster generation, and the lower 40 are
+// the log index. Later assignments compare greater.
 type Epoch uint64
 
 const (
@@ -140,8 +140,8 @@ const (
 	maxEpochCluster = 1<<24 - 1
 )
 
-// MakeEpoch joins a cluster generation (at most 24 bits) and an entry's index (at most 40 bits). Beyond those limits,
-// which are 16 million recoveries and 35 years of 1,000 entries a second, it panics rather than repeat an epoch.
+// MakeEpoch combines a cluster generation and a log index. It panics on overflow, which takes 35 years at 1,000 entries per
+// second.
 func MakeEpoch(generation uint32, index uint64) Epoch {
 	if generation > maxEpochCluster || index > maxEpochIndex {
 		panic(fmt.Sprintf("wire: epoch of generation %d and index %d does not fit into 24 and 40 bits", generation, index))
@@ -149,13 +149,13 @@ func MakeEpoch(generation uint32, index uint64) Epoch {
 	return Epoch(uint64(generation)<<epochIndexBits | index)
 }
 
-// Generation is the cluster generation in which the assignment was made.
+// Generation returns the cluster generation of the assignment.
 func (e Epoch) Generation() uint32 { return uint32(e >> epochIndexBits) }
 
-// Index is the index of the entry that made the assignment.
+// Index returns the log index of the assignment.
 func (e Epoch) Index() uint64 { return uint64(e) & maxEpochIndex }
 
-// ConnID names a session: the lease of the node that the client is connected to, and a counter of that node. Never reused.
+// ConnID identifies a session by the lease of the client's node and a counter. IDs are never reused.
 type ConnID struct {
 	Node LeaseID
 	Seq  uint64
@@ -165,5 +165,5 @@ type ConnID struct {
 // client, and not by connection.
 type ClientID [16]byte
 
-// String is 32 lowercase hex digits.
+// String returns the ID as 32 lowercase hex digits.
 func (s ClientID) String() string { return hex.EncodeToString(s[:]) }

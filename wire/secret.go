@@ -6,7 +6,7 @@ import (
 	"crypto/sha256"
 )
 
-// tokenKeyLabel separates the key for tokens from any other key that may come from an app's secret one day.
+// tokenKeyLabel separates the token key from other keys derived from an app's secret.
 const tokenKeyLabel = "trunkline app token key 1"
 
 // TokenKeyOf derives the key that an app's own servers sign tokens with. Its seed is HKDF-SHA-256 of the secret without a salt.

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// The seed must stay what it is: tokens of programs that derived it earlier would stop being valid.
+// Changing the derivation would invalidate the tokens of existing programs.
 func TestTokenKeyOfASecret(t *testing.T) {
-	const want = "03f094edffd312a92d38b1a8c62c14f52eda0f52ae56cff7beef33a8252835b4" // of Node: crypto.hkdfSync
+	const want = "03f094edffd312a92d38b1a8c62c14f52eda0f52ae56cff7beef33a8252835b4" // computed with Node's crypto.hkdfSync
 	if got := hex.EncodeToString(TokenKeyOf("dev-secret").Seed()); got != want {
 		t.Errorf("seed %s, want %s", got, want)
 	}

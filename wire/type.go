@@ -5,10 +5,10 @@ import (
 	"math/bits"
 )
 
-// Type is what a frame means.
+// Type is the type of a frame.
 type Type uint8
 
-// The frame types. 0 is none, so that a run of zero bytes is no frame.
+// The frame types. Type 0 is invalid, so zero bytes never parse as a frame.
 const (
 	Open Type = 1 + iota
 	Data
@@ -43,10 +43,10 @@ const (
 	typeEnd
 )
 
-// Flags qualify a frame. A flag that its type does not take is refused.
+// Flags modify a frame. Decode rejects flags that are invalid for the frame's type.
 type Flags uint8
 
-// The flags. Except and ToUser exclude each other; a Broadcast with neither goes to everyone in the room.
+// The flags. Except and ToUser are mutually exclusive. A Broadcast with neither goes to every session of the room.
 const (
 	More       Flags = 1 << iota // further fragments of this message follow
 	Cont                         // this fragment continues a message
@@ -56,7 +56,7 @@ const (
 	ToUser                       // Broadcast: the sessions of User only
 )
 
-// field is one column of a frame's layout; the fields of a frame stand in this order.
+// field is a set of frame fields. Fields are encoded in the order of these constants.
 type field uint16
 
 const (
@@ -72,7 +72,7 @@ const (
 	fUser                      // u16 length, bytes
 	fPayload                   // the rest
 	fReason                    // the rest, at most MaxReason
-	fFirst                     // no bytes: Size is there since this is the first of several fragments
+	fFirst                     // marks a first fragment, which carries Size
 )
 
 type layout struct {
@@ -140,10 +140,10 @@ func fieldsOf(t Type, flags Flags) (field, error) {
 	return fields, nil
 }
 
-// fixedSize is the size of each field; 2 of a user is its length.
+// fixedSize lists the size of each field. For a user, it counts only the length prefix.
 var fixedSize = [...]uint8{4, 8, 8, 8, 20, 16, 2, 8, 4, 2, 0, 0, 0}
 
-// size is how many bytes the fields take at least.
+// size returns the minimum encoded size of the fields.
 func (f field) size() int {
 	n := 0
 	for ; f != 0; f &= f - 1 {
@@ -152,7 +152,7 @@ func (f field) size() int {
 	return n
 }
 
-// String is the type's name in lower case, for metrics and logs.
+// String returns the type's name in lower case, for metrics and logs.
 func (t Type) String() string {
 	if t == 0 || t >= typeEnd {
 		return fmt.Sprintf("type_%d", uint8(t))

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// MinToken is the size of the shortest token taken on port 7148, where a shorter first length means another protocol.
+	// MinToken is the minimum token size on port 7148. A smaller length prefix indicates another protocol.
 	MinToken = 32
 	// MaxToken is the size of the largest token in bytes.
 	MaxToken = wire.MaxToken
@@ -23,7 +23,7 @@ const (
 	maxAppText = 128
 )
 
-// ErrFirst says that a client's first message is of no known revision or malformed.
+// ErrFirst means that a client's first message is malformed or has an unknown revision.
 var ErrFirst = errors.New("malformed first message")
 
 // First is the first message of a WebSocket client on /{appID}: revisions A, B and C.
@@ -34,8 +34,7 @@ type First struct {
 	State    wire.RoomID
 }
 
-// ParseFirst reads the first message on /{appID}. Text is revision A; binary 01 and the rest as below is B, join; 00
-// is C when eight bytes follow the token, and B, create, when none do.
+// ParseFirst parses the first message on /{appID}, and detects its revision. The package comment lists the formats.
 func ParseFirst(text bool, b []byte) (First, error) {
 	if text {
 		if len(b) > MaxToken {
@@ -85,8 +84,8 @@ type Connect struct {
 	Token string `json:"token"`
 }
 
-// ParseConnect reads the first message of revision D, text or binary: keys in any order, unknown ones ignored. A
-// missing stateId or token is the empty text.
+// ParseConnect parses the first message of revision D, as text or binary. It ignores unknown keys. A missing stateId or
+// token is left empty.
 func ParseConnect(b []byte) (Connect, error) {
 	if len(b) > MaxConnect {
 		return Connect{}, ErrTooBig
@@ -113,16 +112,15 @@ func (c Connect) Append(dst []byte) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
-// TCPHandshake is what a client of port 7148 writes first. Token and App alias the bytes parsed.
+// TCPHandshake is a client's first message on port 7148. Token and App alias the input.
 type TCPHandshake struct {
 	Token []byte
 	App   []byte // the app id's text, not yet parsed
 	State wire.RoomID
 }
 
-// ParseTCPHandshake reads a handshake from the beginning of b. n is its size, so that b[n:] is the first frame; 0 when
-// more bytes are needed, of which there are never more than MaxTCPHandshake. A length beyond its limit is ErrTooBig as
-// soon as it is there. The caller refuses tokens shorter than MinToken.
+// ParseTCPHandshake parses the handshake at the start of b. n is its size, or 0 if it is incomplete. An oversized length
+// prefix returns ErrTooBig immediately. The caller must reject tokens shorter than MinToken.
 func ParseTCPHandshake(b []byte) (h TCPHandshake, n int, err error) {
 	token, k, err := String(b, MaxToken)
 	if k == 0 {
@@ -162,7 +160,7 @@ func AppendClientData(dst, payload []byte) []byte {
 // AppendClientPong appends a pong as a client writes it.
 func AppendClientPong(dst []byte) []byte { return append(dst, 0, 0, 0, 1, ClientPong) }
 
-// DecodeClientFrame reads the body, as SplitFrame returned it, of a frame that a client wrote. payload aliases body.
+// DecodeClientFrame parses the body of a client's frame. payload aliases body.
 func DecodeClientFrame(body []byte) (kind byte, payload []byte, err error) {
 	switch {
 	case len(body) == 0:
@@ -175,18 +173,16 @@ func DecodeClientFrame(body []byte) (kind byte, payload []byte, err error) {
 	return body[0], body[1:], nil
 }
 
-// AppendServerFrame appends one message to a client of port 7148: its length and its bytes, no kind. The body that
-// SplitFrame returns on the other side is the message.
+// AppendServerFrame appends a length-prefixed message for a client on port 7148.
 func AppendServerFrame(dst, payload []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	return seal(append(dst, payload...), start)
 }
 
-// FirstChunk is what the server must write before any frame on port 7148, in a segment of its own: the original SDK
-// looks at the first byte of the first chunk, wants 0x00, and hands the whole chunk to the application without framing
-// it. A first message that begins with 0x00 goes raw and is then delivered (sent is true); for any other, or when none
-// came in time (nil), it is a single 0x00, and the message follows as a frame.
+// FirstChunk returns the bytes that the server must write first on port 7148, in their own segment. The Hathora SDK expects
+// a leading 0x00 and passes that chunk to the application unframed. If message starts with 0x00, it is the chunk and sent is
+// true. Otherwise the chunk is one 0x00, and the caller sends message as a frame.
 func FirstChunk(message []byte) (chunk []byte, sent bool) {
 	if len(message) > 0 && message[0] == 0 {
 		return message, true

@@ -36,7 +36,7 @@ func TestFirstMessagesRefused(t *testing.T) {
 	for in, want := range map[string]error{
 		"":                                    ErrFirst,
 		"02" + tokenHx:                        ErrFirst,
-		"19" + tokenHx:                        ErrFirst, // what the matchmaker's clients write begins with a length
+		"19" + tokenHx:                        ErrFirst, // matchmaker clients start with a length
 		"7b7d":                                ErrFirst,
 		"00":                                  ErrFirst,
 		"01" + tokenHx:                        ErrFirst, // a join without a state
@@ -90,7 +90,7 @@ func TestConnectOfEveryClient(t *testing.T) {
 }
 
 func TestGoldenTCP(t *testing.T) {
-	want := unhex(tokenHx + "03617070 0123456789abcdef") // vector 17
+	want := unhex(tokenHx + "03617070 0123456789abcdef")
 	h := TCPHandshake{Token: []byte(token), App: []byte("app"), State: r1}
 	if b := h.Append([]byte("x")); !bytes.Equal(b[1:], want) {
 		t.Errorf("17: written as %x", b)

@@ -1,9 +1,9 @@
-// Package hathora is the codec of the retired Hathora Coordinator's protocols: what its backends (port 7147) and its
-// clients (WebSocket revisions A to E, TCP port 7148) write and read. Pure functions over byte slices, both directions.
+// Package hathora encodes and decodes the protocols of the retired Hathora Coordinator. They cover backends (port 7147) and
+// clients (WebSocket revisions A to E, and TCP port 7148). The package does no I/O and starts no goroutines.
 //
 // # Encoding
 //
-// Fields are those of the npm package bin-serde: integers are big-endian (a Float is not), and
+// Fields use the encoding of the npm package bin-serde. Integers are big-endian, and floats are little-endian.
 //
 //	UVarint   base 128, MOST significant group first, high bit = another byte follows: 300 = 82 2c.
 //	          This is not the varint of encoding/binary.
@@ -12,8 +12,8 @@
 //
 // # Port 7147, a backend ("store")
 //
-// The backend writes one JSON object without any delimiter, at most MaxRegistration bytes, then frames; a frame may
-// also come before the JSON. Nobody answers. Every frame in both directions is
+// The backend sends one undelimited JSON object of at most MaxRegistration bytes, and gets no response. Frames follow, and
+// may also precede the JSON. Both directions use this format:
 //
 //	 0       4      5                                frame               u64     String  Buffer
 //	┌───────┬──────┬──────────────────────┐          0 NEW_STATE         state   user    data      to the store
@@ -25,10 +25,10 @@
 //	                                                 1 CLOSE_CONNECTION  state   user
 //	                                                 2 PING
 //
-// NEW_STATE is written once when a client created the state, before any other frame of it; SUBSCRIBE_USER when a user's
-// first connection joins, UNSUBSCRIBE_USER when the last leaves, MESSAGE for each message of a client. CONNECTED is
-// read by server-sdk 0.5.0 alone and crashes older ones. The store sends SEND_MESSAGE to a user, CLOSE_CONNECTION when
-// it does not know the state or throws the user out, and PING every 10 s, which must not be answered.
+// NEW_STATE is the first frame of a newly created state. SUBSCRIBE_USER announces a user's first connection, and
+// UNSUBSCRIBE_USER the end of the last. Only server-sdk 0.5.0 understands CONNECTED, and older versions crash on it. The
+// store sends CLOSE_CONNECTION for an unknown state or to disconnect a user. It sends PING every 10 s and expects no
+// response.
 //
 // # WebSocket, a client
 //
@@ -46,10 +46,9 @@
 // with kind 0 data and 1 pong. The server writes `u32 length, payload`, except that its very first bytes are special:
 // see FirstChunk.
 //
-// # What it refuses
+// # Invalid input
 //
-// Lengths at or above 16 MiB, UVarints above 42 bits or of more than 8 bytes, strings that end outside their frame,
-// bytes after the last field, registrations that are bare text (builders of 2021), tokens above 8 KiB, JSON that is not
-// UTF-8 or nested more than 32 deep. No function takes memory that its input has not already paid for. There are no
-// goroutines.
+// The decoder rejects frames of 16 MiB or more, UVarints above 42 bits or 8 bytes, truncated strings and trailing bytes. It
+// also rejects plain-text registrations, tokens above 8 KiB, and JSON with invalid UTF-8 or over 32 levels. Memory use is
+// proportional to the input.
 package hathora

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// withinMemory runs f and fails if it allocates more than twice its input and 64 KiB. Other goroutines of the test
-// binary count too, so only what ten runs in a row exceed is blamed on f.
+// withinMemory fails if f allocates more than twice its input plus 64 KiB. It tries ten times, because other goroutines
+// allocate too.
 func withinMemory(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)
@@ -132,7 +132,7 @@ func compact(raw json.RawMessage) json.RawMessage {
 	return b.Bytes()
 }
 
-// What a client says first, on either port.
+// FuzzFirstMessage covers a client's first message on both ports.
 func FuzzFirstMessage(f *testing.F) {
 	f.Add(true, []byte(token))
 	f.Add(false, unhex("00"+tokenHx+"0123456789abcdef"))
@@ -167,7 +167,7 @@ func FuzzFirstMessage(f *testing.F) {
 		}
 		enc, err := connect.Append(nil)
 		if err != nil || len(enc) > MaxConnect {
-			return // what needs escaping grows
+			return // escaping can exceed the limit
 		}
 		if again, err := ParseConnect(enc); err != nil || again != connect {
 			t.Errorf("%+v came back as %+v, %v", connect, again, err)
@@ -175,7 +175,7 @@ func FuzzFirstMessage(f *testing.F) {
 	})
 }
 
-// checkTCP reads what a client of port 7148 may write: handshake, frames, numbers.
+// checkTCP runs every decoder of port 7148 on data.
 func checkTCP(t *testing.T, data []byte) {
 	t.Helper()
 	var h TCPHandshake

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestJSONTakesLittleMemory has the inputs that make encoding/json take more than its input would suggest.
+// These inputs make encoding/json allocate far more than their size.
 func TestJSONTakesLittleMemory(t *testing.T) {
 	for _, s := range []string{
 		`{"a":` + strings.Repeat("[", maxDepth-1) + `"]]]["` + strings.Repeat("]", maxDepth-1) + "}",

@@ -14,17 +14,17 @@ import (
 const MaxRegistration = 64 << 10
 
 var (
-	// ErrBareText says that the connection begins with text that is not JSON, as builders of July 2021 register.
+	// ErrBareText means that the backend registered with plain text, as Hathora builders of July 2021 do.
 	ErrBareText = errors.New("bare-text registration is not supported")
-	// ErrNotRegistration says that the connection begins with neither a JSON object nor a frame.
+	// ErrNotRegistration means that the first bytes are neither a JSON object nor a frame.
 	ErrNotRegistration = errors.New("connection does not begin with a registration")
-	// ErrRegistrationTooBig says that the JSON goes on past MaxRegistration.
+	// ErrRegistrationTooBig means that the JSON exceeds MaxRegistration.
 	ErrRegistrationTooBig = errors.New("registration is longer than 64 KiB")
-	// ErrRegistration says that the JSON is malformed or that a field is missing or too long.
+	// ErrRegistration means that the JSON is malformed, or that a field is missing or too long.
 	ErrRegistration = errors.New("malformed registration")
 )
 
-// Registration is what a store says first. Unknown keys are ignored; only AppSecret is always there.
+// Registration is a store's first message. Only AppSecret is required, and unknown keys are ignored.
 type Registration struct {
 	AppID       string          `json:"appId,omitempty"` // server-sdk 0.4.1 only
 	AppSecret   string          `json:"appSecret"`
@@ -33,7 +33,7 @@ type Registration struct {
 	AuthInfo    json.RawMessage `json:"authInfo,omitempty"`
 }
 
-// maxDepth is how deep JSON from a stranger may be nested. The decoder takes memory for each level.
+// maxDepth limits the nesting of untrusted JSON, because the decoder allocates for each level.
 const maxDepth = 32
 
 // RegistrationScanner finds the end of a registration that arrives in pieces, looking at each byte once. The zero
@@ -44,10 +44,10 @@ type RegistrationScanner struct {
 	text  quoting
 }
 
-// quoting knows which bytes of JSON stand within a string.
+// quoting tracks whether a JSON scanner is inside a string.
 type quoting struct{ inString, escaped bool }
 
-// structural takes the next byte and says whether it may be a bracket.
+// structural consumes the next byte and reports whether it is outside a string.
 func (q *quoting) structural(c byte) bool {
 	switch {
 	case q.escaped:
@@ -63,7 +63,7 @@ func (q *quoting) structural(c byte) bool {
 	return false
 }
 
-// tooDeep says whether JSON is nested deeper than maxDepth.
+// tooDeep reports whether the JSON is nested deeper than maxDepth.
 func tooDeep(text []byte) bool {
 	var q quoting
 	depth := 0
@@ -83,8 +83,8 @@ func tooDeep(text []byte) bool {
 	return false
 }
 
-// Scan looks at b, which begins with the registration and holds at least what b held at the call before. n is the size
-// of the JSON, so that b[n:] is the first frame; 0 when more bytes are needed. Braces within strings do not count.
+// Scan returns the size of the registration at the start of b, or 0 if it is incomplete. Each call must pass the bytes of
+// the previous call plus any new ones.
 func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 	if s.pos == 0 && len(b) > 0 && b[0] != '{' {
 		if b[0] > ' ' && b[0] < 0x7f {
@@ -111,18 +111,18 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 	return 0, nil
 }
 
-// ScanRegistration is RegistrationScanner for a b that is whole, or short enough to be looked at again.
+// ScanRegistration scans b with a new RegistrationScanner.
 func ScanRegistration(b []byte) (n int, err error) {
 	var s RegistrationScanner
 	return s.Scan(b)
 }
 
-// ParseRegistration reads the JSON that ScanRegistration found. What it returns does not alias text.
+// ParseRegistration parses the JSON that ScanRegistration found. The result does not alias text.
 func ParseRegistration(text []byte) (Registration, error) {
 	if len(text) > MaxRegistration {
 		return Registration{}, ErrRegistrationTooBig
 	}
-	if !utf8.Valid(text) { // the decoder would make three bytes of each bad one
+	if !utf8.Valid(text) { // the decoder would expand each invalid byte to three
 		return Registration{}, fmt.Errorf("%w: not UTF-8", ErrRegistration)
 	}
 	if tooDeep(text) {
@@ -152,7 +152,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 	return r, nil
 }
 
-// jsonFault says what is wrong without repeating the text, which holds a secret.
+// jsonFault describes a JSON error without quoting the input, which contains a secret.
 func jsonFault(err error) string {
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
@@ -165,7 +165,7 @@ func jsonFault(err error) string {
 	return "not JSON"
 }
 
-// Append appends the registration as the SDKs write it: compact, keys in their order, nothing after it.
+// Append appends the registration byte for byte as the Hathora SDKs write it.
 func (r *Registration) Append(dst []byte) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)

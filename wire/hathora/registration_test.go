@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// goldenRegistration is what server-sdk 0.5.1 writes, all 85 bytes of it.
+// goldenRegistration is the registration of server-sdk 0.5.1.
 const goldenRegistration = `{"appSecret":"s3cr3t","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"}}}`
 
 func TestRegistrationsOfEverySender(t *testing.T) {

@@ -9,18 +9,18 @@ import (
 // MaxUVarint is the largest value that bin-serde can write.
 const MaxUVarint = 1<<42 - 1
 
-// maxUVarintBytes allows forms that are longer than they need be, as the original reader does, but not endless ones.
+// maxUVarintBytes limits non-minimal encodings, which bin-serde accepts.
 const maxUVarintBytes = 8
 
 // Errors of every decoder in this package.
 var (
 	ErrShort    = errors.New("frame ends within a field")
-	ErrTrailing = errors.New("frame goes on after its last field")
+	ErrTrailing = errors.New("frame has trailing bytes")
 	ErrType     = errors.New("frame has an unknown type")
 	ErrTooBig   = errors.New("frame or one of its fields is too big")
 )
 
-// AppendUVarint appends v, at most MaxUVarint: beyond it panics, as the original throws.
+// AppendUVarint appends v. It panics if v exceeds MaxUVarint.
 func AppendUVarint(dst []byte, v uint64) []byte {
 	if v > MaxUVarint {
 		panic("hathora: UVarint beyond 42 bits")
@@ -76,8 +76,8 @@ func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(AppendUVarint(dst, uint64(len(s))), s...)
 }
 
-// String reads a String of at most max bytes from the beginning of b; s aliases b. n is the size of length and bytes,
-// 0 when more bytes are needed. A length above max is ErrTooBig as soon as it is there.
+// String reads a String from the start of b. s aliases b. n is the encoded size, or 0 if b is incomplete. A length above max
+// returns ErrTooBig immediately.
 func String(b []byte, max int) (s []byte, n int, err error) {
 	size, k, err := UVarint(b)
 	if k == 0 {

@@ -38,7 +38,7 @@ type StoreFrame struct {
 	Data  []byte
 }
 
-// AppendNewState appends NEW_STATE with the body of the create request as it came.
+// AppendNewState appends NEW_STATE with the unmodified body of the create request.
 func AppendNewState(dst []byte, state wire.RoomID, user string, data []byte) []byte {
 	return appendStore(dst, NewState, state, user, data)
 }
@@ -86,7 +86,7 @@ func appendStore(dst []byte, kind byte, state wire.RoomID, user string, data []b
 	return seal(append(dst, data...), start)
 }
 
-// seal writes the length of the frame that began at start. A frame beyond MaxFrame is a bug of the caller.
+// seal writes the length prefix of the frame at start. It panics if the frame exceeds MaxFrame.
 func seal(dst []byte, start int) []byte {
 	if len(dst)-start > MaxFrame {
 		panic(fmt.Sprintf("hathora: frame of %d bytes", len(dst)-start))
@@ -95,8 +95,8 @@ func seal(dst []byte, start int) []byte {
 	return dst
 }
 
-// FrameSize is the size of the whole frame that begins with b, its length field included; 0 when b has fewer than 4
-// bytes. With it frames can be skipped without holding them. At or above 16 MiB it is ErrTooBig.
+// FrameSize returns the total size of the frame at the start of b, or 0 if b has fewer than 4 bytes. It returns ErrTooBig
+// for 16 MiB or more.
 func FrameSize(b []byte) (int, error) {
 	if len(b) < 4 {
 		if len(b) > 0 && b[0] != 0 {
@@ -111,9 +111,8 @@ func FrameSize(b []byte) (int, error) {
 	return int(n), nil
 }
 
-// SplitFrame finds the first frame in b, for ports 7147 and 7148 in both directions. n is how many bytes of b it takes
-// and body what follows its length, which may be empty; n == 0 means that more bytes are needed (FrameSize tells how
-// many in all). A frame of more than max bytes in all is ErrTooBig as soon as its length is there.
+// SplitFrame returns the body and total length of the first frame in b, for ports 7147 and 7148. The length is 0 if the
+// frame is incomplete. A length prefix above max returns ErrTooBig immediately.
 func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	n, err = FrameSize(b)
 	if err != nil {
@@ -186,7 +185,7 @@ func decodeStore(body []byte, hasData bool) (StoreFrame, error) {
 func (f *StoreFrame) decodeUser(b []byte) (rest []byte, err error) {
 	user, n, err := String(b, len(b))
 	if err != nil {
-		return nil, ErrShort // a length that the frame does not have
+		return nil, ErrShort // the length exceeds the frame
 	}
 	if n == 0 {
 		return nil, ErrShort

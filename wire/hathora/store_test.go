@@ -123,8 +123,8 @@ func TestStoreFramesRefused(t *testing.T) {
 		{"01 0123456789abcdef 016100", ErrTrailing, ErrTrailing},
 		{"01 0123456789abcdef ffffffffff7f", ErrShort, ErrShort},
 		{"01 0123456789abcdef ffffffffffffffffffff7f", ErrShort, ErrShort},
-		{"01 0123456789abcdef 80800161", nil, nil}, // longer than need be, as the original reader allows
-		{"00 0123456789abcdef 03eda080", nil, nil}, // a lone surrogate (vector 28): not UTF-8, and taken
+		{"01 0123456789abcdef 80800161", nil, nil}, // non-minimal length, which bin-serde accepts
+		{"00 0123456789abcdef 03eda080", nil, nil}, // a lone surrogate is accepted
 	}
 	for _, c := range cases {
 		if _, err := DecodeFromStore(unhex(c.body)); !errors.Is(err, c.from) {
@@ -267,7 +267,7 @@ func TestGoldenNumbers(t *testing.T) {
 	AppendUVarint(nil, MaxUVarint+1)
 }
 
-// TestMatchmakerVectors: the matchmaker's messages are built from the same parts, so their bytes check these.
+// Hathora's matchmaker uses the same encoding, so its messages serve as test vectors.
 func TestMatchmakerVectors(t *testing.T) {
 	find := append(AppendUVarint(AppendString(nil, token), 2), 0x0a)
 	if got := hex.EncodeToString(find); got != tokenHx+"020a" {
