@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// An anonymous id is 12 random characters and 6 of a MAC over them; a nickname's
-// id is 13 random characters, so that none is ever taken for the other.
+// An anonymous ID has 12 random characters and a MAC of 6. A nickname ID has 13 random characters, so the two kinds never
+// collide.
 const (
 	anonymousRandom = 12
 	anonymousMAC    = 6
 	nicknameRandom  = 13
 
-	// Separator joins the words of a name where nothing else is said.
+	// Separator is the default separator between the words of a name.
 	Separator = "-"
 )
 
@@ -27,7 +27,7 @@ func randomID(n int) string {
 	out := make([]byte, 0, n)
 	var b [32]byte
 	for len(out) < n {
-		_, _ = rand.Read(b[:]) // crypto/rand never fails: it ends the process instead
+		_, _ = rand.Read(b[:]) // never returns an error
 		for _, c := range b {
 			if c < 252 && len(out) < n { // 252 = 7*36: every character equally likely
 				out = append(out, base36[c%36])
@@ -37,8 +37,7 @@ func randomID(n int) string {
 	return string(out)
 }
 
-// sign computes what belongs to the random part of an anonymous id: its MAC and
-// the number that its name is drawn with.
+// sign derives the MAC and the name seed from the random part of an anonymous ID.
 func (p *Providers) sign(random string) (mac [anonymousMAC]byte, draw uint64) {
 	h := hmac.New(sha256.New, p.cfg.MACKey[:])
 	_, _ = h.Write([]byte("trunkline anonymous id 1\x00"))
@@ -52,16 +51,14 @@ func (p *Providers) sign(random string) (mac [anonymousMAC]byte, draw uint64) {
 	return mac, binary.BigEndian.Uint64(sum[8:])
 }
 
-// newAnonymous makes a new anonymous identity.
 func (p *Providers) newAnonymous(separator string) Identity {
 	random := randomID(anonymousRandom)
 	mac, draw := p.sign(random)
-	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: drawName(draw, separator)}
+	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: nameFromSeed(draw, separator)}
 }
 
-// Anonymous returns the identity behind an anonymous id, the words of its name
-// joined with the separator; false if the id was not made with this key. Nothing
-// is stored for it: the name is a function of the id.
+// Anonymous returns the identity of an anonymous ID, and reports whether its MAC is valid. The name is derived from the ID,
+// so anonymous users need no storage.
 func (p *Providers) Anonymous(id, separator string) (Identity, bool) {
 	if len(id) != anonymousRandom+anonymousMAC {
 		return Identity{}, false
@@ -70,11 +67,11 @@ func (p *Providers) Anonymous(id, separator string) (Identity, bool) {
 	if subtle.ConstantTimeCompare(mac[:], []byte(id[anonymousRandom:])) != 1 {
 		return Identity{}, false
 	}
-	return Identity{Type: TypeAnonymous, ID: id, Name: drawName(draw, separator)}, true
+	return Identity{Type: TypeAnonymous, ID: id, Name: nameFromSeed(draw, separator)}, true
 }
 
-// drawName turns a number into adjective, colour and animal.
-func drawName(draw uint64, separator string) string {
+// nameFromSeed maps a seed to an adjective, a colour and an animal.
+func nameFromSeed(draw uint64, separator string) string {
 	words := []string{adjectives[draw%uint64(len(adjectives))], "", ""}
 	draw /= uint64(len(adjectives))
 	words[1] = colours[draw%uint64(len(colours))]

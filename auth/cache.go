@@ -5,23 +5,20 @@ import (
 	"sync"
 )
 
-// cached is a checked token without the token itself.
+// cached holds the claims and the signing key of a verified token.
 type cached struct {
 	verified Verified
 	kid      string
 	key      [ed25519.PublicKeySize]byte
 }
 
-// slot is one place of the cache.
 type slot struct {
 	sum  [32]byte
-	used bool // since the hand passed last
+	used bool // since the last eviction scan
 	cached
 }
 
-// tokenCache remembers a bounded number of checked tokens by their SHA-256. When
-// it is full, a hand goes round and takes the place of the first token that was
-// not used since it came by last.
+// tokenCache is a bounded cache of verified tokens, keyed by SHA-256. It evicts with the CLOCK algorithm.
 type tokenCache struct {
 	max int
 
@@ -35,7 +32,6 @@ func newTokenCache(max int) *tokenCache {
 	return &tokenCache{max: max, index: make(map[[32]byte]int)}
 }
 
-// get returns a copy of the token's entry.
 func (c *tokenCache) get(sum [32]byte) (cached, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +43,7 @@ func (c *tokenCache) get(sum [32]byte) (cached, bool) {
 	return c.slots[i].cached, true
 }
 
-// put remembers the token, in place of another when the cache is full.
+// put adds a token, and evicts another if the cache is full.
 func (c *tokenCache) put(sum [32]byte, e cached) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,7 +65,7 @@ func (c *tokenCache) put(sum [32]byte, e cached) {
 	c.hand = (c.hand + 1) % len(c.slots)
 }
 
-// drop forgets the token; the last slot takes its place.
+// drop removes a token and moves the last entry into its slot.
 func (c *tokenCache) drop(sum [32]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,17 +1,11 @@
-// Package auth answers one question: who may.
+// Package auth authenticates users.
 //
-// It makes and checks the tokens that clients carry ([Tokens]), turns the four
-// ways to log in (anonymous, nickname, google, any OpenID issuer) into an
-// [Identity] ([Providers]), reads the login configuration that backends register
-// ([LoginConfig]) and handles app secrets ([Secret]).
+// [Providers] turns an anonymous, nickname, Google or OIDC login into an [Identity]. [Tokens] issues and verifies the tokens
+// that clients present. [LoginConfig] lists the login methods of an app.
 //
-// It refuses: a token without exp or aud, signed with anything but EdDSA by a key
-// that it is told of (a node's, or one of the app in aud), valid for longer than
-// allowed, or larger than [MaxToken], before it parses it; an issuer that answers slowly,
-// with more than 64 KiB, with a redirect, or from a loopback or link-local
-// address that the operator did not list.
+// A token must have exp and aud, fit in [MaxToken], and be signed with EdDSA by a known key. An issuer must respond
+// promptly, with at most 64 KiB and without redirects. Issuers at private addresses are rejected unless the operator allows
+// them.
 //
-// It knows no socket of a client, no table and no log of the cluster: app ids are
-// 64 lowercase hexadecimal digits in text, keys are handed in. It starts no
-// goroutine. Package auth/logins keeps who has logged in.
+// The package knows nothing of client connections or the cluster. It starts no goroutines.
 package auth

@@ -21,14 +21,11 @@ const (
 	fetchTimeout = 5 * time.Second
 )
 
-// fetcher gets small documents from issuers. It follows no redirect, uses no
-// proxy, takes at most 64 KiB, and reaches neither private networks nor plain
-// HTTP, except for the hosts that the operator listed. The
-// address is checked when it is dialled, so a name that resolves to something
-// else the second time gains nothing.
+// fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Private addresses and plain HTTP
+// require an allowed host. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
 	allowed map[string]bool // host:port
-	timeout time.Duration   // for everything that one key set takes
+	timeout time.Duration   // for all requests of one key set
 	strict  *http.Client
 	listed  *http.Client
 }
@@ -70,26 +67,26 @@ func newClient(control func(network, address string, c syscall.RawConn) error) *
 	}
 }
 
-// refusePrivate refuses to dial addresses that are not on the public internet. Backends choose the issuers, and could otherwise
-// make the node send requests to its private network or to the metadata service of its cloud.
+// refusePrivate rejects addresses outside the public internet. Backends choose the issuers, and could otherwise reach the
+// node's private network or cloud metadata service.
 func refusePrivate(_, address string, _ syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
-		return fmt.Errorf("dial %q: not an address", capped(address))
+		return fmt.Errorf("dial %q: invalid address", truncateForLog(address))
 	}
 	if isPrivate(at.Addr()) {
-		return fmt.Errorf("dial %s: private addresses are refused unless listed (--issuer-hosts)", at)
+		return fmt.Errorf("dial %s: private address; allow the host with --issuer-hosts", at)
 	}
 	return nil
 }
 
-// Address ranges that carry an IPv4 address inside.
+// These IPv6 ranges embed an IPv4 address.
 var (
 	nat64     = netip.MustParsePrefix("64:ff9b::/96")
 	sixToFour = netip.MustParsePrefix("2002::/16")
 )
 
-// reserved are more ranges that are not public. The methods of netip.Addr do not cover them.
+// reserved lists the non-public ranges that the methods of netip.Addr miss.
 var reserved = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"), // carrier-grade NAT, Tailscale, metadata of Alibaba Cloud
@@ -111,11 +108,10 @@ func isPrivate(ip netip.Addr) bool {
 		slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// get fetches a document. The caller's context bounds the whole of it.
 func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	u, err := url.Parse(address)
 	if err != nil {
-		return nil, errors.New("not a web address")
+		return nil, errors.New("invalid URL")
 	}
 	host, port := strings.ToLower(u.Hostname()), u.Port()
 	if port == "" {
@@ -128,11 +124,11 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	if f.allowed[net.JoinHostPort(host, port)] {
 		client = f.listed
 	} else if u.Scheme != "https" {
-		return nil, errors.New("plain HTTP is refused unless the host is listed")
+		return nil, errors.New("plain HTTP requires the host to be listed in --issuer-hosts")
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, errors.New("not a web address")
+		return nil, errors.New("invalid URL")
 	}
 	req.Header.Set("Accept", "application/json")
 	resp, err := client.Do(req)
@@ -148,13 +144,12 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 		return nil, err
 	}
 	if len(body) > maxKeySet {
-		return nil, fmt.Errorf("more than %d bytes", maxKeySet)
+		return nil, fmt.Errorf("response exceeds %d bytes", maxKeySet)
 	}
 	return body, nil
 }
 
-// keySet fetches the keys of an issuer, asking its discovery document where they
-// are if no address is given.
+// keySet fetches the keys of an issuer. If address is empty, it reads the URL from the discovery document.
 func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
@@ -168,7 +163,7 @@ func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[strin
 			JWKS   string `json:"jwks_uri"`
 		}
 		if json.Unmarshal(raw, &doc) != nil || doc.Issuer != issuer || checkURL(doc.JWKS) != nil {
-			return nil, errors.New("the discovery document names another issuer or no key set")
+			return nil, errors.New("discovery document has the wrong issuer or no jwks_uri")
 		}
 		address = doc.JWKS
 	}

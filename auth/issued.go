@@ -11,14 +11,14 @@ import (
 
 const (
 	maxRoom = 64
-	// maxData is how much data a token may carry for the backend.
+	// maxData is the maximum size of a token's data claim.
 	maxData = 1 << 10
-	// maxCachedData bounds the data of a token that is remembered, since many are.
+	// maxCachedData is the maximum size of the data claim in a cached token.
 	maxCachedData = 128
 )
 
-// appKey finds the key that a token of an app's own server was signed with. Nodes do not read a kid there. An app has at most
-// a few secrets, so each of their keys is tried; the parser itself tries the last one.
+// appKey returns the key that signed a token from an app's own server. An app has few secrets, so appKey ignores kid and
+// tries each key. The parser verifies the last one.
 func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return nil, RefusedClaims
@@ -37,7 +37,7 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 	return keys[last], nil
 }
 
-// stillValid reports whether the key of a remembered token is still one of the node's or the app's.
+// stillValid reports whether the signing key of a cached token is still trusted.
 func (t *Tokens) stillValid(e *cached) bool {
 	if e.kid != "" {
 		key, ok := t.cfg.Public(e.kid)

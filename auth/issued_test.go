@@ -24,20 +24,20 @@ func newAppRig(t testing.TB) *appRig {
 		return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize))
 	}
 	rig := &appRig{newTokenRig(t, nil), key(1), key(2), key(3)}
-	rig.know(testApp, rig.first, rig.second)
-	rig.know(otherApp, rig.other)
+	rig.setKeys(testApp, rig.first, rig.second)
+	rig.setKeys(otherApp, rig.other)
 	return rig
 }
 
-// know makes these the keys of an app's secrets.
-func (r *appRig) know(app string, keys ...ed25519.PrivateKey) {
+// setKeys sets the public keys of an app.
+func (r *appRig) setKeys(app string, keys ...ed25519.PrivateKey) {
 	r.apps[app] = nil
 	for _, key := range keys {
 		r.apps[app] = append(r.apps[app], key.Public().(ed25519.PublicKey))
 	}
 }
 
-// claims returns those of a good token, changed by pairs of name and value; nil removes one.
+// claims returns valid claims with the given name-value pairs applied. A nil value removes a claim.
 func (r *appRig) claims(changes ...any) map[string]any {
 	c := map[string]any{"sub": "ann", "aud": testApp, "exp": r.clock.now.Add(time.Hour).Unix()}
 	for i := 0; i < len(changes); i += 2 {
@@ -125,15 +125,15 @@ func TestTokensOfARemovedSecretAreRefused(t *testing.T) {
 	}
 	verify(first, nil)
 	verify(second, nil)
-	rig.know(testApp, rig.second)
-	verify(first, RefusedKey)       // it was remembered
-	verify(first, RefusedSignature) // it is no longer
+	rig.setKeys(testApp, rig.second)
+	verify(first, RefusedKey)       // from the cache
+	verify(first, RefusedSignature) // evicted from the cache
 	verify(second, nil)
 	delete(rig.apps, testApp)
 	verify(second, RefusedKey)
 }
 
-// Many tokens are remembered, so those with much data are checked each time.
+// The cache holds many tokens, so large tokens are verified each time.
 func TestTokensWithMuchDataAreNotRemembered(t *testing.T) {
 	rig := newAppRig(t)
 	token := []byte(forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))

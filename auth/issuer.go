@@ -16,35 +16,35 @@ import (
 )
 
 const (
-	keysFresh    = time.Hour      // after which a new set is asked for
-	keysUsable   = 24 * time.Hour // how long the last good set is used
-	fetchEvery   = time.Minute    // one fetch per issuer
-	maxRemember  = 1024           // issuers; their keys take 64 MiB at most, mostly far less
-	fetchesPerS  = 10             // over all issuers
-	appBurst     = 2 * maxIssuers // fetches and new issuers of one app; one more each second
-	maxIDTokenIn = 24 * time.Hour // how far ahead an exp may lie
+	keysFresh        = time.Hour      // age at which a key set is refreshed
+	keysUsable       = 24 * time.Hour // how long the last good set is used
+	fetchEvery       = time.Minute    // one fetch per issuer
+	maxCachedIssuers = 1024           // issuers; their keys use at most 64 MiB
+	fetchesPerS      = 10             // over all issuers
+	appBurst         = 2 * maxIssuers // fetches and new issuers per app; refills at one per second
+	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )
 
-// source says who may have issued an identity token, for whom, and where the
-// keys are ("": ask the first name's discovery document).
+// source lists the accepted issuer names and audiences of an ID token, and the URL of the keys. An empty URL selects OIDC
+// discovery.
 type source struct {
 	app      string
 	names    []string
 	audience []string
 	keys     string
-	pinned   bool // never forgotten to make room for others
+	pinned   bool // never evicted
 }
 
 // issuer is the key set of one source.
 type issuer struct {
 	mu        sync.Mutex
 	keys      map[string]issuerKey
-	fetched   time.Time     // when keys were fetched; zero: never
-	attempted time.Time     // when a fetch was begun last; zero: never
-	fetching  chan struct{} // closed when the fetch under way has ended; nil: none
+	fetched   time.Time     // time of the last successful fetch
+	attempted time.Time     // start of the last fetch
+	fetching  chan struct{} // closed when the current fetch ends; nil when idle
 }
 
-// issuers remembers the key sets of a bounded number of issuers.
+// issuers caches the key sets of a bounded number of issuers.
 type issuers struct {
 	clock   func() time.Time
 	log     *slog.Logger
@@ -56,7 +56,7 @@ type issuers struct {
 
 	mu    sync.Mutex
 	known map[string]*issuer
-	order []string // by their last use, the oldest first
+	order []string // least recently used first
 	apps  map[string]*rate.Limiter
 }
 
@@ -78,13 +78,12 @@ func newIssuers(cfg ProvidersConfig) *issuers {
 	}
 }
 
-// idClaims are those read from an identity token.
 type idClaims struct {
 	jwt.RegisteredClaims
 	Party         string `json:"azp"`
 	Name          string `json:"name"`
 	Email         string `json:"email"`
-	EmailVerified any    `json:"email_verified"` // some issuers write text
+	EmailVerified any    `json:"email_verified"` // some issuers send a string
 	Nonce         string `json:"nonce"`
 	Locale        string `json:"locale"`
 	Picture       string `json:"picture"`
@@ -103,8 +102,8 @@ func (c *idClaims) identity(kind, prefix string) Identity {
 	return id
 }
 
-// hasNonce reports whether the client's nonce belongs to the token. If the token has 64 hex digits, they are the SHA-256 of the client's
-// nonce. That proves that the client requested the token, since the nonce itself is not in it.
+// hasNonce reports whether the client's nonce matches the token. A nonce claim of 64 hex digits is the SHA-256 of the nonce.
+// That form proves that the client requested the token.
 func (c *idClaims) hasNonce(nonce string) bool {
 	if hash, err := hex.DecodeString(c.Nonce); err == nil && len(hash) == sha256.Size {
 		sum := sha256.Sum256([]byte(nonce))
@@ -122,7 +121,7 @@ func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (
 	var c idClaims
 	_, err := s.parser.ParseWithClaims(token, &c, func(t *jwt.Token) (any, error) {
 		kid, _ := t.Header["kid"].(string)
-		// Cheap checks first: nothing is fetched for a token that cannot be good.
+		// Check the claims first, so that an invalid token causes no fetch.
 		if _, critical := t.Header["crit"]; critical || !s.acceptable(&c, src) {
 			return nil, ErrCredential
 		}
@@ -145,24 +144,23 @@ func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (
 	return &c, nil
 }
 
-// acceptable checks issuer, audience, subject and how long the token is valid.
+// acceptable reports whether the issuer, audience, subject and lifetime are valid.
 func (s *issuers) acceptable(c *idClaims, src source) bool {
 	if !slices.Contains(src.names, c.Issuer) || c.Subject == "" || len(c.Subject) > maxID-33 {
 		return false
 	}
-	if c.ExpiresAt == nil || c.ExpiresAt.Sub(s.clock()) > maxIDTokenIn+Leeway {
+	if c.ExpiresAt == nil || c.ExpiresAt.Sub(s.clock()) > maxIDTokenTTL+Leeway {
 		return false
 	}
 	accepted := func(client string) bool { return slices.Contains(src.audience, client) }
 	if !slices.ContainsFunc(c.Audience, accepted) {
 		return false
 	}
-	// A token for several must say for whom it was made.
+	// A token with several audiences must name its authorized party.
 	return len(c.Audience) == 1 || accepted(c.Party)
 }
 
-// key returns the issuer's key of that name, fetching the set when it is old or
-// does not have it, at most once a minute.
+// key returns the issuer's key with the given kid. It refreshes a stale or incomplete key set at most once a minute.
 func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, error) {
 	if !s.knows(src) && !s.allow(src.app) {
 		return issuerKey{}, ErrUnavailable
@@ -203,7 +201,7 @@ func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, e
 	}
 }
 
-// find returns the key of that name; a token without one may use the only key.
+// find returns the key with the given kid. An empty kid matches if the set has only one key.
 func (is *issuer) find(kid string) (issuerKey, bool) {
 	if kid == "" && len(is.keys) == 1 {
 		for _, key := range is.keys {
@@ -214,14 +212,13 @@ func (is *issuer) find(kid string) (issuerKey, bool) {
 	return key, ok
 }
 
-// refresh fetches the set once. A client that gives up does not spoil the fetch
-// for those who wait for it.
+// refresh fetches the key set once. It ignores the cancellation of ctx, because other logins may wait for the result.
 func (s *issuers) refresh(ctx context.Context, is *issuer, src source) {
 	s.fetches.Add(1)
 	keys, err := s.fetch.keySet(context.WithoutCancel(ctx), src.names[0], src.keys)
 	if err != nil {
 		s.failed.Add(1)
-		s.log.Warn("cannot fetch the keys of an issuer", "issuer", capped(src.names[0]), "err", capped(err.Error()))
+		s.log.Warn("cannot fetch the keys of an issuer", "issuer", truncateForLog(src.names[0]), "err", truncateForLog(err.Error()))
 	}
 	is.mu.Lock()
 	defer is.mu.Unlock()
@@ -232,14 +229,14 @@ func (s *issuers) refresh(ctx context.Context, is *issuer, src source) {
 	is.fetching = nil
 }
 
-// allow limits the fetches and the new issuers of an app. Its backends choose the issuers, and could otherwise push out those of other
-// apps and use up all fetches.
+// allow rate-limits the fetches and new issuers of an app. Otherwise one app could evict the issuers of other apps and
+// exhaust the fetch budget.
 func (s *issuers) allow(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	limit := s.apps[app]
 	if limit == nil {
-		if len(s.apps) >= maxRemember {
+		if len(s.apps) >= maxCachedIssuers {
 			clear(s.apps)
 		}
 		limit = rate.NewLimiter(1, appBurst)
@@ -256,7 +253,7 @@ func (s *issuers) knows(src source) bool {
 	return s.known[src.name()] != nil
 }
 
-// issuer returns the key set of a source. The one that was used least recently makes room.
+// issuer returns the key set of a source. If the cache is full, it evicts the least recently used one.
 func (s *issuers) issuer(src source) *issuer {
 	name := src.name()
 	s.mu.Lock()
@@ -267,7 +264,7 @@ func (s *issuers) issuer(src source) *issuer {
 		}
 		return is
 	}
-	if len(s.order) >= maxRemember {
+	if len(s.order) >= maxCachedIssuers {
 		delete(s.known, s.order[0])
 		s.order = slices.Delete(s.order, 0, 1)
 	}

@@ -48,7 +48,7 @@ func TestGoogle(t *testing.T) {
 			t.Errorf("an e-mail that is verified: %+v, %v", got, err)
 		}
 	}
-	// Without the claim, Entra ID puts whatever address a tenant wrote into the token.
+	// Entra ID copies any address that a tenant enters into the token.
 	for _, unverified := range []any{nil, false, "false", "yes", 1} {
 		if got, err := rig.google(sign("email_verified", unverified)); err != nil || got.Email != "" {
 			t.Errorf("an e-mail that is not verified: %+v, %v", got, err)
@@ -237,7 +237,7 @@ func TestBadKeySets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := newTestIssuer(t) // with keys that would do
+	elsewhere := newTestIssuer(t) // serves valid keys
 	for name, answer := range map[string]http.HandlerFunc{
 		"empty":          raw(""),
 		"not JSON":       raw("<html>"),
@@ -361,7 +361,7 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 	// A name that resolves to loopback is caught when it is dialled.
 	f := newFetcher(nil)
 	for _, address := range []string{"https://localhost:1/", "https://127.0.0.1:1/", "https://[::1]:1/"} {
-		if _, err := f.get(context.Background(), address); err == nil || !strings.Contains(err.Error(), "refused unless listed") {
+		if _, err := f.get(context.Background(), address); err == nil || !strings.Contains(err.Error(), "private address") {
 			t.Errorf("%s: %v", address, err)
 		}
 	}
@@ -432,7 +432,7 @@ func TestOneFetchForMany(t *testing.T) {
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := rig.Login(gone, LoginRequest{Method: TypeGoogle, Config: LoginConfig{Google: []string{"client"}}, IDToken: token}); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("one who does not wait: %v", err)
+		t.Errorf("cancelled login: %v", err)
 	}
 	close(release)
 	for range cap(results) {
@@ -449,10 +449,10 @@ func TestIssuersAreBounded(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	google := rig.issuers.issuer(source{names: googleIssuers, keys: "g", pinned: true})
 	first := rig.issuers.issuer(source{names: []string{"0"}})
-	for i := range 2 * maxRemember {
+	for i := range 2 * maxCachedIssuers {
 		rig.issuers.issuer(source{names: []string{fmt.Sprint(i)}})
 	}
-	if n := len(rig.issuers.known); n != maxRemember+1 {
+	if n := len(rig.issuers.known); n != maxCachedIssuers+1 {
 		t.Errorf("%d issuers remembered", n)
 	}
 	if rig.issuers.issuer(source{names: googleIssuers, keys: "g", pinned: true}) != google {
@@ -463,12 +463,11 @@ func TestIssuersAreBounded(t *testing.T) {
 	}
 }
 
-// An app that names new issuers all the time must not make the node forget those of others: their keys would have to be fetched
-// again, and fetches are limited.
+// Fetches are rate-limited, so one app's new issuers must not evict the issuers of other apps.
 func TestIssuerInUseIsNotForgotten(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	used := rig.issuers.issuer(source{names: []string{"used"}})
-	for i := range 2 * maxRemember {
+	for i := range 2 * maxCachedIssuers {
 		rig.issuers.issuer(source{names: []string{fmt.Sprint(i)}})
 		if rig.issuers.issuer(source{names: []string{"used"}}) != used {
 			t.Fatalf("forgotten after %d others", i+1)
@@ -496,7 +495,7 @@ func TestAppWithNewIssuersStopsNoOther(t *testing.T) {
 	}
 }
 
-// With more issuers than the node remembers, most logins would wait for a fetch, and fail once there are more than 10 a second.
+// A small cache would make most logins wait for a fetch, and fetches are limited to 10 per second.
 func TestIssuersOfManyAppsAreRemembered(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	var first [1000]*issuer

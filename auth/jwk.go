@@ -12,17 +12,16 @@ import (
 	"math/big"
 )
 
-// maxKeys is how many keys of one set are looked at.
+// maxKeys is the maximum number of keys read from one set.
 const maxKeys = 64
 
-// issuerKey is one public key of an issuer with the one algorithm it may be used
-// with. The algorithm comes from the key, never from a token.
+// issuerKey is a public key of an issuer and its algorithm. The algorithm comes from the key, never from a token.
 type issuerKey struct {
 	public crypto.PublicKey
 	alg    string
 }
 
-// jwk is the part of RFC 7517 that is read.
+// jwk is the supported subset of a JSON Web Key (RFC 7517).
 type jwk struct {
 	Kty string `json:"kty"`
 	Use string `json:"use"`
@@ -35,8 +34,7 @@ type jwk struct {
 	Y   string `json:"y"`
 }
 
-// parseKeys reads a key set. Keys of unknown kinds, of another use or that are
-// too weak are skipped; a set without a single usable key is an error.
+// parseKeys parses a key set, and skips unsupported and weak keys. It returns an error if no usable key remains.
 func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	var set struct {
 		Keys []jwk `json:"keys"`
@@ -55,13 +53,12 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("the key set has no key that can be used")
+		return nil, errors.New("the key set has no usable key")
 	}
 	return keys, nil
 }
 
-// key decodes the key. RSA keys are for RS256 unless they name RS384, RS512 or
-// PS256; a curve has one algorithm.
+// key decodes the key. An RSA key defaults to RS256, and may specify RS384, RS512 or PS256. Each curve has one algorithm.
 func (k *jwk) key() (issuerKey, bool) {
 	var key issuerKey
 	switch k.Kty + " " + k.Crv {

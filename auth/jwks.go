@@ -8,8 +8,7 @@ import (
 	"strconv"
 )
 
-// KeyID returns the kid of a node's key: the node's name, a dot, and how often
-// the node has started.
+// KeyID returns the kid of a node's key, in the form "node.boot".
 func KeyID(node string, boot uint64) string { return node + "." + strconv.FormatUint(boot, 10) }
 
 // JWKS returns the public keys by kid as a JSON Web Key Set (RFC 7517), ordered

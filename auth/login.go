@@ -17,33 +17,28 @@ const (
 	maxClients     = 64
 )
 
-// LoginConfig is which logins an app has. The zero value means that nobody configured anything: then
-// anonymous and nickname are on.
+// LoginConfig lists the login methods of an app. The zero value enables anonymous and nickname logins.
 type LoginConfig struct {
-	// Configured says that at least one login was named, even one that is not
-	// offered here.
-	Configured bool
-	// Anonymous and Nickname say whether those are on.
+	// Configured reports whether the configuration names any login method, including an unsupported one.
+	Configured          bool
 	Anonymous, Nickname bool
 	// Separator joins the words of an anonymous name.
 	Separator string
-	// Google has the accepted client ids; empty is off.
+	// Google lists the accepted client IDs. Empty disables Google logins.
 	Google []string
-	// OIDC has the custom issuers by name.
+	// OIDC maps names to custom issuers.
 	OIDC map[string]OIDCLogin
-	// Ignored says which parts could not be read and are off therefore, in
-	// sentences for the log.
+	// Ignored has one log message for each invalid part of the configuration. Those parts are disabled.
 	Ignored []string
 }
 
 // OIDCLogin is one custom OpenID issuer.
 type OIDCLogin struct {
-	// Issuer is the iss of its tokens, an https URL.
+	// Issuer is the expected iss claim, an https URL.
 	Issuer string
-	// Audience has the accepted client ids, at least one.
+	// Audience lists the accepted client IDs. It has at least one entry.
 	Audience []string
-	// JWKS is the address of its key set; empty asks the issuer's discovery
-	// document.
+	// JWKS is the URL of the key set. Empty selects OIDC discovery.
 	JWKS string
 }
 
@@ -61,7 +56,7 @@ func (c *LoginConfig) Enabled(method string) bool {
 	return ok
 }
 
-// NameSeparator returns what joins the words of the app's anonymous names.
+// NameSeparator returns the separator between the words of anonymous names.
 func (c *LoginConfig) NameSeparator() string {
 	if !c.Anonymous {
 		return Separator
@@ -69,7 +64,7 @@ func (c *LoginConfig) NameSeparator() string {
 	return c.Separator
 }
 
-// rawLogin is a configuration as it is registered.
+// rawLogin is the JSON form of a LoginConfig.
 type rawLogin struct {
 	Anonymous json.RawMessage `json:"anonymous"`
 	Nickname  json.RawMessage `json:"nickname"`
@@ -78,28 +73,28 @@ type rawLogin struct {
 	OIDC      json.RawMessage `json:"oidc"`
 }
 
-// named reports whether a key was there and does not say "off".
+// named reports whether a JSON key is present and enabled.
 func named(raw json.RawMessage) bool {
 	return len(raw) > 0 && !bytes.Equal(raw, []byte("null")) && !bytes.Equal(raw, []byte("false"))
 }
 
-// ParseLogin reads a login configuration as backends register it: the legacy
-// authInfo {"anonymous":{"separator"},"nickname":{},"google":{"clientId"}} and,
-// beyond it, "oidc":{name:{"issuer","clientId","jwks"}}. Empty input, null and {}
-// give the zero value; unknown keys are ignored. A part that cannot be read is
-// off and listed in Ignored: a mistake closes a login and never opens one. Only
-// what is no JSON object, or more than 1 MiB, is an error.
+// ParseLogin parses the login configuration that a backend registers. The format is Hathora's authInfo, extended by "oidc":
+//
+//	{"anonymous":{"separator"}, "nickname":{}, "google":{"clientId"}, "oidc":{name:{"issuer","clientId","jwks"}}}
+//
+// Empty input, null and {} return the zero value. Unknown keys are ignored. An invalid part is disabled and listed in
+// Ignored. The input must be a JSON object of at most 1 MiB.
 func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	raw = bytes.TrimSpace(raw)
 	if !named(raw) {
 		return LoginConfig{}, nil
 	}
 	if len(raw) > maxLoginConfig {
-		return LoginConfig{}, fmt.Errorf("login configuration: %d bytes are more than %d", len(raw), maxLoginConfig)
+		return LoginConfig{}, fmt.Errorf("login configuration: %d bytes exceed the limit of %d", len(raw), maxLoginConfig)
 	}
 	var in rawLogin
 	if err := json.Unmarshal(raw, &in); err != nil {
-		return LoginConfig{}, errors.New("login configuration: not a JSON object of logins")
+		return LoginConfig{}, errors.New("login configuration: expected a JSON object")
 	}
 	c := LoginConfig{Anonymous: named(in.Anonymous), Nickname: named(in.Nickname)}
 	c.Configured = c.Anonymous || c.Nickname || named(in.Google) || named(in.Email) || named(in.OIDC)
@@ -124,7 +119,7 @@ func (c *LoginConfig) parseAnonymous(raw json.RawMessage) {
 		Separator *string `json:"separator"`
 	}
 	c.Separator = Separator
-	// Anything but an object is taken as "on".
+	// A value other than an object enables the login with its defaults.
 	if json.Unmarshal(raw, &a) != nil || a.Separator == nil {
 		return
 	}
@@ -158,10 +153,10 @@ func parseClients(raw json.RawMessage) ([]string, error) {
 	if json.Unmarshal(raw, &one) == nil {
 		many = []string{one}
 	} else if json.Unmarshal(raw, &many) != nil {
-		return nil, errors.New("clientId must be text or a list of texts")
+		return nil, errors.New("clientId must be a string or a list of strings")
 	}
 	if len(many) == 0 || len(many) > maxClients || slices.Contains(many, "") {
-		return nil, fmt.Errorf("clientId must have 1 to %d entries, none empty", maxClients)
+		return nil, fmt.Errorf("clientId must have 1 to %d non-empty entries", maxClients)
 	}
 	return many, nil
 }
@@ -169,7 +164,7 @@ func parseClients(raw json.RawMessage) ([]string, error) {
 func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 	var in map[string]json.RawMessage
 	if json.Unmarshal(raw, &in) != nil {
-		c.ignore("oidc: not an object of issuers by name")
+		c.ignore("oidc: expected an object that maps names to issuers")
 		return
 	}
 	if len(in) > maxIssuers {
@@ -181,7 +176,7 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 			continue
 		}
 		if !isProviderName(name) {
-			c.ignore("oidc: %q is no name for an issuer (1 to 32 of a-z, 0-9 and -, not the name of another login)", capped(name))
+			c.ignore("oidc: invalid issuer name %q: use 1 to 32 of a-z, 0-9 and -, and avoid built-in login names", truncateForLog(name))
 			continue
 		}
 		login, err := parseIssuer(in[name])
@@ -203,7 +198,7 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 		JWKS     string          `json:"jwks"`
 	}
 	if err := json.Unmarshal(raw, &in); err != nil {
-		return OIDCLogin{}, errors.New("not an object with issuer and clientId")
+		return OIDCLogin{}, errors.New("expected an object with issuer and clientId")
 	}
 	clients, err := parseClients(in.ClientID)
 	if err != nil {
@@ -220,13 +215,13 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	return OIDCLogin{Issuer: in.Issuer, Audience: clients, JWKS: in.JWKS}, nil
 }
 
-// checkURL accepts absolute web addresses without user, fragment or oddities.
-// Whether plain HTTP is allowed depends on the host and is decided when fetching.
+// checkURL accepts absolute HTTP and HTTPS URLs without user or fragment. The fetcher decides whether a host may use plain
+// HTTP.
 func checkURL(s string) error {
 	u, err := url.Parse(s)
 	if err != nil || len(s) > 1024 || u.Host == "" || u.User != nil || u.Fragment != "" || u.Opaque != "" ||
 		u.Scheme != "https" && u.Scheme != "http" {
-		return errors.New("must be a web address of at most 1024 bytes, without user and fragment")
+		return errors.New("must be an HTTP or HTTPS URL of at most 1024 bytes, without user or fragment")
 	}
 	return nil
 }

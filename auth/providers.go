@@ -9,49 +9,47 @@ import (
 	"unicode/utf8"
 )
 
-// Errors of Login that callers branch on.
+// Errors returned by Login.
 var (
-	// ErrLoginDisabled: the app has no such login.
 	ErrLoginDisabled = errors.New("this login is not configured for the app")
-	// ErrCredential: the nickname or the identity token is not acceptable.
+	// ErrCredential means that the nickname or the ID token is invalid.
 	ErrCredential = errors.New("the credential is not valid")
-	// ErrUnavailable: the issuer's keys could not be fetched, and no earlier ones
-	// are young enough.
+	// ErrUnavailable means that the fetch of the issuer's keys failed and the cached keys have expired.
 	ErrUnavailable = errors.New("the identity provider cannot be reached")
 )
 
 // MaxNickname is the longest nickname in bytes.
 const MaxNickname = 128
 
-// Google's tokens name it with and without the scheme.
+// Google writes its issuer both with and without the scheme.
 var googleIssuers = []string{"https://accounts.google.com", "accounts.google.com"}
 
 const googleKeys = "https://www.googleapis.com/oauth2/v3/certs"
 
-// ProvidersConfig says how logins are checked.
+// ProvidersConfig configures Providers.
 type ProvidersConfig struct {
-	// MACKey authenticates anonymous ids. Required, not all zero.
+	// MACKey authenticates anonymous IDs. Required.
 	MACKey [32]byte
-	// AllowHosts are the hosts ("issuer.internal:8443"; without a port 443 and 80)
-	// whose key sets may be fetched by plain HTTP and from private addresses.
+	// AllowHosts lists the issuer hosts that may use plain HTTP and private addresses, such as "issuer.internal:8443". A
+	// host without a port matches ports 443 and 80.
 	AllowHosts []string
-	// GoogleKeys is where Google's key set is fetched. Default: Google's own.
+	// GoogleKeys overrides the URL of Google's key set.
 	GoogleKeys string
-	// Clock tells the wall time, with a monotonic reading. Required.
+	// Clock returns the current time, with a monotonic reading. Required.
 	Clock func() time.Time
-	// Log gets at most one line per failing issuer and minute. Required.
+	// Log receives at most one line per minute for each failing issuer. Required.
 	Log *slog.Logger
 }
 
-// Providers turns what a client offers into an Identity. Safe for concurrent
-// use; it owns no goroutine: keys are fetched by the login that needs them.
+// Providers turns a client's credentials into an Identity. It is safe for concurrent use. It fetches keys on the goroutine
+// of the login that needs them.
 type Providers struct {
 	cfg     ProvidersConfig
 	issuers *issuers
 	logins  [logins]atomic.Uint64
 }
 
-// The outcomes of a login that are counted.
+// Login outcomes, for metrics.
 const (
 	loginDone = iota
 	loginDisabled
@@ -82,11 +80,11 @@ type LoginRequest struct {
 	Method string
 	// Config is the app's login configuration.
 	Config LoginConfig
-	// Nickname is what the client wants to be called; empty draws a name.
+	// Nickname is the requested display name. Empty selects a random name.
 	Nickname string
 	// IDToken is the identity token of an issuer.
 	IDToken string
-	// Nonce is the client's nonce, which the token contains as it is or as its SHA-256. Empty if the token has none.
+	// Nonce is the client's nonce, if the token has one. The token contains it verbatim or as a SHA-256 hash.
 	Nonce string
 }
 
@@ -129,12 +127,11 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	if err != nil {
 		return Identity{}, err
 	}
-	// Subjects of different issuers may be equal; ids of one app must not.
+	// Two issuers may use the same subject, so the prefix keeps user IDs unique.
 	return c.identity(r.Method, r.Method+":"), nil
 }
 
-// nickname makes a new identity of the name that the client chose; without one
-// (two SDKs send no body) a name is drawn as for anonymous users.
+// nickname creates an identity with the given name. An empty name gets a random one, because two Hathora SDKs send no body.
 func (p *Providers) nickname(name string) (Identity, error) {
 	if len(name) > MaxNickname || !utf8.ValidString(name) {
 		return Identity{}, ErrCredential
@@ -142,7 +139,7 @@ func (p *Providers) nickname(name string) (Identity, error) {
 	id := Identity{Type: TypeNickname, ID: randomID(nicknameRandom), Name: name}
 	if name == "" {
 		_, draw := p.sign(id.ID)
-		id.Name = drawName(draw, Separator)
+		id.Name = nameFromSeed(draw, Separator)
 	}
 	return id, nil
 }

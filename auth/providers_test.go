@@ -110,8 +110,7 @@ func newProviderRig(t testing.TB, issuer *testIssuer) *providerRig {
 	return rig
 }
 
-// idToken signs an identity token; changes are pairs of claim and value, nil takes
-// the claim away.
+// idToken signs an ID token with the given claim-value pairs applied. A nil value removes a claim.
 func (r *providerRig) idToken(t testing.TB, method jwt.SigningMethod, key any, kid string, changes ...any) string {
 	t.Helper()
 	claims := jwt.MapClaims{

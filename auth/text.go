@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// appendPair appends "key":"value" with the value as appendText writes it.
+// appendPair appends "key":"value", and escapes the value with appendText.
 func appendPair(dst []byte, key, value string) []byte {
 	dst = append(dst, '"')
 	dst = append(dst, key...)
@@ -14,10 +14,8 @@ func appendPair(dst []byte, key, value string) []byte {
 	return append(dst, '"')
 }
 
-// appendText appends s as the inside of a JSON string in pure ASCII, with > ? ~
-// and DEL escaped too. In ASCII text the 6-bit values 62 and 63 come from those
-// four bytes only, so what is written has the same form in base64 and in
-// base64url, and no reader trips over the alphabet. Invalid UTF-8 becomes U+FFFD.
+// appendText appends s as the content of an ASCII JSON string. It also escapes > ? ~ and DEL, which makes the base64 and
+// base64url encodings identical. Clients can then decode a token with either alphabet. Invalid UTF-8 becomes U+FFFD.
 func appendText(dst []byte, s string) []byte {
 	for i := 0; i < len(s); {
 		c := s[i]
@@ -49,9 +47,8 @@ func appendEscape(dst []byte, u uint16) []byte {
 	return append(dst, '\\', 'u', digits[u>>12], digits[u>>8&15], digits[u>>4&15], digits[u&15])
 }
 
-// capped returns s cut to at most 256 bytes, for logs: ids and addresses that
-// others chose may be long. The log handler quotes.
-func capped(s string) string {
+// truncateForLog truncates untrusted text to 256 bytes for the log.
+func truncateForLog(s string) string {
 	if len(s) > 256 {
 		return s[:256]
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// MaxToken is the largest token looked at, in bytes.
+	// MaxToken is the maximum size of a token in bytes.
 	MaxToken = 8 << 10
-	// Leeway is how far clocks may differ when times in tokens are compared.
+	// Leeway is the clock skew allowed when a token is verified.
 	Leeway = 30 * time.Second
-	// DefaultTTL is how long a token lives when nothing else is said.
+	// DefaultTTL is the default lifetime of a token.
 	DefaultTTL = 24 * time.Hour
 
 	maxKeyID     = 128
@@ -29,30 +29,27 @@ const (
 	defaultCache = 1 << 16
 )
 
-// Config says how tokens are made and checked.
+// Config configures Tokens.
 type Config struct {
 	// Issuer is the iss of every token: the cluster's name. Required.
 	Issuer string
-	// KeyID names the node and its boot, see [KeyID]; at most 128 bytes. Required.
+	// KeyID is the kid of Private, at most 128 bytes. See [KeyID]. Required.
 	KeyID string
-	// Private signs. Required.
+	// Private is the signing key. Required.
 	Private ed25519.PrivateKey
-	// TTL is how long a token lives, at least a second. Default 24 h.
+	// TTL is the lifetime of a token, at least one second. The default is 24 h.
 	TTL time.Duration
-	// MaxTTL bounds how far ahead the exp of a token may lie, whoever made it.
-	// Default: the larger of TTL and 24 h.
+	// MaxTTL is the maximum remaining lifetime of an accepted token. The default is the larger of TTL and 24 h.
 	MaxTTL time.Duration
-	// Clock tells the wall time. Required.
+	// Clock returns the current time. Required.
 	Clock func() time.Time
-	// Public finds the public half of a key by its kid, over all nodes. It is
-	// asked for cached tokens too, so a key that is gone takes its tokens with
-	// it at once. Required.
+	// Public returns the public key of any node by its kid. Verify also calls it for cached tokens, so removing a key
+	// revokes its tokens immediately. Required.
 	Public func(kid string) (ed25519.PublicKey, bool)
-	// AppKeys returns the public keys that tokens of an app's own servers are
-	// checked with: one for each secret of the app, none for an unknown app. It
-	// is asked for cached tokens too. Required.
+	// AppKeys returns one public key for each secret of an app. These keys verify tokens from the app's own servers. Verify
+	// also calls it for cached tokens. Required.
 	AppKeys func(app string) []ed25519.PublicKey
-	// CacheSize bounds how many checked tokens are remembered. Default 65,536.
+	// CacheSize is the maximum number of cached tokens. The default is 65,536.
 	CacheSize int
 }
 
@@ -65,7 +62,7 @@ func (c *Config) complete() error {
 	case len(c.Private) != ed25519.PrivateKeySize:
 		return errors.New("tokens: an Ed25519 private key is required")
 	case c.Clock == nil || c.Public == nil || c.AppKeys == nil:
-		return errors.New("tokens: a clock and ways to find public keys are required")
+		return errors.New("tokens: Clock, Public and AppKeys are required")
 	}
 	if c.TTL == 0 {
 		c.TTL = DefaultTTL
@@ -77,22 +74,22 @@ func (c *Config) complete() error {
 		c.CacheSize = defaultCache
 	}
 	if c.TTL < time.Second || c.MaxTTL < c.TTL || c.CacheSize < 0 {
-		return errors.New("tokens: the time to live must be at least 1 s and at most the maximum")
+		return errors.New("tokens: TTL must be between 1s and MaxTTL")
 	}
 	return nil
 }
 
-// Refusal is why a token was refused. It never holds anything of the token.
+// Refusal is the reason why a token was rejected. It contains no part of the token.
 type Refusal uint8
 
-// The reasons for which a token is refused.
+// The reasons for rejecting a token.
 const (
 	RefusedSize      Refusal = iota // empty or larger than MaxToken
-	RefusedMalformed                // not three parts, not base64, not JSON, an unknown critical header
-	RefusedKey                      // no kid, or an unknown one; an unknown app
+	RefusedMalformed                // invalid JWT syntax, or an unknown critical header
+	RefusedKey                      // unknown kid or app
 	RefusedSignature                // not EdDSA, or signed by another key
 	RefusedTime                     // expired, not valid yet, or valid for too long
-	RefusedClaims                   // exp, aud or the user's id is missing or wrong; name, room or data is too long
+	RefusedClaims                   // a claim is missing, invalid or too long
 	refusals
 )
 
@@ -101,13 +98,12 @@ var refusalNames = [refusals]string{"size", "malformed", "key", "signature", "ti
 // String returns the reason in one word.
 func (r Refusal) String() string { return refusalNames[r] }
 
-// Error says that the token was refused, and the reason.
 func (r Refusal) Error() string { return "token refused: " + r.String() }
 
-// Tokens makes and checks tokens. Safe for concurrent use; it owns no goroutine.
+// Tokens issues and verifies tokens. It is safe for concurrent use.
 type Tokens struct {
 	cfg     Config
-	header  string // the encoded first part of every token made here
+	header  string // encoded JWT header of every issued token
 	parser  *jwt.Parser
 	cache   *tokenCache
 	minted  atomic.Uint64
@@ -116,7 +112,7 @@ type Tokens struct {
 	refused [refusals]atomic.Uint64
 }
 
-// NewTokens checks the configuration and returns the maker and checker of tokens.
+// NewTokens validates cfg and returns a Tokens.
 func NewTokens(cfg Config) (*Tokens, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -138,16 +134,14 @@ func NewTokens(cfg Config) (*Tokens, error) {
 	}, nil
 }
 
-// Mint returns a token for the identity in the app (64 lowercase hexadecimal
-// digits). It fails if the app or the id is not well-formed, or if the token
-// would be larger than [MaxToken]; an e-mail, locale or picture that is too long
-// is left out.
+// Mint returns a token for a user of the app. It fails if an ID is invalid or the token exceeds [MaxToken]. It omits an
+// e-mail address, locale or picture that is too long.
 func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if !isAppID(app) {
-		return "", errors.New("mint token: the app is not 64 lowercase hexadecimal digits")
+		return "", errors.New("mint token: app ID must be 64 lowercase hexadecimal digits")
 	}
 	if id.ID == "" || len(id.ID) > maxID || len(id.Name) > maxName {
-		return "", fmt.Errorf("mint token: the id must have 1 to %d bytes, the name at most %d", maxID, maxName)
+		return "", fmt.Errorf("mint token: user ID must have 1 to %d bytes, and name at most %d", maxID, maxName)
 	}
 	now := t.cfg.Clock()
 	b := make([]byte, 0, 2048)
@@ -158,16 +152,16 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	b = append(b, '.')
 	b = base64.RawURLEncoding.AppendEncode(b, signature)
 	if len(b) > MaxToken {
-		return "", fmt.Errorf("mint token: it would have %d bytes, more than %d", len(b), MaxToken)
+		return "", fmt.Errorf("mint token: %d bytes exceed the limit of %d", len(b), MaxToken)
 	}
 	t.minted.Add(1)
-	t.remember(b, app, id, now)
+	t.cacheIssued(b, app, id, now)
 	return string(b), nil
 }
 
-// remember caches a token that was signed a moment ago: whoever logs in shows it at once, and checking a signature costs
-// more than all the rest of a join.
-func (t *Tokens) remember(token []byte, app string, id Identity, now time.Time) {
+// cacheIssued caches a new token. The client presents it right after login, and signature verification is the most expensive
+// part of a join.
+func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Time) {
 	e := cached{
 		verified: Verified{App: app, ID: id.ID, Type: id.Type, Name: id.Name, Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0)},
 		kid:      t.cfg.KeyID,
@@ -194,11 +188,10 @@ func (t *Tokens) payload(app string, id Identity, now time.Time) []byte {
 	}
 	p = append(appendPair(p, "aud", app), ',')
 	p = append(appendPair(p, "iss", t.cfg.Issuer), ',')
-	// One reader keeps iat in 32 bits.
+	// One Hathora SDK parses iat as a 32-bit integer.
 	return fmt.Appendf(p, `"iat":%d,"exp":%d}`, min(now.Unix(), math.MaxInt32), now.Add(t.cfg.TTL).Unix())
 }
 
-// claims are those read from a token.
 type claims struct {
 	jwt.RegisteredClaims
 	Type string          `json:"type"`
@@ -207,11 +200,11 @@ type claims struct {
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
 
-	kid string            // of a node's key, "" for that of an app
-	key ed25519.PublicKey // the token was checked with it
+	kid string            // empty if an app's key signed the token
+	key ed25519.PublicKey // the key that verified the token
 }
 
-// verified returns what the token says, and whether that is complete and within the limits.
+// verified returns the claims, and reports whether they are complete and within the limits.
 func (c *claims) verified() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
@@ -226,16 +219,15 @@ func (c *claims) verified() (v Verified, ok bool) {
 	return v, v.ID != "" && len(v.ID) <= maxID && len(v.Name) <= maxName && len(v.Room) <= maxRoom && len(v.Data) <= maxData
 }
 
-// Verify checks a token and returns what it says; the error is a [Refusal]. A
-// token checked before costs a hash and a look-up and no allocation. The caller
-// compares App with the app that was asked for.
+// Verify verifies a token and returns its claims, or a [Refusal]. It does not allocate for a cached token. The caller must
+// compare App with the requested app.
 func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if len(token) == 0 || len(token) > MaxToken {
 		return Verified{}, t.refuse(RefusedSize)
 	}
 	sum := sha256.Sum256(token)
 	if e, ok := t.cache.get(sum); ok {
-		return t.again(sum, &e)
+		return t.recheckCached(sum, &e)
 	}
 	t.misses.Add(1)
 	var c claims
@@ -259,9 +251,8 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	return v, nil
 }
 
-// again checks of a cached token what can change: its time, and that its key is
-// still known.
-func (t *Tokens) again(sum [32]byte, e *cached) (Verified, error) {
+// recheckCached verifies that a cached token is unexpired and that its key is still trusted.
+func (t *Tokens) recheckCached(sum [32]byte, e *cached) (Verified, error) {
 	if !t.cfg.Clock().Before(e.verified.Expires.Add(Leeway)) {
 		t.cache.drop(sum)
 		return Verified{}, t.refuse(RefusedTime)
@@ -274,9 +265,8 @@ func (t *Tokens) again(sum [32]byte, e *cached) (Verified, error) {
 	return e.verified, nil
 }
 
-// key finds the key for a token: that of the node which the kid names if this
-// cluster issued it, else one of the app. The kid is a map key and nothing else;
-// jku, x5u, x5c and jwk are not looked at.
+// key returns the verification key of a token. That is a node's key if this cluster issued the token, and an app's key
+// otherwise. The headers jku, x5u, x5c and jwk are ignored.
 func (t *Tokens) key(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	if c.Issuer != t.cfg.Issuer {
@@ -317,7 +307,7 @@ func refusalOf(err error) Refusal {
 	return RefusedClaims
 }
 
-// Collect emits the counters of tokens made and refused and of the cache.
+// Collect emits the token and cache counters.
 func (t *Tokens) Collect(emit func(name string, value float64, labels ...string)) {
 	emit("tokens_minted_total", float64(t.minted.Load()))
 	emit("token_cache_hits_total", float64(t.hits.Load()))

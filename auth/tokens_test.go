@@ -69,7 +69,7 @@ func mustMint(t testing.TB, tokens *Tokens, id Identity) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tokens.cache.drop(sha256.Sum256([]byte(token))) // as a node that did not sign it would see it
+	tokens.cache.drop(sha256.Sum256([]byte(token))) // force full verification
 	return token
 }
 
@@ -91,7 +91,7 @@ func TestTokenSignedAMomentAgoNeedsNoSignatureCheck(t *testing.T) {
 	}
 }
 
-// The readers below do what the public SDKs do with a token (protocol notes, §2.1).
+// These functions decode a token as the Hathora SDKs do.
 
 func readTypeScript(token string) (map[string]any, error) {
 	part := strings.Split(token, ".")[1]
@@ -125,7 +125,7 @@ func readCSharp(token string) (map[string]any, error) {
 	}
 	for i, c := range raw {
 		if c > 0x7f {
-			raw[i] = '?' // what decoding as ASCII does
+			raw[i] = '?' // like an ASCII decoder
 		}
 	}
 	var typed struct {
@@ -306,7 +306,7 @@ func TestVerifyRefuses(t *testing.T) {
 		return forge(t, jwt.SigningMethodEdDSA, rig.key, h, with())
 	}
 	parts := strings.Split(good, ".")
-	// The public key as an HMAC key: the classic confusion.
+	// Algorithm confusion: the public key is used as an HMAC key.
 	confused := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256","kid":"n1.1"}`)) + "." + parts[1]
 	mac := hmac.New(sha256.New, rig.keys["n1.1"])
 	mac.Write([]byte(confused))
@@ -352,7 +352,7 @@ func TestVerifyRefuses(t *testing.T) {
 		"another cluster":      {claims("iss", "other"), RefusedKey},
 		"no aud":               {claims("aud", nil), RefusedClaims},
 		"two aud":              {claims("aud", []string{testApp, testApp}), RefusedClaims},
-		"aud no app":           {claims("aud", "everybody"), RefusedClaims},
+		"aud is invalid":       {claims("aud", "all"), RefusedClaims},
 		"no id":                {claims("id", nil), RefusedClaims},
 		"long id":              {claims("id", strings.Repeat("a", 256)), RefusedClaims},
 	} {
@@ -424,7 +424,7 @@ func TestCacheIsBounded(t *testing.T) {
 		c.put(sum(i), cached{kid: strconv.Itoa(i)})
 	}
 	c.put(sum(3), cached{kid: "again"})
-	c.get(sum(0)) // used: the hand passes it
+	c.get(sum(0)) // protects the entry from eviction
 	c.put(sum(4), cached{kid: "4"})
 	if _, ok := c.get(sum(0)); !ok {
 		t.Error("a used token was evicted")
@@ -483,7 +483,6 @@ func TestJWKS(t *testing.T) {
 	if err != nil || string(x) != string(rig.keys["n1.1"]) || set.Keys[0]["crv"] != "Ed25519" || set.Keys[0]["alg"] != "EdDSA" {
 		t.Errorf("key %v, %v", set.Keys[0], err)
 	}
-	// The set must be one that our own reader of issuers' keys understands.
 	if keys, err := parseKeys(JWKS(rig.keys)); err != nil || len(keys) != 2 {
 		t.Errorf("parsed back: %v, %v", keys, err)
 	}
@@ -527,7 +526,7 @@ func BenchmarkVerifyCached(b *testing.B) {
 }
 
 func FuzzVerify(f *testing.F) {
-	// The same key every time, so that what was found once means the same again.
+	// A fixed key keeps saved inputs reproducible.
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	rig := newTokenRig(f, func(c *Config) { c.Private = key })
 	rig.keys["n1.1"] = key.Public().(ed25519.PublicKey)
@@ -549,7 +548,6 @@ func FuzzVerify(f *testing.F) {
 	f.Fuzz(func(t *testing.T, token []byte) {
 		v, err := rig.Verify(token)
 		if err == nil && string(token) != good && string(token) != issued {
-			// Nobody else has the key.
 			t.Fatalf("accepted %q as %+v", token, v)
 		}
 		if _, ok := err.(Refusal); err != nil && !ok {

@@ -1,7 +1,6 @@
 package auth
 
-// The words of anonymous names. Every list may grow or change: a name is looked
-// up by nobody, it only has to be the same for the same id within one version.
+// The words of anonymous names. The lists may change between versions, because names are never used as keys.
 var (
 	adjectives = [...]string{
 		"able", "agile", "airy", "alert", "ample", "apt", "avid", "awake", "bold", "brave", "breezy", "brief",

@@ -8,34 +8,34 @@ import (
 	"time"
 )
 
-// A batch is "TKL1", the CRC-32C of the rest, and records: app (32), length of id
-// (1), id, length of type (1), type, length of name (2), name, seen (8). A cursor
-// is the store's lineage (16) and a place in its order of changes (8).
+// Formats, with sizes in bytes:
+//
+//	batch   "TKL1" | CRC-32C of the records (4) | records
+//	record  app (32) | ID length (1) | ID | type length (1) | type | name length (2) | name | seen (8)
+//	cursor  store ID (16) | sequence number (8)
 const (
 	batchMagic   = "TKL1"
 	batchHead    = len(batchMagic) + 4
 	exportMax    = 700 // so that a batch of the longest records stays below 1 MiB
 	importMax    = 4 << 20
-	maxAhead     = 24 * time.Hour // how far ahead another store's clock may be
+	maxAhead     = 24 * time.Hour // maximum clock skew of another store
 	cursorLength = 24
 )
 
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errBatch   = errors.New("the batch is cut, altered or of another version")
+	errBatch   = errors.New("login batch is truncated, corrupt or from another version")
 )
 
-// Export returns up to 700 logins (less than 1 MiB) that changed after the cursor, oldest change
-// first, and the cursor to go on with. A nil cursor, or one of another store,
-// starts at the beginning. A nil batch means that there is nothing new. Logins
-// that are still queued come with a later call.
+// Export returns up to 700 logins written after cursor, oldest first, and the next cursor. A nil or foreign cursor starts at
+// the beginning. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
-	lineage := s.back.lineage()
-	var place uint64
+	lineage := s.back.storeID()
+	var seq uint64
 	if len(cursor) == cursorLength && [16]byte(cursor[:16]) == lineage {
-		place = binary.BigEndian.Uint64(cursor[16:])
+		seq = binary.BigEndian.Uint64(cursor[16:])
 	}
-	records, reached, err := s.back.since(place, exportMax)
+	records, reached, err := s.back.since(seq, exportMax)
 	if err != nil {
 		return nil, nil, fmt.Errorf("export logins: %w", err)
 	}
@@ -59,10 +59,9 @@ func appendRecord(b []byte, r *record) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(r.seen))
 }
 
-// Import merges another store's batch: of two records of one login the one seen
-// later stays, so a batch may come twice and in any order. It returns how many
-// changed anything. A batch that is not whole changes nothing; records that are
-// too old, or dated more than a day ahead, are left out. At most 4 MiB.
+// Import merges a batch of at most 4 MiB from another store, and returns the number of changed logins. The newer record
+// wins, so batches may be repeated or reordered. A corrupt batch changes nothing. Import skips expired records and records
+// dated more than a day ahead.
 func (s *Store) Import(batch []byte) (changed int, err error) {
 	records, err := decodeBatch(batch)
 	if err != nil {
@@ -81,7 +80,7 @@ func (s *Store) Import(batch []byte) (changed int, err error) {
 	}
 	s.imported.Add(uint64(changed))
 	if changed > 0 {
-		s.tell()
+		s.notifyChange()
 	}
 	return changed, nil
 }
@@ -107,7 +106,6 @@ func decodeBatch(b []byte) ([]record, error) {
 	return out, nil
 }
 
-// decodeRecord takes one record off b.
 func decodeRecord(r *record, b []byte) (rest []byte, ok bool) {
 	if len(b) < len(r.app) {
 		return nil, false
@@ -126,7 +124,7 @@ func decodeRecord(r *record, b []byte) (rest []byte, ok bool) {
 	return b[8:], true
 }
 
-// takeText takes a text off b whose length has that many bytes.
+// takeText reads a string with a length prefix of width bytes.
 func takeText(b []byte, width int) (text string, rest []byte, ok bool) {
 	if len(b) < width {
 		return "", nil, false

@@ -20,13 +20,13 @@ import (
 
 // The buckets of the file. All numbers are big-endian.
 //
-//	meta    "version" -> 1, "lineage" -> 16 random bytes
-//	logins  app (32) | id -> place (8) | seen (8) | length of type (1) | type | name
-//	owners  length of id (1) | id | app (32) -> nothing
-//	changes place (8) -> app (32) | id
-//	peers   name of another node -> cursor in its store (24)
+//	meta     "version" -> 1, "lineage" -> store ID (16)
+//	logins   app (32) | ID -> sequence number (8) | seen (8) | type length (1) | type | name
+//	owners   ID length (1) | ID | app (32) -> empty
+//	changes  sequence number (8) -> app (32) | ID
+//	peers    node name -> cursor in that node's store (24)
 //
-// A login has one entry in changes: a later change moves it to the end.
+// Each login has one entry in changes. An update moves it to the end.
 var (
 	bucketMeta    = []byte("meta")
 	bucketLogins  = []byte("logins")
@@ -39,17 +39,16 @@ var (
 )
 
 const (
-	// sweepPiece is how many logins one transaction of a sweep looks at.
-	sweepPiece = 4096
+	// sweepBatch is the number of logins that a sweep reads per transaction.
+	sweepBatch = 4096
 	// maxFile limits the file's size, without free pages. At the limit, new logins replace the least recently changed ones. Any client can
 	// log in with a nickname, and the table needs the rest of the disk.
 	maxFile = 4 << 30
 )
 
-// errDamaged: the file cannot be read any more.
 var errDamaged = errors.New("the file is damaged")
 
-// bolt is the backend in a file.
+// bolt stores records in a bbolt file.
 type bolt struct {
 	path string
 	db   *bbolt.DB
@@ -96,11 +95,11 @@ func (b *bolt) prepare(tx *bbolt.Tx) error {
 	}
 	if v := meta.Get(keyVersion); v != nil {
 		if !bytes.Equal(v, fileVersion) || copy(b.id[:], meta.Get(keyLineage)) != len(b.id) {
-			return errors.New("it was written by a later version; use that one, or move the file away")
+			return errors.New("file was written by a newer version; upgrade, or move the file away")
 		}
 		return nil
 	}
-	_, _ = rand.Read(b.id[:]) // crypto/rand never fails: it ends the process instead
+	_, _ = rand.Read(b.id[:]) // never returns an error
 	if err := meta.Put(keyLineage, b.id[:]); err != nil {
 		return err
 	}
@@ -117,8 +116,8 @@ func (b *bolt) view(f func(*bbolt.Tx) error) (err error) {
 	return b.db.View(f)
 }
 
-// recovered makes an error of a panic: bbolt panics where a file is damaged, and reads it as memory. It renames the file, so that the next
-// start makes a new one. The store then gets the logins of the other nodes.
+// recovered converts bbolt's panic on a corrupt file into an error. It renames the file, so the next start creates a new
+// one. The store then copies the logins from the other nodes.
 func (b *bolt) recovered(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
@@ -127,7 +126,7 @@ func (b *bolt) recovered(onFault bool, err *error) {
 	}
 }
 
-func (b *bolt) lineage() [16]byte { return b.id }
+func (b *bolt) storeID() [16]byte { return b.id }
 func (b *bolt) close() error      { return b.db.Close() }
 
 func (b *bolt) cursor(peer string) (cursor []byte) {
@@ -154,20 +153,20 @@ func ownerKey(id string, app []byte) []byte {
 	return append(append([]byte{byte(len(id))}, id...), app...)
 }
 
-func encodeValue(r *record, place uint64) []byte {
-	v := binary.BigEndian.AppendUint64(nil, place)
+func encodeValue(r *record, seq uint64) []byte {
+	v := binary.BigEndian.AppendUint64(nil, seq)
 	v = binary.BigEndian.AppendUint64(v, uint64(r.seen))
 	v = append(append(v, byte(len(r.kind))), r.kind...)
 	return append(v, r.name...)
 }
 
-// decodeValue copies what it takes: v belongs to the file.
-func decodeValue(k, v []byte) (p placed, ok bool) {
+// decodeValue copies its input, because bbolt owns that memory.
+func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	if len(k) <= 32 || len(v) < 17 || len(v) < 17+int(v[16]) {
-		return placed{}, false
+		return sequencedRecord{}, false
 	}
 	p.id = string(k[copy(p.app[:], k):])
-	p.place = binary.BigEndian.Uint64(v)
+	p.seq = binary.BigEndian.Uint64(v)
 	p.seen = int64(binary.BigEndian.Uint64(v[8:]))
 	kind := 17 + int(v[16])
 	p.kind, p.name = string(v[17:kind]), string(v[kind:])
@@ -186,18 +185,18 @@ func (b *bolt) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.makeRoom(tx, 2*changed) // more than came, since the others leave gaps
+		return b.evictOldest(tx, 2*changed) // twice as many, to allow for fragmentation
 	})
 	return changed, err
 }
 
-// makeRoom removes the logins changed longest ago if the file has reached its limit.
-func (b *bolt) makeRoom(tx *bbolt.Tx, count int) error {
+// evictOldest evicts the oldest logins if the file has reached its size limit.
+func (b *bolt) evictOldest(tx *bbolt.Tx, count int) error {
 	free := int64(b.db.Stats().FreePageN) * int64(b.db.Info().PageSize)
 	if tx.Size()-free < b.max {
 		return nil
 	}
-	var old []placed
+	var old []sequencedRecord
 	logins, c := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges).Cursor()
 	for k, name := c.First(); k != nil && len(old) < count; k, name = c.Next() {
 		if p, ok := decodeValue(name, logins.Get(name)); ok {
@@ -206,7 +205,7 @@ func (b *bolt) makeRoom(tx *bbolt.Tx, count int) error {
 	}
 	for i := range old {
 		if err := remove(tx, &old[i]); err != nil {
-			return fmt.Errorf("make room for logins: %w", err)
+			return fmt.Errorf("evict old logins: %w", err)
 		}
 	}
 	return nil
@@ -219,27 +218,27 @@ func (b *bolt) put(tx *bbolt.Tx, r *record) (changed bool, err error) {
 		if !worthWriting(&old.record, r) {
 			return false, nil
 		}
-		if err := changes.Delete(binary.BigEndian.AppendUint64(nil, old.place)); err != nil {
+		if err := changes.Delete(binary.BigEndian.AppendUint64(nil, old.seq)); err != nil {
 			return false, err
 		}
 	}
-	place, err := changes.NextSequence()
+	seq, err := changes.NextSequence()
 	if err != nil {
 		return false, err
 	}
-	if err := changes.Put(binary.BigEndian.AppendUint64(nil, place), k); err != nil {
+	if err := changes.Put(binary.BigEndian.AppendUint64(nil, seq), k); err != nil {
 		return false, err
 	}
 	if err := tx.Bucket(bucketOwners).Put(ownerKey(r.id, r.app[:]), []byte{}); err != nil {
 		return false, err
 	}
-	return true, logins.Put(k, encodeValue(r, place))
+	return true, logins.Put(k, encodeValue(r, seq))
 }
 
 func (b *bolt) get(k key) (r record, ok bool) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only once it is closed: nothing is found
+	_ = b.view(func(tx *bbolt.Tx) error { // fails only after close
 		name := k.bytes()
-		var p placed
+		var p sequencedRecord
 		p, ok = decodeValue(name, tx.Bucket(bucketLogins).Get(name))
 		r = p.record
 		return nil
@@ -248,7 +247,7 @@ func (b *bolt) get(k key) (r record, ok bool) {
 }
 
 func (b *bolt) owners(id string) (apps [][32]byte) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only once it is closed: nothing is found
+	_ = b.view(func(tx *bbolt.Tx) error { // fails only after close
 		prefix := ownerKey(id, nil)
 		c := tx.Bucket(bucketOwners).Cursor()
 		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix) && len(apps) < 2; k, _ = c.Next() {
@@ -261,12 +260,12 @@ func (b *bolt) owners(id string) (apps [][32]byte) {
 	return apps
 }
 
-func (b *bolt) since(place uint64, max int) (out []record, reached uint64, err error) {
-	reached = place
+func (b *bolt) since(seq uint64, max int) (out []record, reached uint64, err error) {
+	reached = seq
 	err = b.view(func(tx *bbolt.Tx) error {
 		logins := tx.Bucket(bucketLogins)
 		c := tx.Bucket(bucketChanges).Cursor()
-		for k, name := c.Seek(binary.BigEndian.AppendUint64(nil, place+1)); k != nil && len(out) < max; k, name = c.Next() {
+		for k, name := c.Seek(binary.BigEndian.AppendUint64(nil, seq+1)); k != nil && len(out) < max; k, name = c.Next() {
 			if p, ok := decodeValue(name, logins.Get(name)); ok {
 				out = append(out, p.record)
 			}
@@ -277,8 +276,7 @@ func (b *bolt) since(place uint64, max int) (out []record, reached uint64, err e
 	return out, reached, err
 }
 
-// sweep goes through all logins in pieces, so that no transaction holds up those
-// that write for long.
+// sweep removes expired logins in short transactions, so that writes wait only briefly.
 func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error) {
 	var from []byte
 	for done := false; !done; {
@@ -303,13 +301,12 @@ func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error)
 	return removed, nil
 }
 
-// oldLogins looks at one piece and returns what was not seen since, and where to
-// go on (nil: at the end).
-func oldLogins(tx *bbolt.Tx, from []byte, before int64) (old []placed, next []byte) {
+// oldLogins returns the expired logins of one batch, and the key of the next batch. The key is nil at the end.
+func oldLogins(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()
 	k, v := c.Seek(from)
 	for n := 0; k != nil; k, v = c.Next() {
-		if n++; n > sweepPiece {
+		if n++; n > sweepBatch {
 			return old, bytes.Clone(k)
 		}
 		if p, ok := decodeValue(k, v); ok && p.seen < before {
@@ -319,10 +316,10 @@ func oldLogins(tx *bbolt.Tx, from []byte, before int64) (old []placed, next []by
 	return old, nil
 }
 
-func remove(tx *bbolt.Tx, p *placed) error {
+func remove(tx *bbolt.Tx, p *sequencedRecord) error {
 	return errors.Join(
 		tx.Bucket(bucketLogins).Delete(p.bytes()),
 		tx.Bucket(bucketOwners).Delete(ownerKey(p.id, p.app[:])),
-		tx.Bucket(bucketChanges).Delete(binary.BigEndian.AppendUint64(nil, p.place)),
+		tx.Bucket(bucketChanges).Delete(binary.BigEndian.AppendUint64(nil, p.seq)),
 	)
 }

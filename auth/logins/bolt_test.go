@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Anybody can log in with a nickname, and the disk is needed for the table.
+// Nickname logins need no credentials, so they must not be able to fill the disk.
 func TestFileIsBounded(t *testing.T) {
 	b, err := openBolt(filepath.Join(t.TempDir(), "logins.db"))
 	if err != nil {
@@ -44,7 +44,7 @@ func TestFileIsBounded(t *testing.T) {
 	})
 }
 
-// The node must not end with a panic, and must start again: the file has only names, and other nodes have them too.
+// The file holds only names, and other nodes have copies. Corruption must therefore not prevent a restart.
 func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "logins.db")
 	s := open(t, path, newClock())
@@ -77,7 +77,7 @@ func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 	mustFlush(t, s)
 }
 
-// The file is damaged where bbolt looks when it opens it.
+// The corruption is in a page that bbolt reads on open.
 func TestFileThatCannotBeOpenedIsReplacedAtTheNextStart(t *testing.T) {
 	page := os.Getpagesize()
 	for name, damage := range map[string]func(file []byte) []byte{

@@ -9,49 +9,46 @@ import (
 	"time"
 )
 
-// Stores follow each other: each asks every other for what changed since its cursor there, and merges the answer. Asking
-// waits at the other store while nothing is new, so a login is elsewhere some milliseconds after it was written. The
-// cursor of the next question acknowledges the last answer; it is kept with the logins, so that a store that was away
-// goes on where it was. What a store has merged it passes on like its own: a login comes over also when the node that
-// took it is gone.
+// Each store long-polls every other store for changes after its cursor, and merges the response. Cursors are saved with the
+// logins, so replication resumes after a restart. A store also forwards merged logins, so they survive the node that
+// accepted them.
 
 // Peer is the store of another node.
 type Peer struct {
 	// Name is the node's stable name, at most 128 bytes.
 	Name string
-	// Ask carries a question to the other store's Answer and returns what that answered.
-	Ask func(ctx context.Context, question []byte) ([]byte, error)
+	// Poll sends a request to the peer's ServePoll and returns the response.
+	Poll func(ctx context.Context, request []byte) ([]byte, error)
 }
 
 const (
-	// waitAnswer is how long Answer waits for something new, askTime when a question without answer has failed.
-	waitAnswer = 10 * time.Second
-	askTime    = waitAnswer + 10*time.Second
-	// askAgain is the pause after a failure.
-	askAgain = time.Second
-	maxPeer  = 128
-	// maxFollowed bounds the cursors kept; beyond it a store that was away is asked from the beginning.
+	// pollWait is how long ServePoll waits for a change.
+	pollWait       = 10 * time.Second
+	pollTimeout    = pollWait + 10*time.Second
+	pollRetryDelay = time.Second
+	maxPeer        = 128
+	// maxFollowed limits the saved cursors. Further peers are polled from the beginning after a restart.
 	maxFollowed = 4096
 )
 
-var errAnswer = errors.New("the answer of another login store is cut or of another version")
+var errResponse = errors.New("response of peer login store is truncated or from another version")
 
-// Answer answers a question of another store's Follow: its cursor, empty at first. It waits some seconds while there is
-// nothing new.
-func (s *Store) Answer(ctx context.Context, question []byte) ([]byte, error) {
-	if len(question) != 0 && len(question) != cursorLength {
-		return nil, fmt.Errorf("a cursor of %d bytes: %w", len(question), errBatch)
+// ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to 10 s
+// for a change.
+func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
+	if len(request) != 0 && len(request) != cursorLength {
+		return nil, fmt.Errorf("invalid cursor length %d: %w", len(request), errBatch)
 	}
-	timer := time.NewTimer(waitAnswer)
+	timer := time.NewTimer(pollWait)
 	defer timer.Stop()
 	for over := false; ; {
 		changed := s.watch()
-		batch, next, err := s.Export(question)
+		batch, next, err := s.Export(request)
 		if err != nil {
 			return nil, err
 		}
-		// A question from the beginning is answered at once, so that the other store has a cursor to go on with.
-		if batch != nil || over || len(question) == 0 {
+		// Respond to the first poll immediately, so that the peer gets a cursor.
+		if batch != nil || over || len(request) == 0 {
 			return append(next, batch...), nil
 		}
 		select {
@@ -74,8 +71,8 @@ func (s *Store) watch() <-chan struct{} {
 	return s.changed
 }
 
-// tell wakes those who wait for a change.
-func (s *Store) tell() {
+// notifyChange wakes the polls that wait for a change.
+func (s *Store) notifyChange() {
 	s.mu.Lock()
 	changed := s.changed
 	s.changed = nil
@@ -85,8 +82,8 @@ func (s *Store) tell() {
 	}
 }
 
-// Follow merges what the stores of other nodes have until ctx ends. peers returns those that live, without this one, and
-// a channel that is closed when it should be asked again. One goroutine a peer; all have ended when Follow returns.
+// Follow replicates the stores of other nodes until ctx is done. peers returns the live peers, and a channel that is closed
+// when they change. Follow runs one goroutine per peer and waits for them before it returns.
 func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{})) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -122,11 +119,11 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 	}
 }
 
-// follow asks one store until ctx ends.
+// follow polls one peer until ctx is done.
 func (s *Store) follow(ctx context.Context, p Peer) {
 	failing := false
 	for ctx.Err() == nil {
-		err := s.askOnce(ctx, p)
+		err := s.pollOnce(ctx, p)
 		switch {
 		case err == nil:
 			failing = false
@@ -134,24 +131,24 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 		case ctx.Err() != nil:
 			return
 		case !failing:
-			s.cfg.Log.Warn("the logins of another node cannot be had; it is asked again", "peer", p.Name, "err", err)
+			s.cfg.Log.Warn("cannot fetch logins from peer; retrying", "peer", p.Name, "err", err)
 		}
 		failing = true
 		s.askFailed.Add(1)
-		pause(ctx, askAgain)
+		pause(ctx, pollRetryDelay)
 	}
 }
 
-func (s *Store) askOnce(ctx context.Context, p Peer) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+func (s *Store) pollOnce(ctx context.Context, p Peer) error {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	cursor := s.back.cursor(p.Name)
-	answer, err := p.Ask(ctx, cursor)
+	answer, err := p.Poll(ctx, cursor)
 	if err != nil {
 		return err
 	}
 	if len(answer) < cursorLength {
-		return errAnswer
+		return errResponse
 	}
 	next, batch := answer[:cursorLength], answer[cursorLength:]
 	if len(batch) > 0 {
@@ -163,7 +160,7 @@ func (s *Store) askOnce(ctx context.Context, p Peer) error {
 		return nil
 	}
 	if err := s.back.keepCursor(p.Name, next); err != nil {
-		return fmt.Errorf("keep the place in the logins of %s: %w", p.Name, err)
+		return fmt.Errorf("save login cursor for %s: %w", p.Name, err)
 	}
 	return nil
 }

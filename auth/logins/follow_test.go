@@ -13,22 +13,24 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// others are the stores of other nodes, for Follow.
-type others struct {
+// peerList is a mutable list of peers for Follow.
+type peerList struct {
 	mu      sync.Mutex
 	peers   []Peer
 	changed chan struct{}
 }
 
-func follows(peers ...Peer) *others { return &others{peers: peers, changed: make(chan struct{})} }
+func newPeerList(peers ...Peer) *peerList {
+	return &peerList{peers: peers, changed: make(chan struct{})}
+}
 
-func (o *others) list() ([]Peer, <-chan struct{}) {
+func (o *peerList) list() ([]Peer, <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.peers, o.changed
 }
 
-func (o *others) set(peers ...Peer) {
+func (o *peerList) set(peers ...Peer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.peers = peers
@@ -36,10 +38,10 @@ func (o *others) set(peers ...Peer) {
 	o.changed = make(chan struct{})
 }
 
-func peer(name string, s *Store) Peer { return Peer{Name: name, Ask: s.Answer} }
+func peer(name string, s *Store) Peer { return Peer{Name: name, Poll: s.ServePoll} }
 
-// following lets a store run and follow others until the test ends, or stop is called.
-func following(t *testing.T, s *Store, o *others) (stop func()) {
+// startFollowing runs a store and its replication until the test ends or stop is called.
+func startFollowing(t *testing.T, s *Store, o *peerList) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -53,8 +55,8 @@ func following(t *testing.T, s *Store, o *others) (stop func()) {
 	return stop
 }
 
-// has waits until a store has a login.
-func has(t *testing.T, s *Store, id string) {
+// awaitLogin waits until a store has a login.
+func awaitLogin(t *testing.T, s *Store, id string) {
 	t.Helper()
 	for {
 		changed := s.watch()
@@ -73,23 +75,23 @@ func has(t *testing.T, s *Store, id string) {
 }
 
 func TestALoginIsFoundAtEveryNode(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		a, b, c := open(t, "", clock), open(t, path, clock), open(t, "", clock)
 		put(t, a, appA, "before")
 		mustFlush(t, a)
-		stopA := following(t, a, follows(peer("b", b), peer("c", c)))
-		following(t, b, follows(peer("a", a), peer("c", c)))
-		following(t, c, follows(peer("a", a), peer("b", b)))
-		has(t, b, "before")
-		has(t, c, "before")
+		stopA := startFollowing(t, a, newPeerList(peer("b", b), peer("c", c)))
+		startFollowing(t, b, newPeerList(peer("a", a), peer("c", c)))
+		startFollowing(t, c, newPeerList(peer("a", a), peer("b", b)))
+		awaitLogin(t, b, "before")
+		awaitLogin(t, c, "before")
 		put(t, a, appA, "later")
 		mustFlush(t, a)
-		has(t, c, "later")
+		awaitLogin(t, c, "later")
 		stopA()
 		put(t, b, appA, "without a")
 		mustFlush(t, b)
-		has(t, c, "without a")
+		awaitLogin(t, c, "without a")
 	})
 }
 
@@ -98,12 +100,12 @@ func TestALoginComesOverWhenTheNodeThatTookItIsGone(t *testing.T) {
 	a, b, c := open(t, "", clock), open(t, "", clock), open(t, "", clock)
 	put(t, a, appA, "1")
 	mustFlush(t, a)
-	seen := follows(peer("a", a))
-	following(t, b, seen)
-	has(t, b, "1")
+	seen := newPeerList(peer("a", a))
+	startFollowing(t, b, seen)
+	awaitLogin(t, b, "1")
 	seen.set()
-	following(t, c, follows(peer("b", b)))
-	has(t, c, "1")
+	startFollowing(t, c, newPeerList(peer("b", b)))
+	awaitLogin(t, c, "1")
 }
 
 func TestFollowingGoesOnWhereItWas(t *testing.T) {
@@ -114,8 +116,8 @@ func TestFollowingGoesOnWhereItWas(t *testing.T) {
 		put(t, a, appA, fmt.Sprint(i))
 	}
 	mustFlush(t, a)
-	stop := following(t, b, follows(peer("a", a)))
-	has(t, b, fmt.Sprint(exportMax+6))
+	stop := startFollowing(t, b, newPeerList(peer("a", a)))
+	awaitLogin(t, b, fmt.Sprint(exportMax+6))
 	stop()
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
@@ -125,8 +127,8 @@ func TestFollowingGoesOnWhereItWas(t *testing.T) {
 
 	b = open(t, path, clock)
 	var records atomic.Int64
-	counted := Peer{Name: "a", Ask: func(ctx context.Context, q []byte) ([]byte, error) {
-		answer, err := a.Answer(ctx, q)
+	counted := Peer{Name: "a", Poll: func(ctx context.Context, q []byte) ([]byte, error) {
+		answer, err := a.ServePoll(ctx, q)
 		if err == nil && len(answer) > cursorLength {
 			got, err := decodeBatch(answer[cursorLength:])
 			records.Add(int64(len(got)))
@@ -134,9 +136,9 @@ func TestFollowingGoesOnWhereItWas(t *testing.T) {
 		}
 		return answer, err
 	}}
-	following(t, b, follows(counted))
-	has(t, b, "while away")
-	// Everything of before may come once more if the answer to it was on its way when the store stopped, not all of it.
+	startFollowing(t, b, newPeerList(counted))
+	awaitLogin(t, b, "while away")
+	// Only the response that was in flight at shutdown may be repeated.
 	if n := records.Load(); n > 8 {
 		t.Errorf("%d records came over again", n)
 	}
@@ -148,17 +150,17 @@ func TestAPeerThatFailsIsAskedAgain(t *testing.T) {
 	put(t, a, appA, "1")
 	mustFlush(t, a)
 	var asked atomic.Int64
-	flaky := Peer{Name: "a", Ask: func(ctx context.Context, q []byte) ([]byte, error) {
+	flaky := Peer{Name: "a", Poll: func(ctx context.Context, q []byte) ([]byte, error) {
 		switch asked.Add(1) {
 		case 1:
 			return nil, errors.New("no way there")
 		case 2:
 			return []byte("short"), nil
 		}
-		return a.Answer(ctx, q)
+		return a.ServePoll(ctx, q)
 	}}
-	following(t, b, follows(flaky))
-	has(t, b, "1")
+	startFollowing(t, b, newPeerList(flaky))
+	awaitLogin(t, b, "1")
 }
 
 func TestTheLongestLoginsFitIntoOneAnswer(t *testing.T) {
@@ -174,7 +176,7 @@ func TestTheLongestLoginsFitIntoOneAnswer(t *testing.T) {
 		}
 	}
 	mustFlush(t, a)
-	answer, err := a.Answer(t.Context(), nil)
+	answer, err := a.ServePoll(t.Context(), nil)
 	if err != nil || len(answer) >= 1<<20 {
 		t.Errorf("%d bytes, %v", len(answer), err)
 	}
@@ -182,7 +184,7 @@ func TestTheLongestLoginsFitIntoOneAnswer(t *testing.T) {
 
 func TestAQuestionThatIsNoCursorIsRefused(t *testing.T) {
 	a := open(t, "", newClock())
-	if _, err := a.Answer(t.Context(), []byte("x")); !errors.Is(err, errBatch) {
+	if _, err := a.ServePoll(t.Context(), []byte("x")); !errors.Is(err, errBatch) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -9,24 +9,23 @@ import (
 	"time"
 )
 
-// maxMemory is how many logins are kept in memory; those changed longest ago make
-// room.
+// maxMemory is the maximum number of logins in memory. The oldest are evicted first.
 const maxMemory = 1 << 20
 
-// placed is a record with its place in the order of changes.
-type placed struct {
+// sequencedRecord is a record with the sequence number of its last change.
+type sequencedRecord struct {
 	record
-	place uint64
+	seq uint64
 }
 
-// memory is the backend without a file.
+// memory stores records in memory.
 type memory struct {
 	id  [16]byte
 	max int
 
 	mu    sync.RWMutex
-	place uint64
-	order *list.List // of *placed, by place
+	seq   uint64
+	order *list.List // of *sequencedRecord, oldest first
 	byKey map[key]*list.Element
 	byID  map[string][][32]byte
 	peers map[string][]byte // cursors
@@ -34,11 +33,11 @@ type memory struct {
 
 func newMemory(max int) *memory {
 	m := &memory{max: max, order: list.New(), byKey: make(map[key]*list.Element), byID: make(map[string][][32]byte), peers: make(map[string][]byte)}
-	_, _ = rand.Read(m.id[:]) // crypto/rand never fails: it ends the process instead
+	_, _ = rand.Read(m.id[:]) // never returns an error
 	return m
 }
 
-func (m *memory) lineage() [16]byte { return m.id }
+func (m *memory) storeID() [16]byte { return m.id }
 func (m *memory) close() error      { return nil }
 
 func (m *memory) cursor(peer string) []byte {
@@ -62,19 +61,19 @@ func (m *memory) write(records []record) (changed int, err error) {
 	for i := range records {
 		r := &records[i]
 		if e, ok := m.byKey[r.key]; ok {
-			p := e.Value.(*placed)
+			p := e.Value.(*sequencedRecord)
 			if !worthWriting(&p.record, r) {
 				continue
 			}
-			m.place++
-			p.record, p.place = *r, m.place
+			m.seq++
+			p.record, p.seq = *r, m.seq
 			m.order.MoveToBack(e)
 		} else {
 			if len(m.byKey) >= m.max {
 				m.remove(m.order.Front())
 			}
-			m.place++
-			m.byKey[r.key] = m.order.PushBack(&placed{*r, m.place})
+			m.seq++
+			m.byKey[r.key] = m.order.PushBack(&sequencedRecord{*r, m.seq})
 			m.byID[r.id] = append(m.byID[r.id], r.app)
 		}
 		changed++
@@ -82,8 +81,7 @@ func (m *memory) write(records []record) (changed int, err error) {
 	return changed, nil
 }
 
-// worthWriting reports whether r changes anything of old that is kept: a user
-// that comes back all day is written once a day.
+// worthWriting reports whether r differs enough from old to be written. A user who logs in repeatedly is written once a day.
 func worthWriting(old, r *record) bool {
 	if !r.newer(old) {
 		return false
@@ -93,7 +91,7 @@ func worthWriting(old, r *record) bool {
 }
 
 func (m *memory) remove(e *list.Element) {
-	p := m.order.Remove(e).(*placed)
+	p := m.order.Remove(e).(*sequencedRecord)
 	delete(m.byKey, p.key)
 	apps := slices.DeleteFunc(m.byID[p.id], func(app [32]byte) bool { return app == p.app })
 	if len(apps) == 0 {
@@ -110,7 +108,7 @@ func (m *memory) get(k key) (record, bool) {
 	if !ok {
 		return record{}, false
 	}
-	return e.Value.(*placed).record, true
+	return e.Value.(*sequencedRecord).record, true
 }
 
 func (m *memory) owners(id string) [][32]byte {
@@ -120,11 +118,11 @@ func (m *memory) owners(id string) [][32]byte {
 	return slices.Clone(apps[:min(2, len(apps))])
 }
 
-func (m *memory) since(place uint64, max int) ([]record, uint64, error) {
+func (m *memory) since(seq uint64, max int) ([]record, uint64, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	e := m.order.Back()
-	for e != nil && e.Value.(*placed).place > place {
+	for e != nil && e.Value.(*sequencedRecord).seq > seq {
 		e = e.Prev()
 	}
 	if e == nil {
@@ -134,10 +132,10 @@ func (m *memory) since(place uint64, max int) ([]record, uint64, error) {
 	}
 	var out []record
 	for ; e != nil && len(out) < max; e = e.Next() {
-		p := e.Value.(*placed)
-		out, place = append(out, p.record), p.place
+		p := e.Value.(*sequencedRecord)
+		out, seq = append(out, p.record), p.seq
 	}
-	return out, place, nil
+	return out, seq, nil
 }
 
 func (m *memory) sweep(_ context.Context, before int64) (removed int, err error) {
@@ -145,7 +143,7 @@ func (m *memory) sweep(_ context.Context, before int64) (removed int, err error)
 	defer m.mu.Unlock()
 	for e := m.order.Front(); e != nil; {
 		next := e.Next()
-		if e.Value.(*placed).seen < before {
+		if e.Value.(*sequencedRecord).seen < before {
 			m.remove(e)
 			removed++
 		}

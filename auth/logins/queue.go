@@ -14,8 +14,7 @@ func newQueue() queue {
 
 func (q *queue) empty() bool { return len(q.records) == 0 }
 
-// add puts the login into the queue in place of an earlier one of the same key;
-// false means that there is no room.
+// add queues a login, replacing any with the same key. It returns false if the queue is full.
 func (q *queue) add(r record) bool {
 	if _, ok := q.records[r.key]; !ok {
 		if len(q.records) >= maxQueue {
@@ -33,7 +32,7 @@ func (q *queue) owners(id string) [][32]byte {
 	return append([][32]byte(nil), apps[:min(2, len(apps))]...)
 }
 
-// first returns up to n of the logins, in no order.
+// first returns up to n logins, in unspecified order.
 func (q *queue) first(n int) []record {
 	out := make([]record, 0, min(n, len(q.records)))
 	for _, r := range q.records {
@@ -45,7 +44,6 @@ func (q *queue) first(n int) []record {
 	return out
 }
 
-// remove takes logins out that were written.
 func (q *queue) remove(batch []record) {
 	for i := range batch {
 		r := &batch[i]

@@ -1,20 +1,11 @@
-// Package logins keeps who has logged in to which app: {type, id, name} and when
-// last seen, under (app, id). Nothing else is kept of a login, and nothing at all
-// of anonymous ones.
+// Package logins stores the type, ID, name and last login time of each app's users. Anonymous users are never stored.
 //
-// A login is put into a bounded queue and written in batches, away from the
-// request that brought it; look-ups see what is still queued. What has not been
-// seen for the retention time is removed. Batches of records can be exported and
-// imported without knowing what is in them, and so the stores of several nodes
-// follow each other (follow.go): of two records the one seen later wins, whatever
-// the order they arrive in.
+// Logins are queued and written in batches, and lookups include the queue. A login expires after the retention time. The
+// stores of a cluster replicate each other, and the newer of two records wins.
 //
-// It refuses app ids that are not 64 hexadecimal digits, ids of more
-// than 255 bytes, batches that are cut or altered, and files that are links or
-// that others may read.
+// The package rejects invalid IDs, corrupt batches, symbolic links, and files that other users can read.
 //
-// [Store.Run] owns no goroutine but the one it is called in, [Store.Follow] one for
-// each store that it follows.
+// [Store.Run] starts no goroutines. [Store.Follow] owns one per peer.
 package logins
 
 import (
@@ -38,29 +29,28 @@ const (
 	linger     = 50 * time.Millisecond
 	retry      = time.Second
 	sweepEvery = time.Hour
-	seenEvery  = 24 * time.Hour // how exactly "last seen" is kept
+	seenEvery  = 24 * time.Hour // precision of the last login time
 
 	maxID, maxType, maxName = 255, 64, 1024
 )
 
-// Config says how long logins are kept.
+// Config configures a Store.
 type Config struct {
 	// Retention is how long a login is kept after it was last seen, at least an
 	// hour. Default 365 d.
 	Retention time.Duration
-	// Clock tells the wall time. Required.
+	// Clock returns the current time. Required.
 	Clock func() time.Time
-	// Log gets what went wrong. Required.
+	// Log receives errors. Required.
 	Log *slog.Logger
 }
 
-// key is what a login is kept under.
 type key struct {
 	app [32]byte
 	id  string
 }
 
-// record is one login as it is kept.
+// record is a stored login.
 type record struct {
 	key
 	kind, name string
@@ -71,8 +61,7 @@ func (r *record) identity() auth.Identity {
 	return auth.Identity{Type: r.kind, ID: r.id, Name: r.name}
 }
 
-// newer reports whether r replaces old: it was seen later, or at the same time
-// and comes later in the order of text, so that all stores agree.
+// newer reports whether r replaces old. Ties in time are broken by content, so that all stores agree.
 func (r *record) newer(old *record) bool {
 	if r.seen != old.seen {
 		return r.seen > old.seen
@@ -80,23 +69,20 @@ func (r *record) newer(old *record) bool {
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
 
-// backend keeps records; memory and bolt are the two.
-type backend interface {
-	// write merges the records: of two of one key the newer stays. It reports
-	// how many changed anything.
+// storage stores records. It is implemented by memory and bolt.
+type storage interface {
+	// write merges the records and returns the number of changes. The newer record of a key wins.
 	write(records []record) (changed int, err error)
 	get(k key) (record, bool)
 	// owners returns up to two apps that know the id.
 	owners(id string) [][32]byte
-	// since returns up to max records changed after that place in the order of
-	// changes, oldest first, and the place reached.
-	since(place uint64, max int) ([]record, uint64, error)
-	// sweep removes what was not seen since then.
+	// since returns up to max records changed after seq, oldest first, and the last sequence number read.
+	since(seq uint64, max int) ([]record, uint64, error)
+	// sweep removes the records last seen before the given time.
 	sweep(ctx context.Context, before int64) (removed int, err error)
-	// lineage names this store: places of another mean nothing here.
-	lineage() [16]byte
-	// cursor is how far the store of another node has been followed, nil when it
-	// was not; keepCursor keeps it.
+	// storeID returns the store's random ID. Sequence numbers are valid only within one store.
+	storeID() [16]byte
+	// cursor returns the saved position in a peer's store, or nil.
 	cursor(peer string) []byte
 	keepCursor(peer string, cursor []byte) error
 	close() error
@@ -105,20 +91,19 @@ type backend interface {
 // Store keeps logins. Safe for concurrent use.
 type Store struct {
 	cfg  Config
-	back backend
-	wake chan struct{} // 1: something is queued
+	back storage
+	wake chan struct{} // signals that logins are queued
 
 	mu      sync.Mutex
-	queued  queue // not taken by Run yet
+	queued  queue // waiting for Run
 	writing queue // being written
 	closed  bool
-	changed chan struct{} // closed at the next change; nil while nobody waits
+	changed chan struct{} // closed at the next change; nil without waiters
 
 	written, refused, failed, removed, imported, askFailed atomic.Uint64
 }
 
-// Open opens the store in the file, which is made if there is none; "" keeps it
-// in memory. It starts nothing.
+// Open opens or creates the store at path. An empty path keeps the store in memory.
 func Open(path string, cfg Config) (*Store, error) {
 	if cfg.Retention == 0 {
 		cfg.Retention = DefaultRetention
@@ -139,8 +124,7 @@ func Open(path string, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Put queues a login as seen now. It does not block and does no I/O; false means
-// that the login is not well-formed, the queue is full or the store closed.
+// Put queues a login without blocking. It returns false if the login is invalid, the queue is full or the store is closed.
 func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
 	r := record{key: k, kind: id.Type, name: id.Name, seen: s.cfg.Clock().UnixMilli()}
@@ -225,11 +209,11 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	return s.lookup(key{app: owners[0], id: id})
 }
 
-// cutoff is when a login must have been seen last to be kept.
+// cutoff returns the time before which logins have expired.
 func (s *Store) cutoff() int64 { return s.cfg.Clock().Add(-s.cfg.Retention).UnixMilli() }
 
-// Run writes queued logins and removes old ones until the context ends, then
-// writes what is left and closes the store. It returns early if the file is damaged.
+// Run writes queued logins and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
+// returns early if the file is corrupt.
 func (s *Store) Run(ctx context.Context) error {
 	sweep := time.NewTicker(sweepEvery)
 	defer sweep.Stop()
@@ -254,21 +238,20 @@ func (s *Store) Run(ctx context.Context) error {
 			} else if err != nil {
 				s.cfg.Log.Error("cannot write logins; they stay queued", "err", err)
 				pause(ctx, retry)
-				s.again()
+				s.wakeWriter()
 			}
 		}
 	}
 }
 
-// again lets Run try once more.
-func (s *Store) again() {
+func (s *Store) wakeWriter() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// pause waits; false means that the context ended first.
+// pause waits for d. It returns false if ctx is done first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -278,8 +261,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// flush writes what is queued. Until it is written it stays visible to look-ups;
-// what could not be written is queued again.
+// flush writes the queued logins, and requeues them on failure. They stay visible to lookups throughout.
 func (s *Store) flush() error {
 	for {
 		s.mu.Lock()
@@ -299,7 +281,7 @@ func (s *Store) flush() error {
 		s.mu.Lock()
 		s.writing.remove(batch)
 		s.mu.Unlock()
-		s.tell()
+		s.notifyChange()
 	}
 }
 

@@ -52,8 +52,8 @@ func open(t *testing.T, path string, clock *testClock) *Store {
 	return s
 }
 
-// each runs a test on a store in memory and on one in a file.
-func each(t *testing.T, test func(t *testing.T, path string)) {
+// forEachStorage runs a test on a store in memory and on one in a file.
+func forEachStorage(t *testing.T, test func(t *testing.T, path string)) {
 	t.Run("memory", func(t *testing.T) { test(t, "") })
 	t.Run("file", func(t *testing.T) { test(t, filepath.Join(t.TempDir(), "logins")) })
 }
@@ -62,7 +62,7 @@ func ann(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id, Email: "ann@example.org"}
 }
 
-// kept is what may be left of ann in the store.
+// kept returns the fields of ann that the store may keep.
 func kept(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id}
 }
@@ -84,7 +84,7 @@ func mustFlush(t *testing.T, s *Store) {
 }
 
 func TestPutGetFind(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		s := open(t, path, newClock())
 		put(t, s, appA, "1", "both")
 		put(t, s, appB, "both")
@@ -111,7 +111,7 @@ func TestPutGetFind(t *testing.T) {
 		check("queued")
 		mustFlush(t, s)
 		check("written")
-		put(t, s, appB, "1") // queued here, written there
+		put(t, s, appB, "1") // queued for one app, written for the other
 		if _, ok := s.Find("1"); ok {
 			t.Error("an id of two apps was found, one of them queued")
 		}
@@ -205,7 +205,7 @@ func TestOpenRefuses(t *testing.T) {
 	fileVersion[0] = 2
 	_, err = Open(good, cfg)
 	fileVersion[0] = 1
-	if err == nil || !strings.Contains(err.Error(), "later version") {
+	if err == nil || !strings.Contains(err.Error(), "newer version") {
 		t.Errorf("another version: %v", err)
 	}
 }
@@ -218,7 +218,7 @@ func TestFileSurvives(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
 	put(t, s, appA, "1", "2")
-	cancel() // what is queued is written before Run returns
+	cancel() // Run flushes the queue before it returns
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -275,9 +275,9 @@ func TestRunWritesAndSweeps(t *testing.T) {
 	})
 }
 
-// failing is a backend that cannot write for a while.
+// failing is a storage that fails some writes.
 type failing struct {
-	backend
+	storage
 	left int
 }
 
@@ -286,7 +286,7 @@ func (f *failing) write(r []record) (int, error) {
 		f.left--
 		return 0, os.ErrPermission
 	}
-	return f.backend.write(r)
+	return f.storage.write(r)
 }
 
 func (f *failing) sweep(context.Context, int64) (int, error) { return 0, os.ErrPermission }
@@ -326,10 +326,10 @@ func TestRunGoesOnWhenTheDiskFails(t *testing.T) {
 }
 
 func TestSweep(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		s := open(t, path, clock)
-		for i := range sweepPiece + 10 { // more than one piece
+		for i := range sweepBatch + 10 { // more than one batch
 			put(t, s, appA, fmt.Sprintf("old-%d", i))
 		}
 		put(t, s, appB, "old-1")
@@ -350,7 +350,7 @@ func TestSweep(t *testing.T) {
 			}
 		}
 		s.sweep(context.Background())
-		if n := s.removed.Load(); n != sweepPiece+10 {
+		if n := s.removed.Load(); n != sweepBatch+10 {
 			t.Errorf("%d removed", n)
 		}
 		for _, id := range []string{"new", "old-1"} { // old-1 is known to one app only now
@@ -359,17 +359,17 @@ func TestSweep(t *testing.T) {
 			}
 		}
 		s.sweep(context.Background())
-		if n := s.removed.Load(); n != sweepPiece+10 {
+		if n := s.removed.Load(); n != sweepBatch+10 {
 			t.Errorf("%d removed by a second sweep", n)
 		}
 	})
 }
 
 func TestSeenIsKeptByTheDay(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		s := open(t, path, clock)
-		place := func() uint64 {
+		seq := func() uint64 {
 			t.Helper()
 			mustFlush(t, s)
 			records, reached, err := s.back.since(0, 10)
@@ -379,27 +379,27 @@ func TestSeenIsKeptByTheDay(t *testing.T) {
 			return reached
 		}
 		put(t, s, appA, "1")
-		first := place()
+		first := seq()
 		clock.add(time.Hour)
 		put(t, s, appA, "1")
-		if place() != first {
+		if seq() != first {
 			t.Error("written again within the day")
 		}
 		s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
-		renamed := place()
+		renamed := seq()
 		if got, _ := s.Get(appA, "1"); renamed == first || got.Name != "Bea" {
 			t.Errorf("a new name was not written: %+v", got)
 		}
 		clock.add(25 * time.Hour)
 		s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
-		if place() == renamed {
+		if seq() == renamed {
 			t.Error("not written again after a day")
 		}
 	})
 }
 
 func TestExportImport(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		from := open(t, path, clock)
 		to := open(t, "", clock)
@@ -439,8 +439,7 @@ func TestExportImport(t *testing.T) {
 		if _, n := copyAll(from, to, nil); n != 0 {
 			t.Errorf("%d changed by the same batches again", n)
 		}
-		// What came from there changes nothing there: two stores that follow
-		// each other come to rest.
+		// Copying back changes nothing, so replication between two stores terminates.
 		if _, n := copyAll(to, from, nil); n != 0 {
 			t.Errorf("%d changed at the source", n)
 		}
@@ -463,7 +462,7 @@ func TestExportImport(t *testing.T) {
 }
 
 func TestImportMerges(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		now := clock.now.UnixMilli()
 		s := open(t, path, clock)
@@ -477,7 +476,7 @@ func TestImportMerges(t *testing.T) {
 		}{
 			{"a", now - 5*day, 1, "a"},
 			{"older", now - 6*day, 0, "a"},
-			{"b", now - 5*day, 1, "b"}, // the same time: the later text
+			{"b", now - 5*day, 1, "b"}, // a tie is broken by name
 			{"a", now - 5*day, 0, "b"},
 			{"c", now, 1, "c"},
 			{"ahead", now + day/2, 1, "ahead"},
@@ -561,7 +560,7 @@ func TestCorruptEntriesAreSkipped(t *testing.T) {
 }
 
 func TestConcurrentUse(t *testing.T) {
-	each(t, func(t *testing.T, path string) {
+	forEachStorage(t, func(t *testing.T, path string) {
 		s := open(t, path, newClock())
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error, 1)

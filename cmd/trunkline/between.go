@@ -27,7 +27,7 @@ func (n *node) handlers() map[control.Verb]control.Handler {
 	return map[control.Verb]control.Handler{
 		control.Probe: n.answerProbe,
 		control.Logins: func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
-			return n.logins.Answer(ctx, body)
+			return n.logins.ServePoll(ctx, body)
 		},
 		control.Lobbies:   n.answerLobbies,
 		control.Operators: clusterView{n}.answerOperators,
@@ -130,7 +130,7 @@ func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
 		if name == n.settings.NodeID {
 			continue
 		}
-		out = append(out, logins.Peer{Name: name, Ask: func(ctx context.Context, question []byte) ([]byte, error) {
+		out = append(out, logins.Peer{Name: name, Poll: func(ctx context.Context, question []byte) ([]byte, error) {
 			to, ok := latestLeases(table)[name]
 			if !ok {
 				return nil, fmt.Errorf("node %s has no lease", name)
