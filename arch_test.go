@@ -66,7 +66,7 @@ var rooms = []room{
 	},
 	{
 		"cluster",
-		[]string{"cluster/consensus", "cluster/control", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
+		[]string{"cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
 		"agreement never sees a client's frame: control plane and data plane meet in the table alone",
 	},
 	{
@@ -80,9 +80,9 @@ var rooms = []room{
 		"the port between nodes carries bytes for others and understands none of them",
 	},
 	{
-		"cluster/control",
-		[]string{"cluster/nodeport", "cluster/trust", "panics"},
-		"calls between nodes carry bytes under a verb; what a verb means is its handler's business",
+		"cluster/rpc",
+		[]string{"cluster/nodeport", "panics"},
+		"the meaning of a call belongs to its handler",
 	},
 	{
 		"cluster/gossip",
@@ -228,7 +228,7 @@ type guest struct {
 var guests = []guest{
 	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "test"}, "system calls belong to the pipes, locks of files and the measuring of processes"},
 	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "cmd/trunkline", "test"}, "tunnel and sdk stay at the standard library and gobwas/ws"},
-	{"golang.org/x/time", []string{"auth", "edge", "ratelimit", "cmd/trunkline"}, "rates are limited where strangers connect and where issuers are asked for keys"},
+	{"golang.org/x/time", []string{"auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rates are limited where strangers connect and where issuers are asked for keys"},
 	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline/bench", "test"}, "WebSocket is spoken to clients, by sdk clients and by what measures them"},
 	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline/bench"}, "QUIC is spoken to clients, by sdk clients and by what measures them"},
 	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline/bench"}, "WebTransport is spoken to browsers, and by what measures them"},

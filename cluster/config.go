@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -67,7 +67,7 @@ type Config struct {
 	RaiseAfter time.Duration
 
 	// Handlers serve the verbs of others.
-	Handlers map[control.Verb]control.Handler
+	Handlers []rpc.Handler
 	// Link serves a link that another node has dialled, until conn is done with. nil refuses links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
 	// Extra is what others add to this node's status; nil adds nothing.

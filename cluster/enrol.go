@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -131,7 +130,7 @@ type enrolment struct {
 func (n *Node) askEnrolment(ctx context.Context, addr string) (out enrolment, err error) {
 	var request []byte
 	var binding trust.Binding
-	b, err := n.client.CallAnonymous(ctx, addr, control.Enrol, func(peer nodeport.Peer) (_ []byte, err error) {
+	b, err := methodEnrol.CallAnonymous(ctx, n.client, addr, func(peer nodeport.Peer) (_ []byte, err error) {
 		if binding, err = trust.BindingOf(*peer.TLS); err != nil {
 			return nil, err
 		}

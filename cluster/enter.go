@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -101,7 +101,7 @@ func (n *Node) confirmAt(ctx context.Context, addr string, checks *pace) error {
 // longer accepted. It returns err, or the reason why the node can never enter.
 func (n *Node) checkCertificate(ctx context.Context, addr string, err error, checks *pace) error {
 	silent := errors.Is(err, context.DeadlineExceeded)
-	if errors.Is(err, trust.ErrIncarnation) || errors.Is(err, control.ErrNotSent) && !silent && checks.due() {
+	if errors.Is(err, trust.ErrIncarnation) || errors.Is(err, rpc.ErrNotSent) && !silent && checks.due() {
 		if cerr := n.enrolAt(ctx, addr); errors.As(cerr, new(final)) {
 			return cerr
 		}
@@ -296,7 +296,7 @@ func (n *Node) askToEnter(ctx context.Context, addr, server string) (string, err
 	body := entryBody(server, n.nodeAddr, n.cfg.Level)
 	node := ""
 	for range 3 {
-		b, err := n.client.Call(ctx, addr, node, control.Enter, body)
+		b, err := methodEnter.Call(ctx, n.client, addr, node, body)
 		if isCode(err, codeRevoked) {
 			return "", final{named(n.cfg.NodeID, ErrRevoked)}
 		}

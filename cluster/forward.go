@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -83,7 +83,7 @@ func (n *Node) sendAsks(ctx context.Context, batch []*proposal) ([]answer, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTime)
 	defer cancel()
-	b, err := n.callLeader(ctx, control.Propose, appendAsks(nil, asks))
+	b, err := n.callLeader(ctx, methodPropose, appendAsks(nil, asks))
 	if err != nil {
 		return nil, err
 	}
@@ -91,14 +91,14 @@ func (n *Node) sendAsks(ctx context.Context, batch []*proposal) ([]answer, error
 }
 
 // callLeader calls whoever leads. ErrNoLeader: certainly nothing was done.
-func (n *Node) callLeader(ctx context.Context, verb control.Verb, body []byte) ([]byte, error) {
+func (n *Node) callLeader(ctx context.Context, verb rpc.Raw, body []byte) ([]byte, error) {
 	node, addr, ok := n.leader()
 	if !ok || node == n.cfg.NodeID {
 		return nil, ErrNoLeader
 	}
-	b, err := n.client.Call(ctx, addr, node, verb, body)
+	b, err := verb.Call(ctx, n.client, addr, node, body)
 	switch {
-	case errors.Is(err, control.ErrNotSent) && !errors.Is(err, control.ErrUnknown), isCode(err, codeNotLeader):
+	case errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, rpc.ErrUnknown), isCode(err, codeNotLeader):
 		return nil, fmt.Errorf("%w: %w", ErrNoLeader, err)
 	case err != nil:
 		return nil, fmt.Errorf("ask the leader, %s: %w", node, err)
@@ -110,7 +110,7 @@ func (n *Node) callLeader(ctx context.Context, verb control.Verb, body []byte) (
 func (n *Node) takeAsks(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 	asks, err := decodeAsks(body)
 	if err != nil {
-		return nil, &control.Error{Code: codeBadAsk, Text: err.Error()}
+		return nil, &rpc.Error{Code: codeBadAsk, Text: err.Error()}
 	}
 	if !n.leading() {
 		return nil, n.notLeader()
@@ -160,7 +160,7 @@ func (n *Node) decideAll(ctx context.Context, asks []*ask) ([]answer, error) {
 		return nil, n.notLeader()
 	}
 	if p.err != nil {
-		return nil, &control.Error{Code: codeUnknown, Text: p.err.Error()}
+		return nil, &rpc.Error{Code: codeUnknown, Text: p.err.Error()}
 	}
 	return p.answers, nil
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -23,10 +23,10 @@ import (
 var other = nodeport.Peer{NodeID: "n2", KeyHash: [32]byte{2}}
 
 // code is what another node is told.
-func code(err error) uint16 {
-	var e *control.Error
+func code(err error) rpc.Code {
+	var e *rpc.Error
 	if !errors.As(err, &e) {
-		return 0
+		return ""
 	}
 	return e.Code
 }

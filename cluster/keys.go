@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
@@ -68,7 +67,7 @@ func (n *Node) everyKey(ctx context.Context, step uint8, text string) ([]KeyStat
 		return nil, ErrNotMember
 	}
 	body := append([]byte{step}, text...)
-	answers, failed := n.everyMember(ctx, control.Keys, body, func() ([]byte, error) { return n.keyStep(step, text) })
+	answers, failed := n.everyMember(ctx, methodKeys, body, func() ([]byte, error) { return n.keyStep(step, text) })
 	states := map[trust.KeyID]*KeyState{}
 	has := map[string][]trust.KeyInfo{}
 	for node, b := range answers {

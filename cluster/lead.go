@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -222,7 +221,7 @@ func (n *Node) renewOnce(ctx context.Context, id leaseID) error {
 	if n.leading() {
 		answer, err = n.grant(ctx, own)
 	} else {
-		answer, err = n.callLeader(ctx, control.Renew, own.append(nil))
+		answer, err = n.callLeader(ctx, methodRenew, own.append(nil))
 		if errors.Is(err, ErrNoLeader) {
 			answer, err = n.renewAnywhere(ctx, own, err)
 		}
@@ -246,7 +245,7 @@ func (n *Node) renewAnywhere(ctx context.Context, own renewalReport, noLeader er
 	addrs := n.peerAddrs()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	for _, addr := range addrs {
-		if answer, err := n.client.Call(ctx, addr, "", control.Renew, own.append(nil)); err == nil || isCode(err, codeLeaseOver) {
+		if answer, err := methodRenew.Call(ctx, n.client, addr, "", own.append(nil)); err == nil || isCode(err, codeLeaseOver) {
 			return answer, err
 		}
 	}

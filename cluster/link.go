@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -20,12 +20,12 @@ import (
 const greetTime = 5 * time.Second
 
 // Call asks the node with a lease for something.
-func (n *Node) Call(ctx context.Context, to wire.LeaseID, verb control.Verb, body []byte) ([]byte, error) {
+func (n *Node) Call(ctx context.Context, to wire.LeaseID, verb rpc.Raw, body []byte) ([]byte, error) {
 	s, err := n.leaseOf(to)
 	if err != nil {
 		return nil, err
 	}
-	return n.client.Call(ctx, s.NodeAddr, s.Node, verb, body)
+	return verb.Call(ctx, n.client, s.NodeAddr, s.Node, body)
 }
 
 // DialLink connects to the node with a lease for a link. The other end knows which lease of this node dials.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -29,10 +29,10 @@ func callsAndLinksKnowWhoCalls(t *testing.T) {
 	}
 	links := make(chan linked, 1)
 	c.Change = func(_ string, cfg *cluster.Config) {
-		cfg.Handlers = map[control.Verb]control.Handler{
-			control.Probe: func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
+		cfg.Handlers = []rpc.Handler{
+			rpc.Raw{Name: "probe"}.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 				return append([]byte(from.NodeID+" "), body...), nil
-			},
+			}),
 		}
 		cfg.Link = func(_ context.Context, conn net.Conn, from wire.LeaseID) {
 			b := make([]byte, 5)
@@ -48,11 +48,11 @@ func callsAndLinksKnowWhoCalls(t *testing.T) {
 	defer cancel()
 	a, b := c.Node("n1").Get(), c.Node("n2").Get()
 	c.Same()
-	got, err := a.Call(ctx, b.Node(), control.Probe, []byte("x"))
+	got, err := a.Call(ctx, b.Node(), rpc.Raw{Name: "probe"}, []byte("x"))
 	if err != nil || string(got) != "n1 x" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	if _, err := a.Call(ctx, 4711, control.Probe, nil); !errors.Is(err, placement.ErrStale) {
+	if _, err := a.Call(ctx, 4711, rpc.Raw{Name: "probe"}, nil); !errors.Is(err, placement.ErrStale) {
 		t.Errorf("call of a lease that is not open: %v", err)
 	}
 	conn, err := a.DialLink(ctx, b.Node())

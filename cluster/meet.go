@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
@@ -44,7 +43,7 @@ func (n *Node) meet(ctx context.Context) error {
 		if _, ok := n.Leader(); !ok {
 			for _, addr := range n.addresses(ctx) {
 				limit, cancel := context.WithTimeout(ctx, renewTime)
-				b, err := n.client.Call(limit, addr, "", control.Gossip, nil)
+				b, err := methodGossip.Call(limit, n.client, addr, "", nil)
 				cancel()
 				if f := (fields{b: b}); err == nil {
 					if at := f.text(); !f.bad && at != "" {

@@ -188,7 +188,7 @@ func (n *Node) collectPort(emit func(name string, value float64, labels ...strin
 	c.Refused.Each(func(r nodeport.Reason, count uint64) {
 		emit("node_port_refused_total", float64(count), "reason", r.String())
 	})
-	calls := n.client.Counters()
-	emit("control_calls_total", float64(calls.Calls))
-	emit("control_calls_failed_total", float64(calls.Failed+calls.NotSent+calls.Unknown))
+	calls, failed := n.client.Counts()
+	emit("control_calls_total", float64(calls))
+	emit("control_calls_failed_total", float64(failed))
 }

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/histogram"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -33,8 +33,8 @@ type Node struct {
 	keys     *trust.Keys
 	identity *trust.Identity
 	port     *nodeport.Port
-	client   *control.Client
-	server   *control.Server
+	client   *rpc.Client
+	server   *rpc.Server
 	gossip   atomic.Pointer[gossip.Gossip] // another one once a node that joins has learned the times of its cluster
 	raft     net.Listener                  // connections of other replicas, which wait until this one runs
 	nodeAddr string                        // as other nodes dial it

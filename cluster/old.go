@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
@@ -114,14 +114,14 @@ func (n *Node) checkNewer(ctx context.Context, node, addr string) error {
 func (n *Node) compare(ctx context.Context, node, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, enterTime)
 	defer cancel()
-	b, err := n.client.Call(ctx, addr, node, control.Position, nil)
-	if errors.Is(err, trust.ErrIncarnation) || errors.Is(err, control.ErrNotSent) && !errors.Is(err, context.DeadlineExceeded) {
+	b, err := methodPosition.Call(ctx, n.client, addr, node, nil)
+	if errors.Is(err, trust.ErrIncarnation) || errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, context.DeadlineExceeded) {
 		if err := n.enrolAt(ctx, addr); err != nil {
 			return err
 		}
-		b, err = n.client.Call(ctx, addr, node, control.Position, nil)
+		b, err = methodPosition.Call(ctx, n.client, addr, node, nil)
 	}
-	if errors.Is(err, control.ErrUnknownVerb) { // a node of an older version
+	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of an older version
 		if a := n.alone.Load(); a != nil && node != "" {
 			a.pass(node) // once it is upgraded, it has entries that this node has sent since
 		}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -248,8 +248,8 @@ func TestOnlyVoterIsUpgradedFirst(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		c.Change = func(node string, cfg *cluster.Config) {
 			if node == "n2" {
-				cfg.Handlers = map[control.Verb]control.Handler{
-					control.Position: func(context.Context, nodeport.Peer, []byte) ([]byte, error) { return nil, control.ErrUnknownVerb },
+				cfg.Handlers = []rpc.Handler{
+					rpc.Raw{Name: "position"}.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) { return nil, rpc.ErrUnknownMethod }),
 				}
 			}
 		}

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 )
@@ -251,9 +251,7 @@ func (n *Node) signOwn() error {
 
 // openPort makes the node port, the calls over it, and gossip, which binds its own sockets.
 func (n *Node) openPort() (err error) {
-	if n.server, err = control.NewServer(n.controlConfig(), n.handlers()); err != nil {
-		return err
-	}
+	n.server = rpc.NewServer(n.log, n.handlers()...)
 	cfg := nodeport.Default()
 	cfg.Listener, cfg.Network, cfg.Log = n.cfg.Listener, n.cfg.Network, n.log
 	cfg.ServerTLS = n.identity.ServerTLS(n.allowed)
@@ -268,9 +266,7 @@ func (n *Node) openPort() (err error) {
 		return err
 	}
 	n.raft = n.port.Listener(nodeport.Raft)
-	if n.client, err = control.NewClient(n.controlConfig(), n.port); err != nil {
-		return err
-	}
+	n.client = rpc.NewClient(n.port)
 	return n.openGossip(n.cfg.GossipAddr)
 }
 
@@ -287,12 +283,6 @@ func (n *Node) openGossip(bind string) error {
 		n.gossip.Store(g)
 	}
 	return err
-}
-
-func (n *Node) controlConfig() control.Config {
-	c := control.Default()
-	c.Log = n.log
-	return c
 }
 
 func peerOf(s tls.ConnectionState) (nodeport.Peer, error) {

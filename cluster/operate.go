@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -132,11 +132,11 @@ func (n *Node) depart(ctx context.Context) error {
 		if err := n.yield(ctx); err != nil {
 			return err
 		}
-		_, err := n.callLeader(ctx, control.Leave, body)
+		_, err := n.callLeader(ctx, methodLeave, body)
 		switch {
 		case errors.Is(err, ErrNoLeader) && n.departAnywhere(ctx, body):
 			return nil
-		case errors.Is(err, control.ErrUnknown): // it may be repeated
+		case errors.Is(err, rpc.ErrUnknown): // it may be repeated
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
 		return err
@@ -148,7 +148,7 @@ func (n *Node) depart(ctx context.Context) error {
 func (n *Node) departAnywhere(ctx context.Context, body []byte) bool {
 	for _, addr := range n.peerAddrs() {
 		limit, cancel := context.WithTimeout(ctx, renewTime)
-		_, err := n.client.Call(limit, addr, "", control.Leave, body)
+		_, err := methodLeave.Call(limit, n.client, addr, "", body)
 		cancel()
 		if err == nil {
 			return true
@@ -282,7 +282,7 @@ func (n *Node) askForRemoval(ctx context.Context, word wire.LeaseID, node string
 		if n.leading() {
 			return do(ctx, node)
 		}
-		_, err := n.callLeader(ctx, control.Leave, body)
+		_, err := n.callLeader(ctx, methodLeave, body)
 		return err
 	})
 	if isCode(err, codeNoNode) {

@@ -4,32 +4,46 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 )
 
-// Codes of what one node answers another. Never reused.
+// The calls between nodes that this package serves.
+var (
+	methodEnrol     = rpc.Raw{Name: "enrol", Anonymous: true}
+	methodEnter     = rpc.Raw{Name: "enter"}
+	methodKeys      = rpc.Raw{Name: "keys"}
+	methodAuthority = rpc.Raw{Name: "authority"}
+	methodGossip    = rpc.Raw{Name: "gossip"}
+	methodPosition  = rpc.Raw{Name: "position"}
+
+	methodPropose = rpc.Raw{Name: "propose"}
+	methodRenew   = rpc.Raw{Name: "renew"}
+	methodStatus  = rpc.Raw{Name: "status"}
+	methodLeave   = rpc.Raw{Name: "leave"}
+)
+
+// Error codes of these calls.
 const (
-	codeNotLeader = control.FirstCode + iota // nothing was done: another node leads
-	codeUnknown                              // it was proposed, and its result is unknown
-	codeBadAsk                               // not understood
-	codeDenied                               // the asking node may not
-	codeLeaseOver                            // the node lease is over
-	codeUnable                               // this node cannot do that
-	codeNoNode                               // no node has that name
-	codeRevoked                              // the asking node was revoked
-	codeCopy                                 // the asking node has the data of a node that runs
+	codeNotLeader rpc.Code = "not-leader"     // the call had no effect, because another node leads
+	codeUnknown   rpc.Code = "uncommitted"    // the proposal may or may not commit
+	codeBadAsk    rpc.Code = "bad-request"    // the request is invalid
+	codeDenied    rpc.Code = "denied"         // the caller lacks permission
+	codeLeaseOver rpc.Code = "lease-expired"  // the caller's node lease has ended
+	codeUnable    rpc.Code = "unable"         // this node cannot serve the request
+	codeNoNode    rpc.Code = "unknown-node"   // no node has that name
+	codeRevoked   rpc.Code = "revoked"        // the caller was revoked
+	codeCopy      rpc.Code = "duplicate-node" // the caller uses a copy of a running node's data directory
 )
 
-var errBadCall = &control.Error{Code: codeBadAsk, Text: "the call was not understood"}
+var errBadCall = rpc.ErrBadRequest
 
-func coded(code uint16, format string, args ...any) *control.Error {
-	return &control.Error{Code: code, Text: fmt.Sprintf(format, args...)}
+func coded(code rpc.Code, format string, args ...any) *rpc.Error {
+	return &rpc.Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-func isCode(err error, code uint16) bool {
-	var e *control.Error
+func isCode(err error, code rpc.Code) bool {
+	var e *rpc.Error
 	return errors.As(err, &e) && e.Code == code
 }
 
@@ -41,22 +55,21 @@ func (n *Node) notLeader() error {
 	return coded(codeNotLeader, "no node is known to lead")
 }
 
-// handlers are those of this package and those handed in, which replace them.
-func (n *Node) handlers() map[control.Verb]control.Handler {
-	all := map[control.Verb]control.Handler{
-		control.Enrol:     n.takeEnrolment,
-		control.Enter:     n.takeEntry,
-		control.Propose:   n.takeAsks,
-		control.Renew:     n.takeRenewal,
-		control.Keys:      n.takeKeys,
-		control.Status:    n.takeStatus,
-		control.Leave:     n.takeLeave,
-		control.Authority: n.takeAuthority,
-		control.Gossip:    n.takeGossip,
-		control.Position:  n.takePosition,
+// handlers returns the handlers of this package, followed by Config.Handlers, which override them.
+func (n *Node) handlers() []rpc.Handler {
+	all := []rpc.Handler{
+		methodEnrol.Handler(n.takeEnrolment),
+		methodEnter.Handler(n.takeEntry),
+		methodPropose.Handler(n.takeAsks),
+		methodRenew.Handler(n.takeRenewal),
+		methodKeys.Handler(n.takeKeys),
+		methodStatus.Handler(n.takeStatus),
+		methodLeave.Handler(n.takeLeave),
+		methodAuthority.Handler(n.takeAuthority),
+		methodGossip.Handler(n.takeGossip),
+		methodPosition.Handler(n.takePosition),
 	}
-	maps.Copy(all, n.cfg.Handlers)
-	return all
+	return append(all, n.cfg.Handlers...)
 }
 
 func appendU64(dst []byte, v uint64) []byte { return binary.BigEndian.AppendUint64(dst, v) }

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -106,7 +106,7 @@ func (n *Node) statusOf(ctx context.Context, s placement.Lease) NodeStatus {
 		return n.OwnStatus()
 	}
 	st := NodeStatus{Node: s.Node, Lease: s.ID, Region: s.Region, LastContact: -1, LeaseLeft: -1}
-	b, err := n.client.Call(ctx, s.NodeAddr, s.Node, control.Status, nil)
+	b, err := methodStatus.Call(ctx, n.client, s.NodeAddr, s.Node, nil)
 	if err == nil {
 		err = json.Unmarshal(b, &st)
 	}
@@ -193,7 +193,7 @@ func (n *Node) Peers() []Peer {
 
 // everyMember asks all nodes with an open lease for the same, this one through do, and collects the answers by node.
 func (n *Node) everyMember(
-	ctx context.Context, verb control.Verb, body []byte, do func() ([]byte, error),
+	ctx context.Context, verb rpc.Raw, body []byte, do func() ([]byte, error),
 ) (map[string][]byte, map[string]error) {
 	answers, failed := map[string][]byte{}, map[string]error{}
 	var mu sync.Mutex
@@ -208,7 +208,7 @@ func (n *Node) everyMember(
 			} else {
 				limit, cancel := context.WithTimeout(ctx, enterTime)
 				defer cancel()
-				b, err = n.client.Call(limit, s.NodeAddr, s.Node, verb, body)
+				b, err = verb.Call(limit, n.client, s.NodeAddr, s.Node, body)
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -146,7 +145,7 @@ func (n *Node) handAuthority(ctx context.Context, server string) error {
 	}
 	limit, cancel := context.WithTimeout(ctx, enterTime)
 	defer cancel()
-	_, err = n.client.Call(limit, n.addrOf(nodeOf(server)), nodeOf(server), control.Authority, text)
+	_, err = methodAuthority.Call(limit, n.client, n.addrOf(nodeOf(server)), nodeOf(server), text)
 	return err
 }
 

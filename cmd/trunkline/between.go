@@ -12,27 +12,36 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/auth/logins"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // What nodes ask each other beyond what package cluster does by itself.
 
+var (
+	methodProbe     = rpc.Raw{Name: "probe"}
+	methodRTTs      = rpc.Raw{Name: "rtts"}
+	methodLogins    = rpc.Raw{Name: "logins", Bulk: true}
+	methodLobbies   = rpc.Raw{Name: "lobbies", Bulk: true}
+	methodOperators = rpc.Raw{Name: "operators", Bulk: true}
+	methodSessions  = rpc.Raw{Name: "sessions", Bulk: true}
+)
+
 var errNotUp = errors.New("the node is not up yet")
 
 // handlers answer other nodes.
-func (n *node) handlers() map[control.Verb]control.Handler {
-	return map[control.Verb]control.Handler{
-		control.Probe: n.answerProbe,
-		control.Logins: func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+func (n *node) handlers() []rpc.Handler {
+	return []rpc.Handler{
+		methodProbe.Handler(n.answerProbe),
+		methodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			return n.logins.ServePoll(ctx, body)
-		},
-		control.Lobbies:   n.answerLobbies,
-		control.Operators: clusterView{n}.answerOperators,
-		control.Sessions:  n.answerSessions,
-		control.RTTs:      n.answerRTTs,
+		}),
+		methodLobbies.Handler(n.answerLobbies),
+		methodOperators.Handler(clusterView{n}.answerOperators),
+		methodSessions.Handler(n.answerSessions),
+		methodRTTs.Handler(n.answerRTTs),
 	}
 }
 
@@ -68,7 +77,7 @@ func (c *closing) Close() error {
 // probe asks another node whether the tunnel of a backend there lives: u64 backend, u32 gen; answered by one byte.
 func (n *node) probe(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (bool, error) {
 	body := binary.BigEndian.AppendUint64(nil, uint64(backend))
-	answer, err := n.table.Call(ctx, at, control.Probe, binary.BigEndian.AppendUint32(body, uint32(gen)))
+	answer, err := n.table.Call(ctx, at, methodProbe, binary.BigEndian.AppendUint32(body, uint32(gen)))
 	if err != nil {
 		return false, err
 	}
@@ -91,7 +100,7 @@ func (n *node) answerProbe(ctx context.Context, _ nodeport.Peer, body []byte) ([
 
 // askOthers sends a question as JSON to all other nodes, and calls use with each answer, one at a time. It skips nodes that do not
 // answer before ctx ends.
-func (n *node) askOthers(ctx context.Context, verb control.Verb, question any, use func(answer []byte)) {
+func (n *node) askOthers(ctx context.Context, verb rpc.Raw, question any, use func(answer []byte)) {
 	body, err := json.Marshal(question)
 	if err != nil {
 		return // not possible with plain fields
@@ -100,7 +109,7 @@ func (n *node) askOthers(ctx context.Context, verb control.Verb, question any, u
 }
 
 // callOthers is askOthers with a question for each node.
-func (n *node) callOthers(ctx context.Context, verb control.Verb, question func(node string) []byte, use func(node string, answer []byte)) {
+func (n *node) callOthers(ctx context.Context, verb rpc.Raw, question func(node string) []byte, use func(node string, answer []byte)) {
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(16)
@@ -135,7 +144,7 @@ func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
 			if !ok {
 				return nil, fmt.Errorf("node %s has no lease", name)
 			}
-			return n.table.Call(ctx, to.ID, control.Logins, question)
+			return n.table.Call(ctx, to.ID, methodLogins, question)
 		}})
 	}
 	return out, changed

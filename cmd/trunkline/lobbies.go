@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -90,7 +89,7 @@ func (r *rooms) ask(q lobbyQuestion) []api.Lobby {
 	ctx, cancel := context.WithTimeout(context.Background(), lobbyTime)
 	defer cancel()
 	var all []api.Lobby
-	r.node.askOthers(ctx, control.Lobbies, q, func(answer []byte) {
+	r.node.askOthers(ctx, methodLobbies, q, func(answer []byte) {
 		var list []api.Lobby
 		if json.Unmarshal(answer, &list) == nil {
 			all = append(all, list...)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/dns/nearest"
 )
@@ -45,7 +44,7 @@ func (n *node) learnRTTs(ctx context.Context) error {
 func (n *node) askRTTs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, rttsEvery)
 	defer cancel()
-	n.callOthers(ctx, control.RTTs, n.rtts.Question, func(node string, answer []byte) {
+	n.callOthers(ctx, methodRTTs, n.rtts.Question, func(node string, answer []byte) {
 		url, news, ok := bytes.Cut(answer, []byte("\n"))
 		err := errors.New("the answer has no valid URL")
 		if ok && len(url) <= maxClientURL {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -85,7 +84,7 @@ func (n *node) countSessions(ctx context.Context, rooms []*admin.Room, backends 
 	add(n.ownSessions(q))
 	ctx, cancel := context.WithTimeout(ctx, sessionsTime)
 	defer cancel()
-	n.askOthers(ctx, control.Sessions, q, func(answer []byte) {
+	n.askOthers(ctx, methodSessions, q, func(answer []byte) {
 		var c sessionCounts
 		if json.Unmarshal(answer, &c) == nil {
 			add(c)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster/control"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -80,7 +80,7 @@ func TestQuestionsForSessionsFitInACall(t *testing.T) {
 	}
 	for _, call := range [][2]any{backends, {q, a}} {
 		for _, body := range call {
-			if text, err := json.Marshal(body); err != nil || len(text) > control.Default().MaxBody {
+			if text, err := json.Marshal(body); err != nil || len(text) > rpc.MaxBody {
 				t.Errorf("%T of %d bytes, %v", body, len(text), err)
 			}
 		}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -204,7 +204,7 @@ func clusterError(err error) error {
 // unanswered says that the cluster did not decide, or that nobody knows what it has decided.
 func unanswered(err error) bool {
 	for _, target := range []error{
-		context.DeadlineExceeded, context.Canceled, control.ErrNotSent, control.ErrUnknown,
+		context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
 		placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,
 	} {
 		if errors.Is(err, target) {
@@ -355,7 +355,7 @@ func (v clusterView) Forward(ctx context.Context, node, method, path string, _ [
 	if err != nil {
 		return 0, nil, err
 	}
-	answer, err := v.table.Call(ctx, to, control.Operators, body)
+	answer, err := v.table.Call(ctx, to, methodOperators, body)
 	if err == nil && len(answer) < 2 {
 		err = errors.New("its answer is too short")
 	}
@@ -365,7 +365,7 @@ func (v clusterView) Forward(ctx context.Context, node, method, path string, _ [
 	return int(binary.BigEndian.Uint16(answer)), answer[2:], nil
 }
 
-// answerOperators is the handler of that verb: cluster.Config.Handlers[control.Operators].
+// answerOperators is the handler of that verb.
 func (v clusterView) answerOperators(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 	var q question
 	if err := json.Unmarshal(body, &q); err != nil {

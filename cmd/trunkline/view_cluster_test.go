@@ -9,7 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/control"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -31,7 +31,7 @@ func TestErrorsOfClusterChanges(t *testing.T) {
 		{clusterError, context.DeadlineExceeded, admin.ErrUnavailable},
 		{keyError, trust.ErrNoKey, admin.ErrNotFound},
 		{keyError, cluster.ErrNotYet, admin.ErrNotYet},
-		{keyError, control.ErrNotSent, admin.ErrUnavailable},
+		{keyError, rpc.ErrNotSent, admin.ErrUnavailable},
 		{keyError, errors.New("a key file has 8 secrets at most"), admin.ErrRefused},
 		{appError, placement.ErrNoApp, admin.ErrNotFound},
 		{appError, context.DeadlineExceeded, admin.ErrUnavailable},

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
-	"github.com/trunkline-edge/trunkline/cluster/control"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -25,7 +25,7 @@ type holder struct {
 	as     string
 	host   *clustertest.Host
 	port   *nodeport.Port
-	client *control.Client
+	client *rpc.Client
 }
 
 // newHolder steals the certificate of a node that is a member.
@@ -57,9 +57,7 @@ func newHolder(t *testing.T, c *clustertest.Cluster, of string) *holder {
 	if h.port, err = nodeport.New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	if h.client, err = control.NewClient(control.Default(), h.port); err != nil {
-		t.Fatal(err)
-	}
+	h.client = rpc.NewClient(h.port)
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	all.Go(func() { _ = h.port.Run(ctx) })
@@ -69,10 +67,10 @@ func newHolder(t *testing.T, c *clustertest.Cluster, of string) *holder {
 }
 
 // call asks a node.
-func (h *holder) call(to *clustertest.Node, verb control.Verb, body []byte) ([]byte, error) {
+func (h *holder) call(to *clustertest.Node, verb rpc.Raw, body []byte) ([]byte, error) {
 	ctx, cancel := limited(2 * time.Second)
 	defer cancel()
-	return h.client.Call(ctx, to.Host.Addr(clustertest.NodePort), to.Name, verb, body)
+	return verb.Call(ctx, h.client, to.Host.Addr(clustertest.NodePort), to.Name, body)
 }
 
 // asks is the body that proposes commands, as package cluster writes it.
@@ -96,12 +94,12 @@ func (h *holder) proposeMany(to *clustertest.Node, cmds []placement.Command) (pl
 	for _, cmd := range cmds {
 		body = placement.AppendCommand(body, cmd)
 	}
-	b, err := h.call(to, control.Propose, asks(placement.Request{}, len(cmds), body))
-	var no *control.Error
+	b, err := h.call(to, methodPropose, asks(placement.Request{}, len(cmds), body))
+	var no *rpc.Error
 	switch {
-	case errors.As(err, &no) && no.Code == control.FirstCode: // it does not lead
+	case errors.As(err, &no) && no.Code == "not-leader": // it does not lead
 		return 0, 0, placement.ErrStopped
-	case err != nil && errors.Is(err, control.ErrNotSent) && !errors.Is(err, control.ErrUnknown):
+	case err != nil && errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, rpc.ErrUnknown):
 		return 0, 0, placement.ErrStopped
 	case err != nil:
 		return 0, 0, fmt.Errorf("%w: %w", placement.ErrUnknown, err)

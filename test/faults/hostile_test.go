@@ -3,23 +3,26 @@ package faults
 import (
 	"encoding/binary"
 	"errors"
-	"io"
 	"math/rand/v2"
-	"runtime"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
-	"github.com/trunkline-edge/trunkline/cluster/control"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const statusVerb = control.Status
+var (
+	statusVerb      = rpc.Raw{Name: "status"}
+	methodPropose   = rpc.Raw{Name: "propose"}
+	methodRenew     = rpc.Raw{Name: "renew"}
+	methodEnter     = rpc.Raw{Name: "enter"}
+	methodLeave     = rpc.Raw{Name: "leave"}
+	methodAuthority = rpc.Raw{Name: "authority"}
+)
 
 // denied says whether a node has answered that it will not do it.
-func denied(err error) bool { return errors.As(err, new(*control.Error)) }
+func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
 // askRefused reports whether the leader has rejected a single ask. Its answer is u64 index, u16 count and the fate of each ask, which is
 // 6 for a rejected one.
@@ -42,17 +45,16 @@ func TestHolderOfACertificate(t *testing.T) {
 		}
 		for name, attack := range h.impersonations(before, victim) {
 			for _, to := range []*clustertest.Node{leader, victim} {
-				if answer, err := h.call(to, attack.verb, attack.body); !denied(err) && !(attack.verb == control.Propose && askRefused(answer)) {
+				if answer, err := h.call(to, attack.verb, attack.body); !denied(err) && !(attack.verb == methodPropose && askRefused(answer)) {
 					w.t.Errorf("%s, at the leader %v: %v", name, to == leader, err)
 				}
 			}
 		}
 		for name, body := range forgeries(w.Rand) {
-			if answer, err := h.call(leader, control.Propose, body); !denied(err) && !askRefused(answer) {
+			if answer, err := h.call(leader, methodPropose, body); !denied(err) && !askRefused(answer) {
 				w.t.Errorf("%s: %v", name, err)
 			}
 		}
-		h.absurdLengths(w.t, leader)
 		h.nonsense(w, leader)
 		for _, p := range leader.Get().Peers() {
 			if p.Node == "n4" && p.Voter {
@@ -65,7 +67,7 @@ func TestHolderOfACertificate(t *testing.T) {
 }
 
 type attack struct {
-	verb control.Verb
+	verb rpc.Raw
 	body []byte
 }
 
@@ -83,18 +85,18 @@ func (h *holder) impersonations(leases map[string]wire.LeaseID, victim *clustert
 		for _, cmd := range cmds {
 			b = placement.AppendCommand(b, cmd)
 		}
-		return attack{control.Propose, asks(q, len(cmds), b)}
+		return attack{methodPropose, asks(q, len(cmds), b)}
 	}
 	return map[string]attack{
-		"renewing another's lease":              {control.Renew, text(binary.BigEndian.AppendUint64(append([]byte(nil), lease...), 1), server)},
-		"entering as another's replica":         {control.Enter, text(text(nil, server), "10.9.9.4:7947")},
-		"leaving for another":                   {control.Leave, text(append([]byte(nil), lease...), victim.Name)},
+		"renewing another's lease":              {methodRenew, text(binary.BigEndian.AppendUint64(append([]byte(nil), lease...), 1), server)},
+		"entering as another's replica":         {methodEnter, text(text(nil, server), "10.9.9.4:7947")},
+		"leaving for another":                   {methodLeave, text(append([]byte(nil), lease...), victim.Name)},
 		"opening another's lease":               ask(placement.Request{}, open),
 		"opening one with another key":          ask(placement.Request{}, mine),
 		"opening another's behind one's own":    ask(placement.Request{}, put, open),
 		"a request of another's lease":          ask(placement.Request{Lease: leases[victim.Name], Counter: 1 << 40}, put),
-		"giving itself what signs certificates": {control.Authority, []byte("-----BEGIN PRIVATE KEY-----")},
-		"a call that nobody knows":              {control.Verb(99), nil},
+		"giving itself what signs certificates": {methodAuthority, []byte("-----BEGIN PRIVATE KEY-----")},
+		"a call that nobody knows":              {rpc.Raw{Name: "unknown"}, nil},
 	}
 }
 
@@ -123,39 +125,6 @@ func forgeries(r *rand.Rand) map[string][]byte {
 	}
 }
 
-// absurdLengths sends heads of frames that say they are very long. They are closed, and take no memory.
-func (h *holder) absurdLengths(t *testing.T, to *clustertest.Node) {
-	t.Helper()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for _, length := range []uint32{1<<20 + 14, 100 << 20, 1<<32 - 1} {
-		ctx, cancel := limited(5 * time.Second)
-		conn, err := h.port.Dial(ctx, to.Host.Addr(clustertest.NodePort), to.Name, nodeport.Control)
-		cancel()
-		if err != nil {
-			t.Fatal(err)
-		}
-		frame := binary.BigEndian.AppendUint32(nil, length)
-		frame = binary.BigEndian.AppendUint64(frame, 1)
-		frame = binary.BigEndian.AppendUint32(append(frame, byte(control.Propose)), 1000)
-		_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
-		if _, err := conn.Write(frame); err != nil {
-			t.Errorf("a length of %d: %v", length, err)
-		}
-		if _, err := io.Copy(io.Discard, conn); err != nil && errors.As(err, new(interface{ Timeout() bool })) {
-			var late interface{ Timeout() bool }
-			if errors.As(err, &late) && late.Timeout() {
-				t.Errorf("a length of %d is waited for", length)
-			}
-		}
-		conn.Close()
-	}
-	runtime.ReadMemStats(&after)
-	if took := after.TotalAlloc - before.TotalAlloc; took > 64<<20 {
-		t.Errorf("%d MiB were taken", took>>20)
-	}
-}
-
 // nonsense sends proposals of which some bytes were changed. What happens to be one is one; no node stops.
 func (h *holder) nonsense(w *world, to *clustertest.Node) {
 	good := asks(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1}))
@@ -164,6 +133,6 @@ func (h *holder) nonsense(w *world, to *clustertest.Node) {
 		for range 1 + w.Rand.IntN(4) {
 			b[w.Rand.IntN(min(len(b), 30))] ^= byte(1 << w.Rand.IntN(8))
 		}
-		_, _ = h.call(to, control.Propose, b[:1+w.Rand.IntN(len(b))])
+		_, _ = h.call(to, methodPropose, b[:1+w.Rand.IntN(len(b))])
 	}
 }

@@ -1,0 +1,265 @@
+// Package rpc carries calls between nodes, as HTTP/2 requests on connections of the node port.
+//
+// A [Method] names a call and fixes the types of its request and response. Values travel as JSON, except []byte, which
+// travels unchanged. A handler's [Error] keeps its code, so errors.Is works across nodes. A call that fails in transit wraps
+// either [ErrNotSent] or [ErrUnknown].
+//
+// The package never repeats a call that a handler may have seen. It rejects an oversized body before allocating memory for it.
+// A peer without a certificate may call anonymous methods only, under tighter limits.
+//
+// [Server.Serve] owns the handlers of its connection and waits for them. [Client.Run] owns one goroutine per connection.
+// The readers and writers of net/http stop when their connection closes.
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/panics"
+)
+
+// Method describes one kind of call. Use struct{} for an empty request or response.
+type Method[Req, Resp any] struct {
+	Name string
+	// Bulk marks a method with large responses. Its calls use a second connection, so they cannot delay a lease renewal.
+	// Large requests of any method use that connection too.
+	Bulk bool
+	// Anonymous allows callers without a certificate.
+	Anonymous bool
+}
+
+// Raw is a method that does its own encoding.
+type Raw = Method[[]byte, []byte]
+
+const (
+	timeoutHeader = "Rpc-Timeout" // of a request: the time until the caller's deadline
+	errorHeader   = "Rpc-Error"   // of a response: the error's code, with its text as the body
+)
+
+// Call calls m on a node and waits for the response. It dials addr unless the client is connected to that node.
+// An empty nodeID accepts any node at addr. The handler inherits the deadline and the cancellation of ctx.
+func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID string, req Req) (resp Resp, err error) {
+	defer func() { err = c.record(m.Name, addr, nodeID, err) }()
+	body, err := encode(req, MaxBody)
+	if err != nil {
+		return resp, err
+	}
+	for attempt := 1; ; attempt++ {
+		conn, err := c.sharedConn(ctx, addr, nodeID, m.Bulk || len(body) > bulkThreshold)
+		if err != nil {
+			return resp, notSent(err)
+		}
+		err = conn.roundTrip(ctx, m.Name, body, &resp)
+		if !errors.Is(err, errConnLost) || attempt == maxAttempts {
+			return resp, err
+		}
+	}
+}
+
+// CallAnonymous calls m on a new connection on which neither end is authenticated. It calls newRequest after the TLS
+// handshake, so the request can carry a proof that is bound to the connection.
+func (m Method[Req, Resp]) CallAnonymous(
+	ctx context.Context, c *Client, addr string, newRequest func(nodeport.Peer) (Req, error),
+) (resp Resp, err error) {
+	defer func() { err = c.record(m.Name, addr, "", err) }()
+	conn, err := c.anonymousConn(ctx, addr)
+	if err != nil {
+		return resp, notSent(err)
+	}
+	defer conn.close(nil)
+	req, err := newRequest(conn.peer)
+	if err != nil {
+		return resp, notSent(err)
+	}
+	body, err := encode(req, maxAnonymousBody)
+	if err != nil {
+		return resp, err
+	}
+	err = conn.roundTrip(ctx, m.Name, body, &resp)
+	return resp, err
+}
+
+// roundTrip sends one request and decodes the response into out.
+func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, out any) error {
+	size := int64(len(body))
+	if err := c.budget.Acquire(ctx, cost(size)); err != nil {
+		return notSent(err)
+	}
+	defer c.budget.Release(cost(size))
+	pending := &requestBody{data: bytes.NewReader(body)}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/"+method, pending)
+	if err != nil {
+		return notSent(err)
+	}
+	req.ContentLength = size
+	if deadline, ok := ctx.Deadline(); ok {
+		req.Header.Set(timeoutHeader, time.Until(deadline).String())
+	}
+	resp, err := c.http.RoundTrip(req)
+	switch {
+	case err == nil:
+		return readResponse(resp, out)
+	case !pending.withdraw():
+		return unknown(err)
+	case ctx.Err() != nil:
+		return notSent(ctx.Err())
+	default:
+		c.close(err)
+		return notSent(fmt.Errorf("%w: %w", errConnLost, err))
+	}
+}
+
+// requestBody decides between ErrNotSent and ErrUnknown. A handler runs only after the body has ended, even an empty one.
+// So a request that is withdrawn before its first Read never reaches a handler.
+type requestBody struct {
+	data    io.Reader
+	claimed atomic.Bool // by the first Read or by withdraw
+	started bool        // Read has claimed the body
+}
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	if !b.started && b.claimed.Swap(true) {
+		return 0, ErrNotSent
+	}
+	b.started = true
+	return b.data.Read(p)
+}
+
+// withdraw reports whether the body is unread, and if so keeps it from being read.
+func (b *requestBody) withdraw() bool { return !b.claimed.Swap(true) }
+
+func readResponse(resp *http.Response, out any) error {
+	defer resp.Body.Close()
+	if resp.ContentLength > MaxBody {
+		return unknown(fmt.Errorf("response of %d bytes exceeds the limit", resp.ContentLength))
+	}
+	body, err := readBody(resp.Body, resp.ContentLength)
+	if err != nil {
+		return unknown(err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		return &Error{Code: Code(resp.Header.Get(errorHeader)), Text: truncate(string(body))}
+	}
+	if err := decode(body, out); err != nil {
+		return unknown(fmt.Errorf("decode response: %w", err))
+	}
+	return nil
+}
+
+// Handler is the server's side of a method.
+type Handler struct {
+	name      string
+	anonymous bool
+	run       func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
+}
+
+// Handler returns a handler that serves m with f. The function must return when its context ends.
+func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Peer, req Req) (Resp, error)) Handler {
+	run := func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
+		var req Req
+		if err := decode(body, &req); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
+		}
+		resp, err := f(ctx, from, req)
+		if err != nil {
+			return nil, err
+		}
+		return encode(resp, MaxBody)
+	}
+	return Handler{name: m.Name, anonymous: m.Anonymous, run: run}
+}
+
+// ServeHTTP serves one call.
+func (c *serverConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	status := http.StatusOK
+	body, err := c.handle(r)
+	if err != nil {
+		status, body = http.StatusInternalServerError, []byte(truncate(err.Error()))
+		w.Header().Set(errorHeader, string(codeOf(err)))
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // on failure the caller gets ErrUnknown
+}
+
+// handle checks a request against the connection's limits and runs its handler.
+func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
+	handler, found := c.server.handlers[strings.TrimPrefix(r.URL.Path, "/")]
+	switch {
+	case c.peer.Anonymous() && !handler.anonymous:
+		return nil, ErrUnauthenticated
+	case !found:
+		return nil, ErrUnknownMethod
+	case r.ContentLength > c.maxBody:
+		return nil, ErrTooLarge
+	case !c.budget.TryAcquire(cost(r.ContentLength)):
+		return nil, notSent(errors.New("too many requests in progress"))
+	}
+	defer c.budget.Release(cost(r.ContentLength))
+	body, err := readBody(r.Body, r.ContentLength)
+	if err != nil {
+		return nil, notSent(err)
+	}
+	timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader))
+	if err != nil || timeout > maxTimeout {
+		timeout = maxTimeout
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	defer func() {
+		if v := recover(); v != nil {
+			err = ErrPanicked
+			c.server.panicLog.Do(func() {
+				c.server.log.Error("rpc: handler panicked", "peer", c.peer.NodeID, "method", handler.name, panics.Attr(v))
+			})
+		}
+	}()
+	return handler.run(ctx, c.peer, body)
+}
+
+// readBody reads a body to its end. A body without a declared length must be empty.
+func readBody(r io.Reader, length int64) ([]byte, error) {
+	body := make([]byte, max(length, 0))
+	if _, err := io.ReadFull(r, body); err != nil {
+		return nil, fmt.Errorf("read body: %w", err)
+	}
+	switch _, err := io.ReadFull(r, make([]byte, 1)); err {
+	case io.EOF:
+		return body, nil
+	case nil:
+		return nil, errors.New("body exceeds its declared length")
+	default:
+		return nil, fmt.Errorf("read body: %w", err)
+	}
+}
+
+func encode(v any, limit int) (body []byte, err error) {
+	body, raw := v.([]byte)
+	if !raw {
+		body, err = json.Marshal(v)
+	}
+	if len(body) > limit {
+		return nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, len(body))
+	}
+	return body, err
+}
+
+func decode(body []byte, out any) error {
+	if raw, ok := out.(*[]byte); ok {
+		*raw = body
+		return nil
+	}
+	return json.Unmarshal(body, out)
+}

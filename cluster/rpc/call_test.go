@@ -1,0 +1,341 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+)
+
+var (
+	echo = Raw{Name: "echo"}
+	hang = Raw{Name: "hang"}
+	join = Raw{Name: "join", Anonymous: true}
+)
+
+func echoBody(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) { return body, nil }
+
+// fixture connects a client to a server through pipes. It runs in a synctest bubble.
+type fixture struct {
+	t          *testing.T
+	client     *Client
+	stopClient context.CancelFunc
+	serve      nodeport.Handler
+	beforeDial func() error
+	logs       bytes.Buffer
+
+	dials, open, hanging atomic.Int32
+	partitioned          atomic.Bool
+	lastConn             atomic.Pointer[lossyConn] // the server's end
+}
+
+func newFixture(t *testing.T, handlers ...Handler) *fixture {
+	f := &fixture{t: t, beforeDial: func() error { return nil }}
+	block := func(ctx context.Context, _ nodeport.Peer, _ []byte) ([]byte, error) {
+		f.hanging.Add(1)
+		defer f.hanging.Add(-1)
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	handlers = append(handlers, echo.Handler(echoBody), join.Handler(echoBody), hang.Handler(block))
+	f.serve = NewServer(slog.New(slog.NewTextHandler(&f.logs, nil)), handlers...).Serve
+	f.client = NewClient(f)
+	ctx, cancel := context.WithCancel(t.Context())
+	f.stopClient = cancel
+	go f.client.Run(ctx)
+	return f
+}
+
+// lossyConn discards writes and hides Close from the other end during a partition.
+type lossyConn struct {
+	net.Conn
+	partitioned *atomic.Bool
+}
+
+func (c *lossyConn) Write(p []byte) (int, error) {
+	if c.partitioned.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *lossyConn) Close() error {
+	if c.partitioned.Load() {
+		return c.SetDeadline(time.Now())
+	}
+	return c.Conn.Close()
+}
+
+func (f *fixture) connect(from string) net.Conn {
+	here, there := net.Pipe()
+	served, serve := &lossyConn{there, &f.partitioned}, f.serve
+	f.lastConn.Store(served)
+	f.dials.Add(1)
+	f.open.Add(1)
+	go func() {
+		defer f.open.Add(-1)
+		defer served.Close()
+		serve(f.t.Context(), served, nodeport.Peer{NodeID: from})
+	}()
+	return &lossyConn{here, &f.partitioned}
+}
+
+func (f *fixture) Dial(context.Context, string, string, nodeport.Kind) (net.Conn, error) {
+	if err := f.beforeDial(); err != nil {
+		return nil, err
+	}
+	return f.connect("a"), nil
+}
+
+func (f *fixture) DialAnonymous(context.Context, string) (net.Conn, error) { return f.connect(""), nil }
+
+func (f *fixture) call(m Raw, body []byte) error {
+	_, err := m.Call(f.t.Context(), f.client, "addr", "b", body)
+	return err
+}
+
+// start begins a call and returns when it has blocked or finished.
+func (f *fixture) start(ctx context.Context, m Raw, body []byte) <-chan error {
+	result := make(chan error, 1)
+	go func() {
+		_, err := m.Call(ctx, f.client, "addr", "b", body)
+		result <- err
+	}()
+	synctest.Wait()
+	return result
+}
+
+func (f *fixture) expectCount(name string, got *atomic.Int32, want int32) {
+	f.t.Helper()
+	synctest.Wait()
+	if got.Load() != want {
+		f.t.Errorf("%s: got %d, want %d", name, got.Load(), want)
+	}
+}
+
+// expect checks that err matches all targets, or is nil if there are none. ErrNotSent and ErrUnknown must match only if listed.
+func expect(t *testing.T, err error, targets ...error) {
+	t.Helper()
+	want := errors.Join(targets...)
+	for _, target := range append(targets, nil, ErrNotSent, ErrUnknown) {
+		if errors.Is(err, target) != errors.Is(want, target) {
+			t.Errorf("got error %v, want %v", err, targets)
+			return
+		}
+	}
+}
+
+func TestConcurrentCallsShareAConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		greet := Method[int, string]{Name: "greet"}
+		f := newFixture(t, greet.Handler(func(_ context.Context, from nodeport.Peer, n int) (string, error) {
+			return fmt.Sprint(from.NodeID, n), nil
+		}))
+		f.start(t.Context(), hang, nil)
+		var wg sync.WaitGroup
+		for i := range 2 * maxCalls {
+			wg.Go(func() {
+				if got, err := greet.Call(t.Context(), f.client, "addr", "b", i); err != nil || got != fmt.Sprint("a", i) {
+					t.Errorf("call %d: %q, %v", i, got, err)
+				}
+			})
+		}
+		wg.Wait()
+		expect(t, f.call(Raw(greet), []byte("{")), ErrBadRequest)
+		expect(t, f.call(Raw{Name: "missing"}, nil), ErrUnknownMethod)
+		f.expectCount("dials", &f.dials, 1)
+		if calls, failed := f.client.Counts(); calls != 2*maxCalls+2 || failed != 2 {
+			t.Errorf("counted %d calls and %d failures", calls, failed)
+		}
+	})
+}
+
+func TestErrorsKeepTheirIdentity(t *testing.T) {
+	custom, uncoded := &Error{"custom", "no such node"}, &Error{Code: "failed"}
+	for sent, want := range map[error][]error{
+		fmt.Errorf("bind b: %w", custom):          {custom},
+		errors.New(strings.Repeat("long ", 1000)): {uncoded},
+		context.DeadlineExceeded:                  {context.DeadlineExceeded, ErrUnknown},
+		fmt.Errorf("wait: %w", context.Canceled):  {context.Canceled, ErrUnknown},
+		unknown(custom):                           {ErrUnknown},
+		notSent(custom):                           {ErrNotSent},
+		notSent(context.DeadlineExceeded):         {ErrNotSent},
+		ErrPanicked:                               {ErrPanicked, ErrUnknown},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fail := Raw{Name: "fail"}
+			f := newFixture(t, fail.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) { return nil, sent }))
+			err := f.call(fail, nil)
+			expect(t, err, want...)
+			if err.Error() != "call fail on node b: "+truncate(sent.Error()) {
+				t.Errorf("%q arrived as %q", sent, err)
+			}
+		})
+	}
+}
+
+func TestAPanicEndsItsCallOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		crash := Raw{Name: "crash"}
+		f := newFixture(t, crash.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) { panic("hunter2") }))
+		for range 10 {
+			expect(t, f.call(crash, nil), ErrPanicked)
+		}
+		expect(t, f.call(echo, nil))
+		f.expectCount("dials", &f.dials, 1)
+		if logs := f.logs.String(); strings.Count(logs, "\n") != 1 || strings.Contains(logs, "hunter2") {
+			t.Errorf("want one log line without the panic's value, got %s", logs)
+		}
+	})
+}
+
+func TestOversizedBodyFailsItsCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		grow := Raw{Name: "grow"}
+		f := newFixture(t, grow.Handler(func(_ context.Context, _ nodeport.Peer, b []byte) ([]byte, error) { return append(b, 0), nil }))
+		expect(t, f.call(echo, make([]byte, MaxBody+1)), ErrTooLarge)
+		expect(t, f.call(grow, make([]byte, MaxBody)), ErrTooLarge)
+		expect(t, f.call(echo, make([]byte, MaxBody)))
+	})
+}
+
+func TestHandlerInheritsDeadlineAndCancellation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		remaining := Method[struct{}, time.Duration]{Name: "remaining"}
+		f := newFixture(t, remaining.Handler(func(ctx context.Context, _ nodeport.Peer, _ struct{}) (time.Duration, error) {
+			deadline, _ := ctx.Deadline()
+			return time.Until(deadline), nil
+		}))
+		for _, timeout := range []time.Duration{time.Second, time.Hour} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			if got, err := remaining.Call(ctx, f.client, "addr", "b", struct{}{}); got != min(timeout, maxTimeout) {
+				t.Errorf("timeout %v arrived as %v, %v", timeout, got, err)
+			}
+			result := f.start(ctx, hang, nil)
+			cancel()
+			expect(t, <-result, ErrUnknown, context.Canceled)
+			f.expectCount("handlers", &f.hanging, 0)
+		}
+		start := time.Now()
+		expect(t, f.call(hang, nil), ErrUnknown, context.DeadlineExceeded)
+		if took := time.Since(start); took != maxTimeout {
+			t.Errorf("a call without a deadline ended after %v", took)
+		}
+	})
+}
+
+func TestQueuedCallIsNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		var running <-chan error
+		for range maxCalls {
+			running = f.start(t.Context(), hang, nil)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		expect(t, <-f.start(ctx, echo, nil), ErrNotSent, context.DeadlineExceeded)
+
+		queued := f.start(t.Context(), echo, nil)
+		f.lastConn.Load().Close()
+		expect(t, <-running, ErrUnknown)
+		expect(t, <-queued) // retried on a new connection
+		f.expectCount("handlers", &f.hanging, 0)
+	})
+}
+
+func TestBulkCallsDoNotDelayOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		for range connBudget/MaxBody + 1 {
+			f.start(t.Context(), hang, make([]byte, MaxBody))
+		}
+		for range maxCalls {
+			f.start(t.Context(), Raw{Name: hang.Name, Bulk: true}, nil)
+		}
+		f.expectCount("handlers", &f.hanging, connBudget/MaxBody)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		expect(t, <-f.start(ctx, echo, nil))
+	})
+}
+
+func TestOneDialServesAllCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		dialed := make(chan error)
+		f.beforeDial = func() error { return <-dialed }
+		failed := f.start(t.Context(), echo, nil)
+		dialed <- net.ErrClosed
+		expect(t, <-failed, ErrNotSent, net.ErrClosed)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		first, second := f.start(ctx, echo, nil), f.start(t.Context(), echo, nil)
+		cancel()
+		expect(t, <-first, ErrNotSent, context.Canceled)
+		close(dialed)
+		expect(t, <-second)
+		f.expectCount("dials", &f.dials, 1)
+	})
+}
+
+// The node port closes the connections of a revoked node and rejects new ones after the dial has succeeded.
+func TestARevokedNodeIsOutAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		running, serve := f.start(t.Context(), hang, nil), f.serve
+		f.serve = func(context.Context, net.Conn, nodeport.Peer) {}
+		f.lastConn.Load().Close()
+		expect(t, <-running, ErrUnknown)
+		f.expectCount("handlers", &f.hanging, 0)
+		expect(t, f.call(echo, nil), ErrNotSent)
+		f.serve = serve
+		expect(t, f.call(echo, nil))
+	})
+}
+
+func TestBothEndsCloseADeadConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		running, start := f.start(t.Context(), hang, nil), time.Now()
+		f.partitioned.Store(true)
+		expect(t, <-running, ErrUnknown)
+		if took := time.Since(start); took > deadTimeout {
+			t.Errorf("the call failed after %v", took)
+		}
+		f.expectCount("connections", &f.open, 0)
+		f.partitioned.Store(false)
+		expect(t, f.call(echo, nil))
+	})
+}
+
+func TestIdleConnectionExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		expect(t, f.call(echo, nil))
+		time.Sleep(idleTimeout - time.Second)
+		f.expectCount("connections", &f.open, 1)
+		time.Sleep(time.Second)
+		f.expectCount("connections", &f.open, 0)
+		expect(t, f.call(echo, nil))
+	})
+}
+
+func TestStoppingTheClientEndsItsCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		running := f.start(t.Context(), hang, nil)
+		f.stopClient()
+		expect(t, <-running, ErrUnknown)
+		expect(t, f.call(echo, nil), ErrNotSent)
+	})
+}

@@ -1,0 +1,295 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+)
+
+// MaxBody is the size limit of an encoded request or response.
+const MaxBody = 1 << 20
+
+const (
+	maxCalls          = 256      // concurrent calls per connection
+	connBudget        = 16 << 20 // total size of their requests
+	bulkThreshold     = connBudget / maxCalls
+	maxAnonymousBody  = 16 << 10
+	maxAnonymousCalls = 4
+	maxHeaderBytes    = 4 << 10
+	maxAttempts       = 3 // for a call whose connection breaks before it is sent
+
+	maxTimeout      = time.Minute      // for a handler, regardless of the caller's deadline
+	transferTimeout = 10 * time.Second // for reading a request or writing a response
+	pingInterval    = 2 * time.Second  // of silence before a ping
+	deadTimeout     = 6 * time.Second  // of silence before the connection is closed
+	idleTimeout     = 5 * time.Minute  // without calls before the connection is closed
+)
+
+// greeting is the byte that the server sends before HTTP/2 starts. In TLS 1.3 a client learns of a rejected certificate only at
+// its first read. Waiting for the greeting turns that rejection into ErrNotSent.
+const greeting = 2
+
+// cost returns a request's share of connBudget. Empty requests count too, so an unused budget means that no handler runs.
+func cost(size int64) int64 { return max(size, 1) }
+
+// http2Settings returns the settings that both ends share. The node port has encrypted the connection already.
+func http2Settings() (*http.Protocols, *http.HTTP2Config) {
+	var protocols http.Protocols
+	protocols.SetUnencryptedHTTP2(true)
+	return &protocols, &http.HTTP2Config{
+		MaxConcurrentStreams:        maxCalls,
+		StrictMaxConcurrentRequests: true,
+		MaxReadFrameSize:            16 << 10,
+		SendPingTimeout:             pingInterval,
+		PingTimeout:                 deadTimeout - pingInterval,
+		WriteByteTimeout:            transferTimeout,
+	}
+}
+
+// Server serves the calls of other nodes.
+type Server struct {
+	handlers map[string]Handler
+	log      *slog.Logger
+	panicLog rate.Sometimes
+}
+
+// NewServer returns a server for the given handlers. If two have the same method name, the later one wins.
+func NewServer(log *slog.Logger, handlers ...Handler) *Server {
+	s := &Server{handlers: make(map[string]Handler), log: log, panicLog: rate.Sometimes{Interval: 10 * time.Second}}
+	for _, h := range handlers {
+		s.handlers[h.name] = h
+	}
+	return s
+}
+
+type serverConn struct {
+	server  *Server
+	peer    nodeport.Peer
+	maxBody int64
+	budget  *semaphore.Weighted
+}
+
+// Serve serves one connection until it closes or ctx ends. It is a nodeport.Handler.
+func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
+	defer conn.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if _, err := conn.Write([]byte{greeting}); err != nil {
+		return
+	}
+	c := &serverConn{server: s, peer: peer, maxBody: MaxBody, budget: semaphore.NewWeighted(connBudget)}
+	server := &http.Server{
+		Handler:        c,
+		ReadTimeout:    transferTimeout,
+		IdleTimeout:    -1, // only the client can close an idle connection without losing a call
+		MaxHeaderBytes: maxHeaderBytes,
+		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // its lines quote the peer's bytes
+		BaseContext:    func(net.Listener) context.Context { return ctx },
+		ConnState: func(_ net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				cancel()
+			}
+		},
+	}
+	server.Protocols, server.HTTP2 = http2Settings()
+	if peer.Anonymous() {
+		c.maxBody = maxAnonymousBody
+		server.HTTP2.MaxConcurrentStreams = maxAnonymousCalls
+		server.HTTP2.MaxReceiveBufferPerConnection = maxAnonymousCalls * maxAnonymousBody
+	}
+	_ = server.Serve(&singleListener{conn: conn}) // returns at the second Accept, while conn is still served
+	<-ctx.Done()
+	_ = c.budget.Acquire(context.Background(), connBudget) // waits for running handlers and rejects late ones
+}
+
+// singleListener hands one connection to an http.Server.
+type singleListener struct {
+	conn     net.Conn
+	accepted bool
+}
+
+func (l *singleListener) Accept() (net.Conn, error) {
+	if l.accepted {
+		return nil, net.ErrClosed
+	}
+	l.accepted = true
+	return struct{ net.Conn }{l.conn}, nil // net/http would expect ALPN if it saw a TLS connection
+}
+
+func (l *singleListener) Close() error   { return nil }
+func (l *singleListener) Addr() net.Addr { return l.conn.LocalAddr() }
+
+// Dialer is the part of a nodeport.Port that a client uses.
+type Dialer interface {
+	Dial(ctx context.Context, addr, nodeID string, kind nodeport.Kind) (net.Conn, error)
+	DialAnonymous(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Client holds the connections on which this node calls others.
+type Client struct {
+	dialer Dialer
+	ctx    context.Context // ends with Run
+	stop   context.CancelCauseFunc
+	wg     sync.WaitGroup
+
+	calls, failed atomic.Uint64
+
+	mu    sync.Mutex
+	conns map[connKey]*clientConn
+}
+
+// connKey identifies a shared connection. Either nodeID or addr is set.
+type connKey struct {
+	nodeID, addr string
+	bulk         bool
+}
+
+type clientConn struct {
+	ctx    context.Context // ends when the connection fails or closes
+	close  context.CancelCauseFunc
+	budget *semaphore.Weighted
+
+	ready chan struct{} // closed when http and peer are set
+	http  *http.ClientConn
+	peer  nodeport.Peer
+}
+
+// NewClient returns a client that dials on demand.
+func NewClient(dialer Dialer) *Client {
+	c := &Client{dialer: dialer, conns: make(map[connKey]*clientConn)}
+	c.ctx, c.stop = context.WithCancelCause(context.Background())
+	return c
+}
+
+// Run waits until ctx ends and then closes all connections.
+func (c *Client) Run(ctx context.Context) error {
+	<-ctx.Done()
+	c.mu.Lock()
+	c.stop(errors.New("client closed"))
+	c.mu.Unlock()
+	c.wg.Wait()
+	return nil
+}
+
+// Counts returns the number of finished calls and how many of them failed.
+func (c *Client) Counts() (calls, failed uint64) { return c.calls.Load(), c.failed.Load() }
+
+// record counts a finished call and adds its method and target to err.
+func (c *Client) record(method, addr, nodeID string, err error) error {
+	c.calls.Add(1)
+	if err == nil {
+		return nil
+	}
+	c.failed.Add(1)
+	if nodeID == "" {
+		return fmt.Errorf("call %s at %s: %w", method, addr, err)
+	}
+	return fmt.Errorf("call %s on node %s: %w", method, nodeID, err)
+}
+
+// sharedConn returns the connection to a node. Concurrent callers wait for the same dial, which outlives their contexts.
+func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool) (*clientConn, error) {
+	key := connKey{nodeID: nodeID, bulk: bulk}
+	if nodeID == "" {
+		key.addr = addr
+	}
+	c.mu.Lock()
+	conn := c.conns[key]
+	if conn == nil || conn.ctx.Err() != nil {
+		maps.DeleteFunc(c.conns, func(_ connKey, old *clientConn) bool { return old.ctx.Err() != nil })
+		conn = c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, nodeport.Control) })
+		c.conns[key] = conn
+	}
+	c.mu.Unlock()
+	return conn, conn.wait(ctx)
+}
+
+// anonymousConn returns a new unauthenticated connection, which the caller must close.
+func (c *Client) anonymousConn(ctx context.Context, addr string) (*clientConn, error) {
+	c.mu.Lock()
+	conn := c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.DialAnonymous(ctx, addr) })
+	c.mu.Unlock()
+	if err := conn.wait(ctx); err != nil {
+		conn.close(err)
+		return nil, err
+	}
+	return conn, nil
+}
+
+// connect starts a connection's goroutine, unless the client is closed. The caller holds c.mu.
+func (c *Client) connect(dial func(context.Context) (net.Conn, error)) *clientConn {
+	conn := &clientConn{budget: semaphore.NewWeighted(connBudget), ready: make(chan struct{})}
+	conn.ctx, conn.close = context.WithCancelCause(c.ctx)
+	if c.ctx.Err() == nil {
+		c.wg.Go(func() { conn.close(conn.run(dial)) })
+	}
+	return conn
+}
+
+// run dials, starts HTTP/2 and returns when the connection ends.
+func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
+	conn, err := dial(c.ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
+	if err := readGreeting(conn); err != nil {
+		return err
+	}
+	transport := &http.Transport{
+		DialContext:            func(context.Context, string, string) (net.Conn, error) { return conn, nil },
+		IdleConnTimeout:        idleTimeout,
+		MaxResponseHeaderBytes: maxHeaderBytes,
+		DisableCompression:     true,
+	}
+	transport.Protocols, transport.HTTP2 = http2Settings()
+	if c.http, err = transport.NewClientConn(c.ctx, "http", "node:80"); err != nil {
+		return err
+	}
+	c.http.SetStateHook(func(hc *http.ClientConn) {
+		if hc.Err() != nil {
+			c.close(errConnLost)
+		}
+	})
+	c.peer, _ = nodeport.PeerOf(conn)
+	close(c.ready)
+	<-c.ctx.Done()
+	return nil
+}
+
+func (c *clientConn) wait(ctx context.Context) error {
+	select {
+	case <-c.ready:
+		return nil
+	case <-c.ctx.Done():
+		return context.Cause(c.ctx)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func readGreeting(conn net.Conn) error {
+	_ = conn.SetReadDeadline(time.Now().Add(deadTimeout))
+	var got [1]byte
+	if _, err := io.ReadFull(conn, got[:]); err != nil {
+		return fmt.Errorf("read greeting: %w", err)
+	}
+	if got[0] != greeting {
+		return fmt.Errorf("unsupported call protocol %d: check that the nodes run compatible versions", got[0])
+	}
+	return conn.SetReadDeadline(time.Time{})
+}

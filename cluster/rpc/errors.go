@@ -1,0 +1,81 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+var (
+	// ErrNotSent means that no handler has seen the call, so it is safe to retry.
+	ErrNotSent = errors.New("call not sent")
+	// ErrUnknown means that the call may or may not have taken effect.
+	ErrUnknown = errors.New("call outcome unknown")
+
+	errConnLost = errors.New("connection lost")
+)
+
+func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
+func unknown(err error) error { return fmt.Errorf("%w: %w", ErrUnknown, err) }
+
+// Code identifies an Error across nodes.
+type Code string
+
+// Error is an error that keeps its identity across nodes, because errors.Is compares codes. If a handler wraps an Error, the
+// caller receives its code with the whole text.
+type Error struct {
+	Code Code
+	Text string
+}
+
+// Errors that any call can return.
+var (
+	ErrBadRequest      = &Error{"bad-request", "invalid request"}
+	ErrPanicked        = &Error{"panicked", "handler panicked"}
+	ErrTooLarge        = &Error{"too-large", "body too large"}
+	ErrUnauthenticated = &Error{"unauthenticated", "method requires a node certificate"}
+	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
+)
+
+// implied lists the plain errors that a code matches. An interrupted handler may have done part of its work.
+var implied = map[Code][]error{
+	"not-sent": {ErrNotSent},
+	"unknown":  {ErrUnknown},
+	"panicked": {ErrUnknown},
+	"deadline": {ErrUnknown, context.DeadlineExceeded},
+	"canceled": {ErrUnknown, context.Canceled},
+}
+
+func (e *Error) Error() string { return e.Text }
+
+// Is reports whether target has the same code or is implied by it.
+func (e *Error) Is(target error) bool {
+	if other, ok := target.(*Error); ok {
+		return other.Code == e.Code
+	}
+	return slices.Contains(implied[e.Code], target)
+}
+
+// codeOf returns the code for a handler's error. ErrUnknown and ErrNotSent take precedence, because retries depend on them.
+func codeOf(err error) Code {
+	isUnknown, isNotSent := errors.Is(err, ErrUnknown), errors.Is(err, ErrNotSent)
+	coded, ok := errors.AsType[*Error](err)
+	switch {
+	case ok && coded.Is(ErrUnknown) == isUnknown && coded.Is(ErrNotSent) == isNotSent:
+		return coded.Code
+	case isUnknown:
+		return "unknown"
+	case isNotSent:
+		return "not-sent"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "deadline"
+	case errors.Is(err, context.Canceled):
+		return "canceled"
+	}
+	return "failed"
+}
+
+const maxErrorText = 1 << 10
+
+func truncate(text string) string { return text[:min(len(text), maxErrorText)] }
