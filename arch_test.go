@@ -96,7 +96,7 @@ var rooms = []room{
 	},
 	{
 		"cluster/clustertest",
-		[]string{"cluster", "cluster/nodeport", "cluster/trust", "placement", "wire"},
+		[]string{"cluster", "cluster/nodeport", "cluster/trust", "netsim", "placement", "test/testenv", "wire"},
 		"many nodes in one process, for tests",
 	},
 	{
@@ -191,9 +191,9 @@ var rooms = []room{
 		"certificates and their files, known to the assembly alone",
 	},
 	{
-		"cmd/trunkline/distances",
+		"netsim",
 		nil,
-		"a network with delays knows nothing of what it delays",
+		"the network simulator is independent of the traffic that it carries",
 	},
 	{
 		"process",
@@ -498,7 +498,7 @@ func roomOf(folder string) (room, bool) {
 // the parts of the cluster are tested on.
 func testOf(s source, folder string) bool {
 	rig := folder == "cluster/clustertest" && within(s.folder, "cluster")
-	return s.test && (within(folder, s.folder) || rig)
+	return s.test && (within(folder, s.folder) || rig || folder == "test/testenv")
 }
 
 func within(name, root string) bool { return name == root || strings.HasPrefix(name, root+"/") }

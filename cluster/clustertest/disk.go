@@ -10,55 +10,54 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 )
 
-// Disk is the disk with a node's log. It does what it should until a test says otherwise, and keeps that over the node's
-// lives.
+// Disk injects faults into a node's Raft log. Faults persist across restarts of the node.
 type Disk struct {
-	mu    sync.Mutex
-	slow  time.Duration
-	err   error // of writes and syncs
-	sync  error // of syncs alone
-	full  bool
-	stuck chan struct{} // closed when syncs go on; nil while they do
-	syncs int
-	tried int // files that a full disk had no room for
+	mu      sync.Mutex
+	slow    time.Duration
+	err     error // returned by writes and syncs
+	syncErr error // returned by syncs only
+	full    bool
+	stuck   chan struct{} // blocks syncs until it is closed; may be nil
+	syncs   int
+	refused int // files rejected because the disk was full
 }
 
-// Slow makes every sync take so much longer.
+// Slow adds a delay to every sync.
 func (d *Disk) Slow(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.slow = by
 }
 
-// Fail makes every write and sync fail with an error; nil mends it.
+// Fail sets the error that all writes and syncs return.
 func (d *Disk) Fail(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.err = err
 }
 
-// FailSync makes every sync fail with an error, while writes seem to work; nil mends it.
+// FailSync sets the error that all syncs return. Writes still succeed.
 func (d *Disk) FailSync(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.sync = err
+	d.syncErr = err
 }
 
-// Full makes the disk one that has no room for another file, or one that has.
+// Full sets whether creating a file fails with ENOSPC.
 func (d *Disk) Full(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = full
 }
 
-// Refused is how many files a full disk had no room for.
+// Refused returns the number of files that were rejected because the disk was full.
 func (d *Disk) Refused() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.tried
+	return d.refused
 }
 
-// Hang makes every sync wait until Heal.
+// Hang blocks all syncs until Heal is called.
 func (d *Disk) Hang() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,18 +66,18 @@ func (d *Disk) Hang() {
 	}
 }
 
-// Heal makes the disk a good one.
+// Heal removes all faults.
 func (d *Disk) Heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.slow, d.err, d.sync, d.full = 0, nil, nil, false
+	d.slow, d.err, d.syncErr, d.full = 0, nil, nil, false
 	if d.stuck != nil {
 		close(d.stuck)
 		d.stuck = nil
 	}
 }
 
-// Syncs is how many there were.
+// Syncs returns the number of syncs so far.
 func (d *Disk) Syncs() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -86,7 +85,7 @@ func (d *Disk) Syncs() int {
 }
 
 func (d *Disk) open(path string, size int64) (cluster.File, error) {
-	if err := d.room(path); err != nil {
+	if err := d.openError(path); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -101,28 +100,28 @@ func (d *Disk) open(path string, size int64) (cluster.File, error) {
 		f.Close()
 		return nil, err
 	}
-	return faulty{f, d}, nil
+	return faultyFile{f, d}, nil
 }
 
-// room says why there is none for a file.
-func (d *Disk) room(path string) error {
+// openError returns the injected error for opening a file, if any.
+func (d *Disk) openError(path string) error {
 	_, missing := os.Lstat(path)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.full && missing != nil {
-		d.tried++
+		d.refused++
 		return &os.PathError{Op: "open", Path: path, Err: syscall.ENOSPC}
 	}
 	return d.err
 }
 
-// faulty is a file on a Disk.
-type faulty struct {
+// faultyFile is a file on a Disk.
+type faultyFile struct {
 	*os.File
 	disk *Disk
 }
 
-func (f faulty) WriteAt(p []byte, at int64) (int, error) {
+func (f faultyFile) WriteAt(p []byte, at int64) (int, error) {
 	f.disk.mu.Lock()
 	err := f.disk.err
 	f.disk.mu.Unlock()
@@ -132,14 +131,14 @@ func (f faulty) WriteAt(p []byte, at int64) (int, error) {
 	return f.File.WriteAt(p, at)
 }
 
-func (f faulty) Sync() error {
+func (f faultyFile) Sync() error {
 	f.disk.mu.Lock()
-	err, slow, stuck := cmp.Or(f.disk.err, f.disk.sync), f.disk.slow, f.disk.stuck
+	err, slow, stuck := cmp.Or(f.disk.err, f.disk.syncErr), f.disk.slow, f.disk.stuck
 	f.disk.syncs++
 	f.disk.mu.Unlock()
 	if stuck != nil {
 		<-stuck
 	}
 	time.Sleep(slow)
-	return err // a killed node's writes are still in the machine's cache
+	return err // no real sync is needed, because the page cache survives a simulated crash
 }

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	firstPort = 32768 // of those given to who asks for port 0
+	firstPort = 32768 // the first ephemeral port
 	backlog   = 128   // connections that wait for Accept
-	// again is how long a dialling host waits before it repeats what got no answer.
-	again = time.Second
+	// dialRetry is the interval between unanswered connection attempts.
+	dialRetry = time.Second
 )
 
 var (
@@ -28,7 +28,7 @@ var (
 	errForeign = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
 )
 
-// Host is one machine of a Network, with an operating system of its own.
+// Host is one machine of a Network.
 type Host struct {
 	net  *Network
 	name string
@@ -41,13 +41,13 @@ type Host struct {
 	packets   map[uint16]*packetConn
 }
 
-// Name is what the network calls the host.
+// Name returns the host's name.
 func (h *Host) Name() string { return h.name }
 
-// Addr is the host's address with a port, as text.
+// Addr returns the host's IP address joined with a port.
 func (h *Host) Addr(port int) string { return net.JoinHostPort(h.ip.String(), strconv.Itoa(port)) }
 
-// Listen takes streams at an address of this host: its own, an unspecified one or none ("10.0.0.1:7946", ":7946", port 0).
+// Listen listens for streams on an address such as "10.0.0.1:7946" or ":0".
 func (h *Host) Listen(addr string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -60,7 +60,7 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// ListenPacket takes and sends packets at an address of this host, as Listen does with streams.
+// ListenPacket opens a packet socket. It accepts the same addresses as Listen.
 func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -73,7 +73,7 @@ func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	return c, nil
 }
 
-// bind finds the address that addr means here. The network's lock is held.
+// bind resolves a local address and checks that it is free. The caller holds the network's lock.
 func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, error) {
 	if !h.up {
 		return netip.AddrPort{}, errDown
@@ -96,7 +96,7 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 		}
 	}
 	if port == 0 {
-		port = uint64(h.free(taken))
+		port = uint64(h.freePort(taken))
 	}
 	if taken(uint16(port)) {
 		return netip.AddrPort{}, errTaken
@@ -104,8 +104,8 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 	return netip.AddrPortFrom(h.ip, uint16(port)), nil
 }
 
-// free is the next port for who asks for none in particular.
-func (h *Host) free(taken func(port uint16) bool) uint16 {
+// freePort returns an unused ephemeral port.
+func (h *Host) freePort(taken func(port uint16) bool) uint16 {
 	for {
 		port := h.next
 		h.next = max(h.next+1, firstPort)
@@ -115,8 +115,8 @@ func (h *Host) free(taken func(port uint16) bool) uint16 {
 	}
 }
 
-// find is the host at a text address as seen from this one, by name or IP; nil where there is none. The lock is held.
-func (h *Host) find(addr string) (*Host, netip.AddrPort, error) {
+// resolve resolves a remote address. The host is nil if the IP address is unassigned. The caller holds the network's lock.
+func (h *Host) resolve(addr string) (*Host, netip.AddrPort, error) {
 	name, text, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, netip.AddrPort{}, err
@@ -138,12 +138,12 @@ func (h *Host) find(addr string) (*Host, netip.AddrPort, error) {
 	return h.net.addrs[ip], netip.AddrPortFrom(ip, uint16(port)), nil
 }
 
-// Dial connects to an address, by IP or name of a host. Where nobody answers it tries until ctx ends, or for a time
-// that is the network's Patience.
+// Dial connects to a host by name or IP address. It retries an unreachable host until ctx ends or the network's Timeout
+// passes.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	if h.net.Patience > 0 {
+	if h.net.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, h.net.Patience, errTimeout)
+		ctx, cancel = context.WithTimeoutCause(ctx, h.net.Timeout, errTimeout)
 		defer cancel()
 	}
 	c, err := h.connect(ctx, addr)
@@ -160,14 +160,14 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 	for {
 		h.net.mu.Lock()
-		to, at, err := h.find(addr)
+		to, at, err := h.resolve(addr)
 		if err == nil && !h.up {
 			err = errDown
 		}
 		var there time.Time
 		if err == nil && to != nil {
-			if p := h.net.path(h.name, to.name); !h.net.lost(p) {
-				there = h.net.arrival(p)
+			if p := h.net.path(h.name, to.name); !p.Drops(h.net.rand) {
+				there = p.Arrival(h.net.rand)
 			}
 		}
 		h.net.mu.Unlock()
@@ -178,19 +178,19 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 			if err := sleep(ctx, there); err != nil {
 				return nil, err
 			}
-			c, back, err := h.knock(to, at)
+			c, back, err := h.handshake(to, at)
 			if c != nil || err != nil {
-				return answered(ctx, c, back, err)
+				return awaitReply(ctx, c, back, err)
 			}
 		}
-		if err := sleep(ctx, time.Now().Add(again)); err != nil {
+		if err := sleep(ctx, time.Now().Add(dialRetry)); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// answered waits until what the other host said is here.
-func answered(ctx context.Context, c *conn, back time.Time, err error) (net.Conn, error) {
+// awaitReply returns the result of a connection attempt when the peer's reply arrives.
+func awaitReply(ctx context.Context, c *conn, back time.Time, err error) (net.Conn, error) {
 	if late := sleep(ctx, back); late != nil {
 		if c != nil {
 			_ = c.Close()
@@ -203,9 +203,9 @@ func answered(ctx context.Context, c *conn, back time.Time, err error) (net.Conn
 	return c, nil
 }
 
-// knock is what happens when a wish to connect is at its host: a connection, an error, or nothing at all when it got lost;
-// the time is when that is known here.
-func (h *Host) knock(to *Host, at netip.AddrPort) (*conn, time.Time, error) {
+// handshake delivers a connection attempt and returns the arrival time of the reply. The connection and the error are both
+// nil if the attempt is lost.
+func (h *Host) handshake(to *Host, at netip.AddrPort) (*conn, time.Time, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -213,26 +213,25 @@ func (h *Host) knock(to *Host, at netip.AddrPort) (*conn, time.Time, error) {
 		return nil, time.Time{}, nil
 	}
 	p := n.path(to.name, h.name)
-	back := n.arrival(p)
+	back := p.Arrival(n.rand)
 	l := to.listeners[at.Port()]
 	if l == nil {
 		return nil, back, errRefused
 	}
-	if len(l.waiting) >= backlog || n.lost(p) {
+	if len(l.waiting) >= backlog || p.Drops(n.rand) {
 		return nil, time.Time{}, nil
 	}
-	from := netip.AddrPortFrom(h.ip, h.free(func(uint16) bool { return false }))
+	from := netip.AddrPortFrom(h.ip, h.freePort(func(uint16) bool { return false }))
 	s := newStream(n, h, to, net.TCPAddrFromAddrPort(from), l.addr)
 	l.waiting = append(l.waiting, s.ends[1])
 	l.changed.fire()
 	return s.ends[0], back, nil
 }
 
-// Kill takes the host's power: all its sockets are gone and nobody is told.
+// Kill powers the host off. Its sockets disappear, and its peers are not notified.
 func (h *Host) Kill() { h.end(false) }
 
-// Crash kills the host's processes: all its sockets are gone, and its kernel resets the streams. Nothing listens until
-// somebody does so again.
+// Crash kills the host's processes. Its sockets are closed, and its peers receive resets.
 func (h *Host) Crash() { h.end(true) }
 
 func (h *Host) end(kernel bool) {
@@ -241,7 +240,7 @@ func (h *Host) end(kernel bool) {
 	defer n.mu.Unlock()
 	h.up = kernel
 	for s := range n.conns {
-		s.lose(h, kernel)
+		s.closeHost(h, kernel)
 	}
 	for _, l := range h.listeners {
 		l.end(errDown)
@@ -251,7 +250,7 @@ func (h *Host) end(kernel bool) {
 	}
 }
 
-// Start gives a killed host its power back. It has no sockets, and resets what its peers still believe in.
+// Start powers a killed host on. It responds to data on its old streams with resets.
 func (h *Host) Start() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -259,7 +258,7 @@ func (h *Host) Start() {
 	h.net.release()
 }
 
-// sleep waits for a time, or fails when ctx ends before it.
+// sleep waits until the given time or until ctx ends.
 func sleep(ctx context.Context, until time.Time) error {
 	d := time.Until(until)
 	if d <= 0 {

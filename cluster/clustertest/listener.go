@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// listener takes connections. All but addr is guarded by the network's lock.
+// listener implements net.Listener. The network's lock guards its mutable fields.
 type listener struct {
 	host    *Host
 	addr    *net.TCPAddr
@@ -14,7 +14,6 @@ type listener struct {
 	changed signal
 }
 
-// Accept waits for a connection.
 func (l *listener) Accept() (net.Conn, error) {
 	n := l.host.net
 	for {
@@ -36,7 +35,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept and resets the connections that still waited for it.
+// Close unblocks Accept and resets the connections in the backlog.
 func (l *listener) Close() error {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()

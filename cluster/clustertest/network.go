@@ -7,36 +7,32 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/netsim"
 )
 
-// Path is how one direction between two hosts behaves.
-type Path struct {
-	// Delay is how long everything takes; Jitter is added to it in part, drawn anew each time.
-	Delay, Jitter time.Duration
-	// Loss is the share of packets that are lost, 0 to 1. A stream's bytes come later instead.
-	Loss float64
-}
+// Path describes the delay and loss of one direction between two hosts.
+type Path = netsim.Path
 
-// Traffic counts what one direction between two hosts carried.
+// Traffic counts the packets in one direction between two hosts.
 type Traffic struct {
-	// Packets and Bytes arrived, or will; Lost packets did not: loss, cuts, no power, nobody listening, a full queue.
-	Packets, Bytes, Lost uint64
-	// Streamed bytes were written to streams.
-	Streamed uint64
+	Packets uint64 // delivered or in flight
+	Lost    uint64 // dropped for any reason
 }
 
 // Network connects hosts.
 type Network struct {
-	// Patience is how long bytes of a stream may fail to arrive before it breaks; 0 is for ever. Set it before use.
-	Patience time.Duration
+	// Timeout is how long a stream's data may remain undeliverable before the stream breaks. Zero means forever. Set it
+	// before use.
+	Timeout time.Duration
 
-	mu    sync.Mutex
-	rand  *rand.Rand
-	hosts map[string]*Host
-	addrs map[netip.Addr]*Host
-	rest  Path                // of paths that nobody has set
-	paths map[[2]string]*path // from, to
-	conns map[*stream]struct{}
+	mu          sync.Mutex
+	rand        *rand.Rand
+	hosts       map[string]*Host
+	addrs       map[netip.Addr]*Host
+	defaultPath Path                // the default for new paths
+	paths       map[[2]string]*path // from, to
+	conns       map[*stream]struct{}
 }
 
 type path struct {
@@ -45,32 +41,31 @@ type path struct {
 	traffic Traffic
 }
 
-// Defaults of the network.
 const (
-	patience = 30 * time.Second
-	// retransmit is how much later a lost segment of a stream comes, beside two delays.
+	defaultTimeout = 30 * time.Second
+	// retransmit is the extra delay of a lost stream segment, in addition to one round trip.
 	retransmit = 200 * time.Millisecond
 )
 
-// New makes a network without hosts, on which everything arrives at once.
+// New returns a network without hosts, delay or loss.
 func New(seed uint64) *Network {
 	return &Network{
-		Patience: patience,
-		rand:     rand.New(rand.NewPCG(seed, seed^0x9e3779b97f4a7c15)),
-		hosts:    make(map[string]*Host),
-		addrs:    make(map[netip.Addr]*Host),
-		paths:    make(map[[2]string]*path),
-		conns:    make(map[*stream]struct{}),
+		Timeout: defaultTimeout,
+		rand:    rand.New(rand.NewPCG(seed, seed^0x9e3779b97f4a7c15)),
+		hosts:   make(map[string]*Host),
+		addrs:   make(map[netip.Addr]*Host),
+		paths:   make(map[[2]string]*path),
+		conns:   make(map[*stream]struct{}),
 	}
 }
 
-// Host adds a host. It panics when the name or the address is taken or the address is none, since then the test is wrong.
+// Host adds a host. It panics if the address is invalid, or if the name or address is in use.
 func (n *Network) Host(name, addr string) *Host {
 	ip := netip.MustParseAddr(addr).Unmap()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.hosts[name] != nil || n.addrs[ip] != nil {
-		panic(fmt.Sprintf("clustertest: host %s or address %s is there already", name, addr))
+		panic(fmt.Sprintf("clustertest: host %s or address %s already exists", name, addr))
 	}
 	h := &Host{
 		net: n, name: name, ip: ip, up: true, next: firstPort,
@@ -80,11 +75,11 @@ func (n *Network) Host(name, addr string) *Host {
 	return h
 }
 
-// SetAll says how every path behaves, from now on. A host reaches itself at once, until SetPath says something else.
+// SetAll sets all current and future paths between different hosts.
 func (n *Network) SetAll(p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.rest = p
+	n.defaultPath = p
 	for key, known := range n.paths {
 		if key[0] != key[1] {
 			known.Path = p
@@ -92,28 +87,27 @@ func (n *Network) SetAll(p Path) {
 	}
 }
 
-// SetPath says how the direction from one host to another behaves, from now on.
+// SetPath sets the path from one host to another.
 func (n *Network) SetPath(from, to string, p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.path(from, to).Path = p
 }
 
-// SetBoth does SetPath in both directions.
+// SetBoth calls SetPath for both directions.
 func (n *Network) SetBoth(a, b string, p Path) {
 	n.SetPath(a, b, p)
 	n.SetPath(b, a, p)
 }
 
-// Cut stops everything from one host to another; the other direction stays as it is.
+// Cut blocks all traffic in one direction.
 func (n *Network) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut(from, to)
 }
 
-// Partition cuts all paths between hosts of different groups, in both directions. Hosts that no group names form one of
-// their own. Paths within a group are as they were.
+// Partition cuts all paths between different groups of hosts. Unlisted hosts form one more group.
 func (n *Network) Partition(groups ...[]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,7 +123,7 @@ func (n *Network) Partition(groups ...[]string) {
 	}
 }
 
-// Heal mends all cuts. What streams had written into them arrives after the path's delay.
+// Heal removes all cuts. Blocked stream data arrives after the path's delay.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -139,7 +133,7 @@ func (n *Network) Heal() {
 	n.release()
 }
 
-// HealPath mends one direction.
+// HealPath removes the cut in one direction.
 func (n *Network) HealPath(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -147,7 +141,7 @@ func (n *Network) HealPath(from, to string) {
 	n.release()
 }
 
-// Break resets all streams between two hosts, as a firewall does that has lost its state. It returns how many.
+// Break resets all streams between two hosts and returns their number.
 func (n *Network) Break(a, b string) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -161,21 +155,21 @@ func (n *Network) Break(a, b string) int {
 	return broken
 }
 
-// Traffic says what the direction from one host to another has carried.
+// Traffic returns the counters for one direction.
 func (n *Network) Traffic(from, to string) Traffic {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.path(from, to).traffic
 }
 
-// path is the direction from one host to another. The lock is held.
+// path returns the state of one direction. The caller holds the lock.
 func (n *Network) path(from, to string) *path {
 	key := [2]string{from, to}
 	p := n.paths[key]
 	if p == nil {
 		p = new(path)
 		if from != to {
-			p.Path = n.rest
+			p.Path = n.defaultPath
 		}
 		n.paths[key] = p
 	}
@@ -189,26 +183,14 @@ func (n *Network) cut(from, to string) {
 	}
 }
 
-// release lets what streams hold go on where nothing is in its way any more.
+// release resumes the streams that are no longer blocked.
 func (n *Network) release() {
 	for s := range n.conns {
 		s.release()
 	}
 }
 
-// reaches says whether anything sent from one host comes to the other.
+// reaches reports whether traffic can pass from one host to another.
 func (n *Network) reaches(from, to *Host) bool {
 	return from.up && to.up && !n.path(from.name, to.name).cut
 }
-
-// arrival is when something sent now on a path arrives.
-func (n *Network) arrival(p *path) time.Time {
-	d := p.Delay
-	if p.Jitter > 0 {
-		d += time.Duration(n.rand.Int64N(int64(p.Jitter)))
-	}
-	return time.Now().Add(d)
-}
-
-// lost draws whether something is lost.
-func (n *Network) lost(p *path) bool { return p.Loss > 0 && n.rand.Float64() < p.Loss }

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// pair is a network of two hosts, a and b, and a stream that a opened to b.
+// pair returns a network with hosts a and b, and both ends of a stream from a to b.
 func pair(t *testing.T, p Path) (n *Network, dialed, accepted net.Conn) {
 	t.Helper()
 	n = New(1)
@@ -37,11 +37,11 @@ func must[T any](v T, err error) func(t *testing.T) T {
 	}
 }
 
-// wants fails the test unless err is target.
-func wants(t *testing.T, err, target error) {
+// wantError fails the test unless err is target.
+func wantError(t *testing.T, err, target error) {
 	t.Helper()
 	if !errors.Is(err, target) {
-		t.Fatalf("the error is %v, not %v", err, target)
+		t.Fatalf("error = %v, want %v", err, target)
 	}
 }
 
@@ -50,22 +50,22 @@ func TestStreamsTakeThePathsDelay(t *testing.T) {
 		start := time.Now()
 		_, a, b := pair(t, Path{Delay: 40 * time.Millisecond})
 		if took := time.Since(start); took != 80*time.Millisecond {
-			t.Fatalf("dialling took %v, not one round trip", took)
+			t.Fatalf("Dial took %v, want one round trip", took)
 		}
 		go a.Write([]byte("hello"))
 		start = time.Now()
 		got := make([]byte, 16)
 		k := must(b.Read(got))(t)
 		if took := time.Since(start); took != 40*time.Millisecond || string(got[:k]) != "hello" {
-			t.Fatalf("%q came after %v", got[:k], took)
+			t.Fatalf("read %q after %v", got[:k], took)
 		}
 		if err := a.Close(); err != nil {
 			t.Fatal(err)
 		}
 		_, err := b.Read(got)
-		wants(t, err, io.EOF)
+		wantError(t, err, io.EOF)
 		_, err = a.Read(got)
-		wants(t, err, net.ErrClosed)
+		wantError(t, err, net.ErrClosed)
 	})
 }
 
@@ -88,11 +88,11 @@ func TestStreamsKeepOrderThroughLossJitterAndCuts(t *testing.T) {
 		}()
 		all := must(io.ReadAll(b))(t)
 		if len(all) != 8*count {
-			t.Fatalf("%d bytes came of %d", len(all), 8*count)
+			t.Fatalf("read %d of %d bytes", len(all), 8*count)
 		}
 		for i := range uint64(count) {
 			if got := binary.BigEndian.Uint64(all[8*i:]); got != i {
-				t.Fatalf("number %d came where %d belongs", got, i)
+				t.Fatalf("read number %d, want %d", got, i)
 			}
 		}
 	})
@@ -106,12 +106,12 @@ func TestWriterWaitsForItsReader(t *testing.T) {
 		if k != window {
 			t.Fatalf("%d bytes fit into a window of %d", k, window)
 		}
-		wants(t, err, os.ErrDeadlineExceeded)
+		wantError(t, err, os.ErrDeadlineExceeded)
 		a.SetWriteDeadline(time.Time{})
 		go func() { a.Write([]byte("x")); a.Close() }()
 		synctest.Wait()
 		if all := must(io.ReadAll(b))(t); len(all) != window+1 {
-			t.Fatalf("%d bytes came", len(all))
+			t.Fatalf("read %d bytes", len(all))
 		}
 	})
 }
@@ -124,62 +124,62 @@ func TestOneWayCutStallsOneDirection(t *testing.T) {
 		b.Write([]byte("now"))
 		got := make([]byte, 8)
 		if k := must(a.Read(got))(t); string(got[:k]) != "now" {
-			t.Fatalf("%q came back", got[:k])
+			t.Fatalf("read %q in the other direction", got[:k])
 		}
 		b.SetReadDeadline(time.Now().Add(5 * time.Second))
 		_, err := b.Read(got)
-		wants(t, err, os.ErrDeadlineExceeded)
+		wantError(t, err, os.ErrDeadlineExceeded)
 		b.SetReadDeadline(time.Time{})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		_, err = n.hosts["b"].Dial(ctx, "10.0.0.1:1")
-		wants(t, err, context.DeadlineExceeded)
+		wantError(t, err, context.DeadlineExceeded)
 		n.HealPath("a", "b")
 		if k := must(b.Read(got))(t); string(got[:k]) != "late" {
-			t.Fatalf("%q came after the heal", got[:k])
+			t.Fatalf("read %q after healing", got[:k])
 		}
 	})
 }
 
-func TestStreamBreaksWhenPatienceEnds(t *testing.T) {
+func TestBlockedStreamTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t, Path{})
 		n.Partition([]string{"a"}, []string{"b"})
 		a.Write([]byte("x"))
 		start := time.Now()
 		_, err := a.Read(make([]byte, 1))
-		wants(t, err, syscall.ETIMEDOUT)
-		if took := time.Since(start); took != patience {
-			t.Fatalf("it broke after %v", took)
+		wantError(t, err, syscall.ETIMEDOUT)
+		if took := time.Since(start); took != defaultTimeout {
+			t.Fatalf("the stream timed out after %v", took)
 		}
 		n.Heal()
-		b.Write([]byte("y")) // to an end that is gone
+		b.Write([]byte("y")) // the peer has timed out
 		_, err = b.Read(make([]byte, 1))
-		wants(t, err, syscall.ECONNRESET)
+		wantError(t, err, syscall.ECONNRESET)
 	})
 }
 
-func TestKilledHostSaysNothing(t *testing.T) {
+func TestKilledHostIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t, Path{})
 		n.hosts["b"].Kill()
 		a.SetReadDeadline(time.Now().Add(10 * time.Second))
 		_, err := a.Read(make([]byte, 1))
-		wants(t, err, os.ErrDeadlineExceeded)
+		wantError(t, err, os.ErrDeadlineExceeded)
 		_, err = b.Write([]byte("x"))
-		wants(t, err, errDown)
+		wantError(t, err, errDown)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		_, err = n.hosts["a"].Dial(ctx, "10.0.0.2:7946")
-		wants(t, err, context.DeadlineExceeded)
+		wantError(t, err, context.DeadlineExceeded)
 		_, err = n.hosts["b"].Listen(":7946")
-		wants(t, err, errDown)
+		wantError(t, err, errDown)
 
 		a.SetReadDeadline(time.Time{})
 		a.Write([]byte("x"))
 		n.hosts["b"].Start()
 		_, err = a.Read(make([]byte, 1))
-		wants(t, err, syscall.ECONNRESET)
+		wantError(t, err, syscall.ECONNRESET)
 		must(n.hosts["b"].Listen(":7946"))(t)
 		must(n.hosts["a"].Dial(t.Context(), "b:7946"))(t)
 	})
@@ -190,9 +190,9 @@ func TestCrashedProcessIsResetByItsKernel(t *testing.T) {
 		n, a, _ := pair(t, Path{})
 		n.hosts["b"].Crash()
 		_, err := a.Read(make([]byte, 1))
-		wants(t, err, syscall.ECONNRESET)
+		wantError(t, err, syscall.ECONNRESET)
 		_, err = n.hosts["a"].Dial(t.Context(), "10.0.0.2:7946")
-		wants(t, err, syscall.ECONNREFUSED)
+		wantError(t, err, syscall.ECONNREFUSED)
 		must(n.hosts["b"].Listen("10.0.0.2:7946"))(t)
 		must(n.hosts["a"].Dial(t.Context(), "10.0.0.2:7946"))(t)
 	})
@@ -206,7 +206,7 @@ func TestBreakResetsBothEnds(t *testing.T) {
 		}
 		for _, c := range []net.Conn{a, b} {
 			_, err := c.Read(make([]byte, 1))
-			wants(t, err, syscall.ECONNRESET)
+			wantError(t, err, syscall.ECONNRESET)
 			c.Close()
 		}
 		if len(n.conns) != 0 {
@@ -232,12 +232,12 @@ func TestPartitionGroups(t *testing.T) {
 		n.Partition([]string{"a", "b"}, []string{"c"})
 		for pair, want := range map[string]bool{"ab": true, "ac": false, "ca": false, "cd": false, "da": false, "dd": true} {
 			if reach(pair[:1], pair[1:]) != want {
-				t.Errorf("%s: reached is %v", pair, !want)
+				t.Errorf("%s: reachable = %v", pair, !want)
 			}
 		}
 		n.Heal()
 		if !reach("a", "c") || !reach("d", "b") {
-			t.Error("something is cut after the heal")
+			t.Error("a path is still cut after healing")
 		}
 	})
 }
@@ -250,10 +250,10 @@ func TestBindingAsAnOperatingSystemWould(t *testing.T) {
 		t.Errorf("port 0 gave %s", got)
 	}
 	_, err := h.Listen(ln.Addr().String())
-	wants(t, err, syscall.EADDRINUSE)
+	wantError(t, err, syscall.EADDRINUSE)
 	must(h.ListenPacket(ln.Addr().String()))(t)
 	_, err = h.Listen("10.0.0.2:1")
-	wants(t, err, syscall.EADDRNOTAVAIL)
+	wantError(t, err, syscall.EADDRNOTAVAIL)
 	for _, bad := range []string{"10.0.0.1", "nowhere:1", "10.0.0.1:70000", "10.0.0.1:http"} {
 		if _, err := h.Listen(bad); err == nil {
 			t.Errorf("%s was bound", bad)
@@ -262,10 +262,10 @@ func TestBindingAsAnOperatingSystemWould(t *testing.T) {
 	ln.Close()
 	must(h.Listen("10.0.0.1:32768"))(t)
 	_, err = ln.Accept()
-	wants(t, err, net.ErrClosed)
+	wantError(t, err, net.ErrClosed)
 	var dns *net.DNSError
 	if _, err := h.Dial(t.Context(), "nowhere:1"); !errors.As(err, &dns) {
-		t.Errorf("dialling a name that nobody has: %v", err)
+		t.Errorf("dial an unknown name: %v, want a DNS error", err)
 	}
 }
 
@@ -299,7 +299,7 @@ func TestManyStreamsAtOnce(t *testing.T) {
 			go func() { _, _ = c.Write(sent) }()
 			got := make([]byte, len(sent))
 			if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, sent) {
-				t.Errorf("stream %d: what came back differs, error %v", i, err)
+				t.Errorf("stream %d: wrong echo (%v)", i, err)
 			}
 		})
 	}

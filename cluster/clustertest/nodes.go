@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,47 +17,46 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The ports of nodes on their hosts.
+// Every node listens on these ports.
 const (
 	NodePort   = 7947
 	GossipPort = 7946
 )
 
-// SeedVariable names the environment variable that repeats a run: the seed that a failed test has logged.
-const SeedVariable = "TRUNKLINE_TEST_SEED"
-
-// LogVariable names the environment variable with a file to which what all nodes log is appended at once, so that it is
-// there also after a panic.
+// LogVariable is an environment variable with the path of a file for all node logs. Use it to keep the logs of a test
+// that panics.
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
-// Cluster is nodes in one process, each on a host of its own. When the test ends, the tables of all nodes that still run
-// are compared.
+// Cluster runs nodes in one process, each on its own host. It compares the tables of the running nodes when the test
+// ends.
 type Cluster struct {
-	// Net is what they reach each other through. Hosts are called as their nodes.
+	// Net connects the nodes. Each host has the name of its node.
 	Net *Network
-	// Seed is where the test's random choices come from, Rand what makes them.
+	// Seed is the seed of Net and Rand.
 	Seed uint64
 	Rand *rand.Rand
-	// Keys are the key file of all nodes; Change, if set before Start, changes the configuration of each life.
+	// Keys holds the secrets that all nodes share.
 	Keys *trust.Keys
-	// OwnKeys gives each node a key file of its own with the same secrets.
+	// OwnKeys gives each node its own copy of the key file.
 	OwnKeys bool
-	Change  func(node string, c *cluster.Config)
+	// Change, if set, adjusts a node's configuration before each start.
+	Change func(node string, c *cluster.Config)
 
 	t     testing.TB
-	log   *record
+	log   *logBuffer
 	nodes map[string]*Node
 	names []string
 }
 
-// Node is one node of a Cluster, over all its lives.
+// Node is a member of a Cluster. It stays valid across restarts.
 type Node struct {
 	Name, Region, Dir string
 	Host              *Host
 	Disk              *Disk
-	// Join is what the node is told to join; changed between lives.
+	// Join lists the addresses to join at the next start.
 	Join []string
 
 	c     *Cluster
@@ -66,36 +64,27 @@ type Node struct {
 	moves int
 
 	mu   sync.Mutex
-	life *life
+	proc *nodeProcess
 }
 
-// life is one run of a node, with those that follow it when its lease was ended.
-type life struct {
+// nodeProcess is one simulated process. It replaces its cluster.Node whenever the node lease expires.
+type nodeProcess struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
 
-	mu    sync.Mutex
-	now   *cluster.Node
-	again chan struct{} // closed when now changes
-	err   error         // once ended
+	mu  sync.Mutex
+	now *cluster.Node
+	err error // the reason for the exit
 }
 
-// NewCluster makes a cluster without nodes.
+// NewCluster returns a cluster without nodes.
 func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv(SeedVariable); text != "" {
-		given, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("%s: %v", SeedVariable, err)
-		}
-		seed = given
-	}
+	seed := testenv.Seed(t)
 	c := &Cluster{
 		Net: New(seed), Seed: seed, Rand: rand.New(rand.NewPCG(seed, 1)), Keys: trust.NewKeys("test"),
-		t: t, log: &record{}, nodes: map[string]*Node{},
+		t: t, log: &logBuffer{}, nodes: map[string]*Node{},
 	}
-	t.Logf("seed: %s=%d", SeedVariable, seed)
 	if path := os.Getenv(LogVariable); path != "" {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
@@ -104,18 +93,18 @@ func NewCluster(t testing.TB) *Cluster {
 		t.Cleanup(func() { f.Close() })
 		c.log.file = f
 	}
-	t.TempDir() // so that folders are removed after the nodes have ended, not before
+	t.TempDir() // registers the removal of directories first, so that it runs after the nodes have stopped
 	t.Cleanup(c.end)
 	return c
 }
 
-// Form makes a cluster of nodes n1, n2, ... in region eu and waits until all are members: n1 forms it, the others join it.
+// Form starts nodes n1, n2, ... in region eu and waits until all have joined n1.
 func Form(t testing.TB, nodes int) *Cluster {
 	t.Helper()
 	c := NewCluster(t)
 	for i := range nodes {
 		c.Add(fmt.Sprintf("n%d", i+1), "eu").Start()
-		c.nodes["n1"].Joined() // there must be somebody to join
+		c.nodes["n1"].Joined()
 	}
 	for _, n := range c.All() {
 		n.Joined()
@@ -123,7 +112,7 @@ func Form(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// Add adds a node, which is not started. The first one is to form the cluster, the others are told to join it.
+// Add adds a node without starting it. The first node forms the cluster, and later ones join it.
 func (c *Cluster) Add(name, region string) *Node {
 	n := &Node{
 		Name: name, Region: region, Dir: c.t.TempDir(), Disk: &Disk{}, c: c,
@@ -140,7 +129,7 @@ func (c *Cluster) Add(name, region string) *Node {
 // Node returns a node by its name.
 func (c *Cluster) Node(name string) *Node { return c.nodes[name] }
 
-// All returns all nodes in the order in which they were added, Running those that run.
+// All returns the nodes in the order in which they were added.
 func (c *Cluster) All() []*Node {
 	out := make([]*Node, len(c.names))
 	for i, name := range c.names {
@@ -149,12 +138,12 @@ func (c *Cluster) All() []*Node {
 	return out
 }
 
-// Running returns the nodes that run.
+// Running returns the running nodes.
 func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.current() == nil })
 }
 
-// Leader waits until the running nodes agree on a leader that runs, and returns it.
+// Leader waits until the running nodes agree on a running leader, and returns it.
 func (c *Cluster) Leader() *Node {
 	c.t.Helper()
 	var leader *Node
@@ -173,7 +162,7 @@ func (c *Cluster) Leader() *Node {
 	return leader
 }
 
-// Follower returns a running node that does not lead.
+// Follower returns a running node other than the leader.
 func (c *Cluster) Follower() *Node {
 	c.t.Helper()
 	leader := c.Leader()
@@ -186,7 +175,8 @@ func (c *Cluster) Follower() *Node {
 	return nil
 }
 
-// Voters waits until all running nodes know of so many voters. A node learns of its own vote later than the leader does.
+// Voters waits until every running node sees the given number of voters. Followers learn of a change later than the
+// leader.
 func (c *Cluster) Voters(want int) {
 	c.t.Helper()
 	c.Until(fmt.Sprintf("there are %d voters", want), func() bool {
@@ -206,26 +196,25 @@ func (c *Cluster) Voters(want int) {
 	})
 }
 
-// untilTime bounds what a test waits for.
-const untilTime = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
-// Until waits until something is so, or fails the test.
-func (c *Cluster) Until(what string, so func() bool) {
+// Until polls a condition and fails the test on timeout.
+func (c *Cluster) Until(what string, done func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(untilTime); !so(); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			c.t.Fatalf("after %v it is not so that %s", untilTime, what)
+			c.t.Fatalf("timed out after %v waiting until %s", waitTimeout, what)
 		}
 	}
 }
 
-// Partition cuts the network into the groups named, and Heal mends it.
+// Partition splits the network into groups of hosts.
 func (c *Cluster) Partition(groups ...[]string) { c.Net.Partition(groups...) }
 
-// Heal mends the network.
+// Heal removes all network cuts.
 func (c *Cluster) Heal() { c.Net.Heal() }
 
-// Start begins a life of the node. When the cluster has ended its lease it begins another by itself, as the program does.
+// Start starts the node. Like the real program, it restarts automatically if its lease expires.
 func (n *Node) Start() *Node {
 	n.c.t.Helper()
 	n.Host.Start()
@@ -234,18 +223,18 @@ func (n *Node) Start() *Node {
 		n.c.t.Fatalf("start %s: %v", n.Name, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &life{cancel: cancel, ended: make(chan struct{}), now: first, again: make(chan struct{})}
+	l := &nodeProcess{cancel: cancel, ended: make(chan struct{}), now: first}
 	n.mu.Lock()
-	n.life = l
+	n.proc = l
 	n.mu.Unlock()
 	go n.run(ctx, l, first)
 	return n
 }
 
-// Open opens a life of the node without running it. Close it, or see it fail.
+// Open opens the node without running it. The caller must close it.
 func (n *Node) Open() (*cluster.Node, error) { return n.open() }
 
-// Keys are the node's secrets.
+// Keys returns the node's secrets.
 func (n *Node) Keys() *trust.Keys {
 	if !n.c.OwnKeys {
 		return n.c.Keys
@@ -256,7 +245,7 @@ func (n *Node) Keys() *trust.Keys {
 	return n.keys
 }
 
-// ownKeys copies the cluster's secrets into a key file of the node's.
+// ownKeys copies the cluster's primary secret into a new key file.
 func (n *Node) ownKeys() *trust.Keys {
 	path := filepath.Join(n.c.t.TempDir(), "cluster.key")
 	text := fmt.Sprintf("trunkline-key 1 %s\n%s primary\n", n.c.Keys.Name(), n.c.Keys.Primary().Reveal())
@@ -270,19 +259,19 @@ func (n *Node) ownKeys() *trust.Keys {
 	return keys
 }
 
-// Move gives the node another address, between two lives.
+// Move gives a stopped node another address.
 func (n *Node) Move(addr string) {
 	n.moves++
 	n.Host = n.c.Net.Host(fmt.Sprintf("%s-%d", n.Name, n.moves), addr)
 }
 
-// Has says whether a file of the node's table matches.
+// Has reports whether a file in the node's Raft directory matches the pattern.
 func (n *Node) Has(pattern string) bool {
 	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))
 	return err == nil && len(files) > 0
 }
 
-// FlipBit flips one bit of a file of the node's table, between two lives: of the newest that matches, at an offset.
+// FlipBit corrupts the newest matching file in a stopped node's Raft directory, at the given offset.
 func (n *Node) FlipBit(pattern string, at int64) {
 	n.c.t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))
@@ -329,7 +318,7 @@ func (n *Node) open() (*cluster.Node, error) {
 	return cluster.Open(cfg)
 }
 
-func (n *Node) run(ctx context.Context, l *life, node *cluster.Node) {
+func (n *Node) run(ctx context.Context, l *nodeProcess, node *cluster.Node) {
 	defer close(l.ended)
 	for {
 		err := node.Run(ctx)
@@ -337,8 +326,6 @@ func (n *Node) run(ctx context.Context, l *life, node *cluster.Node) {
 			if node, err = n.open(); err == nil {
 				l.mu.Lock()
 				l.now = node
-				close(l.again)
-				l.again = make(chan struct{})
 				l.mu.Unlock()
 				continue
 			}
@@ -350,33 +337,31 @@ func (n *Node) run(ctx context.Context, l *life, node *cluster.Node) {
 	}
 }
 
-func (n *Node) current() *life {
+func (n *Node) current() *nodeProcess {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.life == nil {
+	if n.proc == nil {
 		return nil
 	}
 	select {
-	case <-n.life.ended:
+	case <-n.proc.ended:
 		return nil
 	default:
-		return n.life
+		return n.proc
 	}
 }
 
-// Get returns the running node; the test fails where there is none. After its lease was ended it is another one.
+// Get returns the current cluster.Node, which changes when its lease expires. It fails the test if the node is stopped.
 func (n *Node) Get() *cluster.Node {
 	n.c.t.Helper()
-	l := n.current()
-	if l == nil {
-		n.c.t.Fatalf("node %s does not run: %v", n.Name, n.Err())
+	node := n.Now()
+	if node == nil {
+		n.c.t.Fatalf("node %s is not running: %v", n.Name, n.Err())
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.now
+	return node
 }
 
-// Now returns the running node, nil where there is none, for goroutines that outlive its lives.
+// Now is like Get, but returns nil if the node is stopped. Any goroutine may call it.
 func (n *Node) Now() *cluster.Node {
 	l := n.current()
 	if l == nil {
@@ -387,10 +372,10 @@ func (n *Node) Now() *cluster.Node {
 	return l.now
 }
 
-// Err is why the node ended by itself, nil when it did not.
+// Err returns the error with which the node exited, or nil.
 func (n *Node) Err() error {
 	n.mu.Lock()
-	l := n.life
+	l := n.proc
 	n.mu.Unlock()
 	if l == nil {
 		return nil
@@ -400,7 +385,7 @@ func (n *Node) Err() error {
 	return l.err
 }
 
-// Ended waits until the node has ended by itself, and returns why.
+// Ended waits until the node exits, and returns its error.
 func (n *Node) Ended() error {
 	n.c.t.Helper()
 	n.c.Until("node "+n.Name+" has ended", func() bool { return n.current() == nil })
@@ -420,13 +405,13 @@ func (n *Node) Joined() *cluster.Node {
 	return node
 }
 
-// Kill takes the power of the node's host: nobody is told anything. Its data stays.
+// Kill powers the node's host off without notifying its peers. The data directory remains.
 func (n *Node) Kill() {
 	n.Host.Kill()
 	n.halt()
 }
 
-// Crash kills the process: its host resets its connections.
+// Crash kills the node's process, which resets its connections.
 func (n *Node) Crash() {
 	n.Host.Crash()
 	n.halt()
@@ -434,8 +419,8 @@ func (n *Node) Crash() {
 
 func (n *Node) halt() {
 	n.mu.Lock()
-	l := n.life
-	n.life = nil
+	l := n.proc
+	n.proc = nil
 	n.mu.Unlock()
 	if l != nil {
 		l.cancel()
@@ -443,7 +428,7 @@ func (n *Node) halt() {
 	}
 }
 
-// Restart begins another life of a node that runs or was killed.
+// Restart crashes the node if it is running, and starts it again.
 func (n *Node) Restart() *Node {
 	n.c.t.Helper()
 	if n.current() != nil {
@@ -452,14 +437,14 @@ func (n *Node) Restart() *Node {
 	return n.Start()
 }
 
-// Same waits until the running nodes have the same table, and fails the test if tables of one index differ.
+// Same waits until the running nodes reach the same index, and fails the test if their tables differ.
 func (c *Cluster) Same() {
 	c.t.Helper()
 	var tables map[string]*placement.Snapshot
 	c.Until("all nodes have the same table", func() bool {
 		tables = map[string]*placement.Snapshot{}
 		var index uint64
-		for _, n := range c.Running() { // together, since the index goes on
+		for _, n := range c.Running() {
 			s := n.Get().Table().Snapshot()
 			if len(tables) > 0 && s.Index != index {
 				return false
@@ -498,26 +483,26 @@ func (c *Cluster) end() {
 	}
 	all.Wait()
 	if c.t.Failed() {
-		c.t.Logf("what the nodes have logged, seed %d:\n%s", c.Seed, c.log.text())
+		c.t.Logf("node logs (seed %d):\n%s", c.Seed, c.log.text())
 	}
 }
 
-// Log returns what all nodes have logged so far.
+// Log returns the combined log of all nodes.
 func (c *Cluster) Log() string { return c.log.text() }
 
-// record keeps what was logged, up to a limit.
-type record struct {
+// logBuffer stores log output up to a size limit.
+type logBuffer struct {
 	mu   sync.Mutex
 	b    strings.Builder
-	file *os.File // nil for none
+	file *os.File // may be nil
 }
 
-const maxRecord = 4 << 20
+const maxLogSize = 4 << 20
 
-func (r *record) Write(p []byte) (int, error) {
+func (r *logBuffer) Write(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.b.Len() < maxRecord {
+	if r.b.Len() < maxLogSize {
 		r.b.Write(p)
 	}
 	if r.file != nil {
@@ -526,7 +511,7 @@ func (r *record) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (r *record) text() string {
+func (r *logBuffer) text() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.b.String()

@@ -10,17 +10,16 @@ import (
 
 const (
 	maxPacket  = 65507
-	maxWaiting = 1024 // packets on their way to one socket or waiting for their reader
+	maxWaiting = 1024 // packets per socket, in flight or unread
 )
 
-// packet is one on its way.
 type packet struct {
 	data []byte
 	from *net.UDPAddr
 	at   time.Time
 }
 
-// packetConn takes and sends packets. All but addr is guarded by the network's lock.
+// packetConn implements net.PacketConn. The network's lock guards its mutable fields.
 type packetConn struct {
 	host    *Host
 	addr    *net.UDPAddr
@@ -30,7 +29,7 @@ type packetConn struct {
 	read    time.Time
 }
 
-// ReadFrom waits for a packet. What does not fit into b is lost.
+// ReadFrom waits for a packet and truncates it to len(b).
 func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	n := c.host.net
 	for {
@@ -60,12 +59,12 @@ func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// WriteTo sends a packet and does not wait. That it gets lost is no error.
+// WriteTo sends a packet without blocking. It does not report packet loss.
 func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	to, at, err := c.host.find(addr.String())
+	to, at, err := c.host.resolve(addr.String())
 	switch {
 	case c.err != nil:
 		err = c.err
@@ -80,17 +79,16 @@ func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	}
 	way := n.path(c.host.name, to.name)
 	there := to.packets[at.Port()]
-	if there == nil || len(there.in) >= maxWaiting || !n.reaches(c.host, to) || n.lost(way) {
+	if there == nil || len(there.in) >= maxWaiting || !n.reaches(c.host, to) || way.Drops(n.rand) {
 		way.traffic.Lost++
 		return len(b), nil
 	}
 	way.traffic.Packets++
-	way.traffic.Bytes += uint64(len(b))
-	there.put(packet{append([]byte(nil), b...), c.addr, n.arrival(way)})
+	there.put(packet{append([]byte(nil), b...), c.addr, way.Arrival(n.rand)})
 	return len(b), nil
 }
 
-// put adds a packet behind those that arrive no later.
+// put inserts a packet in order of arrival.
 func (c *packetConn) put(p packet) {
 	i, _ := slices.BinarySearchFunc(c.in, p, func(a, b packet) int {
 		if a.at.After(b.at) {
@@ -102,7 +100,7 @@ func (c *packetConn) put(p packet) {
 	c.changed.fire()
 }
 
-// Close ends reading and writing; packets that were sent still arrive.
+// Close closes the socket. Packets that it has sent still arrive.
 func (c *packetConn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -121,10 +119,9 @@ func (c *packetConn) end(err error) {
 
 func (c *packetConn) LocalAddr() net.Addr { return c.addr }
 
-// SetDeadline is SetReadDeadline: writing never waits.
+// SetDeadline sets only the read deadline, because writes never block.
 func (c *packetConn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
 
-// SetReadDeadline bounds ReadFrom, also one that is waiting.
 func (c *packetConn) SetReadDeadline(t time.Time) error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -136,5 +133,4 @@ func (c *packetConn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetWriteDeadline does nothing: writing never waits.
 func (c *packetConn) SetWriteDeadline(time.Time) error { return nil }

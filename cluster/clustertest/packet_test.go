@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// sockets are two sockets for packets, on hosts a and b.
+// sockets returns packet sockets on hosts a and b.
 func sockets(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn) {
 	t.Helper()
 	n = New(seed)
@@ -26,7 +26,7 @@ func sockets(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn
 	return n, must(n.hosts["a"].ListenPacket(":7946"))(t), must(n.hosts["b"].ListenPacket(":7946"))(t)
 }
 
-// drain is what b gets until nothing comes for a second.
+// drain reads from b until it is idle for a second.
 func drain(t *testing.T, b net.PacketConn) (got []byte) {
 	t.Helper()
 	buf := make([]byte, 16)
@@ -34,17 +34,17 @@ func drain(t *testing.T, b net.PacketConn) (got []byte) {
 		b.SetReadDeadline(time.Now().Add(time.Second))
 		k, from, err := b.ReadFrom(buf)
 		if err != nil {
-			wants(t, err, os.ErrDeadlineExceeded)
+			wantError(t, err, os.ErrDeadlineExceeded)
 			return got
 		}
 		if from.String() != "10.0.0.1:7946" {
-			t.Fatalf("a packet from %v", from)
+			t.Fatalf("unexpected sender %v", from)
 		}
 		got = append(got, buf[:k]...)
 	}
 }
 
-func TestPacketsAreLostAndOvertakeAsTheSeedSays(t *testing.T) {
+func TestSeedDeterminesLossAndReordering(t *testing.T) {
 	run := func(seed uint64) (got []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			n, a, b := sockets(t, seed, Path{Delay: 10 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.25})
@@ -54,18 +54,18 @@ func TestPacketsAreLostAndOvertakeAsTheSeedSays(t *testing.T) {
 			start := time.Now()
 			got = drain(t, b)
 			if took := time.Since(start); took > 1030*time.Millisecond {
-				t.Errorf("the last one came after %v", took-time.Second)
+				t.Errorf("the last packet arrived after %v", took-time.Second)
 			}
 			traffic := n.Traffic("a", "b")
 			if traffic.Packets != uint64(len(got)) || traffic.Packets+traffic.Lost != 200 {
-				t.Errorf("%d came, counted are %+v", len(got), traffic)
+				t.Errorf("received %d packets, but the counters are %+v", len(got), traffic)
 			}
 		})
 		return got
 	}
 	first, again, other := run(1), run(1), run(2)
 	if len(first) < 120 || len(first) > 180 {
-		t.Errorf("%d of 200 came with a loss of a quarter", len(first))
+		t.Errorf("received %d of 200 packets, want about 150", len(first))
 	}
 	ordered := true
 	for i := range first[1:] {
@@ -75,7 +75,7 @@ func TestPacketsAreLostAndOvertakeAsTheSeedSays(t *testing.T) {
 		t.Error("no packet overtook another")
 	}
 	if string(first) != string(again) || string(first) == string(other) {
-		t.Error("the seed does not decide what happens")
+		t.Error("the seed does not determine the result")
 	}
 }
 
@@ -94,15 +94,15 @@ func TestPacketsStopAtCutsAndDeadHosts(t *testing.T) {
 		n.Heal()
 		send("3")
 		if got := drain(t, b); string(got) != "13" {
-			t.Fatalf("%q came", got)
+			t.Fatalf("received %q, want 13", got)
 		}
 		n.hosts["b"].Kill()
 		send("4")
 		_, _, err := b.ReadFrom(buf)
-		wants(t, err, errDown)
+		wantError(t, err, errDown)
 		must(a.WriteTo([]byte("5"), &net.UDPAddr{IP: net.IPv4(10, 9, 9, 9), Port: 1}))(t)
 		_, err = a.WriteTo(make([]byte, maxPacket+1), b.LocalAddr())
-		wants(t, err, syscall.EMSGSIZE)
+		wantError(t, err, syscall.EMSGSIZE)
 	})
 }
 
@@ -113,7 +113,7 @@ func TestSlowReaderLosesPackets(t *testing.T) {
 			must(a.WriteTo([]byte{1}, b.LocalAddr()))(t)
 		}
 		if got := len(drain(t, b)); got != maxWaiting {
-			t.Fatalf("%d packets came", got)
+			t.Fatalf("received %d packets", got)
 		}
 		if lost := n.Traffic("a", "b").Lost; lost != 10 {
 			t.Fatalf("%d are counted as lost", lost)
@@ -121,7 +121,7 @@ func TestSlowReaderLosesPackets(t *testing.T) {
 		go func() { time.Sleep(time.Second); b.Close() }()
 		b.SetReadDeadline(time.Time{})
 		_, _, err := b.ReadFrom(make([]byte, 1))
-		wants(t, err, net.ErrClosed)
+		wantError(t, err, net.ErrClosed)
 	})
 }
 
@@ -139,12 +139,12 @@ func TestTLSRunsOnTop(t *testing.T) {
 			defer server.Close()
 			_, _ = io.Copy(server, io.LimitReader(server, 100_000))
 		}()
-		if err := client.Handshake(); err != nil { // first: a goroutine that waits for its lock stops a bubble's clock
+		if err := client.Handshake(); err != nil { // a goroutine that waits for the handshake lock would stop the fake clock
 			t.Fatal(err)
 		}
 		go client.Write(make([]byte, 100_000))
 		if all := must(io.ReadAll(client))(t); len(all) != 100_000 {
-			t.Fatalf("%d bytes came back", len(all))
+			t.Fatalf("the echo has %d bytes", len(all))
 		}
 		client.Close()
 	})

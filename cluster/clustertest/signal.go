@@ -2,10 +2,10 @@ package clustertest
 
 import "time"
 
-// signal wakes all that wait for a change. The network's lock guards it.
+// signal wakes the goroutines that wait for a change. The network's lock guards it.
 type signal struct{ changed chan struct{} }
 
-// wait is what closes at the next change.
+// wait returns a channel that is closed at the next change.
 func (s *signal) wait() <-chan struct{} {
 	if s.changed == nil {
 		s.changed = make(chan struct{})
@@ -20,7 +20,7 @@ func (s *signal) fire() {
 	}
 }
 
-// await waits for a change or a time; the zero time never comes.
+// await waits for a change or a deadline. A zero time means no deadline.
 func await(changed <-chan struct{}, until time.Time) {
 	if until.IsZero() {
 		<-changed
@@ -34,7 +34,7 @@ func await(changed <-chan struct{}, until time.Time) {
 	}
 }
 
-// earliest is the earlier of two times, of which the zero one never comes.
+// earliest returns the earlier of two deadlines. A zero time means no deadline.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

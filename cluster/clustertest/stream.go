@@ -10,38 +10,38 @@ import (
 )
 
 const (
-	window  = 256 << 10 // bytes of a direction that may wait for their reader
+	window  = 256 << 10 // limit of unread bytes per direction
 	segment = 64 << 10  // bytes that arrive together
 )
 
-// stream is a connection between two hosts: two ends, and what is on its way between them.
+// stream is a connection between two hosts.
 type stream struct {
 	net      *Network
 	from, to *Host
-	ends     [2]*conn // of from, of to
+	ends     [2]*conn // the dialer's end, then the listener's
 }
 
-// piece is some bytes of a stream on their way, or its end.
-type piece struct {
+// chunk is stream data in flight, or the end-of-stream marker.
+type chunk struct {
 	data []byte
 	fin  bool
 	at   time.Time
-	held bool // a cut is in the way, so at means nothing
+	held bool // blocked by a cut, so the arrival time is unknown
 }
 
-// conn is one end of a stream. All of it is guarded by the network's lock.
+// conn is one end of a stream. The network's lock guards its fields.
 type conn struct {
-	stream        *stream
-	host, there   *Host
-	peer          *conn
-	local, remote *net.TCPAddr
+	stream         *stream
+	host, peerHost *Host
+	peer           *conn
+	local, remote  *net.TCPAddr
 
-	in      []piece // on its way to this end, in order
-	size    int     // bytes of in
+	in      []chunk // incoming data, in order
+	size    int     // total bytes of incoming data
 	last    time.Time
-	held    time.Time // since when pieces of in are held; zero: none
+	held    time.Time // when a cut first blocked incoming data, or zero
 	closed  bool
-	fin     bool // the end was sent
+	fin     bool // this end has finished writing
 	err     error
 	changed signal
 	read    time.Time
@@ -50,18 +50,18 @@ type conn struct {
 
 func newStream(n *Network, from, to *Host, local, remote *net.TCPAddr) *stream {
 	s := &stream{net: n, from: from, to: to}
-	a := &conn{stream: s, host: from, there: to, local: local, remote: remote}
-	b := &conn{stream: s, host: to, there: from, local: remote, remote: local, peer: a}
+	a := &conn{stream: s, host: from, peerHost: to, local: local, remote: remote}
+	b := &conn{stream: s, host: to, peerHost: from, local: remote, remote: local, peer: a}
 	a.peer = b
 	s.ends = [2]*conn{a, b}
 	n.conns[s] = struct{}{}
 	return s
 }
 
-// hold keeps back what is on its way in a direction that has just been cut.
+// hold blocks the data in flight in a direction that was just cut.
 func (s *stream) hold(from, to string) {
 	for _, c := range s.ends {
-		if c.there.name != from || c.host.name != to {
+		if c.peerHost.name != from || c.host.name != to {
 			continue
 		}
 		now := time.Now()
@@ -74,7 +74,7 @@ func (s *stream) hold(from, to string) {
 	}
 }
 
-// stall notes that bytes do not get here; the end that wrote them waits no longer than the network's patience.
+// stall records that incoming data is blocked, which starts the sender's timeout.
 func (c *conn) stall(now time.Time) {
 	if c.held.IsZero() {
 		c.held = now
@@ -82,30 +82,30 @@ func (c *conn) stall(now time.Time) {
 	}
 }
 
-// unsend drops what is held: who wrote it repeats it no more.
-func (c *conn) unsend() {
+// dropBlocked drops the blocked data after its sender has timed out.
+func (c *conn) dropBlocked() {
 	c.held = time.Time{}
-	c.in = slices.DeleteFunc(c.in, func(p piece) bool { return p.held })
+	c.in = slices.DeleteFunc(c.in, func(p chunk) bool { return p.held })
 	c.size = 0
 	for _, p := range c.in {
 		c.size += len(p.data)
 	}
 }
 
-// release lets held pieces go where the way is free again. Who has forgotten the stream answers them with a reset.
+// release delivers blocked data if its path is open again. A closed end responds with a reset.
 func (s *stream) release() {
 	for _, c := range s.ends {
-		if c.held.IsZero() || !s.net.reaches(c.there, c.host) {
+		if c.held.IsZero() || !s.net.reaches(c.peerHost, c.host) {
 			continue
 		}
 		c.held = time.Time{}
 		if c.gone() {
-			if s.net.reaches(c.host, c.there) {
+			if s.net.reaches(c.host, c.peerHost) {
 				c.peer.fail(errReset)
 			}
 			continue
 		}
-		at := s.net.arrival(s.net.path(c.there.name, c.host.name))
+		at := s.net.path(c.peerHost.name, c.host.name).Arrival(s.net.rand)
 		for i := range c.in {
 			if c.in[i].held {
 				c.in[i].held, c.in[i].at = false, at
@@ -116,22 +116,22 @@ func (s *stream) release() {
 	}
 }
 
-// reset ends both ends with an error.
+// reset fails both ends with err.
 func (s *stream) reset(err error) {
 	for _, c := range s.ends {
 		c.fail(err)
 	}
 }
 
-// lose takes the end of a host that died; a kernel tells the other end, as far as it reaches it.
-func (s *stream) lose(h *Host, kernel bool) {
+// closeHost closes the end on a dead host. If the kernel is still running, it resets a reachable peer.
+func (s *stream) closeHost(h *Host, kernel bool) {
 	for _, c := range s.ends {
 		if c.host != h || c.closed {
 			continue
 		}
 		c.closed, c.in, c.size = true, nil, 0
 		c.fail(errDown)
-		if kernel && s.net.reaches(c.host, c.there) {
+		if kernel && s.net.reaches(c.host, c.peerHost) {
 			c.peer.fail(errReset)
 		}
 	}
@@ -145,7 +145,7 @@ func (s *stream) forget() {
 	}
 }
 
-// gone says whether nobody reads at this end any more.
+// gone reports whether this end is closed or has failed.
 func (c *conn) gone() bool { return c.closed || c.err != nil }
 
 func (c *conn) fail(err error) {
@@ -155,40 +155,39 @@ func (c *conn) fail(err error) {
 	c.changed.fire()
 }
 
-// send puts a piece on its way to this end. The lock is held.
-func (c *conn) send(p piece) {
+// send queues a chunk for delivery to this end. The caller holds the lock.
+func (c *conn) send(p chunk) {
 	n := c.stream.net
-	way := n.path(c.there.name, c.host.name)
-	p.at = n.arrival(way)
-	if n.lost(way) {
+	way := n.path(c.peerHost.name, c.host.name)
+	p.at = way.Arrival(n.rand)
+	if way.Drops(n.rand) {
 		p.at = p.at.Add(retransmit + 2*way.Delay)
 	}
 	if p.at.Before(c.last) {
 		p.at = c.last
 	}
 	c.last = p.at
-	if p.held = !n.reaches(c.there, c.host); p.held {
+	if p.held = !n.reaches(c.peerHost, c.host); p.held {
 		c.stall(time.Now())
 	}
-	way.traffic.Streamed += uint64(len(p.data))
 	c.in = append(c.in, p)
 	c.size += len(p.data)
 	c.changed.fire()
 }
 
-// spent says whether what this end wrote has failed to arrive for longer than the network waits, and until when it waits.
-func (c *conn) spent(now time.Time) (time.Time, bool) {
-	if c.peer.held.IsZero() || c.stream.net.Patience <= 0 {
+// timedOut returns the deadline for this end's blocked data, and reports whether it has passed.
+func (c *conn) timedOut(now time.Time) (time.Time, bool) {
+	if c.peer.held.IsZero() || c.stream.net.Timeout <= 0 {
 		return time.Time{}, false
 	}
-	until := c.peer.held.Add(c.stream.net.Patience)
+	until := c.peer.held.Add(c.stream.net.Timeout)
 	return until, !now.Before(until)
 }
 
-// step is one attempt at reading or writing under the lock: what is wrong with the end, or until when to wait at most.
-func (c *conn) step(deadline time.Time) (until time.Time, err error) {
+// checkState returns the error for a read or write, or else the time at which to check again. The caller holds the lock.
+func (c *conn) checkState(deadline time.Time) (until time.Time, err error) {
 	now := time.Now()
-	until, spent := c.spent(now)
+	until, spent := c.timedOut(now)
 	switch {
 	case c.closed && (c.err == nil || c.err == errReset):
 		return until, net.ErrClosed
@@ -198,23 +197,22 @@ func (c *conn) step(deadline time.Time) (until time.Time, err error) {
 		return until, os.ErrDeadlineExceeded
 	case spent:
 		c.err = errTimeout
-		c.peer.unsend()
+		c.peer.dropBlocked()
 		return until, c.err
 	}
 	return earliest(until, deadline), nil
 }
 
-// Read takes what has arrived.
 func (c *conn) Read(b []byte) (int, error) {
 	n := c.stream.net
 	for {
 		n.mu.Lock()
-		if !c.closed && len(c.in) > 0 && c.in[0].here() && (c.read.IsZero() || time.Now().Before(c.read)) {
+		if !c.closed && len(c.in) > 0 && c.in[0].arrived() && (c.read.IsZero() || time.Now().Before(c.read)) {
 			got, err := c.take(b)
 			n.mu.Unlock()
 			return got, err
 		}
-		until, err := c.step(c.read)
+		until, err := c.checkState(c.read)
 		if err == nil && len(b) == 0 {
 			n.mu.Unlock()
 			return 0, nil
@@ -231,12 +229,12 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-func (p piece) here() bool { return !p.held && !p.at.After(time.Now()) }
+func (p chunk) arrived() bool { return !p.held && !p.at.After(time.Now()) }
 
-// take reads from the pieces that are here. The lock is held, and the first one is.
+// take copies delivered data into b. The caller holds the lock and has checked that the first chunk has arrived.
 func (c *conn) take(b []byte) (int, error) {
 	got := 0
-	for got < len(b) && len(c.in) > 0 && c.in[0].here() {
+	for got < len(b) && len(c.in) > 0 && c.in[0].arrived() {
 		p := &c.in[0]
 		if p.fin {
 			break
@@ -254,13 +252,13 @@ func (c *conn) take(b []byte) (int, error) {
 	return got, nil
 }
 
-// Write sends b, and waits while more than the window is unread.
+// Write blocks while the peer's window is full.
 func (c *conn) Write(b []byte) (int, error) {
 	n := c.stream.net
 	written := 0
 	for {
 		n.mu.Lock()
-		until, err := c.step(c.write)
+		until, err := c.checkState(c.write)
 		if err == nil && c.fin {
 			err = syscall.EPIPE
 		}
@@ -281,15 +279,15 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// push sends some bytes. An end that is gone answers with a reset, if it can be reached.
+// push sends one segment. A closed but reachable peer responds with a reset.
 func (c *conn) push(b []byte) {
 	n := c.stream.net
 	if !c.peer.gone() {
-		c.peer.send(piece{data: append([]byte(nil), b...)})
+		c.peer.send(chunk{data: append([]byte(nil), b...)})
 		return
 	}
-	if n.reaches(c.host, c.there) {
-		if n.reaches(c.there, c.host) {
+	if n.reaches(c.host, c.peerHost) {
+		if n.reaches(c.peerHost, c.host) {
 			c.fail(errReset)
 		}
 		return
@@ -297,7 +295,7 @@ func (c *conn) push(b []byte) {
 	c.peer.stall(time.Now())
 }
 
-// CloseWrite sends the end of the stream; reading goes on.
+// CloseWrite shuts down the writing side of the connection.
 func (c *conn) CloseWrite() error {
 	c.stream.net.mu.Lock()
 	defer c.stream.net.mu.Unlock()
@@ -314,11 +312,11 @@ func (c *conn) finish() {
 	}
 	c.fin = true
 	if !c.peer.gone() {
-		c.peer.send(piece{fin: true})
+		c.peer.send(chunk{fin: true})
 	}
 }
 
-// Close gives up this end. What was written still arrives.
+// Close closes this end. Data that it has written still arrives.
 func (c *conn) Close() error {
 	c.stream.net.mu.Lock()
 	defer c.stream.net.mu.Unlock()

@@ -15,11 +15,11 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/distances"
 	"github.com/trunkline-edge/trunkline/dns/nearest"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/netsim"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -54,7 +54,7 @@ func (n *node) openTable(ctx context.Context) (err error) {
 	cfg.Network = n.bound.network(nodeport.OS())
 	if n.dev != nil && n.dev.rtt != nil {
 		own := net.ParseIP(s.BindAddr[0]) // of dev --nodes
-		cfg.Network = distances.Delayed{Network: distances.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
+		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
 	}
 	cfg.Handlers, cfg.Link, cfg.Extra = n.handlers(), n.serveLink, clusterView{n}.extra
 	if n.table, err = cluster.Open(cfg); err != nil {

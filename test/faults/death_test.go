@@ -2,40 +2,42 @@ package faults
 
 import (
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// TestLeaderKilledAgainAndAgain: under load, each time as soon as the last one is back.
+// Each leader is killed as soon as the previous one has rejoined.
 func TestLeaderKilledAgainAndAgain(t *testing.T) {
-	tell(t, 3, func(w *world) {
-		for range longer(6, 20) {
+	runScenario(t, 3, func(w *scenario) {
+		for range testenv.Scale(6, 20) {
 			leader := w.Leader()
 			w.kill(leader)
 			w.newLeader(w.others(leader)...)
-			w.goOn(20)
+			w.waitAcks(20)
 			leader.Start().Joined()
 		}
 	})
 }
 
-// TestFollowerKilledAndRestarted: nobody else notices.
+// The other nodes keep their leases.
 func TestFollowerKilledAndRestarted(t *testing.T) {
-	tell(t, 3, func(w *world) {
-		for range longer(2, 10) {
+	runScenario(t, 3, func(w *scenario) {
+		for range testenv.Scale(2, 10) {
 			before, n := w.leases(), w.Follower()
 			w.kill(n)
-			w.goOn(50)
+			w.waitAcks(50)
 			n.Start().Joined()
-			w.goOn(20)
-			w.keep(before, w.others(n)...)
+			w.waitAcks(20)
+			w.checkLeasesKept(before, w.others(n)...)
 		}
 	})
 }
 
-// TestAllKilledAtOnce: the same table, and the index goes on.
+// The table survives, and epochs keep increasing.
 func TestAllKilledAtOnce(t *testing.T) {
-	tell(t, 3, func(w *world) {
-		for range longer(2, 6) {
-			newest := w.h.newest()
+	runScenario(t, 3, func(w *scenario) {
+		for range testenv.Scale(2, 6) {
+			newest := w.history.newest()
 			for _, n := range w.All() {
 				w.kill(n)
 			}
@@ -45,29 +47,29 @@ func TestAllKilledAtOnce(t *testing.T) {
 			for _, n := range w.All() {
 				n.Joined()
 			}
-			w.goOn(50)
-			if again := w.h.newest(); again <= newest {
+			w.waitAcks(50)
+			if again := w.history.newest(); again <= newest {
 				w.t.Errorf("epoch %d after %d", again, newest)
 			}
 		}
 	})
 }
 
-// TestNodeComesBackAtAnotherAddress: as the replica it was, though it led.
+// The former leader keeps its Raft server ID.
 func TestNodeComesBackAtAnotherAddress(t *testing.T) {
-	tell(t, 3, func(w *world) {
-		for i := range longer(1, 2) {
+	runScenario(t, 3, func(w *scenario) {
+		for i := range testenv.Scale(1, 2) {
 			n := w.Leader()
 			before := n.Get().OwnStatus().Server
 			w.kill(n)
-			w.goOn(20)
+			w.waitAcks(20)
 			n.Move([]string{"10.8.0.1", "10.8.0.2"}[i])
 			n.Start().Joined()
-			w.goOn(20)
+			w.waitAcks(20)
 			if now := n.Get().OwnStatus().Server; now != before {
-				w.t.Errorf("%s was replica %s and is %s", n.Name, before, now)
+				w.t.Errorf("the server ID of %s changed from %s to %s", n.Name, before, now)
 			}
 		}
-		w.live(w.All()...)
+		w.waitGossip(w.All()...)
 	})
 }

@@ -68,7 +68,7 @@ func newHolder(t *testing.T, c *clustertest.Cluster, of string) *holder {
 
 // call asks a node.
 func (h *holder) call(to *clustertest.Node, verb rpc.Raw, body []byte) ([]byte, error) {
-	ctx, cancel := limited(2 * time.Second)
+	ctx, cancel := timeoutContext(2 * time.Second)
 	defer cancel()
 	return verb.Call(ctx, h.client, to.Host.Addr(clustertest.NodePort), to.Name, body)
 }

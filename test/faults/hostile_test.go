@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,8 +32,8 @@ func askRefused(answer []byte) bool { return len(answer) > 10 && answer[10] == 6
 // TestHolderOfACertificate: of a node without a vote. Who has it speaks for other nodes, forges proposals and sends what is
 // too long: that is refused, whoever is asked, and the cluster goes on.
 func TestHolderOfACertificate(t *testing.T) {
-	tell(t, 3, func(w *world) {
-		w.rest()
+	runScenario(t, 3, func(w *scenario) {
+		w.stopLoad()
 		extra := w.Add("n4", "eu").Start() // the fourth has no vote
 		extra.Joined()
 		w.load = newLoad(w)
@@ -61,8 +62,8 @@ func TestHolderOfACertificate(t *testing.T) {
 				w.t.Error("it has a vote")
 			}
 		}
-		w.goOn(50)
-		w.keep(before, w.All()...)
+		w.waitAcks(50)
+		w.checkLeasesKept(before, w.All()...)
 	})
 }
 
@@ -126,9 +127,9 @@ func forgeries(r *rand.Rand) map[string][]byte {
 }
 
 // nonsense sends proposals of which some bytes were changed. What happens to be one is one; no node stops.
-func (h *holder) nonsense(w *world, to *clustertest.Node) {
+func (h *holder) nonsense(w *scenario, to *clustertest.Node) {
 	good := asks(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1}))
-	for range longer(300, 5000) {
+	for range testenv.Scale(300, 5000) {
 		b := append([]byte(nil), good...)
 		for range 1 + w.Rand.IntN(4) {
 			b[w.Rand.IntN(min(len(b), 30))] ^= byte(1 << w.Rand.IntN(8))

@@ -7,13 +7,14 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var times = cluster.TimesOf(placement.OneRegion)
 
-// TestLeaderChangeEndsNoLease but that of the leader that died.
+// Only the dead leader's own lease expires.
 func TestLeaderChangeEndsNoLease(t *testing.T) {
-	tell(t, 3, func(w *world) {
+	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
 		rest := w.others(leader)
 		began := time.Now()
@@ -23,21 +24,21 @@ func TestLeaderChangeEndsNoLease(t *testing.T) {
 			return !open
 		}
 		w.always(times.Dead, "the lease of the dead leader is open, and the others hold theirs", func() bool {
-			return !over() && w.hold(rest...)
+			return !over() && w.holdLeases(rest...)
 		})
-		w.Until("the lease of the dead leader is over", over)
+		w.Until("the dead leader's lease expires", over)
 		took := time.Since(began)
-		w.t.Logf("its lease was over after %v", took)
-		if took > times.Dead+2*times.FailOver+4*time.Second { // a busy machine may change its leader once more
-			w.t.Errorf("its lease was over after %v", took)
+		w.t.Logf("the lease expired after %v", took)
+		if took > times.Dead+2*times.FailOver+4*time.Second { // allows for a second election
+			w.t.Errorf("the lease expired after %v", took)
 		}
-		w.keep(before, rest...)
+		w.checkLeasesKept(before, rest...)
 		leader.Start().Joined()
 	})
 }
 
-// hold says whether all of some nodes hold a lease.
-func (w *world) hold(nodes ...*clustertest.Node) bool {
+// holdLeases reports whether all given nodes hold a lease.
+func (w *scenario) holdLeases(nodes ...*clustertest.Node) bool {
 	for _, n := range nodes {
 		if _, held := n.Get().LeaseUntil(); !held {
 			return false
@@ -46,14 +47,14 @@ func (w *world) hold(nodes ...*clustertest.Node) bool {
 	return true
 }
 
-// TestCutOffNodeStopsBeforeItsLeaseEnds: which is after the time that the leader waits, and not before.
+// An isolated node stops using its lease before the leader expires it.
 func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
-	tell(t, 3, func(w *world) {
+	runScenario(t, 3, func(w *scenario) {
 		before, leader, n := w.leases(), w.Leader(), w.Follower()
 		w.cutOff(n)
 		began := time.Now()
 		var heldUntil time.Duration
-		w.Until("its lease is over", func() bool {
+		w.Until("the lease expires", func() bool {
 			_, open := leader.Get().Table().Lease(before[n.Name])
 			if _, held := n.Get().LeaseUntil(); held && n.Get().Node() == before[n.Name] {
 				heldUntil = time.Since(began)
@@ -61,34 +62,34 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 			return !open
 		})
 		took := time.Since(began)
-		w.t.Logf("it held its lease for %v, which ended after %v", heldUntil, took)
-		// The last renewal may have been heard one interval before, and have waited for its tick.
+		w.t.Logf("the node held its lease for %v, which ended after %v", heldUntil, took)
+		// The last renewal may have arrived one interval and one tick before the cut.
 		if soonest := times.Dead - times.Renew - times.Tick - 100*time.Millisecond; took < soonest {
-			w.t.Errorf("its lease was over after %v, at the soonest after %v", took, soonest)
+			w.t.Errorf("the lease expired after %v, want at least %v", took, soonest)
 		}
 		if latest := times.Dead + 3*time.Second; took > latest {
-			w.t.Errorf("its lease was over after %v, at the latest after %v", took, latest)
+			w.t.Errorf("the lease expired after %v, want at most %v", took, latest)
 		}
 		if heldUntil+times.Dead-times.Lease-times.Renew > took {
-			w.t.Errorf("it held its lease for %v, which ended after %v", heldUntil, took)
+			w.t.Errorf("the node held its lease for %v, which ended after %v", heldUntil, took)
 		}
-		w.keep(before, w.others(n)...)
+		w.checkLeasesKept(before, w.others(n)...)
 		w.Heal()
-		w.Until("it has another lease", func() bool { s := n.Joined().Node(); return s != before[n.Name] && s != 0 })
+		w.Until("the node has another lease", func() bool { s := n.Joined().Node(); return s != before[n.Name] && s != 0 })
 	})
 }
 
-// TestLeaderThatCommitsNothingGrantsNothing: neither one that was cut off, nor one whose disk hangs and whose heartbeats
-// go on. So no old leader grants what a new one does not know of.
+// A leader that is isolated, or whose disk hangs, renews no lease. Otherwise its successor would not know about the
+// renewal.
 func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
-	for name, fault := range map[string]func(w *world, leader *clustertest.Node){
-		"cut off": func(w *world, leader *clustertest.Node) { w.cutOff(leader) },
-		"disk":    func(_ *world, leader *clustertest.Node) { leader.Disk.Hang() },
+	for name, fault := range map[string]func(w *scenario, leader *clustertest.Node){
+		"cut off": func(w *scenario, leader *clustertest.Node) { w.cutOff(leader) },
+		"disk":    func(_ *scenario, leader *clustertest.Node) { leader.Disk.Hang() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			tell(t, 3, func(w *world) {
+			runScenario(t, 3, func(w *scenario) {
 				leader := w.Leader()
-				w.pass(time.Duration(w.Rand.Int64N(int64(times.Renew))))
+				time.Sleep(time.Duration(w.Rand.Int64N(int64(times.Renew))))
 				began := time.Now()
 				fault(w, leader)
 				latest := map[string]time.Duration{}
@@ -104,20 +105,20 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 					seen := latest
 					latest = map[string]time.Duration{}
 					look(w.All()...)
-					if leads(w.others(leader)...) == nil {
+					if findLeader(w.others(leader)...) == nil {
 						return false
 					}
-					latest = seen // what was seen before there was one
+					latest = seen // the last values before the election
 					return true
 				})
-				// The old leader's own, from now on: nobody else can be asked by it.
-				for end := time.Now().Add(longer(time.Second, 4*time.Second)); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+				// Keep watching the old leader, which cannot renew its lease at the new one.
+				for end := time.Now().Add(testenv.Scale(time.Second, 4*time.Second)); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 					look(leader)
 				}
 				for node, until := range latest {
 					w.t.Logf("%s, leader %v: its lease is until %v", node, node == leader.Name, until)
 					if until > times.Lease {
-						w.t.Errorf("%s was granted a lease by a leader that could commit nothing: until %v after it, a lease is %v",
+						w.t.Errorf("the faulty leader renewed the lease of %s until %v after the fault, want at most %v",
 							node, until, times.Lease)
 					}
 				}
@@ -133,21 +134,21 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 	}
 }
 
-// TestRevokedNodeIsOut within five seconds, and its certificate opens nothing.
+// A revoked node is removed within five seconds, and all nodes reject its key.
 func TestRevokedNodeIsOut(t *testing.T) {
-	tell(t, 3, func(w *world) {
+	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()
-		n := w.Node("n3") // not that of which the load has the certificate
+		n := w.Node("n3") // the workload uses the key of n1
 		thief := newHolder(w.t, w.Cluster, n.Name)
 		if _, err := thief.call(w.Node("n1"), statusVerb, nil); err != nil {
-			w.t.Fatalf("before: %v", err)
+			w.t.Fatalf("call before the revocation: %v", err)
 		}
 		began := time.Now()
 		if err := w.Node("n2").Get().Revoke(w.t.Context(), n.Name); err != nil {
 			w.t.Fatal(err)
 		}
 		if err := n.Ended(); err == nil {
-			w.t.Error("it ended without saying why")
+			w.t.Error("the node exited without an error")
 		}
 		rest := w.others(n)
 		w.Until("its replica and its lease are gone", func() bool {
@@ -155,16 +156,16 @@ func TestRevokedNodeIsOut(t *testing.T) {
 			return !open && len(rest[0].Get().Peers()) == 2
 		})
 		took := time.Since(began)
-		w.t.Logf("out after %v", took) // it ends by itself, since nobody who is left answers it
+		w.t.Logf("removed after %v", took)
 		if took > 5*time.Second {
-			w.t.Errorf("out after %v", took)
+			w.t.Errorf("removed after %v, want at most 5s", took)
 		}
 		for _, to := range rest {
 			if _, err := thief.call(to, statusVerb, nil); err == nil {
-				w.t.Errorf("%s answers the holder of a certificate that was revoked", to.Name)
+				w.t.Errorf("%s accepted a revoked key", to.Name)
 			}
 		}
-		w.goOn(20)
-		w.keep(before, rest...)
+		w.waitAcks(20)
+		w.checkLeasesKept(before, rest...)
 	})
 }

@@ -19,25 +19,25 @@ var app = wire.AppIDOf("faults")
 
 const (
 	creators, placers, movers, backends = 4, 3, 1, 3
-	// atOnce is how many actors may wait for one node.
-	atOnce = 3
-	// hotRooms are what placers and movers want, by turns.
+	// maxPending limits the pending requests per node.
+	maxPending = 3
+	// hotRooms is the number of rooms for which placers and movers compete.
 	hotRooms = 24
-	// think is how long an actor waits between two things, at most.
-	think = 50 * time.Millisecond
-	// askTime is how long an actor waits for an answer, at least half of it.
-	askTime = 4 * time.Second
+	// maxPause is an actor's longest pause between requests.
+	maxPause = 50 * time.Millisecond
+	// requestTimeout is an actor's longest request timeout.
+	requestTimeout = 4 * time.Second
 )
 
-// load is what is asked of the nodes while a story is told.
+// load sends requests to the nodes during a scenario.
 type load struct {
-	w    *world
+	w    *scenario
 	stop context.CancelFunc
 	all  sync.WaitGroup
-	busy map[string]*atomic.Int64 // actors that wait for a node
+	busy map[string]*atomic.Int64 // pending requests by node
 }
 
-func newLoad(w *world) *load {
+func newLoad(w *scenario) *load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &load{w: w, stop: cancel, busy: map[string]*atomic.Int64{}}
 	for _, n := range w.All() {
@@ -52,7 +52,7 @@ func newLoad(w *world) *load {
 	}{{creators, (*actor).createOne}, {placers, (*actor).placeOne}, {movers, (*actor).moveOne}, {backends, (*actor).attachOne}} {
 		for range part.count {
 			client++
-			a := &actor{world: w, busy: l.busy, client: client, rand: w.actor(client)}
+			a := &actor{scenario: w, busy: l.busy, client: client, rand: w.actorRand(client)}
 			l.all.Go(func() { a.run(ctx, part.act) })
 		}
 	}
@@ -64,9 +64,9 @@ func (l *load) end() {
 	l.all.Wait()
 }
 
-// actor does one thing after the other.
+// actor sends one request at a time.
 type actor struct {
-	*world
+	*scenario
 	busy   map[string]*atomic.Int64
 	client int
 	rand   *rand.Rand
@@ -78,46 +78,46 @@ func (a *actor) run(ctx context.Context, act func(*actor)) {
 	for ctx.Err() == nil {
 		act(a)
 		select {
-		case <-time.After(time.Duration(a.rand.Int64N(int64(think)))):
+		case <-time.After(time.Duration(a.rand.Int64N(int64(maxPause)))):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// any returns a running member with a call to be counted down when the actor is done with it; nil if it met none. Few
-// actors wait for one node, since one that is cut off answers nobody.
-func (a *actor) any() (*cluster.Node, func()) {
+// pickNode reserves a request slot at a random node and returns a function that releases it. It returns nil if that node is
+// stopped or busy. The limit keeps an isolated node from blocking all actors.
+func (a *actor) pickNode() (*cluster.Node, func()) {
 	all := a.All()
 	node := all[a.rand.IntN(len(all))]
 	n, busy := node.Now(), a.busy[node.Name]
 	if n == nil || n.Node() == 0 {
 		return nil, nil
 	}
-	if busy.Add(1) > atOnce {
+	if busy.Add(1) > maxPending {
 		busy.Add(-1)
 		return nil, nil
 	}
 	return n, func() { busy.Add(-1) }
 }
 
-// ask asks a random node for something, and writes down what came of it.
-func (a *actor) ask(e entry, do func(ctx context.Context, n *cluster.Node, e *entry) error) (entry, error) {
-	n, release := a.any()
+// request sends a request to a random node and records the result.
+func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e *entry) error) (entry, error) {
+	n, release := a.pickNode()
 	if n == nil {
 		return e, placement.ErrStopped
 	}
 	defer release()
-	ctx, cancel := limited(askTime/2 + time.Duration(a.rand.Int64N(int64(askTime)/2)))
+	ctx, cancel := timeoutContext(requestTimeout/2 + time.Duration(a.rand.Int64N(int64(requestTimeout)/2)))
 	defer cancel()
-	e.client, e.call = a.client, a.h.now()
+	e.client, e.call = a.client, a.history.now()
 	err := do(ctx, n, &e)
-	a.h.add(e, err)
+	a.history.add(e, err)
 	return e, err
 }
 
-// createOne creates a room, and perhaps has it firm, and perhaps removes it.
+// createOne creates a room, then randomly confirms and removes it.
 func (a *actor) createOne() {
-	e, err := a.ask(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
+	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
 		e.room, e.epoch = p.Room, p.Epoch
 		return err
@@ -137,7 +137,7 @@ func (a *actor) createOne() {
 }
 
 func (a *actor) onRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, error) {
-	return a.ask(entry{kind: kind, room: room, expect: epoch}, func(ctx context.Context, n *cluster.Node, _ *entry) error {
+	return a.request(entry{kind: kind, room: room, expect: epoch}, func(ctx context.Context, n *cluster.Node, _ *entry) error {
 		switch kind {
 		case firm:
 			return n.Firm(ctx, app, room, epoch)
@@ -151,11 +151,11 @@ func (a *actor) onRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, err
 
 func (a *actor) hot() wire.RoomID { return wire.RoomID(1 + a.rand.IntN(hotRooms)) }
 
-// placeOne places one of the rooms that all want, and sometimes removes it. Only one actor makes them firm: asked of a row
-// that is, a node answers out of its own table.
+// placeOne places a contended room and sometimes removes it. Only one actor confirms rooms, because a node handles a
+// repeated confirmation from its local table.
 func (a *actor) placeOne() {
-	wanted := entry{kind: place, room: a.hot(), expect: a.h.newest()}
-	e, err := a.ask(wanted, func(ctx context.Context, n *cluster.Node, e *entry) error {
+	wanted := entry{kind: place, room: a.hot(), expect: a.history.newest()}
+	e, err := a.request(wanted, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		row, err := n.Place(ctx, placement.PlaceRequest{App: app, Room: e.room, Region: "eu"})
 		e.epoch = row.Epoch
 		return err
@@ -169,16 +169,15 @@ func (a *actor) placeOne() {
 	case 1:
 		_, _ = a.onRow(release, e.room, e.epoch)
 	case 2:
-		if a.client%100 == creators+1 && e.epoch > e.expect { // given just now
+		if a.client%100 == creators+1 && e.epoch > e.expect { // a new assignment
 			_, _ = a.onRow(firm, e.room, e.epoch)
 		}
 	}
 }
 
-// moveOne asks the leader itself, as the holder of a certificate can, to move a room from the owner that some node's
-// table names, to any backend. The table may be old, then so is what is expected.
+// moveOne proposes a move directly to the leader. The expected epoch comes from a random node's table and may be stale.
 func (a *actor) moveOne() {
-	n, release := a.any()
+	n, release := a.pickNode()
 	if n == nil {
 		return
 	}
@@ -186,35 +185,35 @@ func (a *actor) moveOne() {
 	room := a.hot()
 	row, ok := n.Table().Lookup(app, room)
 	list := slices.DeleteFunc(n.Table().Backends(app), func(i placement.Backend) bool { return i.Gone })
-	leader := leads(a.All()...)
+	leader := findLeader(a.All()...)
 	if !ok || len(list) == 0 || leader == nil {
 		return
 	}
 	expect := row.Epoch
 	if a.rand.IntN(4) == 0 {
-		expect -= wire.Epoch(a.rand.IntN(3)) // one that it may have had
+		expect -= wire.Epoch(a.rand.IntN(3)) // possibly an earlier epoch
 	}
-	e := entry{kind: move, room: room, expect: expect, client: a.client, call: a.h.now()}
+	e := entry{kind: move, room: room, expect: expect, client: a.client, call: a.history.now()}
 	to := list[a.rand.IntN(len(list))].ID
 	epoch, err := a.holder.move(leader, &placement.Move{App: app, Room: room, Expect: expect, To: to})
 	e.epoch = epoch
-	a.h.add(e, err)
+	a.history.add(e, err)
 }
 
-// backend is a backend that an actor attaches: what it knows of it.
+// backend is an actor's view of the backend that it registers.
 type backend struct {
 	backendName string
 	incarnation [16]byte
 	id          wire.BackendID
 	gen         wire.Gen
-	node        wire.LeaseID // that holds it
-	unsure      wire.Gen     // registrations of which nobody knows, since gen was known
-	gone        bool         // perhaps
+	node        wire.LeaseID // the owner node
+	unsure      wire.Gen     // registrations with an unknown outcome since gen
+	gone        bool         // a removal had an unknown outcome
 	turn        int
 }
 
-// attachOne attaches a backend, attaches it anew through another node, or gives it up. Nobody else touches it, so it
-// can tell what must come of that: this finds requests that were done twice.
+// attachOne registers, re-registers or removes the actor's backend. No other actor uses that backend, so an unexpected
+// result reveals a request that was applied twice.
 func (a *actor) attachOne() {
 	b := &a.backend
 	b.turn++
@@ -228,18 +227,18 @@ func (a *actor) attachOne() {
 	case b.id == 0 || b.turn%7 != 0:
 		a.register()
 	default:
-		a.giveUp()
+		a.deregister()
 	}
 }
 
 func (a *actor) register() {
 	b := &a.backend
-	n, release := a.any()
+	n, release := a.pickNode()
 	if n == nil {
 		return
 	}
 	defer release()
-	ctx, cancel := limited(askTime)
+	ctx, cancel := timeoutContext(requestTimeout)
 	defer cancel()
 	at, err := n.Register(ctx, placement.RegisterRequest{
 		App: app, BackendName: b.backendName, Native: true, Incarnation: b.incarnation, Region: "eu",
@@ -247,22 +246,22 @@ func (a *actor) register() {
 	var held *placement.HeldError
 	switch {
 	case errors.As(err, &held):
-		a.h.fail("a native backend was refused: %v", err)
-	case endOf(err) == unknown:
+		a.history.fail("a native backend was refused: %v", err)
+	case outcomeOf(err) == unknown:
 		b.unsure++
 	case err != nil:
 	case !at.Again && at.Gen != 1:
-		a.h.fail("backend %d is new and has attachment %d", at.Backend, at.Gen)
+		a.history.fail("new backend %d has generation %d", at.Backend, at.Gen)
 	case at.Again && b.id != 0 && at.Backend == b.id && (at.Gen <= b.gen || at.Gen > b.gen+1+b.unsure):
-		a.h.fail("backend %d was attached as %d, with %d attachments of which nobody knows, and now as %d",
+		a.history.fail("backend %d had generation %d and %d unknown registrations, but now has generation %d",
 			b.id, b.gen, b.unsure, at.Gen)
 	case at.Again && b.id == 0 && at.Gen > 1+b.unsure:
-		a.h.fail("backend %d was attached once, with %d attachments of which nobody knows, and has attachment %d",
+		a.history.fail("backend %d had one known and %d unknown registrations, but has generation %d",
 			at.Backend, b.unsure, at.Gen)
 	case at.Again && b.id != 0 && at.Backend != b.id && b.unsure == 0:
-		a.h.fail("backend %d is now %d, which was there before", b.id, at.Backend)
-	case !at.Again && b.id != 0 && !b.gone && !a.over(n, b.node):
-		a.h.fail("backend %d of node lease %d, which is open, was forgotten: it is now %d", b.id, b.node, at.Backend)
+		a.history.fail("backend %d received the existing ID %d", b.id, at.Backend)
+	case !at.Again && b.id != 0 && !b.gone && !a.leaseEnded(n, b.node):
+		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {
 		*b = backend{backendName: b.backendName, incarnation: b.incarnation, id: at.Backend, gen: at.Gen, node: n.Node(), turn: b.turn}
@@ -270,27 +269,27 @@ func (a *actor) register() {
 	}
 }
 
-// over says whether a node lease is over.
-func (a *actor) over(n *cluster.Node, lease wire.LeaseID) bool {
+// leaseEnded reports whether a node lease has ended.
+func (a *actor) leaseEnded(n *cluster.Node, lease wire.LeaseID) bool {
 	_, open := n.Table().Lease(lease)
 	return !open
 }
 
-func (a *actor) giveUp() {
+func (a *actor) deregister() {
 	b := &a.backend
-	n, release := a.any()
+	n, release := a.pickNode()
 	if n == nil {
 		return
 	}
 	defer release()
-	ctx, cancel := limited(askTime)
+	ctx, cancel := timeoutContext(requestTimeout)
 	defer cancel()
 	err := n.Gone(ctx, b.id, b.gen)
-	switch end := endOf(err); {
+	switch end := outcomeOf(err); {
 	case end == done:
 		a.backend = backend{}
 	case end == stale && b.unsure == 0:
-		a.h.fail("backend %d, attached as %d, was not given up: %v", b.id, b.gen, err)
+		a.history.fail("remove backend %d, generation %d: %v", b.id, b.gen, err)
 	case end == unknown:
 		b.gone = true
 	}

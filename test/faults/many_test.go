@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -12,20 +11,16 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestManyRooms: 100,000, in a soak 1,000,000 (TRUNKLINE_MANY=1 without the rest of one). Memory, the time that a snapshot
-// stops the table, restoring, looking up and a node's restart stay within bounds that do not depend on the number, or in
-// proportion to it.
+// Memory use and the times for snapshots, restores, lookups and restarts grow at most linearly with the number of rooms.
 func TestManyRooms(t *testing.T) {
-	many := longer(100_000, 1_000_000)
-	if os.Getenv("TRUNKLINE_MANY") != "" {
-		many = 1_000_000
-	}
+	many := testenv.Scale(100_000, 1_000_000)
 	w := form(t, 3)
 	n := w.Follower().Get()
-	ctx, cancel := limited(20 * time.Minute)
+	ctx, cancel := timeoutContext(20 * time.Minute)
 	defer cancel()
 	if err := n.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 2 * uint64(many)}); err != nil {
 		t.Fatal(err)
@@ -43,22 +38,22 @@ func TestManyRooms(t *testing.T) {
 	w.Same()
 	perRow := float64(heap()-before) / 3 / float64(many) // three tables in this process
 	t.Logf("%d rooms in %v, %.0f/s; %.0f bytes of memory each", many, took, float64(many)/took.Seconds(), perRow)
-	if perRow > 100+3e6/float64(many) { // the nodes keep some megabytes, however many rooms there are
+	if perRow > 100+3e6/float64(many) { // each node has a fixed overhead of a few megabytes
 		t.Errorf("a room takes %.0f bytes", perRow)
 	}
 	table := n.Table()
 	if rows := table.Stats().Rows; rows != many {
-		t.Errorf("%d rows", rows)
+		t.Errorf("the table has %d rows", rows)
 	}
-	w.snapshots(table, many)
-	w.lookups(table, rooms)
+	w.checkSnapshots(table, many)
+	w.checkLookups(table, rooms)
 	f := w.Follower()
 	f.Restart()
 	began = time.Now()
 	f.Joined()
 	t.Logf("a node was a member %v after its restart", time.Since(began))
 	if took := time.Since(began); took > 15*time.Second+time.Duration(many)*5*time.Microsecond {
-		t.Errorf("a node was a member %v after its restart", took)
+		t.Errorf("rejoining after a restart took %v", took)
 	}
 }
 
@@ -70,8 +65,8 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// createMany creates rooms through a node that does not lead, 256 at a time.
-func (w *world) createMany(ctx context.Context, many int) []wire.RoomID {
+// createMany creates rooms through a follower, 256 at a time.
+func (w *scenario) createMany(ctx context.Context, many int) []wire.RoomID {
 	n := w.Follower().Get()
 	rooms := make([]wire.RoomID, many)
 	var next atomic.Int64
@@ -92,14 +87,14 @@ func (w *world) createMany(ctx context.Context, many int) []wire.RoomID {
 	return rooms
 }
 
-// snapshots takes some while the table is written, and restores one.
-func (w *world) snapshots(table *placement.Table, many int) {
+// checkSnapshots checks how long it takes to create and restore a snapshot.
+func (w *scenario) checkSnapshots(table *placement.Table, many int) {
 	w.t.Helper()
 	var longest time.Duration
 	var buf bytes.Buffer
 	for range 5 {
 		began := time.Now()
-		s := table.Snapshot() // what stops the table; the rest does not
+		s := table.Snapshot() // only this call locks the table
 		longest = max(longest, time.Since(began))
 		buf.Reset()
 		if _, err := s.WriteTo(&buf); err != nil {
@@ -114,20 +109,20 @@ func (w *world) snapshots(table *placement.Table, many int) {
 	took := time.Since(began)
 	w.t.Logf("a snapshot of %d MiB stops the table for %v at most, restoring it takes %v", buf.Len()>>20, longest, took)
 	if longest > 20*time.Millisecond {
-		w.t.Errorf("a snapshot stops the table for %v", longest)
+		w.t.Errorf("a snapshot locked the table for %v", longest)
 	}
 	if most := 500*time.Millisecond + time.Duration(many)*4*time.Microsecond; took > most {
-		w.t.Errorf("restoring takes %v, at most %v", took, most)
+		w.t.Errorf("restoring took %v, want at most %v", took, most)
 	}
 }
 
-// lookups looks rooms up in random order.
-func (w *world) lookups(table *placement.Table, rooms []wire.RoomID) {
+// checkLookups checks the duration of random lookups.
+func (w *scenario) checkLookups(table *placement.Table, rooms []wire.RoomID) {
 	w.t.Helper()
 	r := rand.New(rand.NewPCG(w.Seed, 3))
 	const times = 50_000
 	each := time.Hour
-	for range 5 { // the best of them: others want the processor too
+	for range 5 { // use the fastest run, because the machine may be busy
 		began := time.Now()
 		for range times {
 			if _, ok := table.Lookup(app, rooms[r.IntN(len(rooms))]); !ok {

@@ -8,33 +8,33 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// row is what the model knows of one room.
+// row is the model's state for one room.
 type row struct {
-	there bool
-	soft  bool       // pending or tentative
-	epoch wire.Epoch // 0: one that nobody was told of, above last
-	last  wire.Epoch // the highest one that is known
+	exists bool
+	soft   bool       // pending or tentative
+	epoch  wire.Epoch // 0 means an unknown epoch greater than last
+	last   wire.Epoch // the highest known epoch
 }
 
-// is takes it that the row has an epoch, if it can be.
-func (r row) is(epoch wire.Epoch) (row, bool) {
-	if !r.there || r.epoch != epoch && (r.epoch != 0 || epoch <= r.last) {
+// withEpoch returns the row with the given epoch, and reports whether that epoch is possible.
+func (r row) withEpoch(epoch wire.Epoch) (row, bool) {
+	if !r.exists || r.epoch != epoch && (r.epoch != 0 || epoch <= r.last) {
 		return r, false
 	}
 	r.epoch, r.last = epoch, epoch
 	return r, true
 }
 
-// without is the row after it was removed.
-func (r row) without() row { return row{last: r.last} }
+// removed returns the row after its removal.
+func (r row) removed() row { return row{last: r.last} }
 
-// given is the row with a new owner.
-func (r row) given(epoch wire.Epoch) row {
-	return row{there: true, soft: r.soft || !r.there, epoch: epoch, last: max(r.last, epoch)}
+// assigned returns the row after a new assignment.
+func (r row) assigned(epoch wire.Epoch) row {
+	return row{exists: true, soft: r.soft || !r.exists, epoch: epoch, last: max(r.last, epoch)}
 }
 
-// rows is the model: each room by itself.
-var rows = porcupine.NondeterministicModel{
+// roomModel models each room independently.
+var roomModel = porcupine.NondeterministicModel{
 	Partition: byRoom,
 	Init:      func() []any { return []any{row{}} },
 	Step: func(state, input, _ any) []any {
@@ -61,26 +61,26 @@ func byRoom(ops []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// steps are the rows that there may be after something was asked for and answered.
+// steps returns the possible rows after an operation.
 func steps(r row, e entry) []row {
-	switch e.end {
+	switch e.outcome {
 	case stale:
 		return refused(r, e)
 	case unknown:
-		e.end = done
+		e.outcome = done
 		if e.kind == place || e.kind == move {
 			return append(moved(r, e, 0), r)
 		}
 		return append(steps(r, e), r)
 	}
-	known, is := r.is(e.expect) // of place: something else
+	known, is := r.withEpoch(e.expect) // unused for place
 	switch e.kind {
 	case create:
-		if !r.there && r.last == 0 {
-			return []row{r.given(e.epoch)}
+		if !r.exists && r.last == 0 {
+			return []row{r.assigned(e.epoch)}
 		}
 	case place:
-		if is, ok := r.is(e.epoch); ok {
+		if is, ok := r.withEpoch(e.epoch); ok {
 			return append(moved(r, e, e.epoch), is)
 		}
 		return moved(r, e, e.epoch)
@@ -92,68 +92,67 @@ func steps(r row, e entry) []row {
 			return []row{known}
 		}
 	case remove, release:
-		if !r.there {
+		if !r.exists {
 			return []row{r}
 		}
-		if is { // remove: a firm one too, if its owner is gone
-			return []row{known.without()}
+		if is { // remove also deletes a firm row if its backend is gone
+			return []row{known.removed()}
 		}
 	case look:
-		if e.epoch == 0 && !r.there {
+		if e.epoch == 0 && !r.exists {
 			return []row{r}
 		}
-		if is, ok := r.is(e.epoch); ok {
+		if is, ok := r.withEpoch(e.epoch); ok {
 			return []row{is}
 		}
 	}
 	return nil
 }
 
-// moved gives the row, or a new one, to an owner; the epoch 0 is one that nobody was told.
+// moved returns the possible rows after an assignment. Epoch 0 means unknown.
 func moved(r row, e entry, epoch wire.Epoch) []row {
 	if e.kind == move {
-		known, is := r.is(e.expect)
+		known, is := r.withEpoch(e.expect)
 		if !is {
 			return nil
 		}
 		r = known
 	}
-	if epoch != 0 && epoch <= r.last || e.kind == place && r.epoch == 0 && r.there && epoch == 0 {
+	if epoch != 0 && epoch <= r.last || e.kind == place && r.epoch == 0 && r.exists && epoch == 0 {
 		return nil
 	}
-	return []row{r.given(epoch)}
+	return []row{r.assigned(epoch)}
 }
 
-// refused is what may be there when something was refused.
+// refused returns the possible rows after a rejected operation.
 func refused(r row, e entry) []row {
-	known, is := r.is(e.expect)
+	known, is := r.withEpoch(e.expect)
 	surely := is && r.epoch == e.expect
 	switch {
-	case e.kind == firm && !surely, e.kind == release && r.there && !surely:
+	case e.kind == firm && !surely, e.kind == release && r.exists && !surely:
 		return []row{r}
-	case e.kind == remove && r.there && (!is || !known.soft || !surely):
+	case e.kind == remove && r.exists && (!is || !known.soft || !surely):
 		return []row{r}
 	}
 	return nil
 }
 
-// TestModelTellsGoodFromBad: what the checker is there for.
-func TestModelTellsGoodFromBad(t *testing.T) {
+func TestModelRejectsInvalidHistories(t *testing.T) {
 	did := func(k kind, expect, epoch wire.Epoch) entry {
 		return entry{kind: k, room: 7, expect: expect, epoch: epoch}
 	}
-	no := func(k kind, expect wire.Epoch, end end) entry {
-		return entry{kind: k, room: 7, expect: expect, end: end}
+	no := func(k kind, expect wire.Epoch, end outcome) entry {
+		return entry{kind: k, room: 7, expect: expect, outcome: end}
 	}
 	saw := func(epoch wire.Epoch) entry { return did(look, 0, epoch) }
 	made := did(create, 0, 10)
 	for name, c := range map[string]struct {
 		good    bool
-		entries []entry // one after the other
+		entries []entry // sequential
 	}{
 		"made and there":            {true, []entry{made, saw(10)}},
 		"made and lost":             {false, []entry{made, saw(0)}},
-		"made and somebody else's":  {false, []entry{made, saw(11)}},
+		"made with another epoch":   {false, []entry{made, saw(11)}},
 		"removed":                   {true, []entry{made, did(remove, 10, 0), saw(0)}},
 		"removed and back":          {false, []entry{made, did(remove, 10, 0), saw(12)}},
 		"perhaps removed, there":    {true, []entry{made, no(remove, 10, unknown), saw(10)}},
@@ -162,7 +161,7 @@ func TestModelTellsGoodFromBad(t *testing.T) {
 		"not removed, firm":         {true, []entry{made, did(firm, 10, 0), no(remove, 10, stale), saw(10)}},
 		"firm, though it is gone":   {false, []entry{made, did(release, 10, 0), did(firm, 10, 0), saw(0)}},
 		"moved":                     {true, []entry{made, did(move, 10, 12), saw(12)}},
-		"moved from what it is not": {false, []entry{made, did(move, 9, 12), saw(12)}},
+		"moved from a wrong epoch":  {false, []entry{made, did(move, 9, 12), saw(12)}},
 		"moved twice from one":      {false, []entry{made, did(move, 10, 12), did(move, 10, 13), saw(13)}},
 		"perhaps moved":             {true, []entry{made, no(move, 10, unknown), saw(13)}},
 		"moved back":                {false, []entry{made, did(place, 0, 9), saw(9)}},
@@ -172,13 +171,13 @@ func TestModelTellsGoodFromBad(t *testing.T) {
 		var ops []porcupine.Operation
 		for i, e := range c.entries {
 			op := porcupine.Operation{Input: e, Output: e, Call: int64(2 * i), Return: int64(2*i + 1)}
-			if e.end == unknown {
+			if e.outcome == unknown {
 				op.Return = 1 << 60
 			}
 			ops = append(ops, op)
 		}
-		if porcupine.CheckOperations(rows.ToModel(), ops) != c.good {
-			t.Errorf("%s: judged wrongly", name)
+		if porcupine.CheckOperations(roomModel.ToModel(), ops) != c.good {
+			t.Errorf("%s: wrong verdict", name)
 		}
 	}
 }

@@ -8,19 +8,16 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// TestThreeRegionsWithLoss: round trips of 80 to 220 ms and one packet in twenty lost. No lease ends, and the leader's
-// death is no more than that.
+// Round trips take 80 to 220 ms, and 5% of packets are lost. No live node loses its lease, even when the leader dies.
 func TestThreeRegionsWithLoss(t *testing.T) {
-	t.Parallel()
-	for range max(1, soaks()) {
-		t.Run("seed", func(t *testing.T) { clustertest.Bubble(t, threeRegionsWithLoss) })
-	}
+	clustertest.Bubble(t, threeRegionsWithLoss)
 }
 
 func threeRegionsWithLoss(t *testing.T) {
-	w := newWorld(t, clustertest.NewCluster(t))
+	w := newScenario(t, clustertest.NewCluster(t))
 	w.Change = func(_ string, c *cluster.Config) { c.Profile = placement.MultiRegion }
 	for i, region := range []string{"eu", "us", "ap"} {
 		w.Add([]string{"n1", "n2", "n3"}[i], region)
@@ -34,14 +31,14 @@ func threeRegionsWithLoss(t *testing.T) {
 	for _, n := range w.All() {
 		n.Start().Joined()
 	}
-	w.gather(3)
+	w.waitJoined(3)
 	before := w.leases()
-	w.begin()
-	w.pass(longer(8*time.Second, 2*time.Minute))
-	w.goOn(20)
-	w.keep(before, w.All()...)
+	w.startLoad()
+	time.Sleep(testenv.Scale(8*time.Second, 2*time.Minute))
+	w.waitAcks(20)
+	w.checkLeasesKept(before, w.All()...)
 	if lost := w.Net.Traffic("n1", "n2").Lost; lost == 0 {
-		t.Error("nothing was lost")
+		t.Error("no packet was lost")
 	}
 	leader := w.Leader()
 	began := time.Now()
@@ -50,31 +47,28 @@ func threeRegionsWithLoss(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("a new leader after %v", took)
 	if most := cluster.TimesOf(placement.MultiRegion).Lease; took > most {
-		t.Errorf("a new leader after %v, leases last %v", took, most)
+		t.Errorf("the election took %v, but leases last %v", took, most)
 	}
-	w.goOn(10)
-	w.keep(before, w.others(leader)...)
+	w.waitAcks(10)
+	w.checkLeasesKept(before, w.others(leader)...)
 	leader.Start().Joined()
-	w.settle()
+	w.verify()
 }
 
-// TestRegionsDieInTurn: all nodes of the leader's region at once, under load. Another region leads before the leases of the others end.
+// All nodes in the leader's region die at once. Another region takes over before the surviving leases expire.
 func TestRegionsDieInTurn(t *testing.T) {
-	t.Parallel()
-	for range max(1, soaks()) {
-		t.Run("seed", func(t *testing.T) { clustertest.Bubble(t, regionsDieInTurn) })
-	}
+	clustertest.Bubble(t, regionsDieInTurn)
 }
 
 func regionsDieInTurn(t *testing.T) {
-	w := newWorld(t, clustertest.NewCluster(t))
+	w := newScenario(t, clustertest.NewCluster(t))
 	w.Change = func(_ string, c *cluster.Config) { c.Profile = placement.MultiRegion }
 	for i, region := range []string{"eu", "eu", "us", "us", "ap"} {
 		w.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
 	}
-	w.gather(5)
-	w.begin()
-	for range longer(2, 10) {
+	w.waitJoined(5)
+	w.startLoad()
+	for range testenv.Scale(2, 10) {
 		region := w.Leader().Region
 		var lost, rest []*clustertest.Node
 		for _, n := range w.All() {
@@ -89,12 +83,12 @@ func regionsDieInTurn(t *testing.T) {
 			w.kill(n)
 		}
 		w.newLeader(rest...)
-		w.goOn(20)
-		w.keep(before, rest...)
+		w.waitAcks(20)
+		w.checkLeasesKept(before, rest...)
 		for _, n := range lost {
 			n.Start()
 		}
-		w.gather(5)
+		w.waitJoined(5)
 	}
-	w.settle()
+	w.verify()
 }

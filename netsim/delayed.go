@@ -1,0 +1,166 @@
+package netsim
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	maxInFlight   = 16 << 20        // bytes per connection at which Write blocks
+	lingerTimeout = 5 * time.Second // for delivering the rest of a closed connection's data
+)
+
+// Network creates the sockets of a node.
+type Network interface {
+	Listen(addr string) (net.Listener, error)
+	ListenPacket(addr string) (net.PacketConn, error)
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// From is a Network that dials from a given IP address. By default all loopback connections come from 127.0.0.1, so
+// their receiver cannot distinguish its peers.
+type From struct {
+	Network
+	IP net.IP
+}
+
+// Dial opens a TCP connection from f.IP.
+func (f From) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: f.IP}}
+	return d.DialContext(ctx, "tcp", addr)
+}
+
+// Delayed is a Network that delays outgoing data by half the round-trip time.
+type Delayed struct {
+	Network
+	// RTT returns the round-trip time to an IP address.
+	RTT func(ip string) time.Duration
+}
+
+func (d Delayed) oneWay(to net.Addr) time.Duration {
+	host, _, _ := net.SplitHostPort(to.String())
+	return d.RTT(host) / 2
+}
+
+// Dial returns a delayed connection after one round trip.
+func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	nc, err := d.Network.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	oneWay := d.oneWay(nc.RemoteAddr())
+	select {
+	case <-time.After(2 * oneWay):
+		return delay(nc, oneWay), nil
+	case <-ctx.Done():
+		_ = nc.Close()
+		return nil, ctx.Err()
+	}
+}
+
+// Listen returns a listener that accepts delayed connections.
+func (d Delayed) Listen(addr string) (net.Listener, error) {
+	ln, err := d.Network.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	return listener{ln, d}, nil
+}
+
+// ListenPacket returns a socket that delays outgoing packets.
+func (d Delayed) ListenPacket(addr string) (net.PacketConn, error) {
+	pc, err := d.Network.ListenPacket(addr)
+	if err != nil {
+		return nil, err
+	}
+	return packetConn{pc, d}, nil
+}
+
+type listener struct {
+	net.Listener
+	network Delayed
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return delay(nc, l.network.oneWay(nc.RemoteAddr())), nil
+}
+
+type packetConn struct {
+	net.PacketConn
+	network Delayed
+}
+
+// WriteTo treats a failure of the delayed write as packet loss.
+func (p packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
+	b = bytes.Clone(b)
+	time.AfterFunc(p.network.oneWay(addr), func() { _, _ = p.PacketConn.WriteTo(b, addr) })
+	return len(b), nil
+}
+
+// conn sends its writes through a Link.
+type conn struct {
+	net.Conn
+	link *Link
+
+	mu       sync.Mutex
+	changed  sync.Cond
+	inFlight int
+	err      error
+}
+
+func delay(nc net.Conn, oneWay time.Duration) net.Conn {
+	if oneWay <= 0 {
+		return nc
+	}
+	c := &conn{Conn: nc, link: &Link{path: Path{Delay: oneWay}}}
+	c.changed.L = &c.mu
+	return c
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.inFlight > maxInFlight && c.err == nil {
+		c.changed.Wait()
+	}
+	if c.err != nil {
+		return 0, c.err
+	}
+	b = bytes.Clone(b)
+	c.inFlight += len(b)
+	c.link.enqueue(func() {
+		_, err := c.Conn.Write(b)
+		c.finish(len(b), err)
+	})
+	return len(b), nil
+}
+
+// finish records that n bytes have left the link, and wakes blocked writers.
+func (c *conn) finish(n int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inFlight -= n
+	c.err = cmp.Or(c.err, err)
+	c.changed.Broadcast()
+}
+
+// Close interrupts reads immediately. It closes the socket after the data in flight has been delivered.
+func (c *conn) Close() error {
+	c.finish(0, net.ErrClosed)
+	defer c.link.enqueue(func() { _ = c.Conn.Close() })
+	_ = c.Conn.SetWriteDeadline(time.Now().Add(c.link.path.Delay + lingerTimeout))
+	return c.Conn.SetReadDeadline(time.Unix(1, 0))
+}
+
+// SetDeadline applies to reads only, because a write deadline would also discard data in flight.
+func (c *conn) SetDeadline(t time.Time) error { return c.Conn.SetReadDeadline(t) }
+
+func (c *conn) SetWriteDeadline(time.Time) error { return nil }

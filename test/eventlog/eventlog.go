@@ -1,0 +1,104 @@
+// Package eventlog records events so that a test can wait for them. It never drops an event and starts no goroutines.
+package eventlog
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// Log is an append-only list that is safe for concurrent use. The zero value is empty.
+type Log[T any] struct {
+	mu      sync.Mutex
+	events  []T
+	err     error
+	changed chan struct{} // closed at the next change; nil if no goroutine is waiting
+
+	next int // the position of Next
+}
+
+// Add appends an event.
+func (l *Log[T]) Add(event T) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.events = append(l.events, event)
+	l.notify()
+}
+
+// Close ends all waits for further events with err. Only the first call has an effect.
+func (l *Log[T]) Close(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err == nil {
+		l.err = err
+	}
+	l.notify()
+}
+
+func (l *Log[T]) notify() {
+	if l.changed != nil {
+		close(l.changed)
+		l.changed = nil
+	}
+}
+
+// Err returns the error that was passed to Close, or nil.
+func (l *Log[T]) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
+// All returns the events so far. The caller must not modify them.
+func (l *Log[T]) All() []T {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clip(l.events)
+}
+
+// Filter returns the matching events so far.
+func (l *Log[T]) Filter(match func(T) bool) (found []T) {
+	for _, event := range l.All() {
+		if match(event) {
+			found = append(found, event)
+		}
+	}
+	return found
+}
+
+// Wait returns the first matching event at or after position from, and the position that follows it.
+func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event T, next int, err error) {
+	for {
+		l.mu.Lock()
+		if l.changed == nil {
+			l.changed = make(chan struct{})
+		}
+		events, err, changed := l.events, l.err, l.changed
+		l.mu.Unlock()
+		for ; from < len(events); from++ {
+			if match(events[from]) {
+				return events[from], from + 1, nil
+			}
+		}
+		if err != nil {
+			return event, from, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return event, from, context.Cause(ctx)
+		}
+	}
+}
+
+// Next waits for the oldest event that it has not returned yet. Only one goroutine at a time may call it.
+func (l *Log[T]) Next(ctx context.Context) (event T, err error) {
+	event, l.next, err = l.Wait(ctx, l.next, func(T) bool { return true })
+	return event, err
+}
+
+// WaitClosed waits for Close and returns its error, or the error of ctx.
+func (l *Log[T]) WaitClosed(ctx context.Context) error {
+	_, _, err := l.Wait(ctx, 0, func(T) bool { return false })
+	return err
+}

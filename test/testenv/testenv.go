@@ -1,0 +1,67 @@
+// Package testenv reads the settings that all tests share from the environment. It starts no goroutines.
+//
+//	TRUNKLINE_SOAK=1  longer scenarios and random seeds
+//	TRUNKLINE_SEED=N  the seed of a run to repeat
+//	CI=true           tests fail instead of skipping if the machine cannot run them
+package testenv
+
+import (
+	"flag"
+	"hash/crc32"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strconv"
+	"testing"
+)
+
+func soaking() bool { return os.Getenv("TRUNKLINE_SOAK") != "" }
+
+// Scale returns soak during `make soak`, and normal otherwise.
+func Scale[T any](normal, soak T) T {
+	if soaking() {
+		return soak
+	}
+	return normal
+}
+
+// Seed logs and returns the seed for a test's random choices. By default it depends only on the test's name.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := uint64(Scale(crc32.ChecksumIEEE([]byte(t.Name())), rand.Uint32()))
+	if text := os.Getenv("TRUNKLINE_SEED"); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf("invalid TRUNKLINE_SEED: %v", err)
+		}
+	}
+	t.Logf("TRUNKLINE_SEED=%d", seed)
+	return seed
+}
+
+// SeedRapid gives property tests a fixed seed, except during a soak. Call it from TestMain. The flag -rapid.seed
+// overrides it.
+func SeedRapid() {
+	if f := flag.Lookup("rapid.seed"); f != nil && !soaking() {
+		_ = f.Value.Set("1")
+	}
+}
+
+// Unavailable skips a test that this machine cannot run. In CI it fails the test.
+func Unavailable(t testing.TB, format string, args ...any) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatalf(format, args...)
+	}
+	t.Skipf(format, args...)
+}
+
+// NeedTools calls Unavailable unless all programs are on the PATH.
+func NeedTools(t testing.TB, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			Unavailable(t, "%s is not installed; .ci/run lists the required packages", program)
+		}
+	}
+}
