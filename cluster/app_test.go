@@ -80,7 +80,7 @@ func TestDeletionInterrupted(t *testing.T) {
 	ctx := t.Context()
 	l.legacy("a")
 	l.create()
-	r, err := l.one(ctx, &placement.DeleteApp{App: app})
+	r, err := l.commit(ctx, &placement.DeleteApp{App: app})
 	l.ok(err)
 	if r.Outcome != placement.Done {
 		t.Fatal(r)
@@ -91,7 +91,7 @@ func TestDeletionInterrupted(t *testing.T) {
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "b"})
 	l.want(placement.ErrNoApp, err)
 	l.want(placement.ErrNoApp, l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
-	l.ok((&sweeper{Node: l.node}).sweep(ctx))
+	l.ok((&sweeper{Leader: l.leader}).sweep(ctx))
 	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
 }
 

@@ -359,7 +359,7 @@ func (n *Node) bindNode(ctx context.Context, node string, key [32]byte) error {
 	if info, known := n.table.NodeInfo(node); known && info.Key == key && !info.Revoked {
 		return nil
 	}
-	r, err := n.one(ctx, &placement.BindNode{NodeID: node, Key: key})
+	r, err := n.commit(ctx, &placement.BindNode{NodeID: node, Key: key})
 	switch {
 	case err != nil:
 		return err

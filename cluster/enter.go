@@ -84,11 +84,11 @@ func (n *Node) confirm(ctx context.Context) error {
 // confirmAt does it through the node at an address. checks says when to find out why a node is not let in.
 func (n *Node) confirmAt(ctx context.Context, addr string, checks *pace) error {
 	server := n.place().Server
-	if n.leading() {
+	if n.leader.leading() {
 		_, err := n.admit(ctx, n.cfg.NodeID, server, n.nodeAddr, n.cfg.Level)
 		return err
 	}
-	if _, leader, ok := n.leader(); ok && leader != "" {
+	if _, leader, ok := n.leaderAddr(); ok && leader != "" {
 		addr = leader
 	}
 	limit, cancel := context.WithTimeout(ctx, renewTime) // the address may be that of a dead node, and others wait for their turn
@@ -130,7 +130,7 @@ func (n *Node) doubt(ctx context.Context) error {
 			return err
 		}
 		times := n.times()
-		if until, _ := n.LeaseUntil(); n.going() || until.Sub(n.cfg.Now()) > times.Lease-3*times.Renew {
+		if until, _ := n.LeaseUntil(); n.leaving.Load() || until.Sub(n.cfg.Now()) > times.Lease-3*times.Renew {
 			continue
 		}
 		for _, addr := range n.addresses(ctx) {
@@ -140,7 +140,7 @@ func (n *Node) doubt(ctx context.Context) error {
 			if end := (final{}); errors.As(err, &end) {
 				return end.error
 			}
-			if errors.Is(err, errRemoved) && !n.going() {
+			if errors.Is(err, errRemoved) && !n.leaving.Load() {
 				return n.removed(err)
 			}
 		}
@@ -157,13 +157,13 @@ func (n *Node) persist(ctx context.Context, what string, try func(ctx context.Co
 	lines, pause := n.every(lineEvery), firstPause
 	for {
 		var addrs, reasons []string
-		if !n.leading() {
+		if !n.leader.leading() {
 			_ = n.untilNewLeader(ctx, func(ctx context.Context) error {
 				addrs = n.addresses(ctx)
 				return nil
 			})
 		}
-		if n.leading() {
+		if n.leader.leading() {
 			addrs = []string{n.nodeAddr}
 		}
 		for _, addr := range addrs {
@@ -340,7 +340,7 @@ func (n *Node) takeEntry(ctx context.Context, from nodeport.Peer, body []byte) (
 	case errors.Is(err, errRemoved):
 		return []byte{noServer}, nil
 	case errors.Is(err, consensus.ErrNotLeader), errors.Is(err, ErrNoLeader):
-		node, leader, known := n.leader()
+		node, leader, known := n.leaderAddr()
 		if known && node != n.cfg.NodeID {
 			return appendText(appendText([]byte{elsewhere}, node), leader), nil
 		}
@@ -365,13 +365,13 @@ func (n *Node) noteMoved(node, addr string) error {
 
 // admit gives a node its place: the one it says it has, at its present address, or a new one. Only the leader can.
 func (n *Node) admit(ctx context.Context, node, server, addr string, level uint16) (string, error) {
-	if !n.leading() {
+	if !n.leader.leading() {
 		return "", ErrNoLeader
 	}
 	if err := n.checkNewer(ctx, node, addr); err != nil {
 		return "", err
 	}
-	done, err := n.admitting.await(ctx)
+	done, err := n.leader.serversLock.await(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -413,7 +413,7 @@ func (n *Node) admit(ctx context.Context, node, server, addr string, level uint1
 // of the two runs with a copy of the other's data. A node counts as live until it has missed two renewals.
 func (n *Node) checkConflict(node, addr string) error {
 	for _, s := range n.table.Leases() {
-		ago, leading := n.granter.heardOf(s.ID, n.cfg.Now())
+		ago, leading := n.leader.granter.sinceRenewal(s.ID, n.cfg.Now())
 		switch {
 		case !leading || ago >= 2*n.times().Renew:
 		case s.Node != node && n.addrOf(s.Node) == addr:

@@ -8,27 +8,27 @@ import (
 
 // AskNewer asks for a command that only a later version knows.
 func AskNewer(ctx context.Context, n *Node) error {
-	_, err := n.submit(ctx, &ask{kind: askCommands, count: 1, body: []byte{200, 0, 0, 0}})
+	_, err := n.submit(ctx, &proposal{Kind: proposeCommands, Commands: []byte{200, 0, 0, 0}})
 	return err
 }
 
 // HoldAdmitting takes the turn in which a leader changes the servers, and returns what gives it back.
-func HoldAdmitting(n *Node) (done func()) { return n.admitting.take() }
+func HoldAdmitting(n *Node) (done func()) { return n.leader.serversLock.take() }
 
 // PutRaw stores a record without encrypting it.
 func (n *Node) PutRaw(ctx context.Context, name string, data []byte) error {
-	return n.recordStep(ctx, &placement.PutRecord{Name: name, Data: data})
+	return n.commitRecord(ctx, &placement.PutRecord{Name: name, Data: data})
 }
 
 // OpenLease opens another lease of a node, as its next life would.
 func OpenLease(ctx context.Context, n *Node) (placement.Result, error) {
 	s := n.Lease()
-	return n.one(ctx, &placement.OpenLease{NodeID: s.Node, NodeAddr: s.NodeAddr, GossipAddr: s.GossipAddr, Key: s.Key, Level: s.Level})
+	return n.commit(ctx, &placement.OpenLease{NodeID: s.Node, NodeAddr: s.NodeAddr, GossipAddr: s.GossipAddr, Key: s.Key, Level: s.Level})
 }
 
 // Commit has a command committed.
 func Commit(ctx context.Context, n *Node, cmd placement.Command) error {
-	_, err := n.one(ctx, cmd)
+	_, err := n.commit(ctx, cmd)
 	return err
 }
 

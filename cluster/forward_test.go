@@ -33,3 +33,15 @@ func refusedAskFailsAloneAndAtOnce(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+func TestBarrierUpdatesTheLocalTable(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		leader, follower := c.Leader(), c.Follower().Get()
+		register(t, leader, "a")
+		before := leader.Get().Table().Index()
+		if err := follower.Barrier(t.Context()); err != nil || follower.Table().Index() <= before {
+			t.Errorf("index %d, %v, want an index above %d", follower.Table().Index(), err, before)
+		}
+	})
+}

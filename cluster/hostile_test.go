@@ -31,40 +31,26 @@ func code(err error) rpc.Code {
 	return e.Code
 }
 
-// refusal returns why the leader rejects an ask of another node, "" if it accepts it.
-func refusal(t *testing.T, n *running, a *ask) string {
-	t.Helper()
-	b, err := n.takeAsks(t.Context(), other, appendAsks(nil, []*ask{a}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	answers, err := decodeAnswers(b, 1)
-	if err != nil || answers[0].fate == fateRefused && answers[0].why == "" {
-		t.Fatalf("%+v, %v", answers, err)
-	}
-	return answers[0].why
-}
-
 func TestANodeSpeaksForItselfOnly(t *testing.T) {
 	n := start(t, Config{Link: func(context.Context, net.Conn, wire.LeaseID) { t.Error("a link was served") }})
 	ctx := t.Context()
 	key := n.identity.KeyHash()
-	for name, a := range map[string]*ask{
-		"a higher feature level":       commands(&placement.RaiseLevel{Level: placement.MaxLevel + 1}),
-		"a lease of another node":      commands(&placement.OpenLease{NodeID: "n1", Key: other.KeyHash, Level: 1}),
-		"a lease with another's key":   commands(&placement.OpenLease{NodeID: "n2", Key: key, Level: 1}),
-		"a request of another's lease": {kind: askCommands, body: commands(&placement.Untaint{}).body, count: 1, request: placement.Request{Lease: n.Node(), Counter: 1}},
-		"a lease among other commands": commands(&placement.Untaint{}, &placement.OpenLease{NodeID: "n1", Key: key, Level: 1}),
+	for name, a := range map[string]*proposal{
+		"a higher feature level":       newProposal(&placement.RaiseLevel{Level: placement.MaxLevel + 1}),
+		"a lease of another node":      newProposal(&placement.OpenLease{NodeID: "n1", Key: other.KeyHash, Level: 1}),
+		"a lease with another's key":   newProposal(&placement.OpenLease{NodeID: "n2", Key: key, Level: 1}),
+		"a request of another's lease": {Kind: proposeCommands, Commands: newProposal(&placement.Untaint{}).Commands, Request: placement.Request{Lease: n.Node(), Counter: 1}},
+		"a lease among other commands": newProposal(&placement.Untaint{}, &placement.OpenLease{NodeID: "n1", Key: key, Level: 1}),
 	} {
-		if refusal(t, n, a) == "" {
+		if rejection(t, n, a) == "" {
 			t.Errorf("%s: done", name)
 		}
 	}
-	own := renewalReport{lease: n.Node(), applied: 1, server: "n1.1"}
-	if _, err := n.takeRenewal(ctx, other, own.append(nil)); code(err) != codeDenied {
+	own := renewRequest{Lease: n.Node(), Applied: 1, Server: "n1.1"}
+	if _, err := n.leader.handleRenew(ctx, other, own); code(err) != codeDenied {
 		t.Errorf("renewed the lease of another node: %v", err)
 	}
-	if _, err := n.takeLeave(ctx, other, appendText(appendU64(nil, uint64(n.Node())), "n1")); code(err) != codeDenied {
+	if _, err := n.leader.handleRemove(ctx, other, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.Node()}); code(err) != codeDenied {
 		t.Errorf("left for another node: %v", err)
 	}
 	if _, err := n.takeEntry(ctx, other, entryBody("n1.1", "127.0.0.1:9", placement.MaxLevel)); err == nil {
@@ -88,21 +74,6 @@ func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 	}()
 	if got, err := r.greet(r.t.Context(), here, peer); err == nil {
 		r.t.Errorf("a link of node lease %d was taken from %s", got, peer.NodeID)
-	}
-}
-
-// TestOthersInABatchAreNotRefused if the leader does not understand one of the asks.
-func TestOthersInABatchAreNotRefused(t *testing.T) {
-	n := start(t, Config{})
-	newer := &ask{kind: askCommands, count: 1, body: []byte{200, 0, 0, 0}}
-	bind := commands(&placement.BindNode{NodeID: "n3", Key: [32]byte{3}})
-	b, err := n.takeAsks(t.Context(), other, appendAsks(nil, []*ask{bind, newer, bind}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	answers, err := decodeAnswers(b, 3)
-	if err != nil || answers[0].fate != fateDone || answers[1].fate != fateRefused || answers[2].fate != fateDone {
-		t.Errorf("%+v, %v", answers, err)
 	}
 }
 
@@ -130,7 +101,7 @@ func TestANodeCannotMakeItselfAVoter(t *testing.T) {
 	if _, err := n.takeAuthority(ctx, other, text); code(err) != codeDenied {
 		t.Errorf("took what signs certificates from a node without a vote: %v", err)
 	}
-	if err := n.seeToVoters(ctx); err != nil {
+	if err := n.leader.reconcileVoters(ctx); err != nil {
 		t.Error(err)
 	}
 	for _, s := range n.replica.Load().Servers() {
@@ -144,11 +115,11 @@ func TestAClusterIsFormedOnce(t *testing.T) {
 	dir, _ := kept(t)
 	n := start(t, Config{DataDir: dir})
 	before := n.Table().Incarnation()
-	form := commands(&placement.Form{Generation: 1 << 20, Name: "mine"})
-	if refusal(t, n, form) == "" {
+	form := newProposal(&placement.Form{Generation: 1 << 20, Name: "mine"})
+	if rejection(t, n, form) == "" {
 		t.Error("another node has it formed again")
 	}
-	if r, err := n.one(t.Context(), &placement.Form{Generation: 1 << 20, Name: "mine"}); err == nil && r.Outcome == placement.Done {
+	if r, err := n.commit(t.Context(), &placement.Form{Generation: 1 << 20, Name: "mine"}); err == nil && r.Outcome == placement.Done {
 		t.Error("the node itself formed it again")
 	}
 	if c := n.Table().Cluster(); c.Incarnation != before || c.Name == "mine" {

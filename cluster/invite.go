@@ -110,7 +110,7 @@ func (n *Node) redeem(ctx context.Context, asked *trust.Asked) ([]byte, *trust.R
 	i.Node, i.Key = asked.NodeID, key[:]
 	data, err := json.Marshal(i)
 	if err == nil {
-		err = n.recordStep(ctx, &placement.PutRecord{Name: name, Expect: version, Data: n.keys.Seal(name, data)})
+		err = n.commitRecord(ctx, &placement.PutRecord{Name: name, Expect: version, Data: n.keys.Seal(name, data)})
 	}
 	if err != nil {
 		n.log.Warn("the use of an invite could not be stored", "peer", asked.NodeID, "err", err)
@@ -138,7 +138,7 @@ func (n *Node) checkInvite(m *member) error {
 
 // cancelInvites makes all invites invalid.
 func (n *Node) cancelInvites(ctx context.Context) error {
-	if _, err := n.one(ctx, &placement.DeleteRecords{Name: invites}); err != nil {
+	if _, err := n.commit(ctx, &placement.DeleteRecords{Name: invites}); err != nil {
 		return fmt.Errorf("cancel invites: %w", err)
 	}
 	return nil
@@ -149,7 +149,7 @@ func (n *Node) removeInvites(ctx context.Context, now time.Time) error {
 	var errs []error
 	for _, name := range n.table.Records(invites) {
 		if i, _, ok := n.readInvite(name); !ok || now.Sub(i.Expires) > inviteKept {
-			_, err := n.one(ctx, &placement.DeleteRecords{Name: name})
+			_, err := n.commit(ctx, &placement.DeleteRecords{Name: name})
 			errs = append(errs, err)
 		}
 	}

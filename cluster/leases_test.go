@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -48,30 +49,30 @@ func TestHolderIsOverBeforeGranter(t *testing.T) {
 	times := TimesOf(placement.OneRegion)
 	start := time.Unix(0, 0)
 	for _, late := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second} {
-		var h holder
+		var h leaseHolder
 		var g granter
-		g.lead(leases(1), start)
+		g.startTerm(leases(1), start)
 		sent := start.Add(10 * time.Second)
 		received := sent.Add(late)
-		r := g.receive(1, received)
+		r := g.receive(renewRequest{Lease: 1}, received)
 		if r == nil {
 			t.Fatal("a leader takes no renewal")
 		}
-		tell(g.collect(), true)
-		if !<-r.done {
+		resolveRenewals(g.takePending(), true)
+		if !<-r {
 			t.Fatal("not granted")
 		}
-		h.granted(sent, times.Lease, 0)
-		until, held := h.lease(received)
+		h.extend(sent, times.Lease, 0)
+		until, held := h.deadline(received)
 		if held != (late < times.Lease) {
 			t.Fatalf("%v late: held %v", late, held)
 		}
 		// The granter's clock is 1 % fast, the holder's 1 % slow.
 		end := sent.Add(until.Sub(sent) * 102 / 100)
-		if over := g.due(leases(1), end, times.Dead); len(over) > 0 {
+		if over := g.markOverdue(leases(1), end, times.Dead); len(over) > 0 {
 			t.Errorf("%v late: ended while the lease is held", late)
 		}
-		if over := g.due(leases(1), received.Add(times.Dead), times.Dead); len(over) != 1 {
+		if over := g.markOverdue(leases(1), received.Add(times.Dead), times.Dead); len(over) != 1 {
 			t.Errorf("%v late: a dead lease is not ended", late)
 		}
 	}
@@ -79,11 +80,11 @@ func TestHolderIsOverBeforeGranter(t *testing.T) {
 
 // TestLateAnswerDoesNotShortenALease: answers overtake each other.
 func TestLateAnswerDoesNotShortenALease(t *testing.T) {
-	var h holder
+	var h leaseHolder
 	start := time.Unix(0, 0)
-	h.granted(start.Add(time.Second), time.Minute, 0)
-	h.granted(start, time.Minute, 0)
-	if until, _ := h.lease(start); !until.Equal(start.Add(61 * time.Second)) {
+	h.extend(start.Add(time.Second), time.Minute, 0)
+	h.extend(start, time.Minute, 0)
+	if until, _ := h.deadline(start); !until.Equal(start.Add(61 * time.Second)) {
 		t.Errorf("until %v", until)
 	}
 }
@@ -92,23 +93,23 @@ func TestLateAnswerDoesNotShortenALease(t *testing.T) {
 func TestNewLeaderExpiresNobodyAtOnce(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
-	if g.receive(1, start) != nil {
+	if g.receive(renewRequest{Lease: 1}, start) != nil {
 		t.Error("a renewal was taken before leading")
 	}
-	g.lead(leases(1, 2), start)
-	g.receive(1, start.Add(5*time.Second))
-	if over := g.due(leases(1, 2), start.Add(7*time.Second), 7500*time.Millisecond); len(over) != 0 {
+	g.startTerm(leases(1, 2), start)
+	g.receive(renewRequest{Lease: 1}, start.Add(5*time.Second))
+	if over := g.markOverdue(leases(1, 2), start.Add(7*time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v", over)
 	}
-	if over := g.due(leases(1, 2), start.Add(7500*time.Millisecond), 7500*time.Millisecond); !slices.Equal(over, []wire.LeaseID{2}) {
+	if over := g.markOverdue(leases(1, 2), start.Add(7500*time.Millisecond), 7500*time.Millisecond); !slices.Equal(over, leases(2)) {
 		t.Errorf("ended %v, not the one that is silent", over)
 	}
-	g.follow()
-	if over := g.due(leases(1, 2), start.Add(time.Hour), 7500*time.Millisecond); len(over) != 0 {
+	g.endTerm()
+	if over := g.markOverdue(leases(1, 2), start.Add(time.Hour), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v without leading", over)
 	}
-	g.lead(leases(1, 2), start.Add(time.Hour))
-	if over := g.due(leases(1, 2), start.Add(time.Hour+time.Second), 7500*time.Millisecond); len(over) != 0 {
+	g.startTerm(leases(1, 2), start.Add(time.Hour))
+	if over := g.markOverdue(leases(1, 2), start.Add(time.Hour+time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v at the begin of another leadership", over)
 	}
 }
@@ -117,24 +118,24 @@ func TestNewLeaderExpiresNobodyAtOnce(t *testing.T) {
 func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
-	g.lead(leases(1, 2), start)
+	g.startTerm(leases(1, 2), start)
 	now := start.Add(time.Minute)
-	g.receive(2, now)
-	if over := g.due(leases(1, 2), now, time.Second); !slices.Equal(over, []wire.LeaseID{1}) {
+	g.receive(renewRequest{Lease: 2}, now)
+	if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 		t.Fatalf("ended %v, not the one that is silent", over)
 	}
 	for _, when := range []string{"once it is to be ended", "when the leader was held up"} {
-		if g.receive(1, now) != nil || g.receive(2, now) == nil {
+		if g.receive(renewRequest{Lease: 1}, now) != nil || g.receive(renewRequest{Lease: 2}, now) == nil {
 			t.Errorf("%s: a renewal was taken for lease 1, or none for lease 2", when)
 		}
-		if over := g.due(leases(1, 2), now, time.Second); !slices.Equal(over, []wire.LeaseID{1}) {
+		if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 			t.Errorf("%s: ended %v", when, over)
 		}
 		now = now.Add(time.Minute)
 		g.renewAll(now)
 	}
-	g.lead(leases(1, 2), now) // in another term it is known whether it was ended
-	if g.receive(1, now) == nil {
+	g.startTerm(leases(1, 2), now) // in another term it is known whether it was ended
+	if g.receive(renewRequest{Lease: 1}, now) == nil {
 		t.Error("a lease that was not ended cannot be renewed")
 	}
 }
@@ -144,18 +145,18 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 	n := start(t, Config{})
 	var ids []wire.LeaseID
 	for i := range 60 {
-		r, err := n.one(t.Context(), &placement.OpenLease{NodeID: fmt.Sprint("b", i)})
+		r, err := n.commit(t.Context(), &placement.OpenLease{NodeID: fmt.Sprint("b", i)})
 		if err != nil || r.Outcome != placement.Done {
 			t.Fatal(r, err)
 		}
 		ids = append(ids, r.Node)
 	}
-	before := n.counts.batches.Load()
-	n.granter.mu.Lock()
+	before := n.leader.batches.Load()
+	n.leader.granter.mu.Lock()
 	for _, id := range ids {
-		n.granter.heard[id] = n.cfg.Now().Add(-n.times().Dead)
+		n.leader.granter.leases[id] = leaseState{renewed: n.cfg.Now().Add(-n.times().Dead)}
 	}
-	n.granter.mu.Unlock()
+	n.leader.granter.mu.Unlock()
 	for open := true; open; { // the leader looks once a second
 		changed := n.table.Changed()
 		_, first := n.table.Lease(ids[0])
@@ -164,7 +165,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 			<-changed
 		}
 	}
-	if batches := n.counts.batches.Load() - before; batches > 1 {
+	if batches := n.leader.batches.Load() - before; batches > 1 {
 		t.Errorf("they were ended by %d batches", batches)
 	}
 }
@@ -173,12 +174,12 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 func TestLeaseOpenedWhileLeading(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
-	g.lead(nil, start)
+	g.startTerm(nil, start)
 	later := start.Add(time.Hour)
-	if over := g.due(leases(3), later, time.Second); len(over) != 0 {
+	if over := g.markOverdue(leases(3), later, time.Second); len(over) != 0 {
 		t.Errorf("ended %v at first sight", over)
 	}
-	if over := g.due(leases(3), later.Add(time.Second), time.Second); len(over) != 1 {
+	if over := g.markOverdue(leases(3), later.Add(time.Second), time.Second); len(over) != 1 {
 		t.Error("never ended")
 	}
 }
@@ -187,21 +188,21 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
-	g.lead(nil, start)
-	early := g.receive(1, start)
-	covered := g.collect() // the tick is proposed
-	late := g.receive(2, start)
-	tell(covered, true)
-	if !<-early.done {
+	g.startTerm(nil, start)
+	early := g.receive(renewRequest{Lease: 1}, start)
+	covered := g.takePending() // the tick is proposed
+	late := g.receive(renewRequest{Lease: 2}, start)
+	resolveRenewals(covered, true)
+	if !<-early {
 		t.Error("not granted")
 	}
 	select {
-	case <-late.done:
+	case <-late:
 		t.Error("granted by a tick that was proposed before it came")
 	default:
 	}
-	g.follow()
-	if <-late.done {
+	g.endTerm()
+	if <-late {
 		t.Error("granted by who does not lead any more")
 	}
 }
@@ -210,22 +211,22 @@ func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 func TestARenewalIsNotGrantedOnceItsLeaseIsOver(t *testing.T) {
 	n := start(t, Config{NodeID: "a"})
 	for range 20 {
-		opened, err := n.one(t.Context(), &placement.OpenLease{NodeID: "b"})
+		opened, err := n.commit(t.Context(), &placement.OpenLease{NodeID: "b"})
 		if err != nil || opened.Outcome != placement.Done {
 			t.Fatal(opened, err)
 		}
-		renewed := n.granter.receive(opened.Node, n.cfg.Now())
-		if _, err := n.one(t.Context(), &placement.EndLease{Lease: opened.Node, At: 1}); err != nil {
+		renewed := n.leader.granter.receive(renewRequest{Lease: opened.Node}, n.cfg.Now())
+		if _, err := n.commit(t.Context(), &placement.EndLease{Lease: opened.Node, At: 1}); err != nil {
 			t.Fatal(err)
 		}
-		n.granter.mu.Lock()
-		before := slices.Contains(n.granter.waiting, renewed) // ended before the tick was proposed
-		n.granter.mu.Unlock()
-		err = n.await(t.Context(), renewed, opened.Node)
+		n.leader.granter.mu.Lock()
+		before := slices.Contains(n.leader.granter.pending, renewed) // ended before the tick was proposed
+		n.leader.granter.mu.Unlock()
+		_, err = n.leader.waitForGrant(t.Context(), renewed, opened.Node)
 		if !before {
 			continue
 		}
-		if !isCode(err, codeLeaseOver) {
+		if !errors.Is(err, ErrLeaseOver) {
 			t.Fatalf("answered %v", err)
 		}
 		return

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
@@ -47,8 +46,8 @@ func (n *Node) Members() []Member {
 			Node: s.Node, Number: s.Number, Boot: s.Boot, Lease: s.ID, Region: s.Region, NodeAddr: s.NodeAddr, GossipAddr: s.GossipAddr,
 			Role: cmp.Or(roles[s.Node], gossip.Joining.String()), Status: "suspect", LeaseLeft: -1, Lag: -1,
 		}
-		if ago, ok := n.granter.heardOf(s.ID, now); ok {
-			m.LeaseLeft, m.Lag = max(0, n.times().Dead-ago), n.lag.of(s.ID, n.table.Index())
+		if ago, ok := n.leader.granter.sinceRenewal(s.ID, now); ok {
+			m.LeaseLeft, m.Lag = max(0, n.times().Dead-ago), n.leader.granter.lag(s.ID, n.table.Index())
 		}
 		m.hear(heard[s.Node])
 		if m.Status == "live" && m.LeaseLeft >= 0 && n.times().Dead-m.LeaseLeft > 3*n.times().Renew { // gossip notices later
@@ -129,32 +128,6 @@ func (n *Node) addrOf(node string) string {
 		return m.Meta.NodeAddr
 	}
 	return known.Addr
-}
-
-// lags are the indexes that nodes have said their tables are at, for the leader.
-type lags struct {
-	mu      sync.Mutex
-	applied map[wire.LeaseID]uint64
-}
-
-func (l *lags) note(id wire.LeaseID, applied uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.applied == nil {
-		l.applied = map[wire.LeaseID]uint64{}
-	}
-	l.applied[id] = applied
-}
-
-// of is by how many entries a node is behind, at most, -1 when that is not known.
-func (l *lags) of(id wire.LeaseID, index uint64) int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	applied, ok := l.applied[id]
-	if !ok {
-		return -1
-	}
-	return int64(index - min(applied, index))
 }
 
 func (n *Node) collectMembers(emit func(name string, value float64, labels ...string)) {

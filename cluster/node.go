@@ -2,10 +2,8 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
-	"math/bits"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -16,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/histogram"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -25,6 +22,9 @@ import (
 // leads. Its methods may be called by any number of goroutines; those that change the table wait for Run, and answer
 // placement.ErrStopped after it.
 type Node struct {
+	*Proposer
+	leader *Leader
+
 	cfg   Config
 	log   *slog.Logger
 	table *placement.Table
@@ -39,48 +39,54 @@ type Node struct {
 	raft     net.Listener                  // connections of other replicas, which wait until this one runs
 	nodeAddr string                        // as other nodes dial it
 
-	proposals chan *proposal // to the writer
-	forwards  chan *proposal // to the forwarder
-	nudge     chan uint64    // to the ticking goroutine: the number of a batch
-	window    window
-	holder    holder
-	granter   granter
-	loads     loads
-	counts    counts
-	refusals  *pace
-	entries   [][]byte // the writer's
+	holder   leaseHolder
+	loads    loads
+	counts   counts
+	refusals *pace
 
-	replica    atomic.Pointer[consensus.Replica] // nil until the node has a place
-	authority  atomic.Pointer[trust.Authority]   // nil: this node signs no certificates
-	lease      atomic.Pointer[placement.Lease]   // nil until it is open
-	missing    atomic.Pointer[string]            // what bootstrap waits for; nil if it does not run
-	founder    atomic.Pointer[string]            // the node that bootstrap expects to form the cluster; nil: unknown
-	alone      atomic.Pointer[alone]             // nil: this node has not started as the only voter, or others have votes since
-	lag        lags
-	met        met
-	admitting  turn       // of the leader, while it changes the servers
-	electorate electorate // under admitting
+	replica   atomic.Pointer[consensus.Replica] // nil until the node has a place
+	authority atomic.Pointer[trust.Authority]   // nil: this node signs no certificates
+	lease     atomic.Pointer[placement.Lease]   // nil until it is open
+	missing   atomic.Pointer[string]            // what bootstrap waits for; nil if it does not run
+	founder   atomic.Pointer[string]            // the node that bootstrap expects to form the cluster; nil: unknown
+	alone     atomic.Pointer[alone]             // nil: this node has not started as the only voter, or others have votes since
+	met       met
 
-	// rowsHeld is until when no free row gets a new owner: after a recovery those that hold rooms are to say so first.
-	rowsHeld time.Time
+	draining atomic.Bool // set by AnnounceStop
+	leaving  atomic.Bool // set by HandOver and Leave
+	left     atomic.Bool // set when Leave has succeeded
 
 	joined  chan struct{} // closed when this node's table has its lease
 	stopped chan struct{} // closed when Run has ended
 	stop    sync.Once
 
-	placing  turn // while the node's place is changed, on the disk too
-	mu       sync.Mutex
-	member   member
-	draining bool // since AnnounceStop
-	leaving  bool
-	left     bool        // for good
-	adding   trust.KeyID // what KeyAdd has not finished
+	placing turn // while the node's place is changed, on the disk too
+	mu      sync.Mutex
+	member  member
+	adding  trust.KeyID // what KeyAdd has not finished
+}
+
+// newNode wires a Node to its Proposer and Leader.
+func newNode(cfg Config) *Node {
+	n := &Node{
+		cfg: cfg, log: cfg.Log, table: placement.NewUpTo(cfg.Level),
+		placing: make(turn, 1), joined: make(chan struct{}), stopped: make(chan struct{}),
+	}
+	p := &Proposer{node: n, table: n.table, log: n.log, stopped: n.stopped}
+	l := &Leader{
+		cfg: &n.cfg, log: n.log, node: n, table: n.table, replica: n.replica.Load, proposer: p,
+		announce: make(chan uint64, 1), serversLock: make(turn, 1),
+	}
+	p.forwards = batcher{flush: p.forward, slots: maxForwards, maxBytes: maxForwardBytes}
+	l.commits = batcher{flush: l.commitBatch, slots: 1, maxBytes: maxBatchBytes}
+	n.Proposer, n.leader, p.local = p, l, l
+	return n
 }
 
 // Errors of operators' requests that callers branch on.
 var (
 	// ErrNoNode: nobody knows a node of that name.
-	ErrNoNode = errors.New("no such node")
+	ErrNoNode error = coded(codeNoNode, "no such node")
 	// ErrNotHere: this node cannot do that to itself.
 	ErrNotHere = errors.New("not by this node itself")
 	// ErrOnlyVoter: the table would leave with this node.
@@ -91,12 +97,12 @@ var (
 	// ErrNotMember: the node has not joined its cluster yet, so its table may be old or empty.
 	ErrNotMember = errors.New("this node has not joined its cluster yet: ask another one")
 	// ErrNoLeader: nobody leads the cluster, as far as this node can reach it, and nothing was done.
-	ErrNoLeader = errors.New("no node leads the cluster")
+	ErrNoLeader error = coded(codeNotLeader, "no node leads the cluster")
 )
 
 // ErrLeaseOver is returned by Run when the cluster has ended this life of the node, or has removed its replica: it was
 // not heard of for too long, or an operator said so. Whoever runs nodes opens a new one, in the same process if it likes.
-var ErrLeaseOver = errors.New("the cluster has ended this node's lease")
+var ErrLeaseOver error = coded(codeLeaseOver, "the cluster has ended this node's lease")
 
 // turn lets one goroutine after the other do something that waits for a disk or for others.
 type turn chan struct{}
@@ -162,15 +168,15 @@ func (n *Node) NodeAddr() string { return n.nodeAddr }
 func (n *Node) GossipAddr() string { return n.gossip.Load().AdvertiseAddr().String() }
 
 // LeaseUntil returns until when this node holds its lease, and whether it does now.
-func (n *Node) LeaseUntil() (until time.Time, held bool) { return n.holder.lease(n.cfg.Now()) }
+func (n *Node) LeaseUntil() (until time.Time, held bool) { return n.holder.deadline(n.cfg.Now()) }
 
 // Leader returns the node that leads, as far as this one knows.
 func (n *Node) Leader() (node string, ok bool) {
-	node, _, ok = n.leader()
+	node, _, ok = n.leaderAddr()
 	return node, ok
 }
 
-func (n *Node) leader() (node, addr string, ok bool) {
+func (n *Node) leaderAddr() (node, addr string, ok bool) {
 	r := n.replica.Load()
 	if r == nil {
 		return "", "", false
@@ -182,10 +188,13 @@ func (n *Node) leader() (node, addr string, ok bool) {
 	return nodeOf(id), n.addrOf(nodeOf(id)), true
 }
 
-func (n *Node) leading() bool {
-	r := n.replica.Load()
-	return r != nil && r.Leading()
+// remoteLeader returns the leader if that is another node.
+func (n *Node) remoteLeader() (node, addr string, ok bool) {
+	node, addr, ok = n.leaderAddr()
+	return node, addr, ok && node != n.cfg.NodeID
 }
+
+func (n *Node) rpcClient() *rpc.Client { return n.client }
 
 // leaderChanged returns a channel that is closed at the next change of leadership. Take it before looking.
 func (n *Node) leaderChanged() <-chan struct{} {
@@ -223,27 +232,10 @@ func (n *Node) end() {
 	})
 }
 
-// randomRoomID draws an id that nobody can guess; never 0.
-func randomRoomID() wire.RoomID {
-	var b [8]byte
-	for {
-		_, _ = rand.Read(b[:])
-		var id uint64
-		for i := range b {
-			id = bits.RotateLeft64(id, 8) | uint64(b[i])
-		}
-		if id != 0 {
-			return wire.RoomID(id)
-		}
-	}
-}
-
 // counts are plain counters.
 type counts struct {
-	begun, batches, commands, refused, swept, forwarded, expired atomic.Uint64
-	renewals, renewalsFailed                                     atomic.Uint64
-	enrolled, enrolRefused                                       atomic.Uint64
-	commitTime                                                   histogram.Histogram
+	renewals, renewalsFailed atomic.Uint64
+	enrolled, enrolRefused   atomic.Uint64
 }
 
 // Collect emits what the table holds and what this node did.
@@ -256,18 +248,18 @@ func (n *Node) Collect(emit func(name string, value float64, labels ...string)) 
 	emit("table_node_leases", float64(st.Leases))
 	emit("table_keys", float64(st.Keys))
 	emit("table_index", float64(n.table.Index()))
-	emit("table_batches_total", float64(n.counts.batches.Load()))
-	emit("table_commands_total", float64(n.counts.commands.Load()))
-	emit("table_commands_refused_total", float64(n.counts.refused.Load()))
-	emit("table_rows_swept_total", float64(n.counts.swept.Load()))
-	emit("table_proposals_waiting", float64(len(n.proposals)+len(n.forwards)))
-	emit("table_batches_forwarded_total", float64(n.counts.forwarded.Load()))
-	n.counts.commitTime.Collect("table_commit_seconds", emit)
+	emit("table_batches_total", float64(n.leader.batches.Load()))
+	emit("table_commands_total", float64(n.leader.commands.Load()))
+	emit("table_commands_refused_total", float64(n.leader.commandsRefused.Load()))
+	emit("table_rows_swept_total", float64(n.rowsSwept.Load()))
+	emit("table_proposals_waiting", float64(n.leader.commits.queued()+n.forwards.queued()))
+	emit("table_batches_forwarded_total", float64(n.forwarded.Load()))
+	n.commitTime.Collect("table_commit_seconds", emit)
 	until, _ := n.LeaseUntil()
 	emit("lease_seconds_left", max(0, until.Sub(n.cfg.Now()).Seconds()))
 	emit("lease_renewals_total", float64(n.counts.renewals.Load()))
 	emit("lease_renewals_failed_total", float64(n.counts.renewalsFailed.Load()))
-	emit("leases_expired_total", float64(n.counts.expired.Load()))
+	emit("leases_expired_total", float64(n.leader.leasesExpired.Load()))
 	emit("enrolments_total", float64(n.counts.enrolled.Load()))
 	emit("enrolments_refused_total", float64(n.counts.enrolRefused.Load()))
 	n.collectMembers(emit)

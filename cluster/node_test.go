@@ -444,28 +444,6 @@ func TestProposalsEndWithRun(t *testing.T) {
 	l.want(placement.ErrStopped, l.Gone(t.Context(), 1, 1))
 }
 
-// TestWithdrawnProposalIsNotCommitted: with ctx's error nothing is left behind, no pending row that nobody knows of.
-func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
-	l, err := openIn(t, "") // not run: proposals wait
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		for len(l.forwards) == 0 {
-			<-time.After(time.Millisecond)
-		}
-		cancel()
-	}()
-	if _, err := l.one(ctx, &placement.PutKey{ID: "k", Lease: l.Node()}); !errors.Is(err, context.Canceled) {
-		t.Fatalf("got %v", err)
-	}
-	if batch := l.gather(<-l.forwards); len(batch) != 0 {
-		t.Fatal("a proposal was committed after its asker had been told otherwise")
-	}
-}
-
 func BenchmarkCreate256InFlight(b *testing.B) {
 	for _, mode := range []string{"memory", "fsync"} {
 		b.Run(mode, func(b *testing.B) {
@@ -488,7 +466,7 @@ func BenchmarkCreate256InFlight(b *testing.B) {
 				}
 			})
 			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "creates/s")
-			b.ReportMetric(float64(b.N)/float64(l.counts.batches.Load()), "creates/batch")
+			b.ReportMetric(float64(b.N)/float64(l.leader.batches.Load()), "creates/batch")
 		})
 	}
 }

@@ -25,12 +25,7 @@ import (
 // snapshot that is damaged.
 func Open(cfg Config) (*Node, error) {
 	cfg.fill()
-	n := &Node{
-		cfg: cfg, log: cfg.Log, table: placement.NewUpTo(cfg.Level),
-		proposals: make(chan *proposal, maxQueue), forwards: make(chan *proposal, maxQueue), nudge: make(chan uint64, 1),
-		admitting: make(turn, 1), placing: make(turn, 1),
-		joined: make(chan struct{}), stopped: make(chan struct{}), holder: holder{begun: make(chan struct{})},
-	}
+	n := newNode(cfg)
 	n.refusals = n.every(lineEvery)
 	err := cfg.Validate()
 	if err == nil {
@@ -179,7 +174,7 @@ func (n *Node) returnTo(m member) error {
 	}
 	n.member = m
 	if m.Recovered {
-		n.rowsHeld = n.cfg.Now().Add(TimesOf(m.Profile).Dead)
+		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(TimesOf(m.Profile).Dead)
 	}
 	if m.Server == "" && n.dir != nil {
 		if err := consensus.SetAside(n.dir.path); err != nil { // again, in case the last call was interrupted
@@ -310,7 +305,7 @@ func (n *Node) allowed(p trust.Peer) error {
 		return nil
 	case p.Issued < info.Ended:
 		return errors.New("its certificate is from before it was removed or replaced")
-	case info.Key != [32]byte{} && (held || n.leading()):
+	case info.Key != [32]byte{} && (held || n.leader.leading()):
 		return named(p.NodeID, ErrBound)
 	}
 	return nil

@@ -17,17 +17,15 @@ var (
 	methodGossip    = rpc.Raw{Name: "gossip"}
 	methodPosition  = rpc.Raw{Name: "position"}
 
-	methodPropose = rpc.Raw{Name: "propose"}
-	methodRenew   = rpc.Raw{Name: "renew"}
-	methodStatus  = rpc.Raw{Name: "status"}
-	methodLeave   = rpc.Raw{Name: "leave"}
+	methodPropose = rpc.Method[[]*proposal, []response]{Name: "propose"}
+	methodRenew   = rpc.Method[renewRequest, uint64]{Name: "renew"}
+	methodStatus  = rpc.Method[struct{}, NodeStatus]{Name: "status"}
+	methodRemove  = rpc.Method[removeRequest, struct{}]{Name: "remove"}
 )
 
 // Error codes of these calls.
 const (
 	codeNotLeader rpc.Code = "not-leader"     // the call had no effect, because another node leads
-	codeUnknown   rpc.Code = "uncommitted"    // the proposal may or may not commit
-	codeBadAsk    rpc.Code = "bad-request"    // the request is invalid
 	codeDenied    rpc.Code = "denied"         // the caller lacks permission
 	codeLeaseOver rpc.Code = "lease-expired"  // the caller's node lease has ended
 	codeUnable    rpc.Code = "unable"         // this node cannot serve the request
@@ -47,24 +45,16 @@ func isCode(err error, code rpc.Code) bool {
 	return errors.As(err, &e) && e.Code == code
 }
 
-// notLeader tells another node that nothing was done here, and who may lead.
-func (n *Node) notLeader() error {
-	if node, addr, ok := n.leader(); ok {
-		return coded(codeNotLeader, "node %s at %s leads", node, addr)
-	}
-	return coded(codeNotLeader, "no node is known to lead")
-}
-
 // handlers returns the handlers of this package, followed by Config.Handlers, which override them.
 func (n *Node) handlers() []rpc.Handler {
 	all := []rpc.Handler{
 		methodEnrol.Handler(n.takeEnrolment),
 		methodEnter.Handler(n.takeEntry),
-		methodPropose.Handler(n.takeAsks),
-		methodRenew.Handler(n.takeRenewal),
+		methodPropose.Handler(n.leader.handlePropose),
+		methodRenew.Handler(n.leader.handleRenew),
 		methodKeys.Handler(n.takeKeys),
-		methodStatus.Handler(n.takeStatus),
-		methodLeave.Handler(n.takeLeave),
+		methodStatus.Handler(n.handleStatus),
+		methodRemove.Handler(n.leader.handleRemove),
 		methodAuthority.Handler(n.takeAuthority),
 		methodGossip.Handler(n.takeGossip),
 		methodPosition.Handler(n.takePosition),

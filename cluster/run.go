@@ -59,7 +59,7 @@ func (n *Node) live(ctx context.Context, g *errgroup.Group) error {
 	if err := n.startGossip(ctx, g, opened); err != nil {
 		return err
 	}
-	for _, part := range []func(context.Context) error{n.runReplica, n.write, n.forward, n.lead, n.watch, n.keepCertificate, n.meet} {
+	for _, part := range []func(context.Context) error{n.runReplica, n.leader.run, n.watch, n.keepCertificate, n.meet} {
 		g.Go(func() error { return n.unlessGoing(part(ctx)) })
 	}
 	if len(n.cfg.Join) > 0 {
@@ -114,7 +114,7 @@ func (n *Node) form(ctx context.Context) error {
 			Generation: m.Generation, Incarnation: m.Incarnation, MACKey: randomKey(),
 			Name: m.Cluster, Profile: m.Profile, Region: n.cfg.Region,
 		}
-		if _, err := n.many(ctx, []placement.Command{f, &placement.RaiseLevel{Level: n.cfg.Level}}); err != nil {
+		if _, err := n.submit(ctx, newProposal(f, &placement.RaiseLevel{Level: n.cfg.Level})); err != nil {
 			return err
 		}
 		if n.table.Incarnation() != m.Incarnation {
@@ -149,10 +149,8 @@ func (n *Node) arrive(ctx context.Context, id leaseID) error {
 			return ctx.Err()
 		}
 	}
-	select {
-	case <-n.holder.begun: // who says before that it is ready is not
-	case <-ctx.Done():
-		return ctx.Err()
+	if _, err := n.holder.waitForRenewal(ctx, time.Time{}); err != nil {
+		return err
 	}
 	if err := n.setPlace(func(m *member) {
 		m.Settled, m.Recovered = true, false
@@ -184,9 +182,9 @@ func (n *Node) openLease(ctx context.Context) (id leaseID, err error) {
 	}
 	lines := n.every(lineEvery)
 	for ctx.Err() == nil {
-		var out answer
-		if out, _, err = n.decide(ctx, commands(cmd)); err == nil {
-			switch r := out.results[0]; r.Outcome {
+		var out response
+		if out, err = n.send(ctx, newProposal(cmd)); err == nil {
+			switch r := out.Results[0]; r.Outcome {
 			case placement.Done:
 				return r.Node, nil
 			case placement.Again:
@@ -203,7 +201,7 @@ func (n *Node) openLease(ctx context.Context) (id leaseID, err error) {
 		if ctx.Err() == nil && lines.due() {
 			n.log.Warn("this node has no lease yet; retrying", "err", err)
 		}
-		if errors.Is(err, placement.ErrStopped) || errors.Is(err, errRefused) {
+		if errors.Is(err, placement.ErrStopped) || errors.Is(err, errRejected) {
 			return 0, err
 		}
 	}

@@ -79,8 +79,8 @@ func (n *Node) OwnStatus() NodeStatus {
 	return st
 }
 
-func (n *Node) takeStatus(context.Context, nodeport.Peer, []byte) ([]byte, error) {
-	return json.Marshal(n.OwnStatus())
+func (n *Node) handleStatus(context.Context, nodeport.Peer, struct{}) (NodeStatus, error) {
+	return n.OwnStatus(), nil
 }
 
 // Status asks every node with a lease how it is, in the order of their leases.
@@ -101,24 +101,31 @@ func (n *Node) Status(ctx context.Context) []NodeStatus {
 	return out
 }
 
-func (n *Node) statusOf(ctx context.Context, s placement.Lease) NodeStatus {
-	if s.ID == n.Node() {
+func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
+	if lease.ID == n.Node() {
 		return n.OwnStatus()
 	}
-	st := NodeStatus{Node: s.Node, Lease: s.ID, Region: s.Region, LastContact: -1, LeaseLeft: -1}
-	b, err := methodStatus.Call(ctx, n.client, s.NodeAddr, s.Node, nil)
-	if err == nil {
-		err = json.Unmarshal(b, &st)
-	}
-	st.Node = s.Node // whose connection it is, whatever is said over it
-	if err == nil && st.Lease != s.ID {
-		st = NodeStatus{Node: s.Node, Lease: s.ID, Region: s.Region, LastContact: -1, LeaseLeft: -1}
-		err = errors.New("it has just restarted: ask again")
+	st, err := methodStatus.Call(ctx, n.client, lease.NodeAddr, lease.Node, struct{}{})
+	if err == nil && st.Lease != lease.ID {
+		err = errors.New("the node has just restarted: try again")
 	}
 	if err != nil {
-		st.Error = unreachable(err)
+		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: unreachable(err)}
 	}
+	st.Node = lease.Node // the connection authenticates this name, unlike the one in the response
 	return st
+}
+
+// Spread waits until every reachable node has applied the entries in the local table.
+func (n *Node) Spread(ctx context.Context) error {
+	index := n.table.Index()
+	behind := func(st NodeStatus) bool { return st.Error == "" && st.AppliedIndex < index }
+	for slices.ContainsFunc(n.Status(ctx), behind) {
+		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 // unreachable describes in a few words why a node did not answer.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -8,145 +9,159 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sweepAtOnce bounds the rows removed by one proposal, so that sweeping delays nobody for long.
-const sweepAtOnce = 1000
+const (
+	// minAbsence is how long a leader must see a node without a lease before it removes the node.
+	// It lets nodes return after the whole cluster was stopped.
+	minAbsence = 5 * time.Minute
+	// minLiveVoters is the number of live voters required to remove a dead one.
+	minLiveVoters = 3
+)
 
-// sweeper removes what is left over, and is what a leader remembers between sweeps.
+// A sweeper proposes the changes that depend on time, because the table has no clock. Its observations last for one term.
 type sweeper struct {
-	*Node
-	term uint64                       // in which it leads
-	gone map[wire.BackendID]time.Time // since when it has seen them gone
-	away map[string]time.Time         // since when it has seen nodes without a lease
-	// oldest is the oldest open lease, since when it has been that, and whether what older ones left is removed.
-	oldest wire.LeaseID
-	since  time.Time
-	swept  bool
-	// level is the feature level that all nodes have known since levelSince.
-	level      uint16
+	*Leader
+	term        uint64
+	goneSince   map[wire.BackendID]time.Time
+	absentSince map[string]time.Time
+
+	oldestLease  wire.LeaseID
+	oldestSince  time.Time
+	orphansSwept bool // unconfirmed rows older than oldestLease have been removed
+
+	level      uint16 // the feature level that all nodes have supported since levelSince
 	levelSince time.Time
 }
 
-// sweepEvery removes what is left over, while this node leads: the table has no clock, so somebody who has one proposes it.
-func (n *Node) sweepEvery(ctx context.Context, term uint64, every time.Duration) error {
-	s := &sweeper{Node: n, term: term}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			if err := s.sweep(ctx); err != nil && ctx.Err() == nil {
-				n.log.Error("sweeping the table failed; retrying", "err", err)
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// sweep proposes what the time has come for.
 func (s *sweeper) sweep(ctx context.Context) error {
 	now := s.cfg.Now()
-	if err := s.sweepRows(ctx, now); err != nil {
-		return err
-	}
-	if err := s.removeInvites(ctx, now); err != nil {
-		return err
-	}
-	if err := s.removeKeys(ctx, now); err != nil {
-		return err
-	}
-	if err := s.raiseLevel(ctx, now); err != nil {
-		return err
-	}
-	return s.forget(ctx, now)
-}
-
-// sweepRows removes the rows of backends that have been gone for as long as free rows stay, those of apps being
-// deleted, and those left pending or tentative from before the oldest open lease: whoever had asked for them is gone.
-func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
-	due := s.dueBackends(now)
-	deleting := map[wire.AppID]bool{}
-	for _, a := range s.table.Deleting() {
-		deleting[a.ID] = true
-	}
-	leftovers := s.leftBehind(now)
-	if len(due) == 0 && len(deleting) == 0 && !leftovers {
-		return nil
-	}
-	err := s.removeRows(ctx, func(row *placement.Room) bool {
-		return row.Free && (due[row.Backend] || deleting[row.App]) ||
-			leftovers && (row.Pending || row.Tentative) && row.Epoch.Index() < uint64(s.oldest)
-	})
-	s.swept = s.swept || leftovers && err == nil
-	return err
-}
-
-// leftBehind says whether it is time to remove what leases that are over have left.
-func (s *sweeper) leftBehind(now time.Time) bool {
-	open := s.table.Leases()
-	if len(open) == 0 {
-		return false
-	}
-	if open[0].ID != s.oldest {
-		s.oldest, s.since, s.swept = open[0].ID, now, false
-	}
-	return !s.swept && now.Sub(s.since) >= s.cfg.FreeRows
-}
-
-// dueBackends returns the backends that this leader has seen gone for long enough.
-func (s *sweeper) dueBackends(now time.Time) map[wire.BackendID]bool {
-	seen, due := map[wire.BackendID]time.Time{}, map[wire.BackendID]bool{}
-	for _, inst := range s.table.GoneBackends() {
-		since, ok := s.gone[inst.ID]
-		if !ok {
-			since = now
-		}
-		seen[inst.ID] = since
-		if now.Sub(since) >= s.cfg.FreeRows {
-			due[inst.ID] = true
-		}
-	}
-	s.gone = seen
-	return due
-}
-
-// removeRows proposes to remove the rows wanted, some at a time.
-func (n *Node) removeRows(ctx context.Context, want func(*placement.Room) bool) error {
-	var cmds []placement.Command
-	for s := range n.table.All() {
-		if !want(&s) {
-			continue
-		}
-		cmds = append(cmds, &placement.Remove{App: s.App, Room: s.Room, Epoch: s.Epoch})
-		if len(cmds) == sweepAtOnce {
-			if err := n.removeSome(ctx, cmds); err != nil {
-				return err
-			}
-			cmds = nil
-		}
-	}
-	return n.removeSome(ctx, cmds)
-}
-
-func (n *Node) removeSome(ctx context.Context, cmds []placement.Command) error {
-	results, err := n.many(ctx, cmds)
-	for _, r := range results {
-		if r.Outcome == placement.Done {
-			n.counts.swept.Add(1)
-		}
-	}
-	return err
-}
-
-// removeKeys removes keys whose tokens have all expired.
-func (n *Node) removeKeys(ctx context.Context, now time.Time) error {
-	for _, k := range n.table.Keys() {
-		if k.Retired == 0 || now.Sub(time.Unix(k.Retired, 0)) < n.cfg.KeyRetention {
-			continue
-		}
-		if _, err := n.one(ctx, &placement.RemoveKey{ID: k.ID}); err != nil {
+	for _, step := range []func(context.Context, time.Time) error{s.sweepRows, s.node.removeInvites, s.sweepKeys, s.raiseLevel, s.forgetNodes} {
+		if err := step(ctx, now); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sweepRows removes the rows that have been free for Config.FreeRows, and the rows of deleted apps.
+// It also removes orphans, which are pending or tentative rows older than every open lease.
+func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
+	goneSince, expired := map[wire.BackendID]time.Time{}, map[wire.BackendID]bool{}
+	for _, b := range s.table.GoneBackends() {
+		goneSince[b.ID] = cmp.Or(s.goneSince[b.ID], now)
+		if now.Sub(goneSince[b.ID]) >= s.cfg.FreeRows {
+			expired[b.ID] = true
+		}
+	}
+	s.goneSince = goneSince
+	deleting := map[wire.AppID]bool{}
+	for _, a := range s.table.Deleting() {
+		deleting[a.ID] = true
+	}
+	orphans := s.orphansDue(now)
+	if len(expired) == 0 && len(deleting) == 0 && !orphans {
+		return nil
+	}
+	err := s.proposer.removeRows(ctx, func(row *placement.Room) bool {
+		return row.Free && (expired[row.Backend] || deleting[row.App]) ||
+			orphans && (row.Pending || row.Tentative) && row.Epoch.Index() < uint64(s.oldestLease)
+	})
+	s.orphansSwept = s.orphansSwept || orphans && err == nil
+	return err
+}
+
+func (s *sweeper) orphansDue(now time.Time) bool {
+	open := s.table.Leases()
+	if len(open) == 0 {
+		return false
+	}
+	if open[0].ID != s.oldestLease {
+		s.oldestLease, s.oldestSince, s.orphansSwept = open[0].ID, now, false
+	}
+	return !s.orphansSwept && now.Sub(s.oldestSince) >= s.cfg.FreeRows
+}
+
+// sweepKeys removes the keys whose tokens have all expired.
+func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
+	for _, k := range s.table.Keys() {
+		if k.Retired == 0 || now.Sub(time.Unix(k.Retired, 0)) < s.cfg.KeyRetention {
+			continue
+		}
+		if _, err := s.proposer.commit(ctx, &placement.RemoveKey{ID: k.ID}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// raiseLevel raises the feature level once every node has supported a higher one for Config.RaiseAfter.
+func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
+	unlock, err := s.serversLock.await(ctx) // keeps nodes from joining between the check and the commit
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	level := s.cfg.Level
+	for _, lease := range s.table.Leases() {
+		level = min(level, lease.Level)
+	}
+	if absent, _ := s.absentNodes(); len(absent) > 0 {
+		level = 0 // an absent node may return with any version
+	}
+	if level != s.level {
+		s.level, s.levelSince = level, now
+	}
+	if level <= s.table.Level() || now.Sub(s.levelSince) < s.cfg.RaiseAfter {
+		return nil
+	}
+	if _, err := s.commitInTerm(ctx, s.term, &placement.RaiseLevel{Level: level}); err != nil {
+		return err
+	}
+	s.log.Info("the feature level was raised, since every node supports it", "feature_level", level)
+	return nil
+}
+
+// forgetNodes removes the nodes that have had no lease for Config.ForgetAfter.
+// The table records when a lease ended, so a change of leader does not restart that time.
+func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
+	if s.cfg.ForgetAfter == 0 {
+		return nil
+	}
+	absent, liveVoters := s.absentNodes()
+	since := map[string]time.Time{}
+	for node := range absent {
+		since[node] = cmp.Or(s.absentSince[node], now)
+	}
+	s.absentSince = since
+	for node, voter := range absent {
+		info, _ := s.table.NodeInfo(node)
+		ended := since[node]
+		if info.Ended > 0 {
+			ended = time.Unix(info.Ended, 0)
+		}
+		keep := voter && liveVoters < minLiveVoters || info.Revoked // removing a revoked node would let it join again
+		if keep || now.Sub(ended) < s.cfg.ForgetAfter || now.Sub(since[node]) < minAbsence {
+			continue
+		}
+		s.log.Warn("a node is removed from the cluster, since it has had no lease for too long",
+			"peer", node, "for", now.Sub(ended).Round(time.Second), "limit", s.cfg.ForgetAfter)
+		if err := s.remove(ctx, removeRequest{Mode: removeForce, Node: node}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// absentNodes returns the nodes that have a replica but no lease, and the number of voters that have a lease.
+func (s *sweeper) absentNodes() (isVoter map[string]bool, liveVoters int) {
+	isVoter = map[string]bool{}
+	for _, server := range s.replica().Servers() {
+		isVoter[nodeOf(server.ID)] = server.Voter
+	}
+	for _, lease := range s.table.Leases() {
+		if isVoter[lease.Node] {
+			liveVoters++
+		}
+		delete(isVoter, lease.Node)
+	}
+	return isVoter, liveVoters
 }

@@ -14,7 +14,7 @@ import (
 func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})
-	ctx, s := t.Context(), &sweeper{Node: l.node}
+	ctx, s := t.Context(), &sweeper{Leader: l.leader}
 	a := l.legacy("a")
 	var placed []placement.Placed
 	for range 10 {
@@ -58,7 +58,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	l.halt()
 
 	l = start(t, Config{DataDir: dir, Now: clock.now})
-	s := &sweeper{Node: l.node}
+	s := &sweeper{Leader: l.leader}
 	l.ok(l.PutKey(ctx, "new", bytes.Repeat([]byte{2}, 32)))
 	if n := len(l.Table().Leases()); n != 2 {
 		t.Fatalf("%d leases, although the older one has not ended yet", n)
@@ -66,7 +66,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: a.Backend, ReplaceGen: a.Gen})
 	l.ok(err)
 	mine := l.create() // pending in this life
-	_, err = l.one(ctx, &placement.EndLease{Lease: first, At: clock.now().Unix()})
+	_, err = l.commit(ctx, &placement.EndLease{Lease: first, At: clock.now().Unix()})
 	l.ok(err)
 	l.ok(s.sweep(ctx))
 	clock.add(9 * time.Minute)
@@ -99,20 +99,20 @@ func TestSweepManyRows(t *testing.T) {
 	l := start(t, Config{Now: clock.now})
 	a := l.legacy("a")
 	var cmds []placement.Command
-	for i := range 2*sweepAtOnce + 17 {
+	for i := range 2*bulkSize + 17 {
 		cmds = append(cmds, &placement.Create{App: app, Room: wire.RoomID(i), Backend: a.Backend})
 	}
-	_, err := l.many(t.Context(), cmds)
+	_, err := l.submit(t.Context(), newProposal(cmds...))
 	l.ok(err)
 	l.ok(l.Gone(t.Context(), a.Backend, a.Gen))
-	s := &sweeper{Node: l.node}
+	s := &sweeper{Leader: l.leader}
 	l.ok(s.sweep(t.Context()))
 	clock.add(10 * time.Minute)
 	l.ok(s.sweep(t.Context()))
 	if st := l.Table().Stats(); st.Rows != 0 || st.Gone != 0 || st.Apps != 0 {
 		t.Fatalf("left: %+v", st)
 	}
-	if n := l.counts.swept.Load(); n != uint64(len(cmds)) {
+	if n := l.rowsSwept.Load(); n != uint64(len(cmds)) {
 		t.Fatalf("counted %d of %d", n, len(cmds))
 	}
 }
@@ -121,7 +121,7 @@ func TestSweepManyRows(t *testing.T) {
 func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})
-	ctx, s := t.Context(), &sweeper{Node: l.node}
+	ctx, s := t.Context(), &sweeper{Leader: l.leader}
 	for range MaxInvites {
 		_, _, err := l.Invite(ctx, time.Hour)
 		l.ok(err)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,163 +10,206 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
-	// steadyTime is how long a replica must have been heard of without a gap before it gets a vote.
-	steadyTime = 3 * time.Second
-	// leavingSilent is how long the leader must not have heard of a voter for it not to count while another one goes. So long a silence is
-	// also a gap for steadyTime.
-	leavingSilent = 2 * time.Second
-	// hearPause is the time between two looks at which voters have answered.
-	hearPause = 50 * time.Millisecond
-	// nearEnd is by how many entries its table may be behind then.
-	nearEnd = 1000
+	// A replica becomes a voter only after minStableTime of uninterrupted contact, and with a lag of at most maxVoterLag entries.
+	minStableTime = 3 * time.Second
+	maxVoterLag   = 1000
+	// contactTimeout is the silence after which contact with a replica counts as interrupted.
+	contactTimeout = 2 * time.Second
 )
 
-// silentTime is how long the leader must not have heard of a voter before another takes its place.
-func (n *Node) silentTime() time.Duration { return n.times().Dead }
-
-// electorate is what a leader remembers of the replicas between two looks.
-type electorate struct {
-	steady map[string]time.Time // since when it has been heard of, by server id
-}
-
-// seeToVoters promotes and demotes what package consensus plans, and removes the replicas of nodes that were revoked.
-func (n *Node) seeToVoters(ctx context.Context) error {
-	if err := n.removeRevoked(ctx); err != nil {
-		return err
-	}
-	return n.plan(ctx, "")
-}
-
-func (n *Node) removeRevoked(ctx context.Context) error {
-	for _, info := range n.table.NodeInfos() {
-		if info.Revoked && info.Node != n.cfg.NodeID {
-			if err := n.removeServers(ctx, info.Node); err != nil {
+// reconcileVoters removes the replicas of revoked nodes, and then adjusts the voters.
+func (l *Leader) reconcileVoters(ctx context.Context) error {
+	for _, info := range l.table.NodeInfos() {
+		if info.Revoked && info.Node != l.cfg.NodeID {
+			if err := l.removeReplicas(ctx, info.Node); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return l.adjustVoters(ctx, "")
 }
 
-// plan takes the steps to the voters there should be, given that a node is leaving ("" = none).
-func (n *Node) plan(ctx context.Context, leaving string) error {
-	done, err := n.admitting.await(ctx)
+// adjustVoters applies the plan of consensus.PlanVoters. If leaving is set, that node loses its vote.
+func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
+	unlock, err := l.serversLock.await(ctx)
 	if err != nil {
 		return err
 	}
-	defer done()
-	r := n.replica.Load()
-	for _, step := range consensus.PlanVoters(n.peers(leaving), n.place().Server, n.table.Cluster().Region, n.cfg.MaxVoters) {
+	defer unlock()
+	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.node.place().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
 		if !step.Promote {
-			if err := r.Demote(ctx, step.ID); err != nil {
+			if err := l.replica().Demote(ctx, step.ID); err != nil {
 				return err
 			}
-			n.log.Info("a voter is a non-voter now", "server", step.ID)
+			l.log.Info("demoted a voter", "server", step.ID)
 			continue
 		}
-		if err := n.handAuthority(ctx, step.ID); err != nil {
+		if err := l.node.preparePromotion(ctx, step.ID); err != nil {
 			return fmt.Errorf("promote %s: %w", step.ID, err)
 		}
-		// First, since a restart in between would take what the others agree on for newer data, and give up a vote that they need.
-		if err := n.setPlace(func(m *member) { m.Only = false }); err != nil {
+		if err := l.replica().Promote(ctx, step.ID); err != nil {
 			return err
 		}
-		if err := r.Promote(ctx, step.ID); err != nil {
-			return err
-		}
-		n.log.Info("a non-voter is a voter now", "server", step.ID)
+		l.log.Info("promoted a non-voter", "server", step.ID)
 	}
 	return nil
 }
 
-// hearVoters waits until each voter has answered this leader, or has been silent for leavingSilent. Then the leader knows which votes
-// it can count on. It may just have been elected, and a voter may just have died.
-func (n *Node) hearVoters(ctx context.Context) error {
-	r, began := n.replica.Load(), n.cfg.Now()
-	unsure := func(s consensus.Server) bool {
-		return s.Voter && s.ID != n.place().Server && !r.Answered(s.ID, began) && n.cfg.Now().Sub(r.Contact(s.ID)) < leavingSilent
+// observePeers returns the health of all replicas and updates stableSince.
+func (l *Leader) observePeers(leaving string) []consensus.Peer {
+	r, now, timeout := l.replica(), l.cfg.Now(), l.node.times().Dead
+	if leaving != "" { // the remaining voters must be reachable right now
+		timeout = contactTimeout
 	}
-	for slices.ContainsFunc(r.Servers(), unsure) {
-		if err := sleep(ctx, hearPause); err != nil {
-			return err
-		}
+	leases := map[string]wire.LeaseID{}
+	for _, lease := range l.table.Leases() {
+		leases[lease.Node] = lease.ID
 	}
-	return nil
-}
-
-// peers is what the plan is made from: contact times of raft, and how far tables are.
-func (n *Node) peers(leaving string) []consensus.Peer {
-	r := n.replica.Load()
-	now, silent := n.cfg.Now(), n.silentTime()
-	if leaving != "" { // whose vote is counted on from then on should be there now
-		silent = min(silent, leavingSilent)
-	}
-	leases := map[string]placement.Lease{}
-	for _, s := range n.table.Leases() {
-		leases[s.Node] = s
-	}
-	steady := map[string]time.Time{}
-	var out []consensus.Peer
+	stableSince := map[string]time.Time{}
+	var peers []consensus.Peer
 	for _, s := range r.Servers() {
-		node := nodeOf(s.ID)
-		lease, open := leases[node]
-		info, _ := n.table.NodeInfo(node) // it has the region also while the node restarts
+		node, silence := nodeOf(s.ID), now.Sub(r.Contact(s.ID))
+		info, _ := l.table.NodeInfo(node) // has the region even while the node restarts
 		p := consensus.Peer{
 			ID: s.ID, Voter: s.Voter, Region: info.Region, Leaving: node == leaving,
-			Live: s.ID == n.place().Server || now.Sub(r.Contact(s.ID)) < silent,
+			Live: s.ID == l.node.place().Server || silence < timeout,
 		}
-		if since := n.electorate.steady[s.ID]; now.Sub(r.Contact(s.ID)) < leavingSilent {
-			if since.IsZero() {
-				since = now
-			}
-			steady[s.ID] = since
-			lag := n.lag.of(lease.ID, r.LastIndex())
-			p.CaughtUp = open && now.Sub(since) >= steadyTime && lag >= 0 && lag <= nearEnd
+		if silence < contactTimeout {
+			stableSince[s.ID] = cmp.Or(l.stableSince[s.ID], now)
+			lease, open := leases[node]
+			lag := l.granter.lag(lease, r.LastIndex())
+			p.CaughtUp = open && now.Sub(stableSince[s.ID]) >= minStableTime && lag >= 0 && lag <= maxVoterLag
 		}
-		out = append(out, p)
+		peers = append(peers, p)
 	}
-	n.electorate.steady = steady
-	return out
+	l.stableSince = stableSince
+	return peers
 }
 
-// handAuthority gives a voter to be what it needs to sign certificates.
-func (n *Node) handAuthority(ctx context.Context, server string) error {
-	a := n.authority.Load()
-	if a == nil {
-		return errors.New("this node has nothing that signs certificates")
+// otherVoters returns the voters on other nodes.
+func (l *Leader) otherVoters() []consensus.Server {
+	return slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return !s.Voter || nodeOf(s.ID) == l.cfg.NodeID })
+}
+
+// probeVoters waits until each voter has responded or has been silent for contactTimeout. This detects a voter that has just failed.
+func (l *Leader) probeVoters(ctx context.Context) error {
+	r, start := l.replica(), l.cfg.Now()
+	undecided := func(s consensus.Server) bool {
+		return !r.Answered(s.ID, start) && l.cfg.Now().Sub(r.Contact(s.ID)) < contactTimeout
 	}
-	text, err := a.Encode()
-	if err != nil {
+	for slices.ContainsFunc(l.otherVoters(), undecided) {
+		if err := sleep(ctx, retryInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// transferLeadership hands the leadership to another voter, if this node leads and another voter exists.
+func (l *Leader) transferLeadership(ctx context.Context) error {
+	if !l.leading() || len(l.otherVoters()) == 0 {
+		return nil
+	}
+	if err := l.probeVoters(ctx); err != nil {
 		return err
 	}
-	limit, cancel := context.WithTimeout(ctx, enterTime)
-	defer cancel()
-	_, err = methodAuthority.Call(limit, n.client, n.addrOf(nodeOf(server)), nodeOf(server), text)
-	return err
+	return l.replica().TransferLeadership(ctx, "")
 }
 
-// takeAuthority keeps what signs certificates, given by a voter.
-func (n *Node) takeAuthority(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
-	if n.roles()[from.NodeID] != "voter" {
-		return nil, coded(codeDenied, "node %s is no voter", from.NodeID)
+// promoteSuccessor promotes another node if this leader is the only voter.
+func (l *Leader) promoteSuccessor(ctx context.Context) error {
+	if !l.leading() || len(l.otherVoters()) > 0 {
+		return nil
 	}
-	a, err := trust.ParseAuthority(body)
-	if err != nil {
-		return nil, errBadCall
+	return l.adjustVoters(ctx, l.cfg.NodeID)
+}
+
+// removeRequest asks the leader to remove a node. It is safe to retry.
+type removeRequest struct {
+	Mode  removeMode   `json:"mode"`
+	Node  string       `json:"node"`
+	Lease wire.LeaseID `json:"lease,omitempty"` // set with removeLeave
+}
+
+type removeMode uint8
+
+const (
+	removeLeave removeMode = iota + 1
+	removeForce
+	removeRevoke
+)
+
+// handleRemove removes a node. It returns ErrNoLeader if the caller should retry at the next leader.
+func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req removeRequest) (_ struct{}, err error) {
+	switch {
+	case req.Node == "" || req.Mode < removeLeave || req.Mode > removeRevoke:
+		err = errBadCall
+	case req.Mode == removeLeave && req.Node != from.NodeID:
+		err = coded(codeDenied, "node %s cannot leave on behalf of node %s", from.NodeID, req.Node)
+	case !l.leading():
+		err = ErrNoLeader
+	default:
+		err = l.remove(ctx, req)
 	}
-	if string(a.Certificate()) != string(n.identity.Authority()) {
-		return nil, coded(codeDenied, "it has not signed this node's certificate")
+	if errors.Is(err, consensus.ErrNotLeader) || errors.Is(err, consensus.ErrUnknown) {
+		err = fmt.Errorf("%w: %w", ErrNoLeader, err)
 	}
-	if n.cfg.DataDir != "" {
-		if err := a.Save(n.authorityPath()); err != nil {
-			return nil, err
+	return struct{}{}, err
+}
+
+func (l *Leader) remove(ctx context.Context, req removeRequest) error {
+	if req.Node == l.cfg.NodeID { // the next leader removes this node
+		if err := l.promoteSuccessor(ctx); err != nil {
+			return err
 		}
+		return cmp.Or(l.transferLeadership(ctx), ErrNoLeader)
 	}
-	n.authority.Store(a)
-	return nil, nil
+	// The replica goes first, while the node is still connected. The configuration change may need its vote.
+	if err := l.removeReplicas(ctx, req.Node); err != nil {
+		return err
+	}
+	now := l.cfg.Now().Unix()
+	var cmd placement.Command = &placement.EndLease{Lease: req.Lease, At: now}
+	switch req.Mode {
+	case removeForce:
+		cmd = &placement.Unbind{NodeID: req.Node, At: now}
+	case removeRevoke:
+		cmd = &placement.Revoke{NodeID: req.Node, At: now}
+	}
+	switch r, err := l.proposer.commit(ctx, cmd); {
+	case err != nil || req.Mode == removeLeave:
+		return err
+	case r.Outcome != placement.Done:
+		return ErrNoNode
+	case req.Mode == removeRevoke:
+		return l.node.cancelInvites(ctx) // the revoked node may have read them
+	}
+	l.node.disconnect(req.Node)
+	return nil
+}
+
+// removeReplicas removes a node's replicas. It adjusts the voters first, so that an odd number remains with a live majority.
+func (l *Leader) removeReplicas(ctx context.Context, node string) error {
+	servers := slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return nodeOf(s.ID) != node })
+	if len(servers) == 0 {
+		return nil
+	}
+	if err := l.probeVoters(ctx); err != nil {
+		return err
+	}
+	if err := l.adjustVoters(ctx, node); err != nil {
+		return err
+	}
+	for _, s := range servers {
+		if err := l.replica().Remove(ctx, s.ID); err != nil {
+			return err
+		}
+		l.log.Info("a replica was removed", "peer", node, "server", s.ID)
+	}
+	return nil
 }

@@ -69,7 +69,7 @@ func (n *Node) shutOut(cut map[string]bool) {
 // checkLease ends this node when its lease is over.
 func (n *Node) checkLease() error {
 	id := n.Node()
-	if _, open := n.table.Lease(id); open || id == 0 || n.going() {
+	if _, open := n.table.Lease(id); open || id == 0 || n.leaving.Load() {
 		return nil
 	}
 	if info, _ := n.table.NodeInfo(n.cfg.NodeID); info.Revoked {
@@ -98,13 +98,6 @@ func (n *Node) onlyVoter() bool {
 		}
 	}
 	return own && voters == 1
-}
-
-// going says that the node is leaving.
-func (n *Node) going() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.leaving
 }
 
 // sleep waits, or returns ctx's error.

@@ -1,0 +1,314 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	maxBatchBytes = 4 << 20
+	// proposalOverhead is an upper bound for the encoded size of a proposal without its commands.
+	proposalOverhead = 256
+	maxCommandBytes  = placement.MaxEntry - proposalOverhead
+
+	// announceDelay is how long the leader waits for another batch before it announces a commit with a tick.
+	announceDelay = time.Millisecond
+	tickTimeout   = 2 * time.Second
+)
+
+// handlePropose commits a batch that another node has forwarded. It never forwards the batch again.
+func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, batch []*proposal) ([]response, error) {
+	if len(batch) > maxForwardBytes/proposalOverhead || slices.Contains(batch, nil) {
+		return nil, errBadCall
+	}
+	for _, p := range batch {
+		p.rejection = l.validate(from, p)
+	}
+	return l.propose(ctx, batch...)
+}
+
+// validate decodes and checks a forwarded proposal. An invalid entry in the log would stop every node.
+func (l *Leader) validate(from nodeport.Peer, p *proposal) (err error) {
+	if p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...)); err != nil {
+		return err
+	}
+	forRoom := p.Kind == proposeCreate || p.Kind == proposePlace
+	switch {
+	case p.Kind < proposeCreate || p.Kind > proposeBarrier:
+		return fmt.Errorf("unknown proposal kind %d", p.Kind)
+	case (p.Kind == proposeCommands) != (len(p.decoded) > 0):
+		return fmt.Errorf("proposal of kind %d has %d commands", p.Kind, len(p.decoded))
+	case forRoom && (len(p.App) != len(wire.AppID{}) || len(p.Region) > placement.MaxRegion):
+		return errors.New("invalid app ID or region")
+	}
+	if lease, ok := l.table.Lease(p.Request.Lease); ok && lease.Node != from.NodeID {
+		return fmt.Errorf("lease %d does not belong to node %s", lease.ID, from.NodeID)
+	}
+	for _, cmd := range p.decoded {
+		switch cmd := cmd.(type) {
+		case *placement.Form, *placement.Recover, *placement.Request, *placement.RaiseLevel:
+			return fmt.Errorf("command kind %d cannot be forwarded", cmd.Kind())
+		case *placement.OpenLease:
+			if cmd.NodeID != from.NodeID || cmd.Key != from.KeyHash {
+				return fmt.Errorf("node %s cannot open a lease for node %s", from.NodeID, cmd.NodeID)
+			}
+		}
+	}
+	return nil
+}
+
+// propose commits proposals in the next batch. If it returns ErrNoLeader, nothing was committed.
+func (l *Leader) propose(ctx context.Context, proposals ...*proposal) ([]response, error) {
+	if _, ok := l.catchUp(ctx); !ok {
+		return nil, ErrNoLeader
+	}
+	return l.commits.do(ctx, proposals...)
+}
+
+func (l *Leader) leading() bool {
+	r := l.replica()
+	return r != nil && r.Leading()
+}
+
+// catchUp waits until the table has all entries of earlier terms. It returns the current term, and whether this node leads it.
+func (l *Leader) catchUp(ctx context.Context) (term uint64, ok bool) {
+	if !l.leading() {
+		return 0, false
+	}
+	term = l.replica().Term()
+	if l.term.Load() != term {
+		if l.replica().Barrier(ctx) != nil {
+			return 0, false
+		}
+		l.term.Store(term)
+	}
+	return term, true
+}
+
+// commitBatch turns proposals into log entries and commits them. Only one call runs at a time.
+func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
+	term := l.term.Load()
+	if !l.leading() || l.replica().Term() != term {
+		return nil, ErrNoLeader
+	}
+	b := &batch{candidates: map[wire.AppID][]placement.Candidate{}}
+	responses := make([]response, len(proposals))
+	for i, p := range proposals {
+		resp := &responses[i]
+		switch err := l.checkLimits(p); {
+		case err != nil:
+			resp.Status, resp.Reason = statusRejected, err.Error()
+		case p.term != 0 && p.term != term:
+			resp.Status = statusConflict
+		case p.Kind == proposeCreate || p.Kind == proposePlace:
+			l.placeRoom(b, p, resp)
+		default:
+			b.add(p, resp)
+		}
+	}
+	if err := l.write(b); err != nil {
+		return nil, err
+	}
+	for i := range responses {
+		responses[i].Index = l.table.Index()
+	}
+	return responses, nil
+}
+
+// checkLimits returns the reason to reject a proposal, or nil. A command above the feature level would stop older nodes.
+func (l *Leader) checkLimits(p *proposal) error {
+	if len(p.Commands) > maxCommandBytes {
+		return fmt.Errorf("commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)
+	}
+	for _, cmd := range p.decoded {
+		if level := placement.LevelOf(cmd); level > 1 && level > l.table.Level() {
+			return fmt.Errorf("the change needs feature level %d: upgrade all nodes, and wait until `trunkline status` shows that level", level)
+		}
+	}
+	return p.rejection
+}
+
+// placeRoom chooses a backend for a room and adds the command to the batch. If no command is needed, it sets the status of resp.
+func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
+	app := wire.AppID(p.App)
+	row, known := l.table.Lookup(app, p.Room)
+	info, hasApp := l.table.App(app)
+	switch {
+	case known && (p.Kind == proposeCreate || !row.Free): // a create finds only the row of its own earlier attempt
+		*resp = response{Status: statusDone, Backend: row.Backend, Epoch: row.Epoch}
+		return
+	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
+		resp.Status = statusNoBackend
+		return
+	case !known && hasApp && info.Rooms >= info.MaxRooms:
+		resp.Status = statusTooManyRooms
+		return
+	}
+	resp.Backend = l.chooseBackend(b, app, placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint})
+	switch {
+	case resp.Backend == 0:
+		resp.Status = statusNoBackend
+	case known:
+		b.add(newProposal(&placement.Move{App: app, Room: p.Room, Expect: row.Epoch, To: resp.Backend}), resp)
+	case p.Kind == proposeCreate:
+		b.add(newProposal(&placement.Create{App: app, Room: p.Room, Backend: resp.Backend, Mode: placement.PendingRow}), resp)
+	default:
+		b.add(newProposal(&placement.Create{App: app, Room: p.Room, Backend: resp.Backend, Mode: placement.TentativeRow}), resp)
+	}
+}
+
+// chooseBackend returns a backend of app, or 0 if none is available. Earlier choices in the batch count as load.
+func (l *Leader) chooseBackend(b *batch, app wire.AppID, in placement.Inputs) wire.BackendID {
+	candidates, ok := b.candidates[app]
+	if !ok {
+		candidates = l.table.Candidates(app, nil)
+		for i := range candidates {
+			candidates[i].Reported, _, _ = l.node.Load(candidates[i].ID)
+		}
+		b.candidates[app] = candidates
+	}
+	in.Candidates, in.Random = candidates, rand.Uint64()
+	choice, err := placement.Choose(in)
+	if err != nil {
+		return 0
+	}
+	chosen := slices.IndexFunc(candidates, func(c placement.Candidate) bool { return c.ID == choice.Backend })
+	candidates[chosen].Pending++
+	return choice.Backend
+}
+
+// write commits the entries of a batch and fills in its responses.
+func (l *Leader) write(b *batch) error {
+	if len(b.entries) == 0 {
+		return nil
+	}
+	var entries [][]byte
+	for _, e := range b.entries {
+		entries = append(entries, e.data)
+	}
+	number := l.batchesStarted.Add(1)
+	results, err := l.replica().Propose(entries)
+	if errors.Is(err, consensus.ErrNotLeader) {
+		return ErrNoLeader
+	}
+	if err != nil {
+		l.log.Error("the table could not be written", "err", err)
+		return fmt.Errorf("write the table: %w", err)
+	}
+	if l.commits.queued() == 0 {
+		select {
+		case l.announce <- number:
+		default:
+		}
+	}
+	l.batches.Add(1)
+	l.commands.Add(uint64(len(results)))
+	l.commandsRefused.Add(uint64(len(results)) - countDone(results))
+	b.respond(results)
+	return nil
+}
+
+func countDone(results []placement.Result) (n uint64) {
+	for _, r := range results {
+		if r.Outcome == placement.Done {
+			n++
+		}
+	}
+	return n
+}
+
+// tickLoop commits ticks, which are empty entries. A committed tick proves that this node was still the leader, so it grants all earlier renewals.
+// A tick also carries the commit index to the followers, which Raft alone would send 50 to 100 ms later.
+func (l *Leader) tickLoop(ctx context.Context) {
+	ticker := time.NewTicker(l.node.times().Tick)
+	defer ticker.Stop()
+	for {
+		announce := false
+		select {
+		case <-ticker.C:
+		case number := <-l.announce:
+			announce = sleep(ctx, announceDelay) == nil && l.batchesStarted.Load() == number
+		case <-ctx.Done():
+			return
+		}
+		if pending := l.granter.takePending(); announce || len(pending) > 0 {
+			ctx, cancel := context.WithTimeout(ctx, tickTimeout)
+			_, err := l.replica().Tick(ctx)
+			cancel()
+			resolveRenewals(pending, err == nil)
+		}
+	}
+}
+
+// A batch is a list of log entries that the leader commits together.
+type batch struct {
+	entries []*batchEntry
+	// A placement.Request covers all commands after it in the entry, so commands without a request need a separate entry.
+	plain, withRequests *batchEntry
+	candidates          map[wire.AppID][]placement.Candidate
+}
+
+type batchEntry struct {
+	data      []byte
+	indexUsed bool // a command uses the entry's index as an ID
+	proposals []*proposal
+	responses []*response
+}
+
+// add appends all commands of p to one entry.
+func (b *batch) add(p *proposal, resp *response) {
+	usesIndex := slices.ContainsFunc(p.decoded, func(cmd placement.Command) bool {
+		return cmd.Kind() == placement.KindRegister || cmd.Kind() == placement.KindOpenLease
+	})
+	open := &b.plain
+	if p.Request.Counter != 0 {
+		open = &b.withRequests
+	}
+	e := *open
+	if e == nil || usesIndex && e.indexUsed || len(e.data)+len(p.Commands) > maxCommandBytes {
+		e = &batchEntry{data: placement.AppendEntry(nil)}
+		*open, b.entries = e, append(b.entries, e)
+	}
+	if p.Request.Counter != 0 {
+		e.data = placement.AppendCommand(e.data, &p.Request)
+	}
+	e.data = append(e.data, p.Commands...)
+	e.indexUsed = e.indexUsed || usesIndex
+	e.proposals, e.responses = append(e.proposals, p), append(e.responses, resp)
+}
+
+// respond distributes the results of all entries to the responses.
+func (b *batch) respond(results []placement.Result) {
+	for _, e := range b.entries {
+		for i, p := range e.proposals {
+			resp := e.responses[i]
+			resp.Status = statusDone
+			if p.Request.Counter != 0 {
+				if results[0].Outcome != placement.Done {
+					resp.Status = statusExpired
+				}
+				results = results[1:]
+			}
+			switch {
+			case resp.Backend == 0: // only placeRoom sets a backend
+				resp.Results = results[:len(p.decoded)]
+			case results[0].Outcome == placement.Done:
+				resp.Epoch = results[0].Epoch
+			case results[0].Outcome == placement.Full:
+				resp.Status = statusTooManyRooms
+			default:
+				resp.Status = statusConflict
+			}
+			results = results[len(p.decoded):]
+		}
+	}
+}

@@ -1,0 +1,307 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	checkInterval  = time.Second     // time between checks of leases and voters
+	pauseThreshold = 3 * time.Second // a longer gap between checks means that the process was paused
+	sweepInterval  = time.Minute
+)
+
+// Leader does the work of the Raft leader. It commits proposals, grants and expires leases, chooses the voters and sweeps the table.
+// Every node has a Leader, which is idle while another node leads.
+type Leader struct {
+	cfg      *Config
+	log      *slog.Logger
+	node     leaderNode
+	table    *placement.Table
+	replica  func() *consensus.Replica // returns nil until the node has a replica
+	proposer *Proposer                 // for changes that a later leader may finish
+
+	// holdFreeRowsUntil gives backends time to reclaim their rooms after a recovery. Free rows are not reassigned before then.
+	holdFreeRowsUntil time.Time
+
+	term     atomic.Uint64 // the last term in which catchUp succeeded
+	commits  batcher
+	announce chan uint64 // passes the number of a committed batch to tickLoop
+	granter  granter
+
+	serversLock turn                 // serializes changes of the Raft configuration, and guards stableSince
+	stableSince map[string]time.Time // start of uninterrupted contact, by server ID
+
+	batchesStarted, batches, commands, commandsRefused, leasesExpired atomic.Uint64
+}
+
+// leaderNode is the part of Node that a Leader uses.
+type leaderNode interface {
+	Load(wire.BackendID) (permille uint32, sessions uint64, ok bool)
+	times() Times
+	place() member
+	preparePromotion(ctx context.Context, server string) error
+	disconnect(node string)
+	cancelInvites(context.Context) error
+	removeInvites(ctx context.Context, now time.Time) error
+}
+
+// run calls runTerm for each term that this node leads, until ctx ends.
+func (l *Leader) run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		changed := l.replica().Changed()
+		if term, ok := l.catchUp(ctx); ok {
+			l.runTerm(ctx, term)
+		} else {
+			waitForChange(ctx, changed)
+		}
+	}
+	return ctx.Err()
+}
+
+func waitForChange(ctx context.Context, changed <-chan struct{}) {
+	select {
+	case <-changed:
+	case <-time.After(checkInterval):
+	case <-ctx.Done():
+	}
+}
+
+// runTerm runs the leader's tasks until the term ends. Each has its own goroutine, so a stuck voter change cannot delay lease expiry.
+func (l *Leader) runTerm(ctx context.Context, term uint64) {
+	l.granter.startTerm(l.table.Leases(), l.cfg.Now())
+	defer l.granter.endTerm()
+	l.log.Info("this node leads the cluster", "term", term)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	sweeper := &sweeper{Leader: l, term: term}
+	tasks.Go(func() { l.tickLoop(ctx) })
+	tasks.Go(func() { l.expireLoop(ctx, term) })
+	tasks.Go(func() { l.repeat(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters) })
+	tasks.Go(func() { l.repeat(ctx, sweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep) })
+	for r := l.replica(); ctx.Err() == nil; {
+		changed := r.Changed()
+		if !r.Leading() || r.Term() != term {
+			l.log.Info("this node no longer leads the cluster", "term", term)
+			return
+		}
+		waitForChange(ctx, changed)
+	}
+}
+
+// repeat runs a task periodically until ctx ends, and logs its errors.
+func (l *Leader) repeat(ctx context.Context, interval time.Duration, level slog.Level, name string, task func(context.Context) error) {
+	for tick := time.Tick(interval); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+		if err := task(ctx); err != nil && ctx.Err() == nil {
+			l.log.Log(ctx, level, name+" failed; retrying", "err", err)
+		}
+	}
+}
+
+// commitInTerm commits commands only while this node leads the given term. Use it for decisions that rest on this leader's own observations.
+func (l *Leader) commitInTerm(ctx context.Context, term uint64, cmds ...placement.Command) ([]placement.Result, error) {
+	p := newProposal(cmds...)
+	p.term = term
+	responses, err := l.propose(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	if responses[0].Status != statusDone {
+		return nil, ErrNoLeader
+	}
+	return responses[0].Results, nil
+}
+
+func (l *Leader) expireLoop(ctx context.Context, term uint64) {
+	last := l.cfg.Now()
+	l.repeat(ctx, checkInterval, slog.LevelError, "expiring leases", func(ctx context.Context) error {
+		now := l.cfg.Now()
+		if now.Sub(last) > pauseThreshold { // a paused process receives no renewals
+			l.log.Warn("this leader was paused; all leases count as renewed", "for", now.Sub(last))
+			l.granter.renewAll(now)
+		}
+		last = now
+		return l.expireLeases(ctx, term, now)
+	})
+}
+
+// expireLeases ends all overdue leases in one entry.
+func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) error {
+	limit := l.node.times().Dead
+	overdue := l.granter.markOverdue(l.table.Leases(), now, limit)
+	if len(overdue) == 0 {
+		return nil
+	}
+	var cmds []placement.Command
+	for _, lease := range overdue {
+		cmds = append(cmds, &placement.EndLease{Lease: lease.ID, At: now.Unix()})
+	}
+	results, err := l.commitInTerm(ctx, term, cmds...)
+	for i, r := range results {
+		if r.Outcome == placement.Done {
+			l.leasesExpired.Add(1)
+			l.log.Warn("a node has not renewed its lease in time; the lease has ended",
+				"peer", overdue[i].Node, "lease", uint64(overdue[i].ID), "limit", limit)
+		}
+	}
+	return err
+}
+
+// handleRenew grants a renewal after the next tick has been committed. It returns the leader's table index.
+func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewRequest) (index uint64, err error) {
+	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
+		return 0, coded(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
+	}
+	pending := l.granter.receive(req, l.cfg.Now())
+	if pending == nil {
+		return 0, ErrNoLeader
+	}
+	// The granter accepts renewals only after catchUp, so the table is current. An interrupted removal can leave a lease without a replica.
+	if _, ok := l.table.Lease(req.Lease); !ok || !l.replica().HasServer(req.Server) {
+		return 0, ErrLeaseOver
+	}
+	return l.waitForGrant(ctx, pending, req.Lease)
+}
+
+func (l *Leader) waitForGrant(ctx context.Context, pending renewal, lease wire.LeaseID) (index uint64, err error) {
+	select {
+	case granted := <-pending:
+		if !granted {
+			return 0, ErrNoLeader
+		}
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+	if _, ok := l.table.Lease(lease); !ok { // the lease ended between the renewal and the tick
+		return 0, ErrLeaseOver
+	}
+	return l.table.Index(), nil
+}
+
+// granter tracks lease renewals during one term. It counts from the time at which the leader received a renewal.
+type granter struct {
+	mu      sync.Mutex
+	leases  map[wire.LeaseID]leaseState // nil between terms
+	pending []renewal
+}
+
+type leaseState struct {
+	renewed time.Time
+	applied uint64 // table index in the last renewal, or 0 before the first one
+	overdue bool   // the leader is ending the lease and rejects its renewals
+}
+
+// A renewal receives one value, which reports whether the leader has granted it.
+type renewal chan bool
+
+func resolveRenewals(pending []renewal, granted bool) {
+	for _, r := range pending {
+		r <- granted
+	}
+}
+
+// startTerm treats every open lease as just renewed, because a new leader has no record of earlier renewals.
+func (g *granter) startTerm(open []placement.Lease, now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leases = map[wire.LeaseID]leaseState{}
+	for _, lease := range open {
+		g.leases[lease.ID] = leaseState{renewed: now}
+	}
+}
+
+func (g *granter) endTerm() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	resolveRenewals(g.pending, false)
+	g.leases, g.pending = nil, nil
+}
+
+// renewAll treats every lease as just renewed. Overdue leases stay overdue, because their end may already be committed.
+func (g *granter) renewAll(now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for id, state := range g.leases {
+		state.renewed = now
+		g.leases[id] = state
+	}
+}
+
+// receive records a renewal. It returns nil if this node is not the leader or the lease is overdue.
+func (g *granter) receive(req renewRequest, now time.Time) renewal {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leases == nil || g.leases[req.Lease].overdue {
+		return nil
+	}
+	g.leases[req.Lease] = leaseState{renewed: now, applied: req.Applied}
+	r := make(renewal, 1)
+	g.pending = append(g.pending, r)
+	return r
+}
+
+// takePending removes and returns the renewals that the next tick will cover.
+func (g *granter) takePending() []renewal {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	pending := g.pending
+	g.pending = nil
+	return pending
+}
+
+// markOverdue marks and returns the open leases that were not renewed within limit. It drops the state of ended leases.
+func (g *granter) markOverdue(open []placement.Lease, now time.Time, limit time.Duration) (overdue []placement.Lease) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leases == nil {
+		return nil
+	}
+	states := make(map[wire.LeaseID]leaseState, len(open))
+	for _, lease := range open {
+		state, known := g.leases[lease.ID]
+		if !known {
+			state.renewed = now
+		}
+		if state.overdue || now.Sub(state.renewed) >= limit {
+			state.overdue = true
+			overdue = append(overdue, lease)
+		}
+		states[lease.ID] = state
+	}
+	g.leases = states
+	return overdue
+}
+
+// sinceRenewal returns the time since the last renewal of a lease. Only the leader knows it.
+func (g *granter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	state, known := g.leases[lease]
+	return now.Sub(state.renewed), known
+}
+
+// lag returns how many entries a lease's node was behind index at its last renewal, or -1 if that is unknown.
+func (g *granter) lag(lease wire.LeaseID, index uint64) int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	applied := g.leases[lease].applied
+	if applied == 0 {
+		return -1
+	}
+	return int64(index - min(applied, index))
+}

@@ -1,0 +1,413 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/histogram"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	proposalTimeout = 10 * time.Second      // used if the caller's context has no deadline
+	forwardTimeout  = 5 * time.Second       // limit for one forwarded batch
+	retryInterval   = 50 * time.Millisecond // delay between attempts to reach the leader
+	maxConflicts    = 16                    // attempts of one compare-and-set
+	maxForwards     = 4                     // forwarded batches in flight
+	maxForwardBytes = 256 << 10
+)
+
+var (
+	errRejected  = errors.New("rejected by the leader")
+	errWithdrawn = errors.New("proposal was withdrawn before it was sent")
+)
+
+// Proposer changes the table from any node. It sends proposals to the leader and retries until one responds.
+// A method that succeeds returns after the local table has applied the change. All methods are safe for concurrent use.
+//
+// If a method returns the context's error or placement.ErrStopped, its proposal was not committed.
+// If the outcome cannot be determined, it returns placement.ErrUnknown.
+type Proposer struct {
+	node    proposerNode
+	local   *Leader // commits the proposals while this node leads
+	table   *placement.Table
+	log     *slog.Logger
+	stopped <-chan struct{}
+
+	forwards batcher
+	requests requestWindow
+
+	forwarded, rowsSwept atomic.Uint64
+	commitTime           histogram.Histogram
+}
+
+// proposerNode is the part of Node that a Proposer uses.
+type proposerNode interface {
+	Node() wire.LeaseID
+	Left() bool
+	Secrets() *trust.Keys
+	leaderChanged() <-chan struct{}
+	remoteLeader() (node, addr string, ok bool)
+	rpcClient() *rpc.Client
+}
+
+// A proposal is one requested change: a room that needs a backend, or a list of commands.
+type proposal struct {
+	Kind proposalKind `json:"kind"`
+
+	// Fields of proposeCreate and proposePlace.
+	App    []byte         `json:"app,omitempty"`
+	Room   wire.RoomID    `json:"room,omitempty"`
+	Region string         `json:"region,omitempty"`
+	Avoid  wire.BackendID `json:"avoid,omitempty"`
+
+	// Fields of proposeCommands.
+	Commands []byte            `json:"commands,omitempty"` // encoded by placement.AppendCommand
+	Request  placement.Request `json:"request,omitzero"`   // set if the commands must apply at most once
+
+	decoded   []placement.Command
+	term      uint64 // if set, only the leader of this term may commit the proposal
+	rejection error  // set by the leader if a forwarded proposal is invalid
+}
+
+type proposalKind uint8
+
+const (
+	proposeCreate proposalKind = iota + 1
+	proposePlace
+	proposeCommands
+	proposeBarrier
+)
+
+func newProposal(cmds ...placement.Command) *proposal {
+	p := &proposal{Kind: proposeCommands, decoded: cmds}
+	for _, cmd := range cmds {
+		p.Commands = placement.AppendCommand(p.Commands, cmd)
+	}
+	return p
+}
+
+// A response is the leader's decision on one proposal.
+type response struct {
+	Status  responseStatus     `json:"status"`
+	Index   uint64             `json:"index"` // table index that includes the decision
+	Backend wire.BackendID     `json:"backend,omitempty"`
+	Epoch   wire.Epoch         `json:"epoch,omitempty"`
+	Results []placement.Result `json:"results,omitempty"` // one per command
+	Reason  string             `json:"reason,omitempty"`  // set with statusRejected
+}
+
+type responseStatus uint8
+
+const (
+	statusDone     responseStatus = iota + 1
+	statusConflict                // a concurrent change won, so the proposer retries
+	statusNoBackend
+	statusTooManyRooms
+	statusExpired  // the request's lease has ended, or its counter is too old
+	statusRejected // a retry would fail too
+)
+
+// Create commits a pending row with a random room ID, on a backend that the leader chooses.
+// It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
+func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
+	// All attempts use the same ID, so a retry cannot create a second room.
+	create := &proposal{Kind: proposeCreate, App: r.App[:], Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid}
+	for range maxConflicts {
+		resp, err := p.submit(ctx, create)
+		if err != nil {
+			return placement.Placed{}, fmt.Errorf("create a room: %w", err)
+		}
+		if resp.Status == statusDone {
+			return placement.Placed{Room: create.Room, Backend: resp.Backend, Epoch: resp.Epoch}, nil
+		}
+	}
+	return placement.Placed{}, fmt.Errorf("create a room: %w", placement.ErrStale)
+}
+
+// randomRoomID returns an unguessable, nonzero ID.
+func randomRoomID() wire.RoomID {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // crypto/rand never fails
+	return wire.RoomID(max(binary.BigEndian.Uint64(b[:]), 1))
+}
+
+// Firm marks a pending or tentative row as firm. It returns placement.ErrStale if the row has another epoch.
+func (p *Proposer) Firm(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+	if row, ok := p.table.Lookup(app, room); ok && row.Epoch == epoch && !row.Pending && !row.Tentative {
+		return nil
+	}
+	return wrapf(outcomeError(p.commit(ctx, &placement.Firm{App: app, Room: room, Epoch: epoch})), "confirm room %s", room)
+}
+
+// Barrier commits an empty entry. Afterwards the local table has every change that was committed before the call.
+func (p *Proposer) Barrier(ctx context.Context) error {
+	_, err := p.submit(ctx, &proposal{Kind: proposeBarrier})
+	return wrapf(err, "commit a barrier")
+}
+
+// commit commits a command that is safe to apply twice. It retries if the command collides with another one in the same entry.
+func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement.Result, error) {
+	for range maxConflicts {
+		resp, err := p.submit(ctx, newProposal(cmd))
+		if err != nil {
+			return placement.Result{}, err
+		}
+		if resp.Results[0].Outcome != placement.Again {
+			return resp.Results[0], nil
+		}
+	}
+	return placement.Result{}, errors.New("too many concurrent changes")
+}
+
+// outcomeError returns err if it is set, and otherwise the error for the outcome of r.
+func outcomeError(r placement.Result, err error) error {
+	if err != nil {
+		return err
+	}
+	switch r.Outcome {
+	case placement.Done:
+		return nil
+	case placement.Held:
+		return &placement.HeldError{Backend: r.Backend, Gen: r.Gen, Node: r.Node}
+	case placement.NoApp:
+		return placement.ErrNoApp
+	case placement.Full:
+		return placement.ErrFull
+	}
+	return placement.ErrStale
+}
+
+// wrapf prefixes err with the failed operation. It returns nil if err is nil.
+func wrapf(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
+}
+
+// submit sends a proposal to the leader and waits until the local table has applied it.
+func (p *Proposer) submit(ctx context.Context, prop *proposal) (response, error) {
+	start := time.Now()
+	resp, err := p.send(ctx, prop)
+	if err != nil {
+		return response{}, err
+	}
+	if p.table.Index() < resp.Index {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), proposalTimeout)
+		defer cancel()
+		if p.table.WaitIndex(ctx, resp.Index) != nil {
+			return response{}, fmt.Errorf("%w: the local table has not applied entry %d", placement.ErrUnknown, resp.Index)
+		}
+	}
+	p.commitTime.Observe(time.Since(start))
+	switch resp.Status {
+	case statusNoBackend:
+		return response{}, placement.ErrNoBackend
+	case statusTooManyRooms:
+		return response{}, placement.ErrTooManyRooms
+	}
+	return resp, nil
+}
+
+// send retries a proposal until a leader responds.
+func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, proposalTimeout)
+		defer cancel()
+	}
+	var responses []response
+	var lost error // from an attempt that may have been committed
+	err := p.retry(ctx, func() (done bool) {
+		var err error
+		if p.local.leading() {
+			responses, err = p.local.propose(ctx, prop)
+		} else {
+			responses, err = p.forwards.do(ctx, prop)
+		}
+		if err != nil && !errors.Is(err, ErrNoLeader) && !errors.Is(err, errWithdrawn) {
+			lost = err
+		}
+		return err == nil
+	})
+	if err == nil {
+		switch resp := responses[0]; resp.Status {
+		case statusRejected:
+			err = fmt.Errorf("%w: %s", errRejected, resp.Reason)
+		case statusExpired:
+			err = placement.ErrStopped
+		default:
+			return resp, nil
+		}
+	}
+	if lost != nil {
+		err = fmt.Errorf("%w: %w", placement.ErrUnknown, lost)
+	}
+	return response{}, err
+}
+
+// retry calls attempt until it is done, ctx ends or the node stops. A change of leader triggers the next attempt at once.
+func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error {
+	for ctx.Err() == nil {
+		changed := p.node.leaderChanged()
+		if attempt() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-time.After(retryInterval):
+		case <-ctx.Done():
+		case <-p.stopped:
+			return placement.ErrStopped
+		}
+	}
+	return ctx.Err()
+}
+
+// forward sends a batch to the leader. The batch belongs to many callers, so none of their contexts can cancel it.
+func (p *Proposer) forward(batch []*proposal) ([]response, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
+	defer cancel()
+	p.forwarded.Add(1)
+	responses, err := callLeader(ctx, p.node, methodPropose, batch)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.EqualFunc(responses, batch, response.matches) {
+		return nil, errors.New("the leader's responses do not match the proposals")
+	}
+	return responses, nil
+}
+
+// callLeader calls a method on the leader. If it returns ErrNoLeader, the call had no effect.
+func callLeader[Req, Resp any](ctx context.Context, n proposerNode, method rpc.Method[Req, Resp], req Req) (resp Resp, err error) {
+	node, addr, ok := n.remoteLeader()
+	if !ok {
+		return resp, ErrNoLeader
+	}
+	resp, err = method.Call(ctx, n.rpcClient(), addr, node, req)
+	if errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, rpc.ErrUnknown) {
+		err = fmt.Errorf("%w: %w", ErrNoLeader, err)
+	}
+	return resp, err
+}
+
+// matches reports whether r is a valid response to p.
+func (r response) matches(p *proposal) bool {
+	return r.Status == statusRejected || r.Status >= statusDone && r.Status < statusRejected && len(r.Results) == len(p.decoded)
+}
+
+// A batcher groups concurrent proposals without a goroutine of its own. A caller that finds a free slot flushes the batch itself.
+// Other callers queue up, and the first of them flushes the next batch.
+type batcher struct {
+	flush    func([]*proposal) ([]response, error) // must return in bounded time
+	slots    int                                   // limit for concurrent flushes
+	maxBytes int
+
+	mu       sync.Mutex
+	flushing int
+	queue    []*batchCall
+}
+
+type batchCall struct {
+	proposals []*proposal
+	responses []response
+	err       error
+	wake      chan bool // true passes a slot to the caller, false signals the result
+}
+
+// do returns one response per proposal. It returns errWithdrawn if ctx ends while the proposals are still queued.
+func (b *batcher) do(ctx context.Context, proposals ...*proposal) ([]response, error) {
+	call := &batchCall{proposals: proposals, wake: make(chan bool, 1)}
+	hasSlot := b.acquireOrEnqueue(call)
+	if !hasSlot {
+		select {
+		case hasSlot = <-call.wake:
+		case <-ctx.Done():
+			if b.withdraw(call) {
+				return nil, errWithdrawn
+			}
+			hasSlot = <-call.wake
+		}
+	}
+	if hasSlot {
+		defer b.release()
+		b.flushFrom(call)
+	}
+	return call.responses, call.err
+}
+
+func (b *batcher) acquireOrEnqueue(call *batchCall) (acquired bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.flushing == b.slots {
+		b.queue = append(b.queue, call)
+		return false
+	}
+	b.flushing++
+	return true
+}
+
+func (b *batcher) withdraw(call *batchCall) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	i := slices.Index(b.queue, call)
+	if i >= 0 {
+		b.queue = slices.Delete(b.queue, i, i+1)
+	}
+	return i >= 0
+}
+
+// flushFrom flushes first together with as many queued calls as fit in a batch.
+func (b *batcher) flushFrom(first *batchCall) {
+	var calls []*batchCall
+	var batch []*proposal
+	b.mu.Lock()
+	for call, size := first, 0; ; call, b.queue = b.queue[0], b.queue[1:] {
+		calls, batch = append(calls, call), append(batch, call.proposals...)
+		for _, p := range call.proposals {
+			size += proposalOverhead + len(p.Commands)
+		}
+		if size >= b.maxBytes || len(b.queue) == 0 {
+			break
+		}
+	}
+	b.mu.Unlock()
+	responses, err := b.flush(batch)
+	for _, call := range calls {
+		if call.err = err; err == nil {
+			call.responses, responses = responses[:len(call.proposals)], responses[len(call.proposals):]
+		}
+		call.wake <- false
+	}
+}
+
+// release passes a slot to the first queued call, or frees it.
+func (b *batcher) release() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.queue) == 0 {
+		b.flushing--
+		return
+	}
+	b.queue[0].wake <- true
+	b.queue = b.queue[1:]
+}
+
+func (b *batcher) queued() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.queue)
+}

@@ -1,0 +1,213 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func sampleProposals() []*proposal {
+	once := newProposal(&placement.RemoveKey{ID: "k"}, &placement.Gone{Backend: 6, Gen: 7})
+	once.Request = placement.Request{Lease: 3, Counter: 21}
+	return []*proposal{
+		{Kind: proposeCreate, App: make([]byte, 32), Room: 8, Region: "eu", Avoid: 6},
+		once,
+		{Kind: proposeBarrier},
+	}
+}
+
+// Nodes of different versions must agree on these encodings.
+func TestLeaderCallsGolden(t *testing.T) {
+	for want, v := range map[string]any{
+		`[{"kind":1,"app":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=","room":8,"region":"eu","avoid":6},` +
+			`{"kind":3,"commands":"BQAAAwABaxEAAAwAAAAAAAAABgAAAAc=","request":{"Lease":3,"Counter":21}},{"kind":4}]`: sampleProposals(),
+		`[{"status":1,"index":9,"backend":6,"epoch":7},{"status":6,"index":9,"reason":"no"},` +
+			`{"status":5,"index":9,"results":[{"Outcome":2,"Epoch":1,"Backend":2,"Gen":3,"Node":4,"Known":true}]}]`: []response{
+			{Status: statusDone, Index: 9, Backend: 6, Epoch: 7},
+			{Status: statusRejected, Index: 9, Reason: "no"},
+			{Status: statusExpired, Index: 9, Results: []placement.Result{{Outcome: placement.Stale, Epoch: 1, Backend: 2, Gen: 3, Node: 4, Known: true}}},
+		},
+		`{"lease":1,"applied":2,"server":"n1.1"}`: renewRequest{Lease: 1, Applied: 2, Server: "n1.1"},
+		`{"mode":3,"node":"n1","lease":1}`:        removeRequest{Mode: removeRevoke, Node: "n1", Lease: 1},
+	} {
+		if got, err := json.Marshal(v); err != nil || string(got) != want {
+			t.Errorf("got %s, %v, want %s", got, err, want)
+		}
+	}
+}
+
+// rejection returns the leader's reason to reject a proposal of another node, or "" if it accepts the proposal.
+func rejection(t *testing.T, n *running, p *proposal) string {
+	t.Helper()
+	responses, err := n.leader.handlePropose(t.Context(), other, []*proposal{p})
+	if err != nil || (responses[0].Status == statusRejected) != (responses[0].Reason != "") {
+		t.Fatalf("%+v, %v", responses, err)
+	}
+	return responses[0].Reason
+}
+
+func TestLeaderRejectsInvalidProposals(t *testing.T) {
+	n := start(t, Config{})
+	one := newProposal(&placement.RemoveKey{ID: "k"}).Commands
+	for name, p := range map[string]*proposal{
+		"form":                   newProposal(&placement.Form{Generation: 1}),
+		"recover":                newProposal(&placement.Recover{Generation: 1}),
+		"nested request":         newProposal(&placement.Request{Lease: 1, Counter: 1}),
+		"unknown command":        {Kind: proposeCommands, Commands: []byte{250, 0, 0, 0}},
+		"no command":             newProposal(),
+		"barrier with a command": {Kind: proposeBarrier, Commands: one},
+		"unknown kind":           {Kind: 9},
+		"short app ID":           {Kind: proposePlace, App: app[:31]},
+		"long region":            {Kind: proposeCreate, App: app[:], Region: strings.Repeat("x", placement.MaxRegion+1)},
+		"too long":               {Kind: proposeCommands, Commands: bytes.Repeat(one, maxCommandBytes/len(one)+1)},
+	} {
+		if rejection(t, n, p) == "" {
+			t.Errorf("%s: accepted", name)
+		}
+	}
+	for _, batch := range [][]*proposal{{nil}, slices.Repeat(sampleProposals(), 1000)} {
+		if _, err := n.leader.handlePropose(t.Context(), other, batch); err == nil {
+			t.Errorf("invalid batch of %d proposals: accepted", len(batch))
+		}
+	}
+}
+
+func TestOthersInABatchAreNotRefused(t *testing.T) {
+	n := start(t, Config{})
+	unknown := &proposal{Kind: proposeCommands, Commands: []byte{200, 0, 0, 0}}
+	valid := newProposal(&placement.RemoveKey{ID: "k"})
+	got, err := n.leader.handlePropose(t.Context(), other, []*proposal{valid, unknown, valid})
+	if err != nil || got[0].Status != statusDone || got[1].Status != statusRejected || got[2].Status != statusDone {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// Every proposal that the leader accepts must yield an entry that the table can apply.
+func FuzzProposal(f *testing.F) {
+	for _, p := range sampleProposals() {
+		f.Add(uint8(p.Kind), p.App, p.Commands, p.Request.Counter)
+	}
+	f.Fuzz(func(t *testing.T, kind uint8, app, commands []byte, counter uint64) {
+		l := &Leader{table: placement.New()}
+		p := &proposal{Kind: proposalKind(kind), App: app, Commands: commands, Request: placement.Request{Counter: counter}}
+		if l.validate(other, p) != nil || l.checkLimits(p) != nil {
+			return
+		}
+		var b batch
+		var resp response
+		b.add(p, &resp)
+		results, err := l.table.Apply(1, b.entries[0].data, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if b.respond(results); !resp.matches(p) {
+			t.Fatalf("response %+v does not match %+v", resp, p)
+		}
+	})
+}
+
+func TestRequestsHaveEntriesOfTheirOwn(t *testing.T) {
+	plain, lease := newProposal(&placement.Drain{}), newProposal(&placement.OpenLease{NodeID: "n1"})
+	proposals := []*proposal{sampleProposals()[1], lease, plain, plain, lease}
+	responses := make([]response, len(proposals))
+	var b batch
+	for i, p := range proposals {
+		b.add(p, &responses[i])
+	}
+	if len(b.entries) != 3 {
+		t.Fatalf("got %d entries, want one for the request and one per lease", len(b.entries))
+	}
+	var results []placement.Result
+	for _, e := range b.entries {
+		cmds, err := placement.DecodeEntry(e.data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, cmd := range cmds {
+			results = append(results, placement.Result{Outcome: placement.Done, Gen: wire.Gen(cmd.Kind())})
+		}
+	}
+	b.respond(results)
+	belongs := func(r placement.Result, cmd placement.Command) bool { return r.Gen == wire.Gen(cmd.Kind()) }
+	for i, p := range proposals {
+		if !slices.EqualFunc(responses[i].Results, p.decoded, belongs) {
+			t.Errorf("proposal %d has the results %+v", i, responses[i].Results)
+		}
+	}
+}
+
+// Proposals that queue up behind a flush share batches, except one whose context ends first.
+func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var flushed [][]response
+		b := &batcher{slots: 1, maxBytes: 2 * proposalOverhead, flush: func(batch []*proposal) (out []response, _ error) {
+			time.Sleep(time.Second)
+			for _, p := range batch {
+				out = append(out, response{Index: uint64(p.Room)})
+			}
+			flushed = append(flushed, out)
+			return out, nil
+		}}
+		var callers sync.WaitGroup
+		for i, timeout := range []time.Duration{time.Millisecond, time.Hour, time.Millisecond, time.Hour, time.Hour} {
+			callers.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				got, err := b.do(ctx, &proposal{Room: wire.RoomID(i)})
+				if errors.Is(err, errWithdrawn) != (i == 2) || err == nil && got[0].Index != uint64(i) {
+					t.Errorf("caller %d got %+v, %v", i, got, err)
+				}
+			})
+			synctest.Wait()
+		}
+		callers.Wait()
+		if want := [][]response{{{Index: 0}}, {{Index: 1}, {Index: 3}}, {{Index: 4}}}; !reflect.DeepEqual(flushed, want) {
+			t.Errorf("flushed %+v, want %+v", flushed, want)
+		}
+	})
+}
+
+// TestWindowKeepsCountersNear: none is given that would make the table forget one under way.
+func TestWindowKeepsCountersNear(t *testing.T) {
+	var w requestWindow
+	ctx := t.Context()
+	first, err := w.acquire(ctx)
+	if err != nil || first != 1 {
+		t.Fatal(first, err)
+	}
+	for i := range windowSize - 1 {
+		c, err := w.acquire(ctx)
+		if err != nil || c != uint64(i)+2 {
+			t.Fatal(c, err)
+		}
+		w.release(c)
+	}
+	next := make(chan uint64)
+	go func() {
+		c, _ := w.acquire(ctx)
+		next <- c
+	}()
+	select {
+	case c := <-next:
+		t.Fatalf("counter %d while 1 is under way", c)
+	default:
+	}
+	w.release(first)
+	if c := <-next; c != windowSize+1 {
+		t.Fatalf("counter %d", c)
+	}
+	if windowSize >= placement.MaxRequests {
+		t.Error("the table remembers fewer")
+	}
+}

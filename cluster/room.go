@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// bulkSize is the number of commands per proposal in bulk changes. It limits the delay for other proposals.
+const bulkSize = 1000
+
+// Place returns the row of a room on a live backend. An unknown room gets a tentative row, and a free row gets a new backend and epoch.
+// It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
+func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
+	place := &proposal{Kind: proposePlace, App: r.App[:], Room: r.Room, Region: r.Region, Avoid: r.Avoid}
+	for range maxConflicts {
+		if row, ok := p.table.Lookup(r.App, r.Room); ok && !row.Free {
+			return row, nil
+		}
+		if _, err := p.submit(ctx, place); err != nil {
+			return placement.Row{}, fmt.Errorf("place room %s: %w", r.Room, err)
+		}
+	}
+	return placement.Row{}, fmt.Errorf("place room %s: %w", r.Room, placement.ErrStale)
+}
+
+// Remove deletes a pending, tentative or free row, if it exists. It returns placement.ErrStale if the row is firm or has another epoch.
+func (p *Proposer) Remove(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+	return wrapf(outcomeError(p.commit(ctx, &placement.Remove{App: app, Room: room, Epoch: epoch})), "remove room %s", room)
+}
+
+// Release deletes the row of a room that its backend has released. It returns placement.ErrStale if the row has another epoch.
+func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
+}
+
+// Untaint records that the named backend has dropped its stale copy of a room.
+func (p *Proposer) Untaint(ctx context.Context, app wire.AppID, room wire.RoomID, backendName string) error {
+	if row, ok := p.table.Lookup(app, room); !ok || row.Taint != backendName {
+		return nil
+	}
+	// A late duplicate could clear a newer taint.
+	_, err := p.commitOnce(ctx, &placement.Untaint{App: app, Room: room, BackendName: backendName})
+	return wrapf(err, "untaint room %s", room)
+}
+
+// removeRows removes the rows that match.
+func (p *Proposer) removeRows(ctx context.Context, match func(*placement.Room) bool) error {
+	var cmds []placement.Command
+	flush := func() error {
+		resp, err := p.submit(ctx, newProposal(cmds...))
+		p.rowsSwept.Add(countDone(resp.Results))
+		cmds = nil
+		return err
+	}
+	for row := range p.table.All() {
+		if match(&row) {
+			cmds = append(cmds, &placement.Remove{App: row.App, Room: row.Room, Epoch: row.Epoch})
+		}
+		if len(cmds) == bulkSize {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+	}
+	if len(cmds) == 0 {
+		return nil
+	}
+	return flush()
+}
