@@ -66,7 +66,7 @@ var rooms = []room{
 	},
 	{
 		"cluster",
-		[]string{"cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
+		[]string{"cluster/loglimit", "cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
 		"agreement never sees a client's frame: control plane and data plane meet in the table alone",
 	},
 	{
@@ -80,18 +80,22 @@ var rooms = []room{
 		"the port between nodes carries bytes for others and understands none of them",
 	},
 	{
+		"cluster/loglimit", nil,
+		"the parts of a cluster limit repeated log lines by one rule",
+	},
+	{
 		"cluster/rpc",
-		[]string{"cluster/nodeport", "panics"},
+		[]string{"cluster/loglimit", "cluster/nodeport", "panics"},
 		"the meaning of a call belongs to its handler",
 	},
 	{
 		"cluster/gossip",
-		[]string{"cluster/nodeport", "cluster/trust", "wire"},
+		[]string{"cluster/loglimit", "cluster/nodeport", "cluster/trust", "wire"},
 		"gossip is hints: it must not be able to change the table",
 	},
 	{
 		"cluster/consensus",
-		[]string{"osfile", "placement", "wire"},
+		[]string{"cluster/loglimit", "osfile", "placement", "wire"},
 		"raft applies entries to the table; who proposes what, and over which connection, is handed in",
 	},
 	{

@@ -221,9 +221,7 @@ func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = ErrPanicked
-			c.server.panicLog.Do(func() {
-				c.server.log.Error("rpc: handler panicked", "peer", c.peer.NodeID, "method", handler.name, panics.Attr(v))
-			})
+			c.server.log.Error("rpc: handler panicked", "peer", c.peer.NodeID, "method", handler.name, panics.Attr(v))
 		}
 	}()
 	return handler.run(ctx, c.peer, body)

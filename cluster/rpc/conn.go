@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/time/rate"
 
+	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
@@ -62,13 +62,12 @@ func http2Settings() (*http.Protocols, *http.HTTP2Config) {
 // Server serves the calls of other nodes.
 type Server struct {
 	handlers map[string]Handler
-	log      *slog.Logger
-	panicLog rate.Sometimes
+	log      *loglimit.Logger
 }
 
 // NewServer returns a server for the given handlers. If two have the same method name, the later one wins.
 func NewServer(log *slog.Logger, handlers ...Handler) *Server {
-	s := &Server{handlers: make(map[string]Handler), log: log, panicLog: rate.Sometimes{Interval: 10 * time.Second}}
+	s := &Server{handlers: make(map[string]Handler), log: loglimit.New(log, loglimit.Interval)}
 	for _, h := range handlers {
 		s.handlers[h.name] = h
 	}

@@ -1,0 +1,70 @@
+// Package loglimit keeps repeated log lines from flooding the log. It writes one line of each kind per interval and counts the rest.
+// It never delays a line and starts no goroutines.
+package loglimit
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Interval is the usual time between two lines of one kind.
+const Interval = 10 * time.Second
+
+// maxKinds bounds memory if a peer can influence the kinds.
+const maxKinds = 256
+
+// Logger is a rate-limited logger. It is safe for concurrent use.
+type Logger struct {
+	log      *slog.Logger
+	interval time.Duration
+
+	mu    sync.Mutex
+	kinds map[string]history
+}
+
+type history struct {
+	next       time.Time
+	suppressed int
+}
+
+// New returns a Logger that writes to log.
+func New(log *slog.Logger, interval time.Duration) *Logger {
+	return &Logger{log: log, interval: interval, kinds: make(map[string]history)}
+}
+
+// Warn logs a warning whose kind is its message.
+func (l *Logger) Warn(msg string, args ...any) { l.Log(slog.LevelWarn, msg, msg, args...) }
+
+// Error logs an error whose kind is its message.
+func (l *Logger) Error(msg string, args ...any) { l.Log(slog.LevelError, msg, msg, args...) }
+
+// Log writes a line unless one of the same kind was written recently. The attribute "suppressed" counts the lines skipped before it.
+func (l *Logger) Log(level slog.Level, kind, msg string, args ...any) {
+	suppressed, ok := l.allow(kind)
+	if !ok {
+		return
+	}
+	if suppressed > 0 {
+		args = append(slices.Clip(args), "suppressed", suppressed)
+	}
+	l.log.Log(context.Background(), level, msg, args...)
+}
+
+func (l *Logger) allow(kind string) (suppressed int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	h, now := l.kinds[kind], time.Now()
+	if now.Before(h.next) {
+		h.suppressed++
+		l.kinds[kind] = h
+		return 0, false
+	}
+	if len(l.kinds) >= maxKinds {
+		clear(l.kinds)
+	}
+	l.kinds[kind] = history{next: now.Add(l.interval)}
+	return h.suppressed, true
+}
