@@ -32,7 +32,7 @@ BENCH    ?= echo
 # Packages whose statements must be covered to the percentage that test/gate asks for.
 COVERED := wire placement auth
 
-.PHONY: help build fmt lint test js unit node compat compat-clustered browser transports cluster faults cover fuzz gate npm tools bench bench-docs bench-peers soak soak-messages demo release packages terraform-modules terraform-test clean
+.PHONY: help build fmt lint test js unit node compat compat-clustered browser transports cluster faults cover fuzz gate npm tools build-bench bench bench-docs bench-peers soak soak-messages demo release packages terraform-modules terraform-test clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -42,7 +42,7 @@ BIN ?= bin
 build: ## the binary, as bin/trunkline
 	CGO_ENABLED=0 go build -trimpath -ldflags "$(STAMPS)" -o $(BIN)/ ./cmd/trunkline
 
-demo: ## a small world with two deaths to watch
+demo: ## crash a backend and a node of a small cluster, and count every message
 	go run ./cmd/trunkline demo
 
 fmt: $(GOFUMPT) ## format the tree
@@ -129,23 +129,27 @@ endef
 
 # ---------------------------------------------------------------- what is run by hand
 
-bench: build ## measure: make bench BENCH="echo --conns 100"
-	bin/trunkline bench $(BENCH)
+build-bench: build ## the load generator, as bin/trunkline-bench
+	CGO_ENABLED=0 go build -trimpath -o $(BIN)/ ./cmd/trunkline-bench
 
-bench-docs: build ## measure the tables of docs/performance.md, in 10 minutes: run it on a quiet machine
+bench: build-bench ## run one benchmark: make bench BENCH="echo --conns 100"
+	bin/trunkline-bench $(BENCH)
+
+bench-docs: build-bench ## run the benchmarks of docs/performance.md; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
-	bin/trunkline bench transports
-	bin/trunkline bench echo --native --window 8 --nodes 2
-	bin/trunkline bench echo --native --window 8 --nodes 2 --size 1024
-	bin/trunkline bench isolation --rounds 6
+	bin/trunkline-bench transports
+	bin/trunkline-bench idle --native --transport ws,wss,tcp,tls,quic,webtransport,udp-datagrams --rounds 1
+	bin/trunkline-bench echo --native --window 8 --nodes 2
+	bin/trunkline-bench echo --native --window 8 --nodes 2 --size 1024
+	bin/trunkline-bench isolation --rounds 6
 
-bench-peers: build ## the same beside HAProxy and nginx (installs Debian's packages)
+bench-peers: build-bench ## the same beside HAProxy and nginx (installs Debian's packages)
 	@missing=; for peer in haproxy nginx; do command -v $$peer >/dev/null || missing="$$missing $$peer"; done; \
 	if [ -n "$$missing" ]; then \
 	  if [ "$$(id -u)" = 0 ]; then apt-get install -y --no-install-recommends $$missing; \
 	  else sudo apt-get install -y --no-install-recommends $$missing; fi; \
 	fi
-	bin/trunkline bench $(BENCH) --peers
+	bin/trunkline-bench $(BENCH) --peers
 
 soak: npm ## the compatibility suite and every story of test/cluster and test/faults SOAK (20) times over, stories longer and each with another seed
 	TRUNKLINE_RACE=1 go test -count=$(SOAK) -timeout 0 ./test/compat/...

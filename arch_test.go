@@ -205,13 +205,13 @@ var rooms = []room{
 		"starting and ending processes knows nothing of what they do",
 	},
 	{
-		"cmd/trunkline/bench",
-		[]string{"cluster", "cluster/trust", "process", "pipe", "placement", "sdk", "wire", "wire/hathora"},
-		"a program of its own that measures from outside, like any other client; its backend does I/O as the SDK does, and creates and the table, which have no port of their own, are measured in its processes",
+		"cmd/trunkline-bench",
+		[]string{"pipe", "process", "sdk", "wire", "wire/hathora"},
+		"the load generator measures nodes from outside, so it needs only the public protocols",
 	},
 	{
 		"cmd/trunkline/demo",
-		[]string{"process", "sdk", "wire"},
+		[]string{"process", "sdk"},
 		"a program of its own on the public packages; the demo must not know more than a user does",
 	},
 	{
@@ -230,13 +230,13 @@ type guest struct {
 }
 
 var guests = []guest{
-	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "test"}, "system calls belong to the pipes, locks of files and the measuring of processes"},
-	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "cmd/trunkline", "test"}, "tunnel and sdk stay at the standard library and gobwas/ws"},
+	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "system calls belong to the pipes, locks of files and the measuring of processes"},
+	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "tunnel and sdk stay at the standard library and gobwas/ws"},
 	{"golang.org/x/time", []string{"auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rates are limited where strangers connect and where issuers are asked for keys"},
-	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline/bench", "test"}, "WebSocket is spoken to clients, by sdk clients and by what measures them"},
-	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline/bench"}, "QUIC is spoken to clients, by sdk clients and by what measures them"},
-	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline/bench"}, "WebTransport is spoken to browsers, and by what measures them"},
-	{"github.com/pion/dtls/v4", []string{"edge/udpport", "cmd/trunkline/bench"}, "DTLS is for native clients without QUIC, and for what measures them"},
+	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline-bench", "test"}, "WebSocket is spoken to clients, by sdk clients and by what measures them"},
+	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline-bench"}, "QUIC is spoken to clients, by sdk clients and by what measures them"},
+	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline-bench"}, "WebTransport is spoken to browsers, and by what measures them"},
+	{"github.com/pion/dtls/v4", []string{"edge/udpport", "cmd/trunkline-bench"}, "DTLS is for native clients without QUIC, and for what measures them"},
 	{"github.com/pion/logging", []string{"edge/udpport"}, "what pion/dtls logs through; it is discarded"},
 	{"github.com/gobwas/httphead", []string{"edge/client"}, "part of gobwas/ws"},
 	{"github.com/gobwas/pool", []string{"edge/client"}, "part of gobwas/ws"},
@@ -244,7 +244,7 @@ var guests = []guest{
 	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "tokens are made and checked in one place"},
 	{"go.etcd.io/bbolt", []string{"auth/logins"}, "the login store alone keeps records; the table is a journal"},
 	{"github.com/prometheus/client_golang", []string{"admin", "cmd/trunkline"}, "packages keep plain counters"},
-	{"github.com/alecthomas/kong", []string{"cmd/trunkline"}, "flags are parsed at assembly; packages get plain fields"},
+	{"github.com/alecthomas/kong", []string{"cmd/trunkline", "cmd/trunkline-bench"}, "flags are parsed at assembly; packages get plain fields"},
 	{"go.yaml.in/yaml/v3", []string{"cmd/trunkline"}, "configuration files are read at assembly"},
 	{"github.com/hashicorp/raft", []string{"cluster"}, "agreement is one package's business"},
 	{"github.com/hashicorp/memberlist", []string{"cluster"}, "membership likewise"},
@@ -256,7 +256,7 @@ var guests = []guest{
 	{"golang.org/x/net", []string{"cmd/trunkline", "dns"}, "netutil bounds the connections of the plain HTTP port and of DNS"},
 	{"github.com/miekg/dns", []string{"dns"}, "DNS is spoken in one place"},
 	{"github.com/oschwald/maxminddb-golang/v2", []string{"dns"}, "where networks are matters to DNS alone"},
-	{"github.com/HdrHistogram/hdrhistogram-go", []string{"cmd/trunkline/bench", "cmd/trunkline/demo"}, "percentiles are for what measures"},
+	{"github.com/HdrHistogram/hdrhistogram-go", []string{"cmd/trunkline-bench"}, "percentiles are for what measures"},
 }
 
 // Guests of tests: any _test.go file may import them.

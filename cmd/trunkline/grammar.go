@@ -3,14 +3,13 @@ package main
 import (
 	"context"
 
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/bench"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/demo"
 )
 
 // grammar is the whole command line.
 type grammar struct {
 	Dev   devCommand   `cmd:"" help:"Run one node in memory on this machine, for development."`
-	Demo  demoCommand  `cmd:"" passthrough:"" help:"Run a small cluster, kill a backend and a node, and check every message."`
+	Demo  demoCommand  `cmd:"" help:"Run a small cluster, kill a backend and a node, and check every message."`
 	Serve serveCommand `cmd:"" help:"Run a node."`
 
 	Keygen keygenCommand `cmd:"" help:"Create the key file of a cluster."`
@@ -35,7 +34,6 @@ type grammar struct {
 	Snapshot    snapshotCommand    `cmd:"" help:"Save, restore and inspect the table." group:"A cluster:"`
 	Recover     recoverCommand     `cmd:"" help:"Make a stopped voter the only one, after the others are lost for good." group:"A cluster:"`
 
-	Bench      benchCommand      `cmd:"" passthrough:"" help:"Run benchmarks." group:"Tools:"`
 	Config     configCommand     `cmd:"" help:"Check a configuration." group:"Tools:"`
 	Completion completionCommand `cmd:"" help:"Print a completion script for a shell." group:"Tools:"`
 	Man        manCommand        `cmd:"" hidden:"" help:"Print the manual page."`
@@ -43,23 +41,12 @@ type grammar struct {
 }
 
 type demoCommand struct {
-	Args []string `arg:"" optional:""`
+	demo.Options
 }
 
 // Run runs the demonstration.
 func (c *demoCommand) Run(ctx context.Context, w *world) error {
 	ctx, cancel := w.untilSignal(ctx)
 	defer cancel()
-	return demo.Run(ctx, c.Args, w.stdout)
-}
-
-type benchCommand struct {
-	Args []string `arg:"" optional:""`
-}
-
-// Run runs a benchmark.
-func (c *benchCommand) Run(ctx context.Context, w *world) error {
-	ctx, cancel := w.untilSignal(ctx)
-	defer cancel()
-	return bench.Run(ctx, c.Args, w.stdout)
+	return demo.Run(ctx, c.Options, w.stdout)
 }

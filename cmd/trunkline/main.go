@@ -12,9 +12,6 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
-
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/bench"
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/demo"
 )
 
 // Exit statuses.
@@ -67,7 +64,7 @@ func notify(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
-	case "dev", "demo", "bench", "connect":
+	case "dev", "demo", "connect":
 		if !signal.Ignored(syscall.SIGHUP) { // nohup
 			signal.Notify(signals, syscall.SIGHUP)
 		}
@@ -140,9 +137,6 @@ func report(w *world, err error) int {
 	var m misuse
 	if errors.As(err, &m) {
 		_, _ = fmt.Fprintln(w.stderr, "`trunkline --help` lists the commands, `trunkline COMMAND --help` its flags.")
-		return exitMisuse
-	}
-	if errors.Is(err, bench.ErrUsage) || errors.Is(err, demo.ErrUsage) {
 		return exitMisuse
 	}
 	return exitFailed

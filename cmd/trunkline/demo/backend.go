@@ -2,58 +2,98 @@ package demo
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io"
-	"os"
-	"strings"
-	"sync"
+	"log/slog"
+	"net"
+	"slices"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// secretVariable hands a backend its app secret: a command line is visible to every user of the machine.
-const secretVariable = "DEMO_SECRET"
+// backend replies to each message with the message and its own name.
+type backend struct {
+	*sdk.Backend
+	name string
+	node atomic.Int64 // index of the node that holds the tunnel
+	// crash closes the backend's sockets without a goodbye, as the kernel does for a killed process.
+	crash context.CancelFunc
+}
 
-// runBackend is one backend process: it answers every message with its own name and where it is attached. Nothing in it is
-// about failure.
-func runBackend(ctx context.Context, args []string, stdout io.Writer) error {
-	f := flag.NewFlagSet("child-backend", flag.ContinueOnError)
-	tunnel := f.String("tunnel", "", "host:port of every node, with commas between, the nearest first")
-	name := f.String("name", "", "name of this backend")
-	if err := f.Parse(args); err != nil {
-		return fmt.Errorf("%w: %w", ErrUsage, err)
+func (d *demo) startBackends(ctx context.Context) error {
+	for i, name := range []string{"alpha", "beta"} {
+		b := &backend{name: name}
+		if err := d.startBackend(ctx, b, i); err != nil {
+			return fmt.Errorf("start backend %s: %w", name, err)
+		}
+		d.backends = append(d.backends, b)
+		d.printf("backend %s is attached to node-%d", name, b.node.Load()+1)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		process.WaitForParent(ctx)
-		cancel()
-	}()
-	var node atomic.Value
-	node.Store("")
-	ready := sync.OnceFunc(func() { fmt.Fprintln(stdout, node.Load()) })
-	b, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: strings.Split(*tunnel, ","), InOrder: true,
-		Secret: sdk.Secret(os.Getenv(secretVariable)), BackendName: *name, Plain: true,
-		OnAttached: func(addr string) {
-			node.Store(addr)
-			ready()
-		},
+	return nil
+}
+
+func (d *demo) startBackend(ctx context.Context, b *backend, firstNode int) (err error) {
+	// Canceling Backend.Run would be a clean shutdown. A crash stops the backend's relays instead.
+	var alive context.Context
+	alive, b.crash = context.WithCancel(ctx)
+	addrs := make([]string, nodeCount)
+	for i, n := range d.nodes {
+		if addrs[i], err = d.startRelay(alive, n.Tunnel); err != nil {
+			return err
+		}
+	}
+	b.node.Store(-1)
+	b.Backend, err = sdk.NewBackend(sdk.BackendConfig{
+		Addrs:       slices.Concat(addrs[firstNode:], addrs[:firstNode]),
+		InOrder:     true,
+		Plain:       true,
+		Secret:      sdk.Secret(d.secret),
+		BackendName: b.name,
+		OnAttached:  func(addr string) { b.node.Store(int64(slices.Index(addrs, addr))) },
+		Log:         slog.New(slog.DiscardHandler),
 	}, sdk.Handlers{
 		Message: func(_ *sdk.Room, from *sdk.Session, data []byte) {
-			m, err := parseMessage(data)
-			if err != nil {
-				return // the sender will miss an answer, and the ledger shows it
-			}
-			m.backend, m.node = *name, node.Load().(string)
-			_ = from.Send(m.append(nil)) // fails when the session or the tunnel has gone: as above
+			d.countHandled(data)
+			_ = from.Send(fmt.Appendf(nil, "%s %s", data, b.name)) // the client counts lost replies
+		},
+		Gone: func(room *sdk.Room) {
+			d.fail(fmt.Errorf("room %v left the running backend %s", room.ID(), b.name))
 		},
 	})
 	if err != nil {
 		return err
 	}
-	return b.Run(ctx)
+	d.goroutines.Go(func() { d.fail(b.Run(ctx)) })
+	return d.waitFor(ctx, func() bool { return b.node.Load() >= 0 })
+}
+
+// startRelay forwards TCP connections to target until ctx is canceled. It returns its listen address.
+func (d *demo) startRelay(ctx context.Context, target string) (string, error) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	context.AfterFunc(ctx, func() { ln.Close() })
+	forward := func(to, from net.Conn) {
+		defer to.Close()
+		defer context.AfterFunc(ctx, func() { from.Close() })()
+		io.Copy(to, from)
+	}
+	d.goroutines.Go(func() {
+		for {
+			in, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			out, err := net.Dial("tcp", target)
+			if err != nil {
+				in.Close()
+				continue
+			}
+			d.goroutines.Go(func() { forward(in, out) })
+			d.goroutines.Go(func() { forward(out, in) })
+		}
+	})
+	return ln.Addr().String(), nil
 }

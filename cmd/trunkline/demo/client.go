@@ -4,107 +4,148 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// client is one SDK client of one room.
+// client holds the counters of one SDK client. Its messages are numbered from 1.
 type client struct {
-	sdk    *sdk.Client
-	w      *world
-	number int
-	room   int
-	home   int // index of the node that it tries first
-	// leaving is closed when the demo itself ends the connection.
-	leaving <-chan struct{}
+	id          int
+	addr        string // the node that the client is connected to
+	nodeKilled  bool   // the next disconnect is expected
+	gapReported bool
+
+	sent      int
+	replies   int    // without repeated replies
+	handled   int    // messages that a backend has handled, in order
+	repeated  int    // messages that were handled a second time
+	lastReply int    // highest message number in any reply
+	backend   string // sender of the latest reply
+	previous  int    // message number in the latest reply
 }
 
-// newClients makes the clients; runClients connects them.
-func (w *world) newClients(tokens []string) error {
-	w.ledger = newLedger(len(tokens), w.rooms)
-	w.moves = make(chan move, 2*len(w.rooms)) // one per room and death
-	w.failed = make(chan error, len(tokens))
-	w.clients = make([]*client, len(tokens))
-	for i, token := range tokens {
-		c := &client{w: w, number: i, room: i % len(w.rooms)}
-		c.home = (c.room + i/len(w.rooms)) % len(w.nodes) // those of one room are at different nodes
-		var err error
-		c.sdk, err = sdk.NewClient(sdk.ClientConfig{
-			Addrs: w.addresses(c.home, i%2 == 1, (*node).url), InOrder: true,
-			App: w.app, Room: w.rooms[c.room], Token: token,
-			OnConnected:    func(s sdk.Connected) { w.ledger.connected(i, w.names[s.Addr], w.now()) },
-			OnDisconnected: c.disconnected,
-			OnGap:          func(sdk.Gap) { w.ledger.gap(i) },
-			OnMessage:      c.take,
-			Log:            slog.New(slog.DiscardHandler), // the summary reports problems
-		})
-		if err != nil {
-			return err
-		}
-		w.clients[i] = c
+// countHandled records that a backend has handled a message of the form "CLIENT NUMBER".
+func (d *demo) countHandled(data []byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var id, number int
+	if _, err := fmt.Sscan(string(data), &id, &number); err != nil || id < 0 || id >= len(d.clients) {
+		return // sent by a client outside the demo
 	}
+	switch c := d.clients[id]; {
+	case number <= c.handled:
+		c.repeated++
+	case number == c.handled+1:
+		c.handled++
+	default:
+		d.fail(fmt.Errorf("message %d of client %d was lost", c.handled+1, id))
+	}
+}
+
+// countReply counts a reply of the form "CLIENT NUMBER BACKEND". Each backend must reply in order,
+// but a room's next backend may repeat messages that the previous one had not acknowledged.
+func (c *client) countReply(data []byte) error {
+	var id, number int
+	var backend string
+	if _, err := fmt.Sscan(string(data), &id, &number, &backend); err != nil || id != c.id || number > c.sent {
+		return fmt.Errorf("client %d received unexpected reply %q", c.id, data)
+	}
+	switch {
+	case backend == c.backend && number <= c.previous:
+		return fmt.Errorf("client %d received reply %d after reply %d", c.id, number, c.previous)
+	case number > c.lastReply:
+		c.replies++
+		c.lastReply = number
+	}
+	c.backend, c.previous = backend, number
 	return nil
 }
 
-// runClients keeps all clients connected, and sending until stopSending is closed. It returns when ctx has ended and
-// they have.
-func (w *world) runClients(ctx context.Context, stopSending <-chan struct{}) {
-	var all sync.WaitGroup
-	for _, c := range w.clients {
-		c.leaving = ctx.Done()
-	}
-	for _, c := range w.clients {
-		all.Go(func() {
-			if err := c.sdk.Run(ctx); err != nil && ctx.Err() == nil {
-				w.failed <- fmt.Errorf("client %d: %w", c.number, err)
+func (d *demo) startClients(ctx context.Context) error {
+	api := sdk.API{URL: "http://" + d.nodes[0].Client, App: d.app()}
+	var rooms []string
+	for id := range d.Clients {
+		token, err := api.LoginAnonymous(ctx)
+		if err != nil {
+			return err
+		}
+		if id < d.Rooms {
+			room, err := api.Create(ctx, token, nil)
+			if err != nil {
+				return err
 			}
-		})
-		all.Go(func() { c.chat(stopSending) })
-	}
-	all.Wait()
-}
-
-// chat sends messages at the demo's rate. Clients begin one after the other.
-func (c *client) chat(stop <-chan struct{}) {
-	every := time.Duration(float64(time.Second) / c.w.o.Rate)
-	t := time.NewTimer(every * time.Duration(c.number) / time.Duration(len(c.w.clients)))
-	defer t.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-t.C:
+			rooms = append(rooms, room)
 		}
-		t.Reset(every)
-		m := message{room: c.room, client: c.number, number: c.w.ledger.send(c.number, c.w.now())}
-		if err := c.sdk.Send(m.append(nil)); err != nil {
-			c.w.failed <- fmt.Errorf("client %d: send: %w", c.number, err)
-			return
+		if err := d.startClient(ctx, id, sdk.ClientConfig{App: d.app(), Room: rooms[id%d.Rooms], Token: token}); err != nil {
+			return err
 		}
 	}
+	if err := d.waitForClients(ctx, func(c *client) bool { return c.replies > 0 }); err != nil {
+		return fmt.Errorf("wait for the first replies: %w", err)
+	}
+	d.printf("%d clients in %d rooms are each sending %v messages per second", d.Clients, d.Rooms, d.Rate)
+	d.status = time.Tick(time.Second)
+	return nil
 }
 
-// take enters an answer; one that belongs to another client or room counts as strange.
-func (c *client) take(data []byte) {
-	m, err := parseMessage(data)
-	if err != nil || m.room != c.room {
-		m.client = -1
+func (d *demo) startClient(ctx context.Context, id int, cfg sdk.ClientConfig) error {
+	c := &client{id: id}
+	d.locked(func() { d.clients = append(d.clients, c) })
+	for i := range nodeCount {
+		cfg.Addrs = append(cfg.Addrs, "ws://"+d.nodes[(id+i)%nodeCount].Client)
 	}
-	m.node = c.w.names[m.node]
-	if m, moved := c.w.ledger.answer(c.number, m, c.w.now()); moved {
-		c.w.moves <- m
-	}
-}
-
-func (c *client) disconnected(err error) {
-	select {
-	case <-c.leaving:
-	default:
-		if c.w.ledger.disconnected(c.number) {
-			return // its node was killed
+	cfg.InOrder = true
+	cfg.Log = slog.New(slog.DiscardHandler)
+	cfg.OnConnected = func(to sdk.Connected) { d.locked(func() { c.addr = to.Addr }) }
+	cfg.OnGap = func(sdk.Gap) { d.locked(func() { c.gapReported = true }) }
+	cfg.OnMessage = func(data []byte) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if err := c.countReply(data); err != nil {
+			d.fail(err)
 		}
-		c.w.say("client %-8d DISCONNECTED: %v", c.number, err)
+	}
+	cfg.OnDisconnected = func(err error) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if !c.nodeKilled {
+			d.fail(fmt.Errorf("client %d was disconnected from a running node: %w", id, err))
+		}
+		c.nodeKilled = false
+	}
+	conn, err := sdk.NewClient(cfg)
+	if err != nil {
+		return err
+	}
+	d.goroutines.Go(func() { d.fail(conn.Run(ctx)) })
+	d.goroutines.Go(func() { d.fail(d.sendMessages(ctx, c, conn)) })
+	return nil
+}
+
+func (d *demo) sendMessages(ctx context.Context, c *client, conn *sdk.Client) (err error) {
+	for tick := time.Tick(time.Duration(float64(time.Second) / d.Rate)); err == nil && ctx.Err() == nil; <-tick {
+		d.mu.Lock()
+		if !d.stopped {
+			c.sent++
+			err = conn.Send(fmt.Appendf(nil, "%d %d", c.id, c.sent))
+		}
+		d.mu.Unlock()
+	}
+	return err
+}
+
+func (d *demo) locked(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f()
+}
+
+// eachClient calls f for each client with d.mu held.
+func (d *demo) eachClient(f func(*client)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.clients {
+		f(c)
 	}
 }

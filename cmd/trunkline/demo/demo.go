@@ -1,22 +1,18 @@
-// Package demo runs a small world with two deaths in it and checks every message: a cluster of three nodes, two backends
-// attached to two of them, and clients of a few rooms at all three, each a program that knows nothing of failure. One
-// backend is killed with SIGKILL; its rooms must answer from the other, and no client may be disconnected. Then the node
-// is killed that holds the other's tunnel; its clients must go on at other nodes and the backend must attach to another
-// one, by themselves, its rooms must stay with it, and no other client may be disconnected.
+// Package demo implements `trunkline demo`. It starts three nodes, two backends and some clients
+// that count every message. It then crashes a backend, kills a node and checks the counts.
 //
-// It is a program on package sdk. It listens on free ports of 127.0.0.1, writes to a temporary folder only, and
-// refuses to leave anything behind: processes and folder are gone when Run returns.
-//
-// Goroutines: Run waits for the clients' and for the process.Group, which owns the processes.
+// The nodes are `trunkline dev` processes on loopback. The backends and clients run in this
+// process and use only the public SDK. Run stops all goroutines and processes before it returns.
 package demo
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
-	"net/http"
+	"math"
 	"os"
 	"sync"
 	"time"
@@ -24,123 +20,215 @@ import (
 	"github.com/trunkline-edge/trunkline/process"
 )
 
-var (
-	// ErrUsage is wrapped by errors about the command line itself; the program then ends with status 2.
-	ErrUsage = errors.New("demo: misused")
-	// ErrDisconnected says that a client lost its connection, which is what Trunkline promises not to happen.
-	ErrDisconnected = errors.New("demo: a client was disconnected though its node lived")
-	// ErrUnrecovered says that a room of the killed backend did not answer again.
-	ErrUnrecovered = errors.New("demo: a room of the killed backend did not answer again")
-	// ErrUnanswered says that a client of the killed node was not answered at another one.
-	ErrUnanswered = errors.New("demo: a client of the killed node did not come back")
-	// ErrNotResumed says that a room did not go on in its backend when the node between had died.
-	ErrNotResumed = errors.New("demo: a room did not go on where it was when its node had died")
-	// ErrDisorder says that an answer came twice, late or to the wrong client.
-	ErrDisorder = errors.New("demo: answers came twice, out of order or to somebody else")
-)
-
-// options is what the demo was asked for.
-type options struct {
-	Clients int
-	Rooms   int
-	Rate    float64 // messages per second and client
-	Before  time.Duration
-	After   time.Duration
-	Keep    bool
-	JSON    bool
-}
-
-// Smallest and largest worlds.
 const (
-	maxClients = 5000
-	maxRate    = 1000
-	maxPhase   = time.Hour
+	nodeCount   = 3
+	stepTimeout = 30 * time.Second
 )
 
-// Run runs the demonstration and writes its progress and summary to stdout, or it is one of its backends. It returns one
-// of the errors above (wrapped) when the world did not keep what it promises.
-func Run(ctx context.Context, args []string, stdout io.Writer) error {
-	if len(args) > 0 && args[0] == "child-backend" {
-		return runBackend(ctx, args[1:], stdout)
-	}
-	o, err := parse(args, stdout)
-	if errors.Is(err, flag.ErrHelp) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	progress := stdout
-	if o.JSON {
-		progress = os.Stderr
-	}
-	s, err := show(ctx, o, progress)
-	if err != nil {
-		return fmt.Errorf("demo: %w", err)
-	}
-	if err := s.write(o, stdout); err != nil {
-		return err
-	}
-	return s.verdict()
+// Options are the flags of the command.
+type Options struct {
+	Clients int           `default:"25" placeholder:"N" help:"Number of clients."`
+	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms."`
+	Rate    float64       `default:"20" placeholder:"N" help:"Messages per second per client."`
+	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time before the first failure."`
+	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to keep running after each recovery."`
+	Keep    bool          `help:"Keep running after the summary, until interrupted."`
 }
 
-func parse(args []string, out io.Writer) (options, error) {
-	o := options{Clients: 25, Rooms: 5, Rate: 20, Before: 3 * time.Second, After: 3 * time.Second}
-	f := flag.NewFlagSet("trunkline demo", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.IntVar(&o.Clients, "clients", o.Clients, "clients, spread over the rooms and over three nodes")
-	f.IntVar(&o.Rooms, "rooms", o.Rooms, "rooms, spread over two backends")
-	f.Float64Var(&o.Rate, "rate", o.Rate, "messages per second and client")
-	f.DurationVar(&o.Before, "before", o.Before, "how long the world lives before a backend is killed")
-	f.DurationVar(&o.After, "after", o.After, "how long it lives on after each death when all is well again")
-	f.BoolVar(&o.Keep, "keep", false, "go on until interrupted")
-	f.BoolVar(&o.JSON, "json", false, "print the summary as JSON, progress to the standard error")
-	switch err := f.Parse(args); {
-	case errors.Is(err, flag.ErrHelp):
-		io.WriteString(out, "Usage: trunkline demo [flags]\n\nA small world with two deaths to watch: a backend's and a node's.\n\n")
-		f.SetOutput(out)
-		f.PrintDefaults()
-		return o, flag.ErrHelp
-	case err != nil:
-		return o, fmt.Errorf("%w: %w", ErrUsage, err)
-	case f.NArg() > 0:
-		return o, fmt.Errorf("%w: unexpected %q", ErrUsage, f.Arg(0))
-	case o.Rooms < 1 || o.Clients < o.Rooms || o.Clients > maxClients:
-		return o, fmt.Errorf("%w: want at least 1 room, a client in each, and at most %d clients", ErrUsage, maxClients)
-	case o.Rate <= 0 || o.Rate > maxRate:
-		return o, fmt.Errorf("%w: --rate: above 0, up to %d", ErrUsage, maxRate)
-	case o.Before < 0 || o.After < 0 || o.Before > maxPhase || o.After > maxPhase:
-		return o, fmt.Errorf("%w: --before and --after: from 0s to %v", ErrUsage, maxPhase)
+// Validate checks the ranges of the flags.
+func (o Options) Validate() error {
+	if o.Rooms < 1 || o.Clients < o.Rooms {
+		return errors.New("--rooms must be between 1 and the number of clients")
 	}
-	return o, nil
+	if o.Rate < 0.1 || o.Rate > 1000 {
+		return errors.New("--rate must be between 0.1 and 1000")
+	}
+	return nil
 }
 
-// show builds the world, plays the script and tears everything down.
-func show(ctx context.Context, o options, progress io.Writer) (Summary, error) {
+type demo struct {
+	Options
+	out        io.Writer
+	start      time.Time
+	status     <-chan time.Time // ticks when a status line is due
+	fail       context.CancelCauseFunc
+	goroutines sync.WaitGroup
+	secret     string
+	nodes      []*process.Dev
+	backends   []*backend
+
+	mu      sync.Mutex // guards the fields below and the fields of all clients
+	clients []*client
+	stopped bool // the clients have stopped sending
+}
+
+// Run runs the demo and prints its progress to out. It returns an error if Trunkline breaks a guarantee.
+func Run(ctx context.Context, o Options, out io.Writer) error {
 	dir, err := os.MkdirTemp("", "trunkline-demo-")
 	if err != nil {
-		return Summary{}, err
+		return err
 	}
 	defer os.RemoveAll(dir)
-	groupCtx, endGroup := context.WithCancel(context.WithoutCancel(ctx))
-	group, ended := process.NewGroup(), make(chan error, 1)
-	go func() { ended <- group.Run(groupCtx) }()
-	defer func() {
-		endGroup()
-		<-ended
-	}()
-	w := &world{
-		o: o, group: group, began: time.Now(), names: make(map[string]string), backends: make(map[string]*process.Process),
-		http: http.Client{Transport: &http.Transport{}},
+	d := &demo{Options: o, out: out, start: time.Now(), secret: rand.Text()}
+	ctx, d.fail = context.WithCancelCause(ctx)
+	defer d.goroutines.Wait()
+	defer d.fail(nil)
+
+	group := process.NewGroup()
+	d.goroutines.Go(func() { d.fail(group.Run(ctx)) })
+	if d.nodes, err = group.StartNodes(ctx, dir, nodeCount, "--log-level=warn"); err != nil {
+		return err
 	}
-	var printing sync.Mutex
-	w.say = func(format string, args ...any) {
-		printing.Lock()
-		defer printing.Unlock()
-		fmt.Fprintf(progress, "%5.1f s  %s\n", w.now().Seconds(), fmt.Sprintf(format, args...))
+	for i, n := range d.nodes {
+		d.printf("node-%d is running at http://%s (pid %d)", i+1, n.Client, n.PID())
 	}
-	if err := w.build(ctx, dir); err != nil {
-		return Summary{}, err
+	for _, step := range []func(context.Context) error{d.startBackends, d.startClients, d.crashBackend, d.killNode, d.summarize} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	return w.live(ctx)
+	if o.Keep {
+		return d.keepRunning(ctx)
+	}
+	return nil
+}
+
+func (d *demo) keepRunning(ctx context.Context) error {
+	d.printf("app %s keeps running until you press Ctrl-C", d.app())
+	d.locked(func() { d.stopped = false })
+	if err := d.pause(ctx, math.MaxInt64); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+// app returns the app's ID, which is the hash of its secret.
+func (d *demo) app() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.secret))) }
+
+// crashBackend crashes the backend that has the first client's room.
+func (d *demo) crashBackend(ctx context.Context) error {
+	if err := d.pause(ctx, d.Before); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	if d.clients[0].backend != d.backends[0].name {
+		d.backends[0], d.backends[1] = d.backends[1], d.backends[0]
+	}
+	d.mu.Unlock()
+	victim, survivor := d.backends[0], d.backends[1]
+	d.printf("CRASH: backend %s drops its connection without warning and loses its %d rooms", victim.name, victim.Rooms())
+	victim.crash()
+	took, err := d.waitForReplies(ctx, survivor)
+	if err != nil {
+		return fmt.Errorf("recover from the backend crash: %w", err)
+	}
+	d.printf("RECOVERED in %.2f s: %s has all %d rooms, and no client was disconnected", took.Seconds(), survivor.name, survivor.Rooms())
+	return d.pause(ctx, d.After)
+}
+
+// killNode kills the node that holds the tunnel of the remaining backend.
+func (d *demo) killNode(ctx context.Context) error {
+	if err := process.WaitForCluster(ctx, d.nodes); err != nil {
+		return err
+	}
+	b := d.backends[1]
+	index := b.node.Load()
+	victim, affected := d.nodes[index], 0
+	d.eachClient(func(c *client) {
+		if c.addr == "ws://"+victim.Client {
+			c.nodeKilled = true
+			affected++
+		}
+	})
+	d.printf("KILL -9: node-%d (pid %d) dies with %d clients and the tunnel of %s", index+1, victim.PID(), affected, b.name)
+	victim.Kill()
+	<-victim.Done()
+	took, err := d.waitForReplies(ctx, b)
+	if err != nil {
+		return fmt.Errorf("recover from the node failure: %w", err)
+	}
+	d.printf("RECOVERED in %.2f s: %d clients reconnected, and %s kept its rooms and moved to node-%d", took.Seconds(), affected, b.name, b.node.Load()+1)
+	return d.pause(ctx, d.After)
+}
+
+func (d *demo) summarize(ctx context.Context) error {
+	d.locked(func() { d.stopped = true })
+	if err := d.waitForClients(ctx, func(c *client) bool { return c.lastReply == c.sent }); err != nil {
+		return fmt.Errorf("wait for the last replies: %w", err)
+	}
+	var sent, handled, replies, repeated, unreported int
+	d.eachClient(func(c *client) {
+		sent += c.sent
+		replies += c.replies
+		handled += c.handled
+		repeated += c.repeated
+		if !c.gapReported {
+			unreported += c.sent - c.replies
+		}
+	})
+	fmt.Fprintf(d.out, summary, sent, handled, repeated, replies, sent-replies)
+	if unreported > 0 {
+		return fmt.Errorf("%d replies were lost without a call to OnGap", unreported)
+	}
+	return nil
+}
+
+const summary = `
+messages sent      %5d
+messages handled   %5d
+    handled twice  %5d  (the next backend gets all messages that were not acknowledged)
+replies received   %5d
+    lost           %5d  (replies in flight can be lost in a failure; the SDK then calls OnGap)
+`
+
+// waitForReplies waits until every client has b's reply to a message that it sent after this call.
+func (d *demo) waitForReplies(ctx context.Context, b *backend) (time.Duration, error) {
+	start := time.Now()
+	sent := make(map[*client]int)
+	d.eachClient(func(c *client) { sent[c] = c.sent })
+	err := d.waitForClients(ctx, func(c *client) bool { return c.lastReply > sent[c] && c.backend == b.name })
+	return time.Since(start), err
+}
+
+func (d *demo) waitForClients(ctx context.Context, done func(*client) bool) error {
+	return d.waitFor(ctx, func() bool {
+		all := true
+		d.eachClient(func(c *client) { all = all && done(c) })
+		return all
+	})
+}
+
+func (d *demo) waitFor(ctx context.Context, done func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	for !done() {
+		if err := d.pause(ctx, 10*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// pause waits and prints status lines in the meantime. It returns early if the demo fails.
+func (d *demo) pause(ctx context.Context, duration time.Duration) error {
+	end := time.After(duration)
+	for {
+		select {
+		case <-end:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-d.status:
+			var sent, replies int
+			d.eachClient(func(c *client) {
+				sent += c.sent
+				replies += c.replies
+			})
+			d.printf("    %d messages sent, %d replies received", sent, replies)
+		}
+	}
+}
+
+func (d *demo) printf(format string, args ...any) {
+	fmt.Fprintf(d.out, "%5.1f s  %s\n", time.Since(d.start).Seconds(), fmt.Sprintf(format, args...))
 }

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/hathora"
+)
+
+// backendCommand runs a backend that echoes each message to its sender or broadcasts it to the room.
+type backendCommand struct {
+	Tunnel     string `arg:""`
+	Secret     string `env:"BENCH_SECRET"` // a command line would be visible to other users
+	Native     bool
+	Broadcast  bool
+	Unreliable bool // requires Native
+}
+
+func (c *backendCommand) Run(ctx context.Context, out io.Writer) error {
+	go exitWithParent(ctx)
+	if !c.Native {
+		return c.runLegacy(out)
+	}
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs:      []string{c.Tunnel},
+		Plain:      true,
+		Secret:     sdk.Secret(c.Secret),
+		Login:      &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}},
+		OnAttached: func(string) { fmt.Fprintln(out, "ready") },
+	}, sdk.Handlers{Message: c.reply})
+	if err != nil {
+		return err
+	}
+	return backend.Run(ctx)
+}
+
+// reply ignores send errors, because the clients detect lost messages.
+func (c *backendCommand) reply(room *sdk.Room, from *sdk.Session, data []byte) {
+	switch {
+	case c.Broadcast:
+		_ = room.Broadcast(data)
+	case c.Unreliable:
+		_ = from.SendUnreliable(data)
+	default:
+		_ = from.Send(data)
+	}
+}
+
+func (c *backendCommand) runLegacy(out io.Writer) error {
+	registration := hathora.Registration{AppSecret: c.Secret, StoreID: rand.Text(), AuthInfo: []byte(`{"anonymous":{"separator":"-"}}`)}
+	hello, err := registration.Append(nil)
+	if err != nil {
+		return err
+	}
+	nc, err := net.Dial("tcp", c.Tunnel)
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	if _, err := nc.Write(hello); err != nil {
+		return fmt.Errorf("register backend: %w", err)
+	}
+	fmt.Fprintln(out, "ready")
+	b := legacyBackend{
+		broadcast: c.Broadcast,
+		nc:        pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, Stall: 30 * time.Second}),
+		users:     make(map[wire.RoomID]map[string]bool),
+	}
+	return b.serve()
+}
+
+// legacyBatch is the size of a legacy backend's reads and writes.
+const legacyBatch = 256 << 10
+
+// legacyBackend implements the protocol of @hathora/server-sdk 0.5.1. It batches its I/O like a
+// node, so that it leaves most of the CPU to the node.
+type legacyBackend struct {
+	broadcast bool
+	nc        net.Conn
+	out       []byte
+	users     map[wire.RoomID]map[string]bool
+}
+
+func (b *legacyBackend) serve() error {
+	r := pipe.NewReader(b.nc, legacyBatch)
+	defer r.Close()
+	for {
+		buf, err := r.Fill(len(r.Buffered()) + 1)
+		if err != nil {
+			return err
+		}
+		used := 0
+		for {
+			body, n, err := hathora.SplitFrame(buf[used:], hathora.MaxFrame)
+			if err != nil {
+				return err
+			}
+			if n == 0 {
+				break
+			}
+			if err := b.handle(buf[used:used+n], body); err != nil {
+				return err
+			}
+			used += n
+		}
+		if err := b.flushAbove(0); err != nil {
+			return err
+		}
+		r.Discard(used)
+	}
+}
+
+func (b *legacyBackend) handle(frame, body []byte) error {
+	if len(body) > 0 && body[0] == hathora.Message && !b.broadcast {
+		// An echo is the same frame with a different type byte.
+		b.out = append(b.out, frame...)
+		b.out[len(b.out)-len(body)] = hathora.SendMessage
+		return nil
+	}
+	f, err := hathora.DecodeToStore(body)
+	if err != nil {
+		return err
+	}
+	switch f.Type {
+	case hathora.Subscribe:
+		if b.users[f.State] == nil {
+			b.users[f.State] = make(map[string]bool)
+		}
+		b.users[f.State][string(f.User)] = true
+	case hathora.Unsubscribe:
+		delete(b.users[f.State], string(f.User))
+	case hathora.Message:
+		for user := range b.users[f.State] {
+			b.out = hathora.AppendSendMessage(b.out, f.State, user, f.Data)
+			if err := b.flushAbove(legacyBatch); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (b *legacyBackend) flushAbove(size int) error {
+	if len(b.out) <= size {
+		return nil
+	}
+	_, err := b.nc.Write(b.out)
+	b.out = b.out[:0]
+	return err
+}

@@ -1,0 +1,182 @@
+package main
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"io"
+	"net"
+	"net/http"
+	_ "net/http/pprof" // the benchmarks use the same endpoints as on a node's admin port
+	"sync"
+	"time"
+
+	"github.com/gobwas/ws"
+	"github.com/quic-go/quic-go"
+)
+
+func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
+	return &row{Name: "bare server, " + tr.name, measure: func(ctx context.Context, e *environment) (sample, error) {
+		t, err := e.startBaseline(ctx, tr, broadcast)
+		if err != nil {
+			return sample{}, err
+		}
+		return measure(ctx, t)
+	}}
+}
+
+// baselineCommand runs a bare echo server without tokens, rooms or a backend.
+// It shows the cost of the transport itself.
+type baselineCommand struct {
+	Protocol  string `arg:"" enum:"websocket,tcp,quic"`
+	TLS       bool
+	Broadcast bool // WebSocket only
+
+	mu      sync.Mutex
+	clients []net.Conn // recipients of broadcasts
+}
+
+// baselineInfo is the JSON line that a baseline server prints when it is ready.
+type baselineInfo struct {
+	Addr        string
+	AdminURL    string
+	Certificate []byte // PEM
+}
+
+func (b *baselineCommand) Run(ctx context.Context, out io.Writer) error {
+	go exitWithParent(ctx)
+	cert, err := selfSignedCertificate()
+	if err != nil {
+		return err
+	}
+	admin, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	go http.Serve(admin, nil)
+	ready := func(addr net.Addr) {
+		json.NewEncoder(out).Encode(baselineInfo{
+			Addr:        addr.String(),
+			AdminURL:    "http://" + admin.Addr().String(),
+			Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}),
+		})
+	}
+	cfg := &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{nativeALPN}}
+	if b.Protocol == "quic" {
+		return serveQUIC(ctx, cfg, ready)
+	}
+	return b.serveTCP(cfg, ready)
+}
+
+func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	if b.TLS {
+		ln = tls.NewListener(ln, cfg)
+	}
+	ready(ln.Addr())
+	for {
+		nc, err := ln.Accept()
+		if err != nil {
+			return err
+		}
+		if b.Protocol == "websocket" {
+			go b.echoWebSocket(nc)
+		} else {
+			go echoStream(nc)
+		}
+	}
+}
+
+// echoWebSocket responds to all messages of one read with a single write, as a node does.
+func (b *baselineCommand) echoWebSocket(nc net.Conn) {
+	defer nc.Close()
+	if _, err := ws.Upgrade(nc); err != nil {
+		return
+	}
+	c := newConn(nc, true)
+	flush := c.flush
+	if b.Broadcast {
+		b.mu.Lock()
+		b.clients = append(b.clients, nc)
+		b.mu.Unlock()
+		flush = func() error { return b.flushToAll(c) }
+	}
+	echo := func(message []byte) error {
+		c.out = appendServerFrame(c.out, ws.OpBinary, message)
+		return nil
+	}
+	for c.receive(echo) == nil && flush() == nil {
+	}
+}
+
+func (b *baselineCommand) flushToAll(from *conn) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, nc := range b.clients {
+		if _, err := nc.Write(from.out); err != nil {
+			return err
+		}
+	}
+	from.out = from.out[:0]
+	return nil
+}
+
+// echoStream avoids io.Copy, which would use splice or a 32 KiB buffer per connection.
+func echoStream(s io.ReadWriteCloser) {
+	defer s.Close()
+	buf := make([]byte, 4<<10)
+	for {
+		n, err := s.Read(buf)
+		if err == nil {
+			_, err = s.Write(buf[:n])
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+func serveQUIC(ctx context.Context, cfg *tls.Config, ready func(net.Addr)) error {
+	ln, err := quic.ListenAddr("127.0.0.1:0", cfg, &quic.Config{EnableDatagrams: true})
+	if err != nil {
+		return err
+	}
+	ready(ln.Addr())
+	for {
+		conn, err := ln.Accept(ctx)
+		if err != nil {
+			return err
+		}
+		go func() {
+			if stream, err := conn.AcceptStream(ctx); err == nil {
+				echoStream(stream)
+			}
+		}()
+		go func() {
+			for {
+				datagram, err := conn.ReceiveDatagram(ctx)
+				if err != nil || conn.SendDatagram(datagram) != nil {
+					return
+				}
+			}
+		}()
+	}
+}
+
+func selfSignedCertificate() (tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	template := &x509.Certificate{DNSNames: []string{"localhost"}, NotAfter: time.Now().Add(24 * time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+}

@@ -1,0 +1,188 @@
+package main
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// A read buffer starts at minBuffer, which holds any datagram, and doubles when a read fills it.
+	// It only exceeds maxBuffer to hold a single large message.
+	minBuffer = 2 << 10
+	maxBuffer = 64 << 10
+	// maxMessage is the default message size limit of a node.
+	maxMessage = 1 << 20
+)
+
+// conn is a minimal client. Unlike sdk.Client, it never reconnects or retransmits, so that it
+// leaves most of the CPU to the server. One goroutine may receive while another one sends.
+type conn struct {
+	nc         net.Conn
+	legacy     bool // nc carries WebSocket frames instead of native frames
+	unreliable bool
+
+	buf       []byte
+	unread    []byte // the part of buf that is not parsed yet
+	full      bool   // the last read filled buf
+	fragments []byte // the start of a fragmented WebSocket message
+
+	out     []byte // queued frames
+	seq     uint64 // sequence number of the last queued native frame
+	writeMu sync.Mutex
+}
+
+func newConn(nc net.Conn, legacy bool) *conn {
+	return &conn{nc: nc, legacy: legacy, buf: make([]byte, minBuffer)}
+}
+
+// queue adds a message to the next flush.
+func (c *conn) queue(message []byte) {
+	if c.legacy {
+		c.out = appendClientFrame(c.out, ws.OpBinary, message)
+		return
+	}
+	c.seq++
+	f := wire.Frame{Type: wire.Data, Seq: c.seq, Payload: message}
+	if c.unreliable {
+		f.Flags = wire.Unreliable
+	}
+	c.out = wire.AppendFrame(c.out, &f)
+}
+
+// flush sends all queued messages in one write.
+func (c *conn) flush() error {
+	if len(c.out) == 0 {
+		return nil
+	}
+	err := c.write(c.out)
+	c.out = c.out[:0]
+	return err
+}
+
+func (c *conn) send(message []byte) error {
+	c.queue(message)
+	return c.flush()
+}
+
+func (c *conn) write(b []byte) error {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	_, err := c.nc.Write(b)
+	return err
+}
+
+// fill reads once from the connection and appends the bytes to c.unread.
+func (c *conn) fill() error {
+	if c.full && (len(c.buf) < maxBuffer || len(c.unread) == len(c.buf)) {
+		c.buf = make([]byte, 2*len(c.buf))
+	}
+	kept := copy(c.buf, c.unread)
+	n, err := c.nc.Read(c.buf[kept:])
+	c.unread, c.full = c.buf[:kept+n], kept+n == len(c.buf)
+	if n > 0 {
+		return nil
+	}
+	return err
+}
+
+// receive reads once and calls handle for each complete message. The message is only valid during the call.
+func (c *conn) receive(handle func(message []byte) error) error {
+	if err := c.fill(); err != nil {
+		return err
+	}
+	if c.legacy {
+		return c.parseWebSocket(handle)
+	}
+	var f wire.Frame
+	for {
+		ok, err := c.nextFrame(&f)
+		if !ok {
+			return err
+		}
+		switch f.Type {
+		case wire.Data:
+			err = handle(f.Payload)
+		case wire.Heartbeat:
+			err = c.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq}))
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// discard drops messages and responds to heartbeats until the connection fails.
+func (c *conn) discard() error {
+	for {
+		if err := c.receive(func([]byte) error { return nil }); err != nil {
+			return fmt.Errorf("client disconnected: %w", err)
+		}
+	}
+}
+
+// nextFrame decodes the next native frame in the buffer and reports whether there was one.
+func (c *conn) nextFrame(f *wire.Frame) (bool, error) {
+	body, n, err := wire.SplitFrame(c.unread, wire.MaxFrame)
+	if err != nil || n == 0 {
+		return false, err
+	}
+	c.unread = c.unread[n:]
+	if err := f.Decode(body); err != nil {
+		return false, err
+	}
+	if f.Type == wire.Close {
+		return false, closeError(int(f.Code), string(f.Payload))
+	}
+	return true, nil
+}
+
+func closeError(code int, reason string) error {
+	return fmt.Errorf("server closed the connection with code %d: %q", code, reason)
+}
+
+// join connects to a room and waits for the node's confirmation.
+func (c *conn) join(room, token string) error {
+	if c.legacy {
+		return c.joinLegacy(room, token)
+	}
+	body := wire.ConnectBody{Next: 1, Room: []byte(room), Token: []byte(token)}
+	rand.Read(body.Client[:])
+	f := wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}
+	if err := c.write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &f)); err != nil {
+		return err
+	}
+	for len(c.unread) < wire.HelloSize {
+		if err := c.fill(); err != nil {
+			return err
+		}
+	}
+	c.unread = c.unread[wire.HelloSize:]
+	for f.Type != wire.Connected {
+		ok, err := c.nextFrame(&f)
+		if err == nil && !ok {
+			err = c.fill()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// joinLegacy uses revision D of the Hathora protocol, in which an empty message confirms the join.
+func (c *conn) joinLegacy(room, token string) error {
+	err := c.send(fmt.Appendf(nil, `{"stateId":%q,"token":%q}`, room, token))
+	for joined := false; err == nil && !joined; {
+		err = c.receive(func(message []byte) error {
+			joined = joined || len(message) == 0
+			return nil
+		})
+	}
+	return err
+}

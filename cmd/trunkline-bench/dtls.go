@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"github.com/pion/dtls/v4"
+)
+
+// The datagram format is specified in docs/udp.md.
+const (
+	kindUnreliable   = 0
+	kindStream       = 1
+	streamHeaderSize = 1 + 8 + 8
+)
+
+// dtlsConn is a connection to the UDP port. It never retransmits, so its stream is only used to join a room.
+type dtlsConn struct {
+	net.Conn
+	sent, received uint64 // stream offsets
+	unreliable     bool   // reads and writes are unreliable messages
+	in, unread     []byte
+	out            []byte
+}
+
+func (t *target) dialDTLS(ctx context.Context) (net.Conn, error) {
+	addr, err := net.ResolveUDPAddr("udp", t.udpAddr)
+	if err != nil {
+		return nil, err
+	}
+	nc, err := dtls.Dial("udp", addr, dtls.WithRootCAs(t.tls.RootCAs), dtls.WithServerName(t.tls.ServerName), dtls.WithSupportedProtocols(nativeALPN))
+	if err != nil {
+		return nil, err
+	}
+	if err := nc.HandshakeContext(ctx); err != nil {
+		nc.Close()
+		return nil, fmt.Errorf("DTLS handshake: %w", err)
+	}
+	return &dtlsConn{Conn: nc, in: make([]byte, minBuffer)}, nil
+}
+
+func (d *dtlsConn) datagrams() net.Conn {
+	d.unreliable = true
+	return d
+}
+
+// Read returns the next bytes of the stream, or the next unreliable message.
+func (d *dtlsConn) Read(p []byte) (int, error) {
+	for len(d.unread) == 0 {
+		if d.unreliable {
+			d.SetReadDeadline(time.Now().Add(lossTimeout))
+		}
+		n, err := d.Conn.Read(d.in)
+		if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+			err = os.ErrDeadlineExceeded
+		}
+		if err != nil {
+			return 0, err
+		}
+		switch b := d.in[:n]; {
+		case n > 1 && b[0] == kindUnreliable:
+			d.unread = b[1:]
+		case n > streamHeaderSize && b[0] == kindStream:
+			if binary.BigEndian.Uint64(b[9:]) == d.received {
+				d.received += uint64(n - streamHeaderSize)
+				d.unread = b[streamHeaderSize:]
+			}
+			if err := d.writeStream(nil); err != nil {
+				return 0, err
+			}
+			if d.unreliable {
+				d.unread = nil
+			}
+		}
+	}
+	n := copy(p, d.unread)
+	d.unread = d.unread[n:]
+	return n, nil
+}
+
+// Write sends p on the stream, or each frame of p as an unreliable message.
+func (d *dtlsConn) Write(p []byte) (int, error) {
+	if !d.unreliable {
+		return len(p), d.writeStream(p)
+	}
+	return len(p), eachFrame(p, func(frame []byte) error {
+		d.out = append(append(d.out[:0], kindUnreliable), frame...)
+		_, err := d.Conn.Write(d.out)
+		return err
+	})
+}
+
+// writeStream sends p, which must fit in one datagram, and acknowledges all received bytes.
+func (d *dtlsConn) writeStream(p []byte) error {
+	b := binary.BigEndian.AppendUint64([]byte{kindStream}, d.received)
+	b = binary.BigEndian.AppendUint64(b, d.sent)
+	d.sent += uint64(len(p))
+	_, err := d.Conn.Write(append(b, p...))
+	return err
+}

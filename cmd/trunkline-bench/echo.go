@@ -1,0 +1,158 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"time"
+)
+
+type echoCommand struct {
+	commonFlags
+	protocolFlags
+	loadFlags
+	PerRoom count   `default:"10" help:"Number of connections per room."`
+	Window  count   `default:"${window}" help:"Number of messages in flight per connection. Ignored with --rate."`
+	Rate    float64 `placeholder:"N" help:"Fixed number of messages per second per connection. Default: as many as possible."`
+	Peers   bool    `help:"Additional rows for HAProxy and nginx, if they are installed."`
+	remoteFlags
+}
+
+func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
+	if err := c.remoteFlags.check(c.commonFlags); err != nil {
+		return err
+	}
+	backend := backendCommand{Native: c.Native}
+	var rows []*row
+	for _, tr := range c.transports() {
+		if err := tr.checkSize(c.Size); err != nil {
+			return err
+		}
+		if tr.unreliable && !c.Native {
+			return fmt.Errorf("transport %s requires --native", tr.name)
+		}
+		if c.Target != "" {
+			rows = append(rows, c.remoteFlags.row(tr, backend, c.measure))
+			continue
+		}
+		if tr.baseline != "" {
+			rows = append(rows, baselineRow(tr, false, c.measure))
+		}
+		rows = append(rows, c.appRows(tr, backend, c.measure)...)
+	}
+	if c.Peers {
+		rows = append(rows, proxyRows(c.measure)...)
+	}
+	return c.run(ctx, out, rows)
+}
+
+func (c *echoCommand) measure(ctx context.Context, t *target) (sample, error) {
+	result, err := c.measureLoad(ctx, t)
+	if err != nil || c.Rate > 0 {
+		return result, err
+	}
+	// At full load, latency only reflects the queue length. Measure it with one message in flight.
+	single := *c
+	single.Conns, single.Window, single.Profile = 1, 1, ""
+	unloaded, err := single.measureLoad(ctx, t)
+	result.P50Micros, result.P99Micros = unloaded.P50Micros, unloaded.P99Micros
+	result.Lost += unloaded.Lost
+	return result, err
+}
+
+func (c *echoCommand) measureLoad(ctx context.Context, t *target) (sample, error) {
+	conns, err := t.connectAll(ctx, int(c.Conns), int(c.PerRoom))
+	if err != nil {
+		return sample{}, err
+	}
+	l := newLoad(ctx, c.loadFlags, conns)
+	defer l.close()
+	if c.Rate > 0 {
+		l.startOpenLoop(c.Rate)
+	} else {
+		l.startClosedLoop(uint64(c.Window))
+	}
+	return l.measure(t.server)
+}
+
+// startClosedLoop keeps window messages in flight on each connection.
+func (l *load) startClosedLoop(window uint64) {
+	for i := range l.conns {
+		l.spawn(func() error { return l.closedLoop(i, window) })
+	}
+}
+
+func (l *load) closedLoop(index int, window uint64) error {
+	c, r := l.conns[index], receiver{load: l, index: index}
+	message := bytes.Clone(l.template)
+	var sent uint64
+	for {
+		if !l.draining.Load() {
+			l.expected.Add(int64(r.last + window - sent))
+			for now := l.now(); sent < r.last+window; sent++ {
+				c.queue(stamp(message, sent+1, now))
+			}
+			if err := c.flush(); err != nil {
+				return err
+			}
+		}
+		timedOut, err := r.receive()
+		if err != nil {
+			return err
+		}
+		if timedOut {
+			r.last = sent // all datagrams in flight count as lost
+		}
+	}
+}
+
+// startOpenLoop sends rate messages per second on each connection, regardless of the server's speed.
+func (l *load) startOpenLoop(rate float64) {
+	l.startReceivers()
+	interval := time.Duration(float64(time.Second) / rate / float64(len(l.conns)))
+	l.spawn(func() error {
+		tick, err := newTicker(min(max(interval, 50*time.Microsecond), time.Millisecond))
+		if err != nil {
+			return err
+		}
+		defer tick.close()
+		return l.sendOnSchedule(interval, tick.wait)
+	})
+}
+
+func (l *load) startReceivers() {
+	for i := range l.conns {
+		l.spawn(func() (err error) {
+			r := receiver{load: l, index: i}
+			for err == nil {
+				_, err = r.receive()
+			}
+			return err
+		})
+	}
+}
+
+// sendOnSchedule sends one message per interval, rotating through the connections. Each message
+// carries the time at which it was due. A stalled server is therefore charged for the messages
+// that it kept from being sent, which avoids coordinated omission.
+func (l *load) sendOnSchedule(interval time.Duration, waitForTick func() error) error {
+	message := bytes.Clone(l.template)
+	due := l.now()
+	for sent := 0; !l.draining.Load() && l.ctx.Err() == nil; {
+		if due > l.now() {
+			if err := waitForTick(); err != nil {
+				return err
+			}
+			continue
+		}
+		l.expected.Add(1)
+		seq := uint64(sent/len(l.conns) + 1)
+		if err := l.conns[sent%len(l.conns)].send(stamp(message, seq, due)); err != nil {
+			return err
+		}
+		sent++
+		due += interval
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// setupTimeout limits each step of the setup, such as starting a process or opening a connection.
+const setupTimeout = time.Minute
+
+// environment owns the processes and the temporary directory of one measurement.
+type environment struct {
+	name  string // the row's name
+	dir   string
+	group *process.Group
+	close func()
+}
+
+func newEnvironment(name string) (*environment, error) {
+	dir, err := os.MkdirTemp("", "trunkline-bench-")
+	if err != nil {
+		return nil, err
+	}
+	e := &environment{name: name, dir: dir, group: process.NewGroup()}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error)
+	go func() { done <- e.group.Run(ctx) }()
+	e.close = func() {
+		cancel()
+		<-done
+		os.RemoveAll(dir)
+	}
+	return e, nil
+}
+
+// server is a running cluster, baseline server or proxy.
+type server struct {
+	name       string // prefix for the names of profile files
+	clientAddr string // HTTP, WebSocket, QUIC and WebTransport
+	tcpAddr    string
+	udpAddr    string
+	tunnelAddr string
+	tls        *tls.Config
+	adminURLs  []string
+	pids       []int // empty for the node at --target
+}
+
+type clusterConfig struct {
+	binary string
+	nodes  int
+	disk   bool
+}
+
+// startCluster starts nodes. Backends connect to the first node and clients to the last, so that
+// every message crosses a link if there are several nodes.
+func (e *environment) startCluster(ctx context.Context, cfg clusterConfig) (*server, error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	start := e.group.Program(cfg.binary).StartNodes
+	if cfg.disk {
+		start = e.group.Program(cfg.binary).StartStoredNodes
+	}
+	nodes, err := start(ctx, e.dir, cfg.nodes, "--pprof", "--log-level=warn", "--drain=1ms")
+	if err != nil {
+		return nil, err
+	}
+	last := nodes[len(nodes)-1]
+	s := &server{name: e.name, clientAddr: last.Client, tcpAddr: last.TCP, udpAddr: last.UDP, tunnelAddr: nodes[0].Tunnel}
+	for _, n := range nodes {
+		s.pids = append(s.pids, n.PID())
+		s.adminURLs = append(s.adminURLs, "http://"+n.Admin)
+	}
+	if err := process.WaitForCluster(ctx, nodes); err != nil {
+		return nil, err
+	}
+	s.tls, err = clientTLS(last.CAFile, "localhost")
+	return s, err
+}
+
+// startApp starts a backend and returns once the server can create rooms on it.
+// The backend serves a new app unless its secret is set.
+func (e *environment) startApp(ctx context.Context, s *server, tr transport, backend backendCommand) (*target, error) {
+	secret := cmp.Or(backend.Secret, rand.Text())
+	_, err := e.startChild(ctx, []string{
+		"backend", s.tunnelAddr,
+		fmt.Sprint("--native=", backend.Native),
+		fmt.Sprint("--broadcast=", backend.Broadcast),
+		fmt.Sprint("--unreliable=", tr.unreliable),
+	}, "BENCH_SECRET="+secret)
+	if err != nil {
+		return nil, err
+	}
+	t := newTarget(s, tr, wire.AppIDOf(secret).String())
+	return t, retry(ctx, setupTimeout, func() error { return t.prepare(ctx, 1, 1) })
+}
+
+// startBaseline starts a bare server for the transport.
+func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast bool) (*target, error) {
+	p, err := e.startChild(ctx, []string{"baseline", tr.baseline, fmt.Sprint("--tls=", tr.tls), fmt.Sprint("--broadcast=", broadcast)})
+	if err != nil {
+		return nil, err
+	}
+	var info baselineInfo
+	if err := json.Unmarshal([]byte(p.Line()), &info); err != nil {
+		return nil, fmt.Errorf("decode baseline address: %w", err)
+	}
+	s := &server{
+		name:       e.name,
+		clientAddr: info.Addr,
+		tcpAddr:    info.Addr,
+		tls:        &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"},
+		adminURLs:  []string{info.AdminURL},
+		pids:       []int{p.PID()},
+	}
+	s.tls.RootCAs.AppendCertsFromPEM(info.Certificate)
+	return newTarget(s, tr, ""), nil
+}
+
+// startChild runs a hidden command of this program and waits for its first line of output.
+func (e *environment) startChild(ctx context.Context, args []string, env ...string) (*process.Process, error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	return e.group.Start(ctx, process.Command{Name: args[0], Args: args, Env: env, Ready: true})
+}
+
+// exitWithParent exits a child process when its parent stops it or dies.
+func exitWithParent(ctx context.Context) {
+	process.WaitForParent(ctx)
+	os.Exit(0)
+}
+
+// clientTLS returns a configuration that trusts caFile, or the system's roots if caFile is empty.
+func clientTLS(caFile, serverName string) (*tls.Config, error) {
+	cfg := &tls.Config{ServerName: serverName}
+	if caFile == "" {
+		return cfg, nil
+	}
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		return nil, fmt.Errorf("read CA file: %w", err)
+	}
+	cfg.RootCAs = x509.NewCertPool()
+	if !cfg.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("no certificate found in %s", caFile)
+	}
+	return cfg, nil
+}

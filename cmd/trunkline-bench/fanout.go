@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+)
+
+type fanoutCommand struct {
+	commonFlags
+	protocolFlags
+	loadFlags
+	Window count `default:"1" help:"Number of broadcasts in flight."`
+}
+
+func (c *fanoutCommand) Run(ctx context.Context, out io.Writer) error {
+	var rows []*row
+	for _, tr := range c.transports() {
+		if tr.unreliable {
+			return fmt.Errorf("fanout does not support transport %s", tr.name)
+		}
+		if err := tr.checkSize(c.Size); err != nil {
+			return err
+		}
+		if tr.baseline == "websocket" {
+			rows = append(rows, baselineRow(tr, true, c.measure))
+		}
+		rows = append(rows, c.appRows(tr, backendCommand{Native: c.Native, Broadcast: true}, c.measure)...)
+	}
+	return c.run(ctx, out, rows)
+}
+
+// measure counts deliveries, so a broadcast to 1,000 clients counts 1,000 times.
+func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) {
+	conns, err := t.connectAll(ctx, int(c.Conns), int(c.Conns))
+	if err != nil {
+		return sample{}, err
+	}
+	f := &fanout{
+		load:     newLoad(ctx, c.loadFlags, conns),
+		pending:  make([]atomic.Int64, c.Window),
+		inFlight: make(chan struct{}, c.Window),
+	}
+	defer f.close()
+	for i := range conns {
+		f.spawn(func() error { return f.receive(i) })
+	}
+	if err := retry(f.ctx, setupTimeout, f.probe); err != nil {
+		return sample{}, err
+	}
+	f.spawn(f.send)
+	return f.measure(t.server)
+}
+
+// fanout is a load in which the first connection sends and all connections receive.
+type fanout struct {
+	*load
+	joined   atomic.Int64   // connections that have received a probe
+	pending  []atomic.Int64 // outstanding deliveries, indexed by sequence number modulo the window
+	inFlight chan struct{}  // semaphore with one slot per broadcast in the window
+}
+
+// probe broadcasts a probe and returns an error until every client has received one.
+// A node confirms a connection slightly before the backend adds it to the room.
+func (f *fanout) probe() error {
+	missing := len(f.conns) - int(f.joined.Load())
+	if missing == 0 {
+		return nil
+	}
+	err := f.conns[0].send(stamp(bytes.Clone(f.template), 0, 0))
+	return errors.Join(fmt.Errorf("%d clients received no broadcast", missing), err)
+}
+
+func (f *fanout) send() error {
+	message := bytes.Clone(f.template)
+	for seq := uint64(1); ; seq++ {
+		select {
+		case f.inFlight <- struct{}{}:
+		case <-f.ctx.Done():
+			return nil
+		}
+		if f.draining.Load() {
+			return nil
+		}
+		f.pendingFor(seq).Store(int64(len(f.conns)))
+		f.expected.Add(int64(len(f.conns)))
+		if err := f.conns[0].send(stamp(message, seq, f.now())); err != nil {
+			return err
+		}
+	}
+}
+
+func (f *fanout) receive(index int) error {
+	r := receiver{load: f.load, index: index}
+	for {
+		before := r
+		if _, err := r.receive(); err != nil {
+			return err
+		}
+		if r.probed && !before.probed {
+			f.joined.Add(1)
+		}
+		for seq := before.last + 1; seq <= r.last; seq++ {
+			if f.pendingFor(seq).Add(-1) == 0 {
+				<-f.inFlight
+			}
+		}
+	}
+}
+
+func (f *fanout) pendingFor(seq uint64) *atomic.Int64 {
+	return &f.pending[seq%uint64(len(f.pending))]
+}

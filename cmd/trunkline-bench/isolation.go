@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// quietApps is the number of measured apps. With four, some share a link with the broadcasts.
+	quietApps         = 4
+	quietConns        = 10 // per app
+	quietRate         = 20 // messages per second per connection
+	broadcastInterval = 100 * time.Millisecond
+)
+
+// The scenarios of the isolation benchmark. Broadcasts by another server show how much of the
+// added latency comes from sharing the machine's CPUs.
+const (
+	noBroadcasts       = "no broadcasts"
+	separateBroadcasts = "broadcasts by another server"
+	sharedBroadcasts   = "broadcasts through the nodes"
+)
+
+type isolationCommand struct {
+	commonFlags
+	loadFlags
+}
+
+func (c *isolationCommand) Run(ctx context.Context, out io.Writer) error {
+	if err := legacyTransport.checkSize(c.Size); err != nil {
+		return err
+	}
+	var rows []*row
+	for _, scenario := range []string{noBroadcasts, separateBroadcasts, sharedBroadcasts} {
+		rows = append(rows, c.nodeRows(scenario, func(ctx context.Context, e *environment, cfg clusterConfig) (sample, error) {
+			return c.measure(ctx, e, cfg, scenario)
+		})...)
+	}
+	return c.run(ctx, out, rows)
+}
+
+func (c *isolationCommand) measure(ctx context.Context, e *environment, cfg clusterConfig, scenario string) (sample, error) {
+	s, err := e.startCluster(ctx, cfg)
+	if err != nil {
+		return sample{}, err
+	}
+	l := newLoad(ctx, c.loadFlags, nil)
+	defer l.close()
+	for range quietApps {
+		app, err := e.startApp(ctx, s, legacyTransport, backendCommand{})
+		if err != nil {
+			return sample{}, err
+		}
+		conns, err := app.connectAll(ctx, quietConns, quietConns)
+		if err != nil {
+			return sample{}, err
+		}
+		l.conns = append(l.conns, conns...)
+	}
+	var noisy *target
+	switch scenario {
+	case separateBroadcasts:
+		noisy, err = e.startBaseline(ctx, legacyTransport, true)
+	case sharedBroadcasts:
+		noisy, err = e.startApp(ctx, s, legacyTransport, backendCommand{Native: true, Broadcast: true})
+	}
+	verifyBroadcasts := func() error { return nil }
+	if err == nil && noisy != nil {
+		verifyBroadcasts, err = c.startBroadcasts(l, e, noisy)
+	}
+	if err != nil {
+		return sample{}, err
+	}
+	l.startOpenLoop(quietRate)
+	result, err := l.measure(s)
+	if err != nil {
+		return sample{}, err
+	}
+	return sample{P50Micros: result.P50Micros, P99Micros: result.P99Micros}, retry(l.ctx, deliveryTimeout, verifyBroadcasts)
+}
+
+// startBroadcasts fills a room of t with receivers and broadcasts to them until l drains.
+// The returned function checks that the sender has received all of its own broadcasts.
+func (c *isolationCommand) startBroadcasts(l *load, e *environment, t *target) (verify func() error, err error) {
+	args := []string{"receivers", t.clientAddr, fmt.Sprint(c.Conns), t.api.App}
+	receivers, err := e.startChild(l.ctx, append(args, t.rooms...))
+	if err != nil {
+		return nil, err
+	}
+	conns, err := t.connectAll(l.ctx, 1, 1)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(l.ctx, func() { closeAll(conns) })
+	sender := conns[0]
+	var pending atomic.Int64
+	l.spawn(func() (err error) {
+		for err == nil {
+			err = sender.receive(func([]byte) error {
+				pending.Add(-1)
+				return nil
+			})
+		}
+		return fmt.Errorf("receive broadcast: %w", err)
+	})
+	l.spawn(func() (err error) {
+		tick := time.Tick(broadcastInterval)
+		for err == nil && !l.draining.Load() {
+			select {
+			case <-tick:
+				pending.Add(1)
+				err = sender.send(l.template)
+			case <-receivers.Done():
+				err = fmt.Errorf("receiver process exited: %s", receivers.Tail())
+			}
+		}
+		return err
+	})
+	return func() error {
+		if n := pending.Load(); n > 0 {
+			return fmt.Errorf("%d broadcasts were lost", n)
+		}
+		return nil
+	}, nil
+}
+
+// receiversCommand connects clients to one room and discards their messages. It runs at the
+// lowest priority, because real clients do not compete with the nodes for CPU time.
+type receiversCommand struct {
+	Addr  string   `arg:""`
+	Conns int      `arg:""`
+	App   string   `arg:"" optional:""`
+	Rooms []string `arg:"" optional:""`
+}
+
+func (c *receiversCommand) Run(ctx context.Context, out io.Writer) error {
+	go exitWithParent(ctx)
+	t := newTarget(&server{clientAddr: c.Addr}, legacyTransport, c.App)
+	t.rooms = c.Rooms
+	conns, err := t.connectAll(ctx, c.Conns, c.Conns)
+	if err != nil {
+		return err
+	}
+	failed := make(chan error, len(conns))
+	for _, conn := range conns {
+		go func() { failed <- conn.discard() }()
+	}
+	fmt.Fprintln(out, "ready")
+	if err := lowerPriority(); err != nil {
+		return err
+	}
+	return <-failed
+}

@@ -1,0 +1,239 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+)
+
+const (
+	// headerSize is the size of the sequence number and the timestamp at the start of each message.
+	headerSize = 16
+	// deliveryTimeout is how long a measurement waits for outstanding reliable messages.
+	deliveryTimeout = 30 * time.Second
+)
+
+var (
+	errCorrupt = errors.New("received a corrupted message")
+	errOrder   = errors.New("received a message out of order")
+)
+
+// load is the traffic of one measurement. It owns its connections and their goroutines.
+type load struct {
+	loadFlags
+	conns    []*conn
+	template []byte // a message with an unset header
+	start    time.Time
+
+	ctx        context.Context // canceled with the first error
+	cancel     context.CancelCauseFunc
+	goroutines sync.WaitGroup
+
+	expected  atomic.Int64 // deliveries that the messages sent so far should cause
+	received  atomic.Int64
+	latencies *latencies
+	recording atomic.Bool // the warmup has ended
+	draining  atomic.Bool // senders must stop
+}
+
+func newLoad(ctx context.Context, flags loadFlags, conns []*conn) *load {
+	l := &load{
+		loadFlags: flags,
+		conns:     conns,
+		template:  bytes.Repeat([]byte("trunkline"), flags.Size)[:flags.Size],
+		start:     time.Now(),
+		latencies: newLatencies(),
+	}
+	l.ctx, l.cancel = context.WithCancelCause(ctx)
+	return l
+}
+
+// spawn runs f in a goroutine. An error from f fails the measurement.
+func (l *load) spawn(f func() error) {
+	l.goroutines.Go(func() {
+		if err := f(); err != nil {
+			l.cancel(err)
+		}
+	})
+}
+
+func (l *load) close() {
+	l.cancel(nil)
+	closeAll(l.conns)
+	l.goroutines.Wait()
+}
+
+func (l *load) now() time.Duration { return time.Since(l.start) }
+
+// stamp sets the header of a message and returns the message.
+func stamp(message []byte, seq uint64, sent time.Duration) []byte {
+	binary.BigEndian.PutUint64(message, seq)
+	binary.BigEndian.PutUint64(message[8:], uint64(sent))
+	return message
+}
+
+// receiver verifies and counts the messages of one connection.
+type receiver struct {
+	load   *load
+	index  int    // index into load.conns
+	last   uint64 // highest sequence number received
+	probed bool   // a probe, which has sequence number 0, has arrived
+	batch  []time.Duration
+}
+
+// receive processes the messages of one read. It reports whether the wait for a datagram timed out.
+func (r *receiver) receive() (timedOut bool, err error) {
+	l, c := r.load, r.load.conns[r.index]
+	r.batch = r.batch[:0]
+	err = c.receive(r.verify)
+	if l.recording.Load() {
+		l.latencies.record(r.index, l.now(), r.batch...)
+	}
+	l.received.Add(int64(len(r.batch)))
+	if c.unreliable && errors.Is(err, os.ErrDeadlineExceeded) {
+		return true, l.ctx.Err()
+	}
+	if err != nil {
+		return false, fmt.Errorf("connection %d: %w", r.index+1, err)
+	}
+	return false, nil
+}
+
+func (r *receiver) verify(message []byte) error {
+	if len(message) < headerSize || !bytes.Equal(message[headerSize:], r.load.template[headerSize:]) {
+		return errCorrupt
+	}
+	switch seq := binary.BigEndian.Uint64(message); {
+	case seq == 0:
+		r.probed = true
+	case seq != r.last+1 && !r.load.conns[r.index].unreliable:
+		return fmt.Errorf("%w: got %d, want %d", errOrder, seq, r.last+1)
+	case seq > r.last:
+		r.last = seq
+		r.batch = append(r.batch, time.Duration(binary.BigEndian.Uint64(message[8:])))
+	}
+	return nil
+}
+
+// measure waits for the warmup, measures the running traffic and then stops the senders.
+func (l *load) measure(s *server) (sample, error) {
+	if err := sleep(l.ctx, l.Warmup); err != nil {
+		return sample{}, err
+	}
+	l.recording.Store(true)
+	result, err := s.measureRate(l.ctx, func() (int64, error) {
+		before := l.received.Load()
+		if err := l.wait(s); err != nil {
+			return 0, err
+		}
+		// On a busy machine, a short measurement can end before its first message.
+		err := retry(l.ctx, deliveryTimeout, func() error {
+			if l.received.Load() == before {
+				return errors.New("no messages received")
+			}
+			return nil
+		})
+		return l.received.Load() - before, err
+	})
+	if err != nil {
+		return sample{}, err
+	}
+	lost, err := l.drain()
+	result.Lost = float64(lost)
+	result.P50Micros, result.P99Micros = l.latencies.percentiles()
+	return result, err
+}
+
+// wait blocks for the length of the measurement and records profiles if they were requested.
+func (l *load) wait(s *server) error {
+	end := l.now() + l.Duration
+	if l.Profile != "" {
+		if err := s.writeProfiles(l.ctx, l.Profile, l.Duration); err != nil {
+			return err
+		}
+	}
+	return sleep(l.ctx, end-l.now())
+}
+
+// drain stops the senders and waits for the messages in flight. It returns the number of lost datagrams.
+func (l *load) drain() (lost int64, err error) {
+	l.draining.Store(true)
+	check := func() error {
+		if lost = max(l.expected.Load()-l.received.Load(), 0); lost > 0 {
+			return fmt.Errorf("%d messages were lost", lost)
+		}
+		return nil
+	}
+	if l.conns[0].unreliable {
+		_ = retry(l.ctx, lossTimeout, check)
+		return lost, context.Cause(l.ctx)
+	}
+	return 0, retry(l.ctx, deliveryTimeout, check)
+}
+
+// measureRate runs work, which returns a number of operations. It returns their rate and their cost on the server.
+func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (sample, error) {
+	before, err := s.usage(ctx)
+	if err != nil {
+		return sample{}, err
+	}
+	start := time.Now()
+	n, err := work()
+	if err != nil {
+		return sample{}, err
+	}
+	elapsed := time.Since(start)
+	after, err := s.usage(ctx)
+	return sample{
+		PerSecond: float64(n) / elapsed.Seconds(),
+		CPUMicros: (after.cpuSeconds - before.cpuSeconds) * 1e6 / float64(n),
+		MemoryMiB: after.memoryBytes / (1 << 20),
+	}, err
+}
+
+// latencies is a histogram that is sharded by connection to reduce lock contention.
+type latencies [8]struct {
+	mu        sync.Mutex
+	histogram *hdrhistogram.Histogram
+	_         [64]byte // avoids false sharing
+}
+
+const maxLatency = 2 * time.Minute
+
+func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, int64(maxLatency), 3) }
+
+func newLatencies() *latencies {
+	var l latencies
+	for i := range l {
+		l[i].histogram = newHistogram()
+	}
+	return &l
+}
+
+// record adds the time from each start to now.
+func (l *latencies) record(connIndex int, now time.Duration, starts ...time.Duration) {
+	shard := &l[connIndex%len(l)]
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	for _, start := range starts {
+		shard.histogram.RecordValue(int64(min(now-start, maxLatency)))
+	}
+}
+
+func (l *latencies) percentiles() (p50Micros, p99Micros float64) {
+	all := newHistogram()
+	for i := range l {
+		l[i].mu.Lock()
+		all.Merge(l[i].histogram)
+		l[i].mu.Unlock()
+	}
+	return float64(all.ValueAtQuantile(50)) / 1e3, float64(all.ValueAtQuantile(99)) / 1e3
+}

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"bytes"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gobwas/ws"
+)
+
+// newTestLoad returns a load with one connection to an in-memory echo server. The server takes a
+// millisecond per message and passes the 100th message through alter, which returns nil to drop it.
+func newTestLoad(t *testing.T, size int, alter func([]byte) []byte) *load {
+	near, far := net.Pipe()
+	l := newLoad(t.Context(), loadFlags{Size: size, Duration: time.Second}, []*conn{newConn(near, true)})
+	t.Cleanup(l.close)
+	l.spawn(func() error {
+		for n := 1; ; n++ {
+			f, err := ws.ReadFrame(far)
+			if err != nil {
+				return err
+			}
+			time.Sleep(time.Millisecond)
+			message := ws.UnmaskFrameInPlace(f).Payload
+			if n == 100 {
+				message = alter(message)
+			}
+			if message != nil {
+				ws.WriteFrame(far, ws.NewBinaryFrame(message))
+			}
+		}
+	})
+	return l
+}
+
+func TestClosedLoopMeasuresRateAndLatency(t *testing.T) {
+	for _, size := range []int{headerSize, 126, maxBuffer + 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTestLoad(t, size, bytes.Clone)
+			l.Duration = 50 * time.Millisecond
+			l.startClosedLoop(1)
+			s, err := l.measure(&server{})
+			if err != nil || s.PerSecond < 950 || s.PerSecond > 1050 || formatMicros(s.P50Micros) != "1.00ms" {
+				t.Errorf("size %d: got %v, %v; want 1000 per second and 1ms", size, s, err)
+			}
+		})
+	}
+}
+
+func TestFaultyServerFailsTheMeasurement(t *testing.T) {
+	for want, alter := range map[string]func([]byte) []byte{
+		"corrupted":    bytes.ToUpper,
+		"out of order": func(message []byte) []byte { return stamp(message, 99, 0) },
+		"lost":         func([]byte) []byte { return nil },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTestLoad(t, 64, alter)
+			l.startClosedLoop(1)
+			if _, err := l.measure(&server{}); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got error %v, want %q", err, want)
+			}
+		})
+	}
+}
+
+// timeoutConn times out reads like the connection of a datagram transport.
+type timeoutConn struct{ net.Conn }
+
+func (c timeoutConn) Read(p []byte) (int, error) {
+	c.SetReadDeadline(time.Now().Add(lossTimeout))
+	return c.Conn.Read(p)
+}
+
+func TestClosedLoopContinuesAfterALostDatagram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTestLoad(t, 64, func([]byte) []byte { return nil })
+		c := l.conns[0]
+		c.nc, c.unreliable = timeoutConn{c.nc}, true
+		l.startClosedLoop(1)
+		if s, err := l.measure(&server{}); err != nil || s.Lost != 1 || s.PerSecond < 400 {
+			t.Errorf("got %v, %v; want 1 lost datagram and about 500 per second", s, err)
+		}
+	})
+}
+
+func TestOpenLoopChargesAStallToAllDelayedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTestLoad(t, 64, func(message []byte) []byte {
+			time.Sleep(500 * time.Millisecond)
+			return message
+		})
+		l.startReceivers()
+		l.spawn(func() error {
+			return l.sendOnSchedule(2*time.Millisecond, func() error { return sleep(l.ctx, time.Millisecond) })
+		})
+		if s, err := l.measure(&server{}); err != nil || s.P50Micros < 100_000 {
+			t.Errorf("got %v, %v; want a median above 100ms", s, err)
+		}
+	})
+}

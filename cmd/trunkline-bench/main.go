@@ -1,0 +1,113 @@
+// Command trunkline-bench measures the throughput, latency, CPU time and memory of Trunkline
+// nodes. It compares them with a bare echo server, HAProxy, nginx or another Trunkline binary.
+//
+// Each benchmark is a table. In every round, each row starts fresh processes on loopback, puts
+// load on them and stops them. Nodes are ordinary `trunkline dev` processes. CPU time and memory
+// come from /proc, so they are only reported on Linux.
+//
+// A benchmark fails if a connection closes, or if a reliable message is lost, corrupted or
+// reordered. Each measurement waits for the goroutines and processes that it started.
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/alecthomas/kong"
+)
+
+type commands struct {
+	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
+	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
+	Fanout     fanoutCommand    `cmd:"" set:"conns=1000" help:"Measure broadcasts to all clients of one room."`
+	Create     createCommand    `cmd:"" set:"conns=10000" help:"Measure clients that each log in, create a room and connect to it."`
+	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`
+	Isolation  isolationCommand `cmd:"" set:"conns=3000" set:"nodes=2" set:"duration=3s" help:"Measure the latency of four apps while a fifth app broadcasts."`
+
+	// The benchmarks run these commands as child processes.
+	Backend   backendCommand   `cmd:"" hidden:""`
+	Baseline  baselineCommand  `cmd:"" hidden:""`
+	Receivers receiversCommand `cmd:"" hidden:""`
+}
+
+// defaults holds the flag defaults that a command can override with a set tag.
+var defaults = kong.Vars{
+	"conns":      "100",
+	"nodes":      "1",
+	"window":     "1",
+	"duration":   "2s",
+	"native":     "false",
+	"transport":  "legacy",
+	"transports": transportNames(),
+}
+
+type commonFlags struct {
+	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: trunkline in this program's directory."`
+	Against string `type:"existingfile" placeholder:"FILE" help:"Second Trunkline binary to compare with, in alternating rounds."`
+	Nodes   count  `default:"${nodes}" help:"Size of a cluster to measure in addition to a single node. The backend connects to the first node and the clients to the last."`
+	Disk    bool   `help:"Data directory for each node, in the temporary directory. By default, nodes keep their data in memory."`
+	Conns   count  `default:"${conns}" help:"Number of client connections."`
+	Rounds  count  `default:"3" help:"Number of times that each row is measured."`
+	JSON    bool   `help:"JSON output with the results of every round."`
+}
+
+type protocolFlags struct {
+	Transport []string `default:"${transport}" enum:"${transports},all" help:"Client transports: ${enum}. The legacy transports use the Hathora protocol over WebSocket."`
+	Native    bool     `default:"${native}" help:"Go SDK backend instead of a legacy backend."`
+}
+
+type loadFlags struct {
+	Size     int           `default:"64" help:"Message size in bytes, at least 16."`
+	Duration time.Duration `default:"${duration}" help:"Length of each measurement."`
+	Warmup   time.Duration `default:"500ms" help:"Time under load before each measurement."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Directory for CPU profiles of the nodes in the last round. Profiling slows the nodes down."`
+}
+
+// count is a flag value that must be positive.
+type count int
+
+func (c count) Validate() error {
+	if c < 1 {
+		return fmt.Errorf("must be at least 1, got %d", c)
+	}
+	return nil
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	command := kong.Parse(&commands{}, defaults,
+		kong.Description("Benchmarks for Trunkline. Results are the median of all rounds, followed by the range."),
+		kong.BindTo(ctx, (*context.Context)(nil)),
+		kong.BindTo(os.Stdout, (*io.Writer)(nil)),
+	)
+	command.FatalIfErrorf(command.Run())
+}
+
+// sleep waits for d. If ctx is canceled first, it returns the cause.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}
+
+// retry calls try until it succeeds or the timeout expires, and returns its last error.
+func retry(ctx context.Context, timeout time.Duration, try func() error) error {
+	deadline := time.Now().Add(timeout)
+	for {
+		err := try()
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,19 @@
+//go:build !linux
+
+package main
+
+import "time"
+
+// ticker is a periodic timer with the precision of Go's timers.
+type ticker struct{ t *time.Ticker }
+
+func newTicker(every time.Duration) (*ticker, error) { return &ticker{time.NewTicker(every)}, nil }
+
+func (t *ticker) wait() error {
+	<-t.t.C
+	return nil
+}
+
+func (t *ticker) close() { t.t.Stop() }
+
+func lowerPriority() error { return nil }

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/quic-go/quic-go"
+	"github.com/quic-go/quic-go/http3"
+	"github.com/quic-go/webtransport-go"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// session is a QUIC connection or a WebTransport session.
+type session interface {
+	Context() context.Context
+	LocalAddr() net.Addr
+	RemoteAddr() net.Addr
+	SendDatagram(b []byte) error
+	ReceiveDatagram(ctx context.Context) ([]byte, error)
+}
+
+// stream is a QUIC or WebTransport stream.
+type stream interface {
+	io.ReadWriter
+	SetDeadline(t time.Time) error
+	SetReadDeadline(t time.Time) error
+	SetWriteDeadline(t time.Time) error
+}
+
+// quicStream adapts a session with one stream to net.Conn.
+type quicStream struct {
+	stream
+	session
+	conn *quic.Conn
+}
+
+func (s *quicStream) Close() error { return s.conn.CloseWithError(0, "") }
+
+func (s *quicStream) datagrams() net.Conn { return quicDatagrams{s} }
+
+func (t *target) connectQUIC(ctx context.Context, protocol string) (*quic.Conn, error) {
+	cfg := t.tls.Clone()
+	cfg.NextProtos = []string{protocol}
+	conn, err := quic.DialAddr(ctx, t.clientAddr, cfg, &quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true})
+	if err != nil {
+		return nil, fmt.Errorf("QUIC handshake: %w", err)
+	}
+	return conn, nil
+}
+
+func (t *target) dialQUIC(ctx context.Context) (net.Conn, error) {
+	conn, err := t.connectQUIC(ctx, nativeALPN)
+	if err != nil {
+		return nil, err
+	}
+	s, err := conn.OpenStream()
+	if err != nil {
+		return nil, fmt.Errorf("open stream: %w", err)
+	}
+	return &quicStream{s, conn, conn}, nil
+}
+
+func (t *target) dialWebTransport(ctx context.Context) (net.Conn, error) {
+	conn, err := t.connectQUIC(ctx, http3.NextProtoH3)
+	if err != nil {
+		return nil, err
+	}
+	client, err := (&webtransport.Transport{ApplicationProtocols: []string{nativeSubprotocol}}).NewClientConn(conn)
+	if err != nil {
+		return nil, fmt.Errorf("open WebTransport session: %w", err)
+	}
+	_, session, err := client.Dial(ctx, "https://"+t.clientAddr+"/connect/"+t.api.App, nil)
+	if err != nil {
+		return nil, fmt.Errorf("open WebTransport session: %w", err)
+	}
+	s, err := session.OpenStreamSync(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("open stream: %w", err)
+	}
+	return &quicStream{s, session, conn}, nil
+}
+
+// lossTimeout is the time after which a datagram without an echo counts as lost.
+const lossTimeout = 500 * time.Millisecond
+
+// quicDatagrams reads and writes the datagrams of a session instead of its stream.
+type quicDatagrams struct{ *quicStream }
+
+// Read returns the next datagram.
+func (d quicDatagrams) Read(p []byte) (int, error) {
+	ctx, cancel := context.WithTimeout(d.Context(), lossTimeout)
+	defer cancel()
+	b, err := d.ReceiveDatagram(ctx)
+	if err != nil && d.Context().Err() == nil {
+		err = os.ErrDeadlineExceeded
+	}
+	return copy(p, b), err
+}
+
+// Write sends each frame of p as a datagram.
+func (d quicDatagrams) Write(p []byte) (int, error) { return len(p), eachFrame(p, d.SendDatagram) }
+
+func eachFrame(p []byte, send func(frame []byte) error) error {
+	for len(p) > 0 {
+		_, n, err := wire.SplitFrame(p, wire.MaxFrame)
+		if err == nil {
+			err = send(p[:n])
+		}
+		if err != nil {
+			return err
+		}
+		p = p[n:]
+	}
+	return nil
+}

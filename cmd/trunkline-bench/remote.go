@@ -1,0 +1,75 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+)
+
+// remoteFlags select a node that is already running.
+type remoteFlags struct {
+	Target string `placeholder:"URL" help:"URL of a running node's client port. Default: start new nodes."`
+	Admin  string `placeholder:"URL" help:"URL of the target's admin API, used to read CPU time and memory."`
+	Tunnel string `placeholder:"HOST:PORT" help:"Address of the target's tunnel port. Default: port 7147 on the target's host."`
+	App    string `placeholder:"ID" help:"App that already has an echo backend on the target. Default: start a backend with the secret in BENCH_SECRET, or dev-secret."`
+	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA of the target's certificate. Default: the system's roots."`
+}
+
+func (f *remoteFlags) check(common commonFlags) error {
+	switch {
+	case f.Target == "" && *f != remoteFlags{}:
+		return errors.New("--admin, --tunnel, --app and --ca require --target")
+	case f.Target != "" && (common.Nodes > 1 || common.Against != ""):
+		return errors.New("--target cannot be combined with --nodes or --against")
+	}
+	return nil
+}
+
+func (f *remoteFlags) row(tr transport, backend backendCommand, measure measureFunc) *row {
+	return &row{Name: "target, " + tr.name, measure: func(ctx context.Context, e *environment) (sample, error) {
+		s, err := f.server(tr)
+		if err != nil {
+			return sample{}, err
+		}
+		s.name = e.name
+		if f.App != "" {
+			return measure(ctx, newTarget(s, tr, f.App))
+		}
+		backend.Secret = cmp.Or(os.Getenv("BENCH_SECRET"), "dev-secret")
+		t, err := e.startApp(ctx, s, tr, backend)
+		if err != nil {
+			return sample{}, err
+		}
+		return measure(ctx, t)
+	}}
+}
+
+func (f *remoteFlags) server(tr transport) (*server, error) {
+	u, err := url.Parse(f.Target)
+	if err != nil || u.Host == "" {
+		return nil, fmt.Errorf("invalid target URL %q", f.Target)
+	}
+	if u.Scheme != tr.scheme() {
+		return nil, fmt.Errorf("transport %s requires an %s:// target; change --transport or --target", tr.name, tr.scheme())
+	}
+	port := "80"
+	if tr.tls {
+		port = "443"
+	}
+	s := &server{
+		clientAddr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)),
+		tunnelAddr: cmp.Or(f.Tunnel, net.JoinHostPort(u.Hostname(), "7147")),
+		tcpAddr:    net.JoinHostPort(u.Hostname(), "7148"),
+		udpAddr:    net.JoinHostPort(u.Hostname(), "7149"),
+	}
+	if f.Admin != "" {
+		s.adminURLs = []string{strings.TrimSuffix(f.Admin, "/")}
+	}
+	s.tls, err = clientTLS(f.CA, u.Hostname())
+	return s, err
+}

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"unicode/utf8"
+)
+
+// sample is the result of one row in one round. Values that a benchmark does not measure are zero.
+type sample struct {
+	PerSecond  float64 `json:"per_second,omitempty"`
+	CPUMicros  float64 `json:"cpu_us_each,omitempty"`
+	P50Micros  float64 `json:"p50_us,omitempty"`
+	P99Micros  float64 `json:"p99_us,omitempty"`
+	MemoryMiB  float64 `json:"memory_mib,omitempty"`
+	KiBPerConn float64 `json:"kib_per_connection,omitempty"`
+	Lost       float64 `json:"lost_datagrams,omitempty"`
+	// OtherLoad is the fraction of the machine's CPU time that unrelated programs used.
+	OtherLoad float64 `json:"other_load"`
+}
+
+// maxOtherLoad is the OtherLoad above which the report includes a warning.
+const maxOtherLoad = 0.05
+
+type column struct {
+	title  string
+	value  func(sample) float64
+	format func(float64) string
+}
+
+var columns = []column{
+	{"per second", func(s sample) float64 { return s.PerSecond }, formatNumber},
+	{"CPU µs each", func(s sample) float64 { return s.CPUMicros }, formatNumber},
+	{"p50", func(s sample) float64 { return s.P50Micros }, formatMicros},
+	{"p99", func(s sample) float64 { return s.P99Micros }, formatMicros},
+	{"memory MiB", func(s sample) float64 { return s.MemoryMiB }, formatNumber},
+	{"KiB per connection", func(s sample) float64 { return s.KiBPerConn }, formatNumber},
+	{"lost", func(s sample) float64 { return s.Lost }, func(n float64) string { return fmt.Sprint(n) }},
+}
+
+func (s sample) String() string {
+	var parts []string
+	for _, c := range columns {
+		if v := c.value(s); v != 0 {
+			parts = append(parts, c.title+" "+c.format(v))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (c column) absolute(r *row) string {
+	var values []float64
+	for _, s := range r.Samples {
+		values = append(values, c.value(s))
+	}
+	return summarize(values, c.format)
+}
+
+// relative divides samples of the same round, because they ran under similar conditions.
+func (c column) relative(r *row) string {
+	var ratios []float64
+	for i, s := range r.Samples {
+		if base := c.value(r.against.Samples[i]); base != 0 {
+			ratios = append(ratios, c.value(s)/base)
+		}
+	}
+	return summarize(ratios, formatNumber)
+}
+
+// summarize formats the median and the range of values.
+func summarize(values []float64, format func(float64) string) string {
+	n := len(values)
+	switch n {
+	case 0:
+		return "-"
+	case 1:
+		return format(values[0])
+	}
+	slices.Sort(values)
+	median := (values[(n-1)/2] + values[n/2]) / 2
+	return fmt.Sprintf("%s (%s-%s)", format(median), format(values[0]), format(values[n-1]))
+}
+
+// formatNumber rounds v to about three significant digits.
+func formatNumber(v float64) string {
+	switch {
+	case v >= 1e6:
+		return formatNumber(v/1e6) + "M"
+	case v >= 1e4:
+		return formatNumber(v/1e3) + "k"
+	case v >= 100:
+		return fmt.Sprintf("%.0f", v)
+	case v >= 10:
+		return fmt.Sprintf("%.1f", v)
+	}
+	return fmt.Sprintf("%.2f", v)
+}
+
+func formatMicros(v float64) string {
+	switch {
+	case v >= 1e6:
+		return formatNumber(v/1e6) + "s"
+	case v >= 1e3:
+		return formatNumber(v/1e3) + "ms"
+	}
+	return formatNumber(v) + "µs"
+}
+
+func writeJSON(out io.Writer, rows []*row) error {
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(rows)
+}
+
+// writeText writes the report as Markdown.
+func writeText(out io.Writer, rows []*row) error {
+	var samples []sample
+	var compared []*row
+	for _, r := range rows {
+		samples = append(samples, r.Samples...)
+		if r.against != nil {
+			compared = append(compared, r)
+		}
+	}
+	var measured []column
+	for _, c := range columns {
+		if slices.ContainsFunc(samples, func(s sample) bool { return c.value(s) != 0 }) {
+			measured = append(measured, c)
+		}
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
+	fmt.Fprintf(w, "\n%s/%s, %d CPUs, rounds: %d\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), len(rows[0].Samples))
+	writeTable(w, rows, measured, column.absolute)
+	if len(compared) > 0 {
+		fmt.Fprint(w, "\nDivided by the result of --against in the same round:\n\n")
+		writeTable(w, compared, measured, column.relative)
+	}
+	otherLoad := 0.0
+	for _, s := range samples {
+		otherLoad = max(otherLoad, s.OtherLoad)
+	}
+	if otherLoad > maxOtherLoad {
+		fmt.Fprintf(w, "\nOther programs used up to %.0f%% of the CPUs. Repeat the run on an idle machine for reliable rates and latencies.\n", 100*otherLoad)
+	}
+	return w.Flush()
+}
+
+func writeTable(w io.Writer, rows []*row, columns []column, cell func(column, *row) string) {
+	writeLine := func(first string, text func(column) string) {
+		fmt.Fprintf(w, "| %s\t|", first)
+		for _, c := range columns {
+			fmt.Fprintf(w, " %s\t|", text(c))
+		}
+		fmt.Fprintln(w)
+	}
+	writeLine("", func(c column) string { return c.title })
+	writeLine("---", func(c column) string { return strings.Repeat("-", utf8.RuneCountInString(c.title)) })
+	for _, r := range rows {
+		writeLine(r.Name, func(c column) string { return cell(c, r) })
+	}
+}

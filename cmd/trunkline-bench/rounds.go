@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+)
+
+// row is one row of a benchmark's table.
+type row struct {
+	Name    string   `json:"name"`
+	Samples []sample `json:"rounds"`
+
+	measure func(context.Context, *environment) (sample, error)
+	against *row // the same configuration with the --against binary, or nil
+}
+
+// measureFunc puts load on a target and returns the result.
+type measureFunc func(context.Context, *target) (sample, error)
+
+// nodeRows returns a row for each combination of cluster size and binary.
+func (f *commonFlags) nodeRows(label string, measure func(context.Context, *environment, clusterConfig) (sample, error)) []*row {
+	newRow := func(name string, cfg clusterConfig) *row {
+		if cfg.nodes > 1 {
+			name += fmt.Sprintf(", %d nodes", cfg.nodes)
+		}
+		return &row{
+			Name:    name + ", " + label,
+			measure: func(ctx context.Context, e *environment) (sample, error) { return measure(ctx, e, cfg) },
+		}
+	}
+	sizes := []int{1}
+	if f.Nodes > 1 {
+		sizes = append(sizes, int(f.Nodes))
+	}
+	var rows []*row
+	for _, nodes := range sizes {
+		r := newRow("trunkline", clusterConfig{binary: f.binary(), nodes: nodes, disk: f.Disk})
+		rows = append(rows, r)
+		if f.Against != "" {
+			r.against = newRow("against", clusterConfig{binary: f.Against, nodes: nodes, disk: f.Disk})
+			rows = append(rows, r.against)
+		}
+	}
+	return rows
+}
+
+// appRows returns the rows for nodes that serve a single app.
+func (f *commonFlags) appRows(tr transport, backend backendCommand, measure measureFunc) []*row {
+	return f.nodeRows(tr.name, func(ctx context.Context, e *environment, cfg clusterConfig) (sample, error) {
+		s, err := e.startCluster(ctx, cfg)
+		if err != nil {
+			return sample{}, err
+		}
+		t, err := e.startApp(ctx, s, tr, backend)
+		if err != nil {
+			return sample{}, err
+		}
+		return measure(ctx, t)
+	})
+}
+
+func (f *commonFlags) binary() string {
+	if f.Binary != "" {
+		return f.Binary
+	}
+	self, _ := os.Executable() // on failure, the binary is looked up in PATH
+	return filepath.Join(filepath.Dir(self), "trunkline")
+}
+
+// run measures all rows and writes the report. Each round starts with a different row, so that
+// a drift in the machine's speed affects all rows equally.
+func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error {
+	debug.SetGCPercent(800) // the load generator shares the CPUs with the nodes
+	for round := range int(f.Rounds) {
+		for i := range rows {
+			r := rows[(round+i)%len(rows)]
+			s, err := r.measureOnce(ctx)
+			if err != nil {
+				return fmt.Errorf("%s: %w", r.Name, err)
+			}
+			r.Samples = append(r.Samples, s)
+			fmt.Fprintf(os.Stderr, "round %d of %d: %s: %v\n", round+1, f.Rounds, r.Name, s)
+		}
+	}
+	if f.JSON {
+		return writeJSON(out, rows)
+	}
+	return writeText(out, rows)
+}
+
+func (r *row) measureOnce(ctx context.Context) (sample, error) {
+	e, err := newEnvironment(r.Name)
+	if err != nil {
+		return sample{}, err
+	}
+	defer e.close()
+	otherLoad := trackOtherLoad()
+	s, err := r.measure(ctx, e)
+	s.OtherLoad = otherLoad()
+	return s, err
+}

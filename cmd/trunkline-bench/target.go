@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// concurrency is the number of clients that connect at once. A QUIC server queues at most 32.
+const concurrency = 32
+
+// target is an app on a server, together with the transport that its clients use.
+type target struct {
+	*server
+	transport transport
+	api       sdk.API // App is empty for baseline servers and proxies
+	tokens    []string
+	rooms     []string
+}
+
+func newTarget(s *server, tr transport, app string) *target {
+	client := &http.Client{
+		Timeout:   setupTimeout,
+		Transport: &http.Transport{TLSClientConfig: s.tls, MaxIdleConnsPerHost: concurrency},
+	}
+	return &target{
+		server:    s,
+		transport: tr,
+		api:       sdk.API{URL: tr.scheme() + "://" + s.clientAddr, App: app, HTTPClient: client},
+	}
+}
+
+// prepare logs in users and creates rooms until the target has the given numbers of them.
+func (t *target) prepare(ctx context.Context, users, rooms int) error {
+	defer t.api.HTTPClient.CloseIdleConnections() // they would count toward the node's memory
+	if err := extend(ctx, &t.tokens, users, t.api.LoginAnonymous); err != nil {
+		return err
+	}
+	return extend(ctx, &t.rooms, rooms, func(ctx context.Context) (string, error) {
+		return t.api.Create(ctx, t.tokens[0], nil)
+	})
+}
+
+// extend appends results of next to list until it has n elements.
+func extend(ctx context.Context, list *[]string, n int, next func(context.Context) (string, error)) error {
+	added := make([]string, max(n-len(*list), 0))
+	err := parallel(ctx, len(added), func(ctx context.Context, i int) (err error) {
+		added[i], err = next(ctx)
+		return err
+	})
+	if err == nil {
+		*list = append(*list, added...)
+	}
+	return err
+}
+
+// connectAll opens n connections, with perRoom different users in each room.
+func (t *target) connectAll(ctx context.Context, n, perRoom int) ([]*conn, error) {
+	if t.api.App == "" {
+		return openAll(ctx, n, func(ctx context.Context, _ int) (*conn, error) { return t.connect(ctx, "", "") })
+	}
+	if err := t.prepare(ctx, min(n, perRoom), (n+perRoom-1)/perRoom); err != nil {
+		return nil, err
+	}
+	return openAll(ctx, n, func(ctx context.Context, i int) (*conn, error) {
+		return t.connect(ctx, t.rooms[i/perRoom], t.tokens[i%perRoom])
+	})
+}
+
+// connect opens one connection. It joins the room unless room is empty.
+func (t *target) connect(ctx context.Context, room, token string) (*conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	nc, err := t.transport.dial(t, ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(nc, t.transport.legacy)
+	if room != "" {
+		nc.SetDeadline(time.Now().Add(setupTimeout))
+		if err := c.join(room, token); err != nil {
+			nc.Close()
+			return nil, fmt.Errorf("join room: %w", err)
+		}
+		nc.SetDeadline(time.Time{})
+	}
+	if t.transport.unreliable {
+		c.nc, c.unreliable = nc.(datagramConn).datagrams(), true
+	}
+	return c, nil
+}
+
+// openAll calls open n times. If a call fails, it closes the other connections.
+func openAll(ctx context.Context, n int, open func(context.Context, int) (*conn, error)) ([]*conn, error) {
+	conns := make([]*conn, n)
+	err := parallel(ctx, n, func(ctx context.Context, i int) (err error) {
+		if conns[i], err = open(ctx, i); err != nil {
+			return fmt.Errorf("open connection %d of %d: %w", i+1, n, err)
+		}
+		return nil
+	})
+	if err != nil {
+		closeAll(conns)
+		return nil, err
+	}
+	return conns, nil
+}
+
+func closeAll(conns []*conn) {
+	for _, c := range conns {
+		if c != nil {
+			c.nc.Close()
+		}
+	}
+}
+
+// parallel calls f for each index below n, with limited concurrency. It stops at the first error.
+func parallel(ctx context.Context, n int, f func(context.Context, int) error) error {
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for i := 0; i < n && groupCtx.Err() == nil; i++ {
+		group.Go(func() error { return f(groupCtx, i) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}

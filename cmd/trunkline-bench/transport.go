@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Names of the native protocol in TLS and WebSocket handshakes.
+const (
+	nativeALPN        = "trunkline/1"
+	nativeSubprotocol = "trunkline.v1"
+)
+
+// transport is a way for clients to connect to a node.
+type transport struct {
+	name       string
+	dial       func(*target, context.Context) (net.Conn, error)
+	baseline   string // protocol of the matching baseline server, if there is one
+	tls        bool
+	legacy     bool // the Hathora protocol instead of the native one
+	unreliable bool // messages are datagrams, and dial returns a datagramConn
+}
+
+var transports = []transport{
+	{name: "legacy", dial: (*target).dialWebSocket, baseline: "websocket", legacy: true},
+	{name: "legacy-tls", dial: (*target).dialWebSocket, baseline: "websocket", legacy: true, tls: true},
+	{name: "ws", dial: (*target).dialWebSocket, baseline: "websocket"},
+	{name: "wss", dial: (*target).dialWebSocket, baseline: "websocket", tls: true},
+	{name: "tcp", dial: (*target).dialTCP, baseline: "tcp"},
+	{name: "tls", dial: (*target).dialTCP, baseline: "tcp", tls: true},
+	{name: "quic", dial: (*target).dialQUIC, baseline: "quic", tls: true},
+	{name: "quic-datagrams", dial: (*target).dialQUIC, baseline: "quic", tls: true, unreliable: true},
+	{name: "webtransport", dial: (*target).dialWebTransport, tls: true},
+	{name: "webtransport-datagrams", dial: (*target).dialWebTransport, tls: true, unreliable: true},
+	{name: "udp-datagrams", dial: (*target).dialDTLS, tls: true, unreliable: true},
+}
+
+var legacyTransport = transports[0]
+
+// datagramConn is a stream that can also carry datagrams.
+type datagramConn interface {
+	// datagrams returns a connection that sends and receives each frame as one datagram.
+	// Its Read returns os.ErrDeadlineExceeded after lossTimeout.
+	datagrams() net.Conn
+}
+
+func transportNames() string {
+	var names []string
+	for _, tr := range transports {
+		names = append(names, tr.name)
+	}
+	return strings.Join(names, ",")
+}
+
+func (f *protocolFlags) transports() []transport {
+	var selected []transport
+	for _, tr := range transports {
+		if slices.Contains(f.Transport, tr.name) || slices.Contains(f.Transport, "all") {
+			selected = append(selected, tr)
+		}
+	}
+	return selected
+}
+
+// scheme returns the URL scheme that the transport's clients use for the HTTP API.
+func (tr transport) scheme() string {
+	if tr.tls {
+		return "https"
+	}
+	return "http"
+}
+
+// checkSize verifies that a message fits in one frame, because conn does not fragment messages.
+func (tr transport) checkSize(size int) error {
+	limit := wire.MaxFragment
+	switch {
+	case tr.legacy:
+		limit = maxMessage
+	case tr.unreliable:
+		limit = 1000
+	}
+	if size < headerSize || size > limit {
+		return fmt.Errorf("--size must be between %d and %d for transport %s", headerSize, limit, tr.name)
+	}
+	return nil
+}
+
+func (t *target) dialTCP(ctx context.Context) (net.Conn, error) { return t.dialStream(ctx, t.tcpAddr) }
+
+// dialStream opens a TCP connection, with TLS if the transport uses it.
+func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: sourceAddr(addr), KeepAlive: -1}
+	nc, err := dialer.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	// Reset on close, so that sockets in TIME_WAIT do not use up the next round's ports.
+	nc.(*net.TCPConn).SetLinger(0)
+	if !t.transport.tls {
+		return nc, nil
+	}
+	tc := tls.Client(nc, t.tls)
+	if err := tc.HandshakeContext(ctx); err != nil {
+		nc.Close()
+		return nil, fmt.Errorf("TLS handshake: %w", err)
+	}
+	return tc, nil
+}
+
+var dialCount atomic.Uint32
+
+// sourceAddr spreads loopback connections over 250 source addresses, because one address has only
+// about 28,000 ports. It returns nil if the kernel should choose.
+func sourceAddr(remote string) net.Addr {
+	if runtime.GOOS != "linux" || !strings.HasPrefix(remote, "127.") {
+		return nil
+	}
+	return &net.TCPAddr{IP: net.IPv4(127, 64, 0, byte(1+dialCount.Add(1)%250))}
+}

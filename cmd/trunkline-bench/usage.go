@@ -1,0 +1,120 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ticksPerSecond is USER_HZ, the unit of CPU times in /proc.
+const ticksPerSecond = 100
+
+// usage is the total CPU time and the current resident memory of some processes.
+type usage struct {
+	cpuSeconds  float64
+	memoryBytes float64
+}
+
+// usage returns the sum over all of the server's processes.
+func (s *server) usage(ctx context.Context) (usage, error) {
+	var u usage
+	for _, pid := range s.pids {
+		u.addProcess(strconv.Itoa(pid))
+	}
+	if len(s.pids) > 0 || len(s.adminURLs) == 0 {
+		return u, nil
+	}
+	metrics, err := httpGet(ctx, s.adminURLs[0]+"/metrics")
+	u.cpuSeconds = numberAfter(metrics, "\nprocess_cpu_seconds_total ")
+	u.memoryBytes = numberAfter(metrics, "\nprocess_resident_memory_bytes ")
+	return u, err
+}
+
+// addProcess adds a process and its descendants, such as the workers of nginx.
+// It adds nothing if the process has exited or the system has no /proc.
+func (u *usage) addProcess(pid string) {
+	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+	// The process name may contain spaces, so fields are counted from its closing parenthesis.
+	const utime, stime = 11, 12
+	u.cpuSeconds += sumFields(stat[bytes.LastIndexByte(stat, ')')+1:], utime, stime) / ticksPerSecond
+	status, _ := os.ReadFile("/proc/" + pid + "/status")
+	u.memoryBytes += numberAfter(status, "\nVmRSS:") * 1024
+
+	threads, _ := filepath.Glob("/proc/" + pid + "/task/*/children")
+	for _, file := range threads {
+		children, _ := os.ReadFile(file)
+		for child := range strings.FieldsSeq(string(children)) {
+			u.addProcess(child)
+		}
+	}
+}
+
+// trackOtherLoad returns a function that computes sample.OtherLoad for the time since this call.
+func trackOtherLoad() func() float64 {
+	otherSeconds := func() float64 {
+		var own usage
+		own.addProcess("self")
+		stat, _ := os.ReadFile("/proc/stat")
+		const user, nice, system, irq, softirq, steal = 1, 2, 3, 6, 7, 8
+		return sumFields(stat, user, nice, system, irq, softirq, steal)/ticksPerSecond - own.cpuSeconds
+	}
+	start, before := time.Now(), otherSeconds()
+	return func() float64 {
+		available := time.Since(start).Seconds() * float64(runtime.NumCPU())
+		return min(max((otherSeconds()-before)/available, 0), 1)
+	}
+}
+
+// sumFields adds up the whitespace-separated numbers at the given indexes. Missing fields count as zero.
+func sumFields(text []byte, indexes ...int) float64 {
+	fields := strings.Fields(string(text))
+	sum := 0.0
+	for _, i := range indexes {
+		if i < len(fields) {
+			n, _ := strconv.ParseFloat(fields[i], 64)
+			sum += n
+		}
+	}
+	return sum
+}
+
+func numberAfter(text []byte, label string) float64 {
+	_, rest, _ := bytes.Cut(text, []byte(label))
+	return sumFields(rest, 0)
+}
+
+// writeProfiles records a CPU profile of each of the server's Go processes.
+func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration) error {
+	prefix := strings.NewReplacer(",", "", " ", "-").Replace(s.name)
+	return parallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {
+		profile, err := httpGet(ctx, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", s.adminURLs[i], max(d.Seconds(), 1)))
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.pprof", prefix, i+1)), profile, 0o644)
+	})
+}
+
+func httpGet(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", url, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/url"
+	"time"
+
+	"github.com/gobwas/ws"
+)
+
+// dialWebSocket returns the upgraded socket for the legacy protocol, and a webSocketStream for the native one.
+func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
+	nc, err := t.dialStream(ctx, t.clientAddr)
+	if err != nil {
+		return nil, err
+	}
+	var dialer ws.Dialer
+	if !t.transport.legacy {
+		dialer.Protocols = []string{nativeSubprotocol}
+	}
+	nc.SetDeadline(time.Now().Add(setupTimeout))
+	// The client sends the first frame, so Upgrade has no buffered frames to return.
+	if _, _, err := dialer.Upgrade(nc, &url.URL{Scheme: "ws", Host: t.clientAddr, Path: "/connect/" + t.api.App}); err != nil {
+		nc.Close()
+		return nil, fmt.Errorf("upgrade to WebSocket: %w", err)
+	}
+	nc.SetDeadline(time.Time{})
+	if t.transport.legacy {
+		return nc, nil
+	}
+	return &webSocketStream{Conn: nc, messages: newConn(nc, true)}, nil
+}
+
+// webSocketStream adapts a WebSocket to a byte stream. Each write becomes one binary message.
+type webSocketStream struct {
+	net.Conn
+	messages *conn
+	unread   bytes.Buffer
+}
+
+func (s *webSocketStream) Read(p []byte) (int, error) {
+	for s.unread.Len() == 0 {
+		err := s.messages.receive(func(message []byte) error {
+			s.unread.Write(message)
+			return nil
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return s.unread.Read(p)
+}
+
+func (s *webSocketStream) Write(p []byte) (int, error) { return len(p), s.messages.send(p) }
+
+// parseWebSocket calls handle for each complete message in the buffer and responds to pings.
+func (c *conn) parseWebSocket(handle func(message []byte) error) error {
+	for {
+		f, n, err := splitFrame(c.unread)
+		if err != nil || n == 0 {
+			return err
+		}
+		c.unread = c.unread[n:]
+		switch {
+		case f.op == ws.OpClose:
+			code, reason := ws.ParseCloseFrameData(f.payload)
+			err = closeError(int(code), reason)
+		case f.op == ws.OpPing:
+			err = c.write(appendClientFrame(nil, ws.OpPong, f.payload))
+		case f.op == ws.OpPong:
+		case !f.fin:
+			c.fragments = append(c.fragments, f.payload...)
+		case f.op == ws.OpContinuation:
+			err = handle(append(c.fragments, f.payload...))
+			c.fragments = c.fragments[:0]
+		default:
+			err = handle(f.payload)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// frame is a WebSocket frame. Its payload points into the read buffer.
+type frame struct {
+	op      ws.OpCode
+	fin     bool
+	payload []byte
+}
+
+// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the
+// frame is incomplete. The parser of gobwas/ws needs an io.Reader, which would add two copies.
+func splitFrame(b []byte) (f frame, n int, err error) {
+	if len(b) < 2 {
+		return f, 0, nil
+	}
+	f.fin = b[0]&0x80 != 0
+	f.op = ws.OpCode(b[0] & 0x0f)
+	masked := b[1]&0x80 != 0
+	size, at := uint64(b[1]&0x7f), 2
+	switch size {
+	case 126:
+		if len(b) < 4 {
+			return f, 0, nil
+		}
+		size, at = uint64(binary.BigEndian.Uint16(b[2:])), 4
+	case 127:
+		if len(b) < 10 {
+			return f, 0, nil
+		}
+		size, at = binary.BigEndian.Uint64(b[2:]), 10
+	}
+	if size > maxMessage {
+		return f, 0, fmt.Errorf("WebSocket frame of %d bytes is too large", size)
+	}
+	if masked {
+		at += 4
+	}
+	end := at + int(size)
+	if len(b) < end {
+		return f, 0, nil
+	}
+	f.payload = b[at:end:end]
+	if masked {
+		ws.Cipher(f.payload, [4]byte(b[at-4:]), 0)
+	}
+	return f, end, nil
+}
+
+// appendServerFrame appends an unmasked, final frame.
+func appendServerFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
+	return append(appendHeader(dst, op, len(payload), 0), payload...)
+}
+
+// appendClientFrame appends a final frame with a random mask.
+func appendClientFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
+	dst = appendHeader(dst, op, len(payload), 0x80)
+	var mask [4]byte
+	binary.BigEndian.PutUint32(mask[:], rand.Uint32())
+	dst = append(dst, mask[:]...)
+	start := len(dst)
+	dst = append(dst, payload...)
+	ws.Cipher(dst[start:], mask, 0)
+	return dst
+}
+
+func appendHeader(dst []byte, op ws.OpCode, size int, maskBit byte) []byte {
+	dst = append(dst, 0x80|byte(op))
+	switch {
+	case size < 126:
+		return append(dst, maskBit|byte(size))
+	case size < 1<<16:
+		return append(dst, maskBit|126, byte(size>>8), byte(size))
+	default:
+		return binary.BigEndian.AppendUint64(append(dst, maskBit|127), uint64(size))
+	}
+}

@@ -1,0 +1,71 @@
+package process
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+// WaitForCluster waits until all nodes are ready. With three or more nodes, it also waits for
+// three voters, so that the cluster survives the loss of any one node.
+func WaitForCluster(ctx context.Context, nodes []*Dev) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, node := range nodes {
+		for {
+			_, err := node.getAdmin(ctx, "/readyz")
+			if err == nil && len(nodes) >= 3 {
+				err = node.checkVoters(ctx, 3)
+			}
+			if err == nil {
+				break
+			}
+			select {
+			case <-time.After(20 * time.Millisecond):
+			case <-ctx.Done():
+				return fmt.Errorf("wait for the cluster: %w (last error: %v)", context.Cause(ctx), err)
+			}
+		}
+	}
+	return nil
+}
+
+func (d *Dev) checkVoters(ctx context.Context, want int) error {
+	body, err := d.getAdmin(ctx, "/v1/raft/peers")
+	if err != nil {
+		return err
+	}
+	var raft struct{ Peers []struct{ Voter bool } }
+	if err := json.Unmarshal(body, &raft); err != nil {
+		return fmt.Errorf("decode Raft peers: %w", err)
+	}
+	voters := 0
+	for _, peer := range raft.Peers {
+		if peer.Voter {
+			voters++
+		}
+	}
+	if voters < want {
+		return fmt.Errorf("cluster has %d voters, want %d", voters, want)
+	}
+	return nil
+}
+
+func (d *Dev) getAdmin(ctx context.Context, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.Admin+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", req.URL, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}
