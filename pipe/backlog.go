@@ -6,40 +6,40 @@ import (
 )
 
 const (
-	// pieceSize is the most that one write takes from a backlog. With the overhead of TLS it fits a buffer of 64 KiB.
+	// pieceSize limits one write from a backlog. It leaves space for TLS overhead in a 64 KiB buffer.
 	pieceSize = 63 << 10
 	// backlogSize is roughly the memory of an empty backlog.
 	backlogSize = 1 << 10
-	// largeMessage is the size above which a message gets extra time, see slowestRate.
+	// largeMessage is the size above which a message extends the peer's deadline.
 	largeMessage = 64 << 10
 	// slowestRate is the lowest rate at which a peer may read large messages, in bytes per second.
 	slowestRate = 16 << 10
 )
 
-// backlog holds the shared messages of a Writer, and the bytes that the peer has not taken yet. A batch consists of a buffer
-// of its own and pieces of shared messages that are inserted into it.
+// backlog holds a Writer's unsent bytes and its references to shared messages. A batch is a private buffer with pieces of
+// shared messages inserted into it.
 type backlog struct {
 	gathered []insert // inserts of the next batch; their positions refer to Writer.buf
-	sealed   int      // how many of gathered come before Writer.buf
+	sealed   int      // number of gathered inserts that precede Writer.buf
 
 	// The batch that is being written.
-	own  []byte
-	at   int // position in own: the bytes before it are written
-	ins  []insert
-	next int // index in ins of the next piece to write
-	sent int // how many of ins have been released
-	left int // bytes still to be written
+	own      []byte
+	at       int // offset of the first unwritten byte in own
+	ins      []insert
+	next     int // index in ins of the next piece to write
+	released int // number of inserts already released
+	left     int // bytes still to be written
 
-	held  int       // bytes that the Conn's Budget was charged for this backlog
-	owed  int       // bytes that were waiting at the last check and still are
-	until time.Time // deadline for these
+	charged  int // bytes that the Conn's Budget was charged for this backlog
+	due      int // bytes that the peer must read before the deadline
+	deadline time.Time
 }
 
 // insert is a piece of a shared message. It is written before own[at].
 type insert struct {
-	at int
-	p  []byte
-	of *Shared
+	at  int
+	p   []byte
+	msg *Shared
 }
 
 var backlogs = sync.Pool{New: func() any { return new(backlog) }}
@@ -54,8 +54,8 @@ func (l *backlog) begin(buf []byte) {
 	}
 }
 
-// seal turns the Writer's buffer into pieces of a shared message, m, and adds them to gathered. So bytes that wait for a slow
-// peer are never copied to a larger buffer, and their memory is freed as the peer reads.
+// seal appends the Writer's buffer, now wrapped in m, to the gathered inserts. This avoids copying a slow peer's bytes into
+// ever larger buffers.
 func (l *backlog) seal(m *Shared) {
 	inner := append([]insert(nil), l.gathered[l.sealed:]...)
 	l.gathered = l.gathered[:l.sealed]
@@ -79,14 +79,14 @@ func (l *backlog) seal(m *Shared) {
 
 // finish releases the memory of the current batch.
 func (l *backlog) finish() {
-	release(l.ins[l.sent:])
+	release(l.ins[l.released:])
 	ReturnBuffer(l.own)
-	l.own, l.ins, l.at, l.next, l.sent, l.left = nil, l.ins[:0], 0, 0, 0, 0
+	l.own, l.ins, l.at, l.next, l.released, l.left = nil, l.ins[:0], 0, 0, 0, 0
 }
 
 func release(ins []insert) {
 	for i := range ins {
-		ins[i].of.Release()
+		ins[i].msg.Release()
 		ins[i] = insert{}
 	}
 }
@@ -104,7 +104,7 @@ func (l *backlog) span() []byte {
 
 func (l *backlog) advance(n int) {
 	l.left -= n
-	l.owed -= n
+	l.due -= n
 	if l.next == len(l.ins) || l.at < l.ins[l.next].at {
 		l.at += n
 		return
@@ -118,8 +118,8 @@ func (l *backlog) advance(n int) {
 // piece returns the next bytes to write and removes them from the batch. It copies small spans into one buffer, which the
 // caller then returns to the pool. Otherwise the bytes are valid until the next call.
 func (l *backlog) piece() (p []byte, copied bool) {
-	release(l.ins[l.sent:l.next])
-	l.sent = l.next
+	release(l.ins[l.released:l.next])
+	l.released = l.next
 	if s := l.span(); len(s) >= pieceSize/2 || len(s) == l.left {
 		p = s[:min(len(s), pieceSize)]
 		l.advance(len(p))
@@ -135,22 +135,22 @@ func (l *backlog) piece() (p []byte, copied bool) {
 	return p, true
 }
 
-// late reports whether the peer missed its deadline: it had to take, within allowed, all bytes that waited at an earlier
-// check. Large messages extend the deadline. waits is the number of bytes that wait now.
-func (l *backlog) late(waits int, allowed time.Duration) bool {
+// overdue reports whether the peer missed the deadline for its pending bytes. Once the peer has read them, overdue sets a
+// new deadline for the bytes pending now. Large messages extend that deadline.
+func (l *backlog) overdue(pending int, allowed time.Duration) bool {
 	now := time.Now()
-	if l.owed > 0 {
-		return now.After(l.until)
+	if l.due > 0 {
+		return now.After(l.deadline)
 	}
 	large := 0
 	for _, list := range [][]insert{l.ins[l.next:], l.gathered} {
 		for i := range list {
-			if len(list[i].of.b) > largeMessage {
+			if len(list[i].msg.b) > largeMessage {
 				large += len(list[i].p)
 			}
 		}
 	}
-	l.owed = waits
-	l.until = now.Add(allowed + time.Duration(large)*time.Second/slowestRate)
+	l.due = pending
+	l.deadline = now.Add(allowed + time.Duration(large)*time.Second/slowestRate)
 	return false
 }

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// ErrMemory says that the connection was closed to free memory: the Budget was used up, and this connection used the most.
+// ErrMemory means that an exhausted Budget closed the connection because it used the most memory.
 var ErrMemory = errors.New("pipe: out of buffer memory")
 
 // Budget limits the buffer memory of many connections and requests. Small buffers are not counted. When the limit is reached,
@@ -15,18 +15,18 @@ var ErrMemory = errors.New("pipe: out of buffer memory")
 type Budget struct {
 	max int64
 
-	mu    sync.Mutex
-	used  int64
-	taken int64 // part of used that Take has reserved
-	freed int64 // part of used that closing connections are about to return
-	cuts  uint64
-	of    map[uint64]int64   // by owner; no entry is zero
-	conns map[*Conn]struct{} // connections that use some of the Budget
+	mu        sync.Mutex
+	used      int64
+	reserved  int64 // bytes of used that are reservations
+	freeing   int64 // bytes of used that closing connections are about to free
+	evictions uint64
+	byOwner   map[uint64]int64   // by owner; no entry is zero
+	conns     map[*Conn]struct{} // connections that use some of the Budget
 }
 
 // NewBudget returns a Budget of max bytes.
 func NewBudget(max int64) *Budget {
-	return &Budget{max: max, of: make(map[uint64]int64), conns: make(map[*Conn]struct{})}
+	return &Budget{max: max, byOwner: make(map[uint64]int64), conns: make(map[*Conn]struct{})}
 }
 
 // Take reserves n bytes for an owner and reports whether it succeeded. It closes connections to free memory, but only those of
@@ -38,23 +38,23 @@ func (b *Budget) Take(owner uint64, n int) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	mine := b.of[owner] + int64(n)
-	if b.taken+int64(n) > b.max/2 || mine > b.max/4 || !b.free(int64(n), mine) {
+	usage := b.byOwner[owner] + int64(n)
+	if b.reserved+int64(n) > b.max/2 || usage > b.max/4 || !b.free(int64(n), usage) {
 		return false
 	}
-	b.taken += int64(n)
+	b.reserved += int64(n)
 	b.add(owner, int64(n))
 	return true
 }
 
-// Give returns what Take reserved.
+// Give cancels a reservation of n bytes.
 func (b *Budget) Give(owner uint64, n int) {
 	if b == nil {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.taken -= int64(n)
+	b.reserved -= int64(n)
 	b.add(owner, -int64(n))
 }
 
@@ -65,33 +65,33 @@ func (b *Budget) Used() (bytes int64, cuts uint64) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used, b.cuts
+	return b.used, b.evictions
 }
 
 func (b *Budget) add(owner uint64, n int64) {
 	b.used += n
-	if b.of[owner] += n; b.of[owner] == 0 {
-		delete(b.of, owner)
+	if b.byOwner[owner] += n; b.byOwner[owner] == 0 {
+		delete(b.byOwner, owner)
 	}
 }
 
-// free closes connections until n bytes are free or about to be, and reports whether it succeeded. It closes only connections
-// of owners that use more than least. A shared message is freed with its last connection, so a later call may close more.
-func (b *Budget) free(n, least int64) bool {
-	for b.used-b.freed+n > b.max {
+// free closes connections until n bytes are available, and reports whether it succeeded. It spares owners that use at most
+// threshold bytes. A shared message stays in memory until its last connection closes, so a later call may close more.
+func (b *Budget) free(n, threshold int64) bool {
+	for b.used-b.freeing+n > b.max {
 		c := b.largest()
-		if c == nil || b.of[c.owner] <= least {
+		if c == nil || b.byOwner[c.owner] <= threshold {
 			return false
 		}
-		behind := c.behind.Load()
-		b.cuts++
-		b.freed += behind
-		b.forget(c)
-		c.cut.Store(true)
+		backlogged := c.backlogged.Load()
+		b.evictions++
+		b.freeing += backlogged
+		b.remove(c)
+		c.evicted.Store(true)
 		go func() { // the caller may hold locks
 			_ = c.fail(ErrMemory)
 			b.mu.Lock()
-			b.freed -= behind
+			b.freeing -= backlogged
 			b.mu.Unlock()
 		}()
 	}
@@ -99,37 +99,37 @@ func (b *Budget) free(n, least int64) bool {
 }
 
 // largest returns the largest connection of the owner that uses the most memory.
-func (b *Budget) largest() (most *Conn) {
+func (b *Budget) largest() (victim *Conn) {
 	for c := range b.conns {
-		if most == nil {
-			most = c
+		if victim == nil {
+			victim = c
 			continue
 		}
-		mine, theirs := b.of[c.owner], b.of[most.owner]
-		if mine > theirs || mine == theirs && c.weight() > most.weight() {
-			most = c
+		usage, victimUsage := b.byOwner[c.owner], b.byOwner[victim.owner]
+		if usage > victimUsage || usage == victimUsage && c.weight() > victim.weight() {
+			victim = c
 		}
 	}
-	return most
+	return victim
 }
 
-// forget stops counting a connection.
-func (b *Budget) forget(c *Conn) {
+// remove stops counting a connection.
+func (b *Budget) remove(c *Conn) {
 	delete(b.conns, c)
-	b.add(c.owner, -c.held)
-	c.held = 0
-	c.use.Store(settled)
+	b.add(c.owner, -c.charged)
+	c.charged = 0
+	c.budgetState.Store(budgetReleased)
 }
 
-// Values of Conn.use. Most connections end unused, and then need no lock.
+// Values of Conn.budgetState. Most connections are never charged, and close without locking the Budget.
 const (
-	unused  = iota // Hold was not called
-	counted        // by the Budget
-	settled        // the Budget counts the connection no longer
+	budgetUnused = iota
+	budgetCharged
+	budgetReleased
 )
 
 // weight returns how many bytes closing the connection would free at most.
-func (c *Conn) weight() int64 { return c.held + c.behind.Load() }
+func (c *Conn) weight() int64 { return c.charged + c.backlogged.Load() }
 
 // Hold charges n bytes to the connection's Budget, or returns them if n is negative. The Budget may then close this
 // connection or another.
@@ -140,10 +140,10 @@ func (c *Conn) Hold(n int) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if c.use.CompareAndSwap(unused, counted); c.use.Load() == settled {
+	if c.budgetState.CompareAndSwap(budgetUnused, budgetCharged); c.budgetState.Load() == budgetReleased {
 		return
 	}
-	if c.held += int64(n); c.held == 0 {
+	if c.charged += int64(n); c.charged == 0 {
 		delete(b.conns, c) // closing it would free nothing
 	} else {
 		b.conns[c] = struct{}{}
@@ -154,7 +154,7 @@ func (c *Conn) Hold(n int) {
 	}
 }
 
-// SetOwner sets the owner that the connection's memory counts for in the Budget.
+// SetOwner sets the owner that the Budget charges for the connection's memory.
 func (c *Conn) SetOwner(owner uint64) {
 	b := c.budget
 	if b == nil {
@@ -162,13 +162,12 @@ func (c *Conn) SetOwner(owner uint64) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.add(c.owner, -c.held)
+	b.add(c.owner, -c.charged)
 	c.owner = owner
-	b.add(owner, c.held)
+	b.add(owner, c.charged)
 }
 
-// ownerNow returns the connection's owner.
-func (c *Conn) ownerNow() uint64 {
+func (c *Conn) currentOwner() uint64 {
 	if c.budget == nil {
 		return 0
 	}
@@ -177,19 +176,19 @@ func (c *Conn) ownerNow() uint64 {
 	return c.owner
 }
 
-// settle stops counting a connection that has ended.
-func (c *Conn) settle() {
-	if c.budget == nil || c.use.CompareAndSwap(unused, settled) {
+// releaseBudget stops counting a connection that has ended.
+func (c *Conn) releaseBudget() {
+	if c.budget == nil || c.budgetState.CompareAndSwap(budgetUnused, budgetReleased) {
 		return
 	}
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
-	if c.use.Load() == counted {
-		c.budget.forget(c)
+	if c.budgetState.Load() == budgetCharged {
+		c.budget.remove(c)
 	}
 }
 
-// Shared is a message that several Writers send. It is in memory once, until the last of them has written it.
+// Shared is a reference-counted message that several Writers send from a single copy.
 type Shared struct {
 	b      []byte
 	refs   atomic.Int32

@@ -64,7 +64,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, peer := readerPair(t, secure)
 			base := Base(c)
-			base.patience, base.budget = int32(time.Minute.Milliseconds()), NewBudget(1<<30)
+			base.maxDelay, base.budget = int32(time.Minute.Milliseconds()), NewBudget(1<<30)
 			w := NewWriter(c)
 			random := rand.New(rand.NewPCG(1, 2))
 			var want []byte
@@ -91,7 +91,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 			if got := <-got; !bytes.Equal(got, want) {
 				t.Errorf("the peer got %d of %d bytes, or other ones", len(got), len(want))
 			}
-			if used, _ := base.budget.Used(); used != 0 || w.back != nil || w.Queued() != 0 {
+			if used, _ := base.budget.Used(); used != 0 || w.backlog != nil || w.Queued() != 0 {
 				t.Errorf("%d bytes are used, %d queued", used, w.Queued())
 			}
 		})
@@ -165,7 +165,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	until(t, "one is cut", func() bool { return errors.Is(large.Err(), ErrMemory) })
 	for _, c := range []*Conn{modest, small, late} {
 		if c.Err() != nil {
-			t.Errorf("a connection with %d bytes was closed as well", c.held)
+			t.Errorf("a connection with %d bytes was closed as well", c.charged)
 		}
 	}
 	if used, cuts := budget.Used(); used != 750 || cuts != 1 {
@@ -188,8 +188,8 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	for _, c := range []*Conn{late, small, last} {
 		_ = c.Close()
 	}
-	if used, _ := budget.Used(); used != 0 || len(budget.of) != 0 || len(budget.conns) != 0 {
-		t.Errorf("the budget still counts %d bytes, %v, %d connections", used, budget.of, len(budget.conns))
+	if used, _ := budget.Used(); used != 0 || len(budget.byOwner) != 0 || len(budget.conns) != 0 {
+		t.Errorf("the budget still counts %d bytes, %v, %d connections", used, budget.byOwner, len(budget.conns))
 	}
 }
 
@@ -199,7 +199,7 @@ func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 	a, peer := net.Pipe()
 	c := NewConn(a, Options{Budget: budget})
 	go func() { _, _ = peer.Write(make([]byte, 2<<20)) }()
-	rd := NewReader(c, class16K)
+	rd := NewReader(c, 16<<10)
 	_, err := rd.Fill(16 << 20)
 	if err == nil || !errors.Is(c.Err(), ErrMemory) {
 		t.Errorf("reading ended with %v, the connection with %v", err, c.Err())

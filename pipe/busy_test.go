@@ -35,7 +35,7 @@ func TestFlushReturnsWhileOthersWrite(t *testing.T) {
 	}
 	c.stop.Store(true)
 	<-c.quiet
-	if n := c.writes.Load(); n <= mostCalls {
+	if n := c.writes.Load(); n <= maxWritesPerFlush {
 		t.Errorf("%d writes", n)
 	}
 }

@@ -2,7 +2,7 @@
 
 package pipe
 
-// unacked returns 0: this system does not report it.
+// unacked returns 0, because only Linux reports unacknowledged bytes.
 func (c *Conn) unacked() int { return 0 }
 
 // limitUnsent does nothing on this system.

@@ -13,7 +13,7 @@ func TestRecordsOfOneWriteTakeOneCall(t *testing.T) {
 	secure, client := readerPair(t, true)
 	c := Base(secure)
 	var calls atomic.Int32
-	c.try = func(fd uintptr) bool { calls.Add(1); return c.trySocket(fd) }
+	c.writeFunc = func(fd uintptr) bool { calls.Add(1); return c.writeSocket(fd) }
 	want := pattern(200 << 10)
 	arrived := make(chan []byte, 1)
 	go func() {

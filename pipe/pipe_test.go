@@ -297,7 +297,7 @@ func TestReaderGrowsAsBytesArrive(t *testing.T) {
 			if p, err := rd.Fill(2); err != nil || string(p[:2]) != "he" {
 				t.Fatalf("%q %v", p, err)
 			}
-			if cap(rd.buf) != class1K {
+			if cap(rd.buf) != 1<<10 {
 				t.Errorf("took %d bytes for two", cap(rd.buf))
 			}
 			rd.Discard(2)
@@ -306,14 +306,14 @@ func TestReaderGrowsAsBytesArrive(t *testing.T) {
 			if err != nil || string(p[:6]) != "the ad" || !bytes.Equal(p[6:], want) {
 				t.Fatalf("%d bytes, %v", len(p), err)
 			}
-			if rd.Drained() {
+			if len(rd.Buffered()) == 0 {
 				t.Error("drained, with bytes unread")
 			}
 			if p, err := rd.Fill(len(p) + 1); !errors.Is(err, io.ErrUnexpectedEOF) || len(p) != 6+len(want) {
 				t.Errorf("at the end %v with %d bytes", err, len(p))
 			}
 			rd.Discard(6 + len(want))
-			if !rd.Drained() || rd.buf != nil {
+			if len(rd.Buffered()) > 0 || rd.buf != nil {
 				t.Error("a drained reader holds a buffer")
 			}
 			if _, err := rd.Fill(1); !errors.Is(err, io.EOF) {
@@ -328,7 +328,7 @@ func TestReaderWaitsWithoutABuffer(t *testing.T) {
 	for name, secure := range map[string]bool{"plain": false, "tls": true} {
 		t.Run(name, func(t *testing.T) {
 			c, b := readerPair(t, secure)
-			rd := NewReader(c, class16K)
+			rd := NewReader(c, 16<<10)
 			_ = c.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
 			if _, err := rd.Fill(1); !errors.Is(err, os.ErrDeadlineExceeded) || rd.buf != nil {
 				t.Fatalf("%v, and holds %d bytes", err, cap(rd.buf))
@@ -368,7 +368,7 @@ func readerPair(t testing.TB, secure bool) (c net.Conn, client net.Conn) {
 
 func TestTLSReaderTakesAllRecordsOfOneRead(t *testing.T) {
 	c, client := readerPair(t, true)
-	rd := NewReader(c, class16K)
+	rd := NewReader(c, 16<<10)
 	want := pattern(3 << 20)
 	done := make(chan error, 1)
 	go func() {
@@ -402,7 +402,7 @@ func TestTLSReaderTakesAllRecordsOfOneRead(t *testing.T) {
 
 func TestTLSSmallRecordsComeTogether(t *testing.T) {
 	c, client := readerPair(t, true)
-	rd := NewReader(c, class16K)
+	rd := NewReader(c, 16<<10)
 	for range 2 { // the first round makes TLS's own buffer large enough
 		if _, err := client.Write(make([]byte, 8000)); err != nil {
 			t.Fatal(err)
@@ -442,7 +442,7 @@ func TestTLSNeverBlocks(t *testing.T) {
 }
 
 func TestBuffers(t *testing.T) {
-	for _, n := range []int{0, 1, class1K, class1K + 1, class4K + 1, class16K + 1, class64K + 1, class256K + 1, class1M, class1M + 1} {
+	for _, n := range []int{0, 1, 1 << 10, 1<<10 + 1, 4<<10 + 1, 16<<10 + 1, 64<<10 + 1, 256<<10 + 1, 1 << 20, 1<<20 + 1} {
 		b := TakeBuffer(n)
 		if len(b) != 0 || cap(b) < n {
 			t.Errorf("TakeBuffer(%d): len %d cap %d", n, len(b), cap(b))
@@ -473,7 +473,7 @@ func TestIdleMemory(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for range n {
 		c := NewConn(a, Options{})
-		keep = append(keep, c, NewWriter(c), NewReader(c, class16K))
+		keep = append(keep, c, NewWriter(c), NewReader(c, 16<<10))
 	}
 	runtime.GC()
 	runtime.ReadMemStats(&after)
@@ -490,7 +490,7 @@ func BenchmarkEcho(b *testing.B) {
 	for name, secure := range map[string]bool{"plain": false, "tls": true} {
 		b.Run(name, func(b *testing.B) {
 			c, client := readerPair(b, secure)
-			rd, w := NewReader(c, class16K), NewWriter(c)
+			rd, w := NewReader(c, 16<<10), NewWriter(c)
 			in := make([]byte, 512)
 			_ = client.SetDeadline(time.Time{})
 			b.ReportAllocs()

@@ -4,8 +4,7 @@ package pipe
 
 import "errors"
 
-// rawSockets is false where sockets are no file descriptors. A Conn then does all I/O through net.Conn, and the functions
-// below are never called.
+// rawSockets is false on systems without socket file descriptors. The stubs in this file are never called.
 const rawSockets = false
 
 func readFD(int, []byte) (int, error)  { return 0, errors.ErrUnsupported }

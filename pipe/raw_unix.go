@@ -4,7 +4,7 @@ package pipe
 
 import "syscall"
 
-// rawSockets says whether a Conn reads and writes sockets through their file descriptors.
+// rawSockets enables direct I/O on the file descriptors of sockets.
 const rawSockets = true
 
 func peekFD(fd int, p []byte) (n int, err error) {

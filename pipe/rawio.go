@@ -7,10 +7,8 @@ import (
 	"unsafe"
 )
 
-// A socket in non-blocking mode is read and written within microseconds, so these calls leave out what syscall.Read and
-// syscall.Write tell the scheduler first: that the thread may block. In a process that was idle a moment before, that
-// alone wakes the runtime's monitor thread by a system call of its own, at 5,000 messages a second for almost each of
-// them: it was 40 % of the processor time of a message there.
+// Non-blocking socket calls return within microseconds, so they use RawSyscall and bypass the scheduler. syscall.Read and
+// syscall.Write would wake the runtime's monitor thread. That cost 40% of the CPU time at 5,000 messages per second.
 
 func readFD(fd int, p []byte) (int, error) { return rawIO(syscall.SYS_READ, fd, p) }
 

@@ -4,7 +4,7 @@ package pipe
 
 import "syscall"
 
-// The race detector sees what a socket orders only through these.
+// The race detector needs syscall.Read and syscall.Write to see synchronization through sockets.
 
 func readFD(fd int, p []byte) (int, error) { return syscall.Read(fd, p) }
 

@@ -4,46 +4,43 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
+	"syscall"
 )
 
-// Reader reads a connection into pooled buffers that it holds only while
-// there are unread bytes. On a Conn with a descriptor, plain or under TLS, it
-// waits for the socket inside RawConn, without a buffer and with few frames on
-// the stack. On a Conn over a connection with a method Await() error, which waits
-// for input, it needs no buffer either. On any other it waits in Read with a
-// buffer. It is for one goroutine.
+// Reader reads a connection into a pooled buffer, which it holds only while there are unread bytes. It is not safe for
+// concurrent use.
+//
+// Waiting without a buffer requires a [Conn] over a socket, or over a connection with an Await() error method. On other
+// connections the Reader keeps its buffer while it waits.
 type Reader struct {
-	c    net.Conn
-	base *Conn // nil if it has no file descriptor
-	pays *Conn // its Budget is charged when the buffer grows; may be nil
-	wait func(fd uintptr) bool
-	buf  []byte // unread bytes are buf[r:w]
-	r, w int
-	size int
-	need int // the argument of Fill
-	held int // bytes charged to the Budget of pays
-	err  error
+	c          net.Conn
+	base       *Conn // nil if the connection has no file descriptor
+	budgetConn *Conn // the Conn to charge when the buffer grows, or nil
+	readFunc   func(fd uintptr) bool
+	buf        []byte // unread bytes are buf[r:w]
+	r, w       int
+	size       int
+	need       int // the argument of Fill
+	charged    int // bytes charged to the Budget
+	err        error
 }
 
-// NewReader returns a Reader on c whose buffers hold size bytes, rounded up
-// to a class of the pool (1, 4, 16, 64, 256 KiB, 1 MiB).
+// NewReader returns a Reader on c with buffers of at least size bytes.
 func NewReader(c net.Conn, size int) *Reader {
 	base := Base(c)
-	rd := &Reader{c: c, size: size, pays: base}
+	rd := &Reader{c: c, size: size, budgetConn: base}
 	if base != nil && base.raw != nil {
 		rd.base = base
-		rd.wait = rd.readPlain
+		rd.readFunc = rd.readPlain
 		if c != net.Conn(base) {
-			rd.wait = rd.readTLS
+			rd.readFunc = rd.readTLS
 		}
 	}
 	return rd
 }
 
-// Buffered returns the unread bytes without reading more.
-func (rd *Reader) Buffered() []byte { return rd.buf[rd.r:rd.w] }
-
-// Unread puts bytes that were read elsewhere in front; the Reader copies them.
+// Unread inserts a copy of p before the unread bytes.
 func (rd *Reader) Unread(p []byte) {
 	if len(p) == 0 {
 		return
@@ -55,138 +52,75 @@ func (rd *Reader) Unread(p []byte) {
 	rd.buf = b[:cap(b)]
 }
 
-// Fill returns all unread bytes, at least n of them, reading as often as that
-// takes. The slice is valid until the next call. The buffer grows only as bytes
-// arrive, up to fourfold at a time and not beyond n, and is charged to the Budget
-// of the Conn. The caller checks n against its own limit first.
-// At the end of the stream the error is io.EOF, or io.ErrUnexpectedEOF when
-// some bytes are left, and these are returned with it.
-func (rd *Reader) Fill(n int) ([]byte, error) {
-	rd.need = n
-	for rd.w-rd.r < n {
-		rd.err = nil
-		var err error
-		if rd.base != nil {
-			err = rd.base.raw.Read(rd.wait)
-		} else if err = rd.await(); err == nil {
-			rd.makeSpace()
-			var m int
-			m, err = rd.c.Read(rd.buf[rd.w:])
-			rd.w += m
-			if m > 0 {
-				err = nil
+// readBlocking reads once from a connection without a file descriptor.
+func (rd *Reader) readBlocking() error {
+	if c, ok := rd.c.(*Conn); ok && rd.buf == nil && c.peeked < 0 {
+		if waiter, ok := c.Conn.(interface{ Await() error }); ok {
+			if err := waiter.Await(); err != nil {
+				return err
 			}
 		}
-		if err == nil {
-			err = rd.err
-		}
-		if err != nil {
-			return rd.failed(err)
-		}
 	}
-	return rd.buf[rd.r:rd.w], nil
+	rd.makeSpace()
+	n, err := rd.c.Read(rd.buf[rd.w:])
+	if rd.w += n; n > 0 {
+		return nil
+	}
+	return err
 }
 
-// await waits for input while there is no buffer, if the connection can.
-func (rd *Reader) await() error {
-	if c, ok := rd.c.(*Conn); ok && rd.buf == nil && c.ahead < 0 {
-		if below, ok := c.Conn.(interface{ Await() error }); ok {
-			return below.Await()
-		}
-	}
-	return nil
-}
-
-func (rd *Reader) failed(err error) ([]byte, error) {
+func (rd *Reader) fillError(err error) ([]byte, error) {
 	if rd.r == rd.w {
-		rd.release()
+		rd.Close()
 	} else if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return rd.Buffered(), err
 }
 
-// Discard drops the first n unread bytes.
-func (rd *Reader) Discard(n int) {
-	rd.r += n
-	if rd.r >= rd.w {
-		rd.release()
+// PeekByte waits for the first byte and returns it without consuming it. Call it from the reading goroutine, before using a
+// Reader.
+func (c *Conn) PeekByte() (byte, error) {
+	if c.peeked >= 0 {
+		return byte(c.peeked), nil
 	}
-}
-
-// Drained reports that no byte is known to be unread, so the next Fill is
-// likely to wait: the moment to flush what the input has caused.
-func (rd *Reader) Drained() bool { return rd.r == rd.w }
-
-// Close returns the buffer; the connection is not touched.
-func (rd *Reader) Close() { rd.release() }
-
-func (rd *Reader) release() {
-	ReturnBuffer(rd.buf)
-	rd.buf, rd.r, rd.w = nil, 0, 0
-	if rd.held > 0 {
-		rd.pays.Hold(-rd.held)
-		rd.held = 0
-	}
-}
-
-// makeSpace makes sure that at least one byte can be read into the buffer.
-func (rd *Reader) makeSpace() {
-	switch {
-	case rd.buf == nil:
-		b := TakeBuffer(rd.size)
-		rd.buf, rd.r, rd.w = b[:cap(b)], 0, 0
-	case rd.w < len(rd.buf) && rd.r < len(rd.buf)/2:
-	case rd.r > 0:
-		rd.w = copy(rd.buf, rd.buf[rd.r:rd.w])
-		rd.r = 0
-	case rd.w == len(rd.buf):
-		b := append(TakeBuffer(min(4*len(rd.buf), max(2*len(rd.buf), rd.need))), rd.buf...)
-		ReturnBuffer(rd.buf)
-		rd.buf = b[:cap(b)]
-		if rd.pays != nil {
-			rd.pays.Hold(cap(b) - rd.held)
-			rd.held = cap(b)
+	var b [1]byte
+	if c.raw == nil {
+		if _, err := io.ReadFull(c.Conn, b[:]); err != nil {
+			return 0, err
 		}
+		c.peeked = int16(b[0])
+		return b[0], nil
 	}
+	var n int
+	var peekErr error
+	err := c.raw.Read(func(fd uintptr) bool {
+		for {
+			n, peekErr = peekFD(int(fd), b[:])
+			if peekErr != syscall.EINTR {
+				return peekErr != syscall.EAGAIN
+			}
+		}
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case peekErr != nil:
+		return 0, os.NewSyscallError("recvfrom", peekErr)
+	case n == 0:
+		return 0, io.EOF
+	}
+	return b[0], nil
 }
 
-// readPlain is the RawConn callback for a socket; false means wait and call again.
-func (rd *Reader) readPlain(fd uintptr) bool {
-	rd.makeSpace()
-	n, err := readSocket(int(fd), rd.buf[rd.w:])
-	rd.w += n
-	return rd.took(n, err)
-}
+// IsTLS reports whether a connection that starts with the given byte uses TLS.
+func IsTLS(first byte) bool { return first == 0x16 }
 
-// readTLS does the same through TLS, which reads the socket by Conn.Read. It
-// takes all records that one read of the socket has brought.
-func (rd *Reader) readTLS(fd uintptr) bool {
-	rd.makeSpace()
-	rd.base.rawFD, rd.base.short = int32(fd), false
-	got := 0
-	var err error
-	for err == nil && rd.w < len(rd.buf) {
-		var n int
-		n, err = rd.c.Read(rd.buf[rd.w:])
-		rd.w += n
-		got += n
-	}
-	rd.base.rawFD = -1
-	return rd.took(got, err)
-}
+// wouldBlock is a temporary net.Error. Package crypto/tls returns such errors without failing the connection.
+type wouldBlock struct{}
 
-// took settles one attempt. An error after some bytes comes again next time.
-func (rd *Reader) took(n int, err error) bool {
-	if n > 0 {
-		return true
-	}
-	if rd.r == rd.w {
-		rd.release()
-	}
-	if errors.Is(err, errWouldBlock) {
-		return false
-	}
-	rd.err = err
-	return true
-}
+var errWouldBlock net.Error = wouldBlock{}
+
+func (wouldBlock) Error() string   { return "pipe: would block" }
+func (wouldBlock) Timeout() bool   { return true }
+func (wouldBlock) Temporary() bool { return true }

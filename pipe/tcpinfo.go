@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// TCPInfo is what the kernel knows of a TCP connection.
+// TCPInfo holds the kernel's statistics for a TCP connection.
 type TCPInfo struct {
-	LastAck time.Duration // since the last acknowledgement came
-	RTT     time.Duration // the average round trip
+	LastAck time.Duration // time since the last acknowledgement
+	RTT     time.Duration // smoothed round-trip time
 }
 
-// RTT returns the average round trip of a TCP connection, or of one that has a method RTT itself. It is 0 if it is unknown.
+// RTT returns the smoothed round-trip time, or 0 if it is unknown. It supports TCP and connections with an RTT method.
 func (c *Conn) RTT() time.Duration {
-	switch below := c.Conn.(type) {
+	switch inner := c.Conn.(type) {
 	case *net.TCPConn:
-		info, _ := TCPInfoOf(below)
+		info, _ := TCPInfoOf(inner)
 		return info.RTT
 	case interface{ RTT() time.Duration }:
-		return below.RTT()
+		return inner.RTT()
 	}
 	return 0
 }

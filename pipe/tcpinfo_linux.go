@@ -10,26 +10,26 @@ import (
 	"unsafe"
 )
 
-// Where struct tcp_info (include/uapi/linux/tcp.h) keeps what is wanted here.
+// The size and field offsets of struct tcp_info in include/uapi/linux/tcp.h.
 const (
 	tcpInfoSize    = 104
 	tcpInfoLastAck = 56 // tcpi_last_ack_recv, milliseconds
 	tcpInfoRTT     = 68 // tcpi_rtt, microseconds
 )
 
-// TCPInfoOf asks the kernel. ok is false if it does not answer.
+// TCPInfoOf returns the kernel's statistics for c, and reports whether they are available.
 func TCPInfoOf(c *net.TCPConn) (info TCPInfo, ok bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return TCPInfo{}, false
 	}
-	var said [tcpInfoSize]byte
+	var buf [tcpInfoSize]byte
 	_ = raw.Control(func(fd uintptr) {
-		size := uint32(len(said))
+		size := uint32(len(buf))
 		_, _, errno := syscall.RawSyscall6(syscall.SYS_GETSOCKOPT, fd, syscall.IPPROTO_TCP, syscall.TCP_INFO,
-			uintptr(unsafe.Pointer(&said)), uintptr(unsafe.Pointer(&size)), 0)
+			uintptr(unsafe.Pointer(&buf)), uintptr(unsafe.Pointer(&size)), 0)
 		ok = errno == 0 && size >= tcpInfoRTT+4
 	})
-	u32 := func(at int) time.Duration { return time.Duration(binary.NativeEndian.Uint32(said[at:])) }
+	u32 := func(at int) time.Duration { return time.Duration(binary.NativeEndian.Uint32(buf[at:])) }
 	return TCPInfo{LastAck: u32(tcpInfoLastAck) * time.Millisecond, RTT: u32(tcpInfoRTT) * time.Microsecond}, ok
 }

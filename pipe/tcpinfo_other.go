@@ -4,5 +4,5 @@ package pipe
 
 import "net"
 
-// TCPInfoOf knows nothing: only Linux tells when the last acknowledgement came.
+// TCPInfoOf always returns false on this platform.
 func TCPInfoOf(*net.TCPConn) (info TCPInfo, ok bool) { return TCPInfo{}, false }

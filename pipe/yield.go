@@ -7,9 +7,10 @@ import (
 	"syscall"
 )
 
-// Yield lets other goroutines run, including those with input that has just arrived. runtime.Gosched does not wake these. While any
-// goroutine can run, the runtime polls the network only every 10 ms. So Yield writes a byte to a pipe and waits for it. The runtime
-// then polls, and finds the input of other connections too.
+// Yield lets other goroutines run, including those whose network input has just arrived.
+//
+// runtime.Gosched is insufficient, because a busy runtime polls the network only every 10 ms. Yield forces a poll by writing
+// a byte to an OS pipe and waiting for it.
 func Yield() {
 	if p := yieldPipe(); p != nil {
 		written := false

@@ -11,24 +11,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Accept reads the registration of the backend that dialled nc and returns
-// what it says together with the tunnel, which then reads nothing until Run.
+// Accept reads a backend's registration from nc and returns it with the tunnel. It detects the protocol from the first byte.
+// On failure it closes nc and returns an *[Error].
 //
-// The first byte tells the kind: '{' or 0x00 legacy, 'T' of "TRK1" native.
-// The caller has to detect TLS. nc should be a *pipe.Conn (see
-// [Config.PipeOptions]) or TLS on one, so that writing never blocks; any other
-// connection is wrapped in one. Accept closes nc if it fails. Errors are of type
-// *[Error] and are counted.
+// The caller handles TLS. Accept wraps nc in a *pipe.Conn unless nc is already based on one.
 func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel, error) {
 	if pipe.Base(nc) == nil {
 		nc = pipe.NewConn(nc, cfg.PipeOptions(0))
 	}
-	return AcceptReader(ctx, nc, pipe.NewReader(nc, readBuffer), cfg)
-}
-
-// AcceptReader is Accept for a connection of which some bytes were read: they
-// are in r, which reads nc and is taken over too. nc has to be as Accept says.
-func AcceptReader(ctx context.Context, nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
+	r := pipe.NewReader(nc, readBuffer)
 	if err := cfg.Validate(); err != nil {
 		nc.Close()
 		return nil, nil, err
@@ -40,7 +31,7 @@ func AcceptReader(ctx context.Context, nc net.Conn, r *pipe.Reader, cfg Config) 
 		err = ctx.Err()
 	}
 	if err != nil {
-		e := refusal(ctx, err)
+		e := registrationError(ctx, err)
 		cfg.Counters.refuse(e.Reason)
 		r.Close()
 		nc.Close()
@@ -51,8 +42,8 @@ func AcceptReader(ctx context.Context, nc net.Conn, r *pipe.Reader, cfg Config) 
 	return reg, t, nil
 }
 
-// refusal returns the Error for a failed registration.
-func refusal(ctx context.Context, err error) *Error {
+// registrationError returns the Error for a failed registration.
+func registrationError(ctx context.Context, err error) *Error {
 	var e *Error
 	switch {
 	case errors.As(err, &e):

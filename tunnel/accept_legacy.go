@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// readLegacyRegistration skips the frames that old SDKs flush before they
-// register, then reads the JSON. What follows it stays in r.
+// readLegacyRegistration reads the JSON registration and leaves later bytes in r. It skips frames that old SDKs send before
+// they register.
 func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) {
 	if err := skipFrames(r, cfg); err != nil {
 		return nil, err
@@ -42,16 +42,16 @@ func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) 
 }
 
 func legacyRegistration(text []byte) (*Registration, error) {
-	said, err := hathora.ParseRegistration(text)
+	parsed, err := hathora.ParseRegistration(text)
 	if err != nil {
 		return nil, fail(ReasonRegistration, err)
 	}
 	reg := &Registration{
-		Kind: Legacy, Secret: Secret(said.AppSecret), BackendName: said.StoreID, Named: said.StoreID != "",
-		Region: said.StoreRegion, Login: said.AuthInfo,
+		Kind: Legacy, Secret: Secret(parsed.AppSecret), BackendName: parsed.StoreID, Named: parsed.StoreID != "",
+		Region: parsed.StoreRegion, Login: parsed.AuthInfo,
 	}
-	if said.AppID != "" {
-		if reg.AppID, err = wire.ParseAppID(said.AppID); err != nil {
+	if parsed.AppID != "" {
+		if reg.AppID, err = wire.ParseAppID(parsed.AppID); err != nil {
 			return nil, fail(ReasonRegistration, err)
 		}
 	}
@@ -63,8 +63,7 @@ func legacyRegistration(text []byte) (*Registration, error) {
 	return reg, nil
 }
 
-// skipFrames drops whole frames until the next byte is not the 0x00 that every
-// length begins with. Only a head is ever held, whatever the length.
+// skipFrames discards frames while the next byte is 0x00, which starts every legacy frame. It never buffers a whole frame.
 func skipFrames(r *pipe.Reader, cfg *Config) error {
 	for skipped := 0; ; {
 		b, err := r.Fill(1)
@@ -108,7 +107,7 @@ func discard(r *pipe.Reader, n int) error {
 	return nil
 }
 
-// oldLength reports whether the first four bytes are a little-endian length, as before 2022.
+// oldLength reports whether b starts with a little-endian length, which Hathora used before 2022.
 func oldLength(b []byte) bool {
 	return len(b) >= 4 && b[0] != 0 && binary.LittleEndian.Uint32(b) < maxLegacyFrame
 }

@@ -10,39 +10,33 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// window is how many bytes of one room each end accepts before it returns credit.
-// minWindow is the smallest window that an end may offer. A large message may hold half
-// of it, and a quarter may not be returned yet. The rest has to fit a fragment.
+// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. It
+// leaves space for a fragment while three quarters of the credit are outstanding.
 const (
 	window    = 1 << 20
 	minWindow = 8 * wire.MaxFragment
 )
 
-// readFrame waits for the next whole frame. It aliases r's buffer until done is
-// called, which drops it.
+// readFrame reads the next frame into f. The frame aliases r's buffer until the caller calls done.
 func readFrame(r *pipe.Reader, f *wire.Frame) (done func(), err error) {
 	for need := 1; ; {
 		b, err := r.Fill(need)
 		if err != nil {
 			return nil, err
 		}
-		body, n, err := wire.SplitFrame(b, wire.MaxFrame)
+		n, err := f.DecodeFirst(b)
 		if err != nil {
-			return nil, frameFault(err)
+			return nil, frameError(err)
 		}
-		if n == 0 {
-			need = len(b) + 1
-			continue
+		if n > 0 {
+			return func() { r.Discard(n) }, nil
 		}
-		if err := f.Decode(body); err != nil {
-			return nil, frameFault(err)
-		}
-		return func() { r.Discard(n) }, nil
+		need = len(b) + 1
 	}
 }
 
-// frameFault names the reason for an error of package wire.
-func frameFault(err error) *Error {
+// frameError converts an error from package wire to an Error.
+func frameError(err error) *Error {
 	switch {
 	case errors.Is(err, wire.ErrTooBig):
 		return fail(ReasonLength, err)
@@ -52,7 +46,6 @@ func frameFault(err error) *Error {
 	return fail(ReasonFrame, err)
 }
 
-// readHello reads the hello of the other end.
 func readHello(r *pipe.Reader) (wire.Hello, error) {
 	for need := 1; ; {
 		b, err := r.Fill(need)
@@ -73,8 +66,7 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 	}
 }
 
-// acceptNative reads hello, Register and Hold frames; Confirm answers them. A
-// version that is not spoken is answered here.
+// acceptNative reads the hello, Register and Hold frames. It replies only to reject them, and leaves acceptance to Confirm.
 func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	theirs, err := readHello(r)
 	if err != nil {
@@ -84,21 +76,20 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	hello, err := wire.OurHello().Answer(theirs)
 	if err != nil {
 		t := newNative(c, wire.OurHello(), window)
-		t.sayClose(wire.CodeVersion.String())
+		t.sendClose(wire.CodeVersion.String())
 		return nil, nil, fail(ReasonVersion, err)
 	}
 	reg, credit, err := readRegister(r, &cfg)
 	if err != nil {
 		t := newNative(c, hello, window)
-		t.sayClose(refusalCode(err).String())
+		t.sendClose(refusalCode(err).String())
 		return nil, nil, err
 	}
 	return reg, newNative(c, hello, credit), nil
 }
 
 func refusalCode(err error) wire.Code {
-	var e *Error
-	if errors.As(err, &e) && e.Reason == ReasonRegistration {
+	if ReasonOf(err) == ReasonRegistration {
 		return wire.CodeBadRegistration
 	}
 	return wire.CodeProtocol
@@ -111,29 +102,27 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 		return nil, 0, err
 	}
 	if f.Type != wire.Register {
-		return nil, 0, fail(ReasonType, fmt.Errorf("%v before register", f.Type))
+		return nil, 0, fail(ReasonType, fmt.Errorf("got %v frame, want register", f.Type))
 	}
 	var body wire.RegisterBody
 	if err := body.Decode(f.Payload); err != nil {
 		return nil, 0, fail(ReasonRegistration, err)
 	}
 	if len(body.Login) > 0 && !json.Valid(body.Login) {
-		return nil, 0, fail(ReasonRegistration, errors.New("the login configuration is no JSON"))
+		return nil, 0, fail(ReasonRegistration, errors.New("login configuration is not valid JSON"))
 	}
 	if body.Credit < minWindow {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("a window of %d bytes is too small", body.Credit))
+		return nil, 0, fail(ReasonRegistration, fmt.Errorf("window of %d bytes is too small", body.Credit))
 	}
 	if int(body.Held) > cfg.MaxHolds {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("%d held rooms are too many", body.Held))
+		return nil, 0, fail(ReasonRegistration, fmt.Errorf("too many held rooms: %d", body.Held))
 	}
 	reg := &Registration{
 		Kind: Native, Secret: Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
 		Incarnation: body.Incarnation, Region: string(body.Region), Capacity: body.Capacity,
 		MaxMessage: int(body.MaxMessage), Version: string(body.Version),
 	}
-	if len(body.Login) > 0 {
-		reg.Login = append(reg.Login, body.Login...)
-	}
+	reg.Login = append(reg.Login, body.Login...)
 	credit, held := int(min(body.Credit, 64<<20)), int(body.Held)
 	done()
 	if cfg.Known != nil && !cfg.Known(reg) {
@@ -143,7 +132,7 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	return reg, credit, err
 }
 
-// readHolds reads Hold frames until they have named n rooms.
+// readHolds reads Hold frames until it has n rooms.
 func readHolds(r *pipe.Reader, n int) ([]Held, error) {
 	var holds []Held
 	var batch []wire.Held
@@ -154,14 +143,12 @@ func readHolds(r *pipe.Reader, n int) ([]Held, error) {
 			return nil, err
 		}
 		if f.Type != wire.Hold {
-			return nil, fail(ReasonType, fmt.Errorf("%v within the held rooms", f.Type))
+			return nil, fail(ReasonType, fmt.Errorf("got %v frame, want hold", f.Type))
 		}
 		if batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(holds)); err != nil {
 			return nil, fail(ReasonRegistration, err)
 		}
-		for _, h := range batch {
-			holds = append(holds, Held(h))
-		}
+		holds = append(holds, batch...)
 		done()
 	}
 	return holds, nil

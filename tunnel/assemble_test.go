@@ -90,7 +90,7 @@ func TestTooManyUnfinishedMessagesEndTheTunnel(t *testing.T) {
 	if reason := p.coordRun.ended(t); reason != ReasonFrame {
 		t.Errorf("the tunnel ended with %s", reason)
 	}
-	if parts := p.nearMux.parts; parts > cfg.MaxAssembly {
+	if parts := p.nearMux.partialBytes; parts > cfg.MaxAssembly {
 		t.Errorf("unfinished messages take %d bytes", parts)
 	}
 }

@@ -82,8 +82,8 @@ func forwarders() map[string]func() func(n int) {
 	return map[string]func() func(n int){
 		"carried/out": func() func(n int) {
 			near := NewNear(nowhere{}, Default())
-			near.grant = 1 << 62
-			near.Line(5, 9).(nativeLine).l.credit = near.grant
+			near.peerWindow = 1 << 62
+			near.Line(5, 9).(*muxRoom).credit = near.peerWindow
 			near.Line(5, 9).Open(session)
 			return out(near.Line(5, 9), near.Flush)
 		},
@@ -126,7 +126,7 @@ func forwarders() map[string]func() func(n int) {
 			sink := silentSink{}.orNotes()
 			return func(n int) {
 				nc.left = n * len(frame)
-				_ = t.split(func(f *wire.Frame) error { return t.take(f, sink) }, sink.Drained)
+				_ = t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Drained)
 			}
 		},
 	}

@@ -8,20 +8,19 @@ import (
 
 // Config configures tunnels. Both ends use it.
 type Config struct {
-	// Log gets a line when a handler panics; nil discards it.
+	// Log records panics in handlers.
 	Log *slog.Logger
-	// Counters counts frames and errors; nil counts nothing.
+	// Counters counts frames and errors. It may be nil.
 	Counters *Counters
-	// Now is the clock of what is measured; its monotonic reading is used.
+	// Now returns the current time, with a monotonic reading.
 	Now func() time.Time
-	// RegisterTimeout bounds the time from Accept or Attach to a whole
-	// registration, or its answer.
+	// RegisterTimeout limits the duration of Accept and Attach.
 	RegisterTimeout time.Duration
 	// MaxSkip is how many bytes of frames a legacy tunnel may send before its
 	// registration.
 	MaxSkip int
-	// MaxMessage is the largest payload either way, in bytes. At most 16 MiB
-	// less 2 KiB: the length of a legacy frame begins with 0x00.
+	// MaxMessage is the largest payload in bytes. The maximum is 16 MiB minus 2 KiB, so that every legacy frame starts with
+	// 0x00.
 	MaxMessage int
 	// MaxAssembly bounds the unfinished native messages of one tunnel, in bytes.
 	MaxAssembly int
@@ -30,33 +29,32 @@ type Config struct {
 	// Known reports whether the node serves the app of a native registration. It is called before the held rooms are read.
 	// If it returns false, they are skipped, and the caller of Accept refuses the registration. nil accepts every app.
 	Known func(*Registration) bool
-	// RoomMark and TunnelMark are what one room and one tunnel may have
-	// queued before Line.Admit says to wait, in bytes.
+	// RoomMark and TunnelMark are the high-water marks for queued bytes, per room and per tunnel. Above them, Admit applies
+	// backpressure.
 	RoomMark, TunnelMark int
-	// LegacyIdle ends a legacy tunnel that has sent a PING and then nothing.
+	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
 	LegacyIdle time.Duration
-	// Heartbeat is the time between two native heartbeats; a native tunnel is
-	// dead when the beats of Silence have passed without a byte.
+	// Heartbeat is the heartbeat interval of a native tunnel, and Silence is its read timeout.
 	Heartbeat, Silence time.Duration
-	// Linger bounds how long a closed tunnel may take to write what is queued.
+	// Linger limits how long a closed tunnel keeps writing queued frames.
 	Linger time.Duration
 }
 
 const (
-	// maxLegacyFrame is the first legacy length that is refused.
+	// maxLegacyFrame is the exclusive upper bound of a legacy frame's length.
 	maxLegacyFrame = 16 << 20
-	// legacyHead is more than the head of any legacy frame with its ids.
-	legacyHead = 2 << 10
+	// maxLegacyHeader is an upper bound for a legacy frame's header, including its IDs.
+	maxLegacyHeader = 2 << 10
 )
 
-// Default returns the configuration that the documentation speaks of.
+// Default returns the default configuration.
 func Default() Config {
 	return Config{
 		Log:             slog.New(slog.DiscardHandler),
 		Now:             time.Now,
 		RegisterTimeout: 10 * time.Second,
 		MaxSkip:         16 << 20,
-		MaxMessage:      maxLegacyFrame - legacyHead,
+		MaxMessage:      maxLegacyFrame - maxLegacyHeader,
 		MaxAssembly:     64 << 20,
 		MaxHolds:        1 << 20,
 		RoomMark:        256 << 10,
@@ -68,21 +66,21 @@ func Default() Config {
 	}
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
 	case c.Now == nil:
-		return errors.New("tunnel: no clock")
+		return errors.New("tunnel: Config.Now is required")
 	case c.RegisterTimeout <= 0 || c.LegacyIdle <= 0 || c.Heartbeat <= 0 || c.Linger <= 0:
-		return errors.New("tunnel: times must be above zero")
+		return errors.New("tunnel: timeouts and intervals must be positive")
 	case c.Silence < 2*c.Heartbeat:
-		return errors.New("tunnel: silence must be at least two heartbeats")
-	case c.MaxMessage <= 0 || c.MaxMessage > maxLegacyFrame-legacyHead:
-		return errors.New("tunnel: the largest message must be between 1 byte and 16 MiB less 2 KiB")
+		return errors.New("tunnel: Silence must be at least twice Heartbeat")
+	case c.MaxMessage <= 0 || c.MaxMessage > maxLegacyFrame-maxLegacyHeader:
+		return errors.New("tunnel: MaxMessage must be between 1 byte and 16 MiB minus 2 KiB")
 	case c.MaxAssembly < c.MaxMessage:
-		return errors.New("tunnel: the limit of unfinished messages must be at least the size of the largest message")
+		return errors.New("tunnel: MaxAssembly must be at least MaxMessage")
 	case c.RoomMark <= 0 || c.TunnelMark < c.RoomMark:
-		return errors.New("tunnel: a room's mark must be above zero and at most the tunnel's")
+		return errors.New("tunnel: RoomMark must be between 1 and TunnelMark")
 	case c.MaxSkip < 0 || c.MaxHolds < 0:
 		return errors.New("tunnel: limits must not be negative")
 	}

@@ -15,29 +15,26 @@ import (
 )
 
 const (
-	// readBuffer is what a reader takes from the pool while bytes are there.
 	readBuffer = 64 << 10
-	// drainPoll is how often the keeper looks whether a congested connection
-	// has drained; it does so only while something waits for that.
+	// drainPoll is the polling interval while a sender waits for a congested connection.
 	drainPoll = time.Millisecond
-	// highWater is how many bytes may wait in the connection before rooms queue and take
-	// turns.
+	// highWater is the number of pending bytes at which a connection counts as congested.
 	highWater = 128 << 10
 )
 
 // PipeOptions returns the options for the connection below a tunnel. It has space for TunnelMark and one largest message. A stall
 // of 0 means the default of package pipe.
 func (c *Config) PipeOptions(stall time.Duration) pipe.Options {
-	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + legacyHead, Stall: stall}
+	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: stall}
 }
 
-// core is what all ends have, with or without a connection of their own: a Writer, and the reason why the tunnel has ended.
+// core holds the state that every tunnel end needs, with or without its own connection.
 type core struct {
 	kind Kind
 	cfg  Config
 	w    *pipe.Writer
-	done chan struct{} // closed when it has ended
-	dead atomic.Bool   // set with done
+	done chan struct{} // closed when the tunnel ends
+	dead atomic.Bool   // true once done is closed
 
 	mu    sync.Mutex
 	cause *Error
@@ -50,7 +47,10 @@ func newCore(kind Kind, w *pipe.Writer, cfg Config) core {
 func (c *core) Kind() Kind  { return c.kind }
 func (c *core) Queued() int { return c.w.Queued() }
 
-// finish makes err the cause unless there is one; false when there is.
+// Done returns a channel that is closed when the tunnel ends.
+func (c *core) Done() <-chan struct{} { return c.done }
+
+// finish marks the tunnel as ended by err. It returns false if the tunnel had already ended.
 func (c *core) finish(err *Error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,103 +63,75 @@ func (c *core) finish(err *Error) bool {
 	return true
 }
 
-// conn is what the ends with a connection of their own have: the connection, its Reader, and when it was last heard.
+// conn is the network connection of a legacy or native tunnel.
 type conn struct {
 	core
 	nc   net.Conn
-	base *pipe.Conn // nil when there is none below nc
+	base *pipe.Conn // the pipe.Conn underneath nc, or nil
 	r    *pipe.Reader
 
-	start    time.Time
-	lastRead atomic.Int64 // nanoseconds since start
-	rtt      atomic.Int64
-	kick     chan struct{} // wakes the keeper: something waits for the drain
+	start     time.Time
+	lastRead  atomic.Int64  // nanoseconds since start
+	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
-	// farewell, when set, appends to w what the other end shall read last.
-	farewell func(*Error)
+	// onClose, if set, queues the last frame for the peer.
+	onClose func(*Error)
 }
 
 func newConn(kind Kind, nc net.Conn, r *pipe.Reader, cfg Config) *conn {
 	return &conn{
 		core: newCore(kind, pipe.NewWriter(nc), cfg), nc: nc, base: pipe.Base(nc), r: r,
-		start: cfg.Now(), kick: make(chan struct{}, 1),
+		start: cfg.Now(), pollDrain: make(chan struct{}, 1),
 	}
 }
 
-// RTT is the last round trip that was measured.
-func (c *conn) RTT() time.Duration { return time.Duration(c.rtt.Load()) }
-
-// since is the time since start on the injected clock.
-func (c *conn) since() time.Duration { return c.cfg.Now().Sub(c.start) }
-
-// pending returns how many bytes the kernel has not taken yet.
-func (c *conn) pending() int {
-	if c.base == nil {
-		return 0
-	}
-	return c.base.Pending()
-}
-
-// hold charges the memory budget of the connection.
-func (c *conn) hold(n int) {
+func (c *conn) charge(n int) {
 	if c.base != nil {
 		c.base.Hold(n)
 	}
 }
 
-// crowded wakes the keeper, which flushes when the connection has drained.
-func (c *conn) crowded() bool {
-	c.wake()
+func (c *conn) flushWhenWritable() bool {
+	select {
+	case c.pollDrain <- struct{}{}:
+	default:
+	}
 	return true
 }
 
-// wake tells the keeper that something waits for the connection to drain.
-func (c *conn) wake() {
-	select {
-	case c.kick <- struct{}{}:
-	default:
-	}
-}
-
-// end makes err the cause unless there is one, closes the connection after what
-// is queued, and makes the reader return. It may be called at any time.
+// end closes the connection after the queued bytes and interrupts the reader. Only the first call has an effect.
 func (c *conn) end(err *Error) {
 	if !c.finish(err) {
 		return
 	}
-	if c.farewell != nil {
-		c.farewell(err)
+	if c.onClose != nil {
+		c.onClose(err)
 	}
 	c.w.CloseAfterFlush(c.cfg.Linger)
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 }
 
-// arm sets the read deadline, or none for 0, unless the tunnel has ended.
-func (c *conn) arm(d time.Duration) {
+// setReadTimeout extends the read deadline, unless the tunnel has ended.
+func (c *conn) setReadTimeout(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cause != nil {
-		return
+	if c.cause == nil {
+		_ = c.nc.SetReadDeadline(time.Now().Add(d))
 	}
-	var t time.Time
-	if d > 0 {
-		t = time.Now().Add(d)
-	}
-	_ = c.nc.SetReadDeadline(t)
 }
 
-// failure makes an Error of what reading returned.
-func (c *conn) failure(err error) *Error {
+// readError converts an error from the reader to an Error.
+func (c *conn) readError(err error) *Error {
 	var e *Error
-	var cut error
+	var connErr error
 	if c.base != nil {
-		cut = c.base.Err()
+		connErr = c.base.Err()
 	}
 	switch {
 	case errors.As(err, &e):
 		return e
-	case errors.Is(cut, pipe.ErrSlow), errors.Is(cut, pipe.ErrMemory):
-		return fail(ReasonStalled, cut)
+	case errors.Is(connErr, pipe.ErrSlow), errors.Is(connErr, pipe.ErrMemory):
+		return fail(ReasonStalled, connErr)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return fail(ReasonIdle, nil)
 	case errors.Is(err, io.EOF):
@@ -168,35 +140,32 @@ func (c *conn) failure(err error) *Error {
 	return fail(ReasonPeer, err)
 }
 
-// run calls read until it returns, with keep beside it, and ends the tunnel.
-// It returns the cause when all goroutines have ended.
-func (c *conn) run(ctx context.Context, read func() error, keep func()) error {
+// run runs read and timers concurrently until the tunnel ends. It waits for both and returns the cause.
+func (c *conn) run(ctx context.Context, read func() error, timers func()) error {
 	stop := context.AfterFunc(ctx, func() { c.end(fail(ReasonContext, context.Cause(ctx))) })
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		again := func() error { keep(); return nil }
-		if err := c.guard(again); err != nil {
-			c.end(c.failure(err))
-			_ = c.guard(again) // wakes those who wait for the tunnel
+		runTimers := func() error { timers(); return nil }
+		if err := c.guard(runTimers); err != nil {
+			c.end(c.readError(err))
+			_ = c.guard(runTimers) // the second run wakes blocked senders
 		}
 	})
-	err := c.failure(c.guard(read))
+	err := c.readError(c.guard(read))
 	c.end(err)
 	stop()
 	wg.Wait()
 	c.r.Close()
-	c.mu.Lock()
-	cause := c.cause
-	c.mu.Unlock()
+	cause := c.cause // immutable after end
 	switch cause.Reason {
 	case ReasonPeer, ReasonIdle, ReasonStalled:
-		c.nc.Close() // the other end is gone, or will not read what is left
+		c.nc.Close() // the peer will not read the remaining bytes
 	}
 	c.cfg.Counters.end(c.kind, cause.Reason)
 	return cause
 }
 
-// guard turns a panic into an error: only this tunnel dies.
+// guard converts a panic to an error, so that it ends only this tunnel.
 func (c *conn) guard(read func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -207,15 +176,64 @@ func (c *conn) guard(read func() error) (err error) {
 	return read()
 }
 
-// fill waits for at least n unread bytes and notes the sign of life.
-func (c *conn) fill(n int) ([]byte, error) {
-	b, err := c.r.Fill(n)
-	if err != nil {
-		return nil, err
+// These TCP keepalive settings detect a dead peer after 30 s.
+const (
+	keepAliveIdle     = 10 * time.Second
+	keepAliveInterval = 5 * time.Second
+	keepAliveCount    = 4
+	// probeIdle is the shortest keepalive idle time that the kernel supports.
+	probeIdle = time.Second
+	probePoll = 50 * time.Millisecond
+	// ackMargin exceeds one kernel clock tick. It excludes acknowledgements that arrived just before a probe.
+	ackMargin = 12 * time.Millisecond
+)
+
+// tcp returns the underlying TCP connection, or nil.
+func (c *conn) tcp() *net.TCPConn {
+	nc := c.nc
+	if c.base != nil {
+		nc = c.base.Conn
 	}
-	c.lastRead.Store(int64(c.since()))
-	if c.dead.Load() {
-		return nil, fail(ReasonPeer, net.ErrClosed)
+	t, _ := nc.(*net.TCPConn)
+	return t
+}
+
+func (c *conn) keepAlive() { c.setKeepAlive(keepAliveIdle, keepAliveInterval, keepAliveCount) }
+
+func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
+	if t := c.tcp(); t != nil {
+		_ = t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: idle, Interval: interval, Count: count})
 	}
-	return b, nil
+}
+
+// Probe triggers a TCP keepalive and waits for an acknowledgement or any input. If TCP_INFO is unavailable, only input
+// counts. A peer with a closed receive window passes too, because it acknowledges window probes.
+func (c *conn) Probe(ctx context.Context) error {
+	began, input := time.Now(), c.lastRead.Load()
+	c.setKeepAlive(probeIdle, probeIdle, 2*keepAliveCount)
+	defer c.keepAlive()
+	tick := time.NewTicker(probePoll)
+	defer tick.Stop()
+	for {
+		select {
+		case <-c.done:
+			return net.ErrClosed
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-tick.C:
+		}
+		if c.lastRead.Load() != input {
+			return nil
+		}
+		if info, ok := c.tcpInfo(); ok && info.LastAck < time.Since(began)-ackMargin {
+			return nil
+		}
+	}
+}
+
+func (c *conn) tcpInfo() (info pipe.TCPInfo, ok bool) {
+	if t := c.tcp(); t != nil {
+		return pipe.TCPInfoOf(t)
+	}
+	return pipe.TCPInfo{}, false
 }

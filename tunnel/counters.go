@@ -5,8 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// Counters counts what the tunnels of one process do. The zero value is ready;
-// a nil *Counters is allowed and counts nothing.
+// Counters holds the metrics of all tunnels in a process. The zero value is ready to use. A nil *Counters counts nothing.
 type Counters struct {
 	accepted, framesIn, framesOut [Native + 1]atomic.Uint64 // by Kind
 	skipped                       atomic.Uint64
@@ -22,15 +21,15 @@ type endKey struct {
 	reason string
 }
 
-// drop is why one frame went no further; the tunnel lives.
-type drop uint8
+// dropReason explains why a tunnel dropped a frame.
+type dropReason uint8
 
 const (
-	dropChannel    drop = iota // names a channel that is not open
-	dropAssembly               // a fragment of a message that is not being put together
-	dropTooBig                 // a message above the maximum
-	dropOverrun                // said in spite of Admit, beyond every bound
-	dropUnreliable             // an unreliable message that would have to wait
+	dropChannel    dropReason = iota // the channel is not open
+	dropAssembly                     // the fragment belongs to an abandoned message
+	dropTooBig                       // the message exceeds the size limit
+	dropOverrun                      // the sender ignored Admit and overflowed the queue
+	dropUnreliable                   // the message is unreliable and the connection is congested
 	dropEnd
 )
 
@@ -66,32 +65,19 @@ func (c *Counters) end(k Kind, reason string) {
 	c.ended[endKey{k, reason}]++
 }
 
-func (c *Counters) in(k Kind, n int) {
-	if c != nil {
-		c.framesIn[k].Add(uint64(n))
-	}
-}
-
-func (c *Counters) out(k Kind) {
-	if c != nil {
-		c.framesOut[k].Add(1)
-	}
-}
-
 func (c *Counters) skip(n int) {
 	if c != nil {
 		c.skipped.Add(uint64(n))
 	}
 }
 
-func (c *Counters) drop(why drop) {
+func (c *Counters) drop(reason dropReason) {
 	if c != nil {
-		c.dropped[why].Add(1)
+		c.dropped[reason].Add(1)
 	}
 }
 
-// Collect hands every count to emit: names without prefix, labels alternate key
-// and value.
+// Collect emits all metrics. Names have no prefix, and labels alternate between key and value.
 func (c *Counters) Collect(emit func(name string, value float64, labels ...string)) {
 	if c == nil {
 		return

@@ -74,8 +74,8 @@ func FuzzNativeReader(f *testing.F) {
 		for _, l := range tun.partial {
 			held += cap(l.part.buf)
 		}
-		if held > 2*len(said)+64<<10 || tun.parts > cfg.MaxAssembly {
-			t.Fatalf("%d bytes are held and %d promised for %d that came", held, tun.parts, len(said))
+		if held > 2*len(said)+64<<10 || tun.partialBytes > cfg.MaxAssembly {
+			t.Fatalf("%d bytes are held and %d promised for %d that came", held, tun.partialBytes, len(said))
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -13,15 +14,15 @@ import (
 type legacy struct {
 	*conn
 
-	// Guarded by the lock of w, which Acquire takes.
-	lines    map[wire.RoomID]*legacyLine
-	appended uint64 // bytes ever given to w
-	waiting  []*legacyLine
+	// Guarded by w.Acquire.
+	rooms    map[wire.RoomID]*legacyRoom
+	appended uint64 // total bytes appended to w
+	waiting  []*legacyRoom
 }
 
 func newLegacy(c *conn) *legacy {
 	c.keepAlive()
-	return &legacy{conn: c, lines: make(map[wire.RoomID]*legacyLine)}
+	return &legacy{conn: c, rooms: make(map[wire.RoomID]*legacyRoom)}
 }
 
 func (t *legacy) Confirm(wire.BackendID, wire.Gen) {}
@@ -38,7 +39,7 @@ func (t *legacy) Flush() { _ = t.w.FlushShared() }
 
 func (t *legacy) Close(reason string) { t.end(fail(reason, nil)) }
 
-// put appends one frame; the lock is held.
+// put appends one frame to the batch. The caller holds the lock.
 func (t *legacy) put(b []byte, add func([]byte) []byte) []byte {
 	if t.dead.Load() {
 		return b
@@ -51,10 +52,10 @@ func (t *legacy) put(b []byte, add func([]byte) []byte) []byte {
 }
 
 func (t *legacy) Run(ctx context.Context, sink Sink) error {
-	return t.run(ctx, func() error { return t.read(sink) }, t.keep)
+	return t.run(ctx, func() error { return t.read(sink) }, t.runTimers)
 }
 
-// read hands every frame to the sink. The idle limit begins with the first PING.
+// read passes every frame to sink. The idle timeout starts with the first PING.
 func (t *legacy) read(sink Sink) error {
 	need, pinged, first := 1, false, true
 	armed := time.Duration(0)
@@ -77,39 +78,27 @@ func (t *legacy) read(sink Sink) error {
 			}
 			ping, err := t.deliver(body, sink)
 			if err != nil {
-				return legacyFault(first, err)
+				return legacyError(first, err)
 			}
 			pinged = pinged || ping
 			first = false
 			used += n
 			frames++
 		}
-		need = 1
-		if rest := b[used:]; len(rest) > 0 {
-			need = max(len(rest)+1, frameNeed(rest))
-		}
+		size, _ := hathora.FrameSize(b[used:]) // SplitFrame has validated the length
+		need = max(len(b)-used+1, size)
 		t.r.Discard(used)
 		t.cfg.Counters.in(Legacy, frames)
 		sink.Drained()
 		t.Flush()
-		if now := t.since(); pinged && (armed == 0 || now-armed > time.Second) {
+		if now := t.elapsed(); pinged && (armed == 0 || now-armed > time.Second) {
 			armed = now
-			t.arm(t.cfg.LegacyIdle)
+			t.setReadTimeout(t.cfg.LegacyIdle)
 		}
 	}
 }
 
-// frameNeed is how many bytes the frame that begins with b takes, at most what
-// a reader may hold for it; its length has been checked.
-func frameNeed(b []byte) int {
-	n, err := hathora.FrameSize(b)
-	if err != nil {
-		return 0
-	}
-	return n
-}
-
-func legacyFault(first bool, err error) *Error {
+func legacyError(first bool, err error) *Error {
 	switch {
 	case first:
 		return fail(ReasonOldFraming, err)
@@ -119,7 +108,7 @@ func legacyFault(first bool, err error) *Error {
 	return fail(ReasonFrame, err)
 }
 
-// deliver passes on one frame. ping reports whether it was a PING, which gets no reply.
+// deliver passes one frame to sink and reports whether it was a PING. A PING needs no reply.
 func (t *legacy) deliver(body []byte, sink Sink) (ping bool, err error) {
 	f, err := hathora.DecodeFromStore(body)
 	if err != nil {
@@ -136,22 +125,21 @@ func (t *legacy) deliver(body []byte, sink Sink) (ping bool, err error) {
 	return false, nil
 }
 
-// keep wakes callers that Admit made wait, once their share has drained. The
-// connection does not report that, so keep polls it while a caller waits.
-func (t *legacy) keep() {
+// runTimers polls the connection while senders are blocked, and wakes them when their bytes have drained.
+func (t *legacy) runTimers() {
 	drain := time.NewTimer(time.Hour)
 	defer drain.Stop()
 	for {
 		select {
 		case <-t.done:
 			b := t.w.Acquire()
-			for _, l := range t.waiting {
-				l.wake()
+			for _, r := range t.waiting {
+				r.wake()
 			}
 			t.waiting = nil
 			t.w.Release(b)
 			return
-		case <-t.kick:
+		case <-t.pollDrain:
 			drain.Reset(drainPoll)
 		case <-drain.C:
 			if t.wakeDrained() {
@@ -164,15 +152,15 @@ func (t *legacy) keep() {
 // wakeDrained wakes the callers that may continue, and reports whether others still wait.
 func (t *legacy) wakeDrained() bool {
 	b := t.w.Acquire()
-	defer func() { t.w.Release(b) }()
+	defer t.w.Release(b)
 	queued := len(b) + t.pending()
 	drained := t.appended - min(t.appended, uint64(queued))
 	left := t.waiting[:0]
-	for _, l := range t.waiting {
-		if queued <= t.cfg.TunnelMark/2 && l.share(drained) <= t.cfg.RoomMark/2 {
-			l.wake()
+	for _, r := range t.waiting {
+		if queued <= t.cfg.TunnelMark/2 && r.share(drained) <= t.cfg.RoomMark/2 {
+			r.wake()
 		} else {
-			left = append(left, l)
+			left = append(left, r)
 		}
 	}
 	clear(t.waiting[len(left):])
@@ -180,15 +168,142 @@ func (t *legacy) wakeDrained() bool {
 	return len(left) > 0
 }
 
-// RTT is TCP's own estimate.
+// RTT returns the kernel's estimate of the round-trip time.
 func (t *legacy) RTT() time.Duration {
 	if info, ok := t.tcpInfo(); ok {
 		return info.RTT
 	}
-	return t.conn.RTT()
+	return 0
 }
 
-// Probe waits for a TCP acknowledgement or any input after the call began.
-func (t *legacy) Probe(ctx context.Context) error {
-	return t.probeTCP(ctx)
+// Line implements [End]. The legacy protocol has no epochs, so the sender of an older epoch keeps working until it is ended.
+func (t *legacy) Line(room wire.RoomID, epoch wire.Epoch) Line {
+	b := t.w.Acquire()
+	defer t.w.Release(b)
+	if r := t.rooms[room]; r != nil && r.epoch == epoch {
+		return r
+	}
+	r := &legacyRoom{t: t, id: room, epoch: epoch}
+	t.rooms[room] = r
+	return r
+}
+
+// legacyRoom implements [Line] on a legacy tunnel.
+type legacyRoom struct {
+	t     *legacy
+	id    wire.RoomID
+	epoch wire.Epoch
+
+	// Guarded by the lock of t.w.
+	total uint64 // total bytes sent for this room
+	marks [shareMarks]shareMark
+	next  int // next index in the circular buffer marks
+	wait  chan struct{}
+}
+
+// shareMark records the room's byte total at an offset in the tunnel's output. The newest drained mark gives the room's
+// queued bytes to within shareStep.
+type shareMark struct{ offset, total uint64 }
+
+const (
+	shareMarks = 8
+	shareStep  = 64 << 10
+	// legacyOverhead is an upper bound for the size of a legacy frame without its user and data.
+	legacyOverhead = 24
+)
+
+// add appends a frame with n bytes of user and data. It drops a frame that is too large.
+func (r *legacyRoom) add(n int, frame func([]byte) []byte) {
+	if n+legacyOverhead > hathora.MaxFrame {
+		r.t.cfg.Counters.drop(dropTooBig)
+		return
+	}
+	b := r.t.w.Acquire()
+	if last := r.marks[(r.next+shareMarks-1)%shareMarks]; r.total-last.total >= shareStep || last.offset == 0 {
+		r.marks[r.next] = shareMark{offset: r.t.appended + 1, total: r.total}
+		r.next = (r.next + 1) % shareMarks
+	}
+	before := r.t.appended
+	b = r.t.put(pipe.Grow(b, n+legacyOverhead), frame)
+	r.total += r.t.appended - before
+	r.t.w.Release(b)
+}
+
+// share estimates the room's queued bytes, given the total that the tunnel has drained. The caller holds the lock.
+func (r *legacyRoom) share(drained uint64) int {
+	base := uint64(0)
+	for _, m := range r.marks {
+		if m.offset != 0 && m.offset <= drained+1 {
+			base = max(base, m.total)
+		}
+	}
+	if base == 0 && r.marks[r.next].offset != 0 {
+		base = r.marks[r.next].total // fall back to the oldest mark
+	}
+	return int(r.total - base)
+}
+
+func (r *legacyRoom) New(user string, data []byte) {
+	r.add(len(user)+len(data), func(b []byte) []byte {
+		return hathora.AppendNewState(b, r.id, user, data)
+	})
+}
+
+func (r *legacyRoom) Open(s *Session) {
+	r.add(len(s.User), func(b []byte) []byte { return hathora.AppendSubscribe(b, r.id, s.User) })
+}
+
+func (r *legacyRoom) Data(s *Session, _ uint64, payload []byte, unreliable bool) {
+	if unreliable && r.t.pending() > r.t.cfg.RoomMark {
+		r.t.cfg.Counters.drop(dropUnreliable)
+		return
+	}
+	r.add(len(s.User)+len(payload), func(b []byte) []byte {
+		return hathora.AppendMessage(b, r.id, s.User, payload)
+	})
+}
+
+func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
+	r.add(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
+}
+
+// Admit blocks the sender if the tunnel exceeds TunnelMark or the room's share exceeds RoomMark.
+func (r *legacyRoom) Admit(n int) <-chan struct{} {
+	t := r.t
+	if t.pending()+n <= t.cfg.RoomMark || t.dead.Load() {
+		return nil
+	}
+	b := t.w.Acquire()
+	defer t.w.Release(b)
+	queued := len(b) + t.pending()
+	drained := t.appended - min(t.appended, uint64(queued))
+	// Even the largest message is admitted once half of TunnelMark is free.
+	if t.dead.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.share(drained) < t.cfg.RoomMark {
+		return nil
+	}
+	if r.wait == nil {
+		r.wait = make(chan struct{})
+		t.waiting = append(t.waiting, r)
+		t.flushWhenWritable()
+	}
+	return r.wait
+}
+
+// wake unblocks the room's senders. The caller holds the lock.
+func (r *legacyRoom) wake() {
+	close(r.wait)
+	r.wait = nil
+}
+
+func (r *legacyRoom) Released() {}
+
+func (r *legacyRoom) NotOwner() {}
+
+// End removes the room. Its frames are already in the connection's buffer and are still sent.
+func (r *legacyRoom) End() {
+	b := r.t.w.Acquire()
+	if r.t.rooms[r.id] == r {
+		delete(r.t.rooms, r.id)
+	}
+	r.t.w.Release(b)
 }

@@ -145,16 +145,16 @@ func nativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T, p *pair) {
 			t.Fatalf("message %d of %d bytes is damaged or out of order", i, sizes[i])
 		}
 	}
-	if m := p.nearMux; m.parts != 0 || len(m.partial) != 0 {
-		t.Errorf("%d bytes of %d messages are still being put together", m.parts, len(m.partial))
+	if m := p.nearMux; m.partialBytes != 0 || len(m.partial) != 0 {
+		t.Errorf("%d bytes of %d messages are still being put together", m.partialBytes, len(m.partial))
 	}
 }
 
 // creditOf is what a room may send.
 func (m *mux) creditOf(room wire.RoomID) int {
 	b := m.w.Acquire()
-	defer func() { m.w.Release(b) }()
-	return m.lines[room].credit
+	defer m.w.Release(b)
+	return m.rooms[room].credit
 }
 
 // awaitAdmission waits until the line of room 1 admits n bytes and returns nil. If the room has less credit than cost, it
@@ -261,7 +261,7 @@ func TestRoomsTakeTurns(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			case <-c.kick:
+			case <-c.pollDrain:
 				tun.Flush()
 			case <-time.After(drainPoll):
 				tun.Flush()
@@ -351,7 +351,7 @@ func TestNativeFramesThatAreDropped(t *testing.T) {
 	say(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 9, Payload: []byte("good")})
 	p.rawInstan.Write(b)
 	expectLines(t, p.sink, "all 18 9 but 0 no line false", "all 5 8 but 0 old epoch false", "all 5 9 but 0 good false")
-	for why, want := range map[drop]uint64{dropChannel: 3, dropAssembly: 3} {
+	for why, want := range map[dropReason]uint64{dropChannel: 3, dropAssembly: 3} {
 		if got := cfg.Counters.dropped[why].Load(); got != want {
 			t.Errorf("%s: %d dropped, want %d", dropNames[why], got, want)
 		}
@@ -574,10 +574,10 @@ func TestAnsweredHeartbeatsShowWhatHasArrived(t *testing.T) {
 	beat := int64(testConfig().Heartbeat)
 	up := p.backend.Uplink(5, 9)
 	arrived := func(answered int64) bool {
-		p.backend.answer.Store(answered)
+		p.backend.ackedHeartbeat.Store(answered)
 		return p.backend.Arrived(up)
 	}
-	p.backend.beat.Store(10 * beat)
+	p.backend.lastHeartbeat.Store(10 * beat)
 	up.ToAll(0, []byte("hi"), false)
 	if arrived(10*beat) || arrived(11*beat) || !arrived(12*beat) {
 		t.Error("the message counts as arrived too early or too late")

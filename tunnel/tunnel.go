@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Kind tells the two framings of a tunnel apart.
+// Kind identifies the protocol of a tunnel.
 type Kind uint8
 
 const (
@@ -35,48 +35,42 @@ func (k Kind) String() string {
 // logged; convert it to string to use it.
 type Secret string
 
-// String returns "***", whatever the secret.
+// String redacts the secret.
 func (Secret) String() string { return "***" }
 
-// GoString returns "***", whatever the secret.
+// GoString redacts the secret.
 func (Secret) GoString() string { return "***" }
 
-// LogValue returns "***", whatever the secret.
+// LogValue redacts the secret.
 func (Secret) LogValue() slog.Value { return slog.StringValue("***") }
 
-// MarshalText returns "***", whatever the secret.
+// MarshalText redacts the secret.
 func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
-// Held names a room that a native backend has kept from an earlier
-// attachment.
-type Held struct {
-	Room  wire.RoomID
-	Epoch wire.Epoch
-}
+// Held identifies a room that a native backend kept from an earlier tunnel.
+type Held = wire.Held
 
-// Registration is what a backend says about itself when it attaches.
+// Registration describes a backend. The backend sends it when it connects.
 type Registration struct {
-	// Kind says which framing the backend speaks.
 	Kind Kind
-	// AppID is zero when the backend did not say it.
+	// AppID is zero if the backend omitted it.
 	AppID wire.AppID
-	// Secret is the app's secret as it was sent, not yet checked.
+	// Secret is the app secret that the backend sent. The caller of Accept must verify it.
 	Secret Secret
-	// BackendName names the backend within its app. When the backend gave none,
-	// it is made for this connection and Named is false.
+	// BackendName identifies the backend within its app. Accept generates a name if the backend omitted it.
 	BackendName string
-	// Named says that the backend chose its BackendName.
+	// Named reports whether the backend chose its own name.
 	Named bool
-	// Incarnation is drawn by a native process when it starts; zero for legacy.
+	// Incarnation is the random ID of a native backend process. It is zero for legacy backends.
 	Incarnation [16]byte
-	// Region is where the backend says it runs; may be empty.
+	// Region is the region that the backend reported, if any.
 	Region string
 	// Version is the version of the backend's program; may be empty.
 	Version string
-	// Capacity is how many sessions the backend wants at most; 0 = not said.
+	// Capacity is the backend's session limit, or 0 if unspecified.
 	Capacity uint32
-	// MaxMessage is the largest message that the backend accepts, in bytes; 0 =
-	// not said. Attach sends the MaxMessage of its Config.
+	// MaxMessage is the largest message that the backend accepts, or 0 if unspecified. Attach sends Config.MaxMessage
+	// instead.
 	MaxMessage int
 	// Login is the login configuration in the legacy JSON form, or nil.
 	Login json.RawMessage
@@ -87,73 +81,62 @@ type Registration struct {
 // End is the node's end of a backend's tunnel. It is a Tunnel if this node has the connection, and a Near if another node has it.
 // Any goroutine may call the methods.
 type End interface {
-	// Kind says which framing is spoken.
 	Kind() Kind
-	// Line returns the Line of a room. It is the same one for the same room and epoch until
-	// its End. Another epoch replaces it.
+	// Line returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces
+	// it.
 	Line(room wire.RoomID, epoch wire.Epoch) Line
 	// Flush writes the queued frames. It does not block.
 	Flush()
-	// Queued returns how many bytes the connection has not taken yet.
+	// Queued returns the number of unsent bytes.
 	Queued() int
-	// Close ends the tunnel: what is queued is still written, whole frames
-	// only, for at most Config.Linger. Run then returns that reason.
+	// Close ends the tunnel with the given reason. It keeps writing queued frames for up to Config.Linger.
 	Close(reason string)
 }
 
-// Tunnel is the node's end of one attachment of a backend. Any goroutine may call all methods but Run.
+// Tunnel is the node's end of a backend's connection. All methods except Run are safe for concurrent use.
 type Tunnel interface {
 	End
-	// Confirm answers the registration. Call it once, before any Line. A legacy backend
-	// gets no answer.
+	// Confirm accepts the registration. Call it once, before sending any frame. It does nothing on a legacy tunnel.
 	Confirm(backend wire.BackendID, gen wire.Gen)
-	// Greet writes the legacy CONNECTED frame with the app's id, which server
-	// SDK 0.5.0 waits for and others may crash on. Native: nothing.
+	// Greet sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires it, and other versions may crash on it. It
+	// does nothing on a native tunnel.
 	Greet(appID string)
-	// RTT returns the last measured round trip (native: heartbeat, legacy:
-	// TCP's own estimate), 0 when unknown.
+	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
-	// Probe returns nil if the other end shows within ctx that it is alive:
-	// native by answering a heartbeat, legacy by a TCP acknowledgement. It
-	// needs a running Run.
+	// Probe waits until the backend proves that it is alive, by a heartbeat reply or a TCP acknowledgement. Run must be
+	// running.
 	Probe(ctx context.Context) error
-	// Run reads until the tunnel ends and passes everything to sink from one
-	// goroutine. It always returns an error with a reason; see [ReasonOf].
-	// After Run has returned, sink is not called any more.
+	// Run passes incoming frames to sink until the tunnel ends. It always returns an *[Error].
 	Run(ctx context.Context, sink Sink) error
-	// GoAway asks a native backend to attach elsewhere. The backend then ends the
-	// tunnel. Legacy: does nothing.
+	// GoAway asks a native backend to reconnect to another node. It does nothing on a legacy tunnel.
 	GoAway()
 }
 
-// Line sends frames of one room to the backend, in the order of the calls. [Uplink]
-// is the other direction. No call blocks, and none does I/O: Tunnel.Flush writes the
-// frames. Payloads are copied.
+// Line queues one room's frames for the backend, in call order. [Uplink] is the opposite direction. Its methods copy their
+// payloads and never block. [End.Flush] writes the frames.
 type Line interface {
 	// New asks the backend to create the room (NEW_STATE).
 	New(user string, data []byte)
-	// Open announces a session. Legacy: SUBSCRIBE_USER.
+	// Open announces a session (SUBSCRIBE_USER on a legacy tunnel).
 	Open(s *Session)
-	// Data sends one message of a session. Legacy: MESSAGE. An unreliable message needs
-	// no Admit. It is dropped where it would have to wait, and gets a number of its own.
+	// Data sends one message of a session. Unreliable messages bypass Admit, are numbered separately, and are dropped under
+	// congestion.
 	Data(s *Session, seq uint64, payload []byte, unreliable bool)
-	// Close says that a session has ended. seq is the number after its last
-	// message. Legacy: UNSUBSCRIBE_USER.
+	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the number after its last message.
 	Close(s *Session, seq uint64, code wire.Code)
 	// Admit returns nil if the caller may send n more bytes of payload. Otherwise
 	// it returns a channel that is closed when the caller should ask again, or
 	// when the tunnel ends.
 	Admit(n int) (wait <-chan struct{})
-	// Released confirms that the room was released. Legacy: does nothing.
+	// Released confirms to a native backend that the room was released.
 	Released()
-	// NotOwner tells a native backend that another one has the room now. Frames
-	// that are queued for the room are dropped. Legacy: does nothing.
+	// NotOwner notifies a native backend that the room has moved, and drops the room's queued frames.
 	NotOwner()
-	// End drops the Line and the frames that are queued on it.
+	// End removes the room from the tunnel and drops its queued frames.
 	End()
 }
 
-// Session is one client connection in one room, as the tunnel names it.
+// Session describes one client's membership of a room.
 type Session struct {
 	// Channel names the session on this tunnel from OPEN to CLOSE. It is never 0.
 	Channel uint32
@@ -165,54 +148,50 @@ type Session struct {
 	// Next is the number of the first message that follows OPEN.
 	Next uint64
 	User string
-	// Resumed says that the client had a session before, at this or another node.
+	// Resumed reports whether the client had an earlier session, on any node.
 	Resumed bool
-	// Join has the bytes of a wire.JoinBody, or none if nothing is known of the client.
+	// Join is an encoded wire.JoinBody. It may be empty.
 	Join []byte
 }
 
-// Load is what a native backend reports about itself.
+// Load is a native backend's load report.
 type Load struct {
 	// Permille is 1000 when the backend is full.
 	Permille uint32
-	// Sessions is how many sessions it has.
+	// Sessions is the number of sessions on the backend.
 	Sessions uint64
 }
 
-// Sink handles what the backend sends. All calls come from the goroutine of
-// Tunnel.Run, in the order of the frames. Slices are valid during the call only.
-// No call may block. The epoch of a legacy tunnel is always 0.
+// Sink handles frames from a backend. [Tunnel.Run] calls it from one goroutine, in frame order. Its methods must not block
+// or retain slices. On a legacy tunnel the epoch is always 0.
 type Sink interface {
 	// ToSession delivers a message to one session (native only).
 	ToSession(channel uint32, seq uint64, payload []byte, unreliable bool)
 	// ToUser delivers a message to all sessions of a user in a room.
 	ToUser(room wire.RoomID, epoch wire.Epoch, user, payload []byte)
-	// ToAll delivers a message to all sessions that have joined a room, except the
-	// one with channel except (0: no exception).
+	// ToAll delivers a message to all joined sessions of a room. If except is not 0, it skips that channel.
 	ToAll(room wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool)
-	// CloseUser is legacy CLOSE_CONNECTION.
+	// CloseUser closes all sessions of a user in a room (legacy only).
 	CloseUser(room wire.RoomID, user []byte)
-	// CloseSession asks to close one session (native only).
+	// CloseSession closes one session (native only).
 	CloseSession(channel uint32, code wire.Code, reason []byte)
-	// RoomAccepted and RoomRefused answer Line.New (native only).
+	// RoomAccepted and RoomRefused report the result of Line.New (native only).
 	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
 	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
-	// RoomReleased says that the backend has released the room.
+	// RoomReleased is called when the backend releases a room.
 	RoomReleased(room wire.RoomID, epoch wire.Epoch)
-	// SessionAccepted says that the session has joined and gets broadcasts from now
-	// on.
+	// SessionAccepted is called when a session has joined. The session receives all later broadcasts.
 	SessionAccepted(channel uint32)
-	// Acked says that the backend has handled all messages up to seq.
+	// Acked is called when the backend has handled all messages up to seq.
 	Acked(channel uint32, seq uint64)
-	// Repeat asks for the client's messages from number seq on, because they have
-	// not arrived.
+	// Repeat requests that the client resend its messages, starting at seq.
 	Repeat(channel uint32, seq uint64)
-	// Gap says that messages to a session may be lost.
+	// Gap is called when messages to a session may have been lost.
 	Gap(channel uint32)
-	// Load is a report that came with a heartbeat.
+	// Load receives the load report of each heartbeat.
 	Load(load Load)
-	// Leaving says that the backend is about to end (native goodbye).
+	// Leaving is called when a native backend announces its shutdown.
 	Leaving()
-	// Drained is called when no further input is buffered, so that the sink can flush.
+	// Drained writes the output of earlier calls. It is called when no more input is buffered.
 	Drained()
 }

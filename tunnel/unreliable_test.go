@@ -39,7 +39,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 	expectLines(t, p.sink, "session 1 1 map false", "session 1 1 position true", "all 5 9 but 0 all positions true",
 		"session 1 2 more map false")
 	up.Consumed(32 << 10)
-	if owed := up.l.owed.Load(); owed != 32<<10+messageCost {
+	if owed := up.room.uncredited.Load(); owed != 32<<10+messageCost {
 		t.Errorf("%d bytes of credit are owed for one reliable message", owed)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"unicode/utf8"
 )
 
@@ -111,6 +112,15 @@ func appendFields(dst []byte, f *Frame, fields field) []byte {
 		dst = append(dst, f.User...)
 	}
 	return dst
+}
+
+// DecodeFirst decodes the first frame in b and returns its size. It returns 0 if the frame is incomplete.
+func (f *Frame) DecodeFirst(b []byte) (n int, err error) {
+	body, n, err := SplitFrame(b, MaxFrame)
+	if n == 0 {
+		return 0, err
+	}
+	return n, f.Decode(body)
 }
 
 // Decode parses a frame body returned by SplitFrame. It does not allocate, so User and Payload alias body.
@@ -238,4 +248,100 @@ func ClipReason[S ~string | ~[]byte](s S) S {
 		n--
 	}
 	return s[:n]
+}
+
+// field is a set of frame fields. Fields are encoded in the order of these constants.
+type field uint16
+
+const (
+	fChannel field = 1 << iota // u32
+	fSeq                       // u64
+	fRoom                      // u64
+	fEpoch                     // u64
+	fOrigin                    // gen u32, conn 2 x u64
+	fClient                    // 16 bytes
+	fCode                      // u16
+	fIndex                     // u64
+	fSize                      // u32
+	fUser                      // u16 length, bytes
+	fPayload                   // the rest
+	fReason                    // the rest, at most MaxReason
+	fFirst                     // marks a first fragment, which carries Size
+)
+
+type layout struct {
+	name   string
+	fields field
+	flags  Flags
+}
+
+var layouts = [typeEnd]layout{
+	Open:         {"open", fChannel | fSeq | fRoom | fEpoch | fOrigin | fClient | fUser | fPayload, Resumed},
+	Data:         {"data", fChannel | fSeq | fPayload, More | Cont | Unreliable},
+	Close:        {"close", fChannel | fSeq | fCode | fReason, 0},
+	Ack:          {"ack", fChannel | fSeq, 0},
+	Repeat:       {"repeat", fChannel | fSeq, 0},
+	Stale:        {"stale", fChannel | fIndex, 0},
+	Behind:       {"behind", fChannel | fIndex, 0},
+	Accept:       {"accept", fChannel, 0},
+	Credit:       {"credit", fRoom | fSize, 0},
+	Broadcast:    {"broadcast", fSeq | fRoom | fEpoch | fPayload, More | Cont | Unreliable | Except | ToUser},
+	NewRoom:      {"new_room", fSeq | fRoom | fEpoch | fUser | fPayload, More | Cont},
+	RoomAccept:   {"room_accept", fRoom | fEpoch, 0},
+	RoomRefuse:   {"room_refuse", fRoom | fEpoch | fCode | fReason, 0},
+	RoomRelease:  {"room_release", fRoom | fEpoch, 0},
+	RoomReleased: {"room_released", fRoom | fEpoch, 0},
+	NotOwner:     {"not_owner", fRoom | fEpoch, 0},
+	Heartbeat:    {"heartbeat", fSeq | fIndex | fSize, 0},
+	HeartbeatAck: {"heartbeat_ack", fSeq | fSize, 0},
+	GoAway:       {"go_away", fCode | fReason, 0},
+	Register:     {"register", fPayload, 0},
+	Registered:   {"registered", fPayload, 0},
+	Hold:         {"hold", fPayload, 0},
+	Connect:      {"connect", fPayload, Resumed},
+	Connected:    {"connected", fPayload, 0},
+	Gap:          {"gap", fChannel | fSeq | fIndex, 0},
+	Token:        {"token", fSize | fPayload, 0},
+	Lost:         {"lost", fChannel | fSeq | fIndex, 0},
+	Pause:        {"pause", fChannel, 0},
+	RoomStore:    {"room_store", fRoom | fEpoch, 0},
+	Handled:      {"handled", fRoom | fEpoch | fClient | fIndex | fUser, 0},
+}
+
+// fieldsOf returns the fields of a frame of this type with these flags.
+func fieldsOf(t Type, flags Flags) (field, error) {
+	if t == 0 || t >= typeEnd {
+		return 0, ErrType
+	}
+	l := &layouts[t]
+	fields := l.fields
+	if flags == 0 {
+		return fields, nil
+	}
+	if flags&^l.flags != 0 || flags&(Except|ToUser) == Except|ToUser ||
+		flags&Unreliable != 0 && flags&(More|Cont) != 0 {
+		return 0, ErrFlags
+	}
+	switch {
+	case flags&Except != 0:
+		fields |= fChannel
+	case flags&ToUser != 0:
+		fields |= fUser
+	}
+	if flags&(More|Cont) == More {
+		fields |= fSize | fFirst
+	}
+	return fields, nil
+}
+
+// fixedSize lists the size of each field. For a user, it counts only the length prefix.
+var fixedSize = [...]uint8{4, 8, 8, 8, 20, 16, 2, 8, 4, 2, 0, 0, 0}
+
+// size returns the minimum encoded size of the fields.
+func (f field) size() int {
+	n := 0
+	for ; f != 0; f &= f - 1 {
+		n += int(fixedSize[bits.TrailingZeros16(uint16(f))])
+	}
+	return n
 }

@@ -56,19 +56,19 @@ func pair(b testing.TB, kind string) (*client, *blackHole, net.Conn) {
 	hs.rd = pipe.NewReader(hs.nc, headBuffer)
 	cl := hs.newClient(kind, sessionBuffer)
 	hole := &blackHole{}
-	cl.session, cl.max, cl.hs = hole, 1<<20, nil
+	cl.session, cl.maxMessage, cl.hs = hole, 1<<20, nil
 	switch kind {
 	case "ws":
-		cl.t = &legacyWS{webSocket: webSocket{c: cl}}
+		cl.transport = &legacyWS{webSocket: webSocket{c: cl}}
 	case "tcp":
-		cl.t = &legacyTCP{c: cl, phase: firstOver}
+		cl.transport = &legacyTCP{c: cl, phase: firstDone}
 	default:
 		n := newNative(cl)
-		n.expect, n.greeted = 1, true
+		n.expect, n.helloSent = 1, true
 		if kind == "ws_native" {
 			n.ws = &webSocket{c: cl}
 		}
-		cl.t = n
+		cl.transport = n
 	}
 	b.Cleanup(func() { _, _ = c.Close(), cl.pc.Close() })
 	return cl, hole, c
@@ -97,7 +97,7 @@ func batch(kind string, seq uint64) []byte {
 
 // again lets a native client send the same numbers once more.
 func again(c *client) {
-	if n, ok := c.t.(*native); ok {
+	if n, ok := c.transport.(*native); ok {
 		n.expect = 1
 	}
 }
@@ -182,7 +182,7 @@ func TestFramesDoNotAllocate(t *testing.T) {
 		if n := testing.AllocsPerRun(200, once); n >= 1 && !raceEnabled {
 			t.Errorf("%s: %v allocations for eight messages each way", kind, n)
 		}
-		if cl.w.Queued() != 0 || !cl.rd.Drained() {
+		if cl.w.Queued() != 0 || len(cl.rd.Buffered()) > 0 {
 			t.Errorf("%s: something is left", kind)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -14,77 +13,75 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room, as the Router returns it. Only the reader of the connection calls Down, Drained
-// and Leave.
+// Session is a client's membership of a room. Only the connection's reader calls Down, Drained and Leave.
 type Session interface {
-	// Down passes one message of the client to the router. It may block, which slows the client down; the client does not
-	// have to answer pings meanwhile. payload is valid during the call only. An error ends the connection.
+	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
+	// closes the connection.
 	Down(payload []byte) error
-	// Drained is called after Down when no further message is buffered, so that the router can flush.
+	// Drained writes the messages passed to Down. It is called when no more input is buffered.
 	Drained()
-	// Datagram passes one unreliable message. Any goroutine may call it, also while Down blocks and after Leave. It does not
-	// block: a message that cannot go on at once is dropped. payload is valid during the call only.
+	// Datagram forwards an unreliable message or drops it. It must not block or retain payload. Any goroutine may call it,
+	// even during Down or after Leave.
 	Datagram(payload []byte)
 	// Leave is called exactly once, when the connection has ended.
 	Leave()
 }
 
-// Out sends to a client. No method blocks, and all are safe for concurrent use. After Close or the end of the connection they do
-// nothing.
+// Out queues frames for a client, and Flush writes them. Its methods never block and are safe for concurrent use. They do
+// nothing after the connection has closed.
 type Out interface {
 	// Registered queues the confirmation that the client has joined. It is called once, before anything is delivered.
 	Registered()
-	// Deliver queues one message; Flush sends it. payload is copied. An unreliable message has at most wire.MaxFragment bytes. It
-	// is dropped and counted if too many bytes are waiting already.
+	// Deliver queues a copy of a message. An unreliable message has at most wire.MaxFragment bytes, and is dropped under
+	// congestion.
 	Deliver(payload []byte, unreliable bool)
-	// DeliverShared is Deliver for a message that several clients get. It keeps a reference instead of a copy.
+	// DeliverShared is like Deliver but keeps a reference to m instead of a copy.
 	DeliverShared(m *pipe.Shared, unreliable bool)
-	// Acked tells a native client that the backend has handled its messages up to seq; Flush sends it.
+	// Acked notifies a native client that the backend has handled its messages up to seq.
 	Acked(seq uint64)
-	// Lost tells a native client that its messages with the numbers from to to-1 are lost, and that those before have been
-	// handled; Flush sends it.
+	// Lost notifies a native client that its messages in the range [from, to) were lost. It also acknowledges all earlier
+	// messages.
 	Lost(from, to uint64)
-	// Gap tells a native client that messages before the next one may be missing; Flush sends it.
+	// Gap notifies a native client that it may have missed messages.
 	Gap()
-	// Repeat asks a native client to send its messages again from number next on; Flush sends it.
+	// Repeat asks a native client to resend its messages, starting at next.
 	Repeat(next uint64)
-	// Repeats reports whether the client will repeat the message that the reader has at hand. That is so from Repeat until
-	// the reader gets message next.
+	// Repeats reports whether the client will resend the message that is being forwarded, because a Repeat is pending.
 	Repeats() bool
-	// Alive sends a heartbeat to a native client. It is called each second while the client is not read.
+	// Alive sends a heartbeat to a native client. Call it every second while the reader is blocked.
 	Alive()
-	// Flush sends the queued messages. Bytes that the socket does not take at once are sent later.
+	// Flush writes the queued frames. If the socket is full, writing continues in the background.
 	Flush()
 	// Close sends the queued messages and then closes the connection with code and reason. An empty reason means the default
 	// reason of the code.
 	Close(code wire.Code, reason string)
-	// Queued returns how many bytes wait for the client.
+	// Queued returns the number of unsent bytes.
 	Queued() int
 }
 
-// JoinRequest asks to put a client into a room.
+// JoinRequest describes a client that wants to join a room.
 type JoinRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
 	User    string
 	Addr    netip.Addr
-	Native  bool          // the client has an id, numbers and acknowledgements
+	Native  bool          // the client uses the native protocol
 	Client  wire.ClientID // native only
-	Next    uint64        // native: the number of the client's next message, at least 1; 1 for others
-	Resumed bool          // native: the client had a session before, perhaps elsewhere
+	Next    uint64        // number of the client's next message; always 1 for legacy clients
+	Resumed bool          // the native client had an earlier session, on any node
 	Out     Out
 
-	// What a native backend learns of the client.
+	// The fields below are passed to native backends.
 
-	RoomName  string // the name that the client gave, or "" if it was the room's id
+	RoomName  string // empty if the client used the room's ID
 	Name      string // Verified.Name
 	Data      []byte // Verified.Data
-	Transport string // "websocket", "tcp", or that of a StreamInfo
+	Transport string // "websocket", "tcp" or StreamInfo.Transport
 	RTT       time.Duration
-	Version   string // of the client's program, or ""
+	Version   string // version of the client program, if known
 }
 
-// CreateRequest asks for a new room, for the revisions that create over the WebSocket.
+// CreateRequest describes a room that a client of revision A or B creates over its WebSocket.
 type CreateRequest struct {
 	App  wire.AppID
 	User string
@@ -92,18 +89,18 @@ type CreateRequest struct {
 	Addr netip.Addr
 }
 
-// Refusal is why a request was refused. The client reads it in its close frame.
+// Refusal holds the close code and reason for a rejected request.
 type Refusal struct {
 	Code   wire.Code
-	Reason string // empty: that of the code
+	Reason string // defaults to Code.Reason()
 }
 
 // Router finds the backend of each room.
 type Router interface {
-	// Join adds a client to a room. It may wait for a backend, within ctx. Out may be used before Join returns, beginning with
-	// Registered. If the Refusal is nil, the caller must call Session.Leave.
+	// Join adds a client to a room, and may wait for a backend. It may use r.Out before it returns. On success the caller
+	// must eventually call Session.Leave.
 	Join(ctx context.Context, r JoinRequest) (Session, *Refusal)
-	// Create makes a room.
+	// Create creates a room and returns its ID.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
 }
 
@@ -111,14 +108,14 @@ type Router interface {
 type Verified struct {
 	App     wire.AppID
 	User    string
-	Name    string    // of the user, for people; may be empty
-	Room    string    // the only room that the token is valid for; empty: all rooms of the app
-	Data    []byte    // for the backend; shared, must not be changed
-	Expires time.Time // zero: never
+	Name    string    // the user's display name, if any
+	Room    string    // if set, the token is valid only for this room
+	Data    []byte    // passed to the backend; read-only
+	Expires time.Time // zero if the token never expires
 }
 
-// opens reports whether the token is valid for a room.
-func (v *Verified) opens(room wire.RoomID) bool {
+// allowsRoom reports whether the token is valid for a room.
+func (v *Verified) allowsRoom(room wire.RoomID) bool {
 	if v.Room == "" {
 		return true
 	}
@@ -126,77 +123,77 @@ func (v *Verified) opens(room wire.RoomID) bool {
 	return err == nil && only == room
 }
 
-// Authenticator checks tokens. Verify is called from many goroutines; every error reads as 4002 to the client.
+// Authenticator verifies tokens. It must be safe for concurrent use. Any error closes the client with code 4002.
 type Authenticator interface {
 	Verify(token []byte) (Verified, error)
 }
 
-// AppPolicy says whether an app is served here, and the largest message of its clients in bytes. It must not block.
+// AppPolicy reports whether the node serves an app, and returns the app's message size limit. It must not block.
 type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
 
-// Clock is the time that a Server uses; a nil Deps.Clock is the machine's.
+// Clock is the time source of a Server. The default is the system clock.
 type Clock interface {
 	Now() time.Time
 	// AfterFunc calls f in a goroutine of its own after d, unless stop is called before.
 	AfterFunc(d time.Duration, f func()) (stop func() bool)
 }
 
-// Deps is what a Server needs.
+// Deps holds the dependencies of a Server.
 type Deps struct {
 	Router  Router
 	Auth    Authenticator
 	Policy  AppPolicy
-	Handler http.Handler // everything that is not an upgrade
-	TLS     *tls.Config  // nil: no TLS on any listener
+	Handler http.Handler // serves all requests except WebSocket upgrades
+	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
 	Clock   Clock
-	// Memory limits the buffers of all connections; nil: no limit.
+	// Memory limits the buffers of all connections. Nil means unlimited.
 	Memory *pipe.Budget
-	// OnRTT gets the round trip of each client once, unless a proxy is between; nil drops it. It must not block.
+	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
 }
 
-// Config is what an operator may set.
+// Config holds the settings of a Server.
 type Config struct {
-	// PlainHTTP takes HTTP and WebSocket without TLS as well, told apart by the first byte. Without Deps.TLS it must be set.
+	// PlainHTTP allows HTTP and WebSocket connections without TLS. It is required if Deps.TLS is nil.
 	PlainHTTP bool
-	// PlainFrom lists the networks from which port 7148 is taken without TLS.
+	// PlainFrom lists the networks that may use the TCP port without TLS.
 	PlainFrom []netip.Prefix
-	// ProxyFrom lists the networks of load balancers and HTTP proxies, which name the address of the client.
+	// ProxyFrom lists the networks of load balancers and HTTP proxies that are trusted to report client addresses.
 	ProxyFrom []netip.Prefix
-	// ProxyHTTP and ProxyTCP say on which port connections from ProxyFrom begin with a PROXY header.
+	// ProxyHTTP and ProxyTCP require a PROXY header on the respective port for connections from ProxyFrom.
 	ProxyHTTP, ProxyTCP bool
 	// URLTokens allows revision E, whose token is part of the URL.
 	URLTokens bool
-	// Handshake is the time limit from the accept of a connection to the end of its handshake.
+	// Handshake is the timeout from accepting a connection to receiving its request.
 	Handshake time.Duration
-	// MinRate is the least average rate of a request's body, in bytes per second.
+	// MinRate is the minimum average rate of a request body, in bytes per second.
 	MinRate int
 	// MaxHalfOpen limits the connections with an unfinished handshake. Above the limit, one of them is closed.
 	MaxHalfOpen int
-	// ConnsPerIP bounds the connections of one IPv4 address or IPv6 /64; 0 is no limit.
+	// ConnsPerIP limits the connections of one IPv4 address or IPv6 /64. Zero means unlimited.
 	ConnsPerIP int
-	// ConnsPerApp bounds the sessions of one app; 0 is no limit.
+	// ConnsPerApp limits the sessions of one app. Zero means unlimited.
 	ConnsPerApp int
-	// MessagesPerSecond and BytesPerSecond limit the rate at which a client is read. 0 is no limit.
+	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
 	// LiftLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
 	LiftLoopback bool
 	// Ping is how often a silent client is pinged. After two pings without an answer it is disconnected.
 	Ping time.Duration
-	// Stall is how long a client may take nothing while bytes wait for it.
+	// Stall is the timeout for a client that reads nothing while bytes are pending.
 	Stall time.Duration
 	// Patience is how long a byte may wait for a client that reads slowly. Large messages may take longer.
 	Patience time.Duration
-	// Linger is how long a connection that this node has closed waits for the client to close it too.
+	// Linger is how long the server waits for the client's close after sending its own.
 	Linger time.Duration
-	// FirstWait is how long a legacy TCP client waits for a first message of its room before the node answers anyway.
+	// FirstWait is how long the server waits for a room's first message before it confirms a legacy TCP join without one.
 	FirstWait time.Duration
-	// FirstPause is the silence between the first bytes to a legacy TCP client and what follows.
+	// FirstPause is the delay between the first chunk and the first frame sent to a legacy TCP client.
 	FirstPause time.Duration
 }
 
-// Default returns the values of docs/configuration.md.
+// Default returns the default configuration.
 func Default() Config {
 	return Config{
 		URLTokens:   true,
@@ -217,36 +214,14 @@ func Default() Config {
 	}
 }
 
-// Validate says what is wrong with c.
+// Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
-	for _, d := range []struct {
-		name string
-		v    time.Duration
-	}{
-		{"handshake time", c.Handshake},
-		{"ping interval", c.Ping},
-		{"stall limit", c.Stall},
-		{"patience", c.Patience},
-		{"linger time", c.Linger},
-		{"first wait", c.FirstWait},
-		{"first pause", c.FirstPause},
-	} {
-		if d.v <= 0 {
-			return fmt.Errorf("client %s must be above zero, not %v", d.name, d.v)
-		}
-	}
-	for _, n := range []struct {
-		name string
-		v    int
-	}{
-		{"minimum rate", c.MinRate},
-		{"half-open limit", c.MaxHalfOpen},
-	} {
-		if n.v <= 0 {
-			return fmt.Errorf("client %s must be above zero, not %d", n.name, n.v)
-		}
-	}
-	if c.ConnsPerIP < 0 || c.ConnsPerApp < 0 || c.MessagesPerSecond < 0 || c.BytesPerSecond < 0 {
+	switch {
+	case min(c.Handshake, c.Ping, c.Stall, c.Patience, c.Linger, c.FirstWait, c.FirstPause) <= 0:
+		return errors.New("client timeouts and intervals must be positive")
+	case c.MinRate <= 0 || c.MaxHalfOpen <= 0:
+		return errors.New("client MinRate and MaxHalfOpen must be positive")
+	case min(c.ConnsPerIP, c.ConnsPerApp, c.MessagesPerSecond, c.BytesPerSecond) < 0:
 		return errors.New("client limits must not be negative")
 	}
 	return nil

@@ -12,163 +12,75 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// life is what the sweep knows of a client's reader.
-type life = uint32
-
+// Values of client.readState.
 const (
-	lifeSilent life = iota // waiting, and nothing was read since the last sweep
-	lifeHeard              // waiting, and something was read
-	lifeBusy               // not waiting: it handles input, or Session.Down blocks it; the client does not have to answer pings
+	readerSilent = iota // waiting, with no input since the last sweep
+	readerActive        // waiting, with input since the last sweep
+	readerBusy          // handling input or blocked in Session.Down; exempt from pings
 )
 
-// sharedFrom is the size from which a message for one client is kept as a pipe.Shared too. Such a message is not copied when
-// others are queued behind it, and it gets extra time.
-const sharedFrom = 64<<10 + 1
-
-// unreliableMark is how many bytes may wait for a client before unreliable messages to it are dropped.
-const unreliableMark = 64 << 10
-
-// client is one client and its connection. It has the rules that hold for all of them: limits, tokens, pings, rates, close
-// reasons and the memory that counts. Its transport reads and writes the bytes of a protocol. One goroutine reads, and waits with a
-// small stack and without a buffer. Everything to the client goes through w, from any goroutine. client implements Out.
+// client is one client connection. It applies the policy that all protocols share, and implements [Out]. One goroutine
+// reads, and any goroutine may write.
 type client struct {
-	srv     *Server
-	t       transport
-	hs      *handshake // until the client has joined; the reader's
-	pc      *pipe.Conn // rd and w stand on it, or on TLS over it
-	rd      *pipe.Reader
-	w       *pipe.Writer
-	session Session
-	via     string // the name of the transport, such as "websocket"
-	addr    netip.Addr
-	app     wire.AppID // counted against the app's limit after the client has joined
-	term    *term      // nil if the session may outlast the token
-	pace    pace       // the reader's own
-	max     int32      // bytes of a message
-	held    int32      // bytes of an unfinished message that the memory budget counts; used by the reader only
-	slot    int32      // place in the wheel, -1 when not there
+	srv           *Server
+	transport     transport
+	hs            *handshake // nil once the client has joined; owned by the reader
+	pc            *pipe.Conn // underlies rd and w, possibly through TLS
+	rd            *pipe.Reader
+	w             *pipe.Writer
+	session       Session
+	transportName string // the name of the transport, such as "websocket"
+	addr          netip.Addr
+	app           wire.AppID   // counted against the app's limit after the client has joined
+	expiry        *tokenExpiry // nil if the session may outlast the token
+	throttle      throttle     // owned by the reader
+	maxMessage    int32        // in bytes
+	charged       int32        // bytes charged to the memory budget; owned by the reader
+	slot          int32        // position in the wheel, or -1
 
-	paced     bool // pace applies
-	quiet     bool // TCP keepalive instead of pings
-	missed    uint8
-	renewed   bool // the next reader goroutine takes over; used by the reader only, like the next two
-	undrained bool // session.Down was called since the last Drained
-	reply     bool // a reply is queued that only this reader flushes
+	throttled     bool // the rate limit applies
+	keepAliveOnly bool // use TCP keepalive instead of pings
+	missedPings   uint8
 
-	life   atomic.Uint32
-	grown  atomic.Bool   // the reader's stack has carried a message
-	renew  atomic.Bool   // the sweep asks for a reader with a fresh stack
-	midway atomic.Bool   // a fragment of an unfinished message has come since the last sweep
-	closed atomic.Uint32 // the code of the first Close, 0 while open
-	why    atomic.Pointer[string]
+	// Owned by the reader.
+	restarting bool // a new goroutine will replace the reader
+	forwarded  bool // the session needs a flush
+	replied    bool // the client needs a flush
+
+	readState   atomic.Uint32
+	stackGrown  atomic.Bool   // the reader has forwarded a message, so its stack may have grown
+	wantRestart atomic.Bool   // the sweep has requested a new reader goroutine
+	midMessage  atomic.Bool   // part of an unfinished message arrived since the last sweep
+	closed      atomic.Uint32 // the code of the first Close, 0 while open
+	closeLabel  atomic.Pointer[string]
 }
 
-// Reasons for the end of a session that are no wire.Code.
+// Metric labels for sessions that end without a standard close code.
 const (
-	whyGone   = "gone"   // the connection ended without a close frame
-	whyClient = "client" // the client sent a close frame
-	whyIdle   = "idle"   // nothing was heard for two pings
-	whySlow   = "slow"   // it did not take what was sent to it
-	whyMemory = "memory" // the node's buffer memory was used up, and this client used the most
-	whyPanic  = "panic"
-	whyOwn    = "own_code" // the backend closed it with a code of its own
+	labelGone   = "gone"   // the connection ended without a close frame
+	labelClient = "client" // the client sent a close frame
+	labelIdle   = "idle"   // the client missed two pings
+	labelSlow   = "slow"   // the client read too slowly
+	labelMemory = "memory" // the node's buffer memory was used up, and this client used the most
+	labelPanic  = "panic"
+	labelCustom = "own_code" // the backend used a custom close code
 )
 
-// queue appends to what is sent to the client, unless it has been closed. add must not block.
-func (c *client) queue(add func(b []byte) []byte) {
-	b := c.w.Acquire()
-	if c.closed.Load() == 0 {
-		b = add(b)
-	}
-	c.w.Release(b)
-}
-
-// Registered queues the confirmation that the client has joined, in the form of its protocol.
-func (c *client) Registered() { c.queue(c.t.appendJoined) }
-
-// Deliver queues one message.
-func (c *client) Deliver(payload []byte, unreliable bool) {
-	if len(payload) < sharedFrom {
-		c.deliver(payload, nil, unreliable)
-		return
-	}
-	m := c.srv.d.Memory.Share(c.app.Hash(), payload)
-	c.deliver(m.Bytes(), m, unreliable)
-	m.Release()
-}
-
-// DeliverShared queues a message that several clients get.
-func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.Bytes(), m, unreliable) }
-
-// deliver queues one message. If m is not nil, payload belongs to m and is not copied.
-func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
-	b := c.w.Acquire()
-	switch {
-	case c.closed.Load() != 0:
-	case unreliable && c.t.sendDatagram(payload):
-	case unreliable && len(b)+c.pc.Pending() > unreliableMark:
-		c.srv.count.unreliable.Add(1)
-	default:
-		b = c.t.appendMessage(b, payload, m, unreliable)
-	}
-	c.w.Release(b)
-}
-
-// Acked tells a native client that its messages up to seq have been handled.
-func (c *client) Acked(seq uint64) { c.control(wire.Frame{Type: wire.Ack, Seq: seq}) }
-
-// Lost tells a native client that its messages from to to-1 are lost, and that those before have been handled.
-func (c *client) Lost(from, to uint64) {
-	c.control(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
-}
-
-// Gap tells a native client that messages before the next one may be missing.
-func (c *client) Gap() { c.control(wire.Frame{Type: wire.Gap}) }
-
-// Repeat asks a native client to send its messages again from number next on.
-func (c *client) Repeat(next uint64) { c.control(wire.Frame{Type: wire.Repeat, Seq: next}) }
-
-// Repeats reports whether the reader has not applied the last Repeat yet.
-func (c *client) Repeats() bool { return c.t.repeats() }
-
-// Alive sends a heartbeat to a native client.
-func (c *client) Alive() {
-	c.control(wire.Frame{Type: wire.Heartbeat})
-	c.Flush()
-}
-
-// control queues a frame that is no message. Legacy clients do not get it.
-func (c *client) control(f wire.Frame) {
-	c.queue(func(b []byte) []byte { return c.t.appendControl(b, f) })
-}
-
-// ping asks a silent client whether it is there.
-func (c *client) ping() {
-	c.queue(c.t.appendPing)
-	c.Flush()
-}
-
-// Flush sends what is queued. It ignores errors, because the reader gets one too when the connection ends.
-func (c *client) Flush() { _ = c.w.Flush() }
-
-// Queued returns how many bytes wait for the client.
-func (c *client) Queued() int { return c.w.Queued() }
-
-// Close tells the client why, once, and ends the connection after the queued bytes. A backend may have chosen the code and the
-// reason. A code that no close frame may carry becomes 1000, and a reason that is not UTF-8 is repaired.
+// Close sends a close frame after the queued bytes. The code and reason may come from a backend, so Close replaces invalid
+// codes and invalid UTF-8.
 func (c *client) Close(code wire.Code, reason string) {
 	if !code.Sendable() {
 		code = wire.CodeNormal
 	}
-	why := code.String()
+	label := code.String()
 	if !code.Known() {
-		why = whyOwn // backends have thousands to choose from, and labels must be few
+		label = labelCustom // keeps the number of metric labels small
 	}
-	c.end(code, strings.ToValidUTF8(reason, "\ufffd"), why)
+	c.end(code, strings.ToValidUTF8(reason, "\ufffd"), label)
 }
 
-// end closes with a counted reason of its own.
-func (c *client) end(code wire.Code, reason, why string) {
+// end is like Close, with an explicit metric label.
+func (c *client) end(code wire.Code, reason, label string) {
 	if reason == "" {
 		reason = code.Reason()
 	}
@@ -177,169 +89,128 @@ func (c *client) end(code wire.Code, reason, why string) {
 		c.w.Release(b)
 		return
 	}
-	c.why.Store(&why)
-	c.w.Release(c.t.appendClose(b, code, reason))
+	c.closeLabel.Store(&label)
+	c.w.Release(c.transport.appendClose(b, code, reason))
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// run is the reader. It waits for input at most a few calls deep, and handles messages before it waits. So its stack stays at the
-// 2 KiB that a goroutine begins with.
-func (c *client) run() {
-	defer c.leave()
-	for {
-		need, ok := c.consume()
-		if !ok {
-			return
-		}
-		c.life.Store(lifeHeard)
-		_, err := c.rd.Fill(need)
-		if err != nil {
-			if c.fresh(err) {
-				return
-			}
-			break
-		}
-		c.life.Store(lifeBusy)
+// prepareRestart checks whether the sweep caused the read error. If so, exitReader starts a new goroutine, which frees the
+// grown stack of an idle session.
+func (c *client) prepareRestart(err error) {
+	if errors.Is(err, os.ErrDeadlineExceeded) && c.wantRestart.Swap(false) {
+		c.restarting = true
+		c.stackGrown.Store(false)
+		_ = c.pc.SetReadDeadline(time.Time{})
 	}
 }
 
-// fresh hands the session to a new goroutine with a small stack, if the sweep has asked for that. The sweep asks when a session is
-// silent after it was used.
-func (c *client) fresh(err error) bool {
-	if !errors.Is(err, os.ErrDeadlineExceeded) || !c.renew.Swap(false) {
-		return false
-	}
-	c.renewed = true
-	c.grown.Store(false)
-	_ = c.pc.SetReadDeadline(time.Time{})
-	return true
-}
-
-// leave ends the session. Whatever has happened, it calls Session.Leave once and closes the connection.
-func (c *client) leave() {
+// exitReader restarts the reader, or else leaves the session and closes the connection. It must be deferred.
+func (c *client) exitReader() {
 	if r := recover(); r != nil {
-		c.srv.panicked(r)
-		c.end(wire.CodeInternal, "", whyPanic)
+		c.srv.logPanic(r)
+		c.end(wire.CodeInternal, "", labelPanic)
 	}
-	if c.renewed {
-		c.renewed = false
-		go c.run()
+	if c.restarting {
+		c.restarting = false
+		go c.readLoop()
 		return
 	}
-	c.life.Store(lifeBusy)
+	c.readState.Store(readerBusy)
 	c.srv.wheel.remove(c)
-	c.depart()
-	c.hangUp()
+	c.leaveSession()
+	c.teardown()
 }
 
-// depart calls Session.Leave. If that panics, the connection is closed all the same.
-func (c *client) depart() {
+// leaveSession calls Session.Leave and recovers from a panic in it.
+func (c *client) leaveSession() {
 	defer func() {
 		if r := recover(); r != nil {
-			c.srv.panicked(r)
+			c.srv.logPanic(r)
 		}
 	}()
-	if c.session != nil {
-		c.session.Leave()
-	}
+	c.session.Leave()
 }
 
-// hangUp waits for the client to close as well if it got a close frame, and releases everything.
-func (c *client) hangUp() {
+// teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
+// client to close.
+func (c *client) teardown() {
 	for c.closed.Load() != 0 {
-		c.Flush() // cuts a client for which something waits too long
+		c.Flush() // disconnects a client that reads too slowly
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
-		b, err := c.rd.Buffered(), error(nil)
-		for ; err == nil; b, err = c.rd.Fill(1) {
-			c.rd.Discard(len(b))
-		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isEnding() {
+		err := discardInput(c.rd)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isStopping() {
 			break // otherwise the Conn closes itself when the client has everything or has stopped reading
 		}
 	}
-	why := c.reason()
+	label := c.reason()
 	_ = c.pc.Close()
-	c.rd.Discard(len(c.rd.Buffered()))
-	c.t.release()
+	c.rd.Close()
+	c.transport.release()
 	if c.session != nil {
-		c.srv.count.closed.Add(why, 1)
+		c.srv.count.closed.Add(label, 1)
 		c.srv.perApp.Release(c.app)
-		c.srv.count.sessions.Add(c.via, -1)
+		c.srv.count.sessions.Add(c.transportName, -1)
 	}
-	c.srv.departed(c.addr)
+	c.srv.connClosed(c.addr)
 }
 
-// reason is why the session ended, for the counter.
+// discardInput reads until an error occurs, and returns that error.
+func discardInput(rd *pipe.Reader) error {
+	for {
+		rd.Discard(len(rd.Buffered()))
+		if _, err := rd.Fill(1); err != nil {
+			return err
+		}
+	}
+}
+
+// reason returns the metric label for the end of the session.
 func (c *client) reason() string {
 	switch err := c.pc.Err(); {
 	case errors.Is(err, pipe.ErrSlow):
-		return whySlow
+		return labelSlow
 	case errors.Is(err, pipe.ErrMemory):
-		return whyMemory
+		return labelMemory
 	}
-	if why := c.why.Load(); why != nil {
-		return *why
+	if label := c.closeLabel.Load(); label != nil {
+		return *label
 	}
-	return whyGone
+	return labelGone
 }
 
-// consume handles every whole message that is there and returns how many unread bytes it takes to go on; false ends
-// the session.
-func (c *client) consume() (need int, ok bool) {
-	if c.closed.Load() != 0 {
-		return 0, false
-	}
-	used, need, ok := c.t.read(c.rd.Buffered())
-	c.rd.Discard(used)
-	c.account()
-	c.settle()
-	if c.paced && used > 0 {
-		if wait := c.pace.check(&c.srv.cfg, c.srv.d.Clock.Now(), used); wait > 0 {
-			c.pause(wait)
-		}
-	}
-	return need, ok && c.closed.Load() == 0
+// transport encodes and decodes one client protocol.
+//
+// Only the reader calls read and partialSize. The append methods and sendDatagram run under the lock of the client's Writer.
+// They must not block, and may call only the Writer's Append method.
+type transport interface {
+	// read handles the complete messages in b. It returns the bytes used, and the unread bytes needed for the next call. If
+	// ok is false, the caller must stop reading. Before the join, read passes the client's request to the handshake.
+	read(b []byte) (used, need int, ok bool)
+	// partialSize returns the capacity of the reassembly buffers.
+	partialSize() int
+
+	// appendJoined appends the confirmation that the client has joined.
+	appendJoined(b []byte) []byte
+	// appendMessage appends one message. If m is not nil, payload belongs to m and is appended by reference.
+	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
+	// sendDatagram sends an unreliable message outside the stream, and reports whether that was possible.
+	sendDatagram(payload []byte) bool
+	// appendControl appends a native control frame. It fills in the sequence numbers of a Gap.
+	appendControl(b []byte, f wire.Frame) []byte
+	// appendPing appends a frame that the client must reply to.
+	appendPing(b []byte) []byte
+	// appendClose appends a close frame.
+	appendClose(b []byte, code wire.Code, reason string) []byte
+
+	// repeats reports whether a Repeat is pending.
+	repeats() bool
+	// release stops timers and recycles buffers after the connection has closed.
+	release()
 }
 
-// account charges an unfinished message to the memory budget.
-func (c *client) account() {
-	n := int32(c.t.held())
-	if n <= sessionBuffer {
-		n = 0
-	}
-	if n != c.held {
-		c.pc.Hold(int(n - c.held))
-		c.held = n
-	}
-}
+// legacy implements the methods that the legacy protocols do not need.
+type legacy struct{}
 
-// settle flushes what the input has caused.
-func (c *client) settle() {
-	if c.undrained {
-		c.undrained = false
-		c.session.Drained()
-	}
-	if c.reply {
-		c.reply = false
-		c.Flush()
-	}
-}
-
-// down passes one message to the session. It returns false if the session has ended.
-func (c *client) down(payload []byte) bool {
-	c.undrained = true
-	if !c.grown.Load() {
-		c.grown.Store(true)
-	}
-	if err := c.session.Down(payload); err != nil {
-		c.Close(wire.CodeGoingAway, "")
-		return false
-	}
-	return true
-}
-
-// ended handles the wish of a client to end its session.
-func (c *client) ended(code wire.Code) bool {
-	c.end(code, "", whyClient)
-	return false
-}
+func (legacy) sendDatagram([]byte) bool                    { return false }
+func (legacy) appendControl(b []byte, _ wire.Frame) []byte { return b }
+func (legacy) repeats() bool                               { return false }

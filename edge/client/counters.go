@@ -6,25 +6,24 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-// counters are what Collect reports. None is touched per message, except for a message that is dropped.
+// counters holds the server's metrics. Forwarding a message updates none of them.
 type counters struct {
 	panics     atomic.Uint64
 	pings      atomic.Uint64
-	unreliable atomic.Uint64 // messages to clients
+	unreliable atomic.Uint64 // dropped unreliable messages to clients
 	late       atomic.Uint64 // unreliable messages from clients that came after a newer one
 	paced      atomic.Uint64
-	sessions   ratelimit.Tally // those that are there now, by transport
+	sessions   ratelimit.Tally // open sessions, by transport
 	joined     ratelimit.Tally // by revision
 	closed     ratelimit.Tally // by reason
 	refused    ratelimit.Tally // by limit
-	failed     ratelimit.Tally // by what went wrong before a session
+	failed     ratelimit.Tally // failed handshakes, by reason
 }
 
-// Collect reports the counters: names without a prefix, labels as pairs of key and value; those that end in _total only
-// grow.
+// Collect emits all metrics. Names have no prefix, and labels alternate between key and value.
 func (s *Server) Collect(emit func(name string, value float64, labels ...string)) {
 	s.mu.Lock()
-	half, open := s.half.Len(), s.open
+	half, open := s.halfOpen.Len(), s.open
 	s.mu.Unlock()
 	emit("client_half_open", float64(half))
 	emit("client_sockets", float64(open))

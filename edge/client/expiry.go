@@ -7,33 +7,33 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// term says how long a session may last. The client can prolong it with a new token.
-type term struct {
+// tokenExpiry tracks when the token of a native session expires. The client can extend it with a new token.
+type tokenExpiry struct {
 	user    string
 	room    wire.RoomID
 	expires atomic.Int64 // Unix milliseconds, 0 for never
-	warned  int64        // the expiry that the client was warned of; the sweep's
+	warned  int64        // the expiry that the client was last warned about; owned by the sweep
 }
 
-func newTerm(who Verified, room wire.RoomID) *term {
-	t := &term{user: who.User, room: room}
-	t.set(who.Expires)
+func newTokenExpiry(claims Verified, room wire.RoomID) *tokenExpiry {
+	t := &tokenExpiry{user: claims.User, room: room}
+	t.set(claims.Expires)
 	return t
 }
 
-// newToken prolongs a session: the token must be for the same user of the same app, and valid for the room.
-func (c *client) newToken(token []byte) bool {
-	who, err := c.srv.d.Auth.Verify(token)
-	if err != nil || who.App != c.app || who.User != c.term.user || !who.opens(c.term.room) {
+// refreshToken extends the session. The new token must have the same app and user, and be valid for the room.
+func (c *client) refreshToken(token []byte) bool {
+	claims, err := c.srv.deps.Auth.Verify(token)
+	if err != nil || claims.App != c.app || claims.User != c.expiry.user || !claims.allowsRoom(c.expiry.room) {
 		c.Close(wire.CodeBadToken, "")
 		return false
 	}
-	c.term.set(who.Expires)
+	c.expiry.set(claims.Expires)
 	return true
 }
 
-// set sets the time at which the token expires; zero is never.
-func (t *term) set(expires time.Time) {
+// set stores the expiry time. The zero time means that the token never expires.
+func (t *tokenExpiry) set(expires time.Time) {
 	if expires.IsZero() {
 		t.expires.Store(0)
 		return
@@ -43,16 +43,16 @@ func (t *term) set(expires time.Time) {
 
 // checkExpiry warns a client within the last minute of its token, and closes it when the token has expired.
 func (c *client) checkExpiry(now time.Time) {
-	if c.term == nil || c.term.expires.Load() == 0 {
+	if c.expiry == nil || c.expiry.expires.Load() == 0 {
 		return
 	}
-	expires := c.term.expires.Load()
+	expires := c.expiry.expires.Load()
 	left := expires - now.UnixMilli()
 	switch {
 	case left <= 0:
 		c.Close(wire.CodeTokenExpired, "")
-	case left < time.Minute.Milliseconds() && c.term.warned != expires:
-		c.term.warned = expires
+	case left < time.Minute.Milliseconds() && c.expiry.warned != expires:
+		c.expiry.warned = expires
 		c.control(wire.Frame{Type: wire.Token, Size: uint32((left + 999) / 1000)})
 		c.Flush()
 	}

@@ -19,7 +19,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(appendMasked(nil, 0x82, bytes.Repeat([]byte("x"), 70_000)), uint8(255))
 	const most = 4096
 	read := func(b []byte, piece int) (messages []string, code int) {
-		var fr frames
+		var fr wsDecoder
 		defer fr.release()
 		var have []byte
 		need := 1
@@ -46,7 +46,7 @@ func FuzzFrames(f *testing.F) {
 				need = more
 				continue
 			}
-			if in.op != opNothing {
+			if in.op != opIncomplete {
 				if in.op == ws.OpText && !utf8.Valid(in.payload) {
 					panic("text that is none")
 				}

@@ -2,35 +2,197 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"math"
+	"net"
+	"net/netip"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-var (
-	noDeadline  time.Time
-	errBadToken = errors.New("token or one of its fields is too long")
+const (
+	headBuffer    = 4 << 10  // read buffer size during the handshake
+	sessionBuffer = 16 << 10 // read buffer size during the session
 )
 
-// newClient returns the client that the handshake is for. The caller sets its transport. Its reader has a buffer of the given
-// size, with the bytes that were read already. The buffer of the handshake must not be used afterwards.
-func (hs *handshake) newClient(via string, buffer int) *client {
-	c := &client{srv: hs.srv, hs: hs, pc: hs.pc, addr: hs.addr, via: via, slot: -1}
+// handshake is a connection before its client has joined a room. It runs in a goroutine of its own, which ends when the client
+// joins, because its stack has grown by then.
+type handshake struct {
+	srv        *Server
+	pc         *pipe.Conn
+	nc         net.Conn // pc, or TLS over it
+	rd         *pipe.Reader
+	from       netip.Addr // address of the client or of an HTTP proxy
+	addr       netip.Addr // address of the client; set by admitAddr
+	handedOver bool       // another owner will call connClosed
+	isHTTP     bool       // the HTTP server owns the connection
+
+	c        *client
+	first    func(text bool, payload []byte) bool // reads the next message of a legacy WebSocket client
+	request  JoinRequest                          // Out is nil until the client has sent its request
+	revision string                               // metric label
+}
+
+func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
+	defer hs.srv.running.Done()
+	defer hs.finish()
+	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Handshake))
+	serve(hs, ctx)
+}
+
+func (hs *handshake) finish() {
+	if r := recover(); r != nil {
+		hs.srv.logPanic(r)
+		hs.fail(labelPanic)
+	}
+	hs.markComplete()
+	if hs.rd != nil {
+		hs.rd.Close()
+	}
+	if !hs.isHTTP {
+		hs.unregister()
+	}
+	if !hs.handedOver {
+		_ = hs.pc.Close()
+		hs.srv.connClosed(hs.addr)
+	}
+}
+
+// unregister removes the connection from the set that shutdown closes.
+func (hs *handshake) unregister() {
+	hs.srv.mu.Lock()
+	defer hs.srv.mu.Unlock()
+	delete(hs.srv.handshakes, hs)
+}
+
+// markComplete removes the connection from the half-open set.
+func (hs *handshake) markComplete() {
+	hs.srv.halfOpen.Remove(hs)
+}
+
+// fail counts a failed handshake.
+func (hs *handshake) fail(reason string) { hs.srv.count.failed.Add(reason, 1) }
+
+func (hs *handshake) peer() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
+
+// reportRTT passes the connection's round trip to Deps.OnRTT, unless the peer is a proxy.
+func (hs *handshake) reportRTT(rtt time.Duration) {
+	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.from == hs.peer() && !hs.srv.isProxy(hs.from) {
+		f(hs.from, rtt)
+	}
+}
+
+// resolveAddr determines the source address, and must run before any other read. If header is set, a trusted proxy must send
+// a PROXY header.
+func (hs *handshake) resolveAddr(header bool) bool {
+	hs.from = hs.peer()
+	if !header || !hs.srv.isProxy(hs.from) {
+		return true
+	}
+	client, err := readProxyHeader(hs.pc)
+	if err != nil {
+		hs.fail("no_proxy_header")
+		return false
+	}
+	if client.IsValid() {
+		hs.from = client
+	}
+	return true
+}
+
+// admitAddr counts the connection against its address's limit, and reports whether it fits.
+func (hs *handshake) admitAddr(addr netip.Addr) bool {
+	exempt := !addr.IsValid() || hs.srv.cfg.LiftLoopback && addr.IsLoopback()
+	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
+		hs.srv.count.refused.Add("per_ip", 1)
+		return false
+	}
+	hs.addr = addr
+	return true
+}
+
+// negotiateTLS performs a TLS handshake if the client starts one. It accepts other clients only if plain is set.
+func (hs *handshake) negotiateTLS(cfg *tls.Config, plain bool) (ok bool) {
+	if cfg != nil {
+		first, err := hs.pc.PeekByte()
+		if err != nil {
+			hs.fail("silent")
+			return false
+		}
+		if pipe.IsTLS(first) {
+			tc := tls.Server(hs.pc, cfg)
+			if err := tc.Handshake(); err != nil {
+				hs.fail("tls")
+				return false
+			}
+			hs.nc = tc
+			plain = true
+		}
+	}
+	hs.rd = pipe.NewReader(hs.nc, headBuffer)
+	if !plain {
+		hs.fail("plain")
+	}
+	return plain
+}
+
+// closeGracefully sends the queued bytes and the end of the stream, and waits until the client has closed too.
+func (hs *handshake) closeGracefully() {
+	hs.markComplete()
+	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
+	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Linger))
+	_ = discardInput(hs.rd)
+}
+
+// tcp serves one connection on the TCP port.
+func (hs *handshake) tcp(ctx context.Context) {
+	if !hs.resolveAddr(hs.srv.cfg.ProxyTCP) || !hs.admitAddr(hs.from) || !hs.negotiateTLS(hs.srv.tcpTLS, ratelimit.Contains(hs.srv.cfg.PlainFrom, hs.peer())) {
+		return
+	}
+	b, err := hs.rd.Fill(len(wire.Magic))
+	if err != nil {
+		hs.fail("silent")
+		return
+	}
+	if beginsWithProxyHeader(b) {
+		hs.fail("proxy_header")
+		return
+	}
+	isNative := string(b[:len(wire.Magic)]) == wire.Magic
+	c := hs.newClient("tcp", sessionBuffer)
+	if isNative {
+		c.transport = newNative(c)
+	} else {
+		c.transport, c.keepAliveOnly = &legacyTCP{c: c}, true
+	}
+	hs.join(ctx)
+}
+
+// isProxy reports whether addr belongs to a trusted load balancer or HTTP proxy.
+func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }
+
+var errBadToken = errors.New("token or one of its fields is too long")
+
+// newClient creates the client and moves the unread bytes to its reader. The caller must set the transport and stop using
+// hs.rd.
+func (hs *handshake) newClient(transportName string, buffer int) *client {
+	c := &client{srv: hs.srv, hs: hs, pc: hs.pc, addr: hs.addr, transportName: transportName, slot: -1}
 	c.rd = pipe.NewReader(hs.nc, buffer)
 	c.rd.Unread(hs.rd.Buffered())
-	hs.rd.Discard(len(hs.rd.Buffered()))
+	hs.rd.Close()
 	c.w = pipe.NewWriter(hs.nc)
-	c.paced = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.LiftLoopback && hs.addr.IsLoopback())
-	c.life.Store(lifeBusy)
+	c.throttled = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.LiftLoopback && hs.addr.IsLoopback())
+	c.readState.Store(readerBusy)
 	hs.c = c
 	return c
 }
 
-// join reads the client until it has asked for a room, and lets it in or refuses it. joined says which.
+// join reads the client's request, and reports whether the client joined its room.
 func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c, need, ok := hs.c, 1, true
 	for ok && hs.request.Out == nil {
@@ -40,110 +202,110 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 		}
 		need, ok = c.consume()
 	}
-	hs.settled()
-	if c.closed.Load() == 0 && hs.enter(ctx) {
+	hs.markComplete()
+	if c.closed.Load() == 0 && hs.startSession(ctx) {
 		return true
 	}
 	hs.fail(c.reason())
-	hs.kept = true
-	c.hangUp()
+	hs.handedOver = true
+	c.teardown()
 	return false
 }
 
-// enter adds the client to its room and starts its reader.
-func (hs *handshake) enter(ctx context.Context) bool {
+// startSession adds the client to its room and starts its reader.
+func (hs *handshake) startSession(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
 	if !s.perApp.Acquire(c.app, s.cfg.ConnsPerApp) {
-		hs.full()
+		hs.rejectAppFull()
 		return false
 	}
 	defer func() {
-		if c.session == nil { // refused, or a panic
+		if c.session == nil { // Join rejected the client or panicked
 			s.perApp.Release(c.app)
 		}
 	}()
 	c.pc.SetOwner(c.app.Hash())
-	session, refusal := s.d.Router.Join(ctx, hs.request)
+	session, refusal := s.deps.Router.Join(ctx, hs.request)
 	if refusal != nil {
 		c.Close(refusal.Code, refusal.Reason)
 		return false
 	}
 	c.session, c.hs = session, nil
-	_ = c.pc.SetReadDeadline(noDeadline)
-	if c.quiet {
+	_ = c.pc.SetReadDeadline(time.Time{})
+	if c.keepAliveOnly {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
 	s.count.joined.Add(hs.revision, 1)
-	s.count.sessions.Add(c.via, 1)
-	hs.kept = true
-	hs.measured(hs.request.RTT)
+	s.count.sessions.Add(c.transportName, 1)
+	hs.handedOver = true
+	hs.reportRTT(hs.request.RTT)
 	s.wheel.add(c)
-	go c.run()
+	go c.readLoop()
 	return true
 }
 
-// full refuses a client because its app has reached its limit of sessions.
-func (hs *handshake) full() {
+// rejectAppFull refuses a client because its app has reached its limit of sessions.
+func (hs *handshake) rejectAppFull() {
 	hs.srv.count.refused.Add("per_app", 1)
 	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
 }
 
 // identify checks a token that came in a message, and closes the client if it may not join.
-func (hs *handshake) identify(token []byte) (who Verified, ok bool) {
-	who, err := hs.srv.verify(token)
-	if err != nil || !hs.c.app.IsZero() && who.App != hs.c.app {
+func (hs *handshake) identify(token []byte) (claims Verified, ok bool) {
+	claims, err := hs.srv.verify(token)
+	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {
 		hs.c.Close(wire.CodeBadToken, "")
-		return who, false
+		return claims, false
 	}
-	return who, hs.admits(who)
+	return claims, hs.applyPolicy(claims)
 }
 
-// admits applies a valid token if the app is served here.
-func (hs *handshake) admits(who Verified) bool {
-	allowed, most := hs.srv.d.Policy(who.App)
+// applyPolicy sets the client's app and message limit. It closes the client if the node does not serve the app.
+func (hs *handshake) applyPolicy(claims Verified) bool {
+	allowed, limit := hs.srv.deps.Policy(claims.App)
 	if !allowed {
 		hs.c.Close(wire.CodeUnknownApp, "App is not served here")
 		return false
 	}
-	hs.c.app, hs.c.max = who.App, int32(min(most, math.MaxInt32))
+	hs.c.app, hs.c.maxMessage = claims.App, int32(min(limit, math.MaxInt32))
 	return true
 }
 
-// verify checks a token and that its user can be named to a backend.
+// verify verifies a token and checks that its fields fit in an Open frame.
 func (s *Server) verify(token []byte) (Verified, error) {
 	if len(token) > hathora.MaxToken {
 		return Verified{}, errBadToken
 	}
-	who, err := s.d.Auth.Verify(token)
-	if err == nil && (len(who.User) > wire.MaxUser || len(who.Name) > wire.MaxName || len(who.Data) > wire.MaxJoinData) {
+	claims, err := s.deps.Auth.Verify(token)
+	if err == nil && (len(claims.User) > wire.MaxUser || len(claims.Name) > wire.MaxName || len(claims.Data) > wire.MaxJoinData) {
 		err = errBadToken
 	}
-	return who, err
+	return claims, err
 }
 
-// oneRoom is the reason for closing a client with a token for another room.
-const oneRoom = "The token is for another room"
+// reasonWrongRoom is the reason for closing a client with a token for another room.
+const reasonWrongRoom = "The token is for another room"
 
-// ask notes which room the client wants to join. It returns false, because the client is not read until it has joined.
-func (hs *handshake) ask(who Verified, room wire.RoomID, revision string) bool {
-	if !who.opens(room) {
-		hs.c.Close(wire.CodeBadToken, oneRoom)
+// requestRoom records the join request. It always returns false, which suspends reading until the client has joined.
+func (hs *handshake) requestRoom(claims Verified, room wire.RoomID, revision string) bool {
+	if !claims.allowsRoom(room) {
+		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false
 	}
 	hs.revision = revision
 	hs.request = JoinRequest{
-		App: who.App, Room: room, User: who.User, Addr: hs.addr, Next: 1, Out: hs.c,
-		Name: who.Name, Data: who.Data, Transport: hs.c.via, RTT: hs.pc.RTT(),
+		App: claims.App, Room: room, User: claims.User, Addr: hs.addr, Next: 1, Out: hs.c,
+		Name: claims.Name, Data: claims.Data, Transport: hs.c.transportName, RTT: hs.pc.RTT(),
 	}
 	return false
 }
 
-// askText is ask for a room that a text names.
-func (hs *handshake) askText(who Verified, text, revision string) bool {
+// requestRoomText is like requestRoom but parses the room ID from text.
+func (hs *handshake) requestRoomText(claims Verified, text, revision string) bool {
 	room, err := wire.ParseRoomID(text)
 	if err != nil {
 		hs.c.Close(wire.CodeBadRoomID, "")
 		return false
 	}
-	return hs.ask(who, room, revision)
+	return hs.requestRoom(claims, room, revision)
 }

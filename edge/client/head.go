@@ -11,20 +11,20 @@ const (
 	maxHeaders = 100      // header lines
 )
 
-// head is the part of a request that decides which handler answers it. Its slices alias the parsed bytes.
+// head holds the parts of a request head that select its handler. Its slices alias the parsed bytes.
 type head struct {
 	method  []byte
 	path    []byte
 	query   []byte // after the first '?'
 	upgrade bool   // "Upgrade: websocket"
-	body    bool   // a body is announced
-	origin  bool   // there is an Origin, so it is a browser
+	body    bool   // the request declares a body
+	origin  bool   // the request has an Origin header, as browser requests do
 
 	xForwardedFor, forwarded []string // the values of these headers, line by line
 }
 
-// headEnd finds the end of the head in b: the index after its empty line, or 0 when more bytes are needed. Everything
-// before from has been looked at already.
+// headEnd returns the offset after the empty line that ends the head, or 0 if the head is incomplete. Earlier calls have
+// searched b[:from].
 func headEnd(b []byte, from int) int {
 	for i := max(0, from-3); ; {
 		k := bytes.IndexByte(b[i:], '\n')
@@ -41,7 +41,7 @@ func headEnd(b []byte, from int) int {
 	}
 }
 
-// parse reads a whole head. The status is 200, or the one to refuse the request with.
+// parse parses a complete head. It returns 200 or an error status.
 func (h *head) parse(b []byte) (status int) {
 	line, b := nextLine(b)
 	if status := h.parseRequestLine(line); status != http.StatusOK {
@@ -83,7 +83,7 @@ func (h *head) parseRequestLine(line []byte) (status int) {
 	h.method = method
 	h.path, h.query, _ = bytes.Cut(target, []byte("?"))
 	if len(h.path) == 0 {
-		return http.StatusBadRequest // a bare query names nothing
+		return http.StatusBadRequest // the target has a query but no path
 	}
 	return http.StatusOK
 }
@@ -105,13 +105,13 @@ func (h *head) header(key, value []byte) {
 	}
 }
 
-// nextLine cuts the first line off b, without its end.
+// nextLine splits off the first line of b and strips its line ending.
 func nextLine(b []byte) (line, rest []byte) {
 	line, rest, _ = bytes.Cut(b, []byte("\n"))
 	return bytes.TrimSuffix(line, []byte("\r")), rest
 }
 
-// hasToken looks for a word in a comma-separated list, in either case.
+// hasToken reports whether a comma-separated list contains word, ignoring case.
 func hasToken(list []byte, word string) bool {
 	for len(list) > 0 {
 		var item []byte
@@ -123,7 +123,7 @@ func hasToken(list []byte, word string) bool {
 	return false
 }
 
-// isToken says whether b may be a method or a header's name (RFC 9110 §5.6.2).
+// isToken reports whether b is a valid method or header name (RFC 9110 §5.6.2).
 func isToken(b []byte) bool {
 	for _, c := range b {
 		switch {

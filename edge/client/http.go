@@ -27,26 +27,26 @@ const idleHTTP = time.Minute
 // http serves one connection of the HTTP port. It reads the head of the first request, and then upgrades the connection or gives
 // it to the HTTP server.
 func (hs *handshake) http(ctx context.Context) {
-	if !hs.locate(hs.srv.cfg.ProxyHTTP) {
+	if !hs.resolveAddr(hs.srv.cfg.ProxyHTTP) {
 		return
 	}
 	// The connections of an HTTP proxy carry the requests of many clients, so each upgrade is counted instead.
-	if !hs.srv.isProxy(hs.from) && !hs.count(hs.from) {
-		if hs.srv.cfg.PlainHTTP { // a fresh socket takes this without waiting
+	if !hs.srv.isProxy(hs.from) && !hs.admitAddr(hs.from) {
+		if hs.srv.cfg.PlainHTTP { // a new socket accepts this write immediately
 			_, _ = hs.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
 		}
 		return
 	}
-	if !hs.secure(hs.srv.httpTLS, hs.srv.cfg.PlainHTTP) {
+	if !hs.negotiateTLS(hs.srv.httpTLS, hs.srv.cfg.PlainHTTP) {
 		if hs.rd != nil {
-			hs.answer(http.StatusBadRequest, "tls_required", "This port speaks TLS only.")
+			hs.reject(http.StatusBadRequest, "tls_required", "This port requires TLS.")
 		}
 		return
 	}
 	n, status := hs.readHead()
 	if n == 0 {
 		if status != 0 {
-			hs.answer(status, "bad_request", "")
+			hs.reject(status, "bad_request", "")
 		}
 		return
 	}
@@ -55,20 +55,20 @@ func (hs *handshake) http(ctx context.Context) {
 	switch status := h.parse(raw); {
 	case status != http.StatusOK:
 		hs.fail("bad_request")
-		hs.answer(status, "bad_request", "")
+		hs.reject(status, "bad_request", "")
 	case !h.upgrade:
 		hs.handOver()
 	case h.body:
 		hs.fail("bad_request")
-		hs.answer(http.StatusBadRequest, "bad_request", "An upgrade has no body.")
-	case hs.srv.isProxy(hs.from) && !hs.count(forwarded(hs.from, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
-		hs.answer(http.StatusTooManyRequests, "too_many_connections", "Your address has reached its limit of connections.")
+		hs.reject(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
+	case hs.srv.isProxy(hs.from) && !hs.admitAddr(forwarded(hs.from, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
+		hs.reject(http.StatusTooManyRequests, "too_many_connections", "Too many connections from your address.")
 	default:
 		hs.upgrade(ctx, &h, raw)
 	}
 }
 
-// readHead reads until the end of the request's head and returns its size, or 0 and the status to answer with, if any.
+// readHead reads the request head and returns its size. On failure it returns 0 and the HTTP status to send, if any.
 func (hs *handshake) readHead() (n, status int) {
 	for seen := 0; ; {
 		b, err := hs.rd.Fill(seen + 1)
@@ -83,7 +83,7 @@ func (hs *handshake) readHead() (n, status int) {
 			seen = len(b)
 		}
 		switch {
-		case bytes.HasPrefix(b, []byte(wire.Magic)): // a backend at the wrong port would wait for the end of the head
+		case bytes.HasPrefix(b, []byte(wire.Magic)): // fail fast if a backend dialed the wrong port
 			hs.fail("bad_request")
 			return 0, http.StatusBadRequest
 		case seen >= maxHead:
@@ -99,73 +99,71 @@ func (hs *handshake) readHead() (n, status int) {
 	}
 }
 
-// answer refuses a request in the error format of the API, and ends the connection.
-func (hs *handshake) answer(status int, code, message string) {
+// reject sends an error response in the API's format and closes the connection.
+func (hs *handshake) reject(status int, code, message string) {
 	if message == "" {
 		message = http.StatusText(status) + "."
 	}
 	body := fmt.Sprintf(`{"code":%q,"message":%q}`, code, message)
 	_, _ = fmt.Fprintf(hs.nc, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
 		status, http.StatusText(status), len(body), body)
-	hs.settled()
-	hs.bye()
+	hs.closeGracefully()
 }
 
-// switchProtocols answers the upgrade with 101, or refuses it. native is set when the client asked for our subprotocol,
-// which is looked for only if offer.
-func (h *handshake) switchProtocols(raw []byte, offer bool) (native, ok bool) {
+// switchProtocols completes or rejects the WebSocket upgrade. If offer is set, it reports whether the client chose the
+// native subprotocol.
+func (hs *handshake) switchProtocols(raw []byte, offer bool) (native, ok bool) {
 	up := ws.Upgrader{}
 	if offer {
 		up.Protocol = func(p []byte) bool { return string(p) == subprotocol }
 	}
-	hs, err := up.Upgrade(struct {
+	result, err := up.Upgrade(struct {
 		io.Reader
 		io.Writer
-	}{bytes.NewReader(raw), h.nc})
+	}{bytes.NewReader(raw), hs.nc})
 	if err != nil {
-		h.fail("bad_upgrade")
-		h.settled()
-		h.bye()
+		hs.fail("bad_upgrade")
+		hs.closeGracefully()
 		return false, false
 	}
-	return hs.Protocol == subprotocol, true
+	return result.Protocol == subprotocol, true
 }
 
-// handOver gives the connection, with what was read, to the HTTP server.
+// handOver passes the connection and its buffered bytes to the HTTP server.
 func (hs *handshake) handOver() {
-	c := &httpConn{Conn: hs.nc, handshake: hs, ahead: bytes.Clone(hs.rd.Buffered())}
-	hs.settled()
-	hs.measured(hs.pc.RTT())
-	hs.kept, hs.web = true, true
+	c := &httpConn{Conn: hs.nc, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered())}
+	hs.markComplete()
+	hs.reportRTT(hs.pc.RTT())
+	hs.handedOver, hs.isHTTP = true, true
 	if !hs.srv.handoff.give(c) {
 		_ = c.Close()
 	}
 }
 
-// httpConn is a connection of the HTTP server. Its first bytes are those that the handshake has read.
+// httpConn is a connection for the HTTP server. It first replays the bytes that the handshake has read.
 type httpConn struct {
 	net.Conn
-	handshake *handshake // stays in Server.handshakes, so that it is closed with them
-	ahead     []byte
+	handshake *handshake // stays in Server.handshakes, so that shutdown closes the connection
+	buffered  []byte
 	once      sync.Once
 }
 
 func (c *httpConn) Read(p []byte) (int, error) {
-	if len(c.ahead) > 0 {
-		n := copy(p, c.ahead)
-		c.ahead = c.ahead[n:]
+	if len(c.buffered) > 0 {
+		n := copy(p, c.buffered)
+		c.buffered = c.buffered[n:]
 		return n, nil
 	}
-	c.ahead = nil
+	c.buffered = nil
 	return c.Conn.Read(p)
 }
 
-// RemoteAddr returns the address that the PROXY header has named, if there was one.
+// RemoteAddr returns the address from the PROXY header, or else the peer's address.
 func (c *httpConn) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.handshake.from, 0))
 }
 
-// Close lets what was written reach the client.
+// Close closes the connection after sending the pending bytes.
 func (c *httpConn) Close() error {
 	c.once.Do(func() {
 		if c.handshake.pc.Pending() > 0 {
@@ -173,8 +171,8 @@ func (c *httpConn) Close() error {
 		} else {
 			_ = c.Conn.Close()
 		}
-		c.handshake.forget()
-		c.handshake.srv.departed(c.handshake.addr)
+		c.handshake.unregister()
+		c.handshake.srv.connClosed(c.handshake.addr)
 	})
 	return nil
 }
@@ -199,7 +197,6 @@ func (h *handoff) give(c net.Conn) bool {
 	}
 }
 
-// Accept returns the next connection that give was called with.
 func (h *handoff) Accept() (net.Conn, error) {
 	select {
 	case c := <-h.conns:
@@ -209,25 +206,23 @@ func (h *handoff) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept.
 func (h *handoff) Close() error {
 	h.once.Do(func() { close(h.done) })
 	return nil
 }
 
-// Addr is that of no socket.
 func (h *handoff) Addr() net.Addr { return &net.TCPAddr{} }
 
 // tlsKey is the key of the TLS state in the context of a request.
 type tlsKey struct{}
 
-func (s *Server) newWeb() *http.Server {
+func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           http.HandlerFunc(s.serveRequest),
 		ReadHeaderTimeout: s.cfg.Handshake,
 		IdleTimeout:       idleHTTP,
 		MaxHeaderBytes:    maxHead - 4<<10, // net/http adds 4 KiB of its own
-		ErrorLog:          slog.NewLogLogger(s.d.Log.Handler(), slog.LevelDebug),
+		ErrorLog:          slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			if tc, ok := c.(*httpConn).Conn.(*tls.Conn); ok {
 				state := tc.ConnectionState()
@@ -238,8 +233,8 @@ func (s *Server) newWeb() *http.Server {
 	}
 }
 
-// serveRequest does what net/http does not: it sets Request.TLS and the address of a client behind HTTP proxies, limits the header lines, enforces the minimum rate of a body,
-// and counts panics.
+// serveRequest wraps Deps.Handler. It sets Request.TLS and the client's address, limits header lines and slow bodies, and
+// counts panics.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if state, ok := r.Context().Value(tlsKey{}).(*tls.ConnectionState); ok {
 		r.TLS = state
@@ -247,7 +242,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && s.isProxy(from.Addr()) {
 		client := forwarded(from.Addr(), s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		w.Header().Set("Connection", "close") // the proxy would send upgrades on this connection later, which must begin one
+		w.Header().Set("Connection", "close") // an upgrade works only as the first request of a connection
 	}
 	lines := 0
 	for _, values := range r.Header {
@@ -267,12 +262,12 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if p := recover(); p != nil {
 			if p != http.ErrAbortHandler { //nolint:errorlint // that is how net/http compares it
-				s.panicked(p)
+				s.logPanic(p)
 			}
 			panic(http.ErrAbortHandler)
 		}
 	}()
-	s.d.Handler.ServeHTTP(w, r)
+	s.deps.Handler.ServeHTTP(w, r)
 }
 
 // maxBody is the largest body for which the minimum rate is computed. Handlers have limits of their own.

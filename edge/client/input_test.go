@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -367,5 +366,3 @@ func TestErrorOfTheSeatEndsTheConnection(t *testing.T) {
 	c.expectClose(wire.CodeGoingAway)
 	s.left(t)
 }
-
-func mustAddr(s string) netip.Addr { return netip.MustParseAddr(s) }

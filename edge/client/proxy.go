@@ -11,14 +11,13 @@ import (
 const (
 	proxySignature1 = "PROXY "
 	proxySignature2 = "\r\n\r\n\x00\r\nQUIT\n"
-	maxProxyLine    = 107 // of version 1
+	maxProxyLine    = 107 // longest version 1 header
 )
 
-// errNoProxyHeader says that a connection does not begin with a PROXY header.
-var errNoProxyHeader = errors.New("no PROXY header, or a malformed one")
+var errNoProxyHeader = errors.New("missing or malformed PROXY header")
 
-// readProxyHeader reads the header, of version 1 or 2, with which a load balancer begins a connection. It reads nothing after it.
-// The address is that of the client. It is invalid if the header names none, as in a health check of the load balancer itself.
+// readProxyHeader reads exactly one PROXY header of version 1 or 2 and returns the client's address. The address is zero if
+// the header has none, as in a health check.
 func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	var space [maxProxyLine]byte
 	b := space[:len(proxySignature2)] // no header is shorter
@@ -55,13 +54,12 @@ func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	return addr.Unmap().WithZone(""), nil
 }
 
-// beginsWithProxyHeader reports whether the first bytes of a connection are those of a PROXY header. Nodes read one only from
-// Config.ProxyFrom, since any other sender could name any address.
+// beginsWithProxyHeader reports whether b starts with the signature of a PROXY header.
 func beginsWithProxyHeader(b []byte) bool {
 	return len(b) >= 4 && (string(b[:4]) == proxySignature1[:4] || string(b[:4]) == proxySignature2[:4])
 }
 
-// readProxyHeader2 reads what follows the signature of version 2:
+// readProxyHeader2 reads a version 2 header after its signature:
 //
 //	u4 version | u4 command | u4 family | u4 protocol | u16 length | source address | ...
 func readProxyHeader2(r io.Reader) (addr netip.Addr, err error) {
@@ -92,9 +90,8 @@ func readProxyHeader2(r io.Reader) (addr netip.Addr, err error) {
 	return addr.Unmap(), nil
 }
 
-// forwarded returns the client that the headers of HTTP proxies name. from is the address that the request came from. Each proxy
-// appends the address that it got the request from, so the last one that is no proxy is the client. What comes before it may be
-// forged. X-Forwarded-For counts if it is there, Forwarded (RFC 7239) otherwise.
+// forwarded returns the client's address from X-Forwarded-For, or else from Forwarded (RFC 7239). Each proxy appends its
+// peer's address, so the last untrusted address is the client. Earlier entries may be forged.
 func forwarded(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forwarded []string) netip.Addr {
 	lines, split, element := xForwardedFor, strings.Split, strings.TrimSpace
 	if len(lines) == 0 {
@@ -126,7 +123,7 @@ func forwardedFor(element string) string {
 	return ""
 }
 
-// parseNode reads an address with or without a port.
+// parseNode parses an address with an optional port.
 func parseNode(text string) (netip.Addr, bool) {
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at.Addr().Unmap().WithZone(""), true
@@ -135,7 +132,7 @@ func parseNode(text string) (netip.Addr, bool) {
 	return addr.Unmap().WithZone(""), err == nil
 }
 
-// splitUnquoted splits text at a separator, but not within quotes: a proxy may quote there what the client sent.
+// splitUnquoted splits text at separators outside quotes. Quoted values may contain client input.
 func splitUnquoted(text, separator string) (parts []string) {
 	quoted, start := false, 0
 	for i := 0; i < len(text); i++ {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -15,22 +16,22 @@ import (
 // joinedD is how revision D confirms a join: one empty binary message.
 var joinedD = appendFrameHead(nil, ws.OpBinary, 0)
 
-// upgrade detects the revision of a WebSocket client by the URL, and continues with it.
+// upgrade selects the protocol from the URL, upgrades the connection, and joins the client.
 func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 	r, app, room := findRoute(h.path)
 	echo := r == routeRoom && room == "ws" && len(h.query) == 0
-	var who Verified
+	var claims Verified
 	switch {
 	case r == routeNone:
 		hs.fail("not_found")
-		hs.answer(http.StatusNotFound, "not_found", "")
+		hs.reject(http.StatusNotFound, "not_found", "")
 		return
 	case r == routeRoom && !echo:
 		var ok bool
-		if who, ok = hs.urlToken(h.query); !ok {
+		if claims, ok = hs.urlToken(h.query); !ok {
 			return
 		}
-		app = who.App
+		app = claims.App
 	}
 	origin := h.origin
 	isNative, ok := hs.switchProtocols(raw, r == routeConnect)
@@ -39,102 +40,102 @@ func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 	}
 	hs.rd.Discard(len(raw))
 	c := hs.newClient("websocket", sessionBuffer)
-	c.app, c.max = app, hathora.MaxConnect
+	c.app, c.maxMessage = app, hathora.MaxConnect
 	t := &legacyWS{webSocket: webSocket{c: c}}
-	c.t = t
+	c.transport = t
 	if isNative {
 		n := newNative(c)
 		n.ws = &t.webSocket
-		c.t = n
+		c.transport = n
 	}
 	switch {
 	case hs.srv.appFull(app): // browsers hide the status of a refused upgrade from the page, so the client gets a code
-		hs.full()
+		hs.rejectAppFull()
 	case isNative:
-	case echo: // Hathora's clients measure round trips there
-		hs.measured(hs.pc.RTT())
+	case echo: // Hathora clients measure latency at /ws
+		hs.reportRTT(hs.pc.RTT())
 		hs.first = hs.echo
 	case r == routeConnect:
-		// Old engines' WebSocket libraries hand pings to the application; browsers do not.
-		c.quiet, t.ack = !origin, joinedD
+		// The WebSocket libraries of old game engines pass pings to the application, so only browsers are pinged.
+		c.keepAliveOnly, t.ack = !origin, joinedD
 		hs.first = hs.firstD
 	case r == routeApp:
 		hs.first = func(text bool, payload []byte) bool { return hs.firstABC(ctx, t, text, payload) }
-	case hs.admits(who):
-		hs.askText(who, room, "e") // everything was in the URL
+	case hs.applyPolicy(claims):
+		hs.requestRoomText(claims, room, "e") // the URL has both the token and the room
 	}
 	hs.join(ctx)
 }
 
 // urlToken checks the token of revision E, before the upgrade as server-sdk 1.1.0 does.
-func (hs *handshake) urlToken(query []byte) (who Verified, ok bool) {
+func (hs *handshake) urlToken(query []byte) (claims Verified, ok bool) {
 	token, ok := urlToken(query)
 	if !ok || !hs.srv.cfg.URLTokens {
 		hs.fail("bad_token")
-		hs.answer(http.StatusUnauthorized, "invalid_token", "There is no token in the URL, or none is taken from there.")
-		return who, false
+		hs.reject(http.StatusUnauthorized, "invalid_token", "The URL has no token, or URL tokens are disabled.")
+		return claims, false
 	}
-	who, err := hs.srv.verify([]byte(token))
+	claims, err := hs.srv.verify([]byte(token))
 	if err != nil {
 		hs.fail("bad_token")
-		hs.answer(http.StatusUnauthorized, "invalid_token", "The token is not valid.")
-		return who, false
+		hs.reject(http.StatusUnauthorized, "invalid_token", "The token is not valid.")
+		return claims, false
 	}
-	return who, true
+	return claims, true
 }
 
-// echo returns a message to the client, until the time for the handshake is over.
+// echo sends a message back to the client. The handshake timeout ends the connection.
 func (hs *handshake) echo(text bool, payload []byte) bool {
 	op := ws.OpBinary
 	if text {
 		op = ws.OpText
 	}
 	hs.c.queue(func(b []byte) []byte { return appendMessage(b, op, payload) })
-	hs.c.reply = true
+	hs.c.replied = true
 	return true
 }
 
-// firstD reads the first message of revision D: JSON with a room's text and a token.
+// firstD handles the first message of revision D, a JSON object with a room ID and a token.
 func (hs *handshake) firstD(_ bool, payload []byte) bool {
 	first, err := hathora.ParseConnect(payload)
 	if err != nil {
-		return hs.malformed(err)
+		return hs.rejectMalformed(err)
 	}
-	who, ok := hs.identify([]byte(first.Token))
-	return ok && hs.askText(who, first.State, "d")
+	claims, ok := hs.identify([]byte(first.Token))
+	return ok && hs.requestRoomText(claims, first.State, "d")
 }
 
 // firstABC reads the first message of the revisions that use /{appID}.
 func (hs *handshake) firstABC(ctx context.Context, t *legacyWS, text bool, payload []byte) bool {
 	f, err := hathora.ParseFirst(text, payload)
-	// A first byte above 1 is the length of a token, with which findMatch begins.
+	// Hathora's findMatch request starts with the token length, which is greater than 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
 		hs.c.Close(wire.CodeProtocol, "Trunkline has no matchmaker: create a room or join one")
 		return false
 	}
 	if err != nil {
-		return hs.malformed(err)
+		return hs.rejectMalformed(err)
 	}
-	who, ok := hs.identify(f.Token)
+	claims, ok := hs.identify(f.Token)
 	switch {
 	case !ok:
 		return false
-	case f.Revision == 'A': // the second message has a room's text, or what to create one with
+	case f.Revision == 'A': // the second message is a room ID, or the data for a new room
 		hs.first = func(text bool, payload []byte) bool {
 			if text {
-				return hs.askText(who, string(payload), "a")
+				return hs.requestRoomText(claims, string(payload), "a")
 			}
-			return hs.create(ctx, t, who, payload, "a")
+			return hs.create(ctx, t, claims, payload, "a")
 		}
 		return true
 	case f.Create:
-		return hs.create(ctx, t, who, nil, "b")
+		return hs.create(ctx, t, claims, nil, "b")
 	}
-	return hs.ask(who, f.State, strings.ToLower(string(f.Revision)))
+	return hs.requestRoom(claims, f.State, strings.ToLower(string(f.Revision)))
 }
 
-// malformed refuses a first message that does not parse. What can be too big in one is the token.
-func (hs *handshake) malformed(err error) bool {
+// rejectMalformed closes a client whose first message is invalid. Only the token can cause ErrTooBig.
+func (hs *handshake) rejectMalformed(err error) bool {
 	if errors.Is(err, hathora.ErrTooBig) {
 		hs.c.Close(wire.CodeBadToken, "")
 	} else {
@@ -143,18 +144,65 @@ func (hs *handshake) malformed(err error) bool {
 	return false
 }
 
-// create makes a room and asks to join it, for revisions A and B.
-func (hs *handshake) create(ctx context.Context, t *legacyWS, who Verified, data []byte, revision string) bool {
-	if who.Room != "" {
-		hs.c.Close(wire.CodeBadToken, oneRoom)
+// create creates a room and records the request to join it, for revisions A and B.
+func (hs *handshake) create(ctx context.Context, t *legacyWS, claims Verified, data []byte, revision string) bool {
+	if claims.Room != "" {
+		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false
 	}
-	hs.settled()
-	room, refusal := hs.srv.d.Router.Create(ctx, CreateRequest{App: who.App, User: who.User, Data: data, Addr: hs.addr})
+	hs.markComplete()
+	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: claims.App, User: claims.User, Data: data, Addr: hs.addr})
 	if refusal != nil {
 		hs.c.Close(refusal.Code, refusal.Reason)
 		return false
 	}
 	t.ack = appendMessage(nil, ws.OpText, room.String())
-	return hs.ask(who, room, revision)
+	return hs.requestRoom(claims, room, revision)
+}
+
+// subprotocol is the WebSocket subprotocol of native clients.
+const subprotocol = "trunkline.v1"
+
+// route classifies the URL of an upgrade request.
+type route uint8
+
+const (
+	routeNone    route = iota // unknown path
+	routeApp                  // /{appID}: revision A, B or C, by the first message
+	routeConnect              // /connect/{appID}: revision D, or native by subprotocol
+	routeRoom                 // /{room}?token=: revision E
+)
+
+// findRoute parses the path of an upgrade request. It returns the unvalidated room ID for routeRoom, and the app for the
+// other routes.
+func findRoute(path []byte) (r route, app wire.AppID, room string) {
+	segment, ok := bytes.CutPrefix(path, []byte("/"))
+	if !ok {
+		return routeNone, app, ""
+	}
+	if id, ok := bytes.CutPrefix(segment, []byte("connect/")); ok {
+		app, err := wire.ParseAppID(string(id))
+		if err != nil {
+			return routeNone, app, ""
+		}
+		return routeConnect, app, ""
+	}
+	if bytes.IndexByte(segment, '/') >= 0 {
+		return routeNone, app, ""
+	}
+	if app, err := wire.ParseAppID(string(segment)); err == nil {
+		return routeApp, app, ""
+	}
+	return routeRoom, app, string(segment)
+}
+
+// urlToken extracts the token from a query as Hathora's server-sdk 1.1.0 does. The token is everything after the only
+// occurrence of "token=".
+func urlToken(query []byte) (token string, ok bool) {
+	q := string(query)
+	if strings.Count(q, "token=") != 1 {
+		return "", false
+	}
+	_, token, _ = strings.Cut(q, "token=")
+	return token, token != ""
 }

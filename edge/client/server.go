@@ -20,28 +20,28 @@ import (
 
 // Server accepts clients from listeners and adds them to rooms.
 type Server struct {
-	cfg     Config
-	d       Deps
-	httpTLS *tls.Config // nil: none
-	tcpTLS  *tls.Config
-	web     *http.Server
-	handoff *handoff
-	wheel   wheel
-	perHost ratelimit.Quota[netip.Prefix]
-	perApp  ratelimit.Quota[wire.AppID]
-	half    ratelimit.HalfOpen[*handshake]
-	count   counters
+	cfg        Config
+	deps       Deps
+	httpTLS    *tls.Config // nil if TLS is disabled
+	tcpTLS     *tls.Config
+	httpServer *http.Server
+	handoff    *handoff
+	wheel      wheel
+	perHost    ratelimit.Quota[netip.Prefix]
+	perApp     ratelimit.Quota[wire.AppID]
+	halfOpen   ratelimit.HalfOpen[*handshake]
+	count      counters
 
 	mu         sync.Mutex
-	handshakes map[*handshake]struct{} // connections whose client has not joined, and those of the HTTP server
+	handshakes map[*handshake]struct{} // connections without a session, including plain HTTP requests
 	open       int                     // all connections
-	ending     bool
-	ended      chan struct{} // closed when ending and none is open
+	stopping   bool
+	stopped    chan struct{} // closed when shutdown has closed the last connection
 
-	running sync.WaitGroup // the goroutines of handshakes; Add only under mu and before ending
+	running sync.WaitGroup // handshake goroutines; add only under mu and before shutdown
 }
 
-// New checks cfg and d; it starts nothing.
+// New validates cfg and d and returns a Server. It starts no goroutines.
 func New(cfg Config, d Deps) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -55,27 +55,27 @@ func New(cfg Config, d Deps) (*Server, error) {
 	if d.Clock == nil {
 		d.Clock = systemClock{}
 	}
-	s := &Server{cfg: cfg, d: d, handshakes: make(map[*handshake]struct{}), ended: make(chan struct{})}
+	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{}), stopped: make(chan struct{})}
 	if d.TLS != nil {
-		// Small records at the beginning of a connection would make many system calls of one flush.
+		// Dynamic record sizing would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()
 		s.tcpTLS.DynamicRecordSizingDisabled = true
 		s.httpTLS = s.tcpTLS.Clone()
 		s.httpTLS.NextProtos = []string{"http/1.1"}
 	}
 	s.handoff = newHandoff()
-	s.web = s.newWeb()
+	s.httpServer = s.newHTTPServer()
 	return s, nil
 }
 
 // Run owns pings, expiry and the HTTP server. When ctx ends it closes every connection and returns when all have ended.
 func (s *Server) Run(ctx context.Context) error {
 	served := make(chan error, 1)
-	go func() { served <- s.web.Serve(s.handoff) }()
+	go func() { served <- s.httpServer.Serve(s.handoff) }()
 	err := s.sweep(ctx, served)
-	s.shut()
-	_ = s.web.Close()
-	<-s.ended
+	s.shutdown()
+	_ = s.httpServer.Close()
+	<-s.stopped
 	s.running.Wait()
 	if err == nil {
 		<-served
@@ -83,11 +83,11 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// sweep turns the wheel until ctx ends or the HTTP server fails.
+// sweep checks one slot of the wheel per tick, until ctx ends or the HTTP server fails.
 func (s *Server) sweep(ctx context.Context, served <-chan error) error {
 	tick := make(chan struct{}, 1)
 	for {
-		stop := s.d.Clock.AfterFunc(s.cfg.Ping/wheelSlots, func() { tick <- struct{}{} })
+		stop := s.deps.Clock.AfterFunc(s.cfg.Ping/wheelSlots, func() { tick <- struct{}{} })
 		select {
 		case <-ctx.Done():
 			stop()
@@ -96,18 +96,18 @@ func (s *Server) sweep(ctx context.Context, served <-chan error) error {
 			stop()
 			return fmt.Errorf("serve HTTP: %w", err)
 		case <-tick:
-			now := s.d.Clock.Now()
-			s.wheel.turn(func(c *client) { s.examine(c, now) })
+			now := s.deps.Clock.Now()
+			s.wheel.advance(func(c *client) { s.checkClient(c, now) })
 		}
 	}
 }
 
-// shut refuses further connections and closes the others.
-func (s *Server) shut() {
+// shutdown rejects new connections and closes the existing ones.
+func (s *Server) shutdown() {
 	s.mu.Lock()
-	s.ending = true
+	s.stopping = true
 	if s.open == 0 {
-		close(s.ended)
+		close(s.stopped)
 	}
 	for hs := range s.handshakes {
 		_ = hs.pc.Close()
@@ -119,43 +119,31 @@ func (s *Server) shut() {
 	}
 }
 
-// isEnding reports whether the server has stopped waiting for its clients.
-func (s *Server) isEnding() bool {
+func (s *Server) isStopping() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.ending
+	return s.stopping
 }
 
-// Drain tells every client to connect elsewhere. Native clients get a go-away at once, so that they can prepare. Then all clients
-// are closed, spread evenly over the given time. Drain returns when all sessions have ended or ctx has.
+// Drain closes all clients evenly over the spread duration, so that they reconnect to other nodes. Native clients first
+// receive a GoAway frame. Drain returns when all sessions have ended or ctx is done.
 func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	all := s.wheel.all()
 	for _, c := range all {
 		c.control(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
 		c.Flush()
 	}
-	tick := make(chan struct{}, 1)
-	pause := func(d time.Duration) bool {
-		stop := s.d.Clock.AfterFunc(d, func() { tick <- struct{}{} })
-		defer stop()
-		select {
-		case <-tick:
-			return true
-		case <-ctx.Done():
-			return false
-		}
-	}
 	const steps = 20
 	for i := range steps {
 		for _, c := range all[len(all)*i/steps : len(all)*(i+1)/steps] {
 			c.Close(wire.CodeGoingAway, "")
 		}
-		if len(all) > 0 && spread > 0 && !pause(spread/steps) {
+		if len(all) > 0 && spread > 0 && !s.sleep(ctx, spread/steps) {
 			return ctx.Err()
 		}
 	}
 	for s.wheel.len() > 0 {
-		if !pause(10 * time.Millisecond) {
+		if !s.sleep(ctx, 10*time.Millisecond) {
 			return ctx.Err()
 		}
 		for _, c := range s.wheel.all() {
@@ -191,9 +179,9 @@ func (s *Server) accept(ctx context.Context, ln net.Listener, serve func(*handsh
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept clients: %w", err)
 		case err != nil:
-			// Out of descriptors, most likely: those that are open go on, and so does this, slower.
+			// The process is probably out of file descriptors, so retry with backoff.
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			s.d.Log.Warn("cannot accept a client", "err", err, "retry", wait)
+			s.deps.Log.Warn("cannot accept a client", "err", err, "retry", wait)
 			s.sleep(ctx, wait)
 			continue
 		}
@@ -204,13 +192,16 @@ func (s *Server) accept(ctx context.Context, ln net.Listener, serve func(*handsh
 	}
 }
 
-func (s *Server) sleep(ctx context.Context, d time.Duration) {
+// sleep waits for d. It returns false if ctx ends first.
+func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
 	tick := make(chan struct{}, 1)
-	stop := s.d.Clock.AfterFunc(d, func() { tick <- struct{}{} })
+	stop := s.deps.Clock.AfterFunc(d, func() { tick <- struct{}{} })
 	defer stop()
 	select {
 	case <-tick:
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -219,11 +210,11 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) {
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s}
 	hs.pc = pipe.NewConn(nc, pipe.Options{
-		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, Patience: s.cfg.Patience, Budget: s.d.Memory,
+		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, Patience: s.cfg.Patience, Budget: s.deps.Memory,
 	})
 	hs.nc = hs.pc
 	s.mu.Lock()
-	if s.ending {
+	if s.stopping {
 		s.mu.Unlock()
 		_ = nc.Close()
 		return nil
@@ -232,7 +223,7 @@ func (s *Server) admit(nc net.Conn) *handshake {
 	s.open++
 	s.handshakes[hs] = struct{}{}
 	s.mu.Unlock()
-	if evicted, ok := s.half.Add(hs, s.cfg.MaxHalfOpen); ok {
+	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
 		s.count.refused.Add("half_open", 1)
 	}
@@ -244,34 +235,27 @@ func (s *Server) appFull(app wire.AppID) bool {
 	return s.cfg.ConnsPerApp > 0 && s.perApp.Used(app) >= s.cfg.ConnsPerApp
 }
 
-// departed is called when a connection that admit has counted is closed.
-func (s *Server) departed(addr netip.Addr) {
+// connClosed releases the counts of an admitted connection.
+func (s *Server) connClosed(addr netip.Addr) {
 	s.perHost.Release(ratelimit.Host(addr))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open--
-	if s.ending && s.open == 0 {
-		close(s.ended)
+	if s.stopping && s.open == 0 {
+		close(s.stopped)
 	}
 }
 
-// panicked counts a panic that ends one connection only.
-func (s *Server) panicked(r any) {
+// logPanic logs and counts a recovered panic.
+func (s *Server) logPanic(r any) {
 	s.count.panics.Add(1)
-	s.d.Log.Error("a client connection panicked", panics.Attr(r))
+	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 
-// recovered recovers from a panic of a timer or another goroutine beside the reader, and ends the connection. It has to be deferred.
-func (c *client) recovered() {
+// closeOnPanic closes the connection after a panic outside the reader. It must be deferred.
+func (c *client) closeOnPanic() {
 	if p := recover(); p != nil {
-		c.srv.panicked(p)
+		c.srv.logPanic(p)
 		_ = c.pc.Close()
 	}
 }
-
-// systemClock is the machine's clock.
-type systemClock struct{}
-
-func (systemClock) Now() time.Time { return time.Now() }
-
-func (systemClock) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }

@@ -51,19 +51,19 @@ func (w *world) round(clock *manualClock) {
 func (w *world) hand() int {
 	w.srv.wheel.mu.Lock()
 	defer w.srv.wheel.mu.Unlock()
-	return w.srv.wheel.hand
+	return w.srv.wheel.cursor
 }
 
 func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 	clock := newManualClock()
 	w := newWorld(t, withClock(clock))
 	c, s := w.joinD(origin)
-	eventually(t, "it waits", func() bool { return s.out.(*client).life.Load() == lifeHeard })
+	eventually(t, "it waits", func() bool { return s.out.(*client).readState.Load() == readerActive })
 	w.round(clock) // it was heard of
 	w.round(clock)
 	c.expect(0x89, "")
 	c.send(0x8a, "") // it answers
-	eventually(t, "the pong is noted", func() bool { return s.out.(*client).life.Load() == lifeHeard })
+	eventually(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
 	w.round(clock)
 	w.round(clock)
 	c.expect(0x89, "")
@@ -104,7 +104,7 @@ func TestClocksStandStillWhileTheReaderIsHeldBack(t *testing.T) {
 		w.round(clock)
 	}
 	close(hold)
-	eventually(t, "it reads again", func() bool { return s.out.(*client).life.Load() == lifeHeard })
+	eventually(t, "it reads again", func() bool { return s.out.(*client).readState.Load() == readerActive })
 	s.out.Deliver([]byte("alive"), false)
 	s.out.Flush()
 	c.expect(0x82, "alive")
@@ -117,10 +117,10 @@ func TestSilentSessionGetsAFreshStack(t *testing.T) {
 	for range 3 {
 		c.send(0x82, "x")
 		s.next(t)
-		eventually(t, "it waits", func() bool { return s.out.(*client).life.Load() == lifeHeard })
+		eventually(t, "it waits", func() bool { return s.out.(*client).readState.Load() == readerActive })
 		w.round(clock)
 		w.round(clock)
-		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).grown.Load() })
+		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
 	}
 	c.send(0x82, "y")
 	if m := s.next(t); m != "y" {
@@ -161,7 +161,7 @@ func TestNativeTokenExpires(t *testing.T) {
 	auth.expires = clock.Now().Add(time.Minute)
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte(goodToken)}))
 	eventually(t, "it is prolonged", func() bool {
-		return s.out.(*client).term.expires.Load() == auth.expires.UnixMilli()
+		return s.out.(*client).expiry.expires.Load() == auth.expires.UnixMilli()
 	})
 	clock.advance(time.Minute)
 	w.round(clock)
@@ -338,7 +338,7 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 	w := newWorld(t)
 	near, _ := net.Pipe()
 	broken := &client{srv: w.srv, pc: pipe.NewConn(near, pipe.Options{})} // without a Writer to ping by
-	w.srv.examine(broken, time.Now())
+	w.srv.checkClient(broken, time.Now())
 	if broken.pc.Err() == nil {
 		t.Error("its connection is open")
 	}

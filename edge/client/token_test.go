@@ -35,14 +35,14 @@ func TestTokenForOneRoom(t *testing.T) {
 
 	c = w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"for def"}`)
-	if reason := c.expectClose(wire.CodeBadToken); reason != oneRoom {
+	if reason := c.expectClose(wire.CodeBadToken); reason != reasonWrongRoom {
 		t.Errorf("closed with %q", reason)
 	}
 
 	c = w.dial("/" + testApp.String())
 	c.send(0x81, "for abc")
 	c.send(0x82, "init") // creates a room
-	if reason := c.expectClose(wire.CodeBadToken); reason != oneRoom {
+	if reason := c.expectClose(wire.CodeBadToken); reason != reasonWrongRoom {
 		t.Errorf("closed with %q", reason)
 	}
 }

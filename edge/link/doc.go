@@ -1,47 +1,39 @@
-// Package link carries frames between two nodes. Its connections may break without losing anything.
+// Package link carries frames between two nodes, in order and without loss, even if a connection breaks.
 //
-// A link is an ordered, reliable stream of bytes in both directions between two node leases. The node with clients opens it to
-// the node with the backend's tunnel. Each end keeps the bytes that the other has not acknowledged, and sends them again on the
-// next connection. A link ends when one of the node leases is over, when the other node has restarted and does not know it any
-// more, or when more bytes wait than the ring holds.
+// A link is a bidirectional byte stream between two node leases. The client's node opens it to the owner node. Each end
+// keeps unacknowledged bytes in a ring buffer and resends them after reconnecting. A link ends if a lease expires, the peer
+// restarts, or the ring overflows.
 //
-// A [Flow] runs on a link and serves one backend. It carries batches of native frames in both directions. Package tunnel makes
-// and reads them: its Near is the end that opens the flow, its Far the other one. All flows to a backend use the same link,
-// chosen by a hash of its id. So do the notices about the backend, which keeps everything in order.
+// A [Flow] carries the frames of one backend on a link. All flows and notices for a backend use the same link, which keeps
+// them in order. Sending never blocks, so senders must respect [Flow.Pending]. The code that runs for every message is in
+// send.go and receive.go.
 //
-// Sending never blocks: unsent bytes are kept, and Flow.Pending returns how many there are. A sender that pauses when Pending is
-// high never exceeds the link's limit. Receiver.Writable tells paused senders, one after the other, to continue.
+// # Connection format
 //
-// # On a connection
-//
-// The dialing node names the link and the number of bytes that it has received on it. The other node answers with its own number.
-// Then both send records, each with a kind, a length and a payload: bytes of the link, an acknowledgement, a ping, or the end of
-// the link. Acknowledgements count bytes, so a record that was cut in half continues on the next connection.
+// The dialer sends a hello, the peer answers, and then both send records. A record is data, an acknowledgement, a ping or
+// the end of the link. Acknowledgements count bytes, so an interrupted record continues on the next connection.
 //
 //	hello   u32 "TRKL" | u8 version | u8 flags (1: never connected before) | u8 link | u8 0 | u128 stream |
 //	        u64 from lease | u64 to lease | u64 bytes received
 //	answer  u8 status | u64 bytes received
 //	record  u8 kind | u24 length | payload; integers are big endian
 //
-// # On a link
+// # Link format
 //
-// The bytes of a link are items. The node that opened the link numbers its flows, and uses each number once.
+// The data records form a sequence of items. The dialer assigns flow numbers and never reuses them.
 //
 //	item    u8 kind | u24 length | u32 flow | payload
 //	1 open    u64 backend | u32 gen
 //	2 frames  whole frames of package wire, at most 48 KiB
-//	3 closed  u8 why (0 done, 1 refused, 2 the frames made no sense)
+//	3 closed  u8 reason (0 done, 1 refused, 2 invalid frames)
 //	4 notice  at most 1 KiB; its flow is 0
 //
-// # What it refuses
+// # Errors
 //
-// A record or item of unknown kind or size, an acknowledgement of bytes that were never sent, and a position before the last
-// acknowledgement close the connection or the link, before any memory is taken. A link with more waiting bytes than its ring
-// holds ends with [ErrOverflow]. If Receiver.Take fails or panics, its flow ends; any other panic ends the link. The caller of
-// Serve and Deps.Dial has verified the other node's identity. The package does not interpret frames.
+// A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Take ends only
+// its flow. The package neither authenticates peers nor interprets frames.
 //
 // # Goroutines
 //
-// Links.Run owns them. Each link has one that writes, one that reads and calls the receivers, and, at the node that opened the
-// link, one that dials. They end before Run returns.
+// Each link has a reader, a writer and, at the node that opened it, a dialer. [Links.Run] waits for all of them.
 package link

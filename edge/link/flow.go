@@ -4,56 +4,53 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
+	"io"
+	"sync"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Why a flow has ended while its link goes on. io.EOF: the other end has closed it.
+// Errors that end a single flow. A flow that the peer closes normally ends with io.EOF.
 var (
-	// ErrRefused: the other node does not have the backend.
-	ErrRefused = errors.New("link: the other node refuses the flow")
-	// ErrFault: the other end could not make sense of what it got.
-	ErrFault = errors.New("link: the other node does not understand what the flow carries")
+	// ErrRefused means that the peer does not have the backend.
+	ErrRefused = errors.New("link: peer refused the flow")
+	// ErrFault means that the peer received invalid frames.
+	ErrFault = errors.New("link: peer received invalid frames")
 )
 
-// MaxNotice is how many bytes a notice may have.
+// MaxNotice is the size limit of a notice, in bytes.
 const MaxNotice = 1 << 10
 
-// A Receiver handles what arrives on a flow. The goroutine that reads the link calls Take, Drained and Ended, for all flows of
-// the link, so they must not block.
+// Receiver handles the events of a flow. All flows of a link share one reader goroutine, so the methods must not block.
 type Receiver interface {
-	// Take handles whole frames, in order. batch is valid during the call only. An error closes the flow.
+	// Take handles a batch of complete frames and must not retain it. An error closes the flow.
 	Take(batch []byte) error
-	// Drained is called after Take when no more input is available, so that the receiver can flush. It is also called if the
-	// flow has ended since.
+	// Drained writes the output of Take. It is called when no more input is buffered, even if the flow has ended.
 	Drained()
-	// Writable is called when Flow.Pending has returned 64 KiB or more and has fallen below that since. The receiver continues to
-	// send. Any goroutine may call it, at the same time as the other methods.
+	// Writable resumes a sender that Flow.Pending has paused. It may run concurrently with the other methods.
 	Writable()
-	// Resumed is called when the link has a connection again. Any goroutine may call it, at the same time as the other methods.
+	// Resumed is called when the link has reconnected. It may run concurrently with the other methods.
 	Resumed()
 	// Ended is called once when the flow ends, unless this end closed it. Only Drained, Writable or Resumed may follow.
 	Ended(err error)
 }
 
-// Flow carries the frames of one backend between a node with clients and the node with the backend's tunnel. This is one end of
-// it. Any goroutine may call the methods, and none blocks.
+// Flow is one end of the channel that carries a backend's frames between two nodes. Its methods never block and are safe for
+// concurrent use.
 type Flow struct {
-	link    *link // nil if Links had ended before
-	id      uint32
-	backend wire.BackendID
-	gen     wire.Gen
+	link *link // nil if the flow was opened after shutdown
+	id   uint32
 
-	receiver Receiver    // guarded by link.mu
-	owed     Receiver    // the receiver to call Drained of, or nil; owned by the reader
-	waits    bool        // the flow is in stream.waiting; guarded by the stream's lock
-	closed   atomic.Bool // nothing may be sent any more
+	receiver Receiver // guarded by link.mu
+	toFlush  Receiver // the receiver that needs a flush, or nil; owned by the reader
+	paused   bool     // the flow is in stream.waiting; guarded by the stream's lock
+	closed   atomic.Bool
 }
 
-// Flow opens a flow to a backend on another node. Frames are kept until that node can be reached, up to the limit of the link.
-// The receiver is told when the link or the flow ends. Its owner may then open another flow, with a pause between attempts.
+// Flow opens a flow to a backend on another node. The link buffers frames until that node is reachable. After
+// Receiver.Ended, the caller may open a new flow, with backoff.
 func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
 	for {
 		s := l.open(to, l.linkOf(backend))
@@ -65,7 +62,7 @@ func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, rece
 		closed := l.closed
 		l.mu.Unlock()
 		if closed {
-			f = &Flow{backend: backend, gen: gen}
+			f = new(Flow)
 			f.closed.Store(true)
 			return f
 		}
@@ -86,132 +83,206 @@ func (l *Links) linkOf(backend wire.BackendID) int {
 // before everything that is sent later.
 func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) error {
 	if len(body) > MaxNotice {
-		return fmt.Errorf("link: a notice of %d bytes, at most %d are allowed", len(body), MaxNotice)
+		return fmt.Errorf("link: notice of %d bytes exceeds the limit of %d", len(body), MaxNotice)
 	}
-	var head [itemHead]byte
-	putHead(&head, itemNotice, len(body), 0)
-	return l.open(to, l.linkOf(backend)).put(head[:], body)
+	return l.open(to, l.linkOf(backend)).link.sendItem(itemNotice, 0, body)
 }
 
-// Backend returns the backend that the flow leads to.
-func (f *Flow) Backend() wire.BackendID { return f.backend }
-
-// Gen returns which attachment of the backend the flow is for.
-func (f *Flow) Gen() wire.Gen { return f.gen }
-
-// Peer returns the node lease at the other end, or 0 if there is none.
-func (f *Flow) Peer() wire.LeaseID {
-	if f.link == nil {
-		return 0
-	}
-	return f.link.s.peer
-}
-
-// Send sends a batch of whole frames. It copies batch and does not block: bytes that the connection does not take are kept.
-func (f *Flow) Send(batch []byte) error {
-	if f.link == nil {
-		return net.ErrClosed
-	}
-	s, n := f.link.s, int64(len(batch))
-	s.coming.Add(n) // so that other flows see it in Pending while this one waits for the lock
-	err := f.queue(batch)
-	s.coming.Add(-n)
-	s.flush(false) // also after an error: it wakes flows that have paused because of coming
-	return err
-}
-
-// queue copies a batch to the link's queue.
-func (f *Flow) queue(batch []byte) error {
-	for len(batch) > 0 {
-		if f.closed.Load() {
-			return net.ErrClosed
-		}
-		n, frames := cutBatch(batch)
-		if frames == 0 {
-			return fmt.Errorf("link: a batch of %d bytes that does not end with a frame", len(batch))
-		}
-		var head [itemHead]byte
-		putHead(&head, itemFrames, n, f.id)
-		if err := f.link.s.queue(head[:], batch[:n]); err != nil {
-			return err
-		}
-		f.link.s.counts.framesOut.Add(uint64(frames))
-		batch = batch[n:]
-	}
-	return nil
-}
-
-// cutBatch returns how many bytes of a batch fit into one item, cut between frames, and how many frames they are. It returns 0 if
-// the batch does not consist of whole frames.
-func cutBatch(batch []byte) (n, frames int) {
-	for n < len(batch) {
-		rest := batch[n:]
-		if len(rest) < 4 {
-			return 0, 0
-		}
-		size := 4 + uint64(binary.BigEndian.Uint32(rest))
-		if size > uint64(min(len(rest), maxFrames)) {
-			return 0, 0
-		}
-		if n+int(size) > maxFrames {
-			break
-		}
-		n += int(size)
-		frames++
-	}
-	return n, frames
-}
-
-// Pending returns how many bytes wait to be sent or acknowledged beyond what is normal. If it returns 64 KiB or more, the sender
-// should pause until Receiver.Writable is called.
-func (f *Flow) Pending() int {
-	if f.link == nil {
-		return 0
-	}
-	s := f.link.s
-	if n := int(s.pending.Load() + s.coming.Load()); n < spaceMark {
-		return n
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.pendingNow() + int(s.coming.Load())
-	if n >= spaceMark && !f.waits && !f.closed.Load() && s.err == nil {
-		f.waits = true
-		s.waiting = append(s.waiting, f)
-	}
-	return n
-}
-
-// Connected reports whether the link has a connection. Without one, frames are kept for the next connection. They are lost if the
-// other node's lease ends before.
-func (f *Flow) Connected() bool { return f.link != nil && f.link.s.up.Load() }
-
-// Close ends the flow after the frames that were sent on it. The Receiver gets no further calls, except for one in progress
-// and the Drained after it.
+// Close ends the flow after its queued frames. A Receiver call in progress still completes, followed by a flush.
 func (f *Flow) Close() {
 	if f.closed.Swap(true) || f.link == nil {
 		return
 	}
-	f.link.leave(f)
-	f.link.sayClosed(f.id, closedDone)
+	f.link.remove(f)
+	f.link.sendClosed(f.id, closedDone)
 }
 
-// tellWaiting calls Writable for the flows that wait for space, one after the other, while there is space.
-func (s *stream) tellWaiting() {
-	for s.pending.Load()+s.coming.Load() < spaceMark { // as in Pending, or the flow would wait again at once
-		s.mu.Lock()
-		if len(s.waiting) == 0 {
-			s.mu.Unlock()
-			return
+// Item kinds.
+const (
+	itemOpen byte = iota + 1
+	itemFrames
+	itemClosed
+	itemNotice
+)
+
+// Reasons in an itemClosed.
+const (
+	closedDone byte = iota
+	closedRefused
+	closedFault
+)
+
+const (
+	itemHead  = 8
+	openSize  = 12
+	maxFrames = 48 << 10 // largest payload of an itemFrames
+	linkBuf   = 64 << 10 // read buffer size; fits the largest item
+	maxFlows  = 1 << 16  // open flows per link
+	pauseMark = 64 << 10 // backlog at which flows pause
+)
+
+// link multiplexes flows on a stream. The end that opened the stream opens the flows.
+type link struct {
+	s *stream
+
+	mu    sync.Mutex
+	flows map[uint32]*Flow
+	last  uint32 // number of the last flow that this end opened
+	ended bool
+
+	unflushed []*Flow // flows that need a flush; owned by the reader
+}
+
+func newLink(s *stream) *link { return &link{s: s, flows: make(map[uint32]*Flow)} }
+
+func (l *link) size() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.flows)
+}
+
+// open adds a flow and notifies the peer. It returns nil if the link has ended.
+func (l *link) open(backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
+	l.mu.Lock()
+	if l.ended {
+		l.mu.Unlock()
+		return nil
+	}
+	l.last++
+	f := &Flow{link: l, id: l.last, receiver: receiver}
+	l.flows[f.id] = f
+	l.mu.Unlock()
+	body := binary.BigEndian.AppendUint64(make([]byte, 0, openSize), uint64(backend))
+	_ = l.sendItem(itemOpen, f.id, binary.BigEndian.AppendUint32(body, uint32(gen))) // the reader reports a failed stream
+	return f
+}
+
+// remove removes a flow from the link. It returns false if the flow was not on it.
+func (l *link) remove(f *Flow) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.flows[f.id] != f {
+		return false
+	}
+	delete(l.flows, f.id)
+	f.receiver = nil
+	return true
+}
+
+func (l *link) sendItem(kind byte, flow uint32, body []byte) error {
+	var head [itemHead]byte
+	putHead(&head, kind, len(body), flow)
+	return l.s.put(head[:], body)
+}
+
+func (l *link) sendClosed(id uint32, reason byte) {
+	_ = l.sendItem(itemClosed, id, []byte{reason}) // a failed stream ends all flows anyway
+}
+
+func (l *link) receiverOf(f *Flow) Receiver {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return f.receiver
+}
+
+// notifyResumed notifies all flows that the link has reconnected.
+func (l *link) notifyResumed() {
+	l.mu.Lock()
+	receivers := make([]Receiver, 0, len(l.flows))
+	for _, f := range l.flows {
+		if f.receiver != nil {
+			receivers = append(receivers, f.receiver)
 		}
-		f := s.waiting[0]
-		n := copy(s.waiting, s.waiting[1:])
-		s.waiting[n] = nil
-		s.waiting = s.waiting[:n]
-		f.waits = false
-		s.mu.Unlock()
-		if to := s.link.receiverOf(f); to != nil {
-			to.Writable()
+	}
+	l.mu.Unlock()
+	for _, receiver := range receivers {
+		receiver.Resumed()
+	}
+}
+
+// logPanic logs a panic and returns it as an error.
+func (l *link) logPanic(where string, p any) error {
+	l.s.links.log.Error("panic in "+where, "peer", uint64(l.s.peer), panics.Attr(p))
+	return errors.New("panic: " + panics.Text(p))
+}
+
+// handleOpen handles a flow that the other end has opened.
+func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error {
+	if l.s.outgoing {
+		return fmt.Errorf("flow opened by the accepting node: %w", errProtocol)
+	}
+	f := &Flow{link: l, id: id}
+	l.mu.Lock()
+	duplicate, full := l.flows[id] != nil, len(l.flows) >= maxFlows
+	if !duplicate && !full {
+		l.flows[id] = f
+	}
+	l.mu.Unlock()
+	switch {
+	case duplicate:
+		return fmt.Errorf("flow %d is already open: %w", id, errProtocol)
+	case full:
+		l.sendClosed(id, closedRefused)
+		return nil
+	}
+	receiver := l.s.links.deps.Accept(l.s.peer, backend, gen, f)
+	if receiver == nil {
+		f.closed.Store(true)
+		if l.remove(f) {
+			l.sendClosed(id, closedRefused)
 		}
+		return nil
+	}
+	l.mu.Lock()
+	if l.flows[id] == f {
+		f.receiver = receiver
+	}
+	l.mu.Unlock()
+	if f.Pending() < pauseMark {
+		receiver.Writable() // the receiver may have paused before it was registered
+	}
+	return nil
+}
+
+// handleClosed handles the end of a flow.
+func (l *link) handleClosed(id uint32, reason byte) {
+	f, receiver := l.find(id)
+	if f == nil || !l.remove(f) {
+		return // both ends closed the flow concurrently
+	}
+	f.closed.Store(true)
+	if receiver == nil {
+		return
+	}
+	switch reason {
+	case closedRefused:
+		receiver.Ended(ErrRefused)
+	case closedFault:
+		receiver.Ended(ErrFault)
+	default:
+		receiver.Ended(io.EOF)
+	}
+}
+
+// end notifies all flows that the link has ended.
+func (l *link) end(err error) {
+	l.flushReceivers()
+	l.mu.Lock()
+	l.ended = true
+	var receivers []Receiver
+	for _, f := range l.flows {
+		f.closed.Store(true)
+		if f.receiver != nil {
+			receivers = append(receivers, f.receiver)
+			f.receiver = nil
+		}
+	}
+	clear(l.flows)
+	l.mu.Unlock()
+	if !errors.Is(err, io.EOF) {
+		err = fmt.Errorf("link to node lease %d: %w", uint64(l.s.peer), err)
+	}
+	for _, receiver := range receivers {
+		receiver.Ended(err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net"
 	"testing"
@@ -37,8 +38,8 @@ const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + 
 
 func TestBytesOfALinkAreFixed(t *testing.T) {
 	l, link := alone(t, refuseAll, nil)
-	link.s.mine = true
-	l.opened[end{2, l.linkOf(7)}] = link.s
+	link.s.outgoing = true
+	l.opened[streamKey{2, l.linkOf(7)}] = link.s
 	f := link.open(7, 3, newInbox("e"))
 	mustSend(t, f, append(frame("hi"), frame("you")...))
 	if err := l.Notify(2, 7, []byte("be")); err != nil {
@@ -67,7 +68,7 @@ func TestBytesOfALinkAreUnderstoodHoweverTheyAreCut(t *testing.T) {
 		var have []byte
 		for at := 0; at < len(b); at += step {
 			have = append(have, b[at:min(at+step, len(b))]...)
-			used, err := link.take(have)
+			used, err := link.handleItems(have)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,14 +93,14 @@ func TestItemsThatEndTheLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, link := alone(t, func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return newInbox("o") }, nil)
-		if _, err := link.take(b); err == nil {
+		if _, err := link.handleItems(b); !errors.Is(err, errProtocol) {
 			t.Errorf("%s: taken", name)
 		}
 	}
 	_, link := alone(t, refuseAll, nil)
-	link.s.mine = true
+	link.s.outgoing = true
 	if b, _ := hex.DecodeString(open); true {
-		if _, err := link.take(b); err == nil {
+		if _, err := link.handleItems(b); !errors.Is(err, errProtocol) {
 			t.Error("a flow against the direction of the link: taken")
 		}
 	}
@@ -121,11 +122,14 @@ func FuzzLink(f *testing.F) {
 			}
 			return newInbox("o")
 		}, func(wire.LeaseID, []byte) {})
-		used, err := link.take(said)
+		used, err := link.handleItems(said)
+		if err != nil && !errors.Is(err, errProtocol) {
+			t.Fatal(err) // a recovered panic
+		}
 		if used > len(said) || err == nil && len(said)-used > itemHead+maxFrames {
 			t.Fatalf("%d of %d bytes are used", used, len(said))
 		}
-		link.drained()
+		link.flushReceivers()
 		if n := link.size(); n > len(said)/(itemHead+openSize) {
 			t.Fatalf("%d flows of %d bytes", n, len(said))
 		}

@@ -20,6 +20,7 @@ const patience = 20 * time.Second
 
 // inbox is a Receiver that keeps what it is told.
 type inbox struct {
+	backend  wire.BackendID
 	name     string
 	take     func(batch []byte) error // nil keeps text
 	mu       sync.Mutex
@@ -139,6 +140,7 @@ func (w *world) router(self wire.LeaseID, change func(*Config)) *router {
 				return nil
 			}
 			in := newInbox(fmt.Sprintf("backend %d gen %d", backend, gen))
+			in.backend = backend
 			if r.refine != nil {
 				r.refine(in, f)
 			}
@@ -174,7 +176,7 @@ func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
 	mustSend(t, f, append(frame("one"), frame("two")...))
 	far := <-o.flows
 	want(t, far.await(t, 2), "one", "two")
-	if far.name != "backend 7 gen 3" || far.from != 1 || far.flow.Peer() != 1 || f.Peer() != 2 || far.flow.Backend() != 7 || far.flow.Gen() != 3 {
+	if far.name != "backend 7 gen 3" || far.from != 1 {
 		t.Errorf("%s from session %d", far.name, far.from)
 	}
 	mustSend(t, far.flow, frame("back"))
@@ -232,7 +234,7 @@ func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 	w := newWorld(t)
 	e, o := w.router(1, nil), w.router(2, nil)
 	o.refine = func(in *inbox, f *Flow) {
-		switch f.Backend() {
+		switch in.backend {
 		case 2:
 			in.take = func([]byte) error { return errors.New("no sense") }
 		case 4:
@@ -250,7 +252,7 @@ func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 	}
 	mustSend(t, fine, frame("fine"))
 	for range 3 {
-		if far := <-o.flows; far.flow.Backend() == 6 {
+		if far := <-o.flows; far.backend == 6 {
 			want(t, far.await(t, 1), "fine")
 		} else if err := far.end(t); err == nil || errors.Is(err, io.EOF) {
 			t.Errorf("the receiver that failed is told %v", err)
@@ -499,7 +501,7 @@ func unload(t *testing.T, name string, done chan struct{}) func([]byte) error {
 			}
 			if got := binary.BigEndian.Uint64(f.Payload); got != next {
 				t.Errorf("%s: frame %d came, want %d", name, got, next)
-				return errRecord
+				return errProtocol
 			}
 			if next++; f.Payload[8] == 1 {
 				t.Logf("%s: %d frames", name, next)
@@ -537,7 +539,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	}
 	dones = append(dones, down...)
 	o.refine = func(in *inbox, f *Flow) {
-		in.take = unload(t, in.name+" down", down[f.Backend()])
+		in.take = unload(t, in.name+" down", down[in.backend])
 	}
 	for i := range flows {
 		in, done := newInbox(fmt.Sprint("e ", i)), make(chan struct{})
@@ -548,7 +550,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	}
 	for range flows {
 		far := <-o.flows
-		send(far.name, far.flow, far.inbox, uint64(2*far.flow.Backend()+1))
+		send(far.name, far.flow, far.inbox, uint64(2*far.backend+1))
 	}
 	w.breakOften(e.node, breaks, rand.New(rand.NewPCG(seed, 99)))
 	close(broken)

@@ -40,7 +40,7 @@ func (k knocker) enters(fresh bool) net.Conn {
 	k.t.Helper()
 	nc, _ := k.knocks(fresh)
 	var b [answerSize]byte
-	if _, err := io.ReadFull(nc, b[:]); err != nil || b[0] != statusFine {
+	if _, err := io.ReadFull(nc, b[:]); err != nil || b[0] != statusOK {
 		k.t.Fatalf("status %d, %v", b[0], err)
 	}
 	go func() { _, _ = io.Copy(io.Discard, nc) }()
@@ -173,7 +173,7 @@ func TestNodeThatClosesWhatItTakesIsNotDialledWithoutAPause(t *testing.T) {
 			near, far := net.Pipe()
 			go func() {
 				_, _ = readHello(far)
-				_, _ = far.Write(answer(statusFine, 0))
+				_, _ = far.Write(answer(statusOK, 0))
 				far.Close()
 			}()
 			return near, nil

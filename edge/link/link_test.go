@@ -122,11 +122,11 @@ func pair(t testing.TB, w *world, change func(*Config)) (a, b *node, out, in *st
 	a, b = w.node(1, change), w.node(2, change)
 	out = a.open(2, 0)
 	in = <-b.taken // the stream exists before its first connection is attached
-	c, err := in.enter()
+	c, err := in.beginRead()
 	if err != nil {
 		t.Fatalf("the link ended before it had a connection: %v", err)
 	}
-	in.leave(c)
+	in.endRead(c)
 	return a, b, out, in
 }
 
@@ -160,7 +160,7 @@ func TestNodeThatStopsSendsWhatIsLeft(t *testing.T) {
 	if _, err := out.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("after the goodbye: %v", err)
 	}
-	if <-out.over; out.ended() != io.EOF {
+	if <-out.done; out.ended() != io.EOF {
 		t.Errorf("it ended with %v", out.ended())
 	}
 }
@@ -283,7 +283,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 		if err != nil || h.fresh != (i == 0) || h.from != 1 || h.to != 2 || h.received != 0 {
 			t.Fatalf("hello %d: %+v, %v", i, h, err)
 		}
-		if _, err := nc.Write(answer(statusFine, 0)); err != nil {
+		if _, err := nc.Write(answer(statusOK, 0)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -22,23 +22,23 @@ const (
 	helloSize  = 48
 	answerSize = 9
 	recordHead = 4
-	maxRecord  = 256 << 10 // bytes of a data record
-	fresh      = 1         // flag of a hello: the dialer has never been answered
+	maxRecord  = 256 << 10 // largest payload of a data record
+	flagFresh  = 1         // hello flag for a stream that has never connected
 )
 
 // Statuses of an answer.
 const (
-	statusFine byte = iota
+	statusOK byte = iota
 	statusUnknown
-	statusElsewhere
+	statusWrongLease
 )
 
-var errRecord = errors.New("record that is not allowed")
+var errProtocol = errors.New("protocol violation")
 
-// streamID is the random name of a stream.
+// streamID identifies a stream. The dialer chooses it at random.
 type streamID [16]byte
 
-// hello is what the dialer begins with.
+// hello is the dialer's first message on a connection.
 type hello struct {
 	fresh    bool
 	link     uint8
@@ -51,7 +51,7 @@ func (h *hello) bytes() []byte {
 	b := append(make([]byte, 0, helloSize), "TRKL"...)
 	flags := byte(0)
 	if h.fresh {
-		flags = fresh
+		flags = flagFresh
 	}
 	b = append(b, version, flags, h.link, 0)
 	b = append(b, h.id[:]...)
@@ -65,10 +65,10 @@ func readHello(r io.Reader) (h hello, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return h, err
 	}
-	if string(b[:4]) != "TRKL" || b[4] != version || b[5]&^fresh != 0 || b[7] != 0 {
-		return h, fmt.Errorf("hello of a link: %w", errRecord)
+	if string(b[:4]) != "TRKL" || b[4] != version || b[5]&^flagFresh != 0 || b[7] != 0 {
+		return h, fmt.Errorf("invalid hello: %w", errProtocol)
 	}
-	h.fresh, h.link = b[5] == fresh, b[6]
+	h.fresh, h.link = b[5] == flagFresh, b[6]
 	copy(h.id[:], b[8:])
 	h.from = wire.LeaseID(binary.BigEndian.Uint64(b[24:]))
 	h.to = wire.LeaseID(binary.BigEndian.Uint64(b[32:]))
@@ -86,22 +86,4 @@ func readAnswer(r io.Reader) (status byte, received uint64, err error) {
 
 func answer(status byte, received uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{status}, received)
-}
-
-func appendHead(b []byte, kind byte, n int) []byte {
-	return append(b, kind, byte(n>>16), byte(n>>8), byte(n))
-}
-
-func appendAck(b []byte, received uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendHead(b, kindAck, 8), received)
-}
-
-// recordLength checks the head of a record and returns the length of its payload.
-func recordLength(b []byte) (kind byte, n int, err error) {
-	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
-	switch {
-	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
-		return kind, n, nil
-	}
-	return 0, 0, fmt.Errorf("kind %d with %d bytes: %w", kind, n, errRecord)
 }

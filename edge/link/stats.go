@@ -1,6 +1,7 @@
 package link
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,28 +16,28 @@ type counts struct {
 // Peer describes the links to and from another node.
 type Peer struct {
 	Session wire.LeaseID
-	// Links is the number of links in both directions, and Connected how many of them have a connection. Since is when the first of
-	// the others lost its connection.
+	// Links counts the links in both directions, and Connected those with a connection. Since is the start of the longest
+	// current disconnection.
 	Links, Connected int
 	Since            time.Time
-	// Flows is how many flows there are, both directions.
+	// Flows counts the flows in both directions.
 	Flows int
-	// Pending is how many bytes no connection has had yet, and Unacked how many the other end has not acknowledged.
+	// Pending is the number of unsent bytes, and Unacked the number of unacknowledged bytes.
 	Pending, Unacked int
-	// What went each way since the first link, in bytes of the connections (without TLS) and frames of flows.
+	// The traffic totals exclude TLS overhead.
 	BytesOut, BytesIn, FramesOut, FramesIn uint64
-	// Breaks is how many connections were lost, Resumed how many links the other end has taken up again.
+	// Breaks counts lost connections, and Resumed counts reconnects by the peer.
 	Breaks, Resumed uint64
 }
 
-func (c *counts) peer(session wire.LeaseID) *Peer {
+func (c *counts) peer(lease wire.LeaseID) *Peer {
 	return &Peer{
-		Session: session, BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), FramesOut: c.framesOut.Load(),
+		Session: lease, BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), FramesOut: c.framesOut.Load(),
 		FramesIn: c.framesIn.Load(), Breaks: c.breaks.Load(), Resumed: c.resumed.Load(),
 	}
 }
 
-// countsOf returns the counts of a node lease, made at the first call. The lock is held.
+// countsOf returns the counters of a peer, creating them if necessary. The caller holds the lock.
 func (l *Links) countsOf(peer wire.LeaseID) *counts {
 	c := l.counts[peer]
 	if c == nil {
@@ -46,12 +47,12 @@ func (l *Links) countsOf(peer wire.LeaseID) *counts {
 	return c
 }
 
-// Peers returns every node lease to or from which there has been a link and that was not ended, in no order.
+// Peers returns the statistics of all peers whose lease has not ended, in no particular order.
 func (l *Links) Peers() []Peer {
 	l.mu.Lock()
 	found := make(map[wire.LeaseID]*Peer, len(l.counts))
-	for session, c := range l.counts {
-		found[session] = c.peer(session)
+	for lease, c := range l.counts {
+		found[lease] = c.peer(lease)
 	}
 	l.mu.Unlock()
 	for _, s := range l.streams() {
@@ -66,7 +67,7 @@ func (l *Links) Peers() []Peer {
 	return out
 }
 
-// describe adds a stream to what is known of its peer.
+// describe adds the stream's statistics to p.
 func (s *stream) describe(p *Peer) {
 	p.Links++
 	p.Flows += s.link.size()
@@ -82,30 +83,28 @@ func (s *stream) describe(p *Peer) {
 	}
 }
 
-// Unreachable returns the node leases to which this end has opened links that have had no connection for at least d. Links that
-// the other node has opened do not count, because only that node can connect them.
+// Unreachable returns the peers that this node has failed to reach for at least d. It ignores accepted links, because only
+// the peer can reconnect them.
 func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 	var out []wire.LeaseID
-	seen := make(map[wire.LeaseID]bool)
 	for _, s := range l.streams() {
-		if connected, since := s.connected(); s.mine && !connected && l.now().Sub(since) >= d && !seen[s.peer] {
-			seen[s.peer] = true
+		if connected, since := s.connected(); s.outgoing && !connected && l.now().Sub(since) >= d && !slices.Contains(out, s.peer) {
 			out = append(out, s.peer)
 		}
 	}
 	return out
 }
 
-// Collect emits what the links did.
+// Collect emits the metrics of all links.
 func (l *Links) Collect(emit func(name string, value float64, labels ...string)) {
 	l.mu.Lock()
-	opened, taken, sum := len(l.opened), len(l.taken), l.gone
+	opened, accepted, sum := len(l.opened), len(l.accepted), l.endedTotals
 	l.mu.Unlock()
 	for _, p := range l.Peers() {
 		sum.add(&p)
 	}
 	emit("link_streams", float64(opened), "direction", "opened")
-	emit("link_streams", float64(taken), "direction", "taken")
+	emit("link_streams", float64(accepted), "direction", "taken")
 	emit("link_flows", float64(sum.Flows))
 	emit("link_unacknowledged_bytes", float64(sum.Unacked))
 	emit("link_bytes_total", float64(sum.BytesOut), "direction", "out")
@@ -122,7 +121,7 @@ func (l *Links) Collect(emit func(name string, value float64, labels ...string))
 	l.forwardTime.Collect("link_forward_seconds", emit)
 }
 
-// add adds what may be added up.
+// add adds the totals of other to p.
 func (p *Peer) add(other *Peer) {
 	p.Flows += other.Flows
 	p.Unacked += other.Unacked

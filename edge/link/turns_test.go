@@ -18,7 +18,7 @@ func (e *eager) Writable() {
 	if e.calls.Add(1) == 100 {
 		close(e.many)
 	}
-	if f := e.flow.Load(); f != nil && f.Pending() < spaceMark {
+	if f := e.flow.Load(); f != nil && f.Pending() < pauseMark {
 		e.inbox.Writable()
 	}
 }
@@ -32,17 +32,17 @@ func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
 	f := a.Flow(2, 5, 1, e)
 	e.flow.Store(f)
 	s := f.link.s
-	s.coming.Add(spaceMark) // as Send does first
-	if f.Pending() < spaceMark {
+	s.reserved.Add(pauseMark) // as Send does first
+	if f.Pending() < pauseMark {
 		t.Error("the flow does not wait")
 	}
-	s.poke()
+	s.wakeWriter()
 	select {
 	case <-e.many:
 		t.Error("the flow is told without end")
 	case <-time.After(50 * time.Millisecond):
 	}
-	s.coming.Add(-spaceMark)
+	s.reserved.Add(-pauseMark)
 	s.flush(false)
 	select {
 	case <-e.writable:

@@ -1,22 +1,23 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// wheelSlots is into how many parts the ping interval is divided; every session is examined once per interval.
+// wheelSlots is the number of sweep steps per ping interval.
 const wheelSlots = 16
 
-// wheel has all clients that have joined. One goroutine examines them in turn, so that none needs a timer.
+// wheel is a timing wheel of all joined clients. One goroutine checks them slot by slot, so clients need no timers.
 type wheel struct {
-	mu    sync.Mutex
-	slots [wheelSlots][]*client
-	next  int // where the next session goes
-	hand  int // which slot is examined next
-	count int
+	mu     sync.Mutex
+	slots  [wheelSlots][]*client
+	next   int // the slot for the next client
+	cursor int // the slot to check next
+	count  int
 }
 
 func (w *wheel) add(c *client) {
@@ -52,63 +53,59 @@ func (w *wheel) len() int {
 	return w.count
 }
 
-// all lists the sessions.
 func (w *wheel) all() []*client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	list := make([]*client, 0, w.count)
-	for _, slot := range w.slots {
-		list = append(list, slot...)
-	}
-	return list
+	return slices.Concat(w.slots[:]...)
 }
 
-// turn calls f for the sessions of the next slot.
-func (w *wheel) turn(f func(*client)) {
+// advance calls f for each client in the next slot.
+func (w *wheel) advance(f func(*client)) {
 	w.mu.Lock()
-	list := append([]*client(nil), w.slots[w.hand]...)
-	w.hand = (w.hand + 1) % wheelSlots
+	list := append([]*client(nil), w.slots[w.cursor]...)
+	w.cursor = (w.cursor + 1) % wheelSlots
 	w.mu.Unlock()
 	for _, c := range list {
 		f(c)
 	}
 }
 
-// examine is called once per ping interval. It pings a silent client and disconnects it after two pings without an answer. It
+// checkClient is called once per ping interval. It pings a silent client and disconnects it after two pings without an answer. It
 // also disconnects clients with an expired token and clients that read too slowly. A client whose reader is blocked does not count
 // as silent, because the node does not read it.
-func (s *Server) examine(c *client, now time.Time) {
-	defer c.recovered()
+func (s *Server) checkClient(c *client, now time.Time) {
+	defer c.closeOnPanic()
 	c.checkExpiry(now)
-	if c.midway.Swap(false) {
-		c.Alive() // the client's own heartbeats wait behind its message, so it gets no answers
+	if c.midMessage.Swap(false) {
+		c.Alive() // the client's own heartbeats are stuck behind its large message
 	}
 	if c.pc.Pending() > 0 {
 		c.Flush() // disconnects a client that reads too slowly, even if no new message comes
 	}
-	if !c.life.CompareAndSwap(lifeHeard, lifeSilent) && c.life.Load() == lifeSilent {
-		s.silent(c)
+	if !c.readState.CompareAndSwap(readerActive, readerSilent) && c.readState.Load() == readerSilent {
+		s.handleSilence(c)
 		return
 	}
-	c.missed = 0
+	c.missedPings = 0
 }
 
-// silent handles a client that has sent nothing for a whole interval.
-func (s *Server) silent(c *client) {
-	if c.grown.Load() && c.renew.CompareAndSwap(false, true) {
+// handleSilence handles a client that has sent nothing for a whole interval.
+func (s *Server) handleSilence(c *client) {
+	if c.stackGrown.Load() && c.wantRestart.CompareAndSwap(false, true) {
 		_ = c.pc.SetReadDeadline(time.Now())
 	}
-	if c.quiet {
+	if c.keepAliveOnly {
 		return
 	}
 	if c.pc.Pending() > 0 { // a ping would wait behind those bytes, and Stall and Patience apply to them
-		c.missed = 0
+		c.missedPings = 0
 		return
 	}
-	if c.missed++; c.missed > 2 {
-		c.end(wire.CodeGoingAway, "No answer to pings", whyIdle)
+	if c.missedPings++; c.missedPings > 2 {
+		c.end(wire.CodeGoingAway, "No answer to pings", labelIdle)
 		return
 	}
 	s.count.pings.Add(1)
-	c.ping()
+	c.queue(c.transport.appendPing)
+	c.Flush()
 }

@@ -45,8 +45,8 @@ func newWorld(t testing.TB) *world {
 func (w *world) node(self wire.LeaseID, change func(*Config)) *node {
 	w.t.Helper()
 	n := w.make(self, change, Deps{Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }})
-	n.begin = func(s *stream) bool {
-		if !s.mine {
+	n.startReader = func(s *stream) bool {
+		if !s.outgoing {
 			n.taken <- s
 		}
 		return true

@@ -36,7 +36,7 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 
 // A game that sends eight messages 128 times a second stays below the default limits.
 func TestFastGameIsNotPaced(t *testing.T) {
-	cfg, now, p := Default(), time.Unix(1_700_000_000, 0), pace{}
+	cfg, now, p := Default(), time.Unix(1_700_000_000, 0), throttle{}
 	for range 60 * 128 {
 		now = now.Add(time.Second / 128)
 		p.frames = 8

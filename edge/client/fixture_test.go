@@ -275,9 +275,9 @@ func (w *world) end() {
 	}
 	w.srv.mu.Lock()
 	defer w.srv.mu.Unlock()
-	if w.srv.open != 0 || w.srv.half.Len() != 0 || len(w.srv.handshakes) != 0 || w.srv.wheel.len() != 0 {
+	if w.srv.open != 0 || w.srv.halfOpen.Len() != 0 || len(w.srv.handshakes) != 0 || w.srv.wheel.len() != 0 {
 		w.t.Errorf("left behind: %d open, %d half-open, %d handshakes, %d sessions",
-			w.srv.open, w.srv.half.Len(), len(w.srv.handshakes), w.srv.wheel.len())
+			w.srv.open, w.srv.halfOpen.Len(), len(w.srv.handshakes), w.srv.wheel.len())
 	}
 	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 {
 		w.t.Errorf("limits left behind: %v %v", w.srv.perHost.Len(), w.srv.perApp.Len())

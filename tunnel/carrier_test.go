@@ -230,7 +230,7 @@ func TestCarriedEndThatIsOver(t *testing.T) {
 func TestCarriedRoomsTakeTurns(t *testing.T) {
 	down := newMemory()
 	near := NewNear(down, testConfig())
-	near.grant = 16 << 20
+	near.peerWindow = 16 << 20
 	big, small := near.Line(1, 1), near.Line(2, 1)
 	a, b := &Session{Channel: 1, Room: 1, Epoch: 1}, &Session{Channel: 2, Room: 2, Epoch: 1}
 	big.Open(a)
@@ -238,7 +238,7 @@ func TestCarriedRoomsTakeTurns(t *testing.T) {
 	big.Data(a, 1, make([]byte, 4<<20), false)
 	near.Flush()
 	small.Data(b, 1, []byte("small"), false)
-	near.control(&wire.Frame{Type: wire.Ack, Channel: 9, Seq: 1})
+	near.sendControl(&wire.Frame{Type: wire.Ack, Channel: 9, Seq: 1})
 	near.Flush()
 	if n := len(down.have); n > highWater+2*wire.MaxFrame {
 		t.Fatalf("%d bytes are in a carrier that does not move", n)

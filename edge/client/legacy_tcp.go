@@ -10,24 +10,24 @@ import (
 
 // legacyTCP is the transport of the legacy TCP protocol. It has no close codes, so the connection just ends.
 //
-// The SDK takes the first chunk that it reads for one message without a frame (hathora.FirstChunk). So nothing is written until
-// there is a first message or Config.FirstWait is over, then that alone, then nothing for Config.FirstPause, then frames.
+// Hathora's SDK treats the first chunk that it reads as one unframed message. The transport therefore waits up to
+// Config.FirstWait for a message and sends it alone. Framed messages follow after Config.FirstPause.
 type legacyTCP struct {
 	legacy
 	c *client
 
 	// Guarded by the client's Writer, between Acquire and Release.
-	phase firstPhase
-	later []byte // frames that wait for the end of the pause; pooled
-	timer func() bool
+	phase     firstPhase
+	delayed   []byte // frames that wait for the end of the pause; pooled
+	stopTimer func() bool
 }
 
 type firstPhase uint8
 
 const (
 	firstAwait firstPhase = iota // nothing has been written
-	firstPause                   // the first chunk is out
-	firstOver
+	firstPause                   // the first chunk was sent
+	firstDone
 )
 
 func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
@@ -35,7 +35,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 		return t.hello(b)
 	}
 	for {
-		body, n, err := hathora.SplitFrame(b[used:], int(t.c.max)+5)
+		body, n, err := hathora.SplitFrame(b[used:], int(t.c.maxMessage)+5)
 		if err != nil {
 			t.c.Close(wire.CodeTooBig, "")
 			return used, 0, false
@@ -45,19 +45,19 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 			return used, max(size, 4), true
 		}
 		used += n
-		t.c.pace.frames++
+		t.c.throttle.frames++
 		kind, payload, err := hathora.DecodeClientFrame(body)
 		if err != nil {
 			t.c.Close(wire.CodeProtocol, "")
 			return used, 0, false
 		}
-		if kind == hathora.ClientData && !t.c.down(payload) {
+		if kind == hathora.ClientData && !t.c.forward(payload) {
 			return used, 0, false
 		}
 	}
 }
 
-// hello reads the handshake, which names token, app and room.
+// hello parses the handshake, which holds the token, the app ID and the room ID.
 func (t *legacyTCP) hello(b []byte) (used, need int, ok bool) {
 	h, n, err := hathora.ParseTCPHandshake(b)
 	switch {
@@ -71,8 +71,8 @@ func (t *legacyTCP) hello(b []byte) (used, need int, ok bool) {
 		t.c.Close(wire.CodeBadToken, "")
 		return n, 0, false
 	}
-	who, ok := t.c.hs.identify(h.Token)
-	return n, 0, ok && t.c.hs.ask(who, h.State, "tcp")
+	claims, ok := t.c.hs.identify(h.Token)
+	return n, 0, ok && t.c.hs.requestRoom(claims, h.State, "tcp")
 }
 
 func (t *legacyTCP) appendJoined(b []byte) []byte {
@@ -80,71 +80,71 @@ func (t *legacyTCP) appendJoined(b []byte) []byte {
 	return b
 }
 
-// after calls f when the time of the phase is over, and sends what it appends.
+// after schedules f for the end of the current phase, and flushes its output.
 func (t *legacyTCP) after(f func(b []byte) []byte) {
 	wait := t.c.srv.cfg.FirstWait
 	if t.phase == firstPause {
 		wait = t.c.srv.cfg.FirstPause
 	}
-	t.timer = t.c.srv.d.Clock.AfterFunc(wait, func() {
-		defer t.c.recovered()
+	t.stopTimer = t.c.srv.deps.Clock.AfterFunc(wait, func() {
+		defer t.c.closeOnPanic()
 		t.c.queue(f)
 		t.c.Flush()
 	})
 }
 
-// open appends the first chunk if that has not been done: message itself or, in its place, a zero. sent says that the message is
-// part of it.
+// open appends the first chunk, unless it was already sent. sent reports whether the chunk is the message itself instead of
+// a placeholder.
 func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != firstAwait {
 		return b, false
 	}
 	t.phase = firstPause
-	if t.timer != nil {
-		t.timer()
+	if t.stopTimer != nil {
+		t.stopTimer()
 	}
 	t.after(t.finish)
 	chunk, sent := hathora.FirstChunk(message)
 	return append(pipe.Grow(b, len(chunk)), chunk...), sent
 }
 
-// finish ends the pause and appends what was kept.
+// finish ends the pause and appends the delayed frames.
 func (t *legacyTCP) finish(b []byte) []byte {
-	t.phase = firstOver
-	b = append(pipe.Grow(b, len(t.later)), t.later...)
-	t.forget()
+	t.phase = firstDone
+	b = append(pipe.Grow(b, len(t.delayed)), t.delayed...)
+	t.releaseDelayed()
 	return b
 }
 
-func (t *legacyTCP) forget() {
-	t.c.pc.Hold(-cap(t.later))
-	pipe.ReturnBuffer(t.later)
-	t.later = nil
+func (t *legacyTCP) releaseDelayed() {
+	t.c.pc.Hold(-cap(t.delayed))
+	pipe.ReturnBuffer(t.delayed)
+	t.delayed = nil
 }
 
 func (t *legacyTCP) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
-	if t.phase == firstOver {
+	if t.phase == firstDone {
 		b = binary.BigEndian.AppendUint32(pipe.Grow(b, 4), uint32(len(payload)))
 		return t.c.w.Append(b, payload, m)
 	}
 	b, sent := t.open(b, payload)
 	if !sent {
-		before := cap(t.later)
-		t.later = hathora.AppendServerFrame(pipe.Grow(t.later, 4+len(payload)), payload)
-		t.c.pc.Hold(cap(t.later) - before)
+		before := cap(t.delayed)
+		t.delayed = hathora.AppendServerFrame(pipe.Grow(t.delayed, 4+len(payload)), payload)
+		t.c.pc.Hold(cap(t.delayed) - before)
 	}
 	return b
 }
 
-func (t *legacyTCP) held() int                                          { return 0 }
+func (t *legacyTCP) partialSize() int                                   { return 0 }
 func (t *legacyTCP) appendPing(b []byte) []byte                         { return b }
 func (t *legacyTCP) appendClose(b []byte, _ wire.Code, _ string) []byte { return b }
 
 func (t *legacyTCP) release() {
 	b := t.c.w.Acquire()
-	if t.timer != nil {
-		t.timer()
+	if t.stopTimer != nil {
+		t.stopTimer()
 	}
-	t.forget()
+	t.releaseDelayed()
 	t.c.w.Release(b)
 }

@@ -1,0 +1,424 @@
+package client
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+	"unicode/utf8"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the path of a message from the socket to the Session, in call order.
+
+// readLoop reads and handles input until the session ends. It waits at a shallow call depth, so an idle client needs only a
+// 2 KiB stack.
+func (c *client) readLoop() {
+	defer c.exitReader()
+	for {
+		need, ok := c.consume()
+		if !ok {
+			return
+		}
+		c.readState.Store(readerActive)
+		if _, err := c.rd.Fill(need); err != nil {
+			c.prepareRestart(err)
+			return
+		}
+		c.readState.Store(readerBusy)
+	}
+}
+
+// consume handles all complete messages in the buffer and returns the number of bytes needed to continue. If ok is false,
+// the caller must stop reading.
+func (c *client) consume() (need int, ok bool) {
+	if c.closed.Load() != 0 {
+		return 0, false
+	}
+	used, need, ok := c.transport.read(c.rd.Buffered())
+	c.rd.Discard(used)
+	c.chargePartial()
+	c.flushAfterRead()
+	if c.throttled && used > 0 {
+		if wait := c.throttle.check(&c.srv.cfg, c.srv.deps.Clock.Now(), used); wait > 0 {
+			c.pause(wait)
+		}
+	}
+	return need, ok && c.closed.Load() == 0
+}
+
+func (n *native) read(b []byte) (used, need int, ok bool) {
+	if n.ws == nil {
+		return n.readFrames(b)
+	}
+	if early := n.early; early != nil {
+		if n.early = nil; !n.handleMessage(false, early) {
+			return 0, 0, false
+		}
+	}
+	return n.ws.readMessages(b, maxNativeMessage, n.handleMessage)
+}
+
+// readMessages passes each complete message in b to handle. Its results match those of transport.read.
+func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, payload []byte) bool) (used, need int, ok bool) {
+	for {
+		in, n, more, code := s.decoder.next(b[used:], limit)
+		switch {
+		case code != 0:
+			s.c.Close(code, "")
+			return used, 0, false
+		case n == 0:
+			return used, more, true
+		}
+		used += n
+		switch in.op {
+		case opIncomplete, ws.OpPong:
+		case ws.OpPing:
+			s.c.throttle.frames++
+			s.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, in.payload) })
+			s.c.replied = true
+		case ws.OpClose:
+			s.handleClose(in.payload)
+			return used, 0, false
+		default:
+			if !handle(in.op == ws.OpText, in.payload) {
+				return used, 0, false
+			}
+		}
+	}
+}
+
+// next unmasks the first frame of b in place and returns its size n. If n is 0, b must grow to need bytes. A nonzero code
+// means that the frame is invalid or the message exceeds limit.
+func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code wire.Code) {
+	f.releaseIfDone()
+	if len(b) < 2 {
+		return in, 0, 2, 0
+	}
+	op, fin := ws.OpCode(b[0]&0x0f), b[0]&0x80 != 0
+	size, headSize := int(b[1]&0x7f), 6
+	if b[0]&0x70 != 0 || b[1]&0x80 == 0 || !f.opAllowed(op, fin, size) {
+		return in, 0, 0, wire.CodeProtocol
+	}
+	switch size {
+	case 126:
+		headSize = 8
+	case 127:
+		headSize = 14
+	}
+	if len(b) < headSize {
+		return in, 0, headSize, 0
+	}
+	switch size {
+	case 126:
+		size = int(binary.BigEndian.Uint16(b[2:]))
+	case 127:
+		long := binary.BigEndian.Uint64(b[2:])
+		if long > uint64(limit) {
+			return in, 0, 0, wire.CodeTooBig
+		}
+		size = int(long)
+	}
+	if !op.IsControl() && (len(f.part)+size > limit || f.count == maxFragments) {
+		return in, 0, 0, wire.CodeTooBig
+	}
+	n = headSize + size
+	if len(b) < n {
+		return in, 0, n, 0
+	}
+	payload := b[headSize:n:n]
+	ws.Cipher(payload, [4]byte(b[headSize-4:headSize]), 0)
+	in, code = f.assemble(op, fin, payload)
+	return in, n, 0, code
+}
+
+// opAllowed reports whether a frame with this opcode is valid in the decoder's current state.
+func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
+	switch op {
+	case ws.OpText, ws.OpBinary:
+		return f.count == 0
+	case ws.OpContinuation:
+		return f.count > 0
+	case ws.OpPing, ws.OpPong, ws.OpClose:
+		return fin && size <= maxControl
+	}
+	return false
+}
+
+// assemble adds an unmasked payload to the current message.
+func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage, wire.Code) {
+	switch {
+	case op.IsControl():
+		return wsMessage{op, payload}, 0
+	case !fin || op == ws.OpContinuation:
+		if f.count == 0 {
+			f.op = op
+			f.part = pipe.TakeBuffer(len(payload))
+		}
+		f.count++
+		f.part = append(pipe.Grow(f.part, len(payload)), payload...)
+		if !fin {
+			return wsMessage{op: opIncomplete}, 0
+		}
+		f.count, op, payload = 0, f.op, f.part
+	}
+	if op == ws.OpText && !utf8.Valid(payload) {
+		return wsMessage{}, wire.CodeBadData
+	}
+	return wsMessage{op, payload}, 0
+}
+
+// releaseIfDone recycles the reassembly buffer after its message was handled.
+func (f *wsDecoder) releaseIfDone() {
+	if f.count == 0 && f.part != nil {
+		f.release()
+	}
+}
+
+// handleMessage handles a WebSocket message.
+func (n *native) handleMessage(text bool, payload []byte) bool {
+	if text {
+		n.c.Close(wire.CodeUnsupported, "Native frames are binary")
+		return false
+	}
+	joins := n.c.hs != nil
+	used, _, ok := n.readFrames(payload)
+	rest := payload[used:]
+	switch {
+	case ok && len(rest) > 0:
+		n.c.Close(wire.CodeProtocol, "Truncated frame")
+		return false
+	case joins && len(rest) > 0:
+		n.early = append(n.early, rest...)
+	}
+	return ok
+}
+
+// readFrames handles the complete frames in b.
+func (n *native) readFrames(b []byte) (used, need int, ok bool) {
+	if n.c.hs != nil {
+		return n.connect(b)
+	}
+	var f wire.Frame
+	for {
+		size, err := f.DecodeFirst(b[used:])
+		if err == nil && size == 0 {
+			need = 4
+			if rest := b[used:]; len(rest) >= 4 {
+				need += int(binary.BigEndian.Uint32(rest))
+			}
+			return used, need, true
+		}
+		if err != nil {
+			n.c.Close(wire.CodeProtocol, err.Error())
+			return used, 0, false
+		}
+		used += size
+		if !n.handleFrame(&f) {
+			return used, 0, false
+		}
+	}
+}
+
+// handleFrame handles one frame. It returns false if the session has ended.
+func (n *native) handleFrame(f *wire.Frame) bool {
+	c := n.c
+	c.throttle.frames++
+	if f.Channel != 0 {
+		c.Close(wire.CodeProtocol, "Channel must be 0")
+		return false
+	}
+	switch f.Type {
+	case wire.Data:
+		return n.handleData(f)
+	case wire.Heartbeat:
+		n.reply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+	case wire.HeartbeatAck, wire.Ack, wire.Repeat, wire.GoAway:
+		// Any input counts as activity, and the node keeps no messages to resend.
+	case wire.Token:
+		return c.refreshToken(f.Payload)
+	case wire.Close:
+		c.end(wire.CodeNormal, "", labelClient)
+		return false
+	default:
+		c.Close(wire.CodeProtocol, "Unexpected frame type "+f.Type.String())
+		return false
+	}
+	return true
+}
+
+// handleData forwards reliable messages strictly in sequence. It forwards an unreliable message if it is the newest so far.
+func (n *native) handleData(f *wire.Frame) bool {
+	if f.Flags&wire.Unreliable != 0 {
+		if len(f.Payload) > int(n.c.maxMessage) {
+			n.c.Close(wire.CodeTooBig, "")
+			return false
+		}
+		if n.newest(f.Seq) {
+			n.c.session.Datagram(f.Payload)
+		}
+		return true
+	}
+	if next := n.repeatFrom.Swap(0); next != 0 {
+		n.expect, n.size, n.repeatSent = next, 0, true
+		n.releasePart()
+	}
+	switch {
+	case f.Seq < n.expect:
+		n.reply(wire.Frame{Type: wire.Ack, Seq: n.acked.Load()})
+		return true
+	case f.Seq > n.expect:
+		if !n.repeatSent { // one Repeat covers all frames that are still in flight
+			n.repeatSent = true
+			n.reply(wire.Frame{Type: wire.Repeat, Seq: n.expect})
+		}
+		return true
+	}
+	n.repeatSent = false
+	payload, code := n.assemble(f, int(n.c.maxMessage))
+	if code != 0 {
+		n.c.Close(code, "")
+		return false
+	}
+	if f.Flags&(wire.More|wire.Cont) != 0 {
+		n.c.midMessage.Store(payload == nil)
+	}
+	if payload == nil {
+		return true
+	}
+	n.expect++
+	ok := n.c.forward(payload)
+	n.releasePart()
+	return ok
+}
+
+// assemble returns the message that f completes, or nil. It checks the size against max before allocating.
+func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
+	first, last := f.Flags&wire.Cont == 0, f.Flags&wire.More == 0
+	if first != (n.size == 0) {
+		return nil, wire.CodeProtocol
+	}
+	if first {
+		if int(f.Size) > max || len(f.Payload) > max {
+			return nil, wire.CodeTooBig
+		}
+		if last {
+			return f.Payload, 0
+		}
+		n.size = f.Size
+		n.part = pipe.TakeBuffer(len(f.Payload))
+	}
+	whole := len(n.part) + len(f.Payload)
+	if whole > int(n.size) || last != (whole == int(n.size)) || len(f.Payload) == 0 {
+		return nil, wire.CodeProtocol
+	}
+	n.part = append(pipe.Grow(n.part, len(f.Payload)), f.Payload...)
+	if !last {
+		return nil, 0
+	}
+	n.size = 0
+	return n.part, 0
+}
+
+// releasePart recycles the reassembly buffer.
+func (n *native) releasePart() {
+	pipe.ReturnBuffer(n.part)
+	n.part = nil
+}
+
+func (n *native) partialSize() int {
+	if n.ws != nil {
+		return cap(n.part) + cap(n.ws.decoder.part)
+	}
+	return cap(n.part)
+}
+
+// forward passes one message to the session. It returns false if the session has ended.
+func (c *client) forward(payload []byte) bool {
+	c.forwarded = true
+	if !c.stackGrown.Load() {
+		c.stackGrown.Store(true)
+	}
+	if err := c.session.Down(payload); err != nil {
+		c.Close(wire.CodeGoingAway, "")
+		return false
+	}
+	return true
+}
+
+// flushAfterRead flushes the messages and replies that the last read produced.
+func (c *client) flushAfterRead() {
+	if c.forwarded {
+		c.forwarded = false
+		c.session.Drained()
+	}
+	if c.replied {
+		c.replied = false
+		c.Flush()
+	}
+}
+
+// chargePartial charges an unfinished message to the memory budget.
+func (c *client) chargePartial() {
+	n := int32(c.transport.partialSize())
+	if n <= sessionBuffer {
+		n = 0
+	}
+	if n != c.charged {
+		c.pc.Hold(int(n - c.charged))
+		c.charged = n
+	}
+}
+
+// throttle limits a client's input with one token bucket for messages and one for bytes. Each bucket holds one second of
+// tokens. To keep idle clients small, it stores only the time at which it is empty.
+type throttle struct {
+	frames         int   // messages read since the last check
+	messages, size int64 // when the buckets are empty, in nanoseconds of Unix time
+}
+
+// check consumes tokens for the latest input and returns how long the reader must pause.
+func (p *throttle) check(cfg *Config, now time.Time, bytes int) time.Duration {
+	wait := max(
+		takeTokens(&p.messages, now.UnixNano(), p.frames, cfg.MessagesPerSecond),
+		takeTokens(&p.size, now.UnixNano(), bytes, cfg.BytesPerSecond),
+	)
+	p.frames = 0
+	return wait
+}
+
+func takeTokens(empty *int64, now int64, n, perSecond int) time.Duration {
+	if perSecond == 0 {
+		return 0
+	}
+	*empty = max(*empty, now-int64(time.Second)) + int64(float64(n)/float64(perSecond)*float64(time.Second))
+	return time.Duration(*empty - now)
+}
+
+// allow reports whether tokens are available for one datagram, and consumes them.
+func (p *throttle) allow(cfg *Config, now time.Time, bytes int) bool {
+	if max(p.messages, p.size) > now.UnixNano() {
+		return false
+	}
+	p.frames = 1
+	p.check(cfg, now, bytes)
+	return true
+}
+
+// pause suspends reading from a client that exceeds its rate. TCP flow control then slows the client down.
+func (c *client) pause(wait time.Duration) {
+	c.srv.count.paced.Add(1)
+	for ; wait > 0 && c.closed.Load() == 0; wait -= time.Second {
+		c.srv.sleep(context.Background(), min(wait, time.Second))
+		c.Alive()
+	}
+}
+
+type systemClock struct{}
+
+func (systemClock) Now() time.Time { return time.Now() }
+
+func (systemClock) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }

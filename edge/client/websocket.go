@@ -1,0 +1,133 @@
+package client
+
+import (
+	"encoding/binary"
+	"unicode/utf8"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	maxFragments = 1024 // frames per WebSocket message
+	maxControl   = 125  // payload bytes per control frame
+	maxWSHeader  = 10   // header bytes of an outgoing frame
+)
+
+// wsDecoder validates incoming WebSocket frames and reassembles messages. The zero value is ready to use.
+type wsDecoder struct {
+	op    ws.OpCode // opcode of the message under reassembly
+	count uint16    // number of fragments received, or 0
+	part  []byte    // pooled reassembly buffer
+}
+
+// wsMessage is a complete message or a control frame. Its payload is valid until the decoder's next call.
+type wsMessage struct {
+	op      ws.OpCode
+	payload []byte
+}
+
+// opIncomplete marks a fragment that does not complete its message.
+const opIncomplete = ws.OpContinuation
+
+func (f *wsDecoder) release() {
+	pipe.ReturnBuffer(f.part)
+	f.part, f.count = nil, 0
+}
+
+// parseClose returns the code for replying to a close frame. That is the client's code, 1000 for an empty frame, or an error
+// code for a malformed frame.
+func parseClose(payload []byte) wire.Code {
+	switch {
+	case len(payload) == 0:
+		return wire.CodeNormal
+	case len(payload) == 1:
+		return wire.CodeProtocol
+	}
+	code := wire.Code(binary.BigEndian.Uint16(payload))
+	switch {
+	case !code.Sendable():
+		return wire.CodeProtocol
+	case !utf8.Valid(payload[2:]):
+		return wire.CodeBadData
+	}
+	return code
+}
+
+// appendFrameHead appends the header of an unfragmented, unmasked frame.
+func appendFrameHead(dst []byte, op ws.OpCode, size int) []byte {
+	dst = append(dst, 0x80|byte(op))
+	switch {
+	case size < 126:
+		return append(dst, byte(size))
+	case size < 1<<16:
+		return binary.BigEndian.AppendUint16(append(dst, 126), uint16(size))
+	}
+	return binary.BigEndian.AppendUint64(append(dst, 127), uint64(size))
+}
+
+// appendMessage appends a complete WebSocket frame.
+func appendMessage[P ~string | ~[]byte](dst []byte, op ws.OpCode, payload P) []byte {
+	dst = pipe.Grow(dst, maxWSHeader+len(payload))
+	return append(appendFrameHead(dst, op, len(payload)), payload...)
+}
+
+// appendClose appends a close frame, truncating the reason if necessary.
+func appendClose(dst []byte, code wire.Code, reason string) []byte {
+	reason = wire.ClipReason(reason)
+	dst = pipe.Grow(dst, maxWSHeader+2+len(reason))
+	dst = appendFrameHead(dst, ws.OpClose, 2+len(reason))
+	dst = binary.BigEndian.AppendUint16(dst, uint16(code))
+	return append(dst, reason...)
+}
+
+// webSocket reads WebSocket messages and replies to control frames.
+type webSocket struct {
+	c       *client
+	decoder wsDecoder
+}
+
+// handleClose replies to a client's close frame.
+func (s *webSocket) handleClose(payload []byte) {
+	code := parseClose(payload)
+	if len(payload) > 0 && (code == wire.CodeProtocol || code == wire.CodeBadData) {
+		s.c.Close(code, "")
+		return
+	}
+	s.c.end(code, "", labelClient)
+}
+
+// legacyWS is the transport of Hathora revisions A to E. Each WebSocket message carries one application message.
+type legacyWS struct {
+	legacy
+	webSocket
+	ack []byte // the frame that confirms the join, if any
+}
+
+func (t *legacyWS) read(b []byte) (used, need int, ok bool) {
+	return t.readMessages(b, int(t.c.maxMessage), t.handleMessage)
+}
+
+func (t *legacyWS) handleMessage(text bool, payload []byte) bool {
+	t.c.throttle.frames++
+	if hs := t.c.hs; hs != nil {
+		return hs.first(text, payload)
+	}
+	return t.c.forward(payload)
+}
+
+func (t *legacyWS) partialSize() int             { return cap(t.decoder.part) }
+func (t *legacyWS) release()                     { t.decoder.release() }
+func (t *legacyWS) appendJoined(b []byte) []byte { return append(b, t.ack...) }
+func (t *legacyWS) appendPing(b []byte) []byte   { return appendFrameHead(b, ws.OpPing, 0) }
+
+func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
+	b = appendFrameHead(pipe.Grow(b, maxWSHeader), ws.OpBinary, len(payload))
+	return t.c.w.Append(b, payload, m)
+}
+
+func (t *legacyWS) appendClose(b []byte, code wire.Code, reason string) []byte {
+	return appendClose(b, code, reason)
+}

@@ -1,0 +1,172 @@
+package client
+
+import (
+	"encoding/binary"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the path of a message from Out to the socket, followed by the control frames.
+
+// minSharedSize is the size at which even a message for one client becomes a pipe.Shared. This avoids further copies and
+// extends the client's deadline.
+const minSharedSize = 64<<10 + 1
+
+// unreliableMark is how many bytes may wait for a client before unreliable messages to it are dropped.
+const unreliableMark = 64 << 10
+
+func (c *client) Deliver(payload []byte, unreliable bool) {
+	if len(payload) < minSharedSize {
+		c.deliver(payload, nil, unreliable)
+		return
+	}
+	m := c.srv.deps.Memory.Share(c.app.Hash(), payload)
+	c.deliver(m.Bytes(), m, unreliable)
+	m.Release()
+}
+
+func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.Bytes(), m, unreliable) }
+
+// deliver queues one message. If m is not nil, payload belongs to m and is not copied.
+func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
+	b := c.w.Acquire()
+	switch {
+	case c.closed.Load() != 0:
+	case unreliable && c.transport.sendDatagram(payload):
+	case unreliable && len(b)+c.pc.Pending() > unreliableMark:
+		c.srv.count.unreliable.Add(1)
+	default:
+		b = c.transport.appendMessage(b, payload, m, unreliable)
+	}
+	c.w.Release(b)
+}
+
+// appendMessage appends one message as one or more Data frames.
+func (n *native) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte {
+	f := n.nextDataFrame(unreliable)
+	if len(payload) > wire.MaxFragment {
+		f.Flags, f.Size = wire.More, uint32(len(payload))
+	}
+	for {
+		part := payload[:min(len(payload), wire.MaxFragment)]
+		if payload = payload[len(part):]; len(payload) == 0 {
+			f.Flags &^= wire.More
+		}
+		if m == nil {
+			f.Payload = part
+			b = n.append(b, &f)
+		} else {
+			b = n.c.w.Append(n.appendHead(b, &f, len(part)), part, m)
+		}
+		if len(payload) == 0 {
+			return b
+		}
+		f.Flags |= wire.Cont
+	}
+}
+
+// nextDataFrame returns an empty Data frame with the next sequence number.
+func (n *native) nextDataFrame(unreliable bool) wire.Frame {
+	if unreliable {
+		n.sentUnreliable++
+		return wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: n.sentUnreliable}
+	}
+	n.sent++
+	return wire.Frame{Type: wire.Data, Seq: n.sent}
+}
+
+// append appends one frame, wrapped in a WebSocket message if necessary. The server's hello precedes the first frame.
+func (n *native) append(b []byte, f *wire.Frame) []byte { return n.appendHead(b, f, 0) }
+
+// appendHead is like append, but declares more bytes of payload that the caller appends afterwards.
+func (n *native) appendHead(b []byte, f *wire.Frame, more int) []byte {
+	b = pipe.Grow(b, 128+len(f.Payload))
+	start := len(b)
+	if n.ws != nil {
+		b = append(b, 0, 0, 0, 0)
+	}
+	if !n.helloSent {
+		n.helloSent = true
+		b = wire.AppendHello(b, n.hello)
+	}
+	at := len(b)
+	b = wire.AppendFrame(b, f)
+	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4+more))
+	if n.ws == nil {
+		return b
+	}
+	// The WebSocket header has two or four bytes, depending on the final size.
+	size := len(b) - start - 4 + more
+	b[start] = 0x80 | byte(ws.OpBinary)
+	if size < 126 {
+		b[start+1] = byte(size)
+		copy(b[start+2:], b[start+4:])
+		return b[:len(b)-2]
+	}
+	b[start+1] = 126
+	binary.BigEndian.PutUint16(b[start+2:], uint16(size))
+	return b
+}
+
+// Flush writes the batch. It ignores errors, because the reader also detects a failed connection.
+func (c *client) Flush() { _ = c.w.Flush() }
+
+func (c *client) Queued() int { return c.w.Queued() }
+
+func (c *client) Registered() { c.queue(c.transport.appendJoined) }
+
+func (c *client) Acked(seq uint64) { c.control(wire.Frame{Type: wire.Ack, Seq: seq}) }
+
+func (c *client) Lost(from, to uint64) {
+	c.control(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
+}
+
+func (c *client) Gap() { c.control(wire.Frame{Type: wire.Gap}) }
+
+func (c *client) Repeat(next uint64) { c.control(wire.Frame{Type: wire.Repeat, Seq: next}) }
+
+func (c *client) Repeats() bool { return c.transport.repeats() }
+
+func (n *native) repeats() bool { return n.repeatFrom.Load() != 0 }
+
+func (c *client) Alive() {
+	c.control(wire.Frame{Type: wire.Heartbeat})
+	c.Flush()
+}
+
+// control queues a control frame. Legacy transports discard it.
+func (c *client) control(f wire.Frame) {
+	c.queue(func(b []byte) []byte { return c.transport.appendControl(b, f) })
+}
+
+// queue calls add to append to the client's batch, unless the client is closed. add must not block.
+func (c *client) queue(add func(b []byte) []byte) {
+	b := c.w.Acquire()
+	if c.closed.Load() == 0 {
+		b = add(b)
+	}
+	c.w.Release(b)
+}
+
+func (n *native) appendControl(b []byte, f wire.Frame) []byte {
+	switch f.Type {
+	case wire.Ack:
+		n.acked.Store(f.Seq)
+	case wire.Lost:
+		n.acked.Store(f.Seq - 1)
+	case wire.Repeat:
+		n.repeatFrom.Store(f.Seq)
+	case wire.Gap: // messages before the next one may be lost
+		f.Seq, f.Index = n.sent+1, n.sent+1
+	}
+	return n.append(b, &f)
+}
+
+// reply queues a frame that the reader flushes after the current read.
+func (n *native) reply(f wire.Frame) {
+	n.c.queue(func(b []byte) []byte { return n.append(b, &f) })
+	n.c.replied = true
+}

@@ -1,0 +1,189 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// dialLoop keeps an outgoing stream connected, with exponential backoff. A connection that delivers no record counts as a
+// failed attempt.
+func (s *stream) dialLoop(ctx context.Context) {
+	backoff := s.links.cfg.Redial
+	for {
+		if c := s.current(); c != nil {
+			select {
+			case <-c.dead:
+			case <-s.done:
+				return
+			case <-ctx.Done():
+				return
+			}
+			if c.gotRecord.Load() {
+				backoff = s.links.cfg.Redial
+				continue
+			}
+		} else if err := s.connect(ctx); err == nil {
+			continue
+		} else if errors.Is(err, ErrLost) || errors.Is(err, ErrElsewhere) {
+			s.fail(err)
+			return
+		} else {
+			s.links.dialFailed.Add(1)
+		}
+		select {
+		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
+		case <-s.done:
+		case <-ctx.Done():
+		}
+		backoff = min(2*backoff, s.links.cfg.RedialMost)
+		if ctx.Err() != nil || s.ended() != nil {
+			return
+		}
+	}
+}
+
+// connect dials the peer and performs the handshake.
+func (s *stream) connect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.Handshake)
+	defer cancel()
+	if err := s.detach(ctx); err != nil { // Read may still be using the previous connection
+		return err
+	}
+	nc, err := s.links.deps.Dial(ctx, s.peer)
+	if err != nil {
+		return err
+	}
+	if err := s.handshake(nc); err != nil {
+		nc.Close()
+		return err
+	}
+	return nil
+}
+
+// handshake sends the hello, and attaches the connection if the peer accepts it.
+func (s *stream) handshake(nc net.Conn) error {
+	if err := nc.SetDeadline(time.Now().Add(s.links.cfg.Handshake)); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	ever := s.everConnected
+	s.mu.Unlock()
+	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.self, to: s.peer, received: s.received.Load()}
+	if _, err := nc.Write(h.bytes()); err != nil {
+		return err
+	}
+	status, peerReceived, err := readAnswer(nc)
+	switch {
+	case err != nil:
+		return err
+	case status == statusUnknown:
+		return ErrLost
+	case status == statusWrongLease:
+		return ErrElsewhere
+	case status != statusOK:
+		return errProtocol
+	}
+	if err := nc.SetDeadline(time.Time{}); err != nil {
+		return err
+	}
+	return s.attach(nc, peerReceived)
+}
+
+// Serve attaches an incoming connection to its link, or closes it and returns an error. The caller must have verified that
+// the peer holds the given lease.
+func (l *Links) Serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error {
+	err := l.serve(ctx, nc, from)
+	if err != nil {
+		l.refused.Add(1)
+		nc.Close()
+		return fmt.Errorf("accept link from node lease %d: %w", uint64(from), err)
+	}
+	return nil
+}
+
+func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error {
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.Handshake)
+	defer cancel()
+	if err := nc.SetDeadline(time.Now().Add(l.cfg.Handshake)); err != nil {
+		return err
+	}
+	h, err := readHello(nc)
+	switch {
+	case err != nil:
+		return err
+	case h.from != from:
+		return fmt.Errorf("hello has the wrong node lease %d", uint64(h.from))
+	case int(h.link) >= l.cfg.Links:
+		return fmt.Errorf("link number %d is out of range for %d links", h.link, l.cfg.Links)
+	case h.to != l.self:
+		_, err := nc.Write(answer(statusWrongLease, 0))
+		return errors.Join(ErrElsewhere, err)
+	}
+	s, fresh := l.streamOf(&h)
+	if s == nil {
+		_, err := nc.Write(answer(statusUnknown, 0))
+		return errors.Join(ErrLost, err)
+	}
+	if err := s.accept(ctx, nc, &h); err != nil {
+		return err
+	}
+	if !fresh {
+		s.counts.resumed.Add(1)
+	}
+	return nil
+}
+
+// streamOf returns the stream for a hello. A new stream replaces the link's previous one. Its reader starts immediately,
+// because the first connection may break before it is attached.
+func (l *Links) streamOf(h *hello) (s *stream, fresh bool) {
+	key := streamKey{h.from, int(h.link)}
+	l.mu.Lock()
+	old := l.accepted[key]
+	if old != nil && old.id == h.id {
+		l.mu.Unlock()
+		return old, false
+	}
+	if !h.fresh {
+		l.mu.Unlock()
+		return nil, false
+	}
+	s = l.newStream(h.id, int(h.link), h.from)
+	l.accepted[key] = s
+	l.mu.Unlock()
+	if old != nil {
+		old.fail(io.EOF)
+	}
+	if !l.spawn(s.writeLoop) || !l.startReader(s) {
+		s.fail(net.ErrClosed)
+		return nil, false
+	}
+	return s, true
+}
+
+// accept replies to a hello and attaches the connection. It first detaches the previous connection, so that the byte count
+// in the reply is final.
+func (s *stream) accept(ctx context.Context, nc net.Conn, h *hello) error {
+	select {
+	case s.attachSem <- struct{}{}:
+		defer func() { <-s.attachSem }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := s.detach(ctx); err != nil {
+		return err
+	}
+	if _, err := nc.Write(answer(statusOK, s.received.Load())); err != nil {
+		return err
+	}
+	if err := nc.SetDeadline(time.Time{}); err != nil {
+		return err
+	}
+	return s.attach(nc, h.received)
+}

@@ -1,0 +1,321 @@
+package link
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the receiving side of a link: from records to items, and from items to the receivers of flows.
+
+// readLoop dispatches items to flows until the stream ends, and then ends the flows.
+func (l *link) readLoop(context.Context) {
+	buf, n := make([]byte, linkBuf), 0
+	for {
+		got, err := l.s.Read(buf[n:])
+		if err != nil {
+			l.end(err)
+			return
+		}
+		n += got
+		used, err := l.handleItems(buf[:n])
+		if err != nil {
+			l.s.links.faults.Add(1)
+			l.s.links.log.Warn("closing link after malformed data", "peer", uint64(l.s.peer), "link", l.s.number, "err", err)
+			l.s.fail(err)
+			l.end(err)
+			return
+		}
+		n = copy(buf, buf[used:n])
+	}
+}
+
+// Read reads from the current connection of the stream, and waits if there is none.
+func (s *stream) Read(p []byte) (int, error) {
+	for {
+		c, err := s.beginRead()
+		if err != nil {
+			return 0, err
+		}
+		n, err := s.readFrom(c, p)
+		if n > 0 {
+			s.recordReceived(n) // before endRead, so that detach sees the final count
+		}
+		s.endRead(c)
+		switch {
+		case n > 0:
+			return n, nil
+		case err == nil:
+		case errors.Is(err, errEnd):
+			s.fail(io.EOF)
+			return 0, io.EOF
+		default:
+			s.drop(c, err)
+		}
+	}
+}
+
+// beginRead waits for a connection and records that Read uses it.
+func (s *stream) beginRead() (*connection, error) {
+	for {
+		s.mu.Lock()
+		c, changed, err := s.conn, s.changed, s.err
+		if err == nil && c != nil {
+			s.reading = c
+		}
+		s.mu.Unlock()
+		switch {
+		case err != nil:
+			return nil, err
+		case c != nil:
+			return c, nil
+		}
+		s.link.flushReceivers()
+		select {
+		case <-changed:
+		case <-s.done:
+		}
+	}
+}
+
+func (s *stream) endRead(c *connection) {
+	s.mu.Lock()
+	if s.reading == c {
+		s.reading = nil
+	}
+	idle := s.readDone
+	s.readDone = nil
+	s.mu.Unlock()
+	if idle != nil {
+		close(idle)
+	}
+}
+
+// readFrom handles control records until it finds data, and copies that data to p.
+func (s *stream) readFrom(c *connection, p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	for c.left == 0 {
+		head, err := s.fill(c, recordHead)
+		if err != nil {
+			return 0, err
+		}
+		kind, n, err := recordLength(head)
+		if err != nil {
+			s.links.refused.Add(1)
+			return 0, err
+		}
+		c.r.Discard(recordHead)
+		c.gotRecord.Store(true)
+		s.counts.bytesIn.Add(recordHead)
+		switch kind {
+		case kindData:
+			c.left = n
+		case kindAck:
+			b, err := s.fill(c, 8)
+			if err != nil {
+				return 0, err
+			}
+			if err := s.handleAck(binary.BigEndian.Uint64(b)); err != nil {
+				s.links.refused.Add(1)
+				return 0, err
+			}
+			c.r.Discard(8)
+			s.counts.bytesIn.Add(8)
+		case kindPing:
+			if s.received.Load() != s.ackSent.Load() {
+				s.wakeWriter() // sends an acknowledgement at once
+			}
+		case kindEnd:
+			return 0, errEnd
+		}
+	}
+	b, err := s.fill(c, 1)
+	if err != nil {
+		return 0, err
+	}
+	n := copy(p[:min(len(p), c.left)], b)
+	c.r.Discard(n)
+	c.left -= n
+	s.counts.bytesIn.Add(uint64(n))
+	return n, nil
+}
+
+// recordLength validates a record header and returns its kind and payload length.
+func recordLength(b []byte) (kind byte, n int, err error) {
+	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
+	switch {
+	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
+		return kind, n, nil
+	}
+	return 0, 0, fmt.Errorf("record of kind %d with %d bytes: %w", kind, n, errProtocol)
+}
+
+// fill returns the unread bytes of a connection, at least n of them. Before it waits for input, it lets the flows flush.
+func (s *stream) fill(c *connection, n int) ([]byte, error) {
+	if b := c.r.Buffered(); len(b) >= n {
+		return b, nil
+	}
+	s.link.flushReceivers()
+	s.extendDeadline(c)
+	return c.r.Fill(n)
+}
+
+// extendDeadline extends the read deadline. It skips the update if the last one is recent.
+func (s *stream) extendDeadline(c *connection) {
+	if now := time.Now(); now.Sub(c.deadlineSet) >= min(time.Second, s.links.cfg.Beat) {
+		c.deadlineSet = now
+		_ = c.nc.SetReadDeadline(now.Add(s.links.cfg.Silence))
+	}
+}
+
+// recordReceived counts n received bytes and schedules their acknowledgement.
+func (s *stream) recordReceived(n int) {
+	received := s.received.Add(uint64(n))
+	unacked := received - s.ackSent.Load()
+	switch {
+	case unacked >= uint64(s.links.cfg.AckBytes):
+		s.wakeWriter()
+	case unacked == uint64(n): // the first bytes since the last acknowledgement
+		s.ackTimer.Reset(s.links.cfg.AckDelay)
+	}
+}
+
+// handleAck frees acknowledged bytes and wakes paused flows.
+func (s *stream) handleAck(to uint64) error {
+	s.mu.Lock()
+	if to < s.out.acked || to > s.sent {
+		s.mu.Unlock()
+		return fmt.Errorf("acknowledged position %d is outside [%d, %d]: %w", to, s.out.acked, s.sent, errProtocol)
+	}
+	s.out.ack(to)
+	s.pending.Store(int64(s.pendingLocked()))
+	s.mu.Unlock()
+	s.wakeFlows()
+	return nil
+}
+
+// handleItems handles the complete items in b and returns their total size. It converts a panic to an error.
+func (l *link) handleItems(b []byte) (used int, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = l.logPanic("a link", p)
+		}
+	}()
+	for {
+		rest := b[used:]
+		if len(rest) < itemHead {
+			return used, nil
+		}
+		kind, n, err := itemLength(rest)
+		if err != nil {
+			return used, err
+		}
+		if len(rest) < itemHead+n {
+			return used, nil
+		}
+		if err := l.handleItem(kind, binary.BigEndian.Uint32(rest[4:]), rest[itemHead:itemHead+n]); err != nil {
+			return used, err
+		}
+		used += itemHead + n
+	}
+}
+
+// itemLength validates an item header and returns its kind and payload length.
+func itemLength(b []byte) (kind byte, n int, err error) {
+	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
+	switch {
+	case kind == itemOpen && n == openSize, kind == itemFrames && n > 0 && n <= maxFrames,
+		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice:
+		return kind, n, nil
+	}
+	return 0, 0, fmt.Errorf("item of kind %d with %d bytes: %w", kind, n, errProtocol)
+}
+
+func (l *link) handleItem(kind byte, id uint32, body []byte) error {
+	switch kind {
+	case itemOpen:
+		return l.handleOpen(id, wire.BackendID(binary.BigEndian.Uint64(body)), wire.Gen(binary.BigEndian.Uint32(body[8:])))
+	case itemFrames:
+		l.handleFrames(id, body)
+	case itemClosed:
+		l.handleClosed(id, body[0])
+	case itemNotice:
+		if notified := l.s.links.deps.Notified; notified != nil {
+			notified(l.s.peer, body)
+		}
+	}
+	return nil
+}
+
+// handleFrames passes a batch to its flow.
+func (l *link) handleFrames(id uint32, batch []byte) {
+	f, receiver := l.find(id)
+	if receiver == nil {
+		l.s.links.late.Add(1)
+		return
+	}
+	n, frames := cutBatch(batch)
+	l.s.counts.framesIn.Add(uint64(frames))
+	if f.toFlush == nil {
+		f.toFlush = receiver
+		l.unflushed = append(l.unflushed, f)
+	}
+	err := errProtocol
+	if n == len(batch) {
+		err = l.deliver(receiver, batch)
+	}
+	if err == nil || !l.remove(f) {
+		return
+	}
+	l.s.links.faults.Add(1)
+	f.closed.Store(true)
+	l.sendClosed(id, closedFault)
+	receiver.Ended(fmt.Errorf("flow of node lease %d: %w", uint64(l.s.peer), err))
+}
+
+func (l *link) find(id uint32) (*Flow, Receiver) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.flows[id]
+	if f == nil {
+		return nil, nil
+	}
+	return f, f.receiver
+}
+
+// deliver calls Receiver.Take. It turns a panic into an error, so that only this flow ends.
+func (l *link) deliver(receiver Receiver, batch []byte) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = l.logPanic("the receiver of a flow", p)
+		}
+	}()
+	return receiver.Take(batch)
+}
+
+// flushReceivers flushes every flow that has received frames since the last call, including flows that have ended. A panic
+// ends the link.
+func (l *link) flushReceivers() {
+	if len(l.unflushed) == 0 {
+		return
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			l.s.fail(l.logPanic("a link", p))
+		}
+	}()
+	for last := len(l.unflushed) - 1; last >= 0; last-- {
+		f := l.unflushed[last]
+		l.unflushed[last], l.unflushed = nil, l.unflushed[:last]
+		receiver := f.toFlush
+		f.toFlush = nil
+		receiver.Drained()
+	}
+}

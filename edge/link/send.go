@@ -1,0 +1,352 @@
+package link
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/histogram"
+	"github.com/trunkline-edge/trunkline/pipe"
+)
+
+// This file holds the sending side of a link: from a flow into the ring, and from the ring to the connection.
+
+// Send sends a copy of a batch of complete frames. The link buffers any bytes that it cannot write immediately.
+func (f *Flow) Send(batch []byte) error {
+	if f.link == nil {
+		return net.ErrClosed
+	}
+	s, n := f.link.s, int64(len(batch))
+	s.reserved.Add(n) // so that other flows see it in Pending while this one waits for the lock
+	err := f.queue(batch)
+	s.reserved.Add(-n)
+	s.flush(false) // also after an error, to wake flows that paused because of s.reserved
+	return err
+}
+
+// queue copies a batch to the link's queue.
+func (f *Flow) queue(batch []byte) error {
+	for len(batch) > 0 {
+		if f.closed.Load() {
+			return net.ErrClosed
+		}
+		n, frames := cutBatch(batch)
+		if frames == 0 {
+			return fmt.Errorf("link: batch of %d bytes ends with a truncated frame", len(batch))
+		}
+		var head [itemHead]byte
+		putHead(&head, itemFrames, n, f.id)
+		if err := f.link.s.queue(head[:], batch[:n]); err != nil {
+			return err
+		}
+		f.link.s.counts.framesOut.Add(uint64(frames))
+		batch = batch[n:]
+	}
+	return nil
+}
+
+// cutBatch returns the size and number of the leading frames that fit in one item. It returns zeros for a malformed batch.
+func cutBatch(batch []byte) (n, frames int) {
+	for n < len(batch) {
+		rest := batch[n:]
+		if len(rest) < 4 {
+			return 0, 0
+		}
+		size := 4 + uint64(binary.BigEndian.Uint32(rest))
+		if size > uint64(min(len(rest), maxFrames)) {
+			return 0, 0
+		}
+		if n+int(size) > maxFrames {
+			break
+		}
+		n += int(size)
+		frames++
+	}
+	return n, frames
+}
+
+func putHead(b *[itemHead]byte, kind byte, n int, flow uint32) {
+	binary.BigEndian.PutUint32(b[:], uint32(kind)<<24|uint32(n))
+	binary.BigEndian.PutUint32(b[4:], flow)
+}
+
+// Pending returns the link's backlog in bytes. At 64 KiB or more, the sender must pause until Receiver.Writable is called.
+func (f *Flow) Pending() int {
+	if f.link == nil {
+		return 0
+	}
+	s := f.link.s
+	if n := int(s.pending.Load() + s.reserved.Load()); n < pauseMark {
+		return n
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.pendingLocked() + int(s.reserved.Load())
+	if n >= pauseMark && !f.paused && !f.closed.Load() && s.err == nil {
+		f.paused = true
+		s.waiting = append(s.waiting, f)
+	}
+	return n
+}
+
+// Connected reports whether the link has a connection. Frames sent without one are lost if the peer's lease expires before
+// it reconnects.
+func (f *Flow) Connected() bool { return f.link != nil && f.link.s.up.Load() }
+
+// put queues a header and its payload, and lets writeLoop flush them.
+func (s *stream) put(head, p []byte) error {
+	err := s.queue(head, p)
+	s.wakeWriter()
+	return err
+}
+
+// queue copies a header and its payload to the ring. The caller must flush.
+func (s *stream) queue(head, p []byte) error {
+	s.mu.Lock()
+	if err := s.err; err != nil {
+		s.mu.Unlock()
+		return err
+	}
+	if s.out.len()+len(head)+len(p) > s.links.cfg.Ring {
+		s.mu.Unlock()
+		s.links.overflows.Add(1)
+		s.fail(ErrOverflow)
+		return ErrOverflow
+	}
+	s.out.write(head)
+	s.out.write(p)
+	s.pending.Store(int64(s.pendingLocked()))
+	s.mu.Unlock()
+	return nil
+}
+
+// pendingLocked returns the unsent bytes, or the unacknowledged bytes beyond half of the ring if those are more. A sender
+// that keeps this value low never causes ErrOverflow.
+func (s *stream) pendingLocked() int {
+	return max(int(s.out.end-max(s.sent, s.out.acked)), s.out.len()-s.links.cfg.Ring/2)
+}
+
+func (s *stream) wakeWriter() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// writeLoop flushes queued items, delayed acknowledgements and heartbeats until the stream ends.
+func (s *stream) writeLoop(ctx context.Context) {
+	beat := time.NewTicker(s.links.cfg.Beat)
+	defer beat.Stop()
+	for {
+		select {
+		case <-s.wake:
+			s.flush(false)
+		case <-beat.C:
+			s.heartbeat()
+			s.expireOrphan()
+		case <-s.done:
+			return
+		case <-ctx.Done():
+			s.shutdown()
+			return
+		}
+		s.wakeFlows()
+	}
+}
+
+const maxWritesPerFlush = 32
+
+// flush writes the queued bytes, unless another goroutine is already flushing. After maxWritesPerFlush writes, writeLoop
+// takes over. If ping is set and the queue is empty, flush sends a ping.
+func (s *stream) flush(ping bool) {
+	s.mu.Lock()
+	if s.writing {
+		s.mu.Unlock()
+		return
+	}
+	s.writing = true
+	wrote := 0
+	for ; wrote < maxWritesPerFlush; wrote++ {
+		c, b := s.batch(ping)
+		if len(b) == 0 {
+			break
+		}
+		ping, s.silent = false, false
+		s.mu.Unlock()
+		s.send(c, b)
+		pipe.ReturnBuffer(b)
+		s.mu.Lock()
+	}
+	s.writing = false
+	more := wrote == maxWritesPerFlush || s.ending && wrote > 0 || len(s.waiting) > 0 && s.pendingLocked() < pauseMark
+	s.mu.Unlock()
+	if more { // continue in writeLoop, because the caller may hold locks
+		s.wakeWriter()
+	}
+}
+
+// batch returns the records for the next write. It returns nil while the connection is congested. The caller holds the lock.
+func (s *stream) batch(ping bool) (*connection, []byte) {
+	c := s.conn
+	if c == nil || s.err != nil || c.endSent || c.base.Pending() >= maxBacklog {
+		return nil, nil
+	}
+	received := s.received.Load()
+	ackDue, n := received != s.ackSent.Load(), int(min(s.out.end-s.sent, maxWrite))
+	if n == 0 && !ackDue && !ping && !s.ending {
+		return nil, nil
+	}
+	b := pipe.TakeBuffer(n + 64)
+	if ackDue {
+		s.ackSent.Store(received)
+		b = appendAck(b, received)
+	}
+	if n > 0 {
+		b = appendHead(b, kindData, n)
+		at := len(b)
+		b = b[:at+n]
+		s.out.read(b[at:], s.sent)
+		s.sent += uint64(n)
+		s.pending.Store(int64(s.pendingLocked()))
+		if s.out.needsPing(s.sent) {
+			b = appendHead(b, kindPing, 0)
+		}
+	}
+	if s.ending && s.sent == s.out.end {
+		b = appendHead(b, kindEnd, 0)
+		c.endSent = true
+	}
+	if len(b) == 0 {
+		b = appendHead(b, kindPing, 0)
+	}
+	return c, b
+}
+
+func appendHead(b []byte, kind byte, n int) []byte {
+	return append(b, kind, byte(n>>16), byte(n>>8), byte(n))
+}
+
+func appendAck(b []byte, received uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendHead(b, kindAck, 8), received)
+}
+
+// send writes records to a connection, and drops the connection if that fails.
+func (s *stream) send(c *connection, b []byte) {
+	if _, err := c.base.WriteLayered(c.nc, b); err != nil {
+		s.drop(c, err)
+		return
+	}
+	s.counts.bytesOut.Add(uint64(len(b)))
+}
+
+// wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space.
+func (s *stream) wakeFlows() {
+	for s.pending.Load()+s.reserved.Load() < pauseMark { // must match Pending, or the flow would pause again immediately
+		s.mu.Lock()
+		if len(s.waiting) == 0 {
+			s.mu.Unlock()
+			return
+		}
+		f := s.waiting[0]
+		s.waiting = slices.Delete(s.waiting, 0, 1)
+		f.paused = false
+		s.mu.Unlock()
+		if to := s.link.receiverOf(f); to != nil {
+			to.Writable()
+		}
+	}
+}
+
+// ring is a circular buffer of unacknowledged bytes. Positions are offsets from the start of the stream.
+type ring struct {
+	buf   []byte
+	head  int    // index of the oldest byte in buf
+	acked uint64 // position of the oldest byte
+	end   uint64 // position after the newest byte
+
+	// One write in sampleEvery is timed, from the write to its acknowledgement.
+	times   *histogram.Histogram
+	writes  uint64
+	sampled time.Time // start of the current sample; zero if there is none
+	until   uint64    // the acknowledgement of this position ends the sample
+	pinged  bool      // an immediate acknowledgement was requested
+}
+
+// sampleEvery is the number of writes per sample: reading the clock for each write would cost too much.
+const sampleEvery = 64
+
+const minRingSize = 16 << 10
+
+func (r *ring) len() int { return int(r.end - r.acked) }
+
+// write appends p. The caller enforces the size limit.
+func (r *ring) write(p []byte) {
+	if len(p) == 0 {
+		return
+	}
+	if need := r.len() + len(p); need > len(r.buf) {
+		r.grow(need)
+	}
+	at := (r.head + r.len()) % len(r.buf)
+	n := copy(r.buf[at:], p)
+	copy(r.buf, p[n:])
+	r.end += uint64(len(p))
+	if r.writes++; r.writes%sampleEvery == 1 && r.times != nil && r.sampled.IsZero() {
+		r.sampled, r.until, r.pinged = time.Now(), r.end, false
+	}
+}
+
+// needsPing reports whether the sampled bytes have just been sent. A ping then keeps the peer's acknowledgement delay out of
+// the sample.
+func (r *ring) needsPing(sent uint64) bool {
+	if r.sampled.IsZero() || r.pinged || sent < r.until {
+		return false
+	}
+	r.pinged = true
+	return true
+}
+
+func (r *ring) grow(need int) {
+	size := max(2*len(r.buf), minRingSize)
+	for size < need {
+		size *= 2
+	}
+	buf := make([]byte, size)
+	r.read(buf[:r.len()], r.acked)
+	r.buf, r.head = buf, 0
+}
+
+// read fills p with the bytes at the given position. They must be in the ring.
+func (r *ring) read(p []byte, from uint64) {
+	if len(p) == 0 {
+		return
+	}
+	at := (r.head + int(from-r.acked)) % len(r.buf)
+	n := copy(p, r.buf[at:])
+	copy(p[n:], r.buf)
+}
+
+// ack discards the bytes before the given position.
+func (r *ring) ack(to uint64) {
+	n := int(to - r.acked)
+	r.acked = to
+	if to >= r.until && !r.sampled.IsZero() {
+		r.times.Observe(time.Since(r.sampled))
+		r.sampled = time.Time{}
+	}
+	if r.len() == 0 {
+		r.head = 0
+		return
+	}
+	r.head = (r.head + n) % len(r.buf)
+}
+
+// shrink frees the buffer if the ring is empty.
+func (r *ring) shrink() {
+	if r.len() == 0 {
+		r.buf, r.head = nil, 0
+	}
+}

@@ -1,0 +1,470 @@
+package pipe
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"math/bits"
+	"net"
+	"os"
+	"runtime"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// This file holds the fast path: reading a socket, writing a batch that the kernel accepts at once, and the buffer pool.
+
+// Fill reads until at least n bytes are unread, and returns all unread bytes. The slice is valid until the next call. The
+// caller must limit n. If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if
+// there are none.
+func (rd *Reader) Fill(n int) ([]byte, error) {
+	rd.need = n
+	for rd.w-rd.r < n {
+		rd.err = nil
+		var err error
+		if rd.base != nil {
+			err = rd.base.raw.Read(rd.readFunc)
+		} else {
+			err = rd.readBlocking()
+		}
+		if err == nil {
+			err = rd.err
+		}
+		if err != nil {
+			return rd.fillError(err)
+		}
+	}
+	return rd.buf[rd.r:rd.w], nil
+}
+
+// Buffered returns the unread bytes without reading more.
+func (rd *Reader) Buffered() []byte { return rd.buf[rd.r:rd.w] }
+
+// Discard drops the first n unread bytes.
+func (rd *Reader) Discard(n int) {
+	rd.r += n
+	if rd.r >= rd.w {
+		rd.Close()
+	}
+}
+
+// Close discards the unread bytes and recycles the buffer. The connection stays open.
+func (rd *Reader) Close() {
+	ReturnBuffer(rd.buf)
+	rd.buf, rd.r, rd.w = nil, 0, 0
+	if rd.charged > 0 {
+		rd.budgetConn.Hold(-rd.charged)
+		rd.charged = 0
+	}
+}
+
+// makeSpace ensures that the buffer can hold one more byte. The buffer grows only as bytes arrive.
+func (rd *Reader) makeSpace() {
+	switch {
+	case rd.buf == nil:
+		b := TakeBuffer(rd.size)
+		rd.buf, rd.r, rd.w = b[:cap(b)], 0, 0
+	case rd.w < len(rd.buf) && rd.r < len(rd.buf)/2:
+	case rd.r > 0:
+		rd.w = copy(rd.buf, rd.buf[rd.r:rd.w])
+		rd.r = 0
+	case rd.w == len(rd.buf):
+		b := append(TakeBuffer(min(4*len(rd.buf), max(2*len(rd.buf), rd.need))), rd.buf...)
+		ReturnBuffer(rd.buf)
+		rd.buf = b[:cap(b)]
+		if rd.budgetConn != nil {
+			rd.budgetConn.Hold(cap(b) - rd.charged)
+			rd.charged = cap(b)
+		}
+	}
+}
+
+// readPlain is the RawConn callback for a plain socket. It returns false to wait for input.
+func (rd *Reader) readPlain(fd uintptr) bool {
+	rd.makeSpace()
+	n, err := readSocket(int(fd), rd.buf[rd.w:])
+	rd.w += n
+	return rd.finishRead(n, err)
+}
+
+// readTLS is the RawConn callback for TLS. It decrypts all records from one read of the socket.
+func (rd *Reader) readTLS(fd uintptr) bool {
+	rd.makeSpace()
+	rd.base.rawFD, rd.base.shortRead = int32(fd), false
+	got := 0
+	var err error
+	for err == nil && rd.w < len(rd.buf) {
+		var n int
+		n, err = rd.c.Read(rd.buf[rd.w:])
+		rd.w += n
+		got += n
+	}
+	rd.base.rawFD = -1
+	return rd.finishRead(got, err)
+}
+
+// finishRead reports whether a read produced bytes or an error. It ignores an error that follows bytes, because the next
+// read repeats it.
+func (rd *Reader) finishRead(n int, err error) bool {
+	if n > 0 {
+		return true
+	}
+	if rd.r == rd.w {
+		rd.Close()
+	}
+	if errors.Is(err, errWouldBlock) {
+		return false
+	}
+	rd.err = err
+	return true
+}
+
+// Read reads from the underlying connection. Inside a Reader's callback it returns errWouldBlock instead of waiting.
+func (c *Conn) Read(p []byte) (int, error) {
+	if c.rawFD < 0 {
+		if c.peeked >= 0 && len(p) > 0 {
+			p[0], c.peeked = byte(c.peeked), -1
+			return 1, nil
+		}
+		return c.Conn.Read(p)
+	}
+	if c.shortRead || len(p) == 0 {
+		return 0, errWouldBlock
+	}
+	n, err := readSocket(int(c.rawFD), p)
+	c.shortRead = n < len(p)
+	return n, err
+}
+
+// readSocket does one non-blocking read.
+func readSocket(fd int, p []byte) (int, error) {
+	for {
+		n, err := readFD(fd, p)
+		switch {
+		case n > 0:
+			return n, nil
+		case err == syscall.EINTR:
+		case err == syscall.EAGAIN:
+			return 0, errWouldBlock
+		case err != nil:
+			return 0, os.NewSyscallError("read", err)
+		default:
+			return 0, io.EOF
+		}
+	}
+}
+
+// Acquire locks the Writer and returns the current batch for appending. The caller must call Release and must not do I/O in
+// between. Use Grow before appending more than a few hundred bytes.
+func (w *Writer) Acquire() []byte {
+	w.mu.Lock()
+	if w.buf == nil {
+		w.buf = TakeBuffer(minBuffer)
+	} else if cap(w.buf)-len(w.buf) < cap(w.buf)/4 {
+		w.buf = Grow(w.buf, cap(w.buf)/2)
+	}
+	return w.buf
+}
+
+// Release stores the batch that Acquire returned and unlocks the Writer. It discards the batch if the connection has failed.
+func (w *Writer) Release(b []byte) {
+	if w.err != nil || len(b) == 0 {
+		ReturnBuffer(b)
+		b = nil
+	}
+	w.buf = b
+	w.mu.Unlock()
+}
+
+// Flush writes the batch, unless another goroutine is already flushing. It returns the connection's first error.
+func (w *Writer) Flush() error {
+	w.mu.Lock()
+	if w.flushing || w.empty() || w.full() {
+		return w.skipAndUnlock()
+	}
+	w.flushing = true
+	return w.writeAndUnlock()
+}
+
+// FlushShared is Flush for a Writer that many goroutines append to. Before it writes, it yields once, so that other goroutines
+// can append. On a loaded machine one system call then writes the messages of many readers. If nothing was appended, it skips
+// the yield for a while, each time longer.
+func (w *Writer) FlushShared() error {
+	w.mu.Lock()
+	if w.flushing || w.empty() {
+		return w.skipAndUnlock()
+	}
+	w.flushing = true
+	if own := len(w.buf); own < fullBatch && w.yieldSkips == 0 {
+		w.mu.Unlock()
+		runtime.Gosched()
+		w.mu.Lock()
+		w.yieldBackoff = min(2*w.yieldBackoff+1, maxYieldSkips)
+		if len(w.buf) > own {
+			w.yieldBackoff = 0
+		}
+		w.yieldSkips = w.yieldBackoff
+	} else if w.yieldSkips > 0 {
+		w.yieldSkips--
+	}
+	if w.full() {
+		w.flushing = false
+		return w.skipAndUnlock()
+	}
+	return w.writeAndUnlock()
+}
+
+// full reports whether the destination applies backpressure through an optional Full method. The destination's owner must
+// then call Flush later.
+func (w *Writer) full() bool {
+	if w.base != nil {
+		return false
+	}
+	c, ok := w.c.(interface{ Full() bool })
+	return ok && c.Full()
+}
+
+// empty reports whether there is nothing to write. The caller holds the lock.
+func (w *Writer) empty() bool {
+	return len(w.buf) == 0 && (w.backlog == nil || w.backlog.left == 0 && len(w.backlog.gathered) == 0)
+}
+
+// skipAndUnlock finishes a Flush that does not write. If the Writer is paused, it checks whether the peer is too slow.
+func (w *Writer) skipAndUnlock() error {
+	if w.paused {
+		return w.pauseAndUnlock()
+	}
+	err := w.err
+	w.mu.Unlock()
+	return err
+}
+
+// writeAndUnlock writes until the batch is empty or the Conn has pending bytes. The caller must have set w.flushing.
+func (w *Writer) writeAndUnlock() error {
+	for calls := 0; w.err == nil && !w.empty(); calls++ {
+		if calls == maxWritesPerFlush {
+			w.mu.Unlock()
+			go func() {
+				w.mu.Lock()
+				_ = w.writeAndUnlock()
+			}()
+			return nil
+		}
+		if w.base != nil && w.base.resumeLater(w) {
+			return w.pauseAndUnlock()
+		}
+		out, pooled := w.next()
+		w.inFlight = len(out)
+		w.mu.Unlock()
+		err := w.send(out)
+		if pooled {
+			ReturnBuffer(out)
+		}
+		w.mu.Lock()
+		w.inFlight = 0
+		if err != nil && w.err == nil {
+			w.err = err
+		}
+	}
+	w.flushing = false
+	if w.err != nil {
+		ReturnBuffer(w.buf)
+		w.buf = nil
+	}
+	if w.backlog != nil {
+		w.releaseBacklog()
+	}
+	err, last := w.err, w.linger
+	w.linger = 0
+	w.mu.Unlock()
+	if last > 0 {
+		w.closeConn(last)
+	}
+	return err
+}
+
+// next returns the bytes for the next write. If pooled is true, the caller returns them to the pool.
+func (w *Writer) next() (out []byte, pooled bool) {
+	if w.backlog == nil && (len(w.buf) <= pieceSize || w.base == nil || w.base.maxDelay == 0) {
+		out, w.buf = w.buf, nil
+		return out, true
+	}
+	return w.nextFromBacklog()
+}
+
+// send writes p with one system call, even over TLS.
+func (w *Writer) send(p []byte) (err error) {
+	if upper, ok := w.c.(*tls.Conn); ok && w.base != nil {
+		_, err = w.base.WriteLayered(upper, p)
+	} else {
+		_, err = w.c.Write(p)
+	}
+	return err
+}
+
+// Write passes as much of p as possible to the kernel and queues a copy of the rest. It never blocks. After the Conn has
+// closed, it returns the same error as Err.
+func (c *Conn) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	if c.err != nil {
+		defer c.mu.Unlock()
+		return 0, c.err
+	}
+	if c.closing {
+		c.mu.Unlock()
+		return 0, net.ErrClosed
+	}
+	if c.writing || c.raw == nil {
+		return c.enqueueAndUnlock(p, len(p))
+	}
+	c.writing = true
+	c.mu.Unlock()
+	return c.writeNow(p)
+}
+
+// WriteLayered writes p to upper, a layer over c such as *tls.Conn. It sends all TLS records in one system call. The records
+// must fit in MaxPending bytes.
+func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
+	if len(p) <= tlsRecord {
+		return upper.Write(p)
+	}
+	c.mu.Lock()
+	exclusive := !c.writing && c.raw != nil
+	c.writing = c.writing || exclusive // diverts the writes of upper to c.pending
+	c.mu.Unlock()
+	n, err := upper.Write(p)
+	if !exclusive {
+		return n, err
+	}
+	c.mu.Lock()
+	out := c.pending
+	c.pending = nil
+	c.queued.Add(-int64(len(out)))
+	c.Hold(-chargedSize(out))
+	c.mu.Unlock()
+	if _, writeErr := c.writeNow(out); err == nil {
+		err = writeErr
+	}
+	ReturnBuffer(out)
+	return n, err
+}
+
+// writeNow writes p. The caller has set writing, and writeNow resets it.
+func (c *Conn) writeNow(p []byte) (int, error) {
+	rest, err := c.tryWrite(p, false)
+	if err != nil {
+		c.fail(err)
+		return len(p) - len(rest), err
+	}
+	c.mu.Lock()
+	c.writing = false
+	if len(rest) == 0 && len(c.pending) == 0 && !c.closing {
+		err := c.err
+		c.mu.Unlock()
+		return len(p), err
+	}
+	return c.enqueueAndUnlock(rest, len(p))
+}
+
+// tryWrite writes to the socket once and returns the unwritten bytes. If wait is set, it waits until the socket is writable.
+func (c *Conn) tryWrite(p []byte, wait bool) ([]byte, error) {
+	c.out, c.outErr, c.outWaits = p, 0, wait
+	err := c.raw.Write(c.writeFunc)
+	rest := c.out
+	c.out = nil
+	if err == nil && c.outErr != 0 {
+		err = os.NewSyscallError("write", c.outErr)
+	}
+	return rest, err
+}
+
+// writeSocket is the RawConn callback that writes c.out. It returns false to wait until the socket is writable.
+func (c *Conn) writeSocket(fd uintptr) bool {
+	progress := false
+	for len(c.out) > 0 {
+		n, err := writeFD(int(fd), c.out)
+		switch {
+		case n > 0:
+			short := n < len(c.out)
+			c.out, progress = c.out[n:], true
+			if short {
+				return true
+			}
+		case err == syscall.EINTR:
+		case err == syscall.EAGAIN:
+			return progress || !c.outWaits
+		default:
+			c.outErr = syscall.EIO
+			if errno, ok := err.(syscall.Errno); ok { //nolint:errorlint // it is never wrapped
+				c.outErr = errno
+			}
+			return true
+		}
+	}
+	return true
+}
+
+// resumeLater reports whether w has to pause because the Conn still has pending bytes. The Conn calls w.resume when they are
+// written. Without Patience a Writer never pauses.
+func (c *Conn) resumeLater(w *Writer) bool {
+	if c.maxDelay == 0 || c.queued.Load() == 0 {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil || c.queued.Load() == 0 {
+		return false
+	}
+	if c.onDrained == nil {
+		c.onDrained = w.resume
+	}
+	return true
+}
+
+// Pending returns how many bytes wait for the kernel, in the Conn and in the backlog of its Writer.
+func (c *Conn) Pending() int { return int(c.queued.Load() + c.backlogged.Load()) }
+
+const (
+	minBuffer    = 1 << 10
+	maxUncharged = 64 << 10
+)
+
+// pools holds buffers of 1, 4, 16, 64, 256 and 1,024 KiB. It stores pointers, because storing a slice would allocate.
+var pools [6]sync.Pool
+
+// sizeClass returns the index and buffer size of the smallest pool that fits n bytes. The index may be out of range.
+func sizeClass(n int) (index, size int) {
+	index = (bits.Len(uint(max(n, 1)-1)/minBuffer) + 1) / 2
+	return index, minBuffer << (2 * index)
+}
+
+// TakeBuffer returns an empty buffer with a capacity of at least n bytes. Buffers up to 1 MiB are pooled and not zeroed.
+func TakeBuffer(n int) []byte {
+	index, size := sizeClass(n)
+	if index >= len(pools) {
+		return make([]byte, 0, n)
+	}
+	if first, ok := pools[index].Get().(*byte); ok {
+		return unsafe.Slice(first, size)[:0]
+	}
+	return make([]byte, 0, size)
+}
+
+// ReturnBuffer recycles b if its capacity matches a pool. The caller must not use b afterwards, and must not pass a later
+// part of a buffer.
+func ReturnBuffer(b []byte) {
+	if index, size := sizeClass(cap(b)); index < len(pools) && size == cap(b) {
+		pools[index].Put(unsafe.SliceData(b))
+	}
+}
+
+// Grow returns b with space for n more bytes. If b is too small, Grow copies it to a larger pooled buffer and recycles b.
+func Grow(b []byte, n int) []byte {
+	if cap(b)-len(b) >= n {
+		return b
+	}
+	moved := append(TakeBuffer(max(len(b)+n, 2*cap(b))), b...)
+	ReturnBuffer(b)
+	return moved
+}

@@ -1,0 +1,195 @@
+package tunnel
+
+import (
+	"errors"
+	"runtime"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Carrier transports frames between a Near and a Far, in order and without loss. Its methods are called concurrently and
+// under locks, so they must not block or call back.
+type Carrier interface {
+	// Send queues a copy of a batch of complete frames. After an error, the Carrier's owner must end the tunnel.
+	Send(batch []byte) error
+	// Pending returns the number of bytes queued or in transit. After a result of 64 KiB or more, the Carrier's owner must
+	// call Flush once there is space. It must hold no lock during that call.
+	Pending() int
+	// Hold charges n bytes of queues and unfinished messages to the memory budget, or returns them if n is negative.
+	Hold(n int)
+}
+
+// carrierMux is a mux whose frames go through a Carrier.
+type carrierMux struct{ *mux }
+
+// carrierTransport adapts a Carrier to transport and io.WriteCloser.
+type carrierTransport struct{ Carrier }
+
+func (c carrierTransport) Write(b []byte) (int, error) {
+	if err := c.Send(b); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// Close does nothing, because the owner closes the carrier.
+func (c carrierTransport) Close() error { return nil }
+
+// Full applies backpressure to the Writer. Without it, carriers that share a link could all send at once and overflow the
+// link.
+func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
+
+func (c carrierTransport) charge(n int) { c.Hold(n) }
+
+func (c carrierTransport) pending() int { return c.Pending() }
+
+// flushWhenWritable relies on Pending to register the waiter. If the Carrier has space, another goroutine is about to send
+// the batch.
+func (c carrierTransport) flushWhenWritable() bool {
+	if c.Full() {
+		return true
+	}
+	runtime.Gosched()
+	return false
+}
+
+func newCarrierMux(c Carrier, cfg Config) carrierMux {
+	b := carrierTransport{c}
+	own := newCore(Native, pipe.NewWriter(b), cfg)
+	return carrierMux{mux: newMux(&own, b, window)}
+}
+
+// decodeBatch passes each frame of a batch to handle. It stops if the tunnel ends.
+func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) error {
+	used, err := c.decodeFrames(batch, func(f *wire.Frame) error {
+		if c.dead.Load() {
+			return c.cause
+		}
+		return handle(f)
+	})
+	if err == nil && used < len(batch) {
+		return fail(ReasonFrame, errors.New("batch ends with a truncated frame"))
+	}
+	return err
+}
+
+// FlushUrgent flushes, unless the batch holds only acknowledgements from AckSoon. In that case it returns true, and the
+// caller must call Flush shortly afterwards.
+func (c *carrierMux) FlushUrgent() (later bool) {
+	if c.needsSchedule.Load() || c.urgent.Load() {
+		c.Flush()
+		return false
+	}
+	b := c.w.Acquire()
+	later = len(b) > 0
+	c.w.Release(b)
+	return later
+}
+
+// Over ends the tunnel without notifying the peer, and wakes blocked senders. Only the first call has an effect.
+func (c *carrierMux) Over(err error) {
+	var e *Error
+	if !errors.As(err, &e) {
+		e = fail(ReasonPeer, err)
+	}
+	if c.finish(e) {
+		c.endRooms()
+	}
+}
+
+// Queued returns the number of unsent bytes.
+func (c *carrierMux) Queued() int {
+	b := c.w.Acquire()
+	n := c.queued + len(b)
+	c.w.Release(b)
+	return n + c.transport.pending()
+}
+
+// Near is the end of a flow at the client's node. It acts like the node's end of a native tunnel, without registration or
+// heartbeats. All methods except Take are safe for concurrent use.
+type Near struct{ carrierMux }
+
+// NearSink handles the frames that a Near receives. A Near never calls Load, Leaving, CloseUser or Drained.
+type NearSink interface {
+	Sink
+	// NotOwner is called when the peer does not have the room. The sink must look the room up again.
+	NotOwner(room wire.RoomID, epoch wire.Epoch)
+	// Pause suspends a session's messages until the next call of Acked.
+	Pause(channel uint32)
+}
+
+var _ End = (*Near)(nil)
+
+// NewNear returns a Near that sends over c. It uses only the size limits and Counters of cfg.
+func NewNear(c Carrier, cfg Config) *Near {
+	return &Near{newCarrierMux(c, cfg)}
+}
+
+// Line implements [End].
+func (n *Near) Line(room wire.RoomID, epoch wire.Epoch) Line {
+	return n.room(room, epoch)
+}
+
+// Leave removes a room that has no local sessions left, and notifies the peer. It does nothing and returns false if the room
+// has queued frames.
+func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {
+	r := n.room(room, epoch)
+	b := n.w.Acquire()
+	idle := r.head == len(r.queue)
+	n.w.Release(b)
+	if idle {
+		r.Released()
+	}
+	return idle
+}
+
+// Take passes a batch of frames to sink. The caller must flush afterwards, or close the Carrier after an error.
+func (n *Near) Take(batch []byte, sink NearSink) error {
+	return n.decodeBatch(batch, func(f *wire.Frame) error { return n.handleFrame(f, sink) })
+}
+
+func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
+	switch f.Type {
+	case wire.NotOwner:
+		sink.NotOwner(f.Room, f.Epoch)
+	case wire.Pause:
+		if n.checkChannel(f.Channel) {
+			sink.Pause(f.Channel)
+		}
+	default:
+		return n.handleBackendFrame(f, sink)
+	}
+	return nil
+}
+
+// Close sends the reason to the other end and ends the tunnel.
+func (n *Near) Close(reason string) {
+	n.sendControl(&wire.Frame{Type: wire.Close, Code: codeOf(reason), Payload: []byte(reason)})
+	_ = n.w.Flush()
+	n.Over(fail(reason, nil))
+}
+
+// Far is the end of a flow at the owner node. It acts like the backend's end of a native tunnel. All methods except Take are
+// safe for concurrent use.
+type Far struct{ carrierMux }
+
+// NewFar returns a Far that sends over c.
+func NewFar(c Carrier, cfg Config) *Far {
+	return &Far{newCarrierMux(c, cfg)}
+}
+
+// Uplink returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces it.
+func (a *Far) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
+	return Uplink{a.room(room, epoch)}
+}
+
+// NotOwner removes a room and its sessions, and notifies the peer that this node does not have the room.
+func (a *Far) NotOwner(room wire.RoomID, epoch wire.Epoch) {
+	a.room(room, epoch).NotOwner()
+}
+
+// Take passes a batch of frames to h. The caller must flush afterwards, or close the Carrier after an error.
+func (a *Far) Take(batch []byte, h Handler) error {
+	return a.decodeBatch(batch, func(f *wire.Frame) error { return a.handleNodeFrame(f, h) })
+}

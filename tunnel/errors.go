@@ -1,0 +1,76 @@
+package tunnel
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Reasons for rejecting or ending a tunnel. They are metric labels, so the set must stay small. Callers of Close may add
+// their own. If a reason is the name of a wire.Code, a native tunnel sends that code.
+const (
+	ReasonPeer             = "peer"              // the peer closed the connection, or the connection broke
+	ReasonContext          = "context"           // the context of Run or Accept was canceled
+	ReasonSniff            = "sniff"             // the first bytes match no tunnel protocol
+	ReasonBareText         = "bare_text"         // the registration uses Hathora's text format from before August 2021
+	ReasonOldFraming       = "old_framing"       // the first frame uses an obsolete legacy format
+	ReasonRegistration     = "bad_registration"  // the registration is malformed
+	ReasonRegistrationSize = "registration_size" // the registration exceeds 64 KiB
+	ReasonSkipped          = "skipped"           // the frames before the registration exceed Config.MaxSkip
+	ReasonTimeout          = "timeout"           // the registration timed out
+	ReasonVersion          = "version"           // the ends share no protocol version
+	ReasonLength           = "length"            // a frame or message is too large
+	ReasonType             = "type"              // a frame has an unknown or unexpected type
+	ReasonFrame            = "frame"             // a frame is malformed
+	ReasonIdle             = "idle"              // the read timeout expired
+	ReasonStalled          = "stalled"           // the peer read too slowly
+	ReasonRefused          = "refused"           // the node closed the tunnel, and the cause is a *CodeError
+	ReasonPanic            = "panic"             // a local handler panicked
+)
+
+// Error describes why a tunnel was rejected or ended.
+type Error struct {
+	// Reason is a Reason constant or the argument of Close.
+	Reason string
+	// Err is the underlying error, if any.
+	Err error
+}
+
+func (e *Error) Error() string {
+	if e.Err == nil {
+		return "tunnel: " + e.Reason
+	}
+	return fmt.Sprintf("tunnel: %s: %v", e.Reason, e.Err)
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// ReasonOf returns the reason of an error of this package, ReasonPeer for any
+// other error, and "" for nil.
+func ReasonOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	var e *Error
+	if errors.As(err, &e) {
+		return e.Reason
+	}
+	return ReasonPeer
+}
+
+func fail(reason string, err error) *Error { return &Error{Reason: reason, Err: err} }
+
+// CodeError is a close code that the other end of a native tunnel sent.
+type CodeError struct {
+	Code wire.Code
+	// Reason is the sender's explanation, at most wire.MaxReason bytes.
+	Reason string
+}
+
+func (e *CodeError) Error() string {
+	if e.Reason == "" || e.Reason == e.Code.String() {
+		return fmt.Sprintf("closed with code %d (%v)", uint16(e.Code), e.Code)
+	}
+	return fmt.Sprintf("closed with code %d (%v): %q", uint16(e.Code), e.Code, e.Reason)
+}

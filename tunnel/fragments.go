@@ -1,0 +1,129 @@
+package tunnel
+
+import (
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file limits and reassembles fragmented messages.
+//
+// The receiver buffers fragments until a message is complete. The sender therefore keeps the total size of its unfinished
+// messages within half of Config.MaxAssembly.
+//
+// A started message must be able to finish regardless of other rooms. The receiver withholds up to half a window until the
+// message is consumed, and batches another eighth. So a large message starts only when its room has more credit than that.
+
+// finishLarge releases the room's share of the assembly limit after its message was sent or dropped.
+func (r *muxRoom) finishLarge() {
+	r.m.unfinished -= r.sendingSize
+	r.sendingSize = 0
+	r.wakeNextLarge()
+}
+
+// wakeNextLarge removes the room from mux.largeWaiters and schedules the next waiting room.
+func (r *muxRoom) wakeNextLarge() {
+	m := r.m
+	if r.waitsForLarge {
+		r.waitsForLarge = false
+		m.largeWaiters = without(m.largeWaiters, r)
+	}
+	if len(m.largeWaiters) > 0 {
+		m.largeWaiters[0].markReady()
+	}
+}
+
+// partialMessage is a message under reassembly. A room has at most one.
+type partialMessage struct {
+	typ     wire.Type
+	flags   wire.Flags // flags of the first fragment, without More
+	channel uint32
+	seq     uint64
+	size    int
+	user    string
+	buf     []byte
+}
+
+// addFragment adds f to the room's partial message. It drops fragments of abandoned messages.
+func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
+	p := &r.part
+	if f.Flags&wire.Cont == 0 {
+		m.dropPart(r)
+		return false, m.beginPart(r, f)
+	}
+	if p.buf == nil || p.typ != f.Type || p.channel != f.Channel || p.seq != f.Seq {
+		m.cfg.Counters.drop(dropAssembly)
+		r.returnCredit(len(f.Payload))
+		return false, nil
+	}
+	have := len(p.buf) + len(f.Payload)
+	last := f.Flags&wire.More == 0
+	if have > p.size || last != (have == p.size) {
+		return false, fail(ReasonFrame, fmt.Errorf("fragments total %d bytes, want %d", have, p.size))
+	}
+	if have > cap(p.buf) {
+		before := cap(p.buf)
+		p.buf = append(make([]byte, 0, min(max(2*before, have), p.size)), p.buf...)
+		m.transport.charge(cap(p.buf) - before)
+	}
+	if p.buf = append(p.buf, f.Payload...); have > withheldCredit(p.size) {
+		r.returnCredit(min(len(f.Payload), have-withheldCredit(p.size)))
+	}
+	if !last {
+		return false, nil
+	}
+	f.Flags, f.Payload, f.User = p.flags, p.buf, []byte(p.user)
+	m.endPart(r)
+	return true, nil
+}
+
+// beginPart keeps the first fragment of a message. The sender knows the limits for one
+// message and for all unfinished ones, so exceeding them violates the protocol.
+func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
+	size := int(f.Size)
+	if size > m.cfg.MaxMessage {
+		return fail(ReasonFrame, fmt.Errorf("message of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
+	}
+	if m.partialBytes+size > m.cfg.MaxAssembly {
+		m.sweepParts()
+	}
+	if m.partialBytes+size > m.cfg.MaxAssembly {
+		return fail(ReasonFrame, fmt.Errorf("unfinished messages exceed the limit of %d bytes", m.cfg.MaxAssembly))
+	}
+	r.part = partialMessage{
+		typ: f.Type, flags: f.Flags &^ wire.More, channel: f.Channel, seq: f.Seq, size: size,
+		user: string(f.User), buf: append(make([]byte, 0, min(size, 2*wire.MaxFragment)), f.Payload...),
+	}
+	m.partialBytes += size
+	m.transport.charge(cap(r.part.buf))
+	m.partial = append(m.partial, r)
+	return nil
+}
+
+// dropPart drops the room's unfinished message, if there is one, and returns its
+// credit. The sender has begun another message without finishing it.
+func (m *mux) dropPart(r *muxRoom) {
+	if r.part.buf != nil {
+		m.cfg.Counters.drop(dropAssembly)
+		r.returnCredit(min(len(r.part.buf), withheldCredit(r.part.size)) + messageCost)
+		m.endPart(r)
+	}
+}
+
+// endPart releases the room's partial message.
+func (m *mux) endPart(r *muxRoom) {
+	m.partialBytes -= r.part.size
+	m.transport.charge(-cap(r.part.buf))
+	r.part = partialMessage{}
+	m.partial = without(m.partial, r)
+}
+
+// sweepParts drops the partial messages of rooms that have ended.
+func (m *mux) sweepParts() {
+	for i := len(m.partial) - 1; i >= 0; i-- {
+		if r := m.partial[i]; r.ended.Load() {
+			m.cfg.Counters.drop(dropAssembly)
+			m.endPart(r)
+		}
+	}
+}

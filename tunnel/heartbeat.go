@@ -1,0 +1,109 @@
+package tunnel
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// connMux is a mux with its own connection. It adds the read loop and heartbeats.
+type connMux struct {
+	*mux
+	c              *conn
+	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat
+	rtt            atomic.Int64
+	load           func() Load // nil at the node's end
+}
+
+func newConnMux(c *conn, peerWindow int) *connMux {
+	c.keepAlive()
+	return &connMux{mux: newMux(&c.core, c, peerWindow), c: c}
+}
+
+// RTT returns the round-trip time of the last heartbeat.
+func (m *connMux) RTT() time.Duration { return time.Duration(m.rtt.Load()) }
+
+// Close ends the tunnel. It keeps writing queued frames for up to Config.Linger.
+func (m *connMux) Close(reason string) { m.c.end(fail(reason, nil)) }
+
+// runTimers sends heartbeats, ends a silent tunnel, and retries Flush while the connection is congested.
+func (m *connMux) runTimers() {
+	beat := time.NewTicker(m.cfg.Heartbeat)
+	defer beat.Stop()
+	drain := time.NewTimer(time.Hour)
+	defer drain.Stop()
+	silent, lastRead := time.Duration(0), m.c.lastRead.Load()
+	for {
+		select {
+		case <-m.done:
+			m.endRooms()
+			return
+		case <-m.c.pollDrain:
+			drain.Reset(drainPoll)
+		case <-drain.C:
+			m.Flush()
+		case <-beat.C:
+			// Count ticks instead of elapsed time, so that a suspended process does not blame the peer.
+			silent += m.cfg.Heartbeat
+			if now := m.c.lastRead.Load(); now != lastRead {
+				silent, lastRead = 0, now
+			}
+			if silent >= m.cfg.Silence {
+				m.c.end(fail(ReasonIdle, nil))
+				continue
+			}
+			m.heartbeat()
+			m.Flush()
+		}
+	}
+}
+
+// heartbeat queues a heartbeat. Its sequence number is a timestamp, which the peer echoes.
+func (m *connMux) heartbeat() {
+	f := wire.Frame{Type: wire.Heartbeat, Seq: uint64(m.c.elapsed())}
+	if m.load != nil {
+		load := m.load()
+		f.Size, f.Index = load.Permille, load.Sessions
+	}
+	m.lastHeartbeat.Store(int64(f.Seq)) // before sending, so that no later frame counts as older than the heartbeat
+	m.sendControl(&f)
+}
+
+// recordRTT handles the acknowledgement of a heartbeat.
+func (m *connMux) recordRTT(seq uint64) {
+	sent := time.Duration(seq)
+	if now := m.c.elapsed(); sent >= 0 && sent <= now {
+		m.rtt.Store(int64(max(now-sent, 1)))
+		m.ackedHeartbeat.Store(int64(sent))
+	}
+}
+
+// Probe sends a heartbeat and waits until the peer acknowledges it or a later one.
+func (m *connMux) Probe(ctx context.Context) error {
+	sentAt := int64(m.c.elapsed())
+	m.heartbeat()
+	m.Flush()
+	tick := time.NewTicker(probePoll / 5)
+	defer tick.Stop()
+	for m.ackedHeartbeat.Load() < sentAt {
+		select {
+		case <-m.done:
+			return net.ErrClosed
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-tick.C:
+		}
+	}
+	return nil
+}
+
+func (m *connMux) handleHeartbeat(f *wire.Frame) {
+	if f.Type == wire.HeartbeatAck {
+		m.recordRTT(f.Seq)
+	} else {
+		m.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+	}
+}

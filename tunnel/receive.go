@@ -1,0 +1,325 @@
+package tunnel
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the receiving side of a native tunnel: read frames, dispatch them, and return credit.
+
+func (t *native) Run(ctx context.Context, sink Sink) error {
+	return t.c.run(ctx, func() error {
+		return t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Drained)
+	}, t.runTimers)
+}
+
+// readLoop passes each incoming frame to handle until an error occurs. It flushes after each read.
+func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
+	for need := 1; ; {
+		b, err := m.c.fill(need)
+		if err != nil {
+			return err
+		}
+		used, err := m.decodeFrames(b, handle)
+		if err != nil {
+			return err
+		}
+		need = len(b) - used + 1
+		m.c.r.Discard(used)
+		flush()
+		m.Flush()
+	}
+}
+
+// fill waits for at least n unread bytes and records the time of the read.
+func (c *conn) fill(n int) ([]byte, error) {
+	b, err := c.r.Fill(n)
+	if err != nil {
+		return nil, err
+	}
+	c.lastRead.Store(int64(c.elapsed()))
+	if c.dead.Load() {
+		return nil, fail(ReasonPeer, net.ErrClosed)
+	}
+	return b, nil
+}
+
+// elapsed returns the age of the connection.
+func (c *conn) elapsed() time.Duration { return c.cfg.Now().Sub(c.start) }
+
+// decodeFrames passes the complete frames in b to handle and returns their total size.
+func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, err error) {
+	for count := 0; ; count++ {
+		n, err := m.frame.DecodeFirst(b[used:])
+		if err != nil {
+			return used, frameError(err)
+		}
+		if n == 0 {
+			m.cfg.Counters.in(Native, count)
+			return used, nil
+		}
+		if err := handle(&m.frame); err != nil {
+			return used, err
+		}
+		used += n
+	}
+}
+
+// handleFrame handles one frame from the backend.
+func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
+	switch f.Type {
+	case wire.GoAway:
+		sink.Leaving()
+	case wire.Heartbeat:
+		sink.Load(Load{Permille: f.Size, Sessions: f.Index})
+		t.handleHeartbeat(f)
+	case wire.HeartbeatAck:
+		t.handleHeartbeat(f)
+	default:
+		return t.handleBackendFrame(f, sink)
+	}
+	return nil
+}
+
+// handleBackendFrame passes a backend's session or room frame to sink. It rejects unknown frame types.
+func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
+	switch f.Type {
+	case wire.Data:
+		return m.handleBackendData(f, sink)
+	case wire.Broadcast:
+		return m.handleBroadcast(f, sink)
+	case wire.Close:
+		if f.Channel == 0 {
+			return fail(ReasonPeer, &CodeError{Code: f.Code, Reason: string(f.Payload)})
+		}
+		if first, isReply := m.closeRemote(f.Channel); first && !isReply {
+			sink.CloseSession(f.Channel, f.Code, f.Payload)
+		}
+	case wire.Accept, wire.Ack, wire.Repeat, wire.Gap:
+		if m.checkChannel(f.Channel) {
+			handleSessionFrame(f, sink)
+		}
+	case wire.RoomAccept:
+		sink.RoomAccepted(f.Room, f.Epoch)
+	case wire.RoomRefuse:
+		sink.RoomRefused(f.Room, f.Epoch, f.Code, f.Payload)
+	case wire.RoomRelease:
+		sink.RoomReleased(f.Room, f.Epoch)
+	default:
+		return m.handleCredit(f)
+	}
+	return nil
+}
+
+func (m *mux) handleBackendData(f *wire.Frame, sink Sink) error {
+	r, live := m.channelRoom(f.Channel)
+	if r == nil {
+		m.cfg.Counters.drop(dropChannel)
+		return nil
+	}
+	whole, err := m.assemble(r, f)
+	if err != nil || !whole {
+		return err
+	}
+	if live {
+		sink.ToSession(f.Channel, f.Seq, f.Payload, f.Flags&wire.Unreliable != 0)
+	} else {
+		m.cfg.Counters.drop(dropChannel)
+	}
+	r.creditMessage(f)
+	return nil
+}
+
+// handleBroadcast delivers a message to a user or to all sessions. If the room is unknown, it still delivers an unfragmented
+// message and returns the credit immediately.
+func (m *mux) handleBroadcast(f *wire.Frame, sink Sink) error {
+	r := m.findRoom(f.Room)
+	if r == nil || r.epoch != f.Epoch {
+		n := len(f.Payload)
+		if f.Flags&wire.Cont == 0 {
+			n += messageCost
+		}
+		if f.Flags&wire.Unreliable == 0 {
+			m.sendControl(&wire.Frame{Type: wire.Credit, Room: f.Room, Size: uint32(n)})
+		}
+		if f.Flags&(wire.More|wire.Cont) != 0 {
+			m.cfg.Counters.drop(dropAssembly)
+			return nil
+		}
+		broadcast(f, sink)
+		return nil
+	}
+	whole, err := m.assemble(r, f)
+	if err != nil || !whole {
+		return err
+	}
+	broadcast(f, sink)
+	r.creditMessage(f)
+	return nil
+}
+
+func broadcast(f *wire.Frame, sink Sink) {
+	if f.Flags&wire.ToUser != 0 {
+		sink.ToUser(f.Room, f.Epoch, f.User, f.Payload)
+		return
+	}
+	sink.ToAll(f.Room, f.Epoch, f.Channel, f.Payload, f.Flags&wire.Unreliable != 0)
+}
+
+func handleSessionFrame(f *wire.Frame, sink Sink) {
+	switch f.Type {
+	case wire.Accept:
+		sink.SessionAccepted(f.Channel)
+	case wire.Ack:
+		sink.Acked(f.Channel, f.Seq)
+	case wire.Gap:
+		sink.Gap(f.Channel)
+	default:
+		sink.Repeat(f.Channel, f.Seq)
+	}
+}
+
+// handleNodeFrame passes a node's session or room frame to h. It rejects unknown frame types.
+func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
+	switch f.Type {
+	case wire.Data:
+		return m.handleNodeData(f, h)
+	case wire.NewRoom:
+		return m.handleNewRoom(f, h)
+	case wire.Open:
+		if r, _ := m.channelRoom(f.Channel); f.Channel == 0 || r != nil {
+			return fail(ReasonFrame, fmt.Errorf("channel %d is reserved or already open", f.Channel))
+		}
+		if err := new(wire.JoinBody).Decode(f.Payload); err != nil {
+			return fail(ReasonFrame, err)
+		}
+		m.openChannel(f.Channel, m.room(f.Room, f.Epoch))
+		h.Open(Session{
+			Channel: f.Channel, Room: f.Room, Epoch: f.Epoch, Gen: f.Gen, Conn: f.Conn, Client: f.Client,
+			Next: f.Seq, User: string(f.User), Resumed: f.Flags&wire.Resumed != 0, Join: bytes.Clone(f.Payload),
+		})
+	case wire.Close:
+		if f.Channel == 0 {
+			return fail(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
+		}
+		if first, _ := m.closeRemote(f.Channel); first {
+			h.Closed(f.Channel, f.Seq, f.Code)
+		}
+	case wire.RoomReleased:
+		h.Released(f.Room, f.Epoch)
+	case wire.NotOwner:
+		h.NotOwner(f.Room, f.Epoch)
+	case wire.Ack:
+		// The backend keeps no sent messages, so it ignores acknowledgements.
+	default:
+		return m.handleCredit(f)
+	}
+	return nil
+}
+
+func (m *mux) handleNodeData(f *wire.Frame, h Handler) error {
+	r, live := m.channelRoom(f.Channel)
+	if r == nil {
+		m.cfg.Counters.drop(dropChannel)
+		return nil
+	}
+	whole, err := m.assemble(r, f)
+	if err != nil || !whole {
+		return err
+	}
+	if !live {
+		r.creditMessage(f)
+		return nil
+	}
+	h.Data(f.Channel, f.Seq, f.Payload, f.Flags&wire.Unreliable != 0)
+	return nil
+}
+
+func (m *mux) handleNewRoom(f *wire.Frame, h Handler) error {
+	r := m.room(f.Room, f.Epoch)
+	whole, err := m.assemble(r, f)
+	if err != nil || !whole {
+		return err
+	}
+	h.NewRoom(f.Room, f.Epoch, f.User, f.Payload)
+	r.creditMessage(f)
+	return nil
+}
+
+// channelRoom returns the room of a channel, or nil. live is false if this end has closed the channel.
+func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
+	m.chans.Lock()
+	defer m.chans.Unlock()
+	ch := m.chans.m[id]
+	if ch == nil {
+		return nil, false
+	}
+	return ch.room, !ch.closedLocal
+}
+
+// checkChannel reports whether a channel is open, and counts a dropped frame otherwise.
+func (m *mux) checkChannel(channel uint32) bool {
+	_, live := m.channelRoom(channel)
+	if !live {
+		m.cfg.Counters.drop(dropChannel)
+	}
+	return live
+}
+
+// assemble reports whether f completes a message. If so, f.Payload holds the whole message until the next frame arrives.
+func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
+	if f.Flags&(wire.More|wire.Cont) == 0 {
+		return true, nil
+	}
+	return m.addFragment(r, f)
+}
+
+// creditMessage returns the credit of a complete message. Unreliable messages cost no credit.
+func (r *muxRoom) creditMessage(f *wire.Frame) {
+	if f.Flags&wire.Unreliable == 0 {
+		r.returnCredit(withheldCredit(len(f.Payload)) + messageCost)
+	}
+}
+
+// returnCredit accumulates n consumed bytes, and sends a Credit frame once they reach an eighth of the window. It is safe
+// for concurrent use.
+func (r *muxRoom) returnCredit(n int) {
+	if n <= 0 || r.uncredited.Add(int32(n)) < window/8 {
+		return
+	}
+	if n := r.uncredited.Swap(0); n > 0 {
+		r.m.sendControl(&wire.Frame{Type: wire.Credit, Room: r.id, Size: uint32(n)})
+	}
+}
+
+// withheldCredit returns the credit that the receiver keeps until a message is consumed. The rest is returned as fragments
+// arrive, because a message may exceed the window.
+func withheldCredit(size int) int { return min(size, window/2) }
+
+// messageCost is the credit that a message costs in addition to its payload. It covers the receiver's memory overhead.
+const messageCost = 64
+
+// handleCredit adds returned credit to a room. It rejects every other frame type.
+func (m *mux) handleCredit(f *wire.Frame) error {
+	if f.Type != wire.Credit {
+		return fail(ReasonType, fmt.Errorf("unexpected %v frame", f.Type))
+	}
+	b := m.w.Acquire()
+	defer m.w.Release(b)
+	if r := m.rooms[f.Room]; r != nil {
+		r.credit = min(r.credit+int(min(f.Size, 1<<30)), m.peerWindow)
+		r.markReady()
+	}
+	return nil
+}
+
+func (c *Counters) in(k Kind, n int) {
+	if c != nil {
+		c.framesIn[k].Add(uint64(n))
+	}
+}

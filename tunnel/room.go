@@ -1,0 +1,191 @@
+package tunnel
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// muxRoom holds a room's send queue, credit and partly received message on a native tunnel. It implements [Line].
+type muxRoom struct {
+	m     *mux
+	id    wire.RoomID
+	epoch wire.Epoch
+
+	// Guarded by the lock of m.w.
+	queue         []byte // frames, each after a record header; queue[head:] is unsent
+	head          int
+	credit        int
+	sendingSize   int      // size of the message that is partly sent, or 0
+	waitsForLarge bool     // the room is in m.largeWaiters
+	lastSent      int64    // m.lastHeartbeat when the last frame was sent, or nothingSent or frameDropped
+	seq           uint64   // groups the fragments of messages without a channel
+	next          *muxRoom // next room in the m.ready list
+	wait          chan struct{}
+	minBlocked    int         // size of the smallest message that Admit has blocked
+	ended         atomic.Bool // written under the lock
+
+	chans      map[uint32]struct{} // guarded by m.chans
+	uncredited atomic.Int32        // consumed bytes that have not been credited to the peer
+	part       partialMessage      // used by the reader only
+}
+
+// recordHeader is the size of the two uint32 values before each queued frame. The first is the frame's cost in credit. The
+// second is the message size for a first fragment, and 0 otherwise.
+const recordHeader = 8
+
+// Special values of muxRoom.lastSent.
+const (
+	nothingSent  = math.MinInt64 / 2
+	frameDropped = math.MaxInt64
+)
+
+// sendFrame sends a frame that needs no credit, in order with the room's messages.
+func (r *muxRoom) sendFrame(f *wire.Frame) {
+	b := r.m.w.Acquire()
+	if r.active() {
+		b = r.appendOrQueue(b, f, 0)
+	} else if lossCausesGap(f.Type) {
+		r.lastSent = frameDropped
+	}
+	r.m.w.Release(b)
+}
+
+// sendClose sends a channel's CLOSE frame after its queued messages. Only the first call has an effect.
+func (r *muxRoom) sendClose(f *wire.Frame) {
+	b := r.m.w.Acquire()
+	if r.m.closeLocal(f.Channel) && r.active() {
+		b = r.appendOrQueue(b, f, 0)
+	}
+	r.m.w.Release(b)
+}
+
+// reserve ensures space for n more bytes in the queue. It compacts a queue that is at most half full, and grows it
+// otherwise.
+func (r *muxRoom) reserve(n int) {
+	switch unsent := r.queue[r.head:]; {
+	case r.queue == nil:
+		r.queue = pipe.TakeBuffer(n)
+	case cap(r.queue)-len(r.queue) >= n:
+	case len(unsent)+n <= cap(r.queue)/2:
+		r.queue = r.queue[:copy(r.queue, unsent)]
+		r.head = 0
+	default:
+		moved := append(pipe.TakeBuffer(2*(len(unsent)+n)), unsent...)
+		r.m.transport.charge(chargedSize(moved) - chargedSize(r.queue))
+		pipe.ReturnBuffer(r.queue)
+		r.queue, r.head = moved, 0
+	}
+}
+
+// chargedSize returns the size of a queue for the memory budget. Small queues are free.
+func chargedSize(queue []byte) int {
+	if cap(queue) <= readBuffer {
+		return 0
+	}
+	return cap(queue)
+}
+
+func (r *muxRoom) dropQueue() {
+	r.m.queued -= len(r.queue) - r.head
+	r.m.transport.charge(-chargedSize(r.queue))
+	pipe.ReturnBuffer(r.queue)
+	r.queue, r.head = nil, 0
+}
+
+// clear drops the queue and rejects further frames. The room may stay in the ready list with nothing to send. The caller
+// holds the lock.
+func (r *muxRoom) clear() {
+	r.ended.Store(true)
+	if r.head < len(r.queue) {
+		r.lastSent = frameDropped
+	}
+	r.dropQueue()
+	r.finishLarge()
+	if r.wait != nil {
+		close(r.wait)
+		r.wait = nil
+		r.m.waiting = without(r.m.waiting, r)
+	}
+}
+
+func without(rooms []*muxRoom, r *muxRoom) []*muxRoom {
+	return slices.DeleteFunc(rooms, func(other *muxRoom) bool { return other == r })
+}
+
+// End removes the room and its channels. It still sends queued CLOSE frames, because the peer keeps a session until it
+// receives one.
+func (r *muxRoom) End() {
+	b := r.m.w.Acquire()
+	for rest := r.queue[r.head:]; len(rest) > 0; {
+		frame := rest[recordHeader:]
+		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
+		if wire.Type(frame[4]) == wire.Close {
+			b = append(pipe.Grow(b, len(frame)), frame...)
+		}
+		rest = rest[recordHeader+len(frame):]
+	}
+	r.removeLocked()
+	r.m.w.Release(b)
+	r.m.removeChannels(r)
+}
+
+// endIfIdle removes the room if its queue is empty. Its channels remain until both ends have closed them.
+func (r *muxRoom) endIfIdle() {
+	b := r.m.w.Acquire()
+	if r.head == len(r.queue) {
+		r.removeLocked()
+	}
+	r.m.w.Release(b)
+}
+
+// removeLocked removes the room from the mux.
+func (r *muxRoom) removeLocked() {
+	r.clear()
+	if r.m.rooms[r.id] == r {
+		delete(r.m.rooms, r.id)
+	}
+}
+
+func (r *muxRoom) New(user string, data []byte) {
+	r.sendMessage(&wire.Frame{
+		Type: wire.NewRoom, Room: r.id, Epoch: r.epoch, User: []byte(user), Payload: data,
+	})
+}
+
+func (r *muxRoom) Open(s *Session) {
+	if len(s.User) > wire.MaxUser {
+		r.m.cfg.Counters.drop(dropTooBig)
+		return
+	}
+	r.m.openChannel(s.Channel, r)
+	f := wire.Frame{
+		Type: wire.Open, Channel: s.Channel, Seq: s.Next, Room: r.id, Epoch: r.epoch, Gen: s.Gen,
+		Conn: s.Conn, Client: s.Client, User: []byte(s.User), Payload: s.Join,
+	}
+	if s.Resumed {
+		f.Flags = wire.Resumed
+	}
+	if len(s.Join) == 0 {
+		f.Payload = new(wire.JoinBody).Append(nil)
+	}
+	r.sendFrame(&f)
+}
+
+func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
+	r.sendClose(&wire.Frame{Type: wire.Close, Channel: s.Channel, Seq: seq, Code: code})
+}
+
+func (r *muxRoom) Released() { r.endWith(wire.RoomReleased) }
+
+func (r *muxRoom) NotOwner() { r.endWith(wire.NotOwner) }
+
+// endWith ends the room and notifies the peer with a control frame of type t.
+func (r *muxRoom) endWith(t wire.Type) {
+	r.End()
+	r.m.sendControl(&wire.Frame{Type: t, Room: r.id, Epoch: r.epoch})
+}

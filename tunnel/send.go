@@ -1,0 +1,330 @@
+package tunnel
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the sending side of a native tunnel: admit a message, append it to the batch or queue it, and flush.
+
+// Admit implements [Line].
+func (r *muxRoom) Admit(n int) <-chan struct{} {
+	wait := r.waitFor(n)
+	if wait != nil && !r.m.transport.flushWhenWritable() { // the transport has drained in the meantime
+		return r.waitFor(n)
+	}
+	return wait
+}
+
+// waitFor returns nil if a message of n bytes is admitted, or the channel that is closed when the caller should ask again.
+func (r *muxRoom) waitFor(n int) <-chan struct{} {
+	b := r.m.w.Acquire()
+	defer r.m.w.Release(b)
+	// Even the largest message is admitted once half of the mark is free.
+	room, tunnel := r.m.cfg.RoomMark, r.m.cfg.TunnelMark
+	if !r.active() || r.canSendNow(len(b), n) || !r.aboveMarks(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
+		return nil
+	}
+	if r.wait != nil {
+		r.minBlocked = min(r.minBlocked, n)
+	} else {
+		r.wait, r.minBlocked = make(chan struct{}), n
+		r.m.waiting = append(r.m.waiting, r)
+		r.m.needsSchedule.Store(true)
+	}
+	return r.wait
+}
+
+// canSendNow reports whether a message of n bytes can skip the queue. Such a message ignores the tunnel's limit, so stuck
+// rooms cannot block it.
+func (r *muxRoom) canSendNow(batched, n int) bool {
+	return r.head == len(r.queue) && r.m.hasSpace(batched) && r.canStart(n)
+}
+
+// canStart reports whether a message of n bytes can start without waiting for credit or other large messages.
+func (r *muxRoom) canStart(n int) bool {
+	if n <= wire.MaxFragment {
+		return n+messageCost <= r.credit
+	}
+	m := r.m
+	return r.credit >= min(n+messageCost, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinished+n <= m.cfg.MaxAssembly/2
+}
+
+// aboveMarks reports whether the room or the tunnel has queued more bytes than the given limits.
+func (r *muxRoom) aboveMarks(room, tunnel int) bool {
+	return len(r.queue)-r.head > room || r.m.queued > tunnel
+}
+
+func (r *muxRoom) active() bool { return !r.ended.Load() && !r.m.dead.Load() }
+
+func (r *muxRoom) Data(s *Session, seq uint64, payload []byte, unreliable bool) {
+	f := wire.Frame{Type: wire.Data, Channel: s.Channel, Seq: seq, Payload: payload}
+	if unreliable {
+		f.Flags = wire.Unreliable
+	}
+	r.sendMessage(&f)
+}
+
+// sendMessage sends the message in f.Payload, in fragments if necessary.
+func (r *muxRoom) sendMessage(f *wire.Frame) {
+	payload := f.Payload
+	b := r.m.w.Acquire()
+	defer func() { r.m.w.Release(b) }()
+	unreliable := f.Flags&wire.Unreliable != 0
+	if !r.active() {
+		if !unreliable {
+			r.lastSent = frameDropped
+		}
+		return
+	}
+	if f.Type == wire.Data && !r.m.channelLive(f.Channel) {
+		r.m.cfg.Counters.drop(dropChannel)
+		return
+	}
+	if len(payload) > r.m.cfg.MaxMessage || len(f.User) > wire.MaxUser || unreliable && len(payload) > wire.MaxFragment {
+		r.m.cfg.Counters.drop(dropTooBig)
+		return
+	}
+	if unreliable {
+		b = r.appendUnreliable(b, f)
+		return
+	}
+	if len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // only callers that ignore Admit and Queued get here
+		r.m.cfg.Counters.drop(dropOverrun)
+		return
+	}
+	if f.Type != wire.Data {
+		r.seq++
+		f.Seq = r.seq
+	}
+	if len(payload) <= wire.MaxFragment {
+		b = r.appendOrQueue(b, f, len(payload)+messageCost)
+		return
+	}
+	f.Flags |= wire.More
+	f.Size = uint32(len(payload))
+	for extra := messageCost; len(payload) > wire.MaxFragment; extra = 0 {
+		f.Payload, payload = payload[:wire.MaxFragment], payload[wire.MaxFragment:]
+		b = r.appendOrQueue(b, f, len(f.Payload)+extra)
+		f.Flags |= wire.Cont
+	}
+	f.Flags &^= wire.More
+	f.Payload = payload
+	b = r.appendOrQueue(b, f, len(payload))
+}
+
+// appendOrQueue appends a frame to the batch if it can be sent now, and to the room's queue otherwise. The caller holds the
+// lock.
+func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
+	size, total := maxFrameHeader+len(f.User)+len(f.Payload), 0
+	if f.Flags&(wire.More|wire.Cont) == wire.More {
+		total = int(f.Size)
+	}
+	r.m.cfg.Counters.out(Native)
+	if r.head == len(r.queue) && r.m.hasSpace(len(b)) && r.canSendFrame(cost, total) {
+		r.recordSent(cost, total, f.Type, f.Flags)
+		r.m.markUrgent()
+		return wire.AppendFrame(pipe.Grow(b, size), f)
+	}
+	r.reserve(recordHeader + size)
+	before := len(r.queue)
+	r.queue = binary.BigEndian.AppendUint32(r.queue, uint32(cost))
+	r.queue = binary.BigEndian.AppendUint32(r.queue, uint32(total))
+	r.queue = wire.AppendFrame(r.queue, f)
+	r.m.queued += len(r.queue) - before
+	r.markReady()
+	return b
+}
+
+// canSendFrame reports whether a frame may be sent now. total is the message size for a first fragment, and 0 otherwise. If
+// the message must wait for others, the room joins mux.largeWaiters. The caller holds the lock.
+func (r *muxRoom) canSendFrame(cost, total int) bool {
+	m := r.m
+	if total == 0 {
+		return cost <= r.credit
+	}
+	if r.credit < min(total+messageCost, m.peerWindow-m.peerWindow/4) {
+		return false
+	}
+	next := len(m.largeWaiters) == 0 || m.largeWaiters[0] == r
+	if next && (m.unfinished == 0 || m.unfinished+total <= m.cfg.MaxAssembly/2) {
+		return true
+	}
+	if !r.waitsForLarge {
+		r.waitsForLarge = true
+		m.largeWaiters = append(m.largeWaiters, r)
+	}
+	return false
+}
+
+// recordSent updates the credit and the fragment accounting for a frame that enters the batch.
+func (r *muxRoom) recordSent(cost, total int, t wire.Type, flags wire.Flags) {
+	r.credit -= cost
+	if lossCausesGap(t) {
+		r.lastSent = r.m.lastHeartbeat.Load()
+	}
+	switch {
+	case total > 0:
+		r.sendingSize = total
+		r.m.unfinished += total
+		r.wakeNextLarge()
+	case flags&(wire.More|wire.Cont) == wire.Cont:
+		r.finishLarge()
+	}
+}
+
+// lossCausesGap reports whether a client could miss data if a frame of type t is lost. Accept frames are resent after a
+// reconnect.
+func lossCausesGap(t wire.Type) bool { return t != wire.Accept && t != wire.RoomAccept }
+
+// appendUnreliable appends an unreliable message to the batch or drops it. Its limit is twice highWater, so it can overtake
+// queued messages. The caller holds the lock.
+func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
+	if !r.m.hasSpace(len(b) - highWater) {
+		r.m.cfg.Counters.drop(dropUnreliable)
+		return b
+	}
+	if f.Type == wire.Data {
+		f.Seq = r.m.nextUnreliable(f.Channel)
+	}
+	r.m.cfg.Counters.out(Native)
+	r.m.markUrgent()
+	return wire.AppendFrame(pipe.Grow(b, maxFrameHeader+len(f.User)+len(f.Payload)), f)
+}
+
+// sendControl appends a frame to the batch, ahead of the room queues.
+func (m *mux) sendControl(f *wire.Frame) { m.appendControl(f, true) }
+
+// appendControl appends a frame to the batch. FlushUrgent may delay the frame unless urgent is set.
+func (m *mux) appendControl(f *wire.Frame, urgent bool) {
+	b := m.w.Acquire()
+	if !m.dead.Load() {
+		b = wire.AppendFrame(pipe.Grow(b, maxFrameHeader+len(f.Payload)), f)
+		m.cfg.Counters.out(Native)
+		if urgent {
+			m.markUrgent()
+		}
+	}
+	m.w.Release(b)
+}
+
+// markUrgent records that the batch has frames that cannot wait. The caller holds the lock, so that a later Flush writes the frame.
+func (m *mux) markUrgent() {
+	if !m.urgent.Load() {
+		m.urgent.Store(true)
+	}
+}
+
+// hasSpace reports whether the transport can accept n more bytes without becoming congested.
+func (m *mux) hasSpace(n int) bool { return n+m.transport.pending() < highWater }
+
+// channelLive reports whether this end may send on a channel. The caller holds the Writer's lock, so no frame can follow the
+// channel's CLOSE.
+func (m *mux) channelLive(id uint32) bool {
+	_, live := m.channelRoom(id)
+	return live
+}
+
+func (c *conn) pending() int {
+	if c.base == nil {
+		return 0
+	}
+	return c.base.Pending()
+}
+
+// Flush writes the batch, and as many queued frames as the connection has space for.
+func (m *mux) Flush() {
+	m.urgent.Store(false)
+	for m.needsSchedule.Load() {
+		b := m.w.Acquire()
+		before := len(b)
+		b = m.schedule(b)
+		progress, ready := len(b) > before, m.ready != nil || len(m.waiting) > 0 && !m.hasSpace(len(b))
+		m.needsSchedule.Store(ready || len(m.waiting) > 0)
+		m.w.Release(b)
+		if m.w.Flush() != nil {
+			return
+		}
+		if !progress && (!ready || m.transport.flushWhenWritable()) {
+			return
+		}
+	}
+	_ = m.w.FlushShared()
+}
+
+// schedule moves queued frames to the batch, round-robin by room, and wakes blocked senders. The caller holds the lock.
+func (m *mux) schedule(b []byte) []byte {
+	for m.ready != nil && m.hasSpace(len(b)) {
+		r := m.ready.next
+		if r == m.ready {
+			m.ready = nil
+		} else {
+			m.ready.next = r.next
+		}
+		r.next = nil
+		b = r.dequeue(b)
+		r.markReady()
+	}
+	m.waiting = slices.DeleteFunc(m.waiting, func(r *muxRoom) bool {
+		if r.aboveMarks(m.cfg.RoomMark/2, m.cfg.TunnelMark/2) && !r.canSendNow(len(b), r.minBlocked) {
+			return false
+		}
+		close(r.wait)
+		r.wait = nil
+		return true
+	})
+	return b
+}
+
+// markReady appends the room to the ready list if it can send.
+func (r *muxRoom) markReady() {
+	if r.next != nil || !r.sendable() {
+		return
+	}
+	if last := r.m.ready; last != nil {
+		r.next, last.next = last.next, r
+	} else {
+		r.next = r
+	}
+	r.m.ready = r
+	r.m.needsSchedule.Store(true)
+}
+
+// sendable reports whether the first queued frame may be sent.
+func (r *muxRoom) sendable() bool { return r.head < len(r.queue) && r.canSendFrame(r.peekRecord()) }
+
+// peekRecord decodes the record header of the first queued frame.
+func (r *muxRoom) peekRecord() (cost, total int) {
+	head := r.queue[r.head:]
+	return int(binary.BigEndian.Uint32(head)), int(binary.BigEndian.Uint32(head[4:]))
+}
+
+// dequeue moves up to wire.MaxFragment bytes of queued frames to the batch. The first frame may exceed that limit.
+func (r *muxRoom) dequeue(b []byte) []byte {
+	for moved := 0; r.sendable(); {
+		cost, total := r.peekRecord()
+		frame := r.queue[r.head+recordHeader:]
+		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
+		if moved > 0 && moved+len(frame) > wire.MaxFragment {
+			break
+		}
+		b = append(pipe.Grow(b, len(frame)), frame...)
+		moved += len(frame)
+		r.recordSent(cost, total, wire.Type(frame[4]), wire.Flags(frame[5]))
+		r.head += recordHeader + len(frame)
+		r.m.queued -= recordHeader + len(frame)
+	}
+	if r.head == len(r.queue) {
+		r.dropQueue()
+	}
+	return b
+}
+
+func (c *Counters) out(k Kind) {
+	if c != nil {
+		c.framesOut[k].Add(1)
+	}
+}
