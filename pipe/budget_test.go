@@ -11,22 +11,21 @@ import (
 	"time"
 )
 
-// patient returns a Conn over a connection in memory, and the peer's end.
-func patient(opt Options) (*Conn, net.Conn) {
+// memoryConn returns a Conn over net.Pipe, and the peer's end.
+func memoryConn(opt Options) (*Conn, net.Conn) {
 	a, b := net.Pipe()
 	opt.MaxPending = 1 << 30
 	return NewConn(a, opt), b
 }
 
-// take reads n bytes.
-func take(t *testing.T, c net.Conn, n int) {
+func readN(t *testing.T, c net.Conn, n int) {
 	t.Helper()
 	if _, err := io.ReadFull(c, make([]byte, n)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A shared message is in memory once while many slow peers wait for it. Its memory is free when the last peer has it.
+// Slow peers share one copy of a message. The copy is freed after the last peer has read it.
 func TestSharedMessageIsKeptOnce(t *testing.T) {
 	budget := NewBudget(1 << 30)
 	message := pattern(256 << 10)
@@ -34,13 +33,13 @@ func TestSharedMessageIsKeptOnce(t *testing.T) {
 	var got []<-chan []byte
 	var peers []net.Conn
 	for range 20 {
-		c, peer := patient(Options{Patience: time.Minute, Budget: budget})
+		c, peer := memoryConn(Options{Patience: time.Minute, Budget: budget})
 		w := NewWriter(c)
 		w.Release(w.Append(append(w.Acquire(), "head"...), m.Bytes(), m))
 		if err := w.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		w.CloseAfterFlush(patience)
+		w.CloseAfterFlush(testTimeout)
 		peers = append(peers, peer)
 	}
 	m.Release()
@@ -55,10 +54,10 @@ func TestSharedMessageIsKeptOnce(t *testing.T) {
 			t.Fatalf("the peer got %d bytes, or other ones", len(got))
 		}
 	}
-	until(t, "the memory is free", func() bool { used, _ := budget.Used(); return used == 0 })
+	eventually(t, "the memory is free", func() bool { used, _ := budget.Used(); return used == 0 })
 }
 
-// Copied and shared bytes arrive in the order in which they were appended, also when the Writer has to pause.
+// Copied and shared bytes arrive in append order, even if the Writer pauses.
 func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 	for name, secure := range map[string]bool{"plain": false, "tls": true} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +86,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 				}
 			}
 			got := readAllAsync(peer)
-			w.CloseAfterFlush(patience)
+			w.CloseAfterFlush(testTimeout)
 			if got := <-got; !bytes.Equal(got, want) {
 				t.Errorf("the peer got %d of %d bytes, or other ones", len(got), len(want))
 			}
@@ -101,7 +100,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 // A peer that reads more slowly than it is sent data is disconnected when its oldest unread byte is too old.
 func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, peer := patient(Options{Stall: time.Minute, Patience: 30 * time.Second})
+		c, peer := memoryConn(Options{Stall: time.Minute, Patience: 30 * time.Second})
 		w := NewWriter(c)
 		start := time.Now()
 		for c.Err() == nil {
@@ -127,7 +126,7 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 // A large message may take longer than Patience, and so may the small ones behind it.
 func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, peer := patient(Options{Stall: 10 * time.Second, Patience: 30 * time.Second})
+		c, peer := memoryConn(Options{Stall: 10 * time.Second, Patience: 30 * time.Second})
 		w := NewWriter(c)
 		m := (*Budget)(nil).Share(0, make([]byte, 4<<20))
 		w.Release(w.Append(w.Acquire(), m.Bytes(), m))
@@ -137,9 +136,9 @@ func TestLargeMessageMayTakeLonger(t *testing.T) {
 			w.Release(append(w.Acquire(), "small"...))
 			_ = w.Flush()
 			time.Sleep(2 * time.Second)
-			take(t, peer, 64<<10)
+			readN(t, peer, 64<<10)
 		}
-		take(t, peer, 64*len("small"))
+		readN(t, peer, 64*len("small"))
 		synctest.Wait()
 		if c.Err() != nil || w.Queued() != 0 {
 			t.Errorf("%v with %d bytes queued", c.Err(), w.Queued())
@@ -162,7 +161,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	modest := conn(1, 400)
 	small, large := conn(2, 250), conn(2, 300)
 	late := conn(3, 100)
-	until(t, "one is cut", func() bool { return errors.Is(large.Err(), ErrMemory) })
+	eventually(t, "one is cut", func() bool { return errors.Is(large.Err(), ErrMemory) })
 	for _, c := range []*Conn{modest, small, late} {
 		if c.Err() != nil {
 			t.Errorf("a connection with %d bytes was closed as well", c.charged)
@@ -178,7 +177,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	if !budget.Take(4, 250) { // closes the connection with 400
 		t.Error("a request was refused, though another owner uses more")
 	}
-	until(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
+	eventually(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
 	last := conn(6, 200)
 	if budget.Take(5, 250) {
 		t.Error("a request got memory, though no other owner uses more")
@@ -215,7 +214,7 @@ func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	for name, size := range map[string]int{"small": 100, "large": 100 << 10} {
 		t.Run(name, func(t *testing.T) {
 			budget := NewBudget(4 << 20)
-			c, _ := patient(Options{Stall: time.Minute, Patience: time.Minute, Budget: budget})
+			c, _ := memoryConn(Options{Stall: time.Minute, Patience: time.Minute, Budget: budget})
 			w := NewWriter(c)
 			message := make([]byte, size)
 			sent, most := 0, int64(0)
@@ -231,18 +230,18 @@ func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 			if most > 5<<20 {
 				t.Errorf("%d bytes were used", most)
 			}
-			until(t, "all is given back", func() bool { used, _ := budget.Used(); return used == 0 && w.Queued() == 0 })
+			eventually(t, "all is given back", func() bool { used, _ := budget.Used(); return used == 0 && w.Queued() == 0 })
 		})
 	}
 }
 
-// Requests reserve all that Take gives them. No connection is closed for that, since it would free nothing.
-func TestRequestsCutNoConnections(t *testing.T) {
+// Reservations must not evict idle connections, because that would free no memory.
+func TestReservationsEvictNoIdleConnections(t *testing.T) {
 	budget := NewBudget(1 << 20)
 	var idle []*Conn
 	for owner := range uint64(3) {
 		for range 5 {
-			c, _ := patient(Options{Patience: time.Minute, Budget: budget})
+			c, _ := memoryConn(Options{Patience: time.Minute, Budget: budget})
 			c.SetOwner(owner)
 			c.Hold(1)
 			c.Hold(-1)
@@ -253,7 +252,7 @@ func TestRequestsCutNoConnections(t *testing.T) {
 		for budget.Take(owner, 64<<10) {
 		}
 	}
-	busy, _ := patient(Options{Patience: time.Minute, Budget: budget})
+	busy, _ := memoryConn(Options{Patience: time.Minute, Budget: budget})
 	busy.SetOwner(2)
 	busy.Hold(32 << 10)
 	if _, cuts := budget.Used(); cuts > 0 {
@@ -264,11 +263,11 @@ func TestRequestsCutNoConnections(t *testing.T) {
 	}
 }
 
-// What is charged to a connection that has ended is never returned, so the budget does not count it.
+// The budget ignores charges to a closed connection, because they would never be returned.
 func TestBudgetCountsNothingForEndedConnections(t *testing.T) {
 	budget := NewBudget(1 << 20)
 	for _, before := range []int{0, 100} {
-		c, _ := patient(Options{Budget: budget})
+		c, _ := memoryConn(Options{Budget: budget})
 		c.Hold(before)
 		_ = c.Close()
 		c.Hold(1000)

@@ -29,7 +29,7 @@ func TestRecordsOfOneWriteTakeOneCall(t *testing.T) {
 	if got := <-arrived; !bytes.Equal(got[1:len(got)-1], want) || got[0] != '<' || got[len(got)-1] != '>' {
 		t.Error("other bytes arrived than were written")
 	}
-	// The kernel may take a part of the large message only. The drain goroutine then writes the rest.
+	// The kernel may accept only part of the large message. The drain goroutine then writes the rest.
 	if n := calls.Load(); n < 3 || n > 8 {
 		t.Errorf("%d system calls for three messages, one of them with 13 records", n)
 	}
@@ -39,7 +39,7 @@ func TestRecordsOfOneWriteTakeOneCall(t *testing.T) {
 	}
 }
 
-// wrapped is a connection around another one, like those of package nodeport.
+// wrapped adds a layer with a NetConn method to a connection.
 type wrapped struct{ net.Conn }
 
 func (w wrapped) NetConn() net.Conn { return w.Conn }
@@ -54,18 +54,18 @@ func TestBaseLooksBelowEveryLayer(t *testing.T) {
 	}
 }
 
-// announced is a connection without descriptor that can wait for input, as QUIC streams can.
-type announced struct {
+// awaitConn has no file descriptor but can wait for input, like a QUIC stream.
+type awaitConn struct {
 	net.Conn
 	input chan error
 }
 
-func (a announced) Await() error { return <-a.input }
+func (a awaitConn) Await() error { return <-a.input }
 
 func TestReaderOfAStreamWaitsWithoutABuffer(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()
-	below := announced{near, make(chan error)}
+	below := awaitConn{near, make(chan error)}
 	c := NewConn(below, Options{})
 	defer c.Close()
 	rd := NewReader(c, 1<<10)

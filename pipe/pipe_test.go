@@ -18,9 +18,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const patience = 10 * time.Second
+const testTimeout = 10 * time.Second
 
-// tcpPair is two ends of one loopback connection.
+// tcpPair returns both ends of a loopback connection.
 func tcpPair(t testing.TB) (a, b net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -35,14 +35,18 @@ func tcpPair(t testing.TB) (a, b net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
-	// The kernel is to take little, so that something waits. Much less than this, and loopback's large segments make
-	// it open a closed window only after seconds.
+	// Small kernel buffers force bytes to queue. With much smaller ones, loopback takes seconds to reopen a closed window.
 	_, _ = a.(*net.TCPConn).SetWriteBuffer(256<<10), b.(*net.TCPConn).SetReadBuffer(256<<10)
-	_ = b.SetDeadline(time.Now().Add(patience))
+	_ = b.SetDeadline(time.Now().Add(testTimeout))
 	return a, b
 }
 
-// pattern is at most 3 MiB that show where they belong.
+var connKinds = map[string]func(testing.TB) (a, b net.Conn){
+	"tcp":  tcpPair,
+	"pipe": func(testing.TB) (a, b net.Conn) { return net.Pipe() },
+}
+
+// pattern returns n position-dependent bytes, up to 3 MiB.
 func pattern(n int) []byte { return wholePattern()[:n] }
 
 var wholePattern = sync.OnceValue(func() []byte {
@@ -53,12 +57,12 @@ var wholePattern = sync.OnceValue(func() []byte {
 	return b
 })
 
-// until polls what no channel tells.
-func until(t *testing.T, what string, f func() bool) {
+// eventually polls f until it returns true.
+func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !f(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never happened: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -73,16 +77,13 @@ func readAllAsync(c net.Conn) <-chan []byte {
 }
 
 func TestWriteNeverBlocksAndLosesNothing(t *testing.T) {
-	for name, make := range map[string]func() (net.Conn, net.Conn){
-		"tcp":  func() (net.Conn, net.Conn) { return tcpPair(t) },
-		"pipe": func() (net.Conn, net.Conn) { return net.Pipe() },
-	} {
+	for name, connect := range connKinds {
 		t.Run(name, func(t *testing.T) {
-			a, b := make()
+			a, b := connect(t)
 			c := NewConn(a, Options{MaxPending: 64 << 20})
 			defer func() { _ = c.Close() }()
 			want := pattern(3 << 20)
-			for rest := want; len(rest) > 0; { // nobody reads yet
+			for rest := want; len(rest) > 0; { // the peer is not reading yet
 				n := min(len(rest), 100_001)
 				if m, err := c.Write(rest[:n]); m != n || err != nil {
 					t.Fatalf("wrote %d, %v", m, err)
@@ -93,7 +94,7 @@ func TestWriteNeverBlocksAndLosesNothing(t *testing.T) {
 				t.Fatal("the kernel took 3 MiB at once")
 			}
 			got := readAllAsync(b)
-			until(t, "everything is taken", func() bool { return c.Pending() == 0 })
+			eventually(t, "everything is taken", func() bool { return c.Pending() == 0 })
 			_ = c.Close()
 			if got := <-got; !bytes.Equal(got, want) {
 				t.Errorf("%d bytes arrived, want %d, or they differ", len(got), len(want))
@@ -124,17 +125,14 @@ func TestPeerOverItsBoundIsCut(t *testing.T) {
 }
 
 func TestStalledPeerIsCut(t *testing.T) {
-	for name, make := range map[string]func() (net.Conn, net.Conn){
-		"tcp":  func() (net.Conn, net.Conn) { return tcpPair(t) },
-		"pipe": func() (net.Conn, net.Conn) { return net.Pipe() },
-	} {
+	for name, connect := range connKinds {
 		t.Run(name, func(t *testing.T) {
-			a, _ := make()
+			a, _ := connect(t)
 			c := NewConn(a, Options{MaxPending: 64 << 20, Stall: 50 * time.Millisecond})
 			if _, err := c.Write(pattern(3 << 20)); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "it is cut", func() bool { return errors.Is(c.Err(), ErrSlow) })
+			eventually(t, "it is cut", func() bool { return errors.Is(c.Err(), ErrSlow) })
 		})
 	}
 }
@@ -155,7 +153,7 @@ func TestConcurrentWritesAreWhole(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	c.CloseAfterFlush(patience)
+	c.CloseAfterFlush(testTimeout)
 	all := <-got
 	_ = c.Close()
 	if len(all) != 8*500*1000 {
@@ -173,7 +171,7 @@ func TestCloseAfterFlush(t *testing.T) {
 	c := NewConn(a, Options{MaxPending: 64 << 20})
 	want := pattern(3 << 20)
 	_, _ = c.Write(want)
-	c.CloseAfterFlush(patience)
+	c.CloseAfterFlush(testTimeout)
 	if _, err := c.Write([]byte("more")); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("a write afterwards gives %v", err)
 	}
@@ -192,16 +190,13 @@ func TestCloseAfterFlush(t *testing.T) {
 	a, _ = tcpPair(t)
 	c = NewConn(a, Options{MaxPending: 64 << 20, Stall: time.Minute})
 	c.CloseAfterFlush(20 * time.Millisecond)
-	until(t, "linger closes", func() bool { return errors.Is(c.Err(), net.ErrClosed) })
+	eventually(t, "linger closes", func() bool { return errors.Is(c.Err(), net.ErrClosed) })
 }
 
 func TestPeekByte(t *testing.T) {
-	for name, make := range map[string]func() (net.Conn, net.Conn){
-		"tcp":  func() (net.Conn, net.Conn) { return tcpPair(t) },
-		"pipe": func() (net.Conn, net.Conn) { return net.Pipe() },
-	} {
+	for name, connect := range connKinds {
 		t.Run(name, func(t *testing.T) {
-			a, b := make()
+			a, b := connect(t)
 			go func() { _, _ = b.Write([]byte("xyz")); _ = b.Close() }()
 			c := NewConn(a, Options{})
 			for range 2 {
@@ -246,7 +241,7 @@ func TestWriterCombines(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	w.CloseAfterFlush(patience)
+	w.CloseAfterFlush(testTimeout)
 	all, records := <-got, 0
 	_ = c.Close()
 	for ; len(all) > 0; records++ {
@@ -283,12 +278,9 @@ func TestWriterKeepsNothingAfterAnError(t *testing.T) {
 }
 
 func TestReaderGrowsAsBytesArrive(t *testing.T) {
-	for name, make := range map[string]func() (net.Conn, net.Conn){
-		"tcp":  func() (net.Conn, net.Conn) { return tcpPair(t) },
-		"pipe": func() (net.Conn, net.Conn) { return net.Pipe() },
-	} {
+	for name, connect := range connKinds {
 		t.Run(name, func(t *testing.T) {
-			a, b := make()
+			a, b := connect(t)
 			c := NewConn(a, Options{})
 			defer func() { _ = c.Close() }()
 			rd := NewReader(c, 1000)
@@ -343,7 +335,7 @@ func TestReaderWaitsWithoutABuffer(t *testing.T) {
 	}
 }
 
-// readerPair is a Conn, under TLS if secure, and the client's end.
+// readerPair returns a server Conn, optionally under TLS, and the client's end.
 func readerPair(t testing.TB, secure bool) (c net.Conn, client net.Conn) {
 	a, b := tcpPair(t)
 	pc := NewConn(a, Options{MaxPending: 64 << 20})
@@ -403,7 +395,7 @@ func TestTLSReaderTakesAllRecordsOfOneRead(t *testing.T) {
 func TestTLSSmallRecordsComeTogether(t *testing.T) {
 	c, client := readerPair(t, true)
 	rd := NewReader(c, 16<<10)
-	for range 2 { // the first round makes TLS's own buffer large enough
+	for range 2 { // the first round grows the TLS input buffer
 		if _, err := client.Write(make([]byte, 8000)); err != nil {
 			t.Fatal(err)
 		}
@@ -420,7 +412,7 @@ func TestTLSSmallRecordsComeTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(p) != 8*64 {
-		// The kernel may have split them; what matters is that all of them are there in the end.
+		// The kernel may have split the records across reads.
 		if p, err = rd.Fill(8 * 64); err != nil || len(p) != 8*64 {
 			t.Errorf("%d bytes, %v", len(p), err)
 		}
@@ -435,7 +427,7 @@ func TestTLSNeverBlocks(t *testing.T) {
 	if err := w.Flush(); err != nil || w.Queued() == 0 {
 		t.Fatalf("%v, %d queued", err, w.Queued())
 	}
-	w.CloseAfterFlush(patience)
+	w.CloseAfterFlush(testTimeout)
 	if got := <-readAllAsync(client); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes arrived", len(got))
 	}
@@ -467,7 +459,7 @@ func TestIdleMemory(t *testing.T) {
 	a, _ := tcpPair(t)
 	var before, after runtime.MemStats
 	keep := make([]any, 0, 3*n)
-	for range 3 { // the pools of earlier tests are empty after two
+	for range 3 { // two cycles empty the pools of earlier tests
 		runtime.GC()
 	}
 	runtime.ReadMemStats(&before)
@@ -485,7 +477,7 @@ func TestIdleMemory(t *testing.T) {
 	runtime.KeepAlive(keep)
 }
 
-// BenchmarkEcho is one 512-byte batch each way; it must not allocate.
+// BenchmarkEcho sends one 512-byte batch each way. It must not allocate.
 func BenchmarkEcho(b *testing.B) {
 	for name, secure := range map[string]bool{"plain": false, "tls": true} {
 		b.Run(name, func(b *testing.B) {

@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// socket is one end of a pair of sockets. Its Read and Write wait in the time of a synctest bubble.
+// socket is one end of a socket pair. Its writes wait on the fake clock of synctest.
 type socket struct {
-	net.Conn // is closed in its place
+	net.Conn // only used for Close
 	fd       int
 	deadline time.Time
 }
@@ -44,7 +44,7 @@ func (r rawSocket) Write(f func(fd uintptr) bool) error {
 	return nil
 }
 
-// socketPair returns a socket and what reads from its other end.
+// socketPair returns a socket and a function that reads from its peer.
 func socketPair(t *testing.T) (net.Conn, func(p []byte) (int, error)) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {

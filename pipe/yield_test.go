@@ -1,33 +1,18 @@
 package pipe
 
 import (
-	"net"
 	"runtime"
 	"sync/atomic"
 	"testing"
 )
 
-// With one processor, a busy goroutine that calls Yield lets a goroutine run that has input on its connection.
+// On a single processor, Yield lets a goroutine with network input run.
 func TestYieldLetsReadersRun(t *testing.T) {
 	if !rawSockets {
 		t.Skip("needs descriptors")
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	here, err := net.Dial("tcp", ln.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer here.Close()
-	there, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer there.Close()
+	here, there := tcpPair(t)
 	var read atomic.Int32
 	ended := make(chan struct{})
 	go func() {

@@ -18,18 +18,17 @@ import (
 
 const registration = `{"appSecret":"s3cr3t","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"}}}`
 
-// acceptBytes registers with what a peer wrote, in pieces of the given size, and
-// then half-closed.
-func acceptBytes(t *testing.T, said []byte, piece int, cfg Config) (*Registration, Tunnel, error) {
+// acceptBytes runs Accept against a peer that writes data in pieces of the given size and then half-closes.
+func acceptBytes(t *testing.T, data []byte, piece int, cfg Config) (*Registration, Tunnel, error) {
 	t.Helper()
 	ours, theirs := sockets(t)
 	go func() {
-		for len(said) > 0 {
-			n := min(piece, len(said))
-			if _, err := theirs.Write(said[:n]); err != nil {
+		for len(data) > 0 {
+			n := min(piece, len(data))
+			if _, err := theirs.Write(data[:n]); err != nil {
 				return
 			}
-			said = said[n:]
+			data = data[n:]
 		}
 		theirs.CloseWrite()
 	}()
@@ -41,7 +40,7 @@ func TestLegacyRegistrations(t *testing.T) {
 	early = hathora.AppendPing(hathora.AppendCloseConnection(early, 7, "bob"))
 	app := strings.Repeat("4e", 32)
 	for _, c := range []struct {
-		name, said string
+		name, data string
 		check      func(r *Registration) bool
 	}{
 		{"0.5.1", registration, func(r *Registration) bool {
@@ -61,15 +60,15 @@ func TestLegacyRegistrations(t *testing.T) {
 		for _, piece := range []int{1, 7, 1 << 20} {
 			t.Run(fmt.Sprintf("%s/%d", c.name, piece), func(t *testing.T) {
 				cfg := testConfig()
-				said := append([]byte(c.said), hathora.AppendSendMessage(nil, 1, "u", []byte("after"))...)
-				reg, tun, err := acceptBytes(t, said, piece, cfg)
+				data := append([]byte(c.data), hathora.AppendSendMessage(nil, 1, "u", []byte("after"))...)
+				reg, tun, err := acceptBytes(t, data, piece, cfg)
 				if err != nil {
 					t.Fatal(err)
 				}
 				if reg.Kind != Legacy || tun.Kind() != Legacy || reg.Secret != "s3cr3t" || !c.check(reg) {
 					t.Fatalf("registration %+v", reg)
 				}
-				sink := newNotes()
+				sink := newRecorder()
 				if err := tun.Run(context.Background(), sink); ReasonOf(err) != ReasonPeer {
 					t.Fatal(err)
 				}
@@ -89,7 +88,7 @@ func TestRefusedRegistrations(t *testing.T) {
 		return string(wire.AppendFrame(hello, &wire.Frame{Type: wire.Register, Payload: b.Append(nil)}))
 	}
 	hello := string(wire.AppendHello(nil, wire.OurHello()))
-	for _, c := range []struct{ name, said, reason string }{
+	for _, c := range []struct{ name, data, reason string }{
 		{"nothing", "", ReasonPeer},
 		{"garbage", "\x80\x01", ReasonSniff},
 		{"TLS", "\x16\x03\x01", ReasonSniff},
@@ -111,7 +110,7 @@ func TestRefusedRegistrations(t *testing.T) {
 		{"unknown type", hello + "\x00\x00\x00\x02\xf0\x00", ReasonType},
 		{"cut body", hello + "\x00\x00\x00\x03\x14\x00\x01", ReasonRegistration},
 		{"tiny window", register(func(b *wire.RegisterBody) { b.Credit = 1000 }), ReasonRegistration},
-		{"login is no JSON", register(func(b *wire.RegisterBody) { b.Login = []byte("{") }), ReasonRegistration},
+		{"login is not JSON", register(func(b *wire.RegisterBody) { b.Login = []byte("{") }), ReasonRegistration},
 		{"too many holds", register(func(b *wire.RegisterBody) { b.Held = 1 << 20 }), ReasonRegistration},
 		{"a hold too much", register(func(b *wire.RegisterBody) { b.Held = 1 }) +
 			string(wire.AppendHolds(nil, make([]wire.Held, 2))), ReasonRegistration},
@@ -121,7 +120,7 @@ func TestRefusedRegistrations(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := testConfig()
 			cfg.MaxHolds = 1000
-			_, _, err := acceptBytes(t, []byte(c.said), 1<<20, cfg)
+			_, _, err := acceptBytes(t, []byte(c.data), 1<<20, cfg)
 			if ReasonOf(err) != c.reason {
 				t.Fatalf("got %v, want reason %s", err, c.reason)
 			}
@@ -141,11 +140,11 @@ func TestRefusedRegistrations(t *testing.T) {
 func TestRegistrationTakesTooLong(t *testing.T) {
 	cfg := testConfig()
 	cfg.RegisterTimeout = 20 * time.Millisecond
-	for _, said := range []string{"", "{", "\x00", "TRK1", "\x00\x00\xff\xff\x00"} {
+	for _, data := range []string{"", "{", "\x00", "TRK1", "\x00\x00\xff\xff\x00"} {
 		ours, theirs := sockets(t)
-		io.WriteString(theirs, said)
+		io.WriteString(theirs, data)
 		if _, _, err := Accept(context.Background(), wrap(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
-			t.Fatalf("%q: %v", said, err)
+			t.Fatalf("%q: %v", data, err)
 		}
 	}
 }
@@ -162,7 +161,7 @@ func TestAcceptEndsWithItsContext(t *testing.T) {
 func TestNativeRegistration(t *testing.T) {
 	holds := make([]Held, 5000)
 	for i := range holds {
-		holds[i] = Held{wire.RoomID(i), wire.MakeEpoch(1, uint64(i))}
+		holds[i] = Held{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
 	}
 	reg := Registration{
 		Secret: "s3cr3t", BackendName: "store-9", Incarnation: [16]byte{1, 2}, Region: "eu", Capacity: 50,
@@ -193,8 +192,8 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 			}
 		}()
 		_, err := Attach(context.Background(), wrap(theirs, cfg), &Registration{Secret: "s", BackendName: "i"}, nil, cfg)
-		var said *CodeError
-		if ReasonOf(err) != ReasonRefused || !errors.As(err, &said) || said.Code != code || said.Reason != reason {
+		var data *CodeError
+		if ReasonOf(err) != ReasonRefused || !errors.As(err, &data) || data.Code != code || data.Reason != reason {
 			t.Fatalf("%s: %v", reason, err)
 		}
 		ours.Close()
@@ -210,10 +209,7 @@ func TestVersionIsRefusedWithACode(t *testing.T) {
 	}
 	answer, _ := io.ReadAll(theirs)
 	var f wire.Frame
-	body, _, err := wire.SplitFrame(answer[wire.HelloSize:], wire.MaxFrame)
-	if err == nil {
-		err = f.Decode(body)
-	}
+	_, err := f.DecodeFirst(answer[wire.HelloSize:])
 	if err != nil || f.Type != wire.Close || f.Code != wire.CodeVersion {
 		t.Fatalf("answer %x: %+v, %v", answer, f, err)
 	}
@@ -224,20 +220,20 @@ func TestSecretsDoNotPrint(t *testing.T) {
 	reg := Registration{Secret: "hunter2hunter2"}
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("registered", "secret", reg.Secret, "reg", reg)
 	slog.New(slog.NewTextHandler(&log, nil)).Info("registered", "secret", reg.Secret, "reg", reg)
-	said := log.String() + fmt.Sprintf("%v %+v %#v %s %q", reg, reg, reg, reg.Secret, reg.Secret)
-	if strings.Contains(said, "hunter2") || strings.Contains(said, hex.EncodeToString([]byte("hunter2"))) {
-		t.Fatal(said)
+	data := log.String() + fmt.Sprintf("%v %+v %#v %s %q", reg, reg, reg, reg.Secret, reg.Secret)
+	if strings.Contains(data, "hunter2") || strings.Contains(data, hex.EncodeToString([]byte("hunter2"))) {
+		t.Fatal(data)
 	}
 }
 
-// What a stranger says he holds is not read: 16 MiB of it would be kept for nobody.
-func TestHoldsOfAStrangerAreNotRead(t *testing.T) {
+// Accept skips the held rooms of an unknown app, which could otherwise occupy 16 MiB.
+func TestHoldsOfAnUnknownAppAreNotRead(t *testing.T) {
 	cfg := testConfig()
 	cfg.Known = func(r *Registration) bool { return r.Secret == "known" }
-	for secret, want := range map[string]string{"stranger": "", "known": ReasonPeer} {
+	for secret, want := range map[string]string{"unknown": "", "known": ReasonPeer} {
 		b := wire.RegisterBody{Credit: window, Secret: []byte(secret), BackendName: []byte("i"), Held: 1000}
-		said := wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Register, Payload: b.Append(nil)})
-		reg, tun, err := acceptBytes(t, said, len(said), cfg)
+		data := wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Register, Payload: b.Append(nil)})
+		reg, tun, err := acceptBytes(t, data, len(data), cfg)
 		if ReasonOf(err) != want {
 			t.Fatalf("%s: %v, want the reason %q", secret, err, want)
 		}

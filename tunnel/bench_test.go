@@ -11,24 +11,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// silentSink takes everything and keeps nothing.
-type silentSink struct{ *notes }
+// silentSink discards all messages.
+type silentSink struct{ *recorder }
 
 func (silentSink) ToSession(uint32, uint64, []byte, bool)              {}
 func (silentSink) ToUser(wire.RoomID, wire.Epoch, []byte, []byte)      {}
 func (silentSink) ToAll(wire.RoomID, wire.Epoch, uint32, []byte, bool) {}
 func (silentSink) Acked(uint32, uint64)                                {}
 
-// stream is a connection whose reads repeat the same frames and whose writes
-// vanish, so that a benchmark measures the tunnel alone.
-type stream struct {
+// loopConn repeats the same frames on Read and discards writes, so that benchmarks measure only the tunnel.
+type loopConn struct {
 	net.Conn
 	frames []byte
 	at     int
-	left   int // bytes to bring in all
+	left   int // bytes until EOF
 }
 
-func (s *stream) Read(p []byte) (int, error) {
+func (s *loopConn) Read(p []byte) (int, error) {
 	if s.left <= 0 {
 		return 0, io.EOF
 	}
@@ -38,27 +37,27 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (s *stream) Write(p []byte) (int, error)      { return len(p), nil }
-func (s *stream) Close() error                     { return nil }
-func (s *stream) SetReadDeadline(time.Time) error  { return nil }
-func (s *stream) SetWriteDeadline(time.Time) error { return nil }
+func (s *loopConn) Write(p []byte) (int, error)      { return len(p), nil }
+func (s *loopConn) Close() error                     { return nil }
+func (s *loopConn) SetReadDeadline(time.Time) error  { return nil }
+func (s *loopConn) SetWriteDeadline(time.Time) error { return nil }
 
-// nowhere is a Carrier that always has space.
-type nowhere struct{}
+// discardCarrier is a Carrier that always has space.
+type discardCarrier struct{}
 
-func (nowhere) Send([]byte) error { return nil }
-func (nowhere) Pending() int      { return 0 }
-func (nowhere) Hold(int)          {}
+func (discardCarrier) Send([]byte) error { return nil }
+func (discardCarrier) Pending() int      { return 0 }
+func (discardCarrier) Hold(int)          {}
 
 // quietNear is silentSink for a Near.
 type quietNear struct{ silentSink }
 
-// forwarders are the ways of a frame; each returns the work for n frames.
+// forwarders returns a setup function for each forwarding path. Each setup returns a function that forwards n frames.
 func forwarders() map[string]func() func(n int) {
 	payload := make([]byte, 64)
 	session := &Session{Channel: 1, Room: 5, Epoch: 9, User: "alice"}
-	open := func(kind Kind, frames []byte) (*stream, *conn) {
-		nc := &stream{frames: frames}
+	open := func(kind Kind, frames []byte) (*loopConn, *conn) {
+		nc := &loopConn{frames: frames}
 		return nc, newConn(kind, nc, pipe.NewReader(nc, readBuffer), Default())
 	}
 	repeat := func(frame []byte) (all []byte) {
@@ -81,18 +80,18 @@ func forwarders() map[string]func() func(n int) {
 	}
 	return map[string]func() func(n int){
 		"carried/out": func() func(n int) {
-			near := NewNear(nowhere{}, Default())
+			near := NewNear(discardCarrier{}, Default())
 			near.peerWindow = 1 << 62
 			near.Line(5, 9).(*muxRoom).credit = near.peerWindow
 			near.Line(5, 9).Open(session)
 			return out(near.Line(5, 9), near.Flush)
 		},
 		"carried/in": func() func(n int) {
-			near := NewNear(nowhere{}, Default())
+			near := NewNear(discardCarrier{}, Default())
 			near.Line(5, 9).Open(session)
 			frame := wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: payload})
 			frame = wire.AppendFrame(frame, &wire.Frame{Type: wire.Ack, Channel: 1, Seq: 1})
-			batch, quiet := repeat(frame), NearSink(quietNear{silentSink{newNotes()}})
+			batch, quiet := repeat(frame), NearSink(quietNear{silentSink{newRecorder()}})
 			return func(n int) {
 				for ; n > 0; n -= 100 {
 					_ = near.Take(batch, quiet)
@@ -115,7 +114,7 @@ func forwarders() map[string]func() func(n int) {
 			frame := hathora.AppendSendMessage(nil, 5, "alice", payload)
 			nc, c := open(Legacy, repeat(frame))
 			t := newLegacy(c)
-			return func(n int) { nc.left = n * len(frame); _ = t.read(silentSink{}.orNotes()) }
+			return func(n int) { nc.left = n * len(frame); _ = t.read(silentSink{}.withRecorder()) }
 		},
 		"native/in": func() func(n int) {
 			frame := wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: payload})
@@ -123,7 +122,7 @@ func forwarders() map[string]func() func(n int) {
 			nc, c := open(Native, repeat(frame))
 			t := newNative(c, wire.OurHello(), window)
 			t.Line(5, 9).Open(session)
-			sink := silentSink{}.orNotes()
+			sink := silentSink{}.withRecorder()
 			return func(n int) {
 				nc.left = n * len(frame)
 				_ = t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Drained)
@@ -132,7 +131,7 @@ func forwarders() map[string]func() func(n int) {
 	}
 }
 
-func (silentSink) orNotes() Sink { return silentSink{newNotes()} }
+func (silentSink) withRecorder() Sink { return silentSink{newRecorder()} }
 
 func BenchmarkForward(b *testing.B) {
 	for name, prepare := range forwarders() {
@@ -145,9 +144,8 @@ func BenchmarkForward(b *testing.B) {
 	}
 }
 
-// A forwarded frame takes no memory, in either direction and kind.
 func TestForwardingTakesNoMemoryPerFrame(t *testing.T) {
-	if raced {
+	if raceEnabled {
 		t.Skip("pools forget under the race detector")
 	}
 	for name, prepare := range forwarders() {

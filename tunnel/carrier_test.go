@@ -14,19 +14,19 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// memory is a Carrier in one process. run delivers the frames, and calls Flush when the Carrier has space again.
-type memory struct {
+// memoryCarrier is an in-process Carrier.
+type memoryCarrier struct {
 	mu    sync.Mutex
 	have  []byte
-	full  bool // Pending has returned that there is no space
+	full  bool // Pending has reported congestion
 	err   error
 	wake  chan struct{}
 	sends int
 }
 
-func newMemory() *memory { return &memory{wake: make(chan struct{}, 1)} }
+func newMemoryCarrier() *memoryCarrier { return &memoryCarrier{wake: make(chan struct{}, 1)} }
 
-func (m *memory) Send(batch []byte) error {
+func (m *memoryCarrier) Send(batch []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.err != nil {
@@ -41,17 +41,17 @@ func (m *memory) Send(batch []byte) error {
 	return nil
 }
 
-func (m *memory) Hold(int) {}
+func (m *memoryCarrier) Hold(int) {}
 
-func (m *memory) Pending() int {
+func (m *memoryCarrier) Pending() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.full = m.full || len(m.have) >= 64<<10
 	return len(m.have)
 }
 
-// next takes up to n bytes of whole frames; room says that somebody waits for their place.
-func (m *memory) next(n int) (batch []byte, room bool) {
+// next removes about n bytes of complete frames. It also reports whether that ended the congestion.
+func (m *memoryCarrier) next(n int) (batch []byte, room bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	used := 0
@@ -70,8 +70,8 @@ func (m *memory) next(n int) (batch []byte, room bool) {
 	return batch, false
 }
 
-// run hands over until ctx ends.
-func (m *memory) run(ctx context.Context, take func(batch []byte) error, drained, room func()) error {
+// run delivers batches until ctx ends.
+func (m *memoryCarrier) run(ctx context.Context, take func(batch []byte) error, drained, room func()) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -96,29 +96,29 @@ func (m *memory) run(ctx context.Context, take func(batch []byte) error, drained
 	}
 }
 
-// nearNotes is a NearSink that writes down what it is told.
-type nearNotes struct{ *notes }
+// nearRecorder is a NearSink that records its calls.
+type nearRecorder struct{ *recorder }
 
-func carriedPair(t testing.TB, cfg Config) *pair {
-	p := &pair{sink: newNotes(), handler: newNotes()}
-	down, up := newMemory(), newMemory()
+func carrierPair(t testing.TB, cfg Config) *pair {
+	p := &pair{sink: newRecorder(), handler: newRecorder()}
+	down, up := newMemoryCarrier(), newMemoryCarrier()
 	near, far := NewNear(down, cfg), NewFar(up, cfg)
 	p.near, p.far, p.nearMux = near, far, near.mux
-	p.instRun = start(t, func(ctx context.Context) error {
+	p.backendRun = start(t, func(ctx context.Context) error {
 		err := down.run(ctx, func(b []byte) error { return far.Take(b, p.handler) }, far.Flush, near.Flush)
 		far.Over(err)
 		return err
 	})
-	p.coordRun = start(t, func(ctx context.Context) error {
-		err := up.run(ctx, func(b []byte) error { return near.Take(b, nearNotes{p.sink}) }, near.Flush, far.Flush)
+	p.nodeRun = start(t, func(ctx context.Context) error {
+		err := up.run(ctx, func(b []byte) error { return near.Take(b, nearRecorder{p.sink}) }, near.Flush, far.Flush)
 		near.Over(err)
 		return err
 	})
 	return p
 }
 
-func TestCarriedRoomThatIsNotHereIsSaidSo(t *testing.T) {
-	p := carriedPair(t, testConfig())
+func TestFarReportsNotOwner(t *testing.T) {
+	p := carrierPair(t, testConfig())
 	l := p.near.Line(5, 9)
 	l.Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
 	p.near.Flush()
@@ -138,10 +138,10 @@ func TestCarriedRoomThatIsNotHereIsSaidSo(t *testing.T) {
 	expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false", "open 2 5 10 u next 0 resumed false")
 }
 
-// What only a connection may say, and what no honest end says, is an error of Take, and nothing is handed up.
-func TestCarriedFramesThatAreRefused(t *testing.T) {
+// Both ends reject connection-level frames and malformed frames without calling their handlers.
+func TestNearAndFarRejectInvalidFrames(t *testing.T) {
 	frame := func(f wire.Frame) string { return string(wire.AppendFrame(nil, &f)) }
-	for _, c := range []struct{ name, said, reason string }{
+	for _, c := range []struct{ name, data, reason string }{
 		{"a heartbeat", frame(wire.Frame{Type: wire.Heartbeat}), ReasonType},
 		{"an answer to none", frame(wire.Frame{Type: wire.HeartbeatAck}), ReasonType},
 		{"register", frame(wire.Frame{Type: wire.Register}), ReasonType},
@@ -150,19 +150,19 @@ func TestCarriedFramesThatAreRefused(t *testing.T) {
 		{"unknown type", "\x00\x00\x00\x02\xee\x00", ReasonType},
 		{"half a frame", frame(wire.Frame{Type: wire.Ack, Channel: 1})[:7], ReasonFrame},
 	} {
-		sink, handler := newNotes(), newNotes()
-		err := NewNear(newMemory(), testConfig()).Take([]byte(c.said), nearNotes{sink})
+		sink, handler := newRecorder(), newRecorder()
+		err := NewNear(newMemoryCarrier(), testConfig()).Take([]byte(c.data), nearRecorder{sink})
 		if ReasonOf(err) != c.reason {
 			t.Errorf("near, %s: %v", c.name, err)
 		}
-		if err := NewFar(newMemory(), testConfig()).Take([]byte(c.said), handler); ReasonOf(err) != c.reason {
+		if err := NewFar(newMemoryCarrier(), testConfig()).Take([]byte(c.data), handler); ReasonOf(err) != c.reason {
 			t.Errorf("far, %s: %v", c.name, err)
 		}
-		if said := append(sink.all(), handler.all()...); len(said) > 0 {
-			t.Errorf("%s: %q", c.name, said)
+		if data := append(sink.all(), handler.all()...); len(data) > 0 {
+			t.Errorf("%s: %q", c.name, data)
 		}
 	}
-	if err := NewFar(newMemory(), testConfig()).Take([]byte(frame(wire.Frame{Type: wire.NotOwner, Room: 1})), newNotes()); err != nil {
+	if err := NewFar(newMemoryCarrier(), testConfig()).Take([]byte(frame(wire.Frame{Type: wire.NotOwner, Room: 1})), newRecorder()); err != nil {
 		t.Errorf("not owner is for both ends: %v", err)
 	}
 }
@@ -170,34 +170,34 @@ func TestCarriedFramesThatAreRefused(t *testing.T) {
 func TestChannelIsOpenedOnce(t *testing.T) {
 	f := wire.Frame{Type: wire.Open, Channel: 1, Room: 5, Epoch: 9, User: []byte("u"), Payload: new(wire.JoinBody).Append(nil)}
 	open := wire.AppendFrame(nil, &f)
-	far, handler := NewFar(newMemory(), testConfig()), newNotes()
+	far, handler := NewFar(newMemoryCarrier(), testConfig()), newRecorder()
 	if err := far.Take(open, handler); err != nil {
 		t.Fatal(err)
 	}
 	if err := far.Take(open, handler); ReasonOf(err) != ReasonFrame {
 		t.Errorf("a second open of a channel: %v", err)
 	}
-	if said := handler.all(); len(said) != 1 {
-		t.Errorf("handed up: %q", said)
+	if data := handler.all(); len(data) != 1 {
+		t.Errorf("delivered: %q", data)
 	}
 }
 
-func TestCarriedEndThatIsClosedTellsTheOther(t *testing.T) {
-	p := carriedPair(t, testConfig())
+func TestClosingNearEndsFar(t *testing.T) {
+	p := carrierPair(t, testConfig())
 	p.near.Close("taken_over")
-	if reason := p.instRun.ended(t); reason != ReasonRefused {
+	if reason := p.backendRun.ended(t); reason != ReasonRefused {
 		t.Error(reason)
 	}
 	select {
 	case <-p.far.Done():
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("the other end is not over")
 	}
 }
 
-// Once it is over nobody waits, nothing is sent, and nothing is handed up.
-func TestCarriedEndThatIsOver(t *testing.T) {
-	down := newMemory()
+// An ended tunnel wakes blocked senders, and neither sends nor delivers frames.
+func TestEndedNearSendsNothing(t *testing.T) {
+	down := newMemoryCarrier()
 	near := NewNear(down, testConfig())
 	l := near.Line(5, 9)
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
@@ -211,24 +211,24 @@ func TestCarriedEndThatIsOver(t *testing.T) {
 	near.Over(errors.New("again"))
 	select {
 	case <-wait:
-	case <-time.After(patience):
-		t.Fatal("a caller of Admit waits for ever")
+	case <-time.After(testTimeout):
+		t.Fatal("a caller of Admit is still blocked")
 	}
 	sends := down.sends
 	l.Data(s, 2, []byte("more"), false)
 	near.Flush()
 	if down.sends != sends || l.Admit(1<<20) != nil {
-		t.Error("something is sent, or somebody made to wait, after the end")
+		t.Error("the ended tunnel sent a frame or blocked a sender")
 	}
-	err := near.Take(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearNotes{newNotes()})
+	err := near.Take(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})
 	if !errors.Is(err, io.ErrUnexpectedEOF) || ReasonOf(err) != ReasonPeer {
 		t.Errorf("taken after the end: %v", err)
 	}
 }
 
-// Where the carrier does not keep up, a small message of one room overtakes a large one of another.
-func TestCarriedRoomsTakeTurns(t *testing.T) {
-	down := newMemory()
+// On a congested carrier, one room's small message overtakes another room's large one.
+func TestRoomsShareACarrierFairly(t *testing.T) {
+	down := newMemoryCarrier()
 	near := NewNear(down, testConfig())
 	near.peerWindow = 16 << 20
 	big, small := near.Line(1, 1), near.Line(2, 1)
@@ -251,10 +251,7 @@ func TestCarriedRoomsTakeTurns(t *testing.T) {
 		}
 		for len(batch) > 0 {
 			var f wire.Frame
-			body, n, err := wire.SplitFrame(batch, wire.MaxFrame)
-			if err == nil {
-				err = f.Decode(body)
-			}
+			n, err := f.DecodeFirst(batch)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -277,7 +274,7 @@ func TestCarriedRoomsTakeTurns(t *testing.T) {
 	}
 }
 
-// FuzzCarried feeds whatever bytes to both ends, as one batch.
+// FuzzCarried feeds arbitrary bytes to both ends as one batch.
 func FuzzCarried(f *testing.F) {
 	var b bytes.Buffer
 	for _, frame := range []wire.Frame{
@@ -292,16 +289,16 @@ func FuzzCarried(f *testing.F) {
 	}
 	f.Add(b.Bytes())
 	f.Add([]byte(strings.Repeat("\x00", 40)))
-	f.Fuzz(func(t *testing.T, said []byte) {
+	f.Fuzz(func(t *testing.T, data []byte) {
 		cfg := Default()
 		cfg.MaxMessage, cfg.MaxAssembly = 1<<20, 1<<20
-		near, far := NewNear(newMemory(), cfg), NewFar(newMemory(), cfg)
+		near, far := NewNear(newMemoryCarrier(), cfg), NewFar(newMemoryCarrier(), cfg)
 		near.Line(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
-		_ = near.Take(said, nearNotes{newNotes()})
-		_ = far.Take(said, newNotes())
-		for _, l := range slices.Concat(near.partial, far.partial) { // whatever size a first fragment names
-			if n := cap(l.part.buf); n > 2*wire.MaxFragment+2*len(said) {
-				t.Fatalf("%d bytes are held for %d that came", n, len(said))
+		_ = near.Take(data, nearRecorder{newRecorder()})
+		_ = far.Take(data, newRecorder())
+		for _, l := range slices.Concat(near.partial, far.partial) { // the declared size must not drive allocation
+			if n := cap(l.part.buf); n > 2*wire.MaxFragment+2*len(data) {
+				t.Fatalf("%d bytes are held for %d that came", n, len(data))
 			}
 		}
 		near.Flush()
@@ -309,29 +306,29 @@ func FuzzCarried(f *testing.F) {
 	})
 }
 
-func TestAcknowledgementsAloneWaitForSomethingToGoWith(t *testing.T) {
-	m := newMemory()
+func TestFlushUrgentDelaysLoneAcks(t *testing.T) {
+	m := newMemoryCarrier()
 	f := NewFar(m, Default())
 	if f.FlushUrgent() {
-		t.Error("nothing waits, and it is to be flushed later")
+		t.Error("FlushUrgent requested a later flush for an empty batch")
 	}
 	up := f.Uplink(1, 9)
 	up.AckSoon(3, 7)
 	if !f.FlushUrgent() || m.Pending() != 0 {
-		t.Errorf("an acknowledgement has left alone: %d bytes", m.Pending())
+		t.Errorf("a lone acknowledgement was flushed: %d bytes", m.Pending())
 	}
 	f.Flush()
 	if b, _ := m.next(1 << 10); len(b) == 0 || f.FlushUrgent() {
 		t.Errorf("after Flush %d bytes are out, and more waits", len(b))
 	}
-	for name, say := range map[string]func(){
+	for name, emit := range map[string]func(){
 		"an answer":    func() { up.ToAll(0, []byte("x"), false) },
 		"what is next": func() { up.Repeat(3, 8) },
 		"credit":       func() { up.Consumed(window) },
 		"an Ack":       func() { up.Ack(3, 8) },
 	} {
 		up.AckSoon(3, 7)
-		say()
+		emit()
 		if f.FlushUrgent() {
 			t.Errorf("%s waits", name)
 		}

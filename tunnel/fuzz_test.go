@@ -9,39 +9,39 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// script is a connection that brings what it was given and then ends.
-type script struct {
-	stream
-	said []byte
+// scriptConn returns fixed input followed by EOF.
+type scriptConn struct {
+	loopConn
+	data []byte
 }
 
-func (s *script) Read(p []byte) (int, error) {
-	if len(s.said) == 0 {
+func (s *scriptConn) Read(p []byte) (int, error) {
+	if len(s.data) == 0 {
 		return 0, io.EOF
 	}
-	n := copy(p, s.said)
-	s.said = s.said[n:]
+	n := copy(p, s.data)
+	s.data = s.data[n:]
 	return n, nil
 }
 
-// quietSink checks that what it is handed stays within the limits.
-type quietSink struct {
-	*notes
+// limitSink fails the test if a message exceeds the size limit.
+type limitSink struct {
+	*recorder
 	t   *testing.T
 	max int
 }
 
-func (q quietSink) note(p []byte) {
+func (q limitSink) note(p []byte) {
 	if len(p) > q.max {
-		q.t.Fatalf("%d bytes were handed up", len(p))
+		q.t.Fatalf("%d bytes were delivered", len(p))
 	}
 }
 
-func (q quietSink) ToSession(_ uint32, _ uint64, p []byte, _ bool)                { q.note(p) }
-func (q quietSink) ToUser(_ wire.RoomID, _ wire.Epoch, _, p []byte)               { q.note(p) }
-func (q quietSink) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool) { q.note(p) }
+func (q limitSink) ToSession(_ uint32, _ uint64, p []byte, _ bool)                { q.note(p) }
+func (q limitSink) ToUser(_ wire.RoomID, _ wire.Epoch, _, p []byte)               { q.note(p) }
+func (q limitSink) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool) { q.note(p) }
 
-// FuzzNativeReader feeds whatever bytes to a native tunnel after a registration.
+// FuzzNativeReader feeds arbitrary bytes to a registered native tunnel.
 func FuzzNativeReader(f *testing.F) {
 	frames := func(all ...wire.Frame) (b []byte) {
 		for i := range all {
@@ -59,14 +59,14 @@ func FuzzNativeReader(f *testing.F) {
 	f.Add(frames(wire.Frame{Type: wire.Heartbeat, Seq: 1}, wire.Frame{Type: wire.HeartbeatAck, Seq: 1 << 63},
 		wire.Frame{Type: wire.GoAway}, wire.Frame{Type: wire.RoomRelease, Room: 5, Epoch: 9}))
 	f.Add([]byte("\xff\xff\xff\xff"))
-	f.Fuzz(func(t *testing.T, said []byte) {
+	f.Fuzz(func(t *testing.T, data []byte) {
 		cfg := Default()
 		cfg.MaxMessage, cfg.MaxAssembly = 1<<20, 1<<20
-		nc := &script{said: said}
+		nc := &scriptConn{data: data}
 		c := newConn(Native, nc, pipe.NewReader(nc, 4096), cfg)
 		tun := newNative(c, wire.OurHello(), window)
 		tun.Line(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
-		err := tun.Run(context.Background(), quietSink{newNotes(), t, cfg.MaxMessage})
+		err := tun.Run(context.Background(), limitSink{newRecorder(), t, cfg.MaxMessage})
 		if reason := ReasonOf(err); reason == ReasonPanic {
 			t.Fatal(err)
 		}
@@ -74,8 +74,8 @@ func FuzzNativeReader(f *testing.F) {
 		for _, l := range tun.partial {
 			held += cap(l.part.buf)
 		}
-		if held > 2*len(said)+64<<10 || tun.partialBytes > cfg.MaxAssembly {
-			t.Fatalf("%d bytes are held and %d promised for %d that came", held, tun.partialBytes, len(said))
+		if held > 2*len(data)+64<<10 || tun.partialBytes > cfg.MaxAssembly {
+			t.Fatalf("%d bytes are held and %d promised for %d that came", held, tun.partialBytes, len(data))
 		}
 	})
 }

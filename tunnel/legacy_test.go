@@ -77,7 +77,7 @@ func TestLegacyReadsEveryFrameAndAnswersNoPing(t *testing.T) {
 
 func TestLegacyFramesThatEndTheTunnel(t *testing.T) {
 	ping := string(hathora.AppendPing(nil))
-	for _, c := range []struct{ name, said, reason string }{
+	for _, c := range []struct{ name, data, reason string }{
 		{"4 GiB length", ping + "\xff\xff\xff\xff", ReasonLength},
 		{"4 GiB length first", "\xff\xff\xff\xff", ReasonLength},
 		{"16 MiB length", ping + "\x01\x00\x00\x00\x00", ReasonLength},
@@ -93,7 +93,7 @@ func TestLegacyFramesThatEndTheTunnel(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := testConfig()
 			_, theirs, _, run := legacyTunnel(t, cfg)
-			io.WriteString(theirs, c.said)
+			io.WriteString(theirs, c.data)
 			theirs.CloseWrite()
 			if reason := run.ended(t); reason != c.reason {
 				t.Fatalf("reason %s, want %s", reason, c.reason)
@@ -102,7 +102,7 @@ func TestLegacyFramesThatEndTheTunnel(t *testing.T) {
 	}
 }
 
-// A backend that never pinged may be silent; one that did may not.
+// The idle timeout applies only to backends that have sent a PING.
 func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 	cfg := testConfig()
 	cfg.LegacyIdle = 50 * time.Millisecond
@@ -123,8 +123,7 @@ func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 	}
 }
 
-// fillSocket writes for one room until the connection holds more than the
-// kernel takes.
+// fillSocket sends messages for one room until atLeast bytes are queued.
 func fillSocket(t *testing.T, tun Tunnel, l Line, s *Session, atLeast int) {
 	t.Helper()
 	chunk := make([]byte, 64<<10)
@@ -161,7 +160,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	for _, w := range []<-chan struct{}{wait, all} {
 		select {
 		case <-w:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatal("the channel of Admit is not closed when the tunnel has drained")
 		}
 	}
@@ -190,7 +189,7 @@ func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
 	go io.Copy(io.Discard, theirs)
 	select {
 	case <-wait:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the channel of Admit is not closed when the tunnel has drained")
 	}
 	if l.Admit(cfg.MaxMessage) != nil {
@@ -209,11 +208,11 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	run.ended(t)
 	select {
 	case <-wait:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("still waiting")
 	}
 	if l.Admit(1<<20) != nil {
-		t.Error("a tunnel that has ended makes wait")
+		t.Error("an ended tunnel blocks senders")
 	}
 }
 
@@ -222,12 +221,12 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	ours, theirs := sockets(t)
 	io.WriteString(theirs, registration)
 	opt := cfg.PipeOptions(100 * time.Millisecond)
-	nc := wrapWith(ours, opt)
+	nc := pipe.NewConn(ours, opt)
 	_, tun, err := Accept(context.Background(), nc, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newNotes()) })
+	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	fillSocket(t, tun, tun.Line(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
 	if reason := run.ended(t); reason != ReasonStalled {
 		t.Fatal(reason)
@@ -237,20 +236,19 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	}
 }
 
-// A tunnel that the node closes to free memory counts as stalled. If it counted as closed by the backend, it would pass for a
-// crash.
+// A tunnel that the node closes to free memory counts as stalled. ReasonPeer would look like a backend crash.
 func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 	cfg := testConfig()
 	ours, theirs := sockets(t)
 	io.WriteString(theirs, registration)
-	opt := cfg.PipeOptions(patience)
+	opt := cfg.PipeOptions(testTimeout)
 	opt.Budget = pipe.NewBudget(1 << 10)
-	nc := wrapWith(ours, opt)
+	nc := pipe.NewConn(ours, opt)
 	_, tun, err := Accept(context.Background(), nc, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newNotes()) })
+	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	pipe.Base(nc).Hold(2 << 10)
 	if reason := run.ended(t); reason != ReasonStalled {
 		t.Error(reason)
@@ -291,7 +289,7 @@ func TestLegacyCloseCutsNoFrameInHalf(t *testing.T) {
 	}
 }
 
-func TestLegacyMessageThatNoFrameHoldsIsDropped(t *testing.T) {
+func TestOversizedLegacyMessageIsDropped(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, _ := legacyTunnel(t, cfg)
 	l := tun.Line(room1, 1)
@@ -306,7 +304,7 @@ func TestLegacyMessageThatNoFrameHoldsIsDropped(t *testing.T) {
 
 func TestLegacyProbe(t *testing.T) {
 	tun, theirs, _, run := legacyTunnel(t, testConfig())
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if _, ok := tun.(*legacy).tcpInfo(); ok {
 		if err := tun.Probe(ctx); err != nil {
@@ -326,7 +324,7 @@ func TestLegacyProbe(t *testing.T) {
 	over, cancel2 := context.WithCancel(context.Background())
 	cancel2()
 	if tun.Probe(over) == nil {
-		t.Error("a tunnel that has ended lives")
+		t.Error("Probe succeeded on an ended tunnel")
 	}
 }
 
@@ -345,7 +343,7 @@ func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
 	}
 }
 
-// A panic of the goroutine that keeps a tunnel alive ends that tunnel too, and not the process.
+// A panic in the timer goroutine ends only its tunnel.
 func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
 	cfg := testConfig()
 	ours, _ := sockets(t)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -14,9 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func wrapWith(nc net.Conn, opt pipe.Options) *pipe.Conn { return pipe.NewConn(nc, opt) }
-
-func expectLines(t *testing.T, n *notes, want ...string) {
+func expectLines(t *testing.T, n *recorder, want ...string) {
 	t.Helper()
 	got := n.await(t, len(want))
 	for i := range want {
@@ -29,10 +26,10 @@ func expectLines(t *testing.T, n *notes, want ...string) {
 	}
 }
 
-// onBoth runs a test on a tunnel over a connection and on one that is carried.
+// onBoth runs a test over a connection and over a Carrier.
 func onBoth(t *testing.T, test func(t *testing.T, p *pair)) {
 	t.Run("connection", func(t *testing.T) { test(t, nativePair(t, testConfig(), Registration{})) })
-	t.Run("carried", func(t *testing.T) { test(t, carriedPair(t, testConfig())) })
+	t.Run("carried", func(t *testing.T) { test(t, carrierPair(t, testConfig())) })
 }
 
 func TestNativeConversation(t *testing.T) { onBoth(t, nativeConversation) }
@@ -77,15 +74,15 @@ func nativeConversation(t *testing.T, p *pair) {
 		p.node.GoAway()
 	}
 	p.near.Flush()
-	said := []string{
+	data := []string{
 		"new 5 9 alice map", "open 1 5 9 alice next 1 resumed false", "data 1 1 hi false",
 		"open 2 5 9 bob next 8 resumed true", "data 2 1 ho true", "closed 1 2 1000",
 		"closed 2 9 4000", "released 5 9",
 	}
 	if p.node != nil {
-		said = append(said, "go away")
+		data = append(data, "go away")
 	}
-	expectLines(t, p.handler, said...)
+	expectLines(t, p.handler, data...)
 	m := p.nearMux
 	if m.chans.half != 0 || len(m.chans.m) != 0 {
 		t.Errorf("%d channels are left, %d half open", len(m.chans.m), m.chans.half)
@@ -136,7 +133,7 @@ func nativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T, p *pair) {
 	for range 2 * len(sizes) {
 		select {
 		case <-all:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatalf("%d down, %d up", len(down), len(up))
 		}
 	}
@@ -150,15 +147,15 @@ func nativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T, p *pair) {
 	}
 }
 
-// creditOf is what a room may send.
+// creditOf returns a room's remaining credit.
 func (m *mux) creditOf(room wire.RoomID) int {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
 	return m.rooms[room].credit
 }
 
-// awaitAdmission waits until the line of room 1 admits n bytes and returns nil. If the room has less credit than cost, it
-// returns the channel of Admit.
+// awaitAdmission waits until room 1 admits n bytes, and returns nil. If the room's credit falls below cost, it returns the
+// channel from Admit.
 func (p *pair) awaitAdmission(l Line, n, cost int) (wait <-chan struct{}) {
 	for {
 		if wait = l.Admit(n); wait == nil || p.nearMux.creditOf(1) < cost {
@@ -214,7 +211,7 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 		p.near.Flush()
 		select {
 		case <-got:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatalf("message %d of the other room does not arrive", i)
 		}
 	}
@@ -223,14 +220,14 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 		t.Fatal("the stuck room may go on")
 	default:
 	}
-	p.far.Uplink(1, 9).Consumed(wire.MaxFragment) // once is not worth a frame,
-	for range 40 {                                // often is
+	p.far.Uplink(1, 9).Consumed(wire.MaxFragment) // too little to trigger a Credit frame
+	for range 40 {
 		p.far.Uplink(1, 9).Consumed(len(chunk))
 	}
 	p.far.Flush()
 	select {
 	case <-wait:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("credit came back, and the room still waits")
 	}
 }
@@ -298,7 +295,7 @@ func TestRoomsTakeTurns(t *testing.T) {
 func TestNativeFramesThatEndTheTunnel(t *testing.T) {
 	frame := func(f wire.Frame) string { return string(wire.AppendFrame(nil, &f)) }
 	open := frame(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 1, Room: 5, Epoch: 9, Size: 100, Payload: []byte("x")})
-	for _, c := range []struct{ name, said, reason string }{
+	for _, c := range []struct{ name, data, reason string }{
 		{"4 GiB length", "\xff\xff\xff\xff", ReasonLength},
 		{"unknown type", "\x00\x00\x00\x02\xee\x00", ReasonType},
 		{"a node's frame", frame(wire.Frame{Type: wire.Open, Channel: 1}), ReasonType},
@@ -320,36 +317,36 @@ func TestNativeFramesThatEndTheTunnel(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			p := nativePair(t, testConfig(), Registration{})
 			p.node.Line(5, 9)
-			p.rawInstan.Write([]byte(c.said))
-			p.rawInstan.CloseWrite()
-			if reason := p.coordRun.ended(t); reason != c.reason {
+			p.rawBackend.Write([]byte(c.data))
+			p.rawBackend.CloseWrite()
+			if reason := p.nodeRun.ended(t); reason != c.reason {
 				t.Fatalf("reason %s, want %s", reason, c.reason)
 			}
 		})
 	}
 }
 
-// What is wrong but framed is dropped and counted; the tunnel lives.
+// The tunnel drops and counts well-formed frames that it cannot deliver, and stays open.
 func TestNativeFramesThatAreDropped(t *testing.T) {
 	cfg := testConfig()
 	p := nativePair(t, cfg, Registration{})
 	p.node.Line(5, 9)
 	var b []byte
-	say := func(f wire.Frame) { b = wire.AppendFrame(b, &f) }
-	say(wire.Frame{Type: wire.Data, Channel: 77, Seq: 1})
-	say(wire.Frame{Type: wire.Accept, Channel: 77})
-	say(wire.Frame{Type: wire.Ack, Channel: 77})
-	say(wire.Frame{Type: wire.Close, Channel: 77})
-	say(wire.Frame{Type: wire.Credit, Room: 99, Size: 1 << 31})
+	emit := func(f wire.Frame) { b = wire.AppendFrame(b, &f) }
+	emit(wire.Frame{Type: wire.Data, Channel: 77, Seq: 1})
+	emit(wire.Frame{Type: wire.Accept, Channel: 77})
+	emit(wire.Frame{Type: wire.Ack, Channel: 77})
+	emit(wire.Frame{Type: wire.Close, Channel: 77})
+	emit(wire.Frame{Type: wire.Credit, Room: 99, Size: 1 << 31})
 	cont := wire.Frame{Type: wire.Broadcast, Flags: wire.Cont, Seq: 4, Room: 5, Epoch: 9, Payload: []byte("x")}
-	say(cont)
-	say(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 5, Room: 5, Epoch: 9, Size: 600 << 10})
-	say(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 6, Room: 5, Epoch: 9, Size: 600 << 10})
-	say(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 1, Room: 44, Epoch: 9, Size: 100})
-	say(wire.Frame{Type: wire.Broadcast, Room: 44, Epoch: 9, Payload: []byte("no line")})
-	say(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 8, Payload: []byte("old epoch")})
-	say(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 9, Payload: []byte("good")})
-	p.rawInstan.Write(b)
+	emit(cont)
+	emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 5, Room: 5, Epoch: 9, Size: 600 << 10})
+	emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 6, Room: 5, Epoch: 9, Size: 600 << 10})
+	emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 1, Room: 44, Epoch: 9, Size: 100})
+	emit(wire.Frame{Type: wire.Broadcast, Room: 44, Epoch: 9, Payload: []byte("no line")})
+	emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 8, Payload: []byte("old epoch")})
+	emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 9, Payload: []byte("good")})
+	p.rawBackend.Write(b)
 	expectLines(t, p.sink, "all 18 9 but 0 no line false", "all 5 8 but 0 old epoch false", "all 5 9 but 0 good false")
 	for why, want := range map[dropReason]uint64{dropChannel: 3, dropAssembly: 3} {
 		if got := cfg.Counters.dropped[why].Load(); got != want {
@@ -370,7 +367,7 @@ func TestNativeSilenceEndsTheTunnel(t *testing.T) {
 		t.Fatal(err)
 	}
 	tun.Confirm(1, 1)
-	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newNotes()) })
+	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	if reason := run.ended(t); reason != ReasonIdle {
 		t.Fatal(reason)
 	}
@@ -378,14 +375,14 @@ func TestNativeSilenceEndsTheTunnel(t *testing.T) {
 
 func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
 	cfg := testConfig()
-	cfg.Heartbeat, cfg.Silence = 10*time.Millisecond, 500*time.Millisecond
+	cfg.Heartbeat, cfg.Silence = 10*time.Millisecond, testTimeout
 	p := nativePair(t, cfg, Registration{})
 	for _, line := range p.sink.await(t, 3) {
 		if line != "load 250 7" {
 			t.Fatalf("heartbeat said %q", line)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := p.node.Probe(ctx); err != nil {
 		t.Fatal(err)
@@ -393,8 +390,8 @@ func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
 	if p.node.RTT() <= 0 {
 		t.Error("no round trip was measured")
 	}
-	p.rawInstan.Close()
-	p.coordRun.ended(t)
+	p.rawBackend.Close()
+	p.nodeRun.ended(t)
 	if p.node.Probe(ctx) == nil {
 		t.Error("a tunnel that has ended answers a probe")
 	}
@@ -411,11 +408,11 @@ func notOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T, p *pair) {
 	p.near.Flush()
 	p.handler.await(t, 1)
 	for range 40 {
-		old.Data(s, 1, make([]byte, 32<<10), false) // beyond the window: some of it waits
+		old.Data(s, 1, make([]byte, 32<<10), false) // exceeds the window, so some frames are queued
 	}
 	old.NotOwner()
 	next := p.near.Line(5, 9)
-	p.near.Line(5, 8).NotOwner() // late, for what the backend still said
+	p.near.Line(5, 8).NotOwner() // a late reply to a frame of the old epoch
 	n := &Session{Channel: 2, Room: 5, Epoch: 9, User: "u"}
 	next.Open(n)
 	next.Data(n, 1, []byte("new"), false)
@@ -430,20 +427,20 @@ func notOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T, p *pair) {
 			break
 		}
 	}
-	said := strings.Join(lines, "\n")
-	if !strings.Contains(said, "not owner 5 8") || !strings.Contains(said, "open 2 5 9") || strings.Contains(said, "not owner 5 9") {
-		t.Fatal(said)
+	data := strings.Join(lines, "\n")
+	if !strings.Contains(data, "not owner 5 8") || !strings.Contains(data, "open 2 5 9") || strings.Contains(data, "not owner 5 9") {
+		t.Fatal(data)
 	}
 }
 
-func TestCloseTellsTheBackendWhy(t *testing.T) {
+func TestCloseSendsItsReason(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	p.node.Close("taken_over")
-	if reason := p.coordRun.ended(t); reason != "taken_over" {
+	if reason := p.nodeRun.ended(t); reason != "taken_over" {
 		t.Error(reason)
 	}
-	err := <-p.instRun.err
-	p.instRun.err <- err
+	err := <-p.backendRun.err
+	p.backendRun.err <- err
 	if ReasonOf(err) != ReasonRefused || !strings.Contains(err.Error(), "taken_over") {
 		t.Fatal(err)
 	}
@@ -454,13 +451,13 @@ func TestCloseTellsTheBackendWhy(t *testing.T) {
 	}
 }
 
-func TestNothingIsSaidToAnEndedTunnel(t *testing.T) {
+func TestEndedTunnelQueuesNothing(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	l := p.node.Line(5, 9)
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
 	l.Open(s)
-	p.coordRun.cancel()
-	p.coordRun.ended(t)
+	p.nodeRun.cancel()
+	p.nodeRun.ended(t)
 	for range 100 {
 		l.Data(s, 1, make([]byte, 30<<10), false)
 		l.New("u", make([]byte, 100<<10))
@@ -470,11 +467,11 @@ func TestNothingIsSaidToAnEndedTunnel(t *testing.T) {
 		t.Fatalf("%d bytes are queued", q)
 	}
 	if l.Admit(1<<20) != nil {
-		t.Error("it makes wait")
+		t.Error("an ended tunnel blocks senders")
 	}
 }
 
-// Many goroutines at once on many lines, with both ends racing to close.
+// Concurrent senders keep the message order of each room.
 func TestNativeUnderConcurrency(t *testing.T) { onBoth(t, nativeUnderConcurrency) }
 
 func nativeUnderConcurrency(t *testing.T, p *pair) {
@@ -520,26 +517,26 @@ func nativeUnderConcurrency(t *testing.T, p *pair) {
 	wg.Wait()
 	select {
 	case <-done:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		mu.Lock()
 		defer mu.Unlock()
 		t.Fatalf("%d of %d arrived: %v", total, rooms*each, next)
 	}
 }
 
-// Empty messages take credit too. So the number of messages that wait for a room is limited.
+// Empty messages cost credit too, which limits the number of messages in transit.
 func TestEmptyMessagesTakeCredit(t *testing.T) { onBoth(t, emptyMessagesTakeCredit) }
 
 func emptyMessagesTakeCredit(t *testing.T, p *pair) {
-	const most = window / 64
-	arrived := make(chan struct{}, 4*most)
+	const limit = window / 64
+	arrived := make(chan struct{}, 4*limit)
 	p.handler.onData = func(uint32, []byte) { arrived <- struct{}{} }
 	await := func(n int) {
 		t.Helper()
 		for i := range n {
 			select {
 			case <-arrived:
-			case <-time.After(patience):
+			case <-time.After(testTimeout):
 				t.Fatalf("%d of %d messages arrived", i, n)
 			}
 		}
@@ -547,29 +544,29 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	line, s := p.near.Line(1, 9), &Session{Channel: 1, Room: 1, Epoch: 9}
 	line.Open(s)
 	sent := 0
-	for ; sent < 4*most && p.awaitAdmission(line, 0, messageCost) == nil; sent++ {
+	for ; sent < 4*limit && p.awaitAdmission(line, 0, messageCost) == nil; sent++ {
 		line.Data(s, uint64(sent+1), nil, false)
 		if sent%100 == 0 {
 			p.near.Flush()
 		}
 	}
-	if sent == 4*most {
+	if sent == 4*limit {
 		t.Fatal("the sender never runs out of credit")
 	}
 	p.near.Flush()
-	await(most)
+	await(limit)
 	if len(arrived) > 0 {
 		t.Error("more arrived than there was credit for")
 	}
-	for range most {
+	for range limit {
 		p.far.Uplink(1, 9).Consumed(0)
 	}
 	p.far.Flush()
-	await(sent - most)
+	await(sent - limit)
 }
 
-// A message counts as arrived when a heartbeat was answered that was sent well after it.
-func TestAnsweredHeartbeatsShowWhatHasArrived(t *testing.T) {
+// A message counts as arrived once the node acknowledges a sufficiently later heartbeat.
+func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	beat := int64(testConfig().Heartbeat)
 	up := p.backend.Uplink(5, 9)
@@ -583,7 +580,7 @@ func TestAnsweredHeartbeatsShowWhatHasArrived(t *testing.T) {
 		t.Error("the message counts as arrived too early or too late")
 	}
 	p.backend.Close("over")
-	p.instRun.ended(t)
+	p.backendRun.ended(t)
 	if !arrived(12 * beat) {
 		t.Error("the end of the tunnel has changed what arrived")
 	}

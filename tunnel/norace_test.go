@@ -2,4 +2,4 @@
 
 package tunnel
 
-const raced = false
+const raceEnabled = false

@@ -18,8 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait for something that has to happen.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // sockets returns the two ends of a TCP connection on loopback; both are closed
 // when the test ends.
@@ -49,13 +48,12 @@ func testConfig() Config {
 	return cfg
 }
 
-// wrap puts a pipe under a tunnel.
 func wrap(nc net.Conn, cfg Config) *pipe.Conn {
 	return pipe.NewConn(nc, cfg.PipeOptions(5*time.Second))
 }
 
-// notes is a Sink and a Handler that writes down what it is told.
-type notes struct {
+// recorder is a Sink and Handler that records its calls as lines of text.
+type recorder struct {
 	mu     sync.Mutex
 	lines  []string
 	grown  chan struct{} // closed and replaced whenever lines grow
@@ -63,9 +61,9 @@ type notes struct {
 	onAll  func(payload []byte)
 }
 
-func newNotes() *notes { return &notes{grown: make(chan struct{})} }
+func newRecorder() *recorder { return &recorder{grown: make(chan struct{})} }
 
-func (n *notes) note(format string, args ...any) {
+func (n *recorder) record(format string, args ...any) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lines = append(n.lines, fmt.Sprintf(format, args...))
@@ -73,16 +71,16 @@ func (n *notes) note(format string, args ...any) {
 	n.grown = make(chan struct{})
 }
 
-func (n *notes) all() []string {
+func (n *recorder) all() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]string(nil), n.lines...)
 }
 
-// await waits until count lines are there and returns them.
-func (n *notes) await(t testing.TB, count int) []string {
+// await waits for count lines and returns them.
+func (n *recorder) await(t testing.TB, count int) []string {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for {
 		n.mu.Lock()
 		lines, grown := n.lines, n.grown
@@ -105,66 +103,68 @@ func short(b []byte) string {
 	return string(b)
 }
 
-func (n *notes) ToSession(ch uint32, seq uint64, p []byte, unreliable bool) {
-	n.note("session %d %d %s %v", ch, seq, short(p), unreliable)
+func (n *recorder) ToSession(ch uint32, seq uint64, p []byte, unreliable bool) {
+	n.record("session %d %d %s %v", ch, seq, short(p), unreliable)
 }
 
-func (n *notes) ToUser(s wire.RoomID, e wire.Epoch, user, p []byte) {
-	n.note("user %v %d %s %s", s, e, user, short(p))
+func (n *recorder) ToUser(s wire.RoomID, e wire.Epoch, user, p []byte) {
+	n.record("user %v %d %s %s", s, e, user, short(p))
 }
 
-func (n *notes) ToAll(s wire.RoomID, e wire.Epoch, except uint32, p []byte, unreliable bool) {
+func (n *recorder) ToAll(s wire.RoomID, e wire.Epoch, except uint32, p []byte, unreliable bool) {
 	if n.onAll != nil {
 		n.onAll(p)
 		return
 	}
-	n.note("all %v %d but %d %s %v", s, e, except, short(p), unreliable)
+	n.record("all %v %d but %d %s %v", s, e, except, short(p), unreliable)
 }
 
-func (n *notes) CloseUser(s wire.RoomID, user []byte) { n.note("close user %v %s", s, user) }
+func (n *recorder) CloseUser(s wire.RoomID, user []byte) { n.record("close user %v %s", s, user) }
 
-func (n *notes) CloseSession(ch uint32, code wire.Code, reason []byte) {
-	n.note("close session %d %d %s", ch, code, reason)
+func (n *recorder) CloseSession(ch uint32, code wire.Code, reason []byte) {
+	n.record("close session %d %d %s", ch, code, reason)
 }
 
-func (n *notes) RoomAccepted(s wire.RoomID, e wire.Epoch) { n.note("accepted %v %d", s, e) }
+func (n *recorder) RoomAccepted(s wire.RoomID, e wire.Epoch) { n.record("accepted %v %d", s, e) }
 
-func (n *notes) RoomRefused(s wire.RoomID, e wire.Epoch, c wire.Code, r []byte) {
-	n.note("refused %v %d %d %s", s, e, c, r)
+func (n *recorder) RoomRefused(s wire.RoomID, e wire.Epoch, c wire.Code, r []byte) {
+	n.record("refused %v %d %d %s", s, e, c, r)
 }
 
-func (n *notes) RoomReleased(s wire.RoomID, e wire.Epoch) { n.note("released %v %d", s, e) }
-func (n *notes) SessionAccepted(ch uint32)                { n.note("joined %d", ch) }
-func (n *notes) Acked(ch uint32, seq uint64)              { n.note("acked %d %d", ch, seq) }
-func (n *notes) Load(l Load)                              { n.note("load %d %d", l.Permille, l.Sessions) }
-func (n *notes) Leaving()                                 { n.note("leaving") }
-func (n *notes) Drained()                                 {}
-func (n *notes) Gap(ch uint32)                            { n.note("gap %d", ch) }
-func (n *notes) Repeat(ch uint32, seq uint64)             { n.note("repeat %d %d", ch, seq) }
-func (n *notes) Pause(ch uint32)                          { n.note("pause %d", ch) }
+func (n *recorder) RoomReleased(s wire.RoomID, e wire.Epoch) { n.record("released %v %d", s, e) }
+func (n *recorder) SessionAccepted(ch uint32)                { n.record("joined %d", ch) }
+func (n *recorder) Acked(ch uint32, seq uint64)              { n.record("acked %d %d", ch, seq) }
+func (n *recorder) Load(l Load)                              { n.record("load %d %d", l.Permille, l.Sessions) }
+func (n *recorder) Leaving()                                 { n.record("leaving") }
+func (n *recorder) Drained()                                 {}
+func (n *recorder) Gap(ch uint32)                            { n.record("gap %d", ch) }
+func (n *recorder) Repeat(ch uint32, seq uint64)             { n.record("repeat %d %d", ch, seq) }
+func (n *recorder) Pause(ch uint32)                          { n.record("pause %d", ch) }
 
-func (n *notes) NewRoom(s wire.RoomID, e wire.Epoch, user, data []byte) {
-	n.note("new %v %d %s %s", s, e, user, short(data))
+func (n *recorder) NewRoom(s wire.RoomID, e wire.Epoch, user, data []byte) {
+	n.record("new %v %d %s %s", s, e, user, short(data))
 }
 
-func (n *notes) Open(s Session) {
-	n.note("open %d %v %d %s next %d resumed %v", s.Channel, s.Room, s.Epoch, s.User, s.Next, s.Resumed)
+func (n *recorder) Open(s Session) {
+	n.record("open %d %v %d %s next %d resumed %v", s.Channel, s.Room, s.Epoch, s.User, s.Next, s.Resumed)
 }
 
-func (n *notes) Data(ch uint32, seq uint64, p []byte, unreliable bool) {
+func (n *recorder) Data(ch uint32, seq uint64, p []byte, unreliable bool) {
 	if n.onData != nil {
 		n.onData(ch, p)
 		return
 	}
-	n.note("data %d %d %s %v", ch, seq, short(p), unreliable)
+	n.record("data %d %d %s %v", ch, seq, short(p), unreliable)
 }
 
-func (n *notes) Closed(ch uint32, seq uint64, c wire.Code) { n.note("closed %d %d %d", ch, seq, c) }
-func (n *notes) Released(s wire.RoomID, e wire.Epoch)      { n.note("released %v %d", s, e) }
-func (n *notes) NotOwner(s wire.RoomID, e wire.Epoch)      { n.note("not owner %v %d", s, e) }
-func (n *notes) GoAway()                                   { n.note("go away") }
+func (n *recorder) Closed(ch uint32, seq uint64, c wire.Code) {
+	n.record("closed %d %d %d", ch, seq, c)
+}
+func (n *recorder) Released(s wire.RoomID, e wire.Epoch) { n.record("released %v %d", s, e) }
+func (n *recorder) NotOwner(s wire.RoomID, e wire.Epoch) { n.record("not owner %v %d", s, e) }
+func (n *recorder) GoAway()                              { n.record("go away") }
 
-// running is a tunnel whose Run goes on.
+// running controls a Run call in another goroutine.
 type running struct {
 	cancel context.CancelFunc
 	err    chan error
@@ -179,7 +179,7 @@ func start(t testing.TB, run func(ctx context.Context) error) *running {
 		cancel()
 		select {
 		case <-r.err:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Error("Run does not end")
 		}
 	})
@@ -193,50 +193,48 @@ func (r *running) ended(t testing.TB) string {
 	case err := <-r.err:
 		r.err <- err
 		return ReasonOf(err)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("Run does not end")
 		return ""
 	}
 }
 
-// farEnd is the backend's end, whatever carries it.
+// farEnd is an Attachment or a Far.
 type farEnd interface {
 	Uplink(room wire.RoomID, epoch wire.Epoch) Uplink
-	CloseChannel(channel uint32)
 	Flush()
 	Done() <-chan struct{}
 }
 
-// pair is a native tunnel with both ends running. near and far are the ends of any; the others are nil where the tunnel
-// has no connection of its own.
+// pair is a native tunnel with both ends running. Over a Carrier, the fields that need a connection are nil.
 type pair struct {
 	near                End
 	far                 farEnd
 	nearMux             *mux
 	node                Tunnel
 	backend             *Attachment
-	sink, handler       *notes
-	coordRun, instRun   *running
+	sink, handler       *recorder
+	nodeRun, backendRun *running
 	registration        *Registration
-	rawCoord, rawInstan *net.TCPConn
+	rawNode, rawBackend *net.TCPConn
 }
 
 func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	t.Helper()
-	p := &pair{sink: newNotes(), handler: newNotes()}
-	p.rawCoord, p.rawInstan = sockets(t)
+	p := &pair{sink: newRecorder(), handler: newRecorder()}
+	p.rawNode, p.rawBackend = sockets(t)
 	if reg.Secret == "" {
 		reg.Secret, reg.BackendName = "s3cr3t", "store-1"
 	}
 	attached := make(chan error, 1)
 	go func() {
 		var err error
-		p.backend, err = Attach(context.Background(), wrap(p.rawInstan, cfg), &reg,
+		p.backend, err = Attach(context.Background(), wrap(p.rawBackend, cfg), &reg,
 			func() Load { return Load{Permille: 250, Sessions: 7} }, cfg)
 		attached <- err
 	}()
 	var err error
-	p.registration, p.node, err = Accept(context.Background(), wrap(p.rawCoord, cfg), cfg)
+	p.registration, p.node, err = Accept(context.Background(), wrap(p.rawNode, cfg), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,13 +243,13 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 		t.Fatal(err)
 	}
 	p.near, p.far, p.nearMux = p.node, p.backend, p.node.(*native).mux
-	p.coordRun = start(t, func(ctx context.Context) error { return p.node.Run(ctx, p.sink) })
-	p.instRun = start(t, func(ctx context.Context) error { return p.backend.Run(ctx, p.handler) })
+	p.nodeRun = start(t, func(ctx context.Context) error { return p.node.Run(ctx, p.sink) })
+	p.backendRun = start(t, func(ctx context.Context) error { return p.backend.Run(ctx, p.handler) })
 	return p
 }
 
 // legacyTunnel registers a legacy backend by hand and runs the node's end.
-func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *notes, *running) {
+func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *running) {
 	t.Helper()
 	ours, theirs := sockets(t)
 	io.WriteString(theirs, `{"appSecret":"s3cr3t","storeId":"store-1"}`)
@@ -259,7 +257,7 @@ func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *notes, *runn
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink := newNotes()
+	sink := newRecorder()
 	return tun, theirs, sink, start(t, func(ctx context.Context) error { return tun.Run(ctx, sink) })
 }
 

@@ -2,5 +2,5 @@
 
 package tunnel
 
-// raced: the race detector makes pools forget on purpose.
+// raceEnabled disables allocation checks, because the race detector makes sync.Pool drop buffers.
 const raced = true

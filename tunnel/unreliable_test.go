@@ -47,7 +47,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 // The connection does not keep up. Unreliable messages are dropped and counted, and reliable ones wait.
 func TestUnreliableMessagesAreDroppedWhereTheyWouldWait(t *testing.T) {
 	cfg := testConfig()
-	near := NewNear(newMemory(), cfg)
+	near := NewNear(newMemoryCarrier(), cfg)
 	l, s := near.Line(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}
 	l.Open(s)
 	for range 20 {

@@ -114,7 +114,7 @@ func TestCreateRefuses(t *testing.T) {
 }
 
 // A browser sends cookies for the page of another site: they open nothing, and no page may ask for answers with them.
-func TestCookiesAreNoCredential(t *testing.T) {
+func TestCookiesDoNotAuthenticate(t *testing.T) {
 	r := newRig(t, nil)
 	token := r.token(testApp, "ann")
 	cookie := []string{"Cookie", "token=" + token + "; Authorization=" + token, "Origin", "https://evil.example"}

@@ -15,19 +15,19 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// blackHole is a Session that counts messages.
-type blackHole struct{ messages int }
+// countingSession is a Session that counts messages.
+type countingSession struct{ messages int }
 
-func (b *blackHole) Down([]byte) error { b.messages++; return nil }
-func (b *blackHole) Datagram([]byte)   {}
-func (b *blackHole) Drained()          {}
-func (b *blackHole) Leave()            {}
+func (b *countingSession) Down([]byte) error { b.messages++; return nil }
+func (b *countingSession) Datagram([]byte)   {}
+func (b *countingSession) Drained()          {}
+func (b *countingSession) Leave()            {}
 
 // kinds are the transports of the benchmarks.
 var kinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 
-// pair is a connected session without a reader goroutine, and its client.
-func pair(b testing.TB, kind string) (*client, *blackHole, net.Conn) {
+// pair returns a joined client without a reader goroutine, its session, and the remote socket.
+func pair(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -55,8 +55,8 @@ func pair(b testing.TB, kind string) (*client, *blackHole, net.Conn) {
 	hs.nc = hs.pc
 	hs.rd = pipe.NewReader(hs.nc, headBuffer)
 	cl := hs.newClient(kind, sessionBuffer)
-	hole := &blackHole{}
-	cl.session, cl.maxMessage, cl.hs = hole, 1<<20, nil
+	session := &countingSession{}
+	cl.session, cl.maxMessage, cl.hs = session, 1<<20, nil
 	switch kind {
 	case "ws":
 		cl.transport = &legacyWS{webSocket: webSocket{c: cl}}
@@ -71,10 +71,10 @@ func pair(b testing.TB, kind string) (*client, *blackHole, net.Conn) {
 		cl.transport = n
 	}
 	b.Cleanup(func() { _, _ = c.Close(), cl.pc.Close() })
-	return cl, hole, c
+	return cl, session, c
 }
 
-// batch is eight messages of 64 bytes as a client writes them.
+// batch encodes eight client messages of 64 bytes.
 func batch(kind string, seq uint64) []byte {
 	var b []byte
 	payload := make([]byte, 64)
@@ -95,8 +95,8 @@ func batch(kind string, seq uint64) []byte {
 	return b
 }
 
-// again lets a native client send the same numbers once more.
-func again(c *client) {
+// resetSequence lets a native client send the same numbers once more.
+func resetSequence(c *client) {
 	if n, ok := c.transport.(*native); ok {
 		n.expect = 1
 	}
@@ -106,15 +106,15 @@ func again(c *client) {
 func BenchmarkDown(b *testing.B) {
 	for _, kind := range kinds {
 		b.Run(kind, func(b *testing.B) {
-			cl, hole, c := pair(b, kind)
+			cl, session, c := pair(b, kind)
 			in := batch(kind, 1)
 			b.ReportAllocs()
 			for range b.N {
-				again(cl)
+				resetSequence(cl)
 				if _, err := c.Write(in); err != nil {
 					b.Fatal(err)
 				}
-				for want := hole.messages + 8; hole.messages < want; {
+				for want := session.messages + 8; session.messages < want; {
 					if _, err := cl.rd.Fill(1); err != nil {
 						b.Fatal(err)
 					}
@@ -127,7 +127,7 @@ func BenchmarkDown(b *testing.B) {
 	}
 }
 
-// BenchmarkUp is the way of eight messages from Deliver to the socket; it must not allocate.
+// BenchmarkUp passes eight messages from Deliver to the socket. It must not allocate.
 func BenchmarkUp(b *testing.B) {
 	for _, kind := range kinds {
 		b.Run(kind, func(b *testing.B) {
@@ -148,7 +148,7 @@ func BenchmarkUp(b *testing.B) {
 	}
 }
 
-// upBatch is what eight messages look like on the wire.
+// upBatch returns the encoding of eight messages to the client.
 func upBatch(c *client, payload []byte) []byte {
 	for range 8 {
 		c.Deliver(payload, false)
@@ -160,13 +160,13 @@ func upBatch(c *client, payload []byte) []byte {
 
 func TestFramesDoNotAllocate(t *testing.T) {
 	for _, kind := range kinds {
-		cl, hole, c := pair(t, kind)
+		cl, session, c := pair(t, kind)
 		in, payload, echo := batch(kind, 1), make([]byte, 64), make([]byte, 64<<10)
 		size := len(upBatch(cl, payload))
 		once := func() {
-			again(cl)
+			resetSequence(cl)
 			_, _ = c.Write(in)
-			for want := hole.messages + 8; hole.messages < want; {
+			for want := session.messages + 8; session.messages < want; {
 				if _, err := cl.rd.Fill(1); err != nil {
 					t.Fatal(err)
 				}

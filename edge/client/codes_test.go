@@ -12,39 +12,39 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ending is what a client learns about the end of its session.
-type ending struct {
+// closeInfo is the close code and reason that a client receives.
+type closeInfo struct {
 	code   wire.Code
 	reason string
 }
 
 // transports connect a client to the room "abc". The function that they return waits for the end of the session.
-var transports = map[string]func(w *world, token string) func() ending{
-	"websocket": func(w *world, token string) func() ending {
+var transports = map[string]func(w *fixture, token string) func() closeInfo{
+	"websocket": func(w *fixture, token string) func() closeInfo {
 		c := w.dial("/connect/" + testApp.String())
 		c.send(0x82, `{"stateId":"abc","token":"`+token+`"}`)
-		return func() ending { return c.ending() }
+		return func() closeInfo { return c.readClose() }
 	},
-	"native websocket": func(w *world, token string) func() ending {
+	"native websocket": func(w *fixture, token string) func() closeInfo {
 		c := w.dial("/connect/"+testApp.String(), "Sec-WebSocket-Protocol: trunkline.v1\r\n")
 		c.send(0x82, string(connectABC(token)))
-		return func() ending {
-			told := (&nativeClient{t: w.t, r: &wsStream{c: c}}).ending()
-			if frame := c.ending(); frame != told {
-				w.t.Errorf("the Close frame says %v, that of the WebSocket %v", told, frame)
+		return func() closeInfo {
+			received := (&nativeClient{t: w.t, r: &wsStream{c: c}}).readClose()
+			if frame := c.readClose(); frame != received {
+				w.t.Errorf("the Close frame says %v, that of the WebSocket %v", received, frame)
 			}
-			return told
+			return received
 		}
 	},
-	"tcp": func(w *world, token string) func() ending {
-		return w.talk(w.raw(w.tcp), token)
+	"tcp": func(w *fixture, token string) func() closeInfo {
+		return w.connectStream(w.raw(w.tcp), token)
 	},
-	"stream": func(w *world, token string) func() ending { // as of QUIC
+	"stream": func(w *fixture, token string) func() closeInfo { // like a QUIC stream
 		near, far := net.Pipe()
 		w.t.Cleanup(func() { _ = far.Close() })
-		_ = far.SetDeadline(time.Now().Add(2 * wait))
+		_ = far.SetDeadline(time.Now().Add(2 * testTimeout))
 		go w.srv.ServeStream(context.Background(), near, StreamInfo{Transport: "quic"})
-		return w.talk(far, token)
+		return w.connectStream(far, token)
 	},
 }
 
@@ -52,78 +52,78 @@ func connectABC(token string) []byte {
 	return connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte(token)})
 }
 
-// talk connects a client on a bare stream.
-func (w *world) talk(nc net.Conn, token string) func() ending {
+// connectStream connects a client on a bare stream.
+func (w *fixture) connectStream(nc net.Conn, token string) func() closeInfo {
 	if _, err := nc.Write(connectABC(token)); err != nil {
 		w.t.Fatal(err)
 	}
-	return func() ending {
-		told := (&nativeClient{t: w.t, r: nc}).ending()
+	return func() closeInfo {
+		received := (&nativeClient{t: w.t, r: nc}).readClose()
 		if _, err := nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			w.t.Errorf("after the Close frame came %v, want the end of the stream", err)
 		}
-		return told
+		return received
 	}
 }
 
-func (n *nativeClient) ending() ending {
+func (n *nativeClient) readClose() closeInfo {
 	n.t.Helper()
 	n.hello()
 	for {
 		if f := n.frame(); f.Type == wire.Close {
-			return ending{f.Code, string(f.Payload)}
+			return closeInfo{f.Code, string(f.Payload)}
 		}
 	}
 }
 
-func (c *wsConn) ending() ending {
+func (c *wsConn) readClose() closeInfo {
 	c.t.Helper()
 	for {
 		if first, p := c.frame(); first == 0x88 {
-			return ending{wire.Code(p[0])<<8 | wire.Code(p[1]), p[2:]}
+			return closeInfo{wire.Code(p[0])<<8 | wire.Code(p[1]), p[2:]}
 		}
 	}
 }
 
-// settled waits until the server counts the client among those that it tells of its end.
-func (w *world) settled() {
+// awaitJoined waits until the server has added the only client to its wheel.
+func (w *fixture) awaitJoined() {
 	w.t.Helper()
 	eventually(w.t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })
 }
 
 func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
-	byBackend := func(code wire.Code, reason string) func(*world) {
-		return func(w *world) { w.session().out.Close(code, reason) }
+	byBackend := func(code wire.Code, reason string) func(*fixture) {
+		return func(w *fixture) { w.session().out.Close(code, reason) }
 	}
 	for name, c := range map[string]struct {
-		token string // "" = a good one
+		token string // defaults to goodToken
 		set   option
-		end   func(w *world)
-		want  ending
+		end   func(w *fixture)
+		want  closeInfo
 	}{
-		"bad token":  {token: "bad", want: ending{wire.CodeBadToken, "Invalid token"}},
-		"other room": {token: "other.bob.x", want: ending{wire.CodeBadToken, "Invalid token"}},
+		"bad token":  {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
+		"other room": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
 		"no backend": {
 			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.refuse = &Refusal{Code: wire.CodeNoBackend} },
-			want: ending{wire.CodeNoBackend, "No backend of this app is connected"},
+			want: closeInfo{wire.CodeNoBackend, "No backend of this app is connected"},
 		},
 		"app is not served": {
 			set:  func(_ *Config, d *Deps, _ *fakeRouter) { d.Policy = func(wire.AppID) (bool, int) { return false, 0 } },
-			want: ending{wire.CodeUnknownApp, "App is not served here"},
+			want: closeInfo{wire.CodeUnknownApp, "App is not served here"},
 		},
-		"backend's own code": {end: byBackend(4600, "Banned"), want: ending{4600, "Banned"}},
-		"long reason":        {end: byBackend(4100, strings.Repeat("é", 100)), want: ending{4100, strings.Repeat("é", 61)}},
-		"reason is no text":  {end: byBackend(4100, "\xff"), want: ending{4100, "\ufffd"}},
-		"code is not valid":  {end: byBackend(1006, ""), want: ending{wire.CodeNormal, "Closed"}},
+		"backend's own code":  {end: byBackend(4600, "Banned"), want: closeInfo{4600, "Banned"}},
+		"long reason":         {end: byBackend(4100, strings.Repeat("é", 100)), want: closeInfo{4100, strings.Repeat("é", 61)}},
+		"reason is not UTF-8": {end: byBackend(4100, "\xff"), want: closeInfo{4100, "\ufffd"}},
+		"code is not valid":   {end: byBackend(1006, ""), want: closeInfo{wire.CodeNormal, "Closed"}},
 		"drain": {
-			end:  func(w *world) { w.settled(); go func() { _ = w.srv.Drain(context.Background(), 0) }() },
-			want: ending{wire.CodeGoingAway, "Going away"},
+			end:  func(w *fixture) { w.awaitJoined(); go func() { _ = w.srv.Drain(context.Background(), 0) }() },
+			want: closeInfo{wire.CodeGoingAway, "Going away"},
 		},
-		"stop": {end: func(w *world) { w.settled(); w.stop() }, want: ending{wire.CodeGoingAway, "Going away"}},
+		"stop": {end: func(w *fixture) { w.awaitJoined(); w.stop() }, want: closeInfo{wire.CodeGoingAway, "Going away"}},
 	} {
 		for transport, connect := range transports {
 			t.Run(name+"/"+transport, func(t *testing.T) {
-				w := newWorld(t, func(cfg *Config, d *Deps, r *fakeRouter) {
+				w := newFixture(t, func(cfg *Config, d *Deps, r *fakeRouter) {
 					if c.set != nil {
 						c.set(cfg, d, r)
 					}
@@ -132,12 +132,12 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 				if token == "" {
 					token = goodToken
 				}
-				told := connect(w, token)
+				received := connect(w, token)
 				if c.end != nil {
 					c.end(w)
 				}
-				if got := told(); got != c.want {
-					t.Errorf("the client was told %v, want %v", got, c.want)
+				if got := received(); got != c.want {
+					t.Errorf("the client received %v, want %v", got, c.want)
 				}
 			})
 		}
@@ -145,11 +145,11 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 }
 
 func TestFullAppIsTheSameOnEveryTransport(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
 	w.joinD()
 	for transport, connect := range transports {
-		if got := connect(w, goodToken)(); got != (ending{wire.CodeTryLater, "Too many connections of this app"}) {
-			t.Errorf("%s: the client was told %v", transport, got)
+		if got := connect(w, goodToken)(); got != (closeInfo{wire.CodeTryLater, "Too many connections of this app"}) {
+			t.Errorf("%s: the client received %v", transport, got)
 		}
 	}
 }

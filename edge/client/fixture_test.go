@@ -16,6 +16,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,13 +28,13 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
-	testApp   = wire.AppIDOf("s3cr3t")
-	otherApp  = wire.AppIDOf("other")
-	wait      = 20 * time.Second
-	goodToken = "good.alice.0123456789012345canary-token45678901234567890"
+	testApp     = wire.AppIDOf("s3cr3t")
+	otherApp    = wire.AppIDOf("other")
+	testTimeout = 20 * time.Second
+	goodToken   = "good.alice.0123456789012345canary-token45678901234567890"
 )
 
-// fakeAuth knows tokens "good.USER.…" of testApp and "other.USER.…" of otherApp.
+// fakeAuth accepts the tokens "good.USER.…" for testApp and "other.USER.…" for otherApp.
 type fakeAuth struct{ expires time.Time }
 
 func (a fakeAuth) Verify(token []byte) (Verified, error) {
@@ -69,7 +70,7 @@ func (s *fakeSession) Down(payload []byte) error {
 
 func (s *fakeSession) Datagram(payload []byte) { s.got <- "datagram " + string(payload) }
 
-func (s *fakeSession) Drained() { s.rt.drained.add(1) }
+func (s *fakeSession) Drained() { s.rt.flushes.Add(1) }
 
 func (s *fakeSession) Leave() {
 	left := true
@@ -79,23 +80,6 @@ func (s *fakeSession) Leave() {
 	}
 }
 
-type count struct {
-	mu sync.Mutex
-	n  int
-}
-
-func (c *count) add(n int) {
-	c.mu.Lock()
-	c.n += n
-	c.mu.Unlock()
-}
-
-func (c *count) get() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.n
-}
-
 // fakeRouter accepts all clients. Its functions may be replaced before the server runs.
 type fakeRouter struct {
 	sessions chan *fakeSession
@@ -103,7 +87,7 @@ type fakeRouter struct {
 	down     func(*fakeSession, []byte) error
 	onJoin   func(JoinRequest)
 	created  chan CreateRequest
-	drained  count
+	flushes  atomic.Int32
 }
 
 func newFakeRouter() *fakeRouter {
@@ -130,7 +114,7 @@ func (f *fakeRouter) Create(_ context.Context, r CreateRequest) (wire.RoomID, *R
 	return 46655, nil // "zzz"
 }
 
-// manualClock moves when it is told.
+// manualClock is a Clock that moves only in advance.
 type manualClock struct {
 	mu     sync.Mutex
 	now    time.Time
@@ -188,8 +172,8 @@ func (c *manualClock) advance(d time.Duration) {
 	}
 }
 
-// world is a running Server on loopback.
-type world struct {
+// fixture is a running Server with fake dependencies.
+type fixture struct {
 	t       *testing.T
 	srv     *Server
 	router  *fakeRouter
@@ -219,9 +203,48 @@ func (l *logBuffer) String() string {
 
 type option func(*Config, *Deps, *fakeRouter)
 
-func newWorld(t *testing.T, options ...option) *world {
+// newFixture starts a Server on loopback.
+func newFixture(t *testing.T, options ...option) *fixture {
 	t.Helper()
-	w := &world{t: t, router: newFakeRouter(), log: &logBuffer{}, stopped: make(chan error, 3)}
+	return startServer(t, func() net.Listener {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ln
+	}, options)
+}
+
+// newMemoryFixture starts a Server without sockets, so that its timeouts follow the fake clock of synctest.
+func newMemoryFixture(t *testing.T, options ...option) *fixture {
+	t.Helper()
+	return startServer(t, func() net.Listener { return memoryListener{newHandoff()} }, options)
+}
+
+// memoryListener accepts net.Pipe connections. It serves as its own address.
+type memoryListener struct{ *handoff }
+
+func (l memoryListener) Addr() net.Addr { return l }
+func (memoryListener) Network() string  { return "memory" }
+func (memoryListener) String() string   { return "memory" }
+
+type fromLoopback struct{ net.Conn }
+
+func (fromLoopback) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+func dialAddr(addr net.Addr) (net.Conn, error) {
+	ln, ok := addr.(memoryListener)
+	if !ok {
+		return net.Dial("tcp", addr.String())
+	}
+	server, client := net.Pipe()
+	ln.give(fromLoopback{server})
+	return client, nil
+}
+
+func startServer(t *testing.T, listen func() net.Listener, options []option) *fixture {
+	t.Helper()
+	w := &fixture{t: t, router: newFakeRouter(), log: &logBuffer{}, stopped: make(chan error, 3)}
 	cfg := Default()
 	cfg.PlainHTTP, cfg.PlainFrom = true, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	cfg.Linger, cfg.FirstWait = 500*time.Millisecond, 50*time.Millisecond
@@ -243,13 +266,6 @@ func newWorld(t *testing.T, options ...option) *world {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop = cancel
-	listen := func() net.Listener {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return ln
-	}
 	lnHTTP, lnTCP := listen(), listen()
 	w.http, w.tcp = lnHTTP.Addr(), lnTCP.Addr()
 	go func() { w.stopped <- w.srv.Run(ctx) }()
@@ -259,8 +275,8 @@ func newWorld(t *testing.T, options ...option) *world {
 	return w
 }
 
-// end stops the server and checks that everything was given back.
-func (w *world) end() {
+// end stops the server and checks for leaks.
+func (w *fixture) end() {
 	w.stop()
 	for range 3 {
 		select {
@@ -268,7 +284,7 @@ func (w *world) end() {
 			if err != nil {
 				w.t.Errorf("server ended with %v", err)
 			}
-		case <-time.After(wait):
+		case <-time.After(testTimeout):
 			w.t.Error("server does not end")
 			return
 		}
@@ -289,18 +305,18 @@ func (w *world) end() {
 	}
 }
 
-func (w *world) session() *fakeSession {
+func (w *fixture) session() *fakeSession {
 	w.t.Helper()
 	select {
 	case s := <-w.router.sessions:
 		return s
-	case <-time.After(wait):
+	case <-time.After(testTimeout):
 		w.t.Fatal("no client has joined")
 		return nil
 	}
 }
 
-func (w *world) metric(name string, labels ...string) float64 {
+func (w *fixture) metric(name string, labels ...string) float64 {
 	var sum float64
 	w.srv.Collect(func(n string, v float64, l ...string) {
 		if n == name && (len(labels) == 0 || strings.Join(l, "=") == strings.Join(labels, "=")) {
@@ -310,12 +326,12 @@ func (w *world) metric(name string, labels ...string) float64 {
 	return sum
 }
 
-// eventually waits until a condition holds that no channel tells of.
+// eventually polls f until it returns true.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	for end := time.Now().Add(wait); !f(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never happened: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -325,7 +341,7 @@ func (s *fakeSession) next(t *testing.T) string {
 	select {
 	case m := <-s.got:
 		return m
-	case <-time.After(wait):
+	case <-time.After(testTimeout):
 		t.Fatal("no message came")
 		return ""
 	}
@@ -335,31 +351,31 @@ func (s *fakeSession) left(t *testing.T) {
 	t.Helper()
 	select {
 	case <-s.gone:
-	case <-time.After(wait):
+	case <-time.After(testTimeout):
 		t.Fatal("the session was not left")
 	}
 }
 
-// wsConn is a WebSocket client of the tests: it writes what it is told and reads frames as they come.
+// wsConn is a minimal WebSocket client that can send invalid frames.
 type wsConn struct {
 	t *testing.T
 	net.Conn
 	br *bufio.Reader
 }
 
-func (w *world) raw(addr net.Addr) net.Conn {
+func (w *fixture) raw(addr net.Addr) net.Conn {
 	w.t.Helper()
-	c, err := net.Dial("tcp", addr.String())
+	c, err := dialAddr(addr)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetDeadline(time.Now().Add(2 * wait))
+	_ = c.SetDeadline(time.Now().Add(2 * testTimeout))
 	return c
 }
 
 // request writes an upgrade and returns the status line of the answer.
-func (w *world) request(c net.Conn, path string, headers ...string) (*wsConn, string) {
+func (w *fixture) request(c net.Conn, path string, headers ...string) (*wsConn, string) {
 	w.t.Helper()
 	ws := &wsConn{w.t, c, bufio.NewReader(c)}
 	_, _ = fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"+
@@ -382,7 +398,7 @@ func (c *wsConn) head() string {
 	}
 }
 
-func (w *world) dial(path string, headers ...string) *wsConn {
+func (w *fixture) dial(path string, headers ...string) *wsConn {
 	w.t.Helper()
 	c, status := w.request(w.raw(w.http), path, headers...)
 	if !strings.HasPrefix(status, "HTTP/1.1 101") {
@@ -417,7 +433,6 @@ func (c *wsConn) send(first byte, payload string) {
 	}
 }
 
-// frame reads one frame.
 func (c *wsConn) frame() (first byte, payload string) {
 	c.t.Helper()
 	first, payload, err := c.tryFrame()
@@ -472,11 +487,12 @@ func (c *wsConn) expectClose(code wire.Code) (reason string) {
 	if _, _, err := c.tryFrame(); !errors.Is(err, io.EOF) {
 		c.t.Fatalf("after the close frame came %v, want the end of the stream", err)
 	}
+	_ = c.Close()
 	return p[2:]
 }
 
 // joinD joins the room "abc" with revision D.
-func (w *world) joinD(headers ...string) (*wsConn, *fakeSession) {
+func (w *fixture) joinD(headers ...string) (*wsConn, *fakeSession) {
 	w.t.Helper()
 	c := w.dial("/connect/"+testApp.String(), headers...)
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)

@@ -9,15 +9,14 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// FuzzFrames feeds the WebSocket frame reader any bytes in any pieces: it does not panic, keeps no more than it is
-// allowed, and gives the same messages however the bytes are cut.
+// FuzzFrames checks that the WebSocket decoder limits its memory and returns the same messages however the input is split.
 func FuzzFrames(f *testing.F) {
 	f.Add(appendMasked(nil, 0x82, []byte("hello")), uint8(3))
 	f.Add(appendMasked(appendMasked(appendMasked(nil, 0x01, []byte("te")), 0x89, []byte("ping")), 0x80, []byte("xt")), uint8(1))
 	f.Add(appendMasked(nil, 0x88, []byte("\x03\xe8bye")), uint8(7))
 	f.Add([]byte{0x82, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4}, uint8(2))
 	f.Add(appendMasked(nil, 0x82, bytes.Repeat([]byte("x"), 70_000)), uint8(255))
-	const most = 4096
+	const limit = 4096
 	read := func(b []byte, piece int) (messages []string, code int) {
 		var fr wsDecoder
 		defer fr.release()
@@ -31,16 +30,15 @@ func FuzzFrames(f *testing.F) {
 				n := min(piece, len(b))
 				have, b = append(have, b[:n]...), b[n:]
 			}
-			in, n, more, code := fr.next(have, most)
+			in, n, more, code := fr.next(have, limit)
 			switch {
 			case code != 0:
 				return messages, int(code)
 			case n == 0 && more <= len(have):
-				t := "asks for bytes that are there"
-				panic(t)
-			case n == 0 && more > most+14:
+				panic("decoder requests bytes that it already has")
+			case n == 0 && more > limit+14:
 				panic("asks for more than a message")
-			case cap(fr.part) > 4*most+64<<10:
+			case cap(fr.part) > 4*limit+64<<10:
 				panic("keeps too much")
 			case n == 0:
 				need = more
@@ -48,7 +46,7 @@ func FuzzFrames(f *testing.F) {
 			}
 			if in.op != opIncomplete {
 				if in.op == ws.OpText && !utf8.Valid(in.payload) {
-					panic("text that is none")
+					panic("decoder accepted invalid UTF-8")
 				}
 				messages = append(messages, string(rune(in.op))+string(in.payload))
 			}
@@ -69,8 +67,8 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// FuzzHead feeds the reader of request heads: it finds the same end however the bytes arrive, does not panic, and what
-// it takes for an upgrade is one that net/http would take for a request.
+// FuzzHead checks that the end of a request head does not depend on how the input is split. Accepted heads must have a valid
+// request line.
 func FuzzHead(f *testing.F) {
 	f.Add([]byte("GET /connect/x?token=y HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nOrigin: null\r\n\r\n"))
 	f.Add([]byte("POST /a HTTP/1.0\nContent-Length: 5\n\nhello"))

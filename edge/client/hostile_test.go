@@ -13,10 +13,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// No cookie is a credential, so no Origin is refused: a page of another site can do nothing that it could not do without
-// the visitor's browser.
-func TestCookiesAreNoCredential(t *testing.T) {
-	w := newWorld(t)
+// Cookies never authenticate a client, so accepting every Origin is safe.
+func TestCookiesDoNotAuthenticate(t *testing.T) {
+	w := newFixture(t)
 	for _, origin := range []string{"https://evil.example", "null", "https://" + w.http.String()} {
 		headers := []string{"Origin: " + origin + "\r\n", "Cookie: token=" + goodToken + "; session=" + goodToken + "\r\n", "Authorization: Bearer " + goodToken + "\r\n"}
 		c := w.dial("/connect/"+testApp.String(), headers...)
@@ -29,9 +28,9 @@ func TestCookiesAreNoCredential(t *testing.T) {
 	}
 }
 
-// Compression is not negotiated, whatever is offered, and a compressed frame ends the connection.
+// The server declines all compression offers, and a compressed frame closes the connection.
 func TestCompressionIsNotNegotiated(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, offer := range []string{"permessage-deflate", "permessage-deflate; client_max_window_bits, x-webkit-deflate-frame"} {
 		c, answer := w.request(w.raw(w.http), "/connect/"+testApp.String(), "Sec-WebSocket-Extensions: "+offer+"\r\n")
 		if !strings.Contains(answer, "101") || strings.Contains(strings.ToLower(answer), "extensions") {
@@ -42,9 +41,9 @@ func TestCompressionIsNotNegotiated(t *testing.T) {
 	}
 }
 
-// Headers and preambles that name another address change nothing: connections are counted where they come from.
+// The server ignores forwarding headers from untrusted peers.
 func TestForgedAddressesAreNotCounted(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
 	for i := range 2 {
 		_, s := w.joinD(fmt.Sprintf("X-Forwarded-For: 203.0.113.%d\r\nForwarded: for=203.0.113.%d\r\nX-Real-IP: 203.0.113.%d\r\n", i, i, i))
 		if !s.r.Addr.IsLoopback() {
@@ -58,10 +57,9 @@ func TestForgedAddressesAreNotCounted(t *testing.T) {
 	}
 }
 
-// An upgrade is told from a request by its head alone: fixed paths with an Upgrade are rooms of that name, paths that need
-// decoding or cleaning are nothing, and no request becomes an upgrade later on its connection.
+// Only the first request of a connection can be an upgrade. Its path is matched without decoding or cleaning.
 func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
-	w := newWorld(t, func(_ *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
 	})
 	app := testApp.String()
@@ -95,10 +93,10 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 	}
 }
 
-// scribbler overwrites every buffer that nobody has before it looks at a token, as another connection would.
-type scribbler struct{ fakeAuth }
+// poolClobberingAuth overwrites the pool's free buffers before it verifies a token, as another connection might.
+type poolClobberingAuth struct{ fakeAuth }
 
-func (a scribbler) Verify(token []byte) (Verified, error) {
+func (a poolClobberingAuth) Verify(token []byte) (Verified, error) {
 	var taken [][]byte
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10} {
 		for range 16 {
@@ -113,12 +111,12 @@ func (a scribbler) Verify(token []byte) (Verified, error) {
 	return a.fakeAuth.Verify(token)
 }
 
-// A token is checked as it was sent: its bytes do not lie in a buffer that another connection may be reading into.
+// A token must not alias a buffer that was already returned to the pool.
 func TestTokensAreCheckedAsTheyWereSent(t *testing.T) {
-	w := newWorld(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = scribbler{} })
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = poolClobberingAuth{} })
 	app := testApp.String()
 	native := string(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))
-	for name, say := range map[string]func(){
+	for name, connect := range map[string]func(){
 		"A": func() {
 			c := w.dial("/" + app)
 			c.send(0x81, goodToken)
@@ -139,7 +137,7 @@ func TestTokensAreCheckedAsTheyWereSent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w.t = t
 			for range 4 {
-				say()
+				connect()
 				if s := w.session(); s.r.User != "alice" || s.r.App != testApp {
 					t.Fatalf("joined as %q of %v", s.r.User, s.r.App)
 				}

@@ -14,23 +14,23 @@ import (
 // idleRouter returns the same Session for all clients.
 type idleRouter struct{ joined chan struct{} }
 
-type idleSeat struct{}
+type idleSession struct{}
 
-func (idleSeat) Down([]byte) error { return nil }
-func (idleSeat) Datagram([]byte)   {}
-func (idleSeat) Drained()          {}
-func (idleSeat) Leave()            {}
+func (idleSession) Down([]byte) error { return nil }
+func (idleSession) Datagram([]byte)   {}
+func (idleSession) Drained()          {}
+func (idleSession) Leave()            {}
 
 func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) {
 	q.Out.Registered()
 	q.Out.Flush()
 	r.joined <- struct{}{}
-	return idleSeat{}, nil
+	return idleSession{}, nil
 }
 
 func (*idleRouter) Create(context.Context, CreateRequest) (wire.RoomID, *Refusal) { return 1, nil }
 
-// memory is what the process holds for heap objects and stacks.
+// memory returns the bytes in use for the heap and stacks.
 func memory() uint64 {
 	for range 4 {
 		runtime.GC()
@@ -40,15 +40,14 @@ func memory() uint64 {
 	return m.HeapAlloc + m.StackInuse
 }
 
-// TestIdleConnectionsAreSmall joins many clients that are bare descriptors, so that all memory is the server's, and
-// compares what is used per connection with what the performance goals leave to this package.
+// The clients are bare file descriptors, so all measured memory belongs to the server.
 func TestIdleConnectionsAreSmall(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector has memory of its own")
 	}
-	const n, most = 2000, 4300
+	const n, limit = 2000, 4300
 	router := &idleRouter{joined: make(chan struct{}, n)}
-	w := newWorld(t, func(c *Config, d *Deps, _ *fakeRouter) { d.Router = router; c.ConnsPerIP = 0 })
+	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) { d.Router = router; c.ConnsPerIP = 0 })
 	hello := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 		"Origin: x\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
 	hello = appendMasked(hello, 0x82, []byte(`{"stateId":"abc","token":"`+goodToken+`"}`))
@@ -67,7 +66,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 		}
 		select {
 		case <-router.joined:
-		case <-time.After(wait):
+		case <-time.After(testTimeout):
 			t.Fatal("not joined")
 		}
 	}
@@ -81,12 +80,12 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	eventually(t, "handshakes end", func() bool { return w.metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
 	per := float64(memory()-before) / n
 	t.Logf("%.0f bytes per idle connection", per)
-	if per > most {
-		t.Errorf("%.0f bytes per idle connection, want at most %d", per, most)
+	if per > limit {
+		t.Errorf("%.0f bytes per idle connection, want at most %d", per, limit)
 	}
 }
 
-func tcpSockaddr(t *testing.T, w *world) *syscall.SockaddrInet4 {
+func tcpSockaddr(t *testing.T, w *fixture) *syscall.SockaddrInet4 {
 	t.Helper()
 	ap, err := netip.ParseAddrPort(w.http.String())
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/pipe"
@@ -16,7 +17,7 @@ import (
 )
 
 func TestBadFrames(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	long := func(n uint64) []byte {
 		return append(binary.BigEndian.AppendUint64([]byte{0x82, 0xff}, n), 1, 2, 3, 4)
 	}
@@ -51,7 +52,7 @@ func TestBadFrames(t *testing.T) {
 }
 
 func TestGoodFrames(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c, s := w.joinD()
 	c.send(0x01, "\xe2\x82")
 	c.send(0x89, "are you there")
@@ -75,28 +76,28 @@ func TestGoodFrames(t *testing.T) {
 		s.out.Flush()
 		c.expect(0x82, want)
 	}
-	c.send(0x8a, "") // a pong that nobody asked for
+	c.send(0x8a, "") // an unsolicited pong
 	c.send(0x82, "still here")
 	if m := s.next(t); m != "still here" {
-		t.Errorf("down came %q", m)
+		t.Errorf("session received %q", m)
 	}
 }
 
-func TestOneReadIsOneDrained(t *testing.T) {
-	w := newWorld(t)
+func TestOneReadCausesOneFlush(t *testing.T) {
+	w := newFixture(t)
 	c, s := w.joinD()
 	_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0x82, []byte("x")), 8))
 	for range 8 {
 		s.next(t)
 	}
-	eventually(t, "it is drained", func() bool { return w.router.drained.get() > 0 })
-	if n := w.router.drained.get(); n > 3 {
-		t.Errorf("one write of eight messages was drained %d times", n)
+	eventually(t, "it is flushed", func() bool { return w.router.flushes.Load() > 0 })
+	if n := w.router.flushes.Load(); n > 3 {
+		t.Errorf("one write of eight messages was flushed %d times", n)
 	}
 }
 
 func TestBadHeads(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	const upgrade = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
 	room := "GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\n"
 	for name, c := range map[string]struct {
@@ -104,7 +105,7 @@ func TestBadHeads(t *testing.T) {
 		want string
 	}{
 		"no HTTP":            {"hello\r\n\r\n", "400"},
-		"tunnel":             {string(wire.AppendHello(nil, wire.OurHello())), "400"}, // at once: a backend waits for an answer
+		"tunnel":             {string(wire.AppendHello(nil, wire.OurHello())), "400"}, // rejected without waiting for the end of the head
 		"HTTP/2":             {"PRI * HTTP/2.0\r\n\r\n", "505"},
 		"PROXY v1":           {"PROXY TCP4 192.0.2.1 127.0.0.1 1 2\r\n" + room + upgrade + "\r\n", "400"},
 		"PROXY v2":           {"\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c" + room + upgrade + "\r\n", "400"},
@@ -132,58 +133,54 @@ func TestBadHeads(t *testing.T) {
 			answer, err := io.ReadAll(conn)
 			line, _, _ := strings.Cut(string(answer), "\r\n")
 			if err != nil || !strings.HasPrefix(line, "HTTP/1.1 "+c.want) {
-				t.Errorf("answered %q, %v", line, err)
+				t.Errorf("got %q, %v", line, err)
 			}
 		})
 	}
 }
 
 func TestHeaderLinesOfLaterRequestsAreCounted(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c := w.raw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n"+strings.Repeat("A: b\r\n", 101)+"\r\n")
 	b, _ := io.ReadAll(c)
 	if !strings.Contains(string(b), "HTTP/1.1 431") {
-		t.Errorf("answered %q", b)
+		t.Errorf("got %q", b)
 	}
 }
 
 func TestSlowHandshakesEnd(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Handshake = 100 * time.Millisecond })
-	for name, c := range map[string]struct {
-		addr  net.Addr
-		bytes string
-		want  string
-	}{
-		"silent":         {w.http, "", "HTTP/1.1 408"},
-		"half a head":    {w.http, "GET / HTT", "HTTP/1.1 408"},
-		"silent TCP":     {w.tcp, "", ""},
-		"half a hello":   {w.tcp, "TRK1", "TRK1"},
-		"half a connect": {w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte("b")})[:30]), "TRK1"},
-	} {
-		t.Run(name, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t)
+		for name, c := range map[string]struct {
+			addr  net.Addr
+			bytes string
+			want  string
+		}{
+			"silent":         {w.http, "", "HTTP/1.1 408"},
+			"half a head":    {w.http, "GET / HTT", "HTTP/1.1 408"},
+			"silent TCP":     {w.tcp, "", ""},
+			"half a hello":   {w.tcp, "TRK1", "TRK1"},
+			"half a connect": {w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte("b")})[:30]), "TRK1"},
+		} {
 			conn := w.raw(c.addr)
 			_, _ = io.WriteString(conn, c.bytes)
 			if b, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(b), c.want) {
-				t.Errorf("got %q, %v", b, err)
+				t.Errorf("%s: got %q, %v", name, b, err)
 			}
-		})
-	}
-	t.Run("no first message", func(t *testing.T) {
-		c := w.dial("/connect/" + testApp.String())
-		c.t = t
-		c.expectClose(wire.CodePolicy)
+		}
+		w.dial("/connect/" + testApp.String()).expectClose(wire.CodePolicy) // no first message
 	})
 }
 
 func TestHalfOpenConnectionsAreBounded(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxHalfOpen = 3 })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxHalfOpen = 3 })
 	var silent []net.Conn
 	for range 3 {
 		silent = append(silent, w.raw(w.http))
 	}
 	eventually(t, "three are half-open", func() bool { return w.metric("client_half_open") == 3 })
-	w.joinD() // the fourth is served: one that says nothing makes room
+	w.joinD() // evicts one silent connection
 	if n := w.metric("client_refused_total", "limit", "half_open"); n != 1 {
 		t.Errorf("%v were counted", n)
 	}
@@ -196,7 +193,7 @@ func TestHalfOpenConnectionsAreBounded(t *testing.T) {
 }
 
 func TestConnectionsPerAddress(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
 	w.joinD()
 	w.joinD()
 	c := w.raw(w.http)
@@ -213,15 +210,15 @@ func TestConnectionsPerAddress(t *testing.T) {
 		}
 		_ = oc.Close()
 	}
-	lifted := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP, c.LiftLoopback = 1, true })
+	lifted := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP, c.LiftLoopback = 1, true })
 	lifted.joinD()
 	lifted.joinD()
 }
 
 func TestConnectionsPerApp(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
 	_, s := w.joinD()
-	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // before it has said anything
+	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // before its first message
 	s.out.Close(wire.CodeNormal, "")
 	s.left(t)
 	eventually(t, "its place is free", func() bool { return !w.srv.appFull(testApp) })
@@ -230,11 +227,11 @@ func TestConnectionsPerApp(t *testing.T) {
 
 func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	memory := pipe.NewBudget(16 << 20)
-	w := newWorld(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 	_, slow := w.joinD()
 	c, good := w.joinD()
 	chunk := make([]byte, 256<<10)
-	for range 200 { // 50 MiB, far above what sockets and budget take
+	for range 200 { // 50 MiB, far more than the socket buffers and the budget
 		slow.out.Deliver(chunk, false)
 		slow.out.Flush()
 	}
@@ -250,7 +247,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 }
 
 func TestStalledClientIsCut(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Stall = 50 * time.Millisecond })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Stall = 50 * time.Millisecond })
 	_, s := w.joinD()
 	for range 64 {
 		s.out.Deliver(make([]byte, 256<<10), false)
@@ -260,7 +257,7 @@ func TestStalledClientIsCut(t *testing.T) {
 }
 
 func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c, s := w.joinD()
 	n := 0
 	for ; s.out.Queued() < 2*unreliableMark; n++ {
@@ -282,7 +279,7 @@ func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
 }
 
 func TestPanicEndsOneConnectionOnly(t *testing.T) {
-	w := newWorld(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.down = func(s *fakeSession, payload []byte) error {
 			if string(payload) == "boom" {
 				panic("boom")
@@ -308,7 +305,7 @@ func TestPanicEndsOneConnectionOnly(t *testing.T) {
 	}
 	good.send(0x82, "fine")
 	if m := g.next(t); m != "fine" {
-		t.Errorf("down came %q", m)
+		t.Errorf("session received %q", m)
 	}
 	if n := w.metric("client_panics_total"); n != 2 {
 		t.Errorf("%v panics were counted", n)
@@ -316,7 +313,7 @@ func TestPanicEndsOneConnectionOnly(t *testing.T) {
 }
 
 func TestPanicOfTheHandlerIsCounted(t *testing.T) {
-	w := newWorld(t, func(_ *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/boom" {
 				panic("boom")
@@ -337,28 +334,29 @@ func TestPanicOfTheHandlerIsCounted(t *testing.T) {
 }
 
 func TestSlowBodyIsCut(t *testing.T) {
-	failed := make(chan error, 1)
-	w := newWorld(t, func(c *Config, d *Deps, _ *fakeRouter) {
-		c.Handshake, c.MinRate = 100*time.Millisecond, 1<<20
-		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			_, err := io.ReadAll(r.Body)
-			failed <- err
+	synctest.Test(t, func(t *testing.T) {
+		failed := make(chan error, 1)
+		w := newMemoryFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
+			d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				_, err := io.ReadAll(r.Body)
+				failed <- err
+			})
 		})
-	})
-	c := w.raw(w.http)
-	_, _ = io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nabc")
-	select {
-	case err := <-failed:
-		if err == nil {
-			t.Error("a body without its end was taken")
+		c := w.raw(w.http)
+		_, _ = io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nabc")
+		select {
+		case err := <-failed:
+			if err == nil {
+				t.Error("a body without its end was accepted")
+			}
+		case <-time.After(testTimeout):
+			t.Fatal("a slow body is never cut")
 		}
-	case <-time.After(wait):
-		t.Fatal("a slow body is never cut")
-	}
+	})
 }
 
-func TestErrorOfTheSeatEndsTheConnection(t *testing.T) {
-	w := newWorld(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+func TestSessionErrorClosesTheConnection(t *testing.T) {
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.down = func(*fakeSession, []byte) error { return fmt.Errorf("no") }
 	})
 	c, s := w.joinD()

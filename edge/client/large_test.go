@@ -12,9 +12,9 @@ import (
 // largest is the size of the largest message that a backend can send.
 const largest = 16<<20 - 2<<10
 
-// A client that keeps reading gets the largest message, also over a connection with a small window.
+// A client that keeps reading receives the largest message, even through a small window.
 func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	want := bytes.Repeat([]byte("0123456789abcdef"), largest/16)
@@ -31,7 +31,7 @@ func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
 
 // A slow client gets all messages that were queued before the close, and then the close code.
 func TestCloseWaitsForASlowClient(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Linger = 100 * time.Millisecond })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Linger = 100 * time.Millisecond })
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	const n = 32
@@ -42,7 +42,7 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 	s.out.Close(wire.CodeRoomNotFound, "")
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	for range n {
-		time.Sleep(20 * time.Millisecond) // the client's pace, not an outcome
+		time.Sleep(20 * time.Millisecond) // simulates a slow client
 		_, _ = c.Write(appendMasked(nil, 0x82, []byte("input")))
 		c.expect(0x82, string(chunk))
 	}
@@ -52,12 +52,12 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 // Pings would wait behind a large message, so a client that is receiving one is not expected to answer any.
 func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	clock := newManualClock()
-	w := newWorld(t, withClock(clock))
+	w := newFixture(t, withClock(clock))
 	c, s := w.joinD(origin)
 	s.out.Deliver(make([]byte, largest), false)
 	s.out.Flush()
 	for range 6 {
-		w.round(clock)
+		w.sweepAll(clock)
 	}
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	if _, got := c.frame(); len(got) != largest {
@@ -71,7 +71,7 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 // A slow client is disconnected when its oldest byte is too old, even if no new message comes.
 func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	clock := newManualClock()
-	w := newWorld(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.Patience = time.Millisecond })
+	w := newFixture(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.Patience = time.Millisecond })
 	c, s := w.joinD(origin)
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {
@@ -79,20 +79,20 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	}
 	s.out.Flush()
 	eventually(t, "it is cut", func() bool {
-		w.round(clock)
+		w.sweepAll(clock)
 		return w.metric("client_closed_total", "reason", "slow") > 0
 	})
 }
 
-// A client that was closed has no more time to take what was sent before than any other.
+// The deadline for slow clients still applies after Close.
 func TestClosedClientIsCutWhenItIsSlow(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Patience, c.Linger = time.Millisecond, 100*time.Millisecond })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Patience, c.Linger = time.Millisecond, 100*time.Millisecond })
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {
 		s.out.Deliver(make([]byte, 60<<10), false)
 	}
 	s.out.Close(wire.CodeRoomNotFound, "")
-	_, _ = c.Write(appendMasked(nil, 0x82, []byte("input"))) // its reader notices
+	_, _ = c.Write(appendMasked(nil, 0x82, []byte("input"))) // wakes the server's reader
 	eventually(t, "it is cut", func() bool { return w.metric("client_closed_total", "reason", "slow") > 0 })
 }

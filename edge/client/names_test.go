@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// connectTo is a Connect frame with any name of a room.
+// connectTo encodes a Connect frame without validating the room name.
 func connectTo(room string) []byte {
 	b := append(wire.AppendHello(nil, wire.OurHello()), 0, 0, 0, 0, byte(wire.Connect), 0)
 	b = append(append(b, testApp[:]...), make([]byte, 32)...)
@@ -19,9 +19,9 @@ func connectTo(room string) []byte {
 	return b
 }
 
-// A native client may call a room by any name. A name that is too long is refused with the reason.
+// Native clients may use room names. An invalid name is rejected with a reason.
 func TestNativeClientsCallRoomsByName(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for name, known := range map[string]string{"Café №7": "Café №7", "ABC": "ABC", "abc": ""} {
 		nc := w.raw(w.tcp)
 		if _, err := nc.Write(connectTo(name)); err != nil {
@@ -35,7 +35,7 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 		}
 		r := w.session().r
 		if id, _ := wire.RoomOf(testApp, name); r.Room != id || connected.Room != id || r.RoomName != known {
-			t.Errorf("%q is room %v, called %q; the client was told %v", name, r.Room, r.RoomName, connected.Room)
+			t.Errorf("%q is room %v, called %q; the client received %v", name, r.Room, r.RoomName, connected.Room)
 		}
 		if r.Version != "1.4" || r.Transport != "tcp" || r.RTT < 0 {
 			t.Errorf("joined %+v", r)
@@ -54,11 +54,11 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 	}
 }
 
-// A token for one room opens no other, whatever the protocol.
+// A token bound to one room is rejected for other rooms in every protocol.
 func TestTokenForOneRoomOpensNoOther(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	nc := w.raw(w.tcp)
-	bound := strings.Replace(goodToken, "good", "bound", 1) // to abc
+	bound := strings.Replace(goodToken, "good", "bound", 1) // bound to room abc
 	if _, err := nc.Write(connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte(bound)})); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestTokenForOneRoomOpensNoOther(t *testing.T) {
 	n := &nativeClient{t: t, r: nc}
 	n.hello()
 	if f := n.frame(); f.Code != wire.CodeBadToken || string(f.Payload) != "The token is for another room" {
-		t.Errorf("answered %v %d %q", f.Type, f.Code, f.Payload)
+		t.Errorf("got %v %d %q", f.Type, f.Code, f.Payload)
 	}
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abd","token":"`+bound+`"}`)

@@ -9,23 +9,23 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// behindBalancers makes this machine a load balancer that begins its connections with a PROXY header.
+// behindBalancers trusts loopback as a load balancer and requires PROXY headers.
 func behindBalancers(c *Config, _ *Deps, _ *fakeRouter) {
 	c.ProxyFrom, c.ProxyHTTP, c.ProxyTCP = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, true, true
 }
 
-// tellsAddress makes the HTTP server answer with the address of the client.
-func tellsAddress(_ *Config, d *Deps, _ *fakeRouter) {
+// echoAddress installs a handler that responds with the client's address.
+func echoAddress(_ *Config, d *Deps, _ *fakeRouter) {
 	d.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RemoteAddr) })
 }
 
 // proxied connects through a load balancer for the client with this address.
-func (w *world) proxied(to net.Addr, client string) net.Conn {
+func (w *fixture) proxied(to net.Addr, client string) net.Conn {
 	c := w.raw(to)
 	_, _ = fmt.Fprintf(c, "PROXY TCP4 %s 10.0.0.1 4096 443\r\n", client)
 	return c
@@ -34,10 +34,10 @@ func (w *world) proxied(to net.Addr, client string) net.Conn {
 const plainRequest = "GET /status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n%s\r\n"
 
 func TestClientBehindALoadBalancer(t *testing.T) {
-	w := newWorld(t, behindBalancers, tellsAddress, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
+	w := newFixture(t, behindBalancers, echoAddress, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
 	join := connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)})
 	c := w.raw(w.tcp)
-	_, _ = io.WriteString(c, overIPv4[:20]) // in two parts, and the second one has more than the header
+	_, _ = io.WriteString(c, overIPv4[:20]) // splits the header across two writes
 	_, _ = io.WriteString(c, overIPv4[20:]+string(join))
 	if s := w.session(); s.r.Addr.String() != "192.0.2.1" {
 		t.Errorf("a session of %v", s.r.Addr)
@@ -68,7 +68,7 @@ func TestClientBehindALoadBalancer(t *testing.T) {
 
 func TestTLSBehindALoadBalancer(t *testing.T) {
 	cert, roots := testCertificate(t)
-	w := newWorld(t, behindBalancers, withTLS(cert))
+	w := newFixture(t, behindBalancers, withTLS(cert))
 	for name, port := range map[string]net.Addr{"192.0.2.1": w.tcp, "192.0.2.2": w.http} {
 		c := tls.Client(w.proxied(port, name), &tls.Config{RootCAs: roots, ServerName: "example.com"})
 		if err := c.Handshake(); err != nil {
@@ -78,29 +78,31 @@ func TestTLSBehindALoadBalancer(t *testing.T) {
 }
 
 func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
-	w := newWorld(t, behindBalancers, func(c *Config, _ *Deps, _ *fakeRouter) { c.Handshake = 200 * time.Millisecond })
-	for i, c := range []struct {
-		to   net.Addr
-		sent string
-	}{
-		{w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))},
-		{w.http, fmt.Sprintf(plainRequest, "")},
-		{w.http, "PROXY TCP4 192.0.2.1"}, // and no more in time
-		{w.tcp, "PROXY TCP4 garbage garbage 1 2\r\n"},
-	} {
-		conn := w.raw(c.to)
-		_, _ = io.WriteString(conn, c.sent)
-		if b, _ := io.ReadAll(conn); len(b) != 0 {
-			t.Errorf("%q was answered with %q", c.sent, b)
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, behindBalancers)
+		for i, c := range []struct {
+			to   net.Addr
+			sent string
+		}{
+			{w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))},
+			{w.http, fmt.Sprintf(plainRequest, "")},
+			{w.http, "PROXY TCP4 192.0.2.1"}, // incomplete, so it times out
+			{w.tcp, "PROXY TCP4 garbage garbage 1 2\r\n"},
+		} {
+			conn := w.raw(c.to)
+			_, _ = io.WriteString(conn, c.sent)
+			if b, _ := io.ReadAll(conn); len(b) != 0 {
+				t.Errorf("%q was answered with %q", c.sent, b)
+			}
+			eventually(t, "it is counted", func() bool {
+				return w.metric("client_handshake_failed_total", "reason", "no_proxy_header") == float64(i+1)
+			})
 		}
-		eventually(t, "it is counted", func() bool {
-			return w.metric("client_handshake_failed_total", "reason", "no_proxy_header") == float64(i+1)
-		})
-	}
+	})
 }
 
-func TestProxyHeaderOfAStranger(t *testing.T) {
-	w := newWorld(t, behindBalancers, func(c *Config, _ *Deps, _ *fakeRouter) {
+func TestUntrustedProxyHeaderIsRejected(t *testing.T) {
+	w := newFixture(t, behindBalancers, func(c *Config, _ *Deps, _ *fakeRouter) {
 		c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	})
 	for i, header := range []string{"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", overIPv4} {
@@ -118,7 +120,7 @@ func TestProxyHeaderOfAStranger(t *testing.T) {
 }
 
 func TestClientBehindAnHTTPProxy(t *testing.T) {
-	w := newWorld(t, behindBalancers, tellsAddress, func(c *Config, _ *Deps, _ *fakeRouter) { c.ProxyHTTP, c.ConnsPerIP = false, 1 })
+	w := newFixture(t, behindBalancers, echoAddress, func(c *Config, _ *Deps, _ *fakeRouter) { c.ProxyHTTP, c.ConnsPerIP = false, 1 })
 	for _, client := range []string{"192.0.2.1", "192.0.2.2"} {
 		if _, s := w.joinD("X-Forwarded-For: 198.51.100.7, " + client + "\r\n"); s.r.Addr.String() != client {
 			t.Errorf("a session of %v, want %s", s.r.Addr, client)

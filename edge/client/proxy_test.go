@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// version2 is a PROXY header of version 2.
+// version2 encodes a version 2 PROXY header.
 func version2(command, family byte, body string) string {
 	return proxySignature2 + string([]byte{command, family, byte(len(body) >> 8), byte(len(body))}) + body
 }
@@ -45,7 +45,7 @@ func TestProxyHeader(t *testing.T) {
 	}
 }
 
-func TestProxyHeaderThatIsNone(t *testing.T) {
+func TestInvalidProxyHeader(t *testing.T) {
 	for name, header := range map[string]string{
 		"a request":                 "GET / HTTP/1.1\r\n\r\n",
 		"TLS":                       "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\x00",
@@ -114,7 +114,7 @@ func FuzzProxyHeader(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// Whatever follows, the header is the same.
+		// The bytes after the header must not affect the result.
 		n := len(b) - r.Len()
 		again := bytes.NewReader(append(bytes.Clone(b[:n]), "GET / HTTP/1.1"...))
 		if other, err := readProxyHeader(again); err != nil || other != addr || again.Len() != 14 {
@@ -123,7 +123,7 @@ func FuzzProxyHeader(f *testing.F) {
 	})
 }
 
-// What a client sends has no effect, since the proxy appends the client's address.
+// A client cannot forge its address, because the proxy appends the real one.
 func FuzzForwarded(f *testing.F) {
 	f.Add("198.51.100.7, 10.0.0.2")
 	f.Add(`for="[2001:db8::1]:4096";host="a\",b"`)

@@ -2,5 +2,4 @@
 
 package client
 
-// raceEnabled says that sync.Pool may drop buffers at random.
 const raceEnabled = false

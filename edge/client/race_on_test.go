@@ -2,5 +2,5 @@
 
 package client
 
-// raceEnabled: the race detector makes sync.Pool drop buffers at random.
+// raceEnabled disables allocation checks, because the race detector makes sync.Pool drop buffers.
 const raceEnabled = true

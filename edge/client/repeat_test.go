@@ -8,7 +8,7 @@ import (
 
 // After Repeat the client sends its messages again from that number on. Frames that it had sent before are dropped.
 func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	held := make(chan struct{})
 	w.router.down = func(s *fakeSession, payload []byte) error {
 		if string(payload) == "3" {
@@ -49,7 +49,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	send(1, "1", "2", "3", "4", "5")
 	for _, want := range []string{"1", "2", "held 3"} {
 		if got := s.next(t); got != want {
-			t.Fatalf("%q went down, want %q", got, want)
+			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
 	s.out.Gap()
@@ -61,7 +61,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	send(2, "2 again", "3 again", "4 again")
 	for _, want := range []string{"2 again", "3 again", "4 again"} {
 		if got := s.next(t); got != want {
-			t.Fatalf("%q went down, want %q", got, want)
+			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
 	if s.out.Repeats() {
@@ -71,7 +71,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	expect(wire.Repeat, 5)
 	send(5, "5")
 	if got := s.next(t); got != "5" {
-		t.Fatalf("%q went down", got)
+		t.Fatalf("session received %q", got)
 	}
 	s.out.Acked(5)
 	s.out.Flush()
@@ -80,7 +80,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 
 // Unreliable messages have numbers of their own. They may come between the fragments of a reliable one, and an old one is dropped.
 func TestUnreliableMessagesMakeNoHoles(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	nc := w.raw(w.tcp)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
@@ -103,7 +103,7 @@ func TestUnreliableMessagesMakeNoHoles(t *testing.T) {
 	s := w.session()
 	for _, want := range []string{"datagram loose 7", "datagram loose 9", "firm", "last"} {
 		if got := s.next(t); got != want {
-			t.Fatalf("%q went down, want %q", got, want)
+			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
 	if late := w.metric("client_dropped_total"); late != 1 {

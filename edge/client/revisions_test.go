@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -16,8 +15,8 @@ import (
 const origin = "Origin: https://game.example\r\n"
 
 func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
-	w := newWorld(t)
-	for _, first := range []byte{0x81, 0x82} { // text is taken as well
+	w := newFixture(t)
+	for _, first := range []byte{0x81, 0x82} { // both text and binary are accepted
 		c := w.dial("/connect/"+testApp.String(), origin)
 		c.send(first, `{ "token": "`+goodToken+`", "stateId": "00ABC" }`)
 		c.expect(0x82, "")
@@ -31,17 +30,17 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 		c.send(0x81, "text becomes bytes")
 		c.send(0x82, "")
 		if m := s.next(t); m != "text becomes bytes" {
-			t.Errorf("down came %q", m)
+			t.Errorf("session received %q", m)
 		}
 		if m := s.next(t); m != "" {
-			t.Errorf("down came %q, want the empty message", m)
+			t.Errorf("session received %q, want the empty message", m)
 		}
 	}
 }
 
 func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	hold := make(chan struct{})
-	w := newWorld(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.onJoin = func(JoinRequest) { <-hold } })
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.onJoin = func(JoinRequest) { <-hold } })
 	c := w.raw(w.http)
 	b := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
@@ -54,12 +53,12 @@ func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	close(hold)
 	s := w.session()
 	if a, b := s.next(t), s.next(t); a != "one" || b != "two" {
-		t.Errorf("down came %q and %q", a, b)
+		t.Errorf("session received %q and %q", a, b)
 	}
 }
 
 func TestRevisionA(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c := w.dial("/" + testApp.String())
 	c.send(0x81, goodToken)
 	c.send(0x81, "ABC")
@@ -81,7 +80,7 @@ func TestRevisionA(t *testing.T) {
 }
 
 func TestRevisionsBAndC(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, f := range []hathora.First{
 		{Revision: 'B', Token: []byte(goodToken), State: 7},
 		{Revision: 'C', Token: []byte(goodToken), State: 7},
@@ -104,7 +103,7 @@ func TestRevisionsBAndC(t *testing.T) {
 }
 
 func TestRevisionE(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c := w.dial("/AbC?token=" + goodToken)
 	s := w.session()
 	if s.r.App != testApp || s.r.Room.String() != "abc" {
@@ -128,18 +127,18 @@ func TestRevisionE(t *testing.T) {
 	}
 	w.dial("/not-base-36?token=" + goodToken).expectClose(wire.CodeBadRoomID)
 
-	closed := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.URLTokens = false })
+	closed := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.URLTokens = false })
 	if _, status := closed.request(closed.raw(closed.http), "/abc?token="+goodToken); !strings.Contains(status, "401") {
 		t.Errorf("url tokens are off, but: %s", status)
 	}
 }
 
 func TestRefusedHandshakesHaveCodesAndReasons(t *testing.T) {
-	w := newWorld(t, func(_ *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
 		policy := d.Policy
 		d.Policy = func(app wire.AppID) (bool, int) {
-			_, most := policy(app)
-			return app != otherApp, most
+			_, limit := policy(app)
+			return app != otherApp, limit
 		}
 	})
 	connect, app := "/connect/"+testApp.String(), "/"+testApp.String()
@@ -177,7 +176,7 @@ func TestRefusedHandshakesHaveCodesAndReasons(t *testing.T) {
 
 // The client of Hathora's builder sends findMatch with its token, the number of players and the data of the room.
 func TestFindMatchIsRefusedWithAReason(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c := w.dial("/" + testApp.String())
 	token := strings.Repeat("t", 200)
 	c.send(0x82, "\x81\x48"+token+"\x02")
@@ -187,7 +186,7 @@ func TestFindMatchIsRefusedWithAReason(t *testing.T) {
 }
 
 func TestRefusalOfTheRouterReachesTheClient(t *testing.T) {
-	w := newWorld(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.refuse = &Refusal{Code: wire.CodeNoBackend} })
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.refuse = &Refusal{Code: wire.CodeNoBackend} })
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	if reason := c.expectClose(4001); reason != "No backend of this app is connected" {
@@ -196,7 +195,7 @@ func TestRefusalOfTheRouterReachesTheClient(t *testing.T) {
 }
 
 func TestCloseByTheBackend(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c, s := w.joinD()
 	s.out.Deliver([]byte("last words"), false)
 	s.out.Close(wire.CodeRoomNotFound, "")
@@ -207,16 +206,16 @@ func TestCloseByTheBackend(t *testing.T) {
 	s.left(t)
 	_ = c.Close()
 	eventually(t, "the session ends", func() bool { return w.metric("client_closed_total", "reason", "room_not_found") == 1 })
-	s.out.Deliver([]byte("too late"), false) // and nothing happens
+	s.out.Deliver([]byte("too late"), false) // ignored after Close
 	s.out.Flush()
 }
 
-// A backend may ask for any code and reason: the client gets a close frame that RFC 6455 allows.
+// The client receives a valid RFC 6455 close frame for any code and reason from the backend.
 func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, c := range []struct {
-		code, want   wire.Code
-		reason, told string
+		code, want       wire.Code
+		reason, received string
 	}{
 		{0, wire.CodeNormal, "bye", "bye"},
 		{1005, wire.CodeNormal, "", "Closed"},
@@ -231,12 +230,12 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 		s.out.Close(c.code, c.reason)
 		s.out.Deliver([]byte("too late"), false)
 		s.out.Flush()
-		if told := ws.expectClose(c.want); told != c.told {
-			t.Errorf("%d %q: the client was told %q", c.code, c.reason, told)
+		if received := ws.expectClose(c.want); received != c.received {
+			t.Errorf("%d %q: the client received %q", c.code, c.reason, received)
 		}
 		s.left(t)
 	}
-	// However many codes backends have, they are one label: none pushes out another reason.
+	// All custom codes share one metric label, so they cannot displace other labels.
 	for code := range 2 * ratelimit.MaxLabels {
 		ws, s := w.joinD()
 		s.out.Close(wire.Code(4600+code), "")
@@ -253,7 +252,7 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 }
 
 func TestCloseByTheClient(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for payload, want := range map[string]wire.Code{
 		"":                 wire.CodeNormal,
 		"\x03\xe8":         wire.CodeNormal,
@@ -274,7 +273,7 @@ func TestCloseByTheClient(t *testing.T) {
 }
 
 func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for range 2 {
 		resp, err := http.Post("http://"+w.http.String()+"/x", "text/plain", strings.NewReader(strings.Repeat("body", 5000)))
 		if err != nil {
@@ -290,9 +289,8 @@ func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {
 }
 
 func TestLegacyTCP(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) {
-		c.FirstWait, c.FirstPause = time.Minute, 400*time.Millisecond
-	})
+	clock := newManualClock()
+	w := newFixture(t, withClock(clock))
 	hello := hathora.TCPHandshake{Token: []byte(goodToken), App: []byte(testApp.String()), State: 7}
 	read := func(c io.Reader, n int) string {
 		t.Helper()
@@ -317,6 +315,7 @@ func TestLegacyTCP(t *testing.T) {
 		if string(chunk[:n]) != "\x00snapshot" {
 			t.Errorf("first chunk %q", chunk[:n])
 		}
+		clock.advance(w.srv.cfg.FirstPause)
 		if got := read(c, 6); got != "\x00\x00\x00\x02hi" {
 			t.Errorf("then %q", got)
 		}
@@ -341,12 +340,13 @@ func TestLegacyTCP(t *testing.T) {
 		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
 			t.Errorf("first chunk %q", chunk[:n])
 		}
+		clock.advance(w.srv.cfg.FirstPause)
 		if got := read(c, 6); got != "\x00\x00\x00\x02{}" {
 			t.Errorf("then %q", got)
 		}
 	})
 	t.Run("backend silent", func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		c := w.raw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.session()
@@ -413,7 +413,7 @@ func (n *nativeClient) frame() wire.Frame {
 	return f
 }
 
-// wsStream makes the payloads of a WebSocket's messages one stream.
+// wsStream concatenates the payloads of WebSocket messages.
 type wsStream struct {
 	c *wsConn
 	b string
@@ -442,7 +442,7 @@ func connectFrame(flags wire.Flags, body wire.ConnectBody) []byte {
 }
 
 func TestNative(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	body := wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}
 	data := func(seq uint64, payload string) []byte {
 		return wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: seq, Payload: []byte(payload)})
@@ -469,7 +469,7 @@ func TestNative(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := open(t, append(connectFrame(0, body), data(1, "early")...))
 			if h := c.n.hello(); h.Min != 1 || h.Max != 1 {
-				t.Errorf("answered %+v", h)
+				t.Errorf("got %+v", h)
 			}
 			f := c.n.frame()
 			var connected wire.ConnectedBody
@@ -489,11 +489,11 @@ func TestNative(t *testing.T) {
 
 			c.send(data(1, "again")) // dropped
 			if f := c.n.frame(); f.Type != wire.Ack {
-				t.Errorf("answered %v", f.Type)
+				t.Errorf("got %v", f.Type)
 			}
 			c.send(data(3, "gap"))
 			if f := c.n.frame(); f.Type != wire.Repeat || f.Seq != 2 {
-				t.Errorf("answered %v %d", f.Type, f.Seq)
+				t.Errorf("got %v %d", f.Type, f.Seq)
 			}
 			long := strings.Repeat("x", wire.MaxFragment) + strings.Repeat("y", 100)
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 2, Size: uint32(len(long)), Payload: []byte(long[:wire.MaxFragment])}))

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// measures passes on the clients whose round trip the server tells.
-func measures(clients chan netip.Addr) option {
+// recordRTTs sends the address from each OnRTT call to clients.
+func recordRTTs(clients chan netip.Addr) option {
 	return func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.OnRTT = func(client netip.Addr, rtt time.Duration) {
 			if rtt > 0 {
@@ -22,8 +22,8 @@ func measures(clients chan netip.Addr) option {
 	}
 }
 
-// connectTwice makes a session and a request, and returns when the server has handled both.
-func (w *world) connectTwice(dial func(net.Addr) net.Conn) {
+// connectTwice opens a session, sends an HTTP request, and waits until the server has handled both.
+func (w *fixture) connectTwice(dial func(net.Addr) net.Conn) {
 	c := dial(w.tcp)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("hello")}))
@@ -33,27 +33,27 @@ func (w *world) connectTwice(dial func(net.Addr) net.Conn) {
 	_, _ = io.ReadAll(web)
 }
 
-func TestTheRoundTripOfEachConnectionIsTold(t *testing.T) {
+func TestRTTIsReportedPerConnection(t *testing.T) {
 	clients := make(chan netip.Addr, 10)
-	w := newWorld(t, measures(clients))
+	w := newFixture(t, recordRTTs(clients))
 	w.connectTwice(w.raw)
 	if len(clients) != 2 || !(<-clients).IsLoopback() {
-		t.Errorf("%d more round trips were told, want that of the session and that of the request", len(clients))
+		t.Errorf("%d more round trips were reported, want that of the session and that of the request", len(clients))
 	}
 }
 
 func TestTheRoundTripToAProxyIsNotThatOfAClient(t *testing.T) {
 	clients := make(chan netip.Addr, 10)
-	w := newWorld(t, measures(clients), behindBalancers)
+	w := newFixture(t, recordRTTs(clients), behindBalancers)
 	w.connectTwice(func(to net.Addr) net.Conn { return w.proxied(to, "192.0.2.1") })
 	if len(clients) > 0 {
-		t.Errorf("a round trip to %v was told", <-clients)
+		t.Errorf("a round trip to %v was reported", <-clients)
 	}
 }
 
 func TestHathoraClientsMeasureByEchoes(t *testing.T) {
 	clients := make(chan netip.Addr, 10)
-	w := newWorld(t, measures(clients))
+	w := newFixture(t, recordRTTs(clients))
 	c := w.dial("/ws")
 	for _, text := range []string{"PING", ""} {
 		c.send(0x81, text)
@@ -62,7 +62,7 @@ func TestHathoraClientsMeasureByEchoes(t *testing.T) {
 		c.expect(0x82, text)
 	}
 	if len(clients) != 1 {
-		t.Errorf("%d round trips were told", len(clients))
+		t.Errorf("%d round trips were reported", len(clients))
 	}
 	c.send(0x88, "")
 	c.expectClose(1000)

@@ -9,20 +9,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// datagramConn is a connection in memory with datagrams, and its client.
+// datagramConn is the client's end of an in-memory stream with datagrams.
 type datagramConn struct {
 	*nativeClient
 	net.Conn
 	down    chan []byte           // datagrams to the client
-	receive func(datagram []byte) // passes one of the client
+	receive func(datagram []byte) // delivers a datagram to the server
 }
 
 // serveStream connects a client of the transport "quic". receive is nil if it was refused.
-func (w *world) serveStream(body wire.ConnectBody) *datagramConn {
+func (w *fixture) serveStream(body wire.ConnectBody) *datagramConn {
 	w.t.Helper()
 	near, far := net.Pipe()
 	w.t.Cleanup(func() { _ = far.Close() })
-	_ = far.SetDeadline(time.Now().Add(2 * wait))
+	_ = far.SetDeadline(time.Now().Add(2 * testTimeout))
 	c := &datagramConn{nativeClient: &nativeClient{t: w.t, r: far}, Conn: far, down: make(chan []byte, 10)}
 	served := make(chan struct{})
 	go func() {
@@ -45,23 +45,19 @@ func (c *datagramConn) next() (f wire.Frame) {
 	c.t.Helper()
 	select {
 	case b := <-c.down:
-		body, n, err := wire.SplitFrame(b, wire.MaxFrame)
-		if err != nil || n != len(b) {
-			c.t.Fatalf("the datagram %x is no whole frame: %v", b, err)
+		if n, err := f.DecodeFirst(b); err != nil || n != len(b) {
+			c.t.Fatalf("datagram %x is not exactly one frame: %v", b, err)
 		}
-		if err := f.Decode(body); err != nil {
-			c.t.Fatal(err)
-		}
-	case <-time.After(wait):
+	case <-time.After(testTimeout):
 		c.t.Fatal("no datagram came")
 	}
 	return f
 }
 
-// Unreliable messages use datagrams in both directions, also while the reader of the stream is held back.
+// Unreliable messages use datagrams in both directions, even while the stream's reader is blocked.
 func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	held := make(chan struct{})
-	w := newWorld(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.down = func(s *fakeSession, payload []byte) error {
 			s.got <- string(payload)
 			<-held
@@ -81,7 +77,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := s.next(t); m != "firm" {
-		t.Errorf("first down came %q", m)
+		t.Errorf("first session received %q", m)
 	}
 	for _, d := range []struct {
 		seq     uint64
@@ -93,14 +89,14 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	c.receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 5, Payload: []byte("reliable")}))
 	for _, want := range []string{"datagram one", "datagram three", "datagram four"} {
 		if m := s.next(t); m != want {
-			t.Errorf("down came %q, want %q", m, want)
+			t.Errorf("session received %q, want %q", m, want)
 		}
 	}
 	close(held)
 
 	s.out.Deliver([]byte("loose"), true)
 	s.out.Deliver([]byte("firm"), false)
-	s.out.Deliver(make([]byte, wire.MaxDatagram), true) // too large for a datagram, with the head of the frame
+	s.out.Deliver(make([]byte, wire.MaxDatagram), true) // too large for a datagram once the header is added
 	s.out.Flush()
 	if f := c.next(); f.Type != wire.Data || f.Flags != wire.Unreliable || f.Seq != 1 || string(f.Payload) != "loose" {
 		t.Errorf("the datagram was %v %v %d %q", f.Type, f.Flags, f.Seq, f.Payload)
@@ -118,7 +114,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 }
 
 func TestStreamThatIsRefusedGetsNoDatagrams(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c := w.serveStream(wire.ConnectBody{Room: []byte("abc"), Token: []byte("bad")})
 	if _, err := c.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection is open")

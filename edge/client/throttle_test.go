@@ -3,35 +3,38 @@ package client
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-// A client that sends faster than it may is read later. No message is lost.
+// The server throttles a client that exceeds its rate, without dropping messages.
 func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
-	w := newWorld(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
-	c, s := w.joinD()
-	const early = 16 // ten are within the limit
-	var batch []byte
-	for i := range early {
-		batch = appendMasked(batch, 0x82, []byte(strconv.Itoa(i)))
-	}
-	start := time.Now()
-	if _, err := c.Write(batch); err != nil {
-		t.Fatal(err)
-	}
-	for i := range early {
-		if m := s.next(t); m != strconv.Itoa(i) {
-			t.Fatalf("message %d is %q", i, m)
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
+		c, s := w.joinD()
+		const early = 16 // ten are within the limit
+		var batch []byte
+		for i := range early {
+			batch = appendMasked(batch, 0x82, []byte(strconv.Itoa(i)))
 		}
-	}
-	eventually(t, "the pause is counted", func() bool { return w.metric("client_paced_total") > 0 })
-	c.send(0x82, "late")
-	if m := s.next(t); m != "late" {
-		t.Errorf("got %q", m)
-	}
-	if took := time.Since(start); took < 500*time.Millisecond {
-		t.Errorf("all messages were read after only %v", took)
-	}
+		start := time.Now()
+		if _, err := c.Write(batch); err != nil {
+			t.Fatal(err)
+		}
+		for i := range early {
+			if m := s.next(t); m != strconv.Itoa(i) {
+				t.Fatalf("message %d is %q", i, m)
+			}
+		}
+		eventually(t, "the pause is counted", func() bool { return w.metric("client_paced_total") > 0 })
+		c.send(0x82, "late")
+		if m := s.next(t); m != "late" {
+			t.Errorf("got %q", m)
+		}
+		if took := time.Since(start); took < 500*time.Millisecond {
+			t.Errorf("all messages were read after only %v", took)
+		}
+	})
 }
 
 // A game that sends eight messages 128 times a second stays below the default limits.

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// withClock lets a test turn the wheel.
+// withClock lets the test drive the sweep.
 func withClock(clock *manualClock) option {
 	return func(c *Config, d *Deps, _ *fakeRouter) {
 		d.Clock = clock
@@ -25,11 +25,11 @@ func withClock(clock *manualClock) option {
 	}
 }
 
-// round turns the wheel once, so that every session is examined.
-func (w *world) round(clock *manualClock) {
+// sweepAll advances the clock until the sweep has checked every session once.
+func (w *fixture) sweepAll(clock *manualClock) {
 	w.t.Helper()
 	for range wheelSlots {
-		hand := w.hand()
+		hand := w.cursor()
 		// The sweep arms its timer after it has examined a slot.
 		eventually(w.t, "the wheel turns", func() bool {
 			clock.advance(0)
@@ -39,7 +39,7 @@ func (w *world) round(clock *manualClock) {
 			return armed
 		})
 		clock.advance(time.Second)
-		eventually(w.t, "the wheel has turned", func() bool { return w.hand() != hand })
+		eventually(w.t, "the wheel has turned", func() bool { return w.cursor() != hand })
 	}
 	eventually(w.t, "the wheel rests", func() bool {
 		clock.mu.Lock()
@@ -48,7 +48,7 @@ func (w *world) round(clock *manualClock) {
 	})
 }
 
-func (w *world) hand() int {
+func (w *fixture) cursor() int {
 	w.srv.wheel.mu.Lock()
 	defer w.srv.wheel.mu.Unlock()
 	return w.srv.wheel.cursor
@@ -56,20 +56,20 @@ func (w *world) hand() int {
 
 func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 	clock := newManualClock()
-	w := newWorld(t, withClock(clock))
+	w := newFixture(t, withClock(clock))
 	c, s := w.joinD(origin)
 	eventually(t, "it waits", func() bool { return s.out.(*client).readState.Load() == readerActive })
-	w.round(clock) // it was heard of
-	w.round(clock)
+	w.sweepAll(clock) // the join counts as activity
+	w.sweepAll(clock)
 	c.expect(0x89, "")
-	c.send(0x8a, "") // it answers
+	c.send(0x8a, "") // pong
 	eventually(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
-	w.round(clock)
-	w.round(clock)
+	w.sweepAll(clock)
+	w.sweepAll(clock)
 	c.expect(0x89, "")
-	w.round(clock)
+	w.sweepAll(clock)
 	c.expect(0x89, "")
-	w.round(clock)
+	w.sweepAll(clock)
 	c.expectClose(wire.CodeGoingAway)
 	s.left(t)
 	eventually(t, "it is counted", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
@@ -77,20 +77,20 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 
 func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
 	clock := newManualClock()
-	w := newWorld(t, withClock(clock))
+	w := newFixture(t, withClock(clock))
 	c, s := w.joinD()
 	for range 6 {
-		w.round(clock)
+		w.sweepAll(clock)
 	}
 	s.out.Deliver([]byte("x"), false)
 	s.out.Flush()
 	c.expect(0x82, "x") // and no ping before
 }
 
-func TestClocksStandStillWhileTheReaderIsHeldBack(t *testing.T) {
+func TestBlockedReaderIsNotPinged(t *testing.T) {
 	clock := newManualClock()
 	hold := make(chan struct{})
-	w := newWorld(t, withClock(clock), func(_ *Config, _ *Deps, r *fakeRouter) {
+	w := newFixture(t, withClock(clock), func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.down = func(s *fakeSession, p []byte) error {
 			s.got <- string(p)
 			<-hold
@@ -101,7 +101,7 @@ func TestClocksStandStillWhileTheReaderIsHeldBack(t *testing.T) {
 	c.send(0x82, "x")
 	s.next(t)
 	for range 6 {
-		w.round(clock)
+		w.sweepAll(clock)
 	}
 	close(hold)
 	eventually(t, "it reads again", func() bool { return s.out.(*client).readState.Load() == readerActive })
@@ -112,26 +112,26 @@ func TestClocksStandStillWhileTheReaderIsHeldBack(t *testing.T) {
 
 func TestSilentSessionGetsAFreshStack(t *testing.T) {
 	clock := newManualClock()
-	w := newWorld(t, withClock(clock))
+	w := newFixture(t, withClock(clock))
 	c, s := w.joinD()
 	for range 3 {
 		c.send(0x82, "x")
 		s.next(t)
 		eventually(t, "it waits", func() bool { return s.out.(*client).readState.Load() == readerActive })
-		w.round(clock)
-		w.round(clock)
+		w.sweepAll(clock)
+		w.sweepAll(clock)
 		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
 	}
 	c.send(0x82, "y")
 	if m := s.next(t); m != "y" {
-		t.Errorf("down came %q", m)
+		t.Errorf("session received %q", m)
 	}
 }
 
 func TestNativeTokenExpires(t *testing.T) {
 	clock := newManualClock()
 	auth := &fakeAuth{expires: clock.Now().Add(10 * time.Minute)}
-	w := newWorld(t, withClock(clock), func(c *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, withClock(clock), func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		d.Auth = auth
 	})
@@ -144,6 +144,7 @@ func TestNativeTokenExpires(t *testing.T) {
 		return n, c, w.session()
 	}
 	n, c, s := join()
+	w.awaitJoined()
 	next := func() wire.Frame {
 		for {
 			f := n.frame()
@@ -154,7 +155,7 @@ func TestNativeTokenExpires(t *testing.T) {
 		}
 	}
 	clock.advance(9*time.Minute + 10*time.Second)
-	w.round(clock)
+	w.sweepAll(clock)
 	if f := next(); f.Type != wire.Token || f.Size == 0 || f.Size > 60 {
 		t.Fatalf("warned by %v of %d s", f.Type, f.Size)
 	}
@@ -164,7 +165,7 @@ func TestNativeTokenExpires(t *testing.T) {
 		return s.out.(*client).expiry.expires.Load() == auth.expires.UnixMilli()
 	})
 	clock.advance(time.Minute)
-	w.round(clock)
+	w.sweepAll(clock)
 	for {
 		f := next()
 		if f.Type == wire.Token {
@@ -186,7 +187,7 @@ func TestNativeTokenExpires(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	c, s := w.joinD()
 	tcp := w.raw(w.tcp)
 	_, _ = tcp.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
@@ -195,7 +196,7 @@ func TestDrain(t *testing.T) {
 	n.frame()
 	ns := w.session()
 	eventually(t, "both have joined", func() bool { return w.srv.wheel.len() == 2 })
-	ctx, cancel := context.WithTimeout(context.Background(), wait)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- w.srv.Drain(ctx, 20*time.Millisecond) }()
@@ -216,7 +217,7 @@ func TestDrain(t *testing.T) {
 
 func TestStopEndsEveryKindOfConnection(t *testing.T) {
 	hold := make(chan struct{})
-	w := newWorld(t, func(_ *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { close(hold); <-r.Context().Done() })
 	})
 	w.joinD()
@@ -225,12 +226,12 @@ func TestStopEndsEveryKindOfConnection(t *testing.T) {
 	c := w.raw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	<-hold
-	// The cleanup of the world stops it and looks for what is left.
+	// The fixture's cleanup stops the server and checks for leaks.
 }
 
 func TestTLSAndPlainOnOnePort(t *testing.T) {
 	cert, pool := testCertificate(t)
-	w := newWorld(t, withTLS(cert))
+	w := newFixture(t, withTLS(cert))
 	client := &tls.Config{RootCAs: pool, ServerName: "example.com", NextProtos: []string{"h2", "http/1.1"}}
 	dial := func(addr net.Addr) *tls.Conn {
 		tc := tls.Client(w.raw(addr), client)
@@ -284,18 +285,18 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	w.session()
 }
 
-func TestPlainIsRefusedWhereTLSIsAsked(t *testing.T) {
+func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
 	cert, _ := testCertificate(t)
-	w := newWorld(t, withTLS(cert), func(c *Config, _ *Deps, _ *fakeRouter) { c.PlainHTTP, c.PlainFrom = false, nil })
+	w := newFixture(t, withTLS(cert), func(c *Config, _ *Deps, _ *fakeRouter) { c.PlainHTTP, c.PlainFrom = false, nil })
 	c := w.raw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 400") || !strings.Contains(string(b), "TLS") {
-		t.Errorf("answered %q", b)
+		t.Errorf("got %q", b)
 	}
 	c = w.raw(w.tcp)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	if b, _ := io.ReadAll(c); len(b) != 0 {
-		t.Errorf("answered %q", b)
+		t.Errorf("got %q", b)
 	}
 	c = w.raw(w.http)
 	_, _ = c.Write([]byte{0x16, 3, 1, 0, 4, 99, 0, 0, 0})
@@ -303,14 +304,14 @@ func TestPlainIsRefusedWhereTLSIsAsked(t *testing.T) {
 	eventually(t, "bad TLS is counted", func() bool { return w.metric("client_handshake_failed_total", "reason", "tls") == 1 })
 }
 
-func TestNewRefusesHalfOfAServer(t *testing.T) {
+func TestNewRejectsInvalidServerConfig(t *testing.T) {
 	cfg := Default()
 	if _, err := New(cfg, Deps{}); err == nil {
-		t.Error("nothing at all is taken")
+		t.Error("nothing at all was accepted")
 	}
 	cfg.Ping = 0
 	if _, err := New(cfg, Deps{}); err == nil {
-		t.Error("no ping interval is taken")
+		t.Error("no ping interval was accepted")
 	}
 	cfg = Default()
 	cfg.Patience = -1
@@ -320,7 +321,7 @@ func TestNewRefusesHalfOfAServer(t *testing.T) {
 	cfg = Default()
 	cfg.ConnsPerIP = -1
 	if cfg.Validate() == nil {
-		t.Error("a negative limit is taken")
+		t.Error("a negative limit was accepted")
 	}
 }
 
@@ -333,21 +334,20 @@ func testCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return https.TLS.Certificates[0], pool
 }
 
-// A mistake that shows when a client is examined ends that client only.
 func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	near, _ := net.Pipe()
-	broken := &client{srv: w.srv, pc: pipe.NewConn(near, pipe.Options{})} // without a Writer to ping by
+	broken := &client{srv: w.srv, pc: pipe.NewConn(near, pipe.Options{})} // the nil Writer causes a panic
 	w.srv.checkClient(broken, time.Now())
 	if broken.pc.Err() == nil {
 		t.Error("its connection is open")
 	}
 }
 
-// The client's own heartbeats wait behind its message. Without any from the node, it would give up the connection.
+// The client's own heartbeats are stuck behind its message. It would time out without heartbeats from the node.
 func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	clock := newManualClock()
-	w := newWorld(t, withClock(clock))
+	w := newFixture(t, withClock(clock))
 	nc := w.raw(w.tcp)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
@@ -359,7 +359,7 @@ func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	n.hello()
 	for n.frame().Type != wire.HeartbeatAck {
 	}
-	w.round(clock)
+	w.sweepAll(clock)
 	w.session().out.Close(wire.CodeNormal, "")
 	if f := n.frame(); f.Type != wire.Heartbeat {
 		t.Errorf("got %v, want a heartbeat", f.Type)

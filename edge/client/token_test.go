@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomTokens has two tokens of one user: any of them is valid for the room that it names, and no other.
+// roomTokens accepts two tokens of one user, each bound to a different room.
 type roomTokens struct{}
 
 func (roomTokens) Verify(token []byte) (Verified, error) {
@@ -22,7 +22,7 @@ func (roomTokens) Verify(token []byte) (Verified, error) {
 }
 
 func TestTokenForOneRoom(t *testing.T) {
-	w := newWorld(t, func(c *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		d.Auth = roomTokens{}
 	})
@@ -47,9 +47,9 @@ func TestTokenForOneRoom(t *testing.T) {
 	}
 }
 
-// A session cannot be prolonged with a token for another room.
+// A token for another room cannot extend a session.
 func TestNewTokenForAnotherRoom(t *testing.T) {
-	w := newWorld(t, func(c *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		d.Auth = roomTokens{}
 	})

@@ -18,36 +18,35 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// world is a number of nodes that reach each other over sockets which a test may break.
-type world struct {
+// network connects nodes over sockets that a test can break.
+type network struct {
 	t     testing.TB
 	mu    sync.Mutex
 	ports map[wire.LeaseID]string
 	conns []net.Conn // the dialing ends
 	cut   bool
 
-	secure *tls.Config // not nil: the nodes use TLS over a pipe.Conn, like the node port
+	secure *tls.Config // if set, the nodes use TLS over a pipe.Conn
 }
 
 // node is one node's Links, and the streams that others opened to it.
 type node struct {
 	*Links
-	taken chan *stream
-	stop  func()
+	incoming chan *stream
+	stop     func()
 }
 
-func newWorld(t testing.TB) *world {
-	return &world{t: t, ports: make(map[wire.LeaseID]string)}
+func newNetwork(t testing.TB) *network {
+	return &network{t: t, ports: make(map[wire.LeaseID]string)}
 }
 
-// node starts a node. The test reads its streams. A second one with the same lease replaces it, like a restart that kept the
-// lease.
-func (w *world) node(self wire.LeaseID, change func(*Config)) *node {
+// node starts a node whose streams the test reads directly. Reusing a lease simulates a restart.
+func (w *network) node(self wire.LeaseID, change func(*Config)) *node {
 	w.t.Helper()
-	n := w.make(self, change, Deps{Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }})
+	n := w.newNode(self, change, Deps{Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }})
 	n.startReader = func(s *stream) bool {
 		if !s.outgoing {
-			n.taken <- s
+			n.incoming <- s
 		}
 		return true
 	}
@@ -55,14 +54,14 @@ func (w *world) node(self wire.LeaseID, change func(*Config)) *node {
 	return n
 }
 
-func (w *world) make(self wire.LeaseID, change func(*Config), deps Deps) *node {
+func (w *network) newNode(self wire.LeaseID, change func(*Config), deps Deps) *node {
 	w.t.Helper()
 	cfg := Default()
 	cfg.Redial, cfg.RedialMost = time.Millisecond, 20*time.Millisecond
 	if change != nil {
 		change(&cfg)
 	}
-	n := &node{taken: make(chan *stream, 16)}
+	n := &node{incoming: make(chan *stream, 16)}
 	deps.Self = self
 	deps.Dial = func(ctx context.Context, to wire.LeaseID) (net.Conn, error) { return w.dial(ctx, self, to) }
 	var err error
@@ -72,8 +71,8 @@ func (w *world) make(self wire.LeaseID, change func(*Config), deps Deps) *node {
 	return n
 }
 
-// start lets a node listen and run.
-func (w *world) start(self wire.LeaseID, n *node) {
+// start runs a node and its listener.
+func (w *network) start(self wire.LeaseID, n *node) {
 	w.t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -102,8 +101,8 @@ func (w *world) start(self wire.LeaseID, n *node) {
 	w.t.Cleanup(n.stop)
 }
 
-// dial connects and says who dials, which the node port does by certificates.
-func (w *world) dial(ctx context.Context, self, to wire.LeaseID) (net.Conn, error) {
+// dial connects and sends the dialer's lease, which stands in for a certificate.
+func (w *network) dial(ctx context.Context, self, to wire.LeaseID) (net.Conn, error) {
 	w.mu.Lock()
 	port, cut := w.ports[to], w.cut
 	w.mu.Unlock()
@@ -128,27 +127,27 @@ func (w *world) dial(ctx context.Context, self, to wire.LeaseID) (net.Conn, erro
 	return nc, nil
 }
 
-func (w *world) serve(ctx context.Context, n *node, nc net.Conn) {
-	var who [8]byte
-	if _, err := io.ReadFull(nc, who[:]); err != nil {
+func (w *network) serve(ctx context.Context, n *node, nc net.Conn) {
+	var lease [8]byte
+	if _, err := io.ReadFull(nc, lease[:]); err != nil {
 		nc.Close()
 		return
 	}
 	if w.secure != nil {
 		nc = tls.Server(pipe.NewConn(nc, pipe.Options{}), w.secure)
 	}
-	_ = n.Serve(ctx, nc, wire.LeaseID(binary.BigEndian.Uint64(who[:]))) // what it refuses it has counted and closed
+	_ = n.Serve(ctx, nc, wire.LeaseID(binary.BigEndian.Uint64(lease[:]))) // Serve counts and closes rejected connections
 }
 
 // encrypt makes the nodes use TLS.
-func (w *world) encrypt() {
+func (w *network) encrypt() {
 	https := httptest.NewTLSServer(nil) // for its certificate
 	https.Close()
 	w.secure = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
 }
 
-// breakAll resets every connection there is.
-func (w *world) breakAll() {
+// breakAll resets all connections.
+func (w *network) breakAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, nc := range w.conns {
@@ -160,22 +159,21 @@ func (w *world) breakAll() {
 	w.conns = nil
 }
 
-func (w *world) sever(cut bool) {
+func (w *network) partition(cut bool) {
 	w.mu.Lock()
 	w.cut = cut
 	w.mu.Unlock()
 	w.breakAll()
 }
 
-// breakOften breaks all connections again and again, until a node has lost n of them. It waits for a new connection and a
-// random time before each break.
-func (w *world) breakOften(of *node, n uint64, dice *rand.Rand) {
+// breakOften resets all connections at random intervals until the given node has lost n of them.
+func (w *network) breakOften(of *node, n uint64, rng *rand.Rand) {
 	for !w.t.Failed() {
 		switch p := of.Peers()[0]; {
 		case p.Breaks >= n:
 			return
 		case p.Connected > 0:
-			time.Sleep(time.Duration(dice.IntN(4000)) * time.Microsecond) // nothing is waited for
+			time.Sleep(time.Duration(rng.IntN(4000)) * time.Microsecond) // varies the point of the break
 			w.breakAll()
 		default:
 			runtime.Gosched()

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// alone returns Links that nothing is started of, and a link whose bytes stay in its ring.
-func alone(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver, notified func(wire.LeaseID, []byte)) (*Links, *link) {
+// unstartedLink returns a link without goroutines, so its bytes stay in the ring.
+func unstartedLink(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver, notified func(wire.LeaseID, []byte)) (*Links, *link) {
 	l, err := New(Default(), Deps{
 		Self: 1, Dial: func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed },
 		Accept: accept, Notified: notified,
@@ -28,7 +28,7 @@ func alone(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.Gen, *Fl
 
 func refuseAll(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }
 
-// golden is what a node says that opens a flow, sends two frames, a notice, and closes the flow.
+// golden opens a flow, sends two frames and a notice, and closes the flow.
 const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + // open
 	"02" + "000029" + "00000001" + // frames
 	"00000010" + "0200" + "00000001" + "0000000000000001" + "6869" +
@@ -36,8 +36,8 @@ const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + 
 	"04" + "000002" + "00000000" + "6265" + // notice
 	"03" + "000001" + "00000001" + "00" // closed
 
-func TestBytesOfALinkAreFixed(t *testing.T) {
-	l, link := alone(t, refuseAll, nil)
+func TestLinkWritesGoldenBytes(t *testing.T) {
+	l, link := unstartedLink(t, refuseAll, nil)
 	link.s.outgoing = true
 	l.opened[streamKey{2, l.linkOf(7)}] = link.s
 	f := link.open(7, 3, newInbox("e"))
@@ -53,7 +53,7 @@ func TestBytesOfALinkAreFixed(t *testing.T) {
 	}
 }
 
-func TestBytesOfALinkAreUnderstoodHoweverTheyAreCut(t *testing.T) {
+func TestLinkParsesSplitInput(t *testing.T) {
 	b, err := hex.DecodeString(golden)
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func TestBytesOfALinkAreUnderstoodHoweverTheyAreCut(t *testing.T) {
 	for step := 1; step <= len(b); step++ {
 		in := newInbox("o")
 		var opened, notices string
-		_, link := alone(t, func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, _ *Flow) Receiver {
+		_, link := unstartedLink(t, func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, _ *Flow) Receiver {
 			opened = fmt.Sprint(from, backend, gen)
 			return in
 		}, func(from wire.LeaseID, body []byte) { notices += fmt.Sprint(from, string(body)) })
@@ -74,7 +74,7 @@ func TestBytesOfALinkAreUnderstoodHoweverTheyAreCut(t *testing.T) {
 			}
 			have = have[used:]
 		}
-		want(t, in.said, "hi", "you")
+		want(t, in.messages, "hi", "you")
 		if opened != "2 7 3" || notices != "2be" || len(in.ended) != 1 || link.size() != 0 || len(have) != 0 {
 			t.Errorf("in steps of %d: opened %q, notices %q, %d ends, %d flows", step, opened, notices, len(in.ended), link.size())
 		}
@@ -83,30 +83,30 @@ func TestBytesOfALinkAreUnderstoodHoweverTheyAreCut(t *testing.T) {
 
 func TestItemsThatEndTheLink(t *testing.T) {
 	open := "0100000c" + "00000001" + "0000000000000007" + "00000003"
-	for name, said := range map[string]string{
+	for name, data := range map[string]string{
 		"kind 0": "0000000000000001", "kind 9": "0900000000000001", "an open of 4 bytes": "0100000400000001",
 		"no frames": "0200000000000001", "16 MiB of frames": "02ffffff00000001", "a close of two bytes": "0300000200000001",
 		"a long notice": "0400040100000001", "a flow that is opened twice": open + open,
 	} {
-		b, err := hex.DecodeString(said)
+		b, err := hex.DecodeString(data)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, link := alone(t, func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return newInbox("o") }, nil)
+		_, link := unstartedLink(t, func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return newInbox("o") }, nil)
 		if _, err := link.handleItems(b); !errors.Is(err, errProtocol) {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: accepted", name)
 		}
 	}
-	_, link := alone(t, refuseAll, nil)
+	_, link := unstartedLink(t, refuseAll, nil)
 	link.s.outgoing = true
 	if b, _ := hex.DecodeString(open); true {
 		if _, err := link.handleItems(b); !errors.Is(err, errProtocol) {
-			t.Error("a flow against the direction of the link: taken")
+			t.Error("a flow against the direction of the link: accepted")
 		}
 	}
 }
 
-// FuzzLink feeds whatever bytes to a link.
+// FuzzLink feeds arbitrary bytes to a link.
 func FuzzLink(f *testing.F) {
 	b, err := hex.DecodeString(golden)
 	if err != nil {
@@ -115,42 +115,42 @@ func FuzzLink(f *testing.F) {
 	f.Add(b)
 	f.Add(b[:30])
 	f.Add([]byte{2, 0, 0, 4, 0, 0, 0, 1, 255, 255, 255, 255})
-	f.Fuzz(func(t *testing.T, said []byte) {
-		_, link := alone(t, func(_ wire.LeaseID, backend wire.BackendID, _ wire.Gen, _ *Flow) Receiver {
+	f.Fuzz(func(t *testing.T, data []byte) {
+		_, link := unstartedLink(t, func(_ wire.LeaseID, backend wire.BackendID, _ wire.Gen, _ *Flow) Receiver {
 			if backend%2 == 0 {
 				return nil
 			}
 			return newInbox("o")
 		}, func(wire.LeaseID, []byte) {})
-		used, err := link.handleItems(said)
+		used, err := link.handleItems(data)
 		if err != nil && !errors.Is(err, errProtocol) {
 			t.Fatal(err) // a recovered panic
 		}
-		if used > len(said) || err == nil && len(said)-used > itemHead+maxFrames {
-			t.Fatalf("%d of %d bytes are used", used, len(said))
+		if used > len(data) || err == nil && len(data)-used > itemHead+maxFrames {
+			t.Fatalf("%d of %d bytes are used", used, len(data))
 		}
 		link.flushReceivers()
-		if n := link.size(); n > len(said)/(itemHead+openSize) {
-			t.Fatalf("%d flows of %d bytes", n, len(said))
+		if n := link.size(); n > len(data)/(itemHead+openSize) {
+			t.Fatalf("%d flows of %d bytes", n, len(data))
 		}
 	})
 }
 
-// FuzzHandshake feeds whatever bytes as hello and as the head of a record.
+// FuzzHandshake parses arbitrary bytes as a hello and as a record header.
 func FuzzHandshake(f *testing.F) {
 	h := hello{fresh: true, link: 1, from: 1, to: 2, received: 3}
 	f.Add(h.bytes())
-	f.Fuzz(func(t *testing.T, said []byte) {
-		if len(said) >= recordHead {
-			if _, n, err := recordLength(said); err == nil && n > maxRecord {
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) >= recordHead {
+			if _, n, err := recordLength(data); err == nil && n > maxRecord {
 				t.Fatal(n)
 			}
 		}
-		if len(said) != helloSize {
+		if len(data) != helloSize {
 			return
 		}
-		if got, err := readHello(bytes.NewReader(said)); err == nil && string(got.bytes()) != string(said) {
-			t.Fatalf("%x became %x", said, got.bytes())
+		if got, err := readHello(bytes.NewReader(data)); err == nil && string(got.bytes()) != string(data) {
+			t.Fatalf("%x became %x", data, got.bytes())
 		}
 	})
 }

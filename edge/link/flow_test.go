@@ -16,18 +16,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
-// inbox is a Receiver that keeps what it is told.
+// inbox is a Receiver that records its calls.
 type inbox struct {
 	backend  wire.BackendID
 	name     string
-	take     func(batch []byte) error // nil keeps text
+	handle   func(batch []byte) error // if nil, payloads are recorded as text
 	mu       sync.Mutex
-	said     []string
+	messages []string
 	grown    chan struct{}
-	writable chan struct{} // holds one
-	resumed  chan struct{} // likewise
+	writable chan struct{}
+	resumed  chan struct{}
 	ended    chan error
 }
 
@@ -38,28 +38,25 @@ func newInbox(name string) *inbox {
 	}
 }
 
-func (i *inbox) note(text string) {
+func (i *inbox) record(text string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.said = append(i.said, text)
+	i.messages = append(i.messages, text)
 	close(i.grown)
 	i.grown = make(chan struct{})
 }
 
 func (i *inbox) Take(batch []byte) error {
-	if i.take != nil {
-		return i.take(batch)
+	if i.handle != nil {
+		return i.handle(batch)
 	}
 	for len(batch) > 0 {
 		var f wire.Frame
-		body, n, err := wire.SplitFrame(batch, wire.MaxFrame)
-		if err == nil {
-			err = f.Decode(body)
-		}
+		n, err := f.DecodeFirst(batch)
 		if err != nil || n == 0 {
 			return fmt.Errorf("no frame: %w", err)
 		}
-		i.note(string(f.Payload))
+		i.record(string(f.Payload))
 		batch = batch[n:]
 	}
 	return nil
@@ -83,21 +80,21 @@ func (i *inbox) Resumed() {
 
 func (i *inbox) Ended(err error) { i.ended <- err }
 
-// await waits until count texts were said.
+// await waits for count messages and returns them.
 func (i *inbox) await(t testing.TB, count int) []string {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for {
 		i.mu.Lock()
-		said, grown := i.said, i.grown
+		data, grown := i.messages, i.grown
 		i.mu.Unlock()
-		if len(said) >= count {
-			return said
+		if len(data) >= count {
+			return data
 		}
 		select {
 		case <-grown:
 		case <-deadline:
-			t.Fatalf("%s: have %d of %d: %q", i.name, len(said), count, said)
+			t.Fatalf("%s: have %d of %d: %q", i.name, len(data), count, data)
 		}
 	}
 }
@@ -107,7 +104,7 @@ func (i *inbox) end(t testing.TB) error {
 	select {
 	case err := <-i.ended:
 		return err
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("%s: it does not end", i.name)
 		return nil
 	}
@@ -127,27 +124,27 @@ type accepted struct {
 // router is a node that accepts flows to backends below 100.
 type router struct {
 	*node
-	flows   chan accepted
-	notices *inbox
-	refine  func(*inbox, *Flow) // may change what a flow's receiver does
+	flows     chan accepted
+	notices   *inbox
+	customize func(*inbox, *Flow) // customizes the receiver of each accepted flow
 }
 
-func (w *world) router(self wire.LeaseID, change func(*Config)) *router {
+func (w *network) router(self wire.LeaseID, change func(*Config)) *router {
 	r := &router{flows: make(chan accepted, 1000), notices: newInbox("notices")}
-	r.node = w.make(self, change, Deps{
+	r.node = w.newNode(self, change, Deps{
 		Accept: func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, f *Flow) Receiver {
 			if backend >= 100 {
 				return nil
 			}
 			in := newInbox(fmt.Sprintf("backend %d gen %d", backend, gen))
 			in.backend = backend
-			if r.refine != nil {
-				r.refine(in, f)
+			if r.customize != nil {
+				r.customize(in, f)
 			}
 			r.flows <- accepted{in, f, from}
 			return in
 		},
-		Notified: func(from wire.LeaseID, body []byte) { r.notices.note(fmt.Sprintf("%d: %s", from, body)) },
+		Notified: func(from wire.LeaseID, body []byte) { r.notices.record(fmt.Sprintf("%d: %s", from, body)) },
 	})
 	w.start(self, r.node)
 	return r
@@ -163,12 +160,12 @@ func mustSend(t testing.TB, f *Flow, batch []byte) {
 func want(t testing.TB, got []string, want ...string) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("said %q, want %q", got, want)
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	one := func(c *Config) { c.Links = 1 }
 	e, o := w.router(1, one), w.router(2, one)
 	in := newInbox("e")
@@ -204,7 +201,7 @@ func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
 		t.Errorf("closed at the far end: %v", err)
 	}
 	if len(in.ended)+len(far.ended)+len(other.ended)+len(farSecond.ended) > 0 {
-		t.Error("an end was told twice, or to who has closed it")
+		t.Error("Ended was called twice, or at the end that closed the flow")
 	}
 	if p := e.Peers(); len(p) != 1 || p[0].Flows != 0 || p[0].FramesOut != 4 || p[0].FramesIn != 2 || p[0].Links != 1 {
 		t.Errorf("%+v", p)
@@ -212,11 +209,11 @@ func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
 }
 
 func TestFlowThatIsRefused(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, nil), w.router(2, nil)
 	in := newInbox("e")
 	f := e.Flow(2, 100, 1, in)
-	mustSend(t, f, frame("for nobody"))
+	mustSend(t, f, frame("unroutable"))
 	if err := in.end(t); !errors.Is(err, ErrRefused) {
 		t.Fatal(err)
 	}
@@ -229,16 +226,15 @@ func TestFlowThatIsRefused(t *testing.T) {
 	want(t, (<-o.flows).await(t, 1), "fine")
 }
 
-// A receiver that fails or panics ends its flow and no other.
 func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, nil), w.router(2, nil)
-	o.refine = func(in *inbox, f *Flow) {
+	o.customize = func(in *inbox, f *Flow) {
 		switch in.backend {
 		case 2:
-			in.take = func([]byte) error { return errors.New("no sense") }
+			in.handle = func([]byte) error { return errors.New("no sense") }
 		case 4:
-			in.take = func([]byte) error { panic("a bug") }
+			in.handle = func([]byte) error { panic("a bug") }
 		}
 	}
 	good := newInbox("good")
@@ -261,7 +257,7 @@ func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 }
 
 func TestFlowsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, nil), w.router(2, nil)
 	in := newInbox("e")
 	mustSend(t, e.Flow(2, 7, 1, in), frame("x"))
@@ -277,12 +273,12 @@ func TestFlowsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 	sum := map[string]float64{}
 	e.Collect(func(name string, v float64, labels ...string) { sum[name+fmt.Sprint(labels)] = v })
 	if sum["link_frames_total[direction out]"] != 1 {
-		t.Errorf("what was counted is forgotten: %v", sum)
+		t.Errorf("counters of the ended peer were lost: %v", sum)
 	}
 }
 
 func TestFlowsToANodeThatHasRestarted(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, nil), w.router(2, nil)
 	in := newInbox("e")
 	mustSend(t, e.Flow(2, 7, 1, in), frame("x"))
@@ -302,7 +298,7 @@ func TestFlowsToANodeThatHasRestarted(t *testing.T) {
 }
 
 func TestFlowOfLinksThatHaveStopped(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e := w.router(1, nil)
 	e.stop()
 	f := e.Flow(2, 7, 1, newInbox("e"))
@@ -315,15 +311,15 @@ func TestFlowOfLinksThatHaveStopped(t *testing.T) {
 	}
 }
 
-// More than a link may keep ends its flows; those of the other link go on.
+// An overflow ends the link's flows. New flows still work afterwards.
 func TestOverflowEndsTheFlowsOfTheLink(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, func(c *Config) { c.Ring = maxRecord }), w.router(2, nil)
 	in, other := newInbox("e"), newInbox("other")
 	f := e.Flow(2, 6, 1, in)
 	mustSend(t, f, frame("x"))
 	(<-o.flows).await(t, 1)
-	w.sever(true)
+	w.partition(true)
 	var err error
 	batch := bytes.Repeat(frame(string(make([]byte, 1024))), 16)
 	for range 1000 {
@@ -337,17 +333,16 @@ func TestOverflowEndsTheFlowsOfTheLink(t *testing.T) {
 	if err := in.end(t); !errors.Is(err, ErrOverflow) {
 		t.Error(err)
 	}
-	w.sever(false)
+	w.partition(false)
 	mustSend(t, e.Flow(2, 7, 1, other), frame("y"))
 	want(t, (<-o.flows).await(t, 1), "y")
 }
 
-// Flows that wait for space are told one after the other when there is some.
 func TestAllWaitingFlowsBecomeWritable(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	one := func(c *Config) { c.Links = 1 }
-	e, o := w.router(1, one), w.router(2, one)
-	w.sever(true)
+	e, _ := w.router(1, one), w.router(2, one)
+	w.partition(true)
 	flows, ins := make([]*Flow, 8), make([]*inbox, 8)
 	for i := range flows {
 		ins[i] = newInbox(fmt.Sprint(i))
@@ -359,46 +354,45 @@ func TestAllWaitingFlowsBecomeWritable(t *testing.T) {
 			t.Errorf("flow %d: %d bytes are pending", i, n)
 		}
 	}
-	w.sever(false)
+	w.partition(false)
 	for i := range flows {
 		select {
 		case <-ins[i].writable:
-		case <-time.After(patience):
-			t.Fatalf("flow %d waits for ever", i)
+		case <-time.After(testTimeout):
+			t.Fatalf("flow %d is still blocked", i)
 		}
 	}
-	_ = o
 }
 
-func TestFlowsAreToldOfAConnection(t *testing.T) {
-	w := newWorld(t)
+func TestFlowsAreNotifiedOfReconnects(t *testing.T) {
+	w := newNetwork(t)
 	e, _ := w.router(1, nil), w.router(2, nil)
-	w.sever(true) // Resumed is called only for flows that were opened before the connection
+	w.partition(true) // Resumed is called only for flows that were opened before the connection
 	in := newInbox("e")
 	f := e.Flow(2, 7, 1, in)
 	for range 3 {
-		w.sever(false)
+		w.partition(false)
 		select {
 		case <-in.resumed:
-		case <-time.After(patience):
-			t.Fatal("the flow does not hear of its connection")
+		case <-time.After(testTimeout):
+			t.Fatal("Resumed was not called")
 		}
 		if !f.Connected() {
-			t.Fatal("the flow does not know of its connection")
+			t.Fatal("Connected() = false after Resumed")
 		}
-		w.sever(true)
+		w.partition(true)
 		for f.Connected() {
 			runtime.Gosched()
 		}
 	}
 }
 
-// A notice keeps its place among what was sent on the flows to its backend.
+// Notices stay in order with the frames for the same backend.
 func TestNoticesKeepTheirPlace(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, nil), w.router(2, nil)
-	o.refine = func(in *inbox, _ *Flow) {
-		in.take = func(batch []byte) error { o.notices.note(string(batch[4+2+4+8:])); return nil }
+	o.customize = func(in *inbox, _ *Flow) {
+		in.handle = func(batch []byte) error { o.notices.record(string(batch[4+2+4+8:])); return nil }
 	}
 	f := e.Flow(2, 7, 1, newInbox("e"))
 	var all []string
@@ -418,7 +412,7 @@ func TestNoticesKeepTheirPlace(t *testing.T) {
 		}
 	}
 	if err := e.Notify(2, 7, make([]byte, MaxNotice+1)); err == nil {
-		t.Error("a notice above the maximum was taken")
+		t.Error("a notice above the maximum was accepted")
 	}
 	if err := e.Notify(2, 7, nil); err != nil {
 		t.Error(err)
@@ -427,13 +421,13 @@ func TestNoticesKeepTheirPlace(t *testing.T) {
 }
 
 func TestBatchOfAnySizeIsCutBetweenFrames(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	e, o := w.router(1, nil), w.router(2, nil)
-	dice := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(1, 2))
 	var batch []byte
 	var texts []string
 	for len(batch) < 1<<20 {
-		text := fmt.Sprint(len(batch), string(make([]byte, dice.IntN(30_000))))
+		text := fmt.Sprint(len(batch), string(make([]byte, rng.IntN(30_000))))
 		batch, texts = append(batch, frame(text)...), append(texts, text)
 	}
 	f := e.Flow(2, 7, 1, newInbox("e"))
@@ -451,29 +445,29 @@ func TestBatchOfAnySizeIsCutBetweenFrames(t *testing.T) {
 	}
 }
 
-// load sends numbered frames over a flow until enough is closed and least were sent, in batches of random size, heeding
-// Pending; then one that says how many they were.
-func load(f *Flow, in *inbox, dice *rand.Rand, least int, enough <-chan struct{}) error {
+// sendNumbered sends numbered frames in random batches, and marks the last one. It stops once enough is closed and the
+// minimum count is reached.
+func sendNumbered(f *Flow, in *inbox, rng *rand.Rand, minCount int, enough <-chan struct{}) error {
 	var batch []byte
 	for i := 0; ; i++ {
-		body := make([]byte, 9+dice.IntN(1500))
+		body := make([]byte, 9+rng.IntN(1500))
 		binary.BigEndian.PutUint64(body, uint64(i))
 		select {
 		case <-enough:
-			if i >= least {
+			if i >= minCount {
 				body[8] = 1
 			}
 		default:
 		}
 		done := body[8] == 1
 		batch = wire.AppendFrame(batch, &wire.Frame{Type: wire.Data, Channel: 1, Payload: body})
-		if !done && dice.IntN(8) > 0 {
+		if !done && rng.IntN(8) > 0 {
 			continue
 		}
 		for f.Pending() >= 128<<10 {
 			select {
 			case <-in.writable:
-			case <-time.After(patience):
+			case <-time.After(testTimeout):
 				return errors.New("the flow does not become writable")
 			}
 		}
@@ -486,18 +480,15 @@ func load(f *Flow, in *inbox, dice *rand.Rand, least int, enough <-chan struct{}
 	}
 }
 
-// unload checks what load has sent; it is a Receiver's Take, and closes done behind the last.
-func unload(t *testing.T, name string, done chan struct{}) func([]byte) error {
+// checkNumbered returns a batch handler that verifies the output of sendNumbered. It closes done after the last frame.
+func checkNumbered(t *testing.T, name string, done chan struct{}) func([]byte) error {
 	next := uint64(0)
 	return func(batch []byte) error {
 		for len(batch) > 0 {
 			var f wire.Frame
-			body, n, err := wire.SplitFrame(batch, wire.MaxFrame)
+			n, err := f.DecodeFirst(batch)
 			if err != nil || n == 0 {
 				return fmt.Errorf("no frame: %w", err)
-			}
-			if err := f.Decode(body); err != nil {
-				return err
 			}
 			if got := binary.BigEndian.Uint64(f.Payload); got != next {
 				t.Errorf("%s: frame %d came, want %d", name, got, next)
@@ -516,10 +507,8 @@ func unload(t *testing.T, name string, done chan struct{}) func([]byte) error {
 // Six flows on two links carry load in both directions while all connections break 100 times. Everything arrives once and in
 // order.
 func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
-	const breaks, least = 100, 2000
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	w := newWorld(t)
+	const breaks, minCount, seed = 100, 2000, 1
+	w := newNetwork(t)
 	w.encrypt()
 	e, o := w.router(1, nil), w.router(2, nil)
 	var senders sync.WaitGroup
@@ -527,7 +516,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	var dones []chan struct{}
 	send := func(name string, f *Flow, in *inbox, n uint64) {
 		senders.Go(func() {
-			if err := load(f, in, rand.New(rand.NewPCG(seed, n)), least, broken); err != nil {
+			if err := sendNumbered(f, in, rand.New(rand.NewPCG(seed, n)), minCount, broken); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
@@ -538,12 +527,12 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 		down[i] = make(chan struct{})
 	}
 	dones = append(dones, down...)
-	o.refine = func(in *inbox, f *Flow) {
-		in.take = unload(t, in.name+" down", down[in.backend])
+	o.customize = func(in *inbox, f *Flow) {
+		in.handle = checkNumbered(t, in.name+" down", down[in.backend])
 	}
 	for i := range flows {
 		in, done := newInbox(fmt.Sprint("e ", i)), make(chan struct{})
-		in.take = unload(t, in.name+" up", done)
+		in.handle = checkNumbered(t, in.name+" up", done)
 		dones = append(dones, done)
 		f := e.Flow(2, wire.BackendID(i), 1, in)
 		send(in.name, f, in, uint64(2*i))
@@ -558,7 +547,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	for i, done := range dones {
 		select {
 		case <-done:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatalf("way %d: the last frame does not come", i)
 		}
 	}
@@ -566,8 +555,8 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 }
 
 // Backend ids may all be odd, or all multiples of some number.
-func TestBackendsAreSpreadOverLinksWhateverTheirIds(t *testing.T) {
-	l, _ := alone(t, refuseAll, nil)
+func TestPatternedBackendIDsSpreadOverLinks(t *testing.T) {
+	l, _ := unstartedLink(t, refuseAll, nil)
 	for step := 1; step <= 64; step++ {
 		const backends = 400
 		first := 0

@@ -13,19 +13,19 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// knocker dials the Links of one node by hand, as node lease 9, on link 0.
-type knocker struct {
+// rawDialer speaks the link protocol by hand, as node lease 9 on link 0.
+type rawDialer struct {
 	t  *testing.T
 	l  *Links
 	id streamID
 }
 
-// knocks says hello on a connection of its own and returns its near end.
-func (k knocker) knocks(fresh bool) (nc net.Conn, served <-chan error) {
+// sendHello opens a connection and sends a hello on it.
+func (k rawDialer) sendHello(fresh bool) (nc net.Conn, served <-chan error) {
 	k.t.Helper()
 	near, far := net.Pipe()
 	k.t.Cleanup(func() { near.Close() })
-	_ = near.SetDeadline(time.Now().Add(patience))
+	_ = near.SetDeadline(time.Now().Add(testTimeout))
 	done := make(chan error, 1)
 	go func() { done <- k.l.Serve(context.Background(), far, 9) }()
 	h := hello{fresh: fresh, id: k.id, from: 9, to: k.l.self}
@@ -35,10 +35,10 @@ func (k knocker) knocks(fresh bool) (nc net.Conn, served <-chan error) {
 	return near, done
 }
 
-// enters knocks and reads the answer.
-func (k knocker) enters(fresh bool) net.Conn {
+// connect completes a handshake.
+func (k rawDialer) connect(fresh bool) net.Conn {
 	k.t.Helper()
-	nc, _ := k.knocks(fresh)
+	nc, _ := k.sendHello(fresh)
 	var b [answerSize]byte
 	if _, err := io.ReadFull(nc, b[:]); err != nil || b[0] != statusOK {
 		k.t.Fatalf("status %d, %v", b[0], err)
@@ -47,8 +47,8 @@ func (k knocker) enters(fresh bool) net.Conn {
 	return nc
 }
 
-// says sends one item of the link.
-func says(t *testing.T, nc net.Conn, kind byte, flow uint32, body []byte) {
+// writeItem sends one item of the link.
+func writeItem(t *testing.T, nc net.Conn, kind byte, flow uint32, body []byte) {
 	t.Helper()
 	var head [itemHead]byte
 	putHead(&head, kind, len(body), flow)
@@ -62,8 +62,8 @@ func openBody(backend wire.BackendID) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(backend)), 1)
 }
 
-// running returns Links that run until the test ends.
-func running(t *testing.T, deps Deps) *Links {
+// startLinks returns Links that run until the test ends.
+func startLinks(t *testing.T, deps Deps) *Links {
 	t.Helper()
 	deps.Self = 1
 	deps.Dial = func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, io.ErrClosedPipe }
@@ -87,37 +87,37 @@ func running(t *testing.T, deps Deps) *Links {
 	return l
 }
 
-func awaits[T any](t *testing.T, c <-chan T) T {
+func await[T any](t *testing.T, c <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(patience):
-		t.Fatal("it does not come")
+	case <-time.After(testTimeout):
+		t.Fatal("timed out")
 		panic("unreachable")
 	}
 }
 
 func TestLinkWhoseFirstConnectionBrokeIsRead(t *testing.T) {
 	notices := make(chan string, 1)
-	l := running(t, Deps{Notified: func(_ wire.LeaseID, body []byte) { notices <- string(body) }})
-	k := knocker{t: t, l: l, id: streamID{1}}
-	nc, served := k.knocks(true)
+	l := startLinks(t, Deps{Notified: func(_ wire.LeaseID, body []byte) { notices <- string(body) }})
+	k := rawDialer{t: t, l: l, id: streamID{1}}
+	nc, served := k.sendHello(true)
 	nc.Close() // before the answer is read
-	if err := awaits(t, served); err == nil {
-		t.Fatal("the answer was written to nobody")
+	if err := await(t, served); err == nil {
+		t.Fatal("Serve succeeded on a closed connection")
 	}
-	says(t, k.enters(true), itemNotice, 0, []byte("heard"))
-	if got := awaits(t, notices); got != "heard" {
+	writeItem(t, k.connect(true), itemNotice, 0, []byte("heard"))
+	if got := await(t, notices); got != "heard" {
 		t.Errorf("got %q", got)
 	}
 }
 
 func TestOnlyOwnLinksMakeANodeUnreachable(t *testing.T) {
-	l := running(t, Deps{})
-	k := knocker{t: t, l: l, id: streamID{2}}
-	k.enters(true).Close()
-	for deadline := time.Now().Add(patience); l.Peers()[0].Connected > 0; {
+	l := startLinks(t, Deps{})
+	k := rawDialer{t: t, l: l, id: streamID{2}}
+	k.connect(true).Close()
+	for deadline := time.Now().Add(testTimeout); l.Peers()[0].Connected > 0; {
 		if time.Now().After(deadline) {
 			t.Fatal("the connection is still there")
 		}
@@ -128,27 +128,27 @@ func TestOnlyOwnLinksMakeANodeUnreachable(t *testing.T) {
 	}
 }
 
-func TestPanicOfWhatALinkCallsEndsTheLinkOnly(t *testing.T) {
+func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 	for name, deps := range map[string]Deps{
 		"Notified": {Notified: func(wire.LeaseID, []byte) { panic("a bug") }},
 		"Accept":   {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { panic("a bug") }},
 		"Drained": {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver {
-			return bug{newInbox("bug")}
+			return panicOnFlush{newInbox("bug")}
 		}},
 	} {
-		l := running(t, deps)
-		k := knocker{t: t, l: l, id: streamID{3}}
-		nc := k.enters(true)
+		l := startLinks(t, deps)
+		k := rawDialer{t: t, l: l, id: streamID{3}}
+		nc := k.connect(true)
 		switch name {
 		case "Notified":
-			says(t, nc, itemNotice, 0, nil)
+			writeItem(t, nc, itemNotice, 0, nil)
 		default:
-			says(t, nc, itemOpen, 1, openBody(7))
+			writeItem(t, nc, itemOpen, 1, openBody(7))
 			if name == "Drained" {
-				says(t, nc, itemFrames, 1, frame("x"))
+				writeItem(t, nc, itemFrames, 1, frame("x"))
 			}
 		}
-		for deadline := time.Now().Add(patience); len(l.streams()) > 0; {
+		for deadline := time.Now().Add(testTimeout); len(l.streams()) > 0; {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s: the link goes on", name)
 			}
@@ -157,12 +157,12 @@ func TestPanicOfWhatALinkCallsEndsTheLinkOnly(t *testing.T) {
 	}
 }
 
-// bug is a Receiver that cannot flush.
-type bug struct{ *inbox }
+// panicOnFlush is a Receiver that panics when it is flushed.
+type panicOnFlush struct{ *inbox }
 
-func (bug) Drained() { panic("a bug") }
+func (panicOnFlush) Drained() { panic("a bug") }
 
-func TestNodeThatClosesWhatItTakesIsNotDialledWithoutAPause(t *testing.T) {
+func TestDialerBacksOffIfThePeerClosesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dials atomic.Int32
 		l, err := New(Default(), Deps{Self: 1, Accept: refuseAll, Dial: func(ctx context.Context, _ wire.LeaseID) (net.Conn, error) {

@@ -17,19 +17,19 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// last is the number of the record that ends a load.
+// last is the number that marks the final record.
 const last = 1<<64 - 1
 
-// send writes numbered records of random length until enough is closed and least are sent, then one that says so. What is
-// on its way is bounded by the window.
-func send(s *stream, dice *rand.Rand, least int, enough <-chan struct{}, window chan<- struct{}) error {
+// send writes numbered records of random length, followed by a final record. It stops once enough is closed and the minimum
+// count is reached. window limits the records in transit.
+func send(s *stream, rng *rand.Rand, minCount int, enough <-chan struct{}, window chan<- struct{}) error {
 	for i := uint64(0); ; i++ {
 		window <- struct{}{}
-		b := make([]byte, 12+dice.IntN(2000))
+		b := make([]byte, 12+rng.IntN(2000))
 		number := i
 		select {
 		case <-enough:
-			if i >= uint64(least) {
+			if i >= uint64(minCount) {
 				b, number = b[:12], last
 			}
 		default:
@@ -77,10 +77,8 @@ func receive(s *stream, window <-chan struct{}) (n uint64, err error) {
 
 // Two links carry load in both directions while their connections break 100 times. Everything arrives once and in order.
 func TestBrokenConnectionsLoseNothing(t *testing.T) {
-	const breaks, least = 100, 3000
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	w := newWorld(t)
+	const breaks, minCount, seed = 100, 3000, 1
+	w := newNetwork(t)
 	w.encrypt()
 	a, b := w.node(1, nil), w.node(2, nil)
 	var all sync.WaitGroup
@@ -89,7 +87,7 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 		window := make(chan struct{}, 500)
 		all.Go(func() {
 			defer close(window)
-			if err := send(from, rand.New(rand.NewPCG(seed, n)), least, broken, window); err != nil {
+			if err := send(from, rand.New(rand.NewPCG(seed, n)), minCount, broken, window); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
@@ -106,7 +104,7 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 	}
 	for link := range 2 {
 		out := a.open(2, link)
-		in := <-b.taken
+		in := <-b.incoming
 		run(fmt.Sprintf("link %d there", link), out, in, uint64(2*link))
 		run(fmt.Sprintf("link %d back", link), in, out, uint64(2*link+1))
 	}
@@ -117,11 +115,11 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 }
 
 // pair returns both ends of a link between two nodes, once the link has a connection.
-func pair(t testing.TB, w *world, change func(*Config)) (a, b *node, out, in *stream) {
+func pair(t testing.TB, w *network, change func(*Config)) (a, b *node, out, in *stream) {
 	t.Helper()
 	a, b = w.node(1, change), w.node(2, change)
 	out = a.open(2, 0)
-	in = <-b.taken // the stream exists before its first connection is attached
+	in = <-b.incoming // the stream exists before its first connection is attached
 	c, err := in.beginRead()
 	if err != nil {
 		t.Fatalf("the link ended before it had a connection: %v", err)
@@ -130,33 +128,33 @@ func pair(t testing.TB, w *world, change func(*Config)) (a, b *node, out, in *st
 	return a, b, out, in
 }
 
-func say(t *testing.T, s *stream, text string) {
+func mustWrite(t *testing.T, s *stream, text string) {
 	t.Helper()
 	if err := s.put(nil, []byte(text)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func hear(t *testing.T, s *stream, want string) {
+func mustRead(t *testing.T, s *stream, want string) {
 	t.Helper()
 	b := make([]byte, len(want))
 	if _, err := io.ReadFull(s, b); err != nil || string(b) != want {
-		t.Fatalf("heard %q, %v; want %q", b, err, want)
+		t.Fatalf("read %q, %v; want %q", b, err, want)
 	}
 }
 
-// A node that stops sends what is left, and that this was all.
-func TestNodeThatStopsSendsWhatIsLeft(t *testing.T) {
-	_, b, out, in := pair(t, newWorld(t), nil)
-	say(t, out, "hello")
-	hear(t, in, "hello")
-	say(t, in, "good")
-	say(t, in, "bye")
+// A stopping node sends its queued bytes and then the end of the stream.
+func TestShutdownSendsQueuedBytes(t *testing.T) {
+	_, b, out, in := pair(t, newNetwork(t), nil)
+	mustWrite(t, out, "hello")
+	mustRead(t, in, "hello")
+	mustWrite(t, in, "good")
+	mustWrite(t, in, "bye")
 	b.stop()
 	if err := in.put(nil, []byte("x")); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("put after the end: %v", err)
 	}
-	hear(t, out, "goodbye")
+	mustRead(t, out, "goodbye")
 	if _, err := out.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("after the goodbye: %v", err)
 	}
@@ -165,18 +163,18 @@ func TestNodeThatStopsSendsWhatIsLeft(t *testing.T) {
 	}
 }
 
-// While no connection can be had what is written waits, and readers wait; both go on when there is one.
-func TestWhatIsWrittenWaitsForAConnection(t *testing.T) {
-	w := newWorld(t)
+// Queued bytes and blocked readers survive a period without a connection.
+func TestQueuedBytesWaitForAConnection(t *testing.T) {
+	w := newNetwork(t)
 	a, _, out, in := pair(t, w, nil)
-	say(t, out, "1")
-	hear(t, in, "1")
-	w.sever(true)
-	heard := make(chan string)
+	mustWrite(t, out, "1")
+	mustRead(t, in, "1")
+	w.partition(true)
+	got := make(chan string)
 	go func() {
 		b := make([]byte, 3)
 		_, err := io.ReadFull(in, b)
-		heard <- fmt.Sprint(string(b), err)
+		got <- fmt.Sprint(string(b), err)
 	}()
 	c := out.current()
 	go func() { _, _ = out.Read(make([]byte, 1)) }() // notices the break; ends with the node
@@ -186,35 +184,35 @@ func TestWhatIsWrittenWaitsForAConnection(t *testing.T) {
 	if n := a.Unreachable(0); len(n) != 1 || n[0] != 2 {
 		t.Errorf("not reached are %v, want session 2", n)
 	}
-	say(t, out, "abc")
+	mustWrite(t, out, "abc")
 	if n := out.pending.Load(); n != 3 {
 		t.Errorf("%d bytes wait, want 3", n)
 	}
-	w.sever(false)
-	if got := <-heard; got != "abc<nil>" {
-		t.Errorf("heard %s", got)
+	w.partition(false)
+	if got := <-got; got != "abc<nil>" {
+		t.Errorf("read %s", got)
 	}
 }
 
-// A node that has restarted does not know the stream, also when it kept its number: the stream ends, a new one is opened.
+// A restarted peer has lost its streams, even if it kept its lease. The dialer must open a new stream.
 func TestLostStreamEndsAndANewOneBegins(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	a, b, out, in := pair(t, w, nil)
-	say(t, out, "1")
-	hear(t, in, "1")
+	mustWrite(t, out, "1")
+	mustRead(t, in, "1")
 	b.stop()
 	again := w.node(2, nil)
 	w.breakAll()
-	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrLost) && err != io.EOF { // told by the answer, or by the goodbye
+	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrLost) && err != io.EOF { // from the handshake or the end record
 		t.Fatalf("a stream that the other node has lost: %v", err)
 	}
 	out = a.open(2, 0)
-	say(t, out, "2")
-	hear(t, <-again.taken, "2")
+	mustWrite(t, out, "2")
+	mustRead(t, <-again.incoming, "2")
 }
 
 func TestAnotherLeaseEndsTheStream(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	a := w.node(1, nil)
 	w.node(3, nil)
 	w.mu.Lock()
@@ -227,7 +225,7 @@ func TestAnotherLeaseEndsTheStream(t *testing.T) {
 }
 
 func TestStreamsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
-	a, b, out, in := pair(t, newWorld(t), nil)
+	a, b, out, in := pair(t, newNetwork(t), nil)
 	a.End(2)
 	b.End(1)
 	for name, s := range map[string]*stream{"out": out, "in": in} {
@@ -237,9 +235,9 @@ func TestStreamsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 	}
 }
 
-// What nobody takes is bounded: the stream ends, and nothing else does.
+// An overflow ends only the affected stream.
 func TestMoreThanTheRingEndsTheStream(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	a, b, out, _ := pair(t, w, func(c *Config) { c.Ring = maxRecord })
 	var err error
 	for range 10_000 {
@@ -248,18 +246,18 @@ func TestMoreThanTheRingEndsTheStream(t *testing.T) {
 		}
 	}
 	if !errors.Is(err, ErrOverflow) || a.overflows.Load() != 1 {
-		t.Fatalf("40 MB that nobody reads: %v, %d overflows counted", err, a.overflows.Load())
+		t.Fatalf("after 40 MB of unread data: %v, %d overflows counted", err, a.overflows.Load())
 	}
 	other := a.open(2, 1)
-	say(t, other, "fine")
-	hear(t, <-b.taken, "fine")
+	mustWrite(t, other, "fine")
+	mustRead(t, <-b.incoming, "fine")
 }
 
-// A connection that shows no life is replaced, though nothing says that it is dead.
+// The dialer replaces a silent connection, even without a socket error.
 func TestSilentConnectionIsReplaced(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	a := w.node(1, func(c *Config) { c.Beat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
-	// Session 2 answers the first hello and then says nothing.
+	// Node 2 completes the handshake and then stays silent.
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -289,10 +287,10 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 	}
 }
 
-// Whatever a node that lost its mind sends ends that connection only, and no memory is taken for a length.
+// A malformed record closes the connection, and the stream continues on a new one.
 func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
-	w := newWorld(t)
-	a, b, out, in := pair(t, w, nil)
+	w := newNetwork(t)
+	a, _, out, in := pair(t, w, nil)
 	go func() { _, _ = io.Copy(io.Discard, out) }() // ends with the stream
 	for name, bad := range map[string][]byte{
 		"unknown kind": {9, 0, 0, 0}, "16 MiB of data": {kindData, 255, 255, 255}, "data of no length": {kindData, 0, 0, 0},
@@ -307,18 +305,17 @@ func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 		select {
 		case <-readUntilDead(in, c):
 		case <-time.After(10 * time.Second):
-			t.Fatalf("%s: the connection lives", name)
+			t.Fatalf("%s: the connection is still open", name)
 		}
 		if a.refused.Load() != before+1 {
 			t.Errorf("%s: not counted", name)
 		}
-		say(t, out, "x")
-		hear(t, in, "x")
+		mustWrite(t, out, "x")
+		mustRead(t, in, "x")
 	}
-	_ = b
 }
 
-// readUntilDead drops what arrives on a connection until the other end closes it.
+// readUntilDead discards input until the peer closes the connection.
 func readUntilDead(s *stream, c *connection) <-chan struct{} {
 	go func() {
 		_ = c.nc.SetReadDeadline(time.Now().Add(10 * time.Second))
@@ -328,14 +325,14 @@ func readUntilDead(s *stream, c *connection) <-chan struct{} {
 				s.drop(c, err)
 				return
 			}
-			c.r.Discard(len(b)) // an acknowledgement, say
+			c.r.Discard(len(b))
 		}
 	}()
 	return c.dead
 }
 
 func TestBadHellosAreRefused(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	b := w.node(2, nil)
 	good := hello{fresh: true, from: 1, to: 2}
 	change := func(f func(h *hello)) []byte {
@@ -363,7 +360,7 @@ func TestBadHellosAreRefused(t *testing.T) {
 			_, _ = io.Copy(io.Discard, theirs)
 		}()
 		if err := b.Serve(t.Context(), ours, 1); err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s was accepted", name)
 		}
 		theirs.Close()
 	}
@@ -372,9 +369,9 @@ func TestBadHellosAreRefused(t *testing.T) {
 	}
 }
 
-// A stream that its opener has left without a word is kept for a while and no longer.
+// An accepted stream expires if its dialer never reconnects.
 func TestOrphanedStreamsEnd(t *testing.T) {
-	w := newWorld(t)
+	w := newNetwork(t)
 	_, _, _, in := pair(t, w, func(c *Config) { c.Beat, c.Silence, c.Orphan = 5*time.Millisecond, time.Second, 20*time.Millisecond })
 	w.mu.Lock()
 	w.cut = true
@@ -390,9 +387,9 @@ func TestOrphanedStreamsEnd(t *testing.T) {
 func BenchmarkStream(b *testing.B) {
 	for _, size := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
-			w := newWorld(b)
+			w := newNetwork(b)
 			_, _, out, in := pair(b, w, nil)
-			go func() { _, _ = io.Copy(io.Discard, out) }() // takes the acknowledgements; ends with the stream
+			go func() { _, _ = io.Copy(io.Discard, out) }() // processes acknowledgements until the stream ends
 			const batch = 16
 			msgs := make([]byte, batch*size)
 			window := make(chan struct{}, (4<<20)/len(msgs))

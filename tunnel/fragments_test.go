@@ -14,7 +14,7 @@ func TestLargeMessagesOfManyRoomsAllArrive(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxMessage, cfg.MaxAssembly, cfg.TunnelMark = 2<<20, 4<<20, 64<<20
 	t.Run("connection", func(t *testing.T) { largeMessagesArrive(t, cfg, nativePair(t, cfg, Registration{})) })
-	t.Run("carried", func(t *testing.T) { largeMessagesArrive(t, cfg, carriedPair(t, cfg)) })
+	t.Run("carried", func(t *testing.T) { largeMessagesArrive(t, cfg, carrierPair(t, cfg)) })
 }
 
 func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
@@ -55,7 +55,7 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 		p.far.Uplink(i, 1).ToAll(0, large, false)
 	}
 	p.far.Flush()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for range 2 * rooms {
 		select {
 		case <-arrived:
@@ -84,10 +84,10 @@ func TestTooManyUnfinishedMessagesEndTheTunnel(t *testing.T) {
 		p.node.Line(i, 9)
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Broadcast, Flags: wire.More, Room: i, Epoch: 9, Size: 1 << 20, Payload: []byte("x")})
 	}
-	if _, err := p.rawInstan.Write(b); err != nil {
+	if _, err := p.rawBackend.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	if reason := p.coordRun.ended(t); reason != ReasonFrame {
+	if reason := p.nodeRun.ended(t); reason != ReasonFrame {
 		t.Errorf("the tunnel ended with %s", reason)
 	}
 	if parts := p.nearMux.partialBytes; parts > cfg.MaxAssembly {

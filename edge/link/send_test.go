@@ -1,0 +1,149 @@
+package link
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/histogram"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// busyConn sends another message on the flow with each write, while flow is set.
+type busyConn struct {
+	net.Conn
+	flow *atomic.Pointer[Flow]
+}
+
+func (c busyConn) NetConn() net.Conn { return c.Conn }
+
+func (c busyConn) Write(p []byte) (int, error) {
+	if f := c.flow.Load(); f != nil {
+		if err := f.Send(frame("more")); err != nil {
+			return 0, err
+		}
+	}
+	return c.Conn.Write(p)
+}
+
+// Send returns even if other goroutines keep sending.
+func TestSendReturnsWhileOthersSend(t *testing.T) {
+	w := newNetwork(t)
+	b := w.router(2, nil)
+	busy := new(atomic.Pointer[Flow])
+	a := w.newNode(1, nil, Deps{Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }})
+	dial := a.deps.Dial
+	a.deps.Dial = func(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
+		nc, err := dial(ctx, to)
+		if err != nil {
+			return nil, err
+		}
+		return busyConn{pipe.NewConn(nc, pipe.Options{}), busy}, nil
+	}
+	w.start(1, a)
+	f := a.Flow(2, 5, 1, newInbox("sender"))
+	got := <-b.flows
+	busy.Store(f)
+	if err := f.Send(frame("first")); err != nil {
+		t.Fatal(err)
+	}
+	busy.Store(nil)
+	if err := f.Send(frame("last")); err != nil {
+		t.Fatal(err)
+	}
+	for n := 1; ; n++ {
+		if data := got.await(t, n); data[n-1] == "last" {
+			return
+		}
+	}
+}
+
+// eagerSender checks Pending on every call of Writable.
+type eagerSender struct {
+	*inbox
+	flow  atomic.Pointer[Flow]
+	calls atomic.Int64
+	many  chan struct{} // closed at the hundredth call
+}
+
+func (e *eagerSender) Writable() {
+	if e.calls.Add(1) == 100 {
+		close(e.many)
+	}
+	if f := e.flow.Load(); f != nil && f.Pending() < pauseMark {
+		e.inbox.Writable()
+	}
+}
+
+// A flow that pauses for another flow's reserved bytes must not be woken in a busy loop.
+func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
+	w := newNetwork(t)
+	w.router(2, nil)
+	a := w.router(1, nil)
+	e := &eagerSender{inbox: newInbox("eager"), many: make(chan struct{})}
+	f := a.Flow(2, 5, 1, e)
+	e.flow.Store(f)
+	s := f.link.s
+	s.reserved.Add(pauseMark) // as Send does first
+	if f.Pending() < pauseMark {
+		t.Error("the flow does not wait")
+	}
+	s.wakeWriter()
+	select {
+	case <-e.many:
+		t.Error("Writable is called in a busy loop")
+	case <-time.After(50 * time.Millisecond):
+	}
+	s.reserved.Add(-pauseMark)
+	s.flush(false)
+	select {
+	case <-e.writable:
+	case <-time.After(testTimeout):
+		t.Error("the flow waits although there is space")
+	}
+}
+
+// The forwarding time is measured without the peer's AckDelay.
+func TestMessagesToOtherNodesAreTimed(t *testing.T) {
+	w := newNetwork(t)
+	_, _, out, in := pair(t, w, func(c *Config) { c.AckDelay = time.Hour })
+	go func() { _, _ = out.Read(make([]byte, 1)) }() // processes the acknowledgement
+	if err := out.put(nil, []byte("hello")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := in.Read(make([]byte, 16)); err != nil {
+		t.Fatal(err)
+	}
+	go func() { _, _ = in.Read(make([]byte, 16)) }() // reads the request to acknowledge
+	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+		counted := 0.0
+		out.out.times.Collect("x", func(name string, value float64, labels ...string) {
+			if len(labels) == 2 && labels[1] == "+Inf" {
+				counted = value
+			}
+		})
+		if counted == 1 {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("the message was not timed")
+		}
+	}
+}
+
+// BenchmarkRingWrite compares writes with and without sampling.
+func BenchmarkRingWrite(b *testing.B) {
+	for name, times := range map[string]*histogram.Histogram{"plain": nil, "timed": {}} {
+		b.Run(name, func(b *testing.B) {
+			r, msg := ring{times: times}, make([]byte, 64)
+			b.ReportAllocs()
+			for range b.N {
+				r.write(msg)
+				r.ack(r.end)
+			}
+		})
+	}
+}

@@ -1,0 +1,159 @@
+package pipe
+
+import (
+	"bytes"
+	"net"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// busyConn appends another message during each Write, until stop is set.
+type busyConn struct {
+	w      *Writer
+	writes atomic.Int32
+	stop   atomic.Bool
+	quiet  chan struct{}
+}
+
+func (b *busyConn) Write(p []byte) (int, error) {
+	b.writes.Add(1)
+	if b.stop.Load() {
+		close(b.quiet)
+		return len(p), nil
+	}
+	b.w.Release(append(b.w.Acquire(), p...))
+	return len(p), b.w.Flush()
+}
+
+func (b *busyConn) Close() error { return nil }
+
+// Flush returns even if other goroutines keep appending.
+func TestFlushReturnsWhileOthersWrite(t *testing.T) {
+	c := &busyConn{quiet: make(chan struct{})}
+	c.w = NewWriter(c)
+	c.w.Release(append(c.w.Acquire(), 'x'))
+	if err := c.w.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	c.stop.Store(true)
+	<-c.quiet
+	if n := c.writes.Load(); n <= maxWritesPerFlush {
+		t.Errorf("%d writes", n)
+	}
+}
+
+// stepConn blocks each write until pass is closed.
+type stepConn struct {
+	net.Conn
+	begun, pass chan struct{}
+	events      chan string
+}
+
+func (c *stepConn) Write(p []byte) (int, error) {
+	c.begun <- struct{}{}
+	<-c.pass
+	c.events <- string(p)
+	return len(p), nil
+}
+
+func (c *stepConn) Close() error {
+	c.events <- "closed"
+	return nil
+}
+
+// CloseAfterFlush writes the whole batch, even during another goroutine's write.
+func TestCloseAfterFlushWaitsForAConcurrentWrite(t *testing.T) {
+	c := &stepConn{begun: make(chan struct{}, 4), pass: make(chan struct{}), events: make(chan string, 4)}
+	w := NewWriter(c)
+	w.Release(append(w.Acquire(), "first"...))
+	flushed := make(chan error)
+	go func() { flushed <- w.Flush() }()
+	<-c.begun
+	w.Release(append(w.Acquire(), "goodbye"...))
+	closed := make(chan struct{})
+	go func() { w.CloseAfterFlush(time.Second); close(closed) }()
+	<-closed
+	close(c.pass)
+	if err := <-flushed; err != nil {
+		t.Error(err)
+	}
+	for _, want := range []string{"first", "goodbye", "closed"} {
+		if got := <-c.events; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// fullWriter is a connection that other Writers have filled.
+type fullWriter struct {
+	bytes.Buffer
+	full bool
+}
+
+func (f *fullWriter) Full() bool   { return f.full }
+func (f *fullWriter) Close() error { return nil }
+
+// Many Writers share a connection. After the yield of FlushShared, others may have filled it.
+func TestFlushSharedWritesNothingToAFullConnection(t *testing.T) {
+	c := &fullWriter{full: true}
+	w := NewWriter(c)
+	w.Release(append(w.Acquire(), "hello"...))
+	for _, full := range []bool{true, false} {
+		c.full = full
+		if err := w.FlushShared(); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Len() == 0; got != full {
+			t.Errorf("full %v: wrote %q", full, c.String())
+		}
+	}
+}
+
+// countingConn is a connection that counts the Writes to it.
+type countingConn struct {
+	net.Conn
+	mu    sync.Mutex
+	n     int
+	wrote bytes.Buffer
+}
+
+func (c *countingConn) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.n++
+	return c.wrote.Write(p)
+}
+
+func TestFlushSharedBatchesRunnableGoroutines(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // other goroutines run only when the first one yields
+	c := &countingConn{}
+	w := NewWriter(c)
+	var all sync.WaitGroup
+	for range 50 {
+		all.Go(func() {
+			w.Release(append(w.Acquire(), "x"...))
+			if err := w.FlushShared(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	if c.wrote.Len() != 50 || c.n > 5 {
+		t.Errorf("%d bytes in %d writes, want 50 in a few", c.wrote.Len(), c.n)
+	}
+}
+
+func TestFlushSharedWritesALoneMessage(t *testing.T) {
+	c := &countingConn{}
+	w := NewWriter(c)
+	w.Release(append(w.Acquire(), "x"...))
+	if err := w.FlushShared(); err != nil || c.n != 1 {
+		t.Errorf("%d writes, %v", c.n, err)
+	}
+	if err := w.FlushShared(); err != nil || c.n != 1 {
+		t.Errorf("an empty flush wrote: %d writes, %v", c.n, err)
+	}
+}

@@ -1,0 +1,219 @@
+package tunnel
+
+import (
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The peer receives a session's CLOSE even if the room ends while it is out of credit.
+func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
+	p := nativePair(t, testConfig(), Registration{})
+	p.handler.onData = func(uint32, []byte) {}
+	s := &Session{Channel: 1, Room: 5, Epoch: 9}
+	l := p.near.Line(5, 9)
+	l.Open(s)
+	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
+		l.Data(s, seq, make([]byte, 30<<10), false)
+	}
+	l.Close(s, 61, wire.CodeRoomNotFound)
+	l.End()
+	p.near.Flush()
+	expectLines(t, p.handler, "open 1 5 9  next 0 resumed false", "closed 1 61 4000")
+}
+
+// drainingCarrier reports congestion once, and drains before the caller of Pending can react.
+type drainingCarrier struct {
+	*memoryCarrier
+	near  *Near
+	fills atomic.Bool
+}
+
+func (d *drainingCarrier) Pending() int {
+	if !d.fills.Swap(false) {
+		return d.memoryCarrier.Pending()
+	}
+	d.near.urgent.Store(true)
+	go d.near.Flush() // required by Carrier.Pending
+	for d.near.urgent.Load() {
+		runtime.Gosched() // until Flush has begun
+	}
+	return highWater
+}
+
+// The carrier drains just as Admit finds it full. The sender must not miss that wakeup.
+func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
+	cfg := testConfig()
+	cfg.TunnelMark = cfg.RoomMark
+	c := &drainingCarrier{memoryCarrier: newMemoryCarrier()}
+	c.near = NewNear(c, cfg)
+	open := func(room wire.RoomID) (Line, *Session) {
+		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
+		l := c.near.Line(room, 9)
+		l.Open(s)
+		return l, s
+	}
+	stuck, s := open(1)
+	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
+		stuck.Data(s, seq, make([]byte, 30<<10), false)
+		c.near.Flush()
+		c.next(1 << 20)
+	}
+	l, _ := open(2)
+	c.near.Flush()
+	c.next(1 << 20)
+	c.fills.Store(true)
+	wait := l.Admit(10)
+	if wait == nil {
+		return
+	}
+	select {
+	case <-wait:
+	case <-time.After(testTimeout):
+		t.Error("the message waits although the carrier has space")
+	}
+}
+
+// Stuck rooms have filled the tunnel's queues. Another room must resume as soon as the connection drains, even without input
+// from the backend.
+func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
+	cfg := testConfig()
+	cfg.TunnelMark = cfg.RoomMark
+	cfg.Heartbeat, cfg.Silence = 20*time.Second, time.Minute // a heartbeat would wake the message
+	t.Run("connection", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, nativePair(t, cfg, Registration{})) })
+	t.Run("carried", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, carrierPair(t, cfg)) })
+}
+
+func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
+	var got, stalls atomic.Int64
+	reads := make(chan struct{})
+	p.handler.onData = func(uint32, []byte) {
+		if got.Add(1); stalls.Load() > 0 {
+			<-reads
+		}
+	}
+	chunk := make([]byte, 30<<10)
+	open := func(room wire.RoomID) (Line, *Session) {
+		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
+		l := p.near.Line(room, 9)
+		l.Open(s)
+		return l, s
+	}
+	stuck, s := open(1)
+	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
+		stuck.Data(s, seq, chunk, false)
+		p.near.Flush()
+	}
+	for got.Load() < window/int64(len(chunk)+messageCost) {
+		time.Sleep(time.Millisecond)
+	}
+	stalls.Store(1)
+	var wait <-chan struct{}
+	for room := wire.RoomID(2); wait == nil; room++ {
+		l, s := open(room)
+		for seq := uint64(1); seq <= 30 && wait == nil; seq++ {
+			if wait = l.Admit(len(chunk)); wait == nil {
+				l.Data(s, seq, chunk, false)
+				p.near.Flush()
+			}
+		}
+	}
+	close(reads)
+	select {
+	case <-wait:
+	case <-time.After(cfg.Heartbeat / 2):
+		t.Error("the message waits although the connection has space")
+	}
+}
+
+// Many backends share a stalled link. Their frames must wait in their own queues instead of overflowing the link.
+func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
+	down, chunk := newMemoryCarrier(), make([]byte, 30<<10)
+	s := &Session{Channel: 1, Room: 5, Epoch: 9}
+	var ends []*Near
+	for range 200 {
+		near := NewNear(down, testConfig())
+		near.Line(s.Room, s.Epoch).Open(s)
+		ends = append(ends, near)
+	}
+	for seq := range uint64(5) {
+		for _, near := range ends {
+			near.Line(s.Room, s.Epoch).Data(s, seq+1, chunk, false)
+			near.Flush()
+		}
+	}
+	if n := len(down.have); n > 2*highWater {
+		t.Errorf("%d KiB are in the link", n>>10)
+	}
+}
+
+// Many rooms with handlers that hang fill their queues. Another room of the backend still sends and gets messages.
+func TestManyStuckRoomsDoNotHoldAnother(t *testing.T) {
+	cfg := testConfig()
+	cfg.TunnelMark = 4 * cfg.RoomMark
+	t.Run("connection", func(t *testing.T) { manyStuckRoomsDoNotHoldAnother(t, nativePair(t, cfg, Registration{})) })
+	t.Run("carried", func(t *testing.T) { manyStuckRoomsDoNotHoldAnother(t, carrierPair(t, cfg)) })
+}
+
+func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
+	const rooms = 6
+	got := make(chan int, 1)
+	p.handler.onData = func(ch uint32, b []byte) {
+		if ch > rooms {
+			got <- len(b)
+			p.far.Uplink(wire.RoomID(ch), 9).Consumed(len(b))
+		}
+	}
+	chunk := make([]byte, 30<<10)
+	begun := time.Now()
+	for room := wire.RoomID(1); room <= rooms; room++ {
+		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
+		l := p.near.Line(room, 9)
+		l.Open(s)
+		for seq := uint64(1); ; seq++ {
+			wait := l.Admit(len(chunk))
+			if wait != nil && p.nearMux.creditOf(room) < len(chunk) {
+				break
+			}
+			if wait == nil {
+				l.Data(s, seq, chunk, false)
+				p.near.Flush()
+				continue
+			}
+			if time.Since(begun) > testTimeout {
+				t.Fatalf("room %d has to wait before it has used its credit", room)
+			}
+			p.near.Flush()
+			select { // the connection is full; credit may run out while it drains
+			case <-wait:
+			case <-time.After(time.Millisecond):
+			}
+		}
+	}
+	s := &Session{Channel: rooms + 1, Room: rooms + 1, Epoch: 9}
+	l := p.near.Line(s.Room, 9)
+	l.Open(s)
+	for seq := range uint64(200) {
+		if seq == 190 {
+			chunk = make([]byte, window) // more than its credit
+		}
+		for wait := l.Admit(len(chunk)); wait != nil; wait = l.Admit(len(chunk)) {
+			p.near.Flush()
+			select {
+			case <-wait:
+			case <-time.After(testTimeout):
+				t.Fatalf("message %d of the other room has to wait", seq)
+			}
+		}
+		l.Data(s, seq, chunk, false)
+		p.near.Flush()
+		select {
+		case <-got:
+		case <-time.After(testTimeout):
+			t.Fatalf("message %d of the other room does not arrive", seq)
+		}
+	}
+}
