@@ -72,11 +72,11 @@ var rooms = []room{
 	{
 		"cluster/trust",
 		[]string{"osfile"},
-		"who is a node is decided from the cluster's key file and certificates alone",
+		"credentials depend on files only",
 	},
 	{
 		"cluster/nodeport",
-		[]string{"cluster/trust", "panics", "pipe", "ratelimit"},
+		[]string{"cluster/loglimit", "cluster/trust", "panics", "pipe", "ratelimit"},
 		"the port between nodes carries bytes for others and understands none of them",
 	},
 	{

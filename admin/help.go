@@ -148,8 +148,8 @@ var help = map[string]string{
 	"certificate_expiry_timestamp_seconds": "Expiry of a certificate in use, in Unix time, by its first name.",
 	"certificate_orders_total":             "Certificates ordered from the ACME server by this node, by result.",
 
-	"enrolments_refused_total":       "Requests for a node certificate that were rejected.",
-	"enrolments_total":               "Node certificates that this node has issued.",
+	"node_joins_rejected_total":       "Requests for a node certificate that were rejected.",
+	"node_joins_total":               "Node certificates that this node has issued.",
 	"measured_networks":              "Networks with a known round trip, by the region that has measured them.",
 	"gossip_members":                 "Nodes that gossip lists, this one included.",
 	"lease_renewals_failed_total":    "Failed renewals of this node's lease.",

@@ -2,127 +2,115 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// firstNodesTime bounds one round of asking the addresses to join.
-const firstNodesTime = 5 * time.Second
+// bootstrapStatus is the progress of a node with Config.BootstrapExpect that has no cluster yet.
+type bootstrapStatus struct {
+	founder    string // the node that is expected to form the cluster, if known
+	waitingFor string // description for operators
+}
 
-// bootstrap lets first nodes that have the same configuration form one cluster. A node without data asks every address to join. If
-// one of them is part of a cluster, bootstrap returns, and this node joins it. Otherwise the node with the first name in order forms
-// the cluster, once it has reached every address and there are BootstrapExpect nodes. An address that it cannot reach may be that
-// of a node with the cluster's data, so it waits for that node.
+// bootstrap forms a new cluster if a round's results show that this node is the founder.
 //
-// Nodes that are started at the same time may have different addresses to join, for example those that are added to the first
-// ones. So a node forms the cluster only if every node that it reaches expects it to.
-func (n *Node) bootstrap(ctx context.Context) error {
-	lines := n.every(lineEvery)
-	defer n.missing.Store(nil)
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		exists, missing := n.askFirstNodes(ctx)
-		n.missing.Store(&missing)
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case exists:
+// The founder is the node with the smallest ID. Every join address must have responded, because an unreachable node may have the
+// cluster's data. All responders must also agree on the founder, because their join addresses may differ.
+func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
+	n := j.node
+	if n.cfg.BootstrapExpect == 0 || n.cfg.Invite != nil || j.seenCluster {
+		return nil
+	}
+	for _, r := range results {
+		if !r.failed() && r.resp.Cluster.exists() {
+			j.seenCluster = true
+			// If that node loses its disk before this one has joined, it must be able to form the cluster again.
+			n.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
 			return nil
-		case missing == "":
-			n.log.Info("all first nodes have answered; this node forms the cluster", "cluster", n.keys.Name())
-			return n.found()
-		case lines.due():
-			n.log.Info("no cluster yet: this node waits", "for", missing)
 		}
-		if err := sleep(ctx, pause); err != nil {
+	}
+	status := chooseFounder(&n.cfg, results)
+	n.bootstrap.Store(&status)
+	if status.waitingFor != "" {
+		return nil
+	}
+	n.log.Info("all initial nodes have responded; this node forms the cluster", "cluster", n.keys.Name())
+	if err := n.createCluster(); err != nil {
+		return err
+	}
+	return j.start(ctx)
+}
+
+// chooseFounder evaluates the responses of nodes without a cluster. If waitingFor is empty, this node may form the cluster.
+func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
+	names := []string{cfg.NodeID}
+	var problems, disagree []string
+	for _, r := range results {
+		switch {
+		case r.failed() || codeOf(r.err) == codeOtherCluster:
+			problems = append(problems, r.describe())
+		case r.resp.Node == cfg.NodeID && !r.resp.Self:
+			problems = append(problems, fmt.Sprintf("the node at %s is also called %s: give each node its own --node-id", r.addr, cfg.NodeID))
+		case r.resp.BootstrapExpect != cfg.BootstrapExpect:
+			problems = append(problems, fmt.Sprintf("node %s was started with --bootstrap-expect %d, this one with %d",
+				r.resp.Node, r.resp.BootstrapExpect, cfg.BootstrapExpect))
+		case !slices.Contains(names, r.resp.Node):
+			names = append(names, r.resp.Node)
+			if r.resp.Founder != cfg.NodeID {
+				disagree = append(disagree, r.resp.Node)
+			}
+		}
+	}
+	slices.Sort(names)
+	switch missing, founder := cfg.BootstrapExpect-len(names), names[0]; {
+	case len(problems) > 0:
+		return bootstrapStatus{waitingFor: strings.Join(problems, "; ")}
+	case missing > 0:
+		return bootstrapStatus{waitingFor: fmt.Sprintf("%d more of %d first nodes: --join reaches only %s",
+			missing, cfg.BootstrapExpect, strings.Join(names, ", "))}
+	case founder != cfg.NodeID:
+		return bootstrapStatus{founder, "node " + founder + " to form it"}
+	case len(disagree) > 0:
+		return bootstrapStatus{founder, strings.Join(disagree, ", ") + " to agree that this node forms it"}
+	}
+	return bootstrapStatus{founder: cfg.NodeID}
+}
+
+// createCluster records in the state file that this node forms a new cluster. formTable then commits the first entry.
+func (n *Node) createCluster() error {
+	id := randomID()
+	return n.updateState(func(s *nodeState) {
+		s.Cluster = clusterInfo{Name: n.keys.Name(), ID: id, Incarnation: id, Generation: generationAt(n.cfg.Now()), Profile: n.cfg.Profile}
+		s.Server, s.Forming, s.OnlyVoter = serverID(s.Node, 1), true, true
+	})
+}
+
+// generationAt returns the minutes since 2025. A cluster that replaces a lost one therefore starts with higher epochs.
+func generationAt(now time.Time) uint32 {
+	minutes := now.Sub(time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)) / time.Minute
+	return uint32(min(max(minutes, 1), 1<<24-1))
+}
+
+// formTable commits the first entry of a new cluster, unless an interrupted run has already done so.
+func (n *Node) formTable(ctx context.Context) error {
+	if err := n.replica.Load().Lead(ctx); err != nil {
+		return err
+	}
+	if c := n.state().Cluster; n.table.Generation() == 0 {
+		form := &placement.Form{Generation: c.Generation, Incarnation: c.Incarnation, Name: c.Name, Profile: c.Profile, Region: n.cfg.Region}
+		_, _ = rand.Read(form.MACKey[:]) // crypto/rand never fails
+		if _, err := n.submit(ctx, newProposal(form, &placement.RaiseLevel{Level: n.cfg.Level})); err != nil {
 			return err
 		}
-	}
-}
-
-// askFirstNodes asks all addresses to join at the same time. It reports whether a cluster exists. If none does, missing describes
-// what this node still needs to form one.
-func (n *Node) askFirstNodes(ctx context.Context) (exists bool, missing string) {
-	ctx, cancel := context.WithTimeout(ctx, firstNodesTime)
-	defer cancel()
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	names, reasons := []string{n.cfg.NodeID}, []string(nil)
-	var disagree []string // nodes that expect another one to form the cluster
-	for _, addr := range n.joinAddrs(ctx) {
-		wg.Go(func() {
-			got, err := n.askEnrolment(ctx, addr)
-			mu.Lock()
-			defer mu.Unlock()
-			if got.proved(err) && got.lineage != (id128{}) {
-				exists = true
-				n.founder.Store(&got.node) // it must form the cluster again if it loses its disk before this node has joined
-			} else if why := n.checkFirstNode(got, err); why != "" {
-				reasons = append(reasons, addr+": "+why)
-			} else if !slices.Contains(names, got.node) {
-				names = append(names, got.node)
-				if got.founder != n.cfg.NodeID {
-					disagree = append(disagree, got.node)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	slices.Sort(names)
-	slices.Sort(reasons)
-	slices.Sort(disagree)
-	if exists {
-		return true, ""
-	}
-	n.founder.Store(nil)
-	switch more := n.cfg.BootstrapExpect - len(names); {
-	case len(reasons) > 0:
-		return false, strings.Join(reasons, "; ")
-	case more > 0:
-		return false, fmt.Sprintf("%d more of %d first nodes: --join reaches only %s", more, n.cfg.BootstrapExpect, strings.Join(names, ", "))
-	}
-	n.founder.Store(&names[0])
-	switch {
-	case names[0] != n.cfg.NodeID:
-		return false, fmt.Sprintf("node %s to form it", names[0])
-	case len(disagree) > 0:
-		return false, fmt.Sprintf("%s to expect that this node forms it", strings.Join(disagree, ", "))
-	}
-	return false, ""
-}
-
-// checkFirstNode returns why the node that has answered cannot form the cluster with this one, "" if it can.
-func (n *Node) checkFirstNode(got enrolment, err error) string {
-	var no *trust.Refusal
-	switch {
-	case !errors.As(err, &no) || !no.Proved || no.Code != trust.NotNow:
-		return unreachable(err)
-	case got.node == n.cfg.NodeID && !got.self:
-		return fmt.Sprintf("the node there is also called %s: give each node its own --node-id", got.node)
-	case got.expect != n.cfg.BootstrapExpect:
-		return fmt.Sprintf("node %s was started with --bootstrap-expect %d, this one with %d", got.node, got.expect, n.cfg.BootstrapExpect)
-	}
-	return ""
-}
-
-// proved reports whether an answer came from a node that knows the cluster's secret.
-func (e *enrolment) proved(err error) bool {
-	var no *trust.Refusal
-	return err == nil || errors.Is(err, ErrBound) || errors.As(err, new(final)) || errors.As(err, &no) && no.Proved
-}
-
-// joinAddrs returns the configured addresses to join, without this node's own.
-func (n *Node) joinAddrs(ctx context.Context) []string {
-	var out []string
-	for _, addr := range n.resolveJoin(ctx) {
-		if addr != n.nodeAddr && !slices.Contains(out, addr) {
-			out = append(out, addr)
+		if n.table.Incarnation() != c.Incarnation {
+			return errors.New("the table belongs to another cluster")
 		}
 	}
-	return out
+	return n.updateState(func(s *nodeState) { s.Forming = false })
 }

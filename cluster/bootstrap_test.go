@@ -184,7 +184,7 @@ func firstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
 		n.Start()
 	}
 	for _, name := range []string{"n2", "n3"} {
-		c.Until(name+" asks for a certificate", func() bool { return logged(c, name, "no certificate") })
+		c.Until(name+" has seen the cluster", func() bool { return logged(c, name, "has not joined the cluster yet") })
 	}
 	c.Net.Partition([]string{"n1"})
 	first.Disk.Heal()

@@ -9,7 +9,10 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
@@ -19,83 +22,81 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// File is what the log needs of a file.
+// File is a file of the Raft log.
 type File = consensus.File
 
-// Config of a Node. NodeID is required.
+// Config configures a Node. Only NodeID is required.
 type Config struct {
-	// DataDir is where the table, this node's key and its certificate are kept; "" keeps everything in memory.
+	// DataDir holds the node's replica, key and state file. If it is empty, the node keeps everything in memory.
 	DataDir string
 	// NodeID is the stable name of this node.
 	NodeID string
-	// Region is this node's region.
 	Region string
 
-	// Keys are the cluster's secrets. nil makes some, kept in DataDir: a cluster of one needs nobody else to know them.
+	// Keys are the cluster's secrets. If nil, the node uses or creates a key file in DataDir.
 	Keys *trust.Keys
-	// Join are addresses (host or host:port of the node port) of living nodes of the cluster to become a member of. Without
-	// any, a node that has no data forms a cluster; one that has data goes on with it, whatever stands here.
+	// Join lists node ports of the cluster as host or host:port. A node with neither data nor Join forms a new cluster.
 	Join []string
-	// Invite has the cluster send its key file, if this node has neither Keys nor a key file in DataDir. Its addresses are in Join too.
+	// Invite is used to obtain the key file if the node has none. Join must include the invite's addresses.
 	Invite *trust.Invite
-	// BootstrapExpect is the number of first nodes that form a cluster together, this one included: see bootstrap. 0: a node
-	// without data joins an existing cluster or, if Join is empty, forms its own.
+	// BootstrapExpect is the number of initial nodes that form a cluster together, including this one. Zero disables bootstrapping.
 	BootstrapExpect int
 
-	// Network is what nodes reach each other through; nil is the machine's.
+	// Network creates the sockets between nodes. The default is nodeport.OS.
 	Network nodeport.Network
-	// Listener is the node port, bound already; nil binds NodeAddr.
+	// Listener is an already bound node port. If nil, the node binds NodeAddr.
 	Listener net.Listener
-	// NodeAddr and GossipAddr are host:port to bind; "" is a free port of 127.0.0.1.
+	// NodeAddr and GossipAddr are the listen addresses. The default is a free port on 127.0.0.1.
 	NodeAddr, GossipAddr string
-	// AdvertiseNode and AdvertiseGossip are host:port that other nodes dial; "" is what was bound. Port 0 is the port bound.
+	// AdvertiseNode and AdvertiseGossip are the addresses that other nodes dial. They default to the bound addresses. Port 0 stands for
+	// the bound port.
 	AdvertiseNode, AdvertiseGossip string
 
-	// IPv4 and IPv6 are where clients reach this node, and DNS says that it serves the cluster's zone. Gossip tells the others.
+	// IPv4 and IPv6 are the node's addresses for clients. DNS is true if the node serves the cluster's zone. Gossip publishes all three.
 	IPv4, IPv6 netip.Addr
 	DNS        bool
 
-	// Profile is placement.OneRegion or MultiRegion. It is settled when a cluster forms; who joins learns it.
+	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster.
 	Profile uint8
-	// MaxVoters bounds the voters, as far as this node leads; odd.
+	// MaxVoters limits the number of voters while this node leads. It must be odd.
 	MaxVoters int
-	// Version is the program's, for people.
+	// Version is the program version shown to operators.
 	Version string
 	// Level is the highest feature level that this node knows: placement.MaxLevel, unless a test runs several versions.
 	Level uint16
-	// RaiseAfter is how long every node must have known a feature level before the leader raises it. An operator can go back meanwhile.
+	// RaiseAfter is how long all nodes must support a feature level before the leader enables it. A downgrade is possible until then.
 	RaiseAfter time.Duration
 
-	// Handlers serve the verbs of others.
+	// Handlers serve the calls that other packages define.
 	Handlers []rpc.Handler
-	// Link serves a link that another node has dialled, until conn is done with. nil refuses links.
+	// Link serves an inbound link connection until it closes. If nil, the node rejects links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
-	// Extra is what others add to this node's status; nil adds nothing.
+	// Extra returns additional data for the node's status. It may be nil.
 	Extra func() json.RawMessage
 
-	// ForgetAfter is how long a node may have no lease before the leader removes it from the cluster. 0: it is never removed.
+	// ForgetAfter is how long a node may be without a lease before the leader removes it. Zero disables the removal.
 	ForgetAfter time.Duration
-	// FreeRows is how long a row stays whose backend is gone and that nobody asks for.
+	// FreeRows is how long the table keeps an unused row whose backend is gone.
 	FreeRows time.Duration
-	// KeyRetention is how long the public key of a node's life that is over stays: longer than any token lives.
+	// KeyRetention is how long the table keeps a token key after its lease has ended. It must exceed the lifetime of a token.
 	KeyRetention time.Duration
-	// SnapshotBytes is the length of log at which a snapshot is taken, which makes most of it needless.
+	// SnapshotBytes is the log size that triggers a snapshot.
 	SnapshotBytes int64
-	// Log is where rare events go; nil discards them.
+	// Log receives the node's log. If nil, the log is discarded.
 	Log *slog.Logger
-	// Now is the clock, with a monotonic reading; nil is time.Now.
+	// Now returns the time with a monotonic reading. The default is time.Now.
 	Now func() time.Time
-	// OpenFile opens a file of the log; nil is the disk. Tests put their faults in here.
+	// OpenFile opens a file of the Raft log. Tests set it to inject disk faults.
 	OpenFile func(path string, size int64) (File, error)
 }
 
 // MaxBootstrap is the largest BootstrapExpect.
 const MaxBootstrap = 100
 
-// defaultNodePort is meant where an address to join has no port.
+// defaultNodePort applies to join addresses without a port.
 const defaultNodePort = "7947"
 
-// Default returns the values that docs/configuration.md names, in memory and without a name.
+// Default returns the defaults listed in docs/configuration.md.
 func Default() Config {
 	return Config{
 		ForgetAfter: 24 * time.Hour, FreeRows: 10 * time.Minute, KeyRetention: 48 * time.Hour, SnapshotBytes: 64 << 20, MaxVoters: 5,
@@ -103,54 +104,44 @@ func Default() Config {
 	}
 }
 
-// fill gives fields that are zero their default.
-func (c *Config) fill() {
+func (c *Config) setDefaults() {
 	d := Default()
-	c.Level, c.RaiseAfter = cmp.Or(c.Level, d.Level), cmp.Or(c.RaiseAfter, d.RaiseAfter)
-	if c.FreeRows == 0 {
-		c.FreeRows = d.FreeRows
-	}
-	if c.KeyRetention == 0 {
-		c.KeyRetention = d.KeyRetention
-	}
-	if c.SnapshotBytes == 0 {
-		c.SnapshotBytes = d.SnapshotBytes
-	}
-	if c.MaxVoters == 0 {
-		c.MaxVoters = d.MaxVoters
-	}
+	c.Level = cmp.Or(c.Level, d.Level)
+	c.RaiseAfter = cmp.Or(c.RaiseAfter, d.RaiseAfter)
+	c.FreeRows = cmp.Or(c.FreeRows, d.FreeRows)
+	c.KeyRetention = cmp.Or(c.KeyRetention, d.KeyRetention)
+	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, d.SnapshotBytes)
+	c.MaxVoters = cmp.Or(c.MaxVoters, d.MaxVoters)
+	c.NodeAddr = cmp.Or(c.NodeAddr, "127.0.0.1:0")
+	c.GossipAddr = cmp.Or(c.GossipAddr, "127.0.0.1:0")
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Network == nil {
 		c.Network = nodeport.OS()
-	}
-	if c.NodeAddr == "" {
-		c.NodeAddr = "127.0.0.1:0"
-	}
-	if c.GossipAddr == "" {
-		c.GossipAddr = "127.0.0.1:0"
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
 	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
 }
 
-// Validate says what is wrong with c.
+func checkNodeID(id string) error {
+	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	if id == "" || len(id) > placement.MaxNodeID || !utf8.ValidString(id) || strings.ContainsFunc(id, unprintable) {
+		return fmt.Errorf("invalid node ID %.64q: want 1 to %d bytes of printable text", id, placement.MaxNodeID)
+	}
+	return nil
+}
+
+// Validate returns an error if c is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case c.NodeID == "":
-		return errors.New("a node needs an id")
-	case len(c.NodeID) > placement.MaxNodeID:
-		return fmt.Errorf("node id of %d bytes, at most %d", len(c.NodeID), placement.MaxNodeID)
 	case len(c.Region) > placement.MaxRegion:
-		return fmt.Errorf("region of %d bytes, at most %d", len(c.Region), placement.MaxRegion)
+		return fmt.Errorf("region has %d bytes, the limit is %d", len(c.Region), placement.MaxRegion)
 	case c.ForgetAfter < 0 || c.FreeRows < 0 || c.KeyRetention < 0 || c.SnapshotBytes < 0:
-		return errors.New("a time or size of the table is negative")
+		return errors.New("ForgetAfter, FreeRows, KeyRetention and SnapshotBytes must not be negative")
 	case c.MaxVoters < 0 || c.MaxVoters > 0 && c.MaxVoters%2 == 0:
-		return fmt.Errorf("%d voters at most: it has to be odd, since an even number survives no more losses than one less", c.MaxVoters)
+		return fmt.Errorf("the maximum number of voters must be odd, got %d", c.MaxVoters)
 	case c.Profile > placement.MultiRegion:
-		return fmt.Errorf("profile %d is none", c.Profile)
+		return fmt.Errorf("unknown profile %d", c.Profile)
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > MaxBootstrap:
 		return fmt.Errorf("BootstrapExpect is %d: want 0 to %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
@@ -158,5 +149,5 @@ func (c *Config) Validate() error {
 	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
 		return errors.New("a node that joins a cluster needs its key file or an invite")
 	}
-	return TimesOf(c.Profile).Validate()
+	return cmp.Or(checkNodeID(c.NodeID), TimesOf(c.Profile).Validate())
 }

@@ -1,147 +1,127 @@
 package cluster
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
+// The layout of the data directory. Both subdirectories hold secrets, so only their owner may access them.
 const (
-	tableFolder = "raft"
-	oldFolder   = "table" // before tables were agreed on by raft
-	formatFile  = "FORMAT"
-	formatText  = "trunkline replica of the table, version 2\n"
-	lockFile    = "lock"
+	raftDir    = "raft" // also has the files of package consensus
+	formatFile = "FORMAT"
+	lockFile   = "lock"
+
+	nodeDir        = "node"
+	stateFile      = "member"
+	nodeKeyFile    = "node.key"
+	clusterKeyFile = "cluster.key" // used if Config.Keys is nil
+
+	obsoleteDir  = "table" // written by versions without Raft
+	formatText   = "trunkline replica of the table, version 3\n"
+	maxStateFile = 1 << 20
 )
 
-// dataDir is the folder that the table is kept in, locked. It holds the MAC key of anonymous ids, so nobody but the
-// owner of the process may look into it.
+// dataDir is a locked data directory. The zero value stands for a node that keeps everything in memory.
 type dataDir struct {
-	path string
+	root string
 	lock *os.File
 }
 
-// openDir makes or opens the table's folder in a data directory and locks it.
-func openDir(dataDirPath string) (*dataDir, error) {
-	if err := os.MkdirAll(dataDirPath, 0o700); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+// path returns a path inside the directory, or "" for a node in memory.
+func (d *dataDir) path(elem ...string) string {
+	if d.root == "" {
+		return ""
 	}
-	if _, err := os.Lstat(filepath.Join(dataDirPath, oldFolder)); err == nil {
-		return nil, fmt.Errorf("%s was kept by an older version, which this one cannot read: name another directory, or move the folder %s away to begin anew",
-			dataDirPath, oldFolder)
+	return filepath.Join(d.root, filepath.Join(elem...))
+}
+
+// open creates and locks the directory. The caller must call close even if open fails.
+func (d *dataDir) open() (err error) {
+	if d.root == "" {
+		return nil
 	}
-	d := &dataDir{path: filepath.Join(dataDirPath, tableFolder)}
-	if err := osfile.MakePrivateFolder(d.path); err != nil {
-		return nil, fmt.Errorf("make table folder: %w", err)
+	if _, err := os.Lstat(d.path(obsoleteDir)); err == nil {
+		return fmt.Errorf("%s was written by an incompatible older version: use an empty data directory", d.root)
 	}
-	lock, err := d.open(lockFile, os.O_RDWR|os.O_CREATE)
+	err = cmp.Or(os.MkdirAll(d.root, 0o700), osfile.MakePrivateFolder(d.path(raftDir)), osfile.MakePrivateFolder(d.path(nodeDir)))
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("create data directory: %w", err)
 	}
-	switch locked, err := osfile.Lock(lock); {
+	if d.lock, err = osfile.OpenPrivate(d.path(raftDir, lockFile), os.O_RDWR|os.O_CREATE); err != nil {
+		return err
+	}
+	switch locked, err := osfile.Lock(d.lock); {
 	case err != nil:
-		lock.Close()
-		return nil, fmt.Errorf("lock %s: %w", d.path, err)
+		return fmt.Errorf("lock %s: %w", d.root, err)
 	case !locked:
-		lock.Close()
-		return nil, fmt.Errorf("data directory %s is in use by another process: stop it, or name another directory", dataDirPath)
+		return fmt.Errorf("data directory %s is in use by another process: stop that process or use another directory", d.root)
 	}
-	d.lock = lock
-	if err := d.checkFormat(); err != nil {
-		d.close()
-		return nil, err
-	}
-	return d, nil
+	return d.checkFormat()
 }
 
 func (d *dataDir) close() {
-	osfile.Unlock(d.lock)
-	d.lock.Close()
+	if d.lock != nil {
+		osfile.Unlock(d.lock)
+		_ = d.lock.Close()
+	}
 }
 
-// checkFormat refuses a folder that something else has filled, and marks an empty one.
+// checkFormat rejects the files of other programs and versions. It writes the format file into an empty directory.
 func (d *dataDir) checkFormat() error {
-	names, err := d.names()
-	if err != nil {
+	path := d.path(raftDir, formatFile)
+	switch text, err := os.ReadFile(path); {
+	case err == nil && string(text) != formatText:
+		return fmt.Errorf("%s has the unsupported format %.80q: use an empty data directory, or the Trunkline version that wrote it",
+			d.root, bytes.TrimSpace(text))
+	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	b, err := os.ReadFile(filepath.Join(d.path, formatFile))
-	switch {
-	case err == nil && string(b) == formatText:
-		return nil
-	case err == nil:
-		return fmt.Errorf("%s holds %q; this program keeps %q: name another directory, or use the program that wrote it",
-			d.path, strings.TrimSpace(string(b[:min(len(b), 80)])), strings.TrimSpace(formatText))
-	case !errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("read format of table folder: %w", err)
+	if err := d.checkEmpty(path); err != nil {
+		return err
 	}
-	for _, name := range names {
-		if name != lockFile && name != formatFile+".new" {
-			return fmt.Errorf("%s has files (%s) but no %s: it is not a table of this program; name another directory",
-				d.path, name, formatFile)
+	return osfile.WritePrivate(path, []byte(formatText))
+}
+
+// checkEmpty returns an error if the Raft directory has data although the given file is missing.
+func (d *dataDir) checkEmpty(missing string) error {
+	entries, err := os.ReadDir(d.path(raftDir))
+	for _, e := range entries {
+		if e.Name() != lockFile && !strings.Contains(e.Name(), formatFile) {
+			return fmt.Errorf("%s exists but %s is missing: use an empty data directory", d.path(raftDir, e.Name()), missing)
 		}
 	}
-	return d.replace(formatFile, func(w io.Writer) error {
-		_, err := io.WriteString(w, formatText)
-		return err
-	})
+	return err
 }
 
-// replicaFiles are the files of a replica, if there is one.
-func (d *dataDir) replicaFiles() ([]string, error) {
-	names, err := d.names()
-	return slices.DeleteFunc(names, func(name string) bool { return name == lockFile || strings.HasPrefix(name, formatFile) }), err
-}
-
-func (d *dataDir) names() ([]string, error) {
-	list, err := os.ReadDir(d.path)
-	if err != nil {
-		return nil, fmt.Errorf("list table folder: %w", err)
+// readState reads the state file. The result has no Node if the directory is new.
+func (d *dataDir) readState() (*nodeState, error) {
+	s, path := &nodeState{Peers: map[string]peerState{}}, d.path(nodeDir, stateFile)
+	if path == "" {
+		return s, nil
 	}
-	names := make([]string, len(list))
-	for i, e := range list {
-		names[i] = e.Name()
+	text, err := osfile.ReadPrivate(path, maxStateFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, d.checkEmpty(path)
 	}
-	return names, nil
+	if err == nil {
+		err = json.Unmarshal(text, s)
+	}
+	return s, wrapf(err, "read %s", path)
 }
 
-// open opens a file of the folder.
-func (d *dataDir) open(name string, flag int) (*os.File, error) {
-	f, err := osfile.OpenPrivate(filepath.Join(d.path, name), flag)
-	if err != nil {
-		return nil, fmt.Errorf("open table file: %w", err)
-	}
-	return f, nil
-}
-
-// replace writes a file so that there is either the old or the whole new one, whatever happens.
-func (d *dataDir) replace(name string, write func(io.Writer) error) error {
-	f, err := d.open(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
+func (d *dataDir) writeState(s *nodeState) error {
+	text, err := json.MarshalIndent(s, "", "  ")
+	if err != nil || d.root == "" {
 		return err
 	}
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(filepath.Join(d.path, name+".new"), filepath.Join(d.path, name))
-	}
-	if err == nil {
-		err = osfile.SyncFolder(d.path)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Join(d.path, name), err)
-	}
-	return nil
+	return osfile.WritePrivate(d.path(nodeDir, stateFile), append(text, '\n'))
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -35,4 +36,9 @@ func Commit(ctx context.Context, n *Node, cmd placement.Command) error {
 // HandTo gives the leadership to a replica.
 func HandTo(ctx context.Context, n *Node, server string) error {
 	return n.replica.Load().TransferLeadership(ctx, server)
+}
+
+// Credentials returns everything that a thief of the node's disk would have.
+func Credentials(n *Node) nodeport.Config {
+	return nodeport.Config{Identity: n.identity, Keys: n.keys, Claims: n.claims}
 }

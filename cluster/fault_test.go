@@ -546,7 +546,7 @@ func recoverAfterTwoOfThreeVoters(t *testing.T) {
 	}
 	kept := c.Node("n2")
 	report, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir})
-	if err != nil || report.NewGeneration != 0 || report.Index == 0 || !report.Authority {
+	if err != nil || report.NewGeneration != 0 || report.Index == 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}
 	if report, err = cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil || report.NewGeneration <= report.Generation {

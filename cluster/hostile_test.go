@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -11,25 +10,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // other is a node that holds a certificate of the cluster, and does not mean well.
-var other = nodeport.Peer{NodeID: "n2", KeyHash: [32]byte{2}}
-
-// code is what another node is told.
-func code(err error) rpc.Code {
-	var e *rpc.Error
-	if !errors.As(err, &e) {
-		return ""
-	}
-	return e.Code
-}
+var other = nodeport.Peer{Claims: nodeport.Claims{NodeID: "n2"}, KeyHash: [32]byte{2}}
 
 func TestANodeSpeaksForItselfOnly(t *testing.T) {
 	n := start(t, Config{Link: func(context.Context, net.Conn, wire.LeaseID) { t.Error("a link was served") }})
@@ -47,13 +37,13 @@ func TestANodeSpeaksForItselfOnly(t *testing.T) {
 		}
 	}
 	own := renewRequest{Lease: n.Node(), Applied: 1, Server: "n1.1"}
-	if _, err := n.leader.handleRenew(ctx, other, own); code(err) != codeDenied {
+	if _, err := n.leader.handleRenew(ctx, other, own); codeOf(err) != codeDenied {
 		t.Errorf("renewed the lease of another node: %v", err)
 	}
-	if _, err := n.leader.handleRemove(ctx, other, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.Node()}); code(err) != codeDenied {
+	if _, err := n.leader.handleRemove(ctx, other, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.Node()}); codeOf(err) != codeDenied {
 		t.Errorf("left for another node: %v", err)
 	}
-	if _, err := n.takeEntry(ctx, other, entryBody("n1.1", "127.0.0.1:9", placement.MaxLevel)); err == nil {
+	if _, err := n.handleJoin(ctx, other, joinRequest{Server: "n1.1", NodeAddr: "127.0.0.1:9"}); err == nil {
 		t.Error("moved the replica of another node to its own address")
 	}
 	n.refusesLinkOf(other, n.Node())
@@ -72,7 +62,7 @@ func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 		head := binary.BigEndian.AppendUint64(nil, uint64(from))
 		_, _ = there.Write(binary.BigEndian.AppendUint64(head, uint64(r.Node())))
 	}()
-	if got, err := r.greet(r.t.Context(), here, peer); err == nil {
+	if got, err := r.readLinkHeader(r.t.Context(), here, peer); err == nil {
 		r.t.Errorf("a link of node lease %d was taken from %s", got, peer.NodeID)
 	}
 }
@@ -80,26 +70,15 @@ func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 func TestANodeCannotMakeItselfAVoter(t *testing.T) {
 	n := start(t, Config{})
 	ctx := t.Context()
-	text, err := n.authority.Load().Encode()
-	if err != nil {
-		t.Fatal(err)
+	from := other
+	from.Secret = n.keys.Primary().ID()
+	req := joinRequest{RunID: "1", Cluster: n.state().Cluster, NodeAddr: "127.0.0.1:9", Level: placement.MaxLevel}
+	first, err := n.handleJoin(ctx, from, req)
+	if err != nil || first.Lease == 0 {
+		t.Fatalf("join: %+v, %v", first, err)
 	}
-	if _, err := n.takeAuthority(ctx, other, text); code(err) != codeDenied {
-		t.Errorf("took what signs certificates from a stranger: %v", err)
-	}
-	entry, err := n.takeEntry(ctx, other, entryBody("", "127.0.0.1:9", placement.MaxLevel))
-	if err != nil || entry[0] != entered {
-		t.Fatalf("entered: %x, %v", entry, err)
-	}
-	f := fields{b: entry[1:]}
-	server := f.text()
-	for range 2 { // what it asks for again is what it has
-		if again, err := n.takeEntry(ctx, other, entryBody(server, "127.0.0.1:9", placement.MaxLevel)); err != nil || !bytes.HasPrefix(again, entry[:2+len(server)]) {
-			t.Errorf("entered again: %x, %v", again, err)
-		}
-	}
-	if _, err := n.takeAuthority(ctx, other, text); code(err) != codeDenied {
-		t.Errorf("took what signs certificates from a node without a vote: %v", err)
+	if again, err := n.handleJoin(ctx, from, req); err != nil || again.admission != first.admission {
+		t.Errorf("repeated join: %+v, %v", again, err)
 	}
 	if err := n.leader.reconcileVoters(ctx); err != nil {
 		t.Error(err)
@@ -126,7 +105,7 @@ func TestAClusterIsFormedOnce(t *testing.T) {
 		t.Errorf("it was formed again, as %+v", c)
 	}
 	n.halt()
-	if err := os.Remove(filepath.Join(dir, nodeFolder, memberFile)); err != nil {
+	if err := os.Remove(filepath.Join(dir, nodeDir, stateFile)); err != nil {
 		t.Fatal(err)
 	}
 	if again, err := openIn(t, dir); err == nil {
@@ -186,8 +165,8 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 	}
 	seen := 0
 	for _, path := range files {
-		if filepath.Base(filepath.Dir(path)) != nodeFolder || filepath.Ext(path) == ".crt" {
-			continue // certificates are public, and the table's files have a test of their own
+		if filepath.Base(filepath.Dir(path)) != nodeDir {
+			continue // the table's files have a test of their own
 		}
 		seen++
 		if err := os.Chmod(path, 0o640); err != nil {
@@ -202,11 +181,26 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if seen < 4 { // member, node.key, ca.key, cluster.key
+	if seen < 3 { // member, node.key, cluster.key
 		t.Errorf("%d files of %v were tried", seen, files)
 	}
-	if _, err := trust.LoadKeys(filepath.Join(dir, nodeFolder, ownKeyFile)); err != nil {
+	if _, err := trust.LoadKeys(filepath.Join(dir, nodeDir, clusterKeyFile)); err != nil {
 		t.Error(err)
 	}
 	start(t, Config{DataDir: dir}).halt()
+}
+
+func TestKeyFileIsSentForAnInviteOnly(t *testing.T) {
+	n := start(t, Config{})
+	invite, _, err := n.Invite(t.Context(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	from := other
+	for _, from.Secret = range []trust.KeyID{"", "dropped", n.keys.Primary().ID(), invite.Secret.ID()} {
+		resp, err := n.handleJoin(t.Context(), from, joinRequest{Probe: true, Cluster: n.state().Cluster, NodeAddr: "127.0.0.1:9"})
+		if err != nil || (resp.KeyFile != nil) != (from.Secret == invite.Secret.ID()) {
+			t.Errorf("secret %q: got %d bytes, %v", from.Secret, len(resp.KeyFile), err)
+		}
+	}
 }

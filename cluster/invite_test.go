@@ -154,9 +154,9 @@ func cannotJoin(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
 	t.Helper()
 	n := c.Add("uninvited", "eu")
 	give(c, map[string]*trust.Invite{"uninvited": i})
-	n.Start()
-	c.Until("the node logs why it cannot join", func() bool { return strings.Contains(c.Log(), "or a new invite") })
-	n.Crash()
+	if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "it was cancelled") {
+		t.Errorf("the node stopped with %v", err)
+	}
 	if _, err := os.Lstat(filepath.Join(n.Dir, "node", "cluster.key")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("it has a key file: %v", err)
 	}

@@ -1,176 +1,141 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// KeyState is a secret of the cluster, by its id, and what every node with a lease says of it.
+const keysTimeout = 10 * time.Second
+
+// KeyState describes one secret of the cluster across all nodes with a lease.
 type KeyState struct {
-	ID trust.KeyID `json:"id"`
-	// Primary and Has are the nodes that encrypt with it, and those that accept it; Missing those that do not, Silent those
-	// that have not answered.
-	Primary []string `json:"primary"`
-	Has     []string `json:"has"`
-	Missing []string `json:"missing"`
-	Silent  []string `json:"silent"`
+	ID      trust.KeyID `json:"id"`
+	Primary []string    `json:"primary"` // nodes that encrypt with the secret
+	Has     []string    `json:"has"`     // nodes that accept it
+	Missing []string    `json:"missing"` // nodes that lack it
+	Silent  []string    `json:"silent"`  // nodes that did not respond
 }
 
-// The steps of a rotation, as nodes ask each other for them: u8 step | text. The text is the secret for the first, which
-// crosses connections between nodes and nothing else, the id of a secret for the others, and empty for the last.
-const (
-	keyAdd uint8 = iota + 1
-	keyUse
-	keyDrop
-	keyList
-)
-
-// takeKeys does a step on this node, and says what it has then.
-func (n *Node) takeKeys(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
-	if len(body) == 0 {
-		return nil, errBadCall
-	}
-	return n.keyStep(body[0], string(body[1:]))
+// keysRequest is one step of a rotation. An empty request only lists the secrets.
+type keysRequest struct {
+	Add  string      `json:"add,omitempty"` // the secret itself
+	Use  trust.KeyID `json:"use,omitempty"`
+	Drop trust.KeyID `json:"drop,omitempty"`
 }
 
-func (n *Node) keyStep(step uint8, text string) (_ []byte, err error) {
-	switch step {
-	case keyAdd:
-		var s trust.Secret
-		if s, err = trust.ParseSecret(text); err == nil {
-			_, err = n.keys.Add(s)
+func (n *Node) handleKeys(_ context.Context, _ nodeport.Peer, req keysRequest) (_ []trust.KeyInfo, err error) {
+	switch {
+	case req.Add != "":
+		var secret trust.Secret
+		if secret, err = trust.ParseSecret(req.Add); err == nil {
+			_, err = n.keys.Add(secret)
 		}
-	case keyUse:
-		err = n.keys.Use(trust.KeyID(text))
-	case keyDrop:
-		err = n.keys.Drop(trust.KeyID(text))
-	case keyList:
-	default:
-		return nil, errBadCall
+	case req.Use != "":
+		err = n.keys.Use(req.Use)
+	case req.Drop != "":
+		err = n.keys.Drop(req.Drop)
 	}
-	if err != nil {
-		return nil, coded(codeUnable, "%v", err)
-	}
-	return json.Marshal(n.keys.List())
+	return n.keys.List(), err
 }
 
-// everyKey has all nodes take a step.
-func (n *Node) everyKey(ctx context.Context, step uint8, text string) ([]KeyState, error) {
-	if n.Node() == 0 { // its table does not name the members
+// broadcastKeys sends req to all nodes with a lease, and returns their secrets by node ID. A node that fails has a nil entry.
+func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
+	if n.Node() == 0 {
 		return nil, ErrNotMember
 	}
-	body := append([]byte{step}, text...)
-	answers, failed := n.everyMember(ctx, methodKeys, body, func() ([]byte, error) { return n.keyStep(step, text) })
-	states := map[trust.KeyID]*KeyState{}
-	has := map[string][]trust.KeyInfo{}
-	for node, b := range answers {
-		var list []trust.KeyInfo
-		if err := json.Unmarshal(b, &list); err != nil {
-			failed[node] = err
-			continue
-		}
-		has[node] = list
-		for _, k := range list {
-			if states[k.ID] == nil {
-				states[k.ID] = &KeyState{ID: k.ID}
+	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
+	defer cancel()
+	leases := n.table.Leases()
+	lists, errs := make([][]trust.KeyInfo, len(leases)), make([]error, len(leases))
+	var calls sync.WaitGroup
+	for i, lease := range leases {
+		calls.Go(func() {
+			if lease.Node == n.cfg.NodeID {
+				lists[i], errs[i] = n.handleKeys(ctx, n.self(), req)
+			} else {
+				lists[i], errs[i] = methodKeys.Call(ctx, n.client, lease.NodeAddr, lease.Node, req)
 			}
-		}
+		})
 	}
-	out := make([]KeyState, 0, len(states))
-	for id, st := range states {
-		for node, list := range has {
-			i := slices.IndexFunc(list, func(k trust.KeyInfo) bool { return k.ID == id })
-			switch {
-			case i < 0:
-				st.Missing = append(st.Missing, node)
-			case list[i].Primary:
-				st.Primary = append(st.Primary, node)
-				fallthrough
-			default:
-				st.Has = append(st.Has, node)
-			}
-		}
-		for node := range failed {
-			st.Silent = append(st.Silent, node)
-		}
-		for _, of := range [][]string{st.Primary, st.Has, st.Missing, st.Silent} {
-			slices.Sort(of)
-		}
-		out = append(out, *st)
+	calls.Wait()
+	byNode := map[string][]trust.KeyInfo{}
+	for i, lease := range leases {
+		byNode[lease.Node] = lists[i]
 	}
-	slices.SortFunc(out, func(a, b KeyState) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	var errs []error
-	for node, err := range failed {
-		errs = append(errs, fmt.Errorf("node %s: %w", node, err))
-	}
-	return out, errors.Join(errs...)
+	return byNode, errors.Join(errs...)
 }
 
-// KeyStatus returns the secrets that nodes have, and which node has which. Nodes that do not answer are named in it.
-func (n *Node) KeyStatus(ctx context.Context) ([]KeyState, error) {
-	states, err := n.everyKey(ctx, keyList, "")
-	if len(states) == 0 {
+// KeyStatus returns the state of every secret that any node has, ordered by ID.
+func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
+	byNode, err := n.broadcastKeys(ctx, keysRequest{})
+	ids := map[trust.KeyID]bool{}
+	for _, list := range byNode {
+		for _, key := range list {
+			ids[key.ID] = true
+		}
+	}
+	if len(ids) == 0 {
 		return nil, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		st := KeyState{ID: id}
+		for _, node := range slices.Sorted(maps.Keys(byNode)) {
+			switch list := byNode[node]; {
+			case list == nil:
+				st.Silent = append(st.Silent, node)
+			case slices.Contains(list, trust.KeyInfo{ID: id, Primary: true}):
+				st.Primary, st.Has = append(st.Primary, node), append(st.Has, node)
+			case slices.Contains(list, trust.KeyInfo{ID: id}):
+				st.Has = append(st.Has, node)
+			default:
+				st.Missing = append(st.Missing, node)
+			}
+		}
+		states = append(states, st)
 	}
 	return states, nil
 }
 
-// KeyAdd gives every node a secret that is accepted from then on, and returns its id. nil makes a new one, unless there is
-// one that some nodes have and others do not: a KeyAdd that did not reach all is completed by repeating it.
+// KeyAdd adds a secret on all nodes and returns its ID. A nil secret continues a failed KeyAdd, or else generates a new secret.
 func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
-	if secret == nil {
-		s := n.unfinishedKey()
-		secret = &s
+	if pending := n.pendingKey.Load(); pending != nil && secret == nil {
+		if s, ok := n.keys.Secret(*pending); ok {
+			secret = &s
+		}
 	}
+	secret = cmp.Or(secret, new(trust.NewSecret()))
 	id := secret.ID()
-	n.setAdding(id)
-	if _, err := n.everyKey(ctx, keyAdd, secret.Reveal()); err != nil {
+	n.pendingKey.Store(&id)
+	if _, err := n.broadcastKeys(ctx, keysRequest{Add: secret.Reveal()}); err != nil {
 		return id, fmt.Errorf("add key %s: %w", id, err)
 	}
-	n.setAdding("")
+	n.pendingKey.Store(nil)
 	return id, nil
 }
 
-// unfinishedKey is the secret whose adding has failed last, or a new one.
-func (n *Node) unfinishedKey() trust.Secret {
-	n.mu.Lock()
-	id := n.adding
-	n.mu.Unlock()
-	if s, ok := n.keys.Secret(id); ok {
-		return s
-	}
-	return trust.NewSecret()
-}
-
-func (n *Node) setAdding(id trust.KeyID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.adding = id
-}
-
-// KeyUse has every node encrypt with a secret. It is refused until all of them have it.
+// KeyUse selects the primary secret on all nodes. It returns ErrNotYet until all nodes have that secret.
 func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
-	err := n.keyReady(ctx, id, func(k *KeyState) []string { return slices.Concat(k.Missing, k.Silent) }, "do not have it")
+	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Missing }, "do not have it")
 	if err == nil {
-		_, err = n.everyKey(ctx, keyUse, string(id))
+		_, err = n.broadcastKeys(ctx, keysRequest{Use: id})
 	}
-	if err != nil {
-		return fmt.Errorf("use key %s: %w", id, err)
-	}
-	return nil
+	return wrapf(err, "use key %s", id)
 }
 
-// KeyDrop has no node accept a secret any more. It is refused until all of them encrypt with another. The table's records are
-// encrypted with that one first, except for invites: these are cancelled, since a person who has the old secret may have read them.
+// KeyDrop removes a secret from all nodes. It returns ErrNotYet while any node encrypts with that secret.
+// It first re-encrypts the table's records. It also cancels all invites, because a holder of the old secret may have read them.
 func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
-	err := n.keyReady(ctx, id, func(k *KeyState) []string { return slices.Concat(k.Primary, k.Silent) }, "still encrypt with it")
+	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Primary }, "still encrypt with it")
 	if err == nil {
 		err = n.cancelInvites(ctx)
 	}
@@ -178,28 +143,20 @@ func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 		err = n.reseal(ctx, id)
 	}
 	if err == nil {
-		_, err = n.everyKey(ctx, keyDrop, string(id))
+		_, err = n.broadcastKeys(ctx, keysRequest{Drop: id})
 	}
-	if err != nil {
-		return fmt.Errorf("drop key %s: %w", id, err)
-	}
-	return nil
+	return wrapf(err, "drop key %s", id)
 }
 
-// keyReady refuses a step until no node stands in its way.
-func (n *Node) keyReady(ctx context.Context, id trust.KeyID, against func(*KeyState) []string, why string) error {
+// checkKeyStep returns ErrNotYet if any node blocks a step of the rotation or does not respond.
+func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
 	states, err := n.KeyStatus(ctx)
-	if err != nil {
-		return err
+	i := slices.IndexFunc(states, func(k KeyState) bool { return k.ID == id })
+	if i < 0 {
+		return cmp.Or(err, trust.ErrNoKey)
 	}
-	for i := range states {
-		if states[i].ID != id {
-			continue
-		}
-		if nodes := against(&states[i]); len(nodes) > 0 {
-			return fmt.Errorf("%w: nodes %s %s, or have not answered", ErrNotYet, strings.Join(nodes, ", "), why)
-		}
-		return nil
+	if nodes := slices.Concat(blocking(states[i]), states[i].Silent); len(nodes) > 0 {
+		return fmt.Errorf("%w: nodes %s %s or did not respond", ErrNotYet, strings.Join(nodes, ", "), reason)
 	}
-	return trust.ErrNoKey
+	return nil
 }

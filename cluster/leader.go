@@ -47,9 +47,8 @@ type Leader struct {
 type leaderNode interface {
 	Load(wire.BackendID) (permille uint32, sessions uint64, ok bool)
 	times() Times
-	place() member
-	preparePromotion(ctx context.Context, server string) error
-	disconnect(node string)
+	state() *nodeState
+	preparePromotion() error
 	cancelInvites(context.Context) error
 	removeInvites(ctx context.Context, now time.Time) error
 }

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -63,7 +62,7 @@ func (t Times) Validate() error {
 	return nil
 }
 
-func (n *Node) times() Times { return TimesOf(n.place().Profile) }
+func (n *Node) times() Times { return TimesOf(n.state().Cluster.Profile) }
 
 // renewTime limits one renewal.
 const renewTime = 2 * time.Second
@@ -93,10 +92,10 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTime)
 	defer cancel()
 	sent := n.cfg.Now()
-	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.place().Server}
+	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server}
 	var index uint64
 	if n.leader.leading() {
-		index, err = n.leader.handleRenew(ctx, nodeport.Peer{NodeID: n.cfg.NodeID}, req)
+		index, err = n.leader.handleRenew(ctx, n.self(), req)
 	} else {
 		index, err = callLeaderOrPeers(ctx, n, methodRenew, req)
 	}

@@ -15,9 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// greetTime bounds what the dialler of a link says first, and how long the acceptor waits for its table to know of that
-// lease.
-const greetTime = 5 * time.Second
+// linkHeaderTimeout limits the time to read a link's header and to find its lease in the table.
+const linkHeaderTimeout = 5 * time.Second
 
 // Call asks the node with a lease for something.
 func (n *Node) Call(ctx context.Context, to wire.LeaseID, verb rpc.Raw, body []byte) ([]byte, error) {
@@ -28,7 +27,7 @@ func (n *Node) Call(ctx context.Context, to wire.LeaseID, verb rpc.Raw, body []b
 	return verb.Call(ctx, n.client, s.NodeAddr, s.Node, body)
 }
 
-// DialLink connects to the node with a lease for a link. The other end knows which lease of this node dials.
+// DialLink opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.
 func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
 	s, err := n.leaseOf(to)
 	if err != nil {
@@ -38,11 +37,11 @@ func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	// The other end may be a later life of the node already: it compares.
+	// The peer checks its own lease ID, because it may have restarted.
 	head := binary.BigEndian.AppendUint64(nil, uint64(n.Node()))
 	if _, err := c.Write(binary.BigEndian.AppendUint64(head, uint64(to))); err != nil {
 		_ = c.Close()
-		return nil, fmt.Errorf("begin a link with node %s: %w", s.Node, err)
+		return nil, fmt.Errorf("open link to node %s: %w", s.Node, err)
 	}
 	return c, nil
 }
@@ -55,26 +54,26 @@ func (n *Node) leaseOf(id wire.LeaseID) (placement.Lease, error) {
 	return s, nil
 }
 
-// serveLink takes a link that another node has dialled, once it is known which lease of that node it is.
+// serveLink checks the header of an inbound link connection and passes the connection to Config.Link.
 func (n *Node) serveLink(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
-	from, err := n.greet(ctx, conn, peer)
+	from, err := n.readLinkHeader(ctx, conn, peer)
 	if err != nil {
 		if ctx.Err() == nil {
-			n.log.Debug("a link was refused", "peer", peer.NodeID, "err", err)
+			n.log.Debug("link rejected", "peer", peer.NodeID, "err", err)
 		}
 		return
 	}
 	n.cfg.Link(ctx, conn, from)
 }
 
-func (n *Node) greet(ctx context.Context, conn net.Conn, peer nodeport.Peer) (wire.LeaseID, error) {
+func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.Peer) (wire.LeaseID, error) {
 	if n.cfg.Link == nil {
-		return 0, errors.New("nobody takes links here")
+		return 0, errors.New("this node accepts no links")
 	}
-	ctx, cancel := context.WithTimeout(ctx, greetTime)
+	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
 	defer cancel()
 	var head [16]byte
-	if err := conn.SetReadDeadline(time.Now().Add(greetTime)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(linkHeaderTimeout)); err != nil {
 		return 0, err
 	}
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
@@ -82,13 +81,13 @@ func (n *Node) greet(ctx context.Context, conn net.Conn, peer nodeport.Peer) (wi
 	}
 	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
 	if to != n.Node() {
-		return 0, fmt.Errorf("it is for node lease %d, this one is %d", to, n.Node())
+		return 0, fmt.Errorf("link is for lease %d, but this node has lease %d", to, n.Node())
 	}
 	if err := n.table.WaitIndex(ctx, uint64(from)); err != nil {
-		return 0, fmt.Errorf("wait for the table to know node lease %d: %w", from, err)
+		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)
 	}
 	if s, ok := n.table.Lease(from); !ok || s.Node != peer.NodeID {
-		return 0, fmt.Errorf("node lease %d is not one of node %s", from, peer.NodeID)
+		return 0, fmt.Errorf("node lease %d does not belong to node %s", from, peer.NodeID)
 	}
 	return from, conn.SetReadDeadline(time.Time{})
 }

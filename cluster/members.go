@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -116,12 +115,12 @@ func (n *Node) roles() map[string]string {
 	return out
 }
 
-// addrOf returns the address of a node, "" if it is unknown. Another node may answer there, so callers check the certificate.
+// addrOf returns the address of a node, "" if it is unknown. Another node may answer there, so callers check the node ID.
 func (n *Node) addrOf(node string) string {
 	if node == n.cfg.NodeID {
 		return n.nodeAddr
 	}
-	known := n.place().Peers[node]
+	known := n.state().Peers[node]
 	// Gossip lists a node at its old address for some seconds after it has moved.
 	m, ok := n.gossip.Load().Member(node)
 	if ok && m.State == gossip.Live && m.Meta.NodeAddr != "" && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {
@@ -154,13 +153,12 @@ func (n *Node) collectPort(emit func(name string, value float64, labels ...strin
 	c := n.port.Counters()
 	emit("node_port_open", float64(c.Open))
 	emit("node_port_accepted_total", float64(c.Accepted))
-	emit("node_port_dialled_total", float64(c.Dialled))
+	emit("node_port_dialled_total", float64(c.Dialed))
 	emit("node_port_dial_failures_total", float64(c.DialFailed))
 	emit("node_port_cut_total", float64(c.Cut))
-	emit("node_port_aged_total", float64(c.Aged))
-	c.Refused.Each(func(r nodeport.Reason, count uint64) {
-		emit("node_port_refused_total", float64(count), "reason", r.String())
-	})
+	for reason, count := range c.Rejected {
+		emit("node_port_refused_total", float64(count), "reason", string(reason))
+	}
 	calls, failed := n.client.Counts()
 	emit("control_calls_total", float64(calls))
 	emit("control_calls_failed_total", float64(failed))

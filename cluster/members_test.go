@@ -121,7 +121,7 @@ func nodeGoesOnWithAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Add("n4", "eu").Start().Joined()
-	c.Until("it cannot note that", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "what this node knows of the others") })
+	c.Until("it cannot note that", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "writing the state file failed") })
 	if n.Err() != nil || n.Get() != first {
 		t.Fatalf("it ended: %v", n.Err())
 	}

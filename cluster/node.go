@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
@@ -25,32 +27,27 @@ type Node struct {
 	*Proposer
 	leader *Leader
 
-	cfg   Config
-	log   *slog.Logger
-	table *placement.Table
-	dir   *dataDir // nil: in memory
+	cfg        Config
+	log        *slog.Logger
+	table      *placement.Table
+	dir        dataDir
+	runID      string // see joinRequest
+	limitedLog *loglimit.Logger
 
 	keys     *trust.Keys
 	identity *trust.Identity
 	port     *nodeport.Port
 	client   *rpc.Client
-	server   *rpc.Server
 	gossip   atomic.Pointer[gossip.Gossip] // another one once a node that joins has learned the times of its cluster
 	raft     net.Listener                  // connections of other replicas, which wait until this one runs
 	nodeAddr string                        // as other nodes dial it
 
-	holder   leaseHolder
-	loads    loads
-	counts   counts
-	refusals *pace
+	holder leaseHolder
+	loads  loads
+	counts counts
 
-	replica   atomic.Pointer[consensus.Replica] // nil until the node has a place
-	authority atomic.Pointer[trust.Authority]   // nil: this node signs no certificates
-	lease     atomic.Pointer[placement.Lease]   // nil until it is open
-	missing   atomic.Pointer[string]            // what bootstrap waits for; nil if it does not run
-	founder   atomic.Pointer[string]            // the node that bootstrap expects to form the cluster; nil: unknown
-	alone     atomic.Pointer[alone]             // nil: this node has not started as the only voter, or others have votes since
-	met       met
+	replica atomic.Pointer[consensus.Replica] // nil until the node has a place
+	lease   atomic.Pointer[placement.Lease]   // nil until it is open
 
 	draining atomic.Bool // set by AnnounceStop
 	leaving  atomic.Bool // set by HandOver and Leave
@@ -60,17 +57,23 @@ type Node struct {
 	stopped chan struct{} // closed when Run has ended
 	stop    sync.Once
 
-	placing turn // while the node's place is changed, on the disk too
-	mu      sync.Mutex
-	member  member
-	adding  trust.KeyID // what KeyAdd has not finished
+	stateMu sync.Mutex // serializes updateState
+	saved   atomic.Pointer[nodeState]
+
+	bootstrap     atomic.Pointer[bootstrapStatus] // nil unless the node waits for a new cluster
+	staleGuard    atomic.Pointer[staleGuard]      // nil unless the node has been the only voter since it started
+	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses
+	gossipProfile uint8                           // the profile that gossip was opened with
+	admissions    map[string]admission            // the last one of each node; guarded by Leader.serversLock
+	pendingKey    atomic.Pointer[trust.KeyID]     // set while a KeyAdd is incomplete
 }
 
 // newNode wires a Node to its Proposer and Leader.
 func newNode(cfg Config) *Node {
 	n := &Node{
 		cfg: cfg, log: cfg.Log, table: placement.NewUpTo(cfg.Level),
-		placing: make(turn, 1), joined: make(chan struct{}), stopped: make(chan struct{}),
+		dir: dataDir{root: cfg.DataDir}, runID: rand.Text(), limitedLog: loglimit.New(cfg.Log, loglimit.Interval),
+		admissions: map[string]admission{}, joined: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	p := &Proposer{node: n, table: n.table, log: n.log, stopped: n.stopped}
 	l := &Leader{
@@ -226,16 +229,14 @@ func (n *Node) Close() error {
 func (n *Node) end() {
 	n.stop.Do(func() {
 		close(n.stopped)
-		if n.dir != nil {
-			n.dir.close()
-		}
+		n.dir.close()
 	})
 }
 
 // counts are plain counters.
 type counts struct {
 	renewals, renewalsFailed atomic.Uint64
-	enrolled, enrolRefused   atomic.Uint64
+	joins, joinsRejected     atomic.Uint64
 }
 
 // Collect emits what the table holds and what this node did.
@@ -260,8 +261,8 @@ func (n *Node) Collect(emit func(name string, value float64, labels ...string)) 
 	emit("lease_renewals_total", float64(n.counts.renewals.Load()))
 	emit("lease_renewals_failed_total", float64(n.counts.renewalsFailed.Load()))
 	emit("leases_expired_total", float64(n.leader.leasesExpired.Load()))
-	emit("enrolments_total", float64(n.counts.enrolled.Load()))
-	emit("enrolments_refused_total", float64(n.counts.enrolRefused.Load()))
+	emit("node_joins_total", float64(n.counts.joins.Load()))
+	emit("node_joins_rejected_total", float64(n.counts.joinsRejected.Load()))
 	n.collectMembers(emit)
 	n.collectPort(emit)
 	if r := n.replica.Load(); r != nil {

@@ -1,15 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -17,10 +16,10 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// SnapshotInfo is what a saved snapshot says of itself.
+// SnapshotInfo describes a saved snapshot.
 type SnapshotInfo = consensus.BackupInfo
 
-// SnapshotSave writes down the table as this node has it: elsewhere than at the leader some entries may be missing at its end.
+// SnapshotSave writes the local table to w. On a follower, the newest entries may be missing.
 func (n *Node) SnapshotSave(w io.Writer) (SnapshotInfo, error) {
 	if n.Node() == 0 {
 		return SnapshotInfo{}, ErrNotMember
@@ -28,37 +27,34 @@ func (n *Node) SnapshotSave(w io.Writer) (SnapshotInfo, error) {
 	return n.replica.Load().Save(w)
 }
 
-// InspectSnapshot reads a saved snapshot, compares its checksums and says what is in it.
+// InspectSnapshot verifies the checksums of a saved snapshot and describes it.
 func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspect(r) }
 
-// RecoverConfig says what to recover.
+// RecoverConfig configures Recover.
 type RecoverConfig struct {
-	// DataDir is that of a stopped node.
+	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply does it; without, Recover only says what is there.
+	// Apply performs the recovery. Otherwise Recover only returns the report.
 	Apply bool
 	Log   *slog.Logger
 	Now   func() time.Time
 }
 
-// RecoverReport is what a data directory has, and what was made of it.
+// RecoverReport describes a data directory and the result of its recovery.
 type RecoverReport struct {
 	Node    string `json:"node"`
 	Server  string `json:"server"`
 	Cluster string `json:"cluster"`
-	// Term and Index say how far its log reaches: of several nodes, recover the one with the highest term, and of those with the
-	// highest index.
+	// Term and Index identify the last log entry. The best node to recover has the highest term, and then the highest index.
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
-	// Generation is that of the cluster before, NewGeneration what it was made, 0 where nothing was done.
+	// Generation is the cluster's generation before the recovery. NewGeneration is zero after a dry run.
 	Generation    uint32 `json:"generation"`
 	NewGeneration uint32 `json:"new_generation,omitempty"`
-	// Authority: the node has what signs certificates. Without, a new one is made and the others fetch new certificates.
-	Authority bool `json:"authority"`
 }
 
-// Recover makes the only voter of a new generation of its cluster out of one stopped node, when a majority of the voters is
-// lost for good. What only the lost had is gone. The other nodes, started with the data they have, notice and enter anew.
+// Recover turns a stopped node into the only voter of a new generation, after the permanent loss of a quorum. Entries that this node
+// lacks are lost. Other nodes detect the new generation and fetch its table.
 func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	o, err := openOffline(cfg.DataDir, cfg.Log, cfg.Now)
 	if err != nil {
@@ -70,8 +66,8 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	}
 	report, err := o.report()
 	if err == nil && cfg.Apply {
-		err = o.recover()
-		report.NewGeneration = o.member.Generation
+		err = o.recoverLog()
+		report.NewGeneration = o.state.Cluster.Generation
 	}
 	if err != nil {
 		return report, fmt.Errorf("recover: %w", err)
@@ -79,9 +75,8 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	return report, nil
 }
 
-// RestoreSnapshot puts the table of a saved snapshot into the data directory of a stopped node, which becomes the only
-// voter of a new generation of its cluster. What was there before is gone, as after Recover, and may be damaged. A snapshot
-// that is not whole changes nothing.
+// RestoreSnapshot is like Recover, but replaces the node's table with a saved snapshot. The old table may be damaged. An invalid
+// snapshot changes nothing.
 func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 	report, err := restoreSnapshot(dataDir, src)
 	if err != nil {
@@ -90,11 +85,10 @@ func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 	return report, nil
 }
 
-// RestoreReport says what a restore has made.
+// RestoreReport describes the result of RestoreSnapshot.
 type RestoreReport struct {
 	Generation uint32
-	// Revoked are the nodes that are shut out as they were when the snapshot was saved, Readmitted those that were shut out
-	// until the restore, by what stood in the data directory, and are not any more.
+	// Revoked lists the nodes that are revoked in the snapshot. Readmitted lists those that were revoked only in the replaced table.
 	Revoked, Readmitted []string
 }
 
@@ -107,11 +101,11 @@ func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err e
 	unreadable := func(err error) bool {
 		return errors.Is(err, consensus.ErrCorrupt) || errors.Is(err, errNoTable) || errors.Is(err, placement.ErrLevel)
 	}
-	old := o.restoreAside()
-	if old != nil && !unreadable(old) {
-		return report, old
+	tableErr := o.restoreAside()
+	if tableErr != nil && !unreadable(tableErr) {
+		return report, tableErr
 	}
-	f, err := os.CreateTemp(o.dir.path, ".restore-*")
+	f, err := os.CreateTemp(o.dir.path(raftDir), ".restore-*")
 	if err != nil {
 		return report, err
 	}
@@ -123,91 +117,85 @@ func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err e
 	if _, err = f.Seek(0, io.SeekStart); err != nil {
 		return report, err
 	}
-	if old == nil {
-		old = o.recover()
+	if tableErr == nil {
+		tableErr = o.recoverLog()
 	}
-	if unreadable(old) {
-		old = o.replace()
+	if unreadable(tableErr) {
+		tableErr = o.replace()
 	}
-	if old != nil {
-		return report, old
+	if tableErr != nil {
+		return report, tableErr
 	}
 	return o.restore(f)
 }
 
 // offline is the data directory of a stopped node.
 type offline struct {
-	dir     *dataDir
-	dataDir string
-	member  member
-	log     *slog.Logger
-	now     func() time.Time
+	dir   dataDir
+	state *nodeState
+	log   *slog.Logger
+	now   func() time.Time
 }
 
-func openOffline(dataDir string, log *slog.Logger, now func() time.Time) (*offline, error) {
-	o := &offline{dataDir: dataDir, log: log, now: now}
-	if log == nil {
-		o.log = slog.New(slog.DiscardHandler)
-	}
+func openOffline(root string, log *slog.Logger, now func() time.Time) (*offline, error) {
+	o := &offline{dir: dataDir{root: root}, log: cmp.Or(log, slog.New(slog.DiscardHandler)), now: now}
 	if now == nil {
 		o.now = time.Now
 	}
-	m, known, err := readMember(dataDir)
-	switch {
-	case err != nil:
-		return nil, err
-	case !known:
-		return nil, fmt.Errorf("%s is not the data directory of a node: run the node once, so that it has a cluster, and stop it", dataDir)
+	if _, err := os.Lstat(o.dir.path(nodeDir, stateFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is not the data directory of a node: start and stop the node once to create it", root)
 	}
-	o.member = m
-	o.dir, err = openDir(dataDir)
+	err := o.dir.open()
+	if err == nil {
+		o.state, err = o.dir.readState()
+	}
+	if err != nil {
+		o.dir.close()
+	}
 	return o, err
 }
 
-// errNoTable: the node has neither a table nor one that was set aside.
-var errNoTable = errors.New("the node has no table yet: it was about to fetch one")
+var errNoTable = errors.New("the node has not fetched the table yet")
 
-// fetching reports whether the node still has to fetch the table: it has no place yet, or its log is empty.
+// fetching reports whether the node has no replica or an empty log.
 func (o *offline) fetching() bool {
-	if o.member.Server == "" {
+	if o.state.Server == "" {
 		return true
 	}
 	_, index, err := o.position()
 	return err == nil && index == 0
 }
 
-// restoreAside restores the table that a node had before it was going to fetch another one.
+// restoreAside moves a set-aside table back if the node has not fetched a new one.
 func (o *offline) restoreAside() error {
 	if !o.fetching() {
 		return nil
 	}
-	if m := &o.member; m.Server != "" && !m.Settled && !m.Forming { // the old table must not run in the place that waits for the new one
-		m.Server = ""
-		if err := writeMember(o.dataDir, *m); err != nil {
+	if s := o.state; s.Server != "" && !s.Joined && !s.Forming { // the old table must not run under the new server ID
+		s.dropReplica()
+		if err := o.dir.writeState(o.state); err != nil {
 			return err
 		}
 	}
-	if err := consensus.RestoreAside(o.dir.path); err != nil {
+	if err := consensus.RestoreAside(o.dir.path(raftDir)); err != nil {
 		return err
 	}
-	o.member.Server = firstServer(o.member.Node) // the new generation begins with this name
+	o.state.Server = serverID(o.state.Node, 1)
 	if o.fetching() {
-		return fmt.Errorf("%s: %w", o.dataDir, errNoTable)
+		return fmt.Errorf("%s: %w", o.dir.root, errNoTable)
 	}
 	return nil
 }
 
 func (o *offline) config() consensus.Config {
 	return consensus.Config{
-		Dir: o.dir.path, ID: o.member.Server, Timing: consensus.OneRegion(),
+		Dir: o.dir.path(raftDir), ID: o.state.Server, Timing: consensus.OneRegion(),
 		SnapshotBytes: Default().SnapshotBytes, Log: o.log,
 	}
 }
 
-func (o *offline) report() (RecoverReport, error) {
-	out := RecoverReport{Node: o.member.Node, Server: o.member.Server, Cluster: o.member.Cluster, Generation: o.member.Generation}
-	_, err := os.Lstat(filepath.Join(o.dataDir, nodeFolder, authorityFile))
-	out.Authority = err == nil
+func (o *offline) report() (out RecoverReport, err error) {
+	out = RecoverReport{Node: o.state.Node, Server: o.state.Server, Cluster: o.state.Cluster.Name, Generation: o.state.Cluster.Generation}
 	out.Term, out.Index, err = o.position()
 	return out, err
 }
@@ -221,47 +209,43 @@ func (o *offline) position() (term, index uint64, err error) {
 	return term, index, errors.Join(err, r.Close())
 }
 
-// next says what the generation after one is, and notes it for the node.
-func (o *offline) next(last uint32) placement.Recover {
-	v := placement.Recover{Generation: max(last+1, o.member.Generation+1, generationAt(o.now())), At: o.now().Unix()}
-	_, _ = rand.Read(v.Incarnation[:]) // crypto/rand never fails
-	o.member.Generation, o.member.Incarnation, o.member.Recovered = v.Generation, v.Incarnation, true
-	o.member.Copy, o.member.Left = false, false
-	return v
+// nextGeneration advances o.state to a generation above last, and returns the command that starts this generation.
+func (o *offline) nextGeneration(last uint32) placement.Recover {
+	c := o.state.Cluster
+	c.Generation, c.Incarnation = max(last+1, c.Generation+1, generationAt(o.now())), randomID()
+	o.state.startGeneration(c)
+	o.state.Recovered, o.state.Copy, o.state.Left = true, false, false
+	return placement.Recover{Generation: c.Generation, Incarnation: c.Incarnation, At: o.now().Unix()}
 }
 
-func (o *offline) recover() error {
-	_, err := consensus.Recover(o.config(), []string{o.member.Server}, func(last placement.ClusterInfo) placement.Recover { return o.next(last.Generation) })
+func (o *offline) recoverLog() error {
+	_, err := consensus.Recover(o.config(), []string{o.state.Server}, func(last placement.ClusterInfo) placement.Recover { return o.nextGeneration(last.Generation) })
 	if err == nil {
-		err = writeMember(o.dataDir, o.member)
-	}
-	if err == nil { // it is of the generation before
-		if err = os.Remove(filepath.Join(o.dataDir, nodeFolder, "node.crt")); errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
+		err = o.dir.writeState(o.state)
 	}
 	return err
 }
 
-// replace sets a table that cannot be read aside and makes an empty one. Until restore has filled that, the node has no place.
+// replace sets an unreadable table aside and creates an empty one. The state file names no replica until restore has succeeded.
 func (o *offline) replace() error {
-	o.member.Server, o.member.Settled, o.member.OnlySince = "", false, 0 // the new log begins with term 1
-	err := writeMember(o.dataDir, o.member)
+	o.state.dropReplica()
+	o.state.OnlyVoterTerm = 0 // the new log begins with term 1
+	err := o.dir.writeState(o.state)
 	if err == nil {
-		err = consensus.SetAside(o.dir.path)
+		err = consensus.SetAside(o.dir.path(raftDir))
 	}
 	if err != nil {
 		return err
 	}
-	o.member.Server = firstServer(o.member.Node)
+	o.state.Server = serverID(o.state.Node, 1)
 	r, err := consensus.New(o.config(), placement.New())
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.Bootstrap(o.member.Server), r.Close())
+	return errors.Join(r.Bootstrap(o.state.Server), r.Close())
 }
 
-// restore leads the cluster of one that recover has made, for as long as it takes.
+// restore runs the replica as a single-node cluster and loads the snapshot into it.
 func (o *offline) restore(src io.Reader) (report RestoreReport, err error) {
 	table := placement.New()
 	r, err := consensus.New(o.config(), table)
@@ -276,13 +260,13 @@ func (o *offline) restore(src io.Reader) (report RestoreReport, err error) {
 	if err = r.Lead(limit); err == nil {
 		report.Readmitted = revokedIn(table)
 		_, err = r.Restore(limit, src, func(saved, present placement.ClusterInfo) placement.Recover {
-			return o.next(max(saved.Generation, present.Generation))
+			return o.nextGeneration(max(saved.Generation, present.Generation))
 		})
 	}
 	if err == nil {
-		err = writeMember(o.dataDir, o.member)
+		err = o.dir.writeState(o.state)
 	}
-	report.Generation, report.Revoked = o.member.Generation, revokedIn(table)
+	report.Generation, report.Revoked = o.state.Cluster.Generation, revokedIn(table)
 	report.Readmitted = slices.DeleteFunc(report.Readmitted, func(node string) bool { return slices.Contains(report.Revoked, node) })
 	cancel()
 	return report, errors.Join(err, <-ended)

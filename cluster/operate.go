@@ -6,9 +6,7 @@ import (
 	"fmt"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
 // AnnounceStop notifies the other nodes that this one is about to stop, so that they direct no new clients to it.
@@ -42,7 +40,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 	n.left.Store(true)
 	n.log.Info("this node has left the cluster")
-	err := errors.Join(n.setPlace(func(m *member) { m.Left = true }), n.dropAuthority())
+	err := n.updateState(func(s *nodeState) { s.Left = true })
 	if err := n.gossip.Load().Leave(ctx); err != nil {
 		n.log.Warn("announcing the leave failed; the other nodes will detect it", "err", err)
 	}
@@ -68,14 +66,6 @@ func (n *Node) removeSelf(ctx context.Context) error {
 // Left reports whether this node has left the cluster.
 func (n *Node) Left() bool { return n.left.Load() }
 
-// unlessGoing drops ErrLeaseOver while the node is leaving, because the caller of Leave stops the node.
-func (n *Node) unlessGoing(err error) error {
-	if errors.Is(err, ErrLeaseOver) && n.leaving.Load() {
-		return nil
-	}
-	return err
-}
-
 // ForceRemove removes an unreachable node. It ends the node's leases, removes its replica and frees its ID for another key.
 // A node that still runs rejoins as a new member. Use Revoke to keep it out.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
@@ -99,7 +89,7 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	interrupted := n.retry(ctx, func() (done bool) {
 		switch {
 		case n.leader.leading():
-			_, err = n.leader.handleRemove(ctx, nodeport.Peer{NodeID: n.cfg.NodeID}, req)
+			_, err = n.leader.handleRemove(ctx, n.self(), req)
 		case self:
 			_, err = callLeaderOrPeers(ctx, n, methodRemove, req)
 		default:
@@ -116,48 +106,6 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 
 // preparePromotion records that this node is about to lose its status as the only voter. This must precede the promotion.
 // Otherwise a restart could mistake the new voter's log for newer data, and give up a vote that the cluster needs.
-func (n *Node) preparePromotion(ctx context.Context, server string) error {
-	if err := n.handAuthority(ctx, server); err != nil {
-		return err
-	}
-	return n.setPlace(func(m *member) { m.Only = false })
-}
-
-func (n *Node) disconnect(node string) { n.port.Cut(node) }
-
-// handAuthority gives a voter to be what it needs to sign certificates.
-func (n *Node) handAuthority(ctx context.Context, server string) error {
-	a := n.authority.Load()
-	if a == nil {
-		return errors.New("this node has nothing that signs certificates")
-	}
-	text, err := a.Encode()
-	if err != nil {
-		return err
-	}
-	limit, cancel := context.WithTimeout(ctx, enterTime)
-	defer cancel()
-	_, err = methodAuthority.Call(limit, n.client, n.addrOf(nodeOf(server)), nodeOf(server), text)
-	return err
-}
-
-// takeAuthority keeps what signs certificates, given by a voter.
-func (n *Node) takeAuthority(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
-	if n.roles()[from.NodeID] != "voter" {
-		return nil, coded(codeDenied, "node %s is no voter", from.NodeID)
-	}
-	a, err := trust.ParseAuthority(body)
-	if err != nil {
-		return nil, errBadCall
-	}
-	if string(a.Certificate()) != string(n.identity.Authority()) {
-		return nil, coded(codeDenied, "it has not signed this node's certificate")
-	}
-	if n.cfg.DataDir != "" {
-		if err := a.Save(n.authorityPath()); err != nil {
-			return nil, err
-		}
-	}
-	n.authority.Store(a)
-	return nil, nil
+func (n *Node) preparePromotion() error {
+	return n.updateState(func(s *nodeState) { s.OnlyVoter = false })
 }

@@ -129,7 +129,7 @@ func TestSnapshotsShortenTheLog(t *testing.T) {
 	wg.Wait()
 	rows := rowsOf(l.Table())
 	l.halt()
-	if list, err := filepath.Glob(filepath.Join(dir, tableFolder, "snapshots", "*", "state.bin")); err != nil || len(list) == 0 {
+	if list, err := filepath.Glob(filepath.Join(dir, raftDir, "snapshots", "*", "state.bin")); err != nil || len(list) == 0 {
 		t.Fatalf("no snapshot was written: %v", err)
 	}
 	l = start(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
@@ -157,7 +157,7 @@ func kept(t *testing.T) (dir, path string) {
 		l.create()
 	}
 	l.halt()
-	files, err := filepath.Glob(filepath.Join(dir, tableFolder, "log-*"))
+	files, err := filepath.Glob(filepath.Join(dir, raftDir, "log-*"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("log files %v, %v", files, err)
 	}
@@ -204,7 +204,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 			return errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "raft.db"), nil, 0o600))
 		},
 		"a table of the old kind": func(folder string) error {
-			return os.Mkdir(filepath.Join(filepath.Dir(folder), oldFolder), 0o700)
+			return os.Mkdir(filepath.Join(filepath.Dir(folder), obsoleteDir), 0o700)
 		},
 		"another format": func(folder string) error {
 			return errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, formatFile), []byte("trunkline cluster 1\n"), 0o600))
@@ -213,7 +213,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 		"a link": func(folder string) error { return os.Symlink("/tmp", folder) },
 	} {
 		dir := t.TempDir()
-		if err := prepare(filepath.Join(dir, tableFolder)); err != nil {
+		if err := prepare(filepath.Join(dir, raftDir)); err != nil {
 			t.Fatal(err)
 		}
 		l, err := openIn(t, dir)

@@ -8,14 +8,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -60,7 +58,7 @@ func (n *Node) OwnStatus() NodeStatus {
 	until, _ := n.LeaseUntil()
 	st := NodeStatus{
 		Node: n.cfg.NodeID, Lease: n.Node(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.stopping(),
-		Server: n.place().Server, Role: n.role().String(), AppliedIndex: n.table.Index(), LastContact: -1,
+		Server: n.state().Server, Role: n.role().String(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
 	}
 	if until.IsZero() {
@@ -142,8 +140,8 @@ func unreachable(err error) string {
 
 // WaitingFor describes which other nodes this node needs before it can be a member, "" if none.
 func (n *Node) WaitingFor() string {
-	if missing := n.missing.Load(); missing != nil {
-		return "waiting to form the cluster: " + *missing
+	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
+		return "waiting to form the cluster: " + b.waitingFor
 	}
 	r := n.replica.Load()
 	if _, led := n.Leader(); led || r == nil || n.Node() != 0 {
@@ -154,7 +152,7 @@ func (n *Node) WaitingFor() string {
 	for _, s := range r.Servers() {
 		switch {
 		case !s.Voter:
-		case s.ID == n.place().Server:
+		case s.ID == n.state().Server:
 			own = 1
 		default:
 			others = append(others, nodeOf(s.ID))
@@ -196,37 +194,4 @@ func (n *Node) Peers() []Peer {
 		out = append(out, p)
 	}
 	return out
-}
-
-// everyMember asks all nodes with an open lease for the same, this one through do, and collects the answers by node.
-func (n *Node) everyMember(
-	ctx context.Context, verb rpc.Raw, body []byte, do func() ([]byte, error),
-) (map[string][]byte, map[string]error) {
-	answers, failed := map[string][]byte{}, map[string]error{}
-	var mu sync.Mutex
-	var g errgroup.Group
-	g.SetLimit(32)
-	for _, s := range n.table.Leases() {
-		g.Go(func() error {
-			var b []byte
-			var err error
-			if s.ID == n.Node() {
-				b, err = do()
-			} else {
-				limit, cancel := context.WithTimeout(ctx, enterTime)
-				defer cancel()
-				b, err = verb.Call(limit, n.client, s.NodeAddr, s.Node, body)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed[s.Node] = err
-			} else {
-				answers[s.Node] = b
-			}
-			return nil
-		})
-	}
-	_ = g.Wait()
-	return answers, failed
 }

@@ -41,7 +41,7 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 		return err
 	}
 	defer unlock()
-	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.node.place().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
+	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.node.state().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
 		if !step.Promote {
 			if err := l.replica().Demote(ctx, step.ID); err != nil {
 				return err
@@ -49,7 +49,7 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 			l.log.Info("demoted a voter", "server", step.ID)
 			continue
 		}
-		if err := l.node.preparePromotion(ctx, step.ID); err != nil {
+		if err := l.node.preparePromotion(); err != nil {
 			return fmt.Errorf("promote %s: %w", step.ID, err)
 		}
 		if err := l.replica().Promote(ctx, step.ID); err != nil {
@@ -77,7 +77,7 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 		info, _ := l.table.NodeInfo(node) // has the region even while the node restarts
 		p := consensus.Peer{
 			ID: s.ID, Voter: s.Voter, Region: info.Region, Leaving: node == leaving,
-			Live: s.ID == l.node.place().Server || silence < timeout,
+			Live: s.ID == l.node.state().Server || silence < timeout,
 		}
 		if silence < contactTimeout {
 			stableSince[s.ID] = cmp.Or(l.stableSince[s.ID], now)
@@ -189,7 +189,6 @@ func (l *Leader) remove(ctx context.Context, req removeRequest) error {
 	case req.Mode == removeRevoke:
 		return l.node.cancelInvites(ctx) // the revoked node may have read them
 	}
-	l.node.disconnect(req.Node)
 	return nil
 }
 

@@ -1,19 +1,22 @@
-// Package osfile has the file operations that differ between operating systems: links, permissions, locks, and making names durable.
-// They are for files with secrets or the table.
+// Package osfile reads, writes and locks private files, and hides the differences between operating systems.
 //
-// Only the version for Unix is tested. On Windows a file is as private as the folder that it is in.
+// It rejects symbolic links and files that other users can access. It starts no goroutines.
+//
+// Only the Unix version is tested. On Windows a file inherits the permissions of its directory.
 package osfile
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
-// OpenPrivate opens a file that holds secrets, and creates it with mode 0600 if flag has os.O_CREATE. It returns an error
-// for a link, for anything but a regular file, and for a file that other users can access.
+// OpenPrivate opens a file that holds secrets, and creates it with mode 0600 if flag has os.O_CREATE. The file must be a regular file
+// that only its owner can access.
 func OpenPrivate(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|noFollow|noWait, 0o600)
 	if errors.Is(err, syscall.ELOOP) {
@@ -37,8 +40,47 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 	return f, nil
 }
 
-// MakePrivateFolder creates a folder for secrets with mode 0700. If it exists, it must be a folder, not a link, that other
-// users cannot access.
+// ReadPrivate reads a file of at most limit bytes, with the checks of OpenPrivate.
+func ReadPrivate(path string, limit int64) ([]byte, error) {
+	f, err := OpenPrivate(path, os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if int64(len(b)) > limit {
+		return nil, fmt.Errorf("%s has more than %d bytes", path, limit)
+	}
+	return b, err
+}
+
+// WritePrivate atomically creates or replaces a file with mode 0600.
+func WritePrivate(path string, content []byte) error {
+	return Replace(path, func(f *os.File) error {
+		_, err := f.Write(content)
+		return err
+	})
+}
+
+// Replace calls write with a temporary file of mode 0600, syncs that file and renames it to path. After a crash, path has either its
+// old content or the complete new content. A symbolic link at path is replaced, not followed.
+func Replace(path string, write func(*os.File) error) error {
+	dir := filepath.Dir(path)
+	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*.new")
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	if err = errors.Join(write(f), f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return SyncFolder(dir)
+}
+
+// MakePrivateFolder creates a directory with mode 0700. An existing path must be a real directory that only its owner can access.
 func MakePrivateFolder(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -47,7 +89,7 @@ func MakePrivateFolder(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is not a folder; links are not followed", path)
+		return fmt.Errorf("%s is not a directory (links are not followed)", path)
 	case !Private(info.Mode()):
 		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o): chmod -R go= %s", path, info.Mode().Perm(), path)
 	}

@@ -15,7 +15,7 @@ const (
 	noWait   = syscall.O_NONBLOCK // do not wait for the other end of a pipe
 )
 
-// Private reports whether only its owner can use a file or folder with this mode.
+// Private reports whether only its owner can access a file or directory with this mode.
 func Private(mode fs.FileMode) bool { return mode.Perm()&0o077 == 0 }
 
 // Lock locks a file until it is closed. It returns false if another process has locked it.
@@ -27,10 +27,10 @@ func Lock(f *os.File) (bool, error) {
 	return err == nil, err
 }
 
-// Unlock unlocks a file that is about to be closed. A child process that is being started has it open for a moment longer.
-func Unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) } // closing it unlocks it as well
+// Unlock releases the lock before the file is closed. A child process that is starting may keep the file open for a moment longer.
+func Unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
-// SyncFolder makes the names in a folder durable.
+// SyncFolder flushes the entries of a directory to disk.
 func SyncFolder(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

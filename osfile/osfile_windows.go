@@ -8,13 +8,13 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Flags for os.OpenFile. Windows needs neither: links take an administrator, and files are no pipes.
+// Flags for os.OpenFile. Windows needs neither, because only administrators can create links and a file cannot be a pipe.
 const (
 	noFollow = 0
 	noWait   = 0
 )
 
-// Private returns true: Windows has no modes, and files inherit the access rights of their folder.
+// Private returns true: Windows has no modes, and files inherit the access rights of their directory.
 func Private(fs.FileMode) bool { return true }
 
 // Lock locks a file until it is closed. It returns false if another process has locked it.
@@ -29,5 +29,5 @@ func Lock(f *os.File) (bool, error) {
 // Unlock does nothing: Windows unlocks a file when it is closed.
 func Unlock(*os.File) {}
 
-// SyncFolder does nothing: Windows cannot sync a folder.
+// SyncFolder does nothing: Windows cannot sync a directory.
 func SyncFolder(string) error { return nil }

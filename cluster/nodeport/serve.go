@@ -2,11 +2,13 @@ package nodeport
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,245 +17,165 @@ import (
 	"github.com/trunkline-edge/trunkline/panics"
 )
 
-// Pauses after a failed accept: the first, and the longest.
-const (
-	acceptPause = 5 * time.Millisecond
-	acceptMost  = time.Second
-)
-
-// passing are failures of accept that pass: a connection that was gone already, and what the machine is short of.
-var passing = []error{
-	syscall.ECONNABORTED, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR,
-}
-
-func passes(err error) bool {
-	for _, known := range passing {
-		if errors.Is(err, known) {
-			return true
-		}
+// Run serves connections until ctx is done or the listener fails. It then closes all connections and waits for their handlers.
+func (p *Port) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return p.acceptLoop(ctx, g) })
+	<-ctx.Done()
+	_ = p.cfg.Listener.Close()
+	p.mu.Lock()
+	conns, listeners := p.conns, maps.Clone(p.listeners)
+	p.conns = nil
+	p.mu.Unlock()
+	for c := range conns {
+		c.abort()
 	}
-	return false
+	for _, l := range listeners {
+		_ = l.Close()
+	}
+	return g.Wait()
 }
 
-// accept takes connections and gives each a goroutine of the group.
-func (p *Port) accept(ctx context.Context, g *errgroup.Group) error {
-	pause := acceptPause
-	for number := uint64(1); ; number++ {
+// temporary reports whether Accept may succeed again after err.
+func temporary(err error) bool {
+	known := []error{syscall.ECONNABORTED, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR}
+	return slices.ContainsFunc(known, func(target error) bool { return errors.Is(err, target) })
+}
+
+func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
+	var backoff time.Duration
+	for {
 		raw, err := p.cfg.Listener.Accept()
 		switch {
+		case err == nil:
+			backoff = 0
+			p.accepted.Add(1)
+			c := &Conn{raw: raw, port: p}
+			p.evict(p.handshakes.add(c))
+			g.Go(func() error {
+				p.serve(ctx, c)
+				return nil
+			})
 		case ctx.Err() != nil:
-			if err == nil {
-				_ = raw.Close()
-			}
 			return nil
-		case err != nil && passes(err):
-			p.log.Warn("node port: accept failed", "error", err)
+		case temporary(err):
+			p.cfg.Log.Warn("node port: accept failed", "err", err)
+			backoff = min(2*backoff+5*time.Millisecond, time.Second)
 			select {
 			case <-ctx.Done():
-				return nil
-			case <-time.After(pause):
+			case <-time.After(backoff):
 			}
-			pause = min(2*pause, acceptMost)
-			continue
-		case err != nil:
+		default:
 			return fmt.Errorf("node port: accept: %w", err)
 		}
-		pause = acceptPause
-		p.accepted.Add(1)
-		c := &Conn{raw: raw, port: p, in: true, number: number, origin: originOf(raw.RemoteAddr())}
-		if !p.track(c) {
-			_ = raw.Close()
-			return nil
-		}
-		if out := p.hello.add(c); out != nil {
-			out.kill(Crowded)
-		}
-		g.Go(func() error {
-			p.serve(ctx, c)
-			return nil
-		})
 	}
 }
 
-// serve leads one connection through its handshake to whoever serves its kind.
+func (p *Port) evict(c *Conn) {
+	if c != nil {
+		c.evicted.Store(true)
+		p.reject(c, Evicted, nil)
+	}
+}
+
+// serve authenticates an accepted connection and passes it to the handler or listener of its kind.
 func (p *Port) serve(ctx context.Context, c *Conn) {
-	kept := false
-	defer func() {
-		if !kept {
-			p.forget(c)
-			_ = c.raw.Close()
-		}
-	}()
-	kind, err := p.welcome(ctx, c)
-	if err != nil {
-		if ctx.Err() == nil {
-			why := failed(c, err)
-			p.complain.add(why.reason, c.raw.RemoteAddr(), why.err)
-		}
-		return
+	err := errors.Join(p.track(c), c.raw.SetDeadline(time.Now().Add(handshakeTimeout)))
+	if err == nil {
+		err = p.handshakeInbound(c)
 	}
-	if h := p.cfg.Serve[kind]; h != nil {
-		p.served.Add(1)
-		p.handle(ctx, c, h)
-		return
-	}
-	switch p.enqueue(kind, c) {
-	case queued:
-		kept = true
-	case queueFull:
-		p.complain.add(NobodyAccepts, c.raw.RemoteAddr(), nil)
-	case noQueue:
-		p.complain.add(UnknownKind, c.raw.RemoteAddr(), fmt.Errorf("%s", kind))
-	}
-}
-
-// welcome shakes hands, finds out whose connection it is, and reads what it is for.
-func (p *Port) welcome(ctx context.Context, c *Conn) (Kind, error) {
-	cuts := p.cuts.Load()
-	if err := c.raw.SetDeadline(p.now().Add(p.cfg.Handshake)); err != nil {
-		return 0, err
-	}
-	g := &guard{Conn: c.raw, first: true}
-	secure := tls.Server(g, p.cfg.ServerTLS)
-	if err := secure.HandshakeContext(ctx); err != nil {
-		return 0, err
-	}
-	var kind [1]byte
-	if _, err := io.ReadFull(secure, kind[:]); err != nil {
-		return 0, err
-	}
-	g.opened(Kind(kind[0]))
-	state := secure.ConnectionState()
-	var peer Peer
-	if len(state.PeerCertificates) > 0 {
-		var err error
-		if peer, err = p.cfg.Peer(state); err == nil && peer.NodeID == "" {
-			err = errors.New("a certificate without the name of a node")
-		}
-		if err != nil {
-			return 0, &refusal{BadPeer, err}
-		}
-	}
-	peer.Remote, peer.TLS = c.raw.RemoteAddr(), &state
-	c.Conn, c.peer = secure, peer
-	switch k := Kind(kind[0]); {
-	case !peer.Anonymous():
-		if err := p.know(c, cuts); err != nil {
-			return 0, err
-		}
-	case k != Control:
-		return 0, &refusal{NoCertificate, nil}
+	_ = c.raw.SetDeadline(time.Time{})
+	p.handshakes.remove(c)
+	switch handler := p.cfg.Serve[c.peer.Kind]; {
+	case ctx.Err() != nil || c.evicted.Load() || hungUp(err):
+		c.abort()
+	case err != nil:
+		p.reject(c, reasonOf(err), err)
+	case handler != nil:
+		p.handle(ctx, c, handler)
 	default:
-		if out := p.anonymous.add(c); out != nil {
-			out.kill(Crowded)
+		if reason := p.enqueue(c); reason != "" {
+			p.reject(c, reason, nil)
 		}
 	}
-	p.hello.remove(c)
-	return Kind(kind[0]), c.raw.SetDeadline(time.Time{})
 }
 
-func (p *Port) handle(ctx context.Context, c *Conn, h Handler) {
+// hungUp reports whether the peer closed the connection. A joining node does that to its other dials once the leader has responded.
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+func (p *Port) handle(ctx context.Context, c *Conn, handler Handler) {
 	defer func() {
-		if v := recover(); v != nil && p.complain.add(Panicked, c.raw.RemoteAddr(), nil) {
-			p.log.Error("node port: a handler panicked", "peer", c.peer.NodeID, panics.Attr(v))
+		if v := recover(); v != nil {
+			p.reject(c, Panicked, nil, panics.Attr(v))
 		}
 		_ = c.Close()
-		if r := c.reason.Load(); c.peer.Anonymous() && r != 0 {
-			p.complain.add(Reason(r-1), c.raw.RemoteAddr(), nil)
-		}
 	}()
-	if c.peer.Anonymous() {
-		life := time.AfterFunc(p.cfg.AnonymousLife, func() { c.kill(Overstayed) })
-		defer life.Stop()
+	if c.peer.Kind == Join {
+		p.evict(p.joins.add(c))
+		expiry := time.AfterFunc(joinLifetime, func() { p.reject(c, Expired, nil) })
+		defer expiry.Stop()
 	}
-	h(ctx, c, c.peer)
+	handler(ctx, c, c.peer)
 }
 
-// waiting is how many connections of a kind may wait for their listener.
-const waiting = 64
-
-type outcome uint8
-
-const (
-	queued outcome = iota
-	queueFull
-	noQueue
-)
-
-// listener hands out the connections of a kind.
+// listener queues the accepted connections of one kind.
 type listener struct {
-	port   *Port
-	kind   Kind
-	queue  chan *Conn
-	closed chan struct{}
+	port      *Port
+	kind      Kind
+	queue     chan *Conn
+	closeOnce sync.Once
 }
 
-// Listener takes the connections of a kind that has no handler, from now on; a second one for the kind takes the place of
-// the first. Closing it leaves the port open, and the connections that it has handed out.
+// Listener returns a listener for a kind that has no handler. A kind can have one open listener at a time. Closing the listener closes
+// only the connections in its queue.
 func (p *Port) Listener(kind Kind) net.Listener {
-	l := &listener{port: p, kind: kind, queue: make(chan *Conn, waiting), closed: make(chan struct{})}
+	l := &listener{port: p, kind: kind, queue: make(chan *Conn, listenerBacklog)}
 	p.mu.Lock()
-	old := p.listeners[kind]
-	ended := p.closed
 	p.listeners[kind] = l
+	stopped := p.conns == nil
 	p.mu.Unlock()
-	if old != nil {
-		old.end()
-	}
-	if ended {
+	if stopped {
 		_ = l.Close()
 	}
 	return l
 }
 
-func (p *Port) enqueue(kind Kind, c *Conn) outcome {
+// enqueue passes c to its listener. It returns an empty reason on success.
+func (p *Port) enqueue(c *Conn) Reason {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.listeners[kind]
-	if l == nil || c.peer.Anonymous() {
-		return noQueue
+	l := p.listeners[c.peer.Kind]
+	if l == nil {
+		return UnknownKind
 	}
-	if len(l.queue) == cap(l.queue) {
-		return queueFull
+	select {
+	case l.queue <- c:
+		return ""
+	default:
+		return BacklogFull
 	}
-	p.served.Add(1)
-	l.queue <- c // there is room: only this function puts something in, and the lock is held
-	return queued
 }
 
 func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.queue:
+	if c, ok := <-l.queue; ok {
 		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
 	}
+	return nil, net.ErrClosed
 }
 
 func (l *listener) Close() error {
-	l.port.mu.Lock()
-	current := l.port.listeners[l.kind] == l
-	if current {
+	l.closeOnce.Do(func() {
+		l.port.mu.Lock()
 		delete(l.port.listeners, l.kind)
-	}
-	l.port.mu.Unlock()
-	if current {
-		l.end()
-	}
-	return nil
-}
-
-// end is called once, when nothing is put into the queue any more.
-func (l *listener) end() {
-	close(l.closed)
-	for {
-		select {
-		case c := <-l.queue:
-			_ = c.Close()
-		default:
-			return
+		l.port.mu.Unlock()
+		close(l.queue)
+		for c := range l.queue {
+			c.abort()
 		}
-	}
+	})
+	return nil
 }
 
 func (l *listener) Addr() net.Addr { return l.port.Addr() }

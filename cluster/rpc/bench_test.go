@@ -32,7 +32,7 @@ func BenchmarkCall(b *testing.B) {
 	defer listener.Close()
 	go func() {
 		if conn, err := listener.Accept(); err == nil {
-			NewServer(slog.Default(), echo.Handler(echoBody)).Serve(b.Context(), conn, nodeport.Peer{NodeID: "a"})
+			NewServer(slog.Default(), echo.Handler(echoBody)).Serve(b.Context(), conn, nodeport.Peer{Claims: nodeport.Claims{NodeID: "a"}})
 		}
 	}()
 	client := NewClient(tlsDialer{config: certs.Client().Transport.(*http.Transport).TLSClientConfig})

@@ -5,7 +5,7 @@
 // either [ErrNotSent] or [ErrUnknown].
 //
 // The package never repeats a call that a handler may have seen. It rejects an oversized body before allocating memory for it.
-// A peer without a certificate may call anonymous methods only, under tighter limits.
+// A join connection can call only methods marked with Join, under tighter limits.
 //
 // [Server.Serve] owns the handlers of its connection and waits for them. [Client.Run] owns one goroutine per connection.
 // The readers and writers of net/http stop when their connection closes.
@@ -34,8 +34,8 @@ type Method[Req, Resp any] struct {
 	// Bulk marks a method with large responses. Its calls use a second connection, so they cannot delay a lease renewal.
 	// Large requests of any method use that connection too.
 	Bulk bool
-	// Anonymous allows callers without a certificate.
-	Anonymous bool
+	// Join opens the method to nodes that are not members. Each call uses its own connection of kind nodeport.Join.
+	Join bool
 }
 
 // Raw is a method that does its own encoding.
@@ -54,6 +54,15 @@ func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID str
 	if err != nil {
 		return resp, err
 	}
+	if m.Join {
+		conn, err := c.joinConn(ctx, addr, nodeID)
+		if err != nil {
+			return resp, notSent(err)
+		}
+		defer conn.close(nil)
+		err = conn.roundTrip(ctx, m.Name, body, &resp)
+		return resp, err
+	}
 	for attempt := 1; ; attempt++ {
 		conn, err := c.sharedConn(ctx, addr, nodeID, m.Bulk || len(body) > bulkThreshold)
 		if err != nil {
@@ -64,29 +73,6 @@ func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID str
 			return resp, err
 		}
 	}
-}
-
-// CallAnonymous calls m on a new connection on which neither end is authenticated. It calls newRequest after the TLS
-// handshake, so the request can carry a proof that is bound to the connection.
-func (m Method[Req, Resp]) CallAnonymous(
-	ctx context.Context, c *Client, addr string, newRequest func(nodeport.Peer) (Req, error),
-) (resp Resp, err error) {
-	defer func() { err = c.record(m.Name, addr, "", err) }()
-	conn, err := c.anonymousConn(ctx, addr)
-	if err != nil {
-		return resp, notSent(err)
-	}
-	defer conn.close(nil)
-	req, err := newRequest(conn.peer)
-	if err != nil {
-		return resp, notSent(err)
-	}
-	body, err := encode(req, maxAnonymousBody)
-	if err != nil {
-		return resp, err
-	}
-	err = conn.roundTrip(ctx, m.Name, body, &resp)
-	return resp, err
 }
 
 // roundTrip sends one request and decodes the response into out.
@@ -158,9 +144,9 @@ func readResponse(resp *http.Response, out any) error {
 
 // Handler is the server's side of a method.
 type Handler struct {
-	name      string
-	anonymous bool
-	run       func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
+	name string
+	join bool
+	run  func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
 }
 
 // Handler returns a handler that serves m with f. The function must return when its context ends.
@@ -176,7 +162,7 @@ func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Pee
 		}
 		return encode(resp, MaxBody)
 	}
-	return Handler{name: m.Name, anonymous: m.Anonymous, run: run}
+	return Handler{name: m.Name, join: m.Join, run: run}
 }
 
 // ServeHTTP serves one call.
@@ -198,7 +184,7 @@ func (c *serverConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
 	handler, found := c.server.handlers[strings.TrimPrefix(r.URL.Path, "/")]
 	switch {
-	case c.peer.Anonymous() && !handler.anonymous:
+	case c.peer.Kind == nodeport.Join && !handler.join:
 		return nil, ErrUnauthenticated
 	case !found:
 		return nil, ErrUnknownMethod

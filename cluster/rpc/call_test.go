@@ -20,7 +20,7 @@ import (
 var (
 	echo = Raw{Name: "echo"}
 	hang = Raw{Name: "hang"}
-	join = Raw{Name: "join", Anonymous: true}
+	join = Raw{Name: "join", Join: true}
 )
 
 func echoBody(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) { return body, nil }
@@ -76,7 +76,7 @@ func (c *lossyConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (f *fixture) connect(from string) net.Conn {
+func (f *fixture) connect(kind nodeport.Kind) net.Conn {
 	here, there := net.Pipe()
 	served, serve := &lossyConn{there, &f.partitioned}, f.serve
 	f.lastConn.Store(served)
@@ -85,19 +85,17 @@ func (f *fixture) connect(from string) net.Conn {
 	go func() {
 		defer f.open.Add(-1)
 		defer served.Close()
-		serve(f.t.Context(), served, nodeport.Peer{NodeID: from})
+		serve(f.t.Context(), served, nodeport.Peer{Claims: nodeport.Claims{NodeID: "a"}, Kind: kind})
 	}()
 	return &lossyConn{here, &f.partitioned}
 }
 
-func (f *fixture) Dial(context.Context, string, string, nodeport.Kind) (net.Conn, error) {
+func (f *fixture) Dial(_ context.Context, _, _ string, kind nodeport.Kind) (net.Conn, error) {
 	if err := f.beforeDial(); err != nil {
 		return nil, err
 	}
-	return f.connect("a"), nil
+	return f.connect(kind), nil
 }
-
-func (f *fixture) DialAnonymous(context.Context, string) (net.Conn, error) { return f.connect(""), nil }
 
 func (f *fixture) call(m Raw, body []byte) error {
 	_, err := m.Call(f.t.Context(), f.client, "addr", "b", body)

@@ -23,13 +23,13 @@ import (
 const MaxBody = 1 << 20
 
 const (
-	maxCalls          = 256      // concurrent calls per connection
-	connBudget        = 16 << 20 // total size of their requests
-	bulkThreshold     = connBudget / maxCalls
-	maxAnonymousBody  = 16 << 10
-	maxAnonymousCalls = 4
-	maxHeaderBytes    = 4 << 10
-	maxAttempts       = 3 // for a call whose connection breaks before it is sent
+	maxCalls       = 256      // concurrent calls per connection
+	connBudget     = 16 << 20 // total size of their requests
+	bulkThreshold  = connBudget / maxCalls
+	maxJoinBody    = 16 << 10
+	maxJoinCalls   = 4
+	maxHeaderBytes = 4 << 10
+	maxAttempts    = 3 // for a call whose connection breaks before it is sent
 
 	maxTimeout      = time.Minute      // for a handler, regardless of the caller's deadline
 	transferTimeout = 10 * time.Second // for reading a request or writing a response
@@ -38,8 +38,7 @@ const (
 	idleTimeout     = 5 * time.Minute  // without calls before the connection is closed
 )
 
-// greeting is the byte that the server sends before HTTP/2 starts. In TLS 1.3 a client learns of a rejected certificate only at
-// its first read. Waiting for the greeting turns that rejection into ErrNotSent.
+// greeting is the protocol version, which the server sends as one byte before HTTP/2 starts.
 const greeting = 2
 
 // cost returns a request's share of connBudget. Empty requests count too, so an unused budget means that no handler runs.
@@ -104,10 +103,10 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 		},
 	}
 	server.Protocols, server.HTTP2 = http2Settings()
-	if peer.Anonymous() {
-		c.maxBody = maxAnonymousBody
-		server.HTTP2.MaxConcurrentStreams = maxAnonymousCalls
-		server.HTTP2.MaxReceiveBufferPerConnection = maxAnonymousCalls * maxAnonymousBody
+	if peer.Kind == nodeport.Join {
+		c.maxBody = maxJoinBody
+		server.HTTP2.MaxConcurrentStreams = maxJoinCalls
+		server.HTTP2.MaxReceiveBufferPerConnection = maxJoinCalls * maxJoinBody
 	}
 	_ = server.Serve(&singleListener{conn: conn}) // returns at the second Accept, while conn is still served
 	<-ctx.Done()
@@ -134,7 +133,6 @@ func (l *singleListener) Addr() net.Addr { return l.conn.LocalAddr() }
 // Dialer is the part of a nodeport.Port that a client uses.
 type Dialer interface {
 	Dial(ctx context.Context, addr, nodeID string, kind nodeport.Kind) (net.Conn, error)
-	DialAnonymous(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // Client holds the connections on which this node calls others.
@@ -161,9 +159,8 @@ type clientConn struct {
 	close  context.CancelCauseFunc
 	budget *semaphore.Weighted
 
-	ready chan struct{} // closed when http and peer are set
+	ready chan struct{} // closed when http is set
 	http  *http.ClientConn
-	peer  nodeport.Peer
 }
 
 // NewClient returns a client that dials on demand.
@@ -216,10 +213,10 @@ func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool)
 	return conn, conn.wait(ctx)
 }
 
-// anonymousConn returns a new unauthenticated connection, which the caller must close.
-func (c *Client) anonymousConn(ctx context.Context, addr string) (*clientConn, error) {
+// joinConn returns a new join connection, which the caller must close.
+func (c *Client) joinConn(ctx context.Context, addr, nodeID string) (*clientConn, error) {
 	c.mu.Lock()
-	conn := c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.DialAnonymous(ctx, addr) })
+	conn := c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, nodeport.Join) })
 	c.mu.Unlock()
 	if err := conn.wait(ctx); err != nil {
 		conn.close(err)
@@ -264,7 +261,6 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 			c.close(errConnLost)
 		}
 	})
-	c.peer, _ = nodeport.PeerOf(conn)
 	close(c.ready)
 	<-c.ctx.Done()
 	return nil

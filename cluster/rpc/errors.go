@@ -34,7 +34,7 @@ var (
 	ErrBadRequest      = &Error{"bad-request", "invalid request"}
 	ErrPanicked        = &Error{"panicked", "handler panicked"}
 	ErrTooLarge        = &Error{"too-large", "body too large"}
-	ErrUnauthenticated = &Error{"unauthenticated", "method requires a node certificate"}
+	ErrUnauthenticated = &Error{"unauthenticated", "method is only for members"}
 	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
 )
 

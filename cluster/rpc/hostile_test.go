@@ -19,8 +19,8 @@ import (
 )
 
 // rawConn opens a connection that bypasses the client's own checks.
-func (f *fixture) rawConn(from string) *clientConn {
-	conn := f.client.connect(func(context.Context) (net.Conn, error) { return f.connect(from), nil })
+func (f *fixture) rawConn(kind nodeport.Kind) *clientConn {
+	conn := f.client.connect(func(context.Context) (net.Conn, error) { return f.connect(kind), nil })
 	expect(f.t, conn.wait(f.t.Context()))
 	return conn
 }
@@ -43,21 +43,14 @@ func stalledBody() io.Reader {
 func TestAnonymousPeersAreRestricted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		call := func(m Raw, requestErr error) error {
-			_, err := m.CallAnonymous(t.Context(), f.client, "addr", func(nodeport.Peer) ([]byte, error) {
-				return make([]byte, maxAnonymousBody), requestErr
-			})
-			return err
-		}
-		expect(t, call(join, nil))
-		expect(t, call(join, io.EOF), ErrNotSent, io.EOF)
-		expect(t, call(echo, nil), ErrUnauthenticated)
-		expect(t, call(Raw{Name: "missing"}, nil), ErrUnauthenticated)
+		expect(t, f.call(join, make([]byte, maxJoinBody)))
+		expect(t, f.call(Raw{Name: echo.Name, Join: true}, nil), ErrUnauthenticated)
+		expect(t, f.call(Raw{Name: "missing", Join: true}, nil), ErrUnauthenticated)
 		f.expectCount("connections", &f.open, 0)
 
-		conn := f.rawConn("")
-		expect(t, conn.post(join, maxAnonymousBody+1, stalledBody()), ErrTooLarge)
-		if n := conn.http.Available(); n > maxAnonymousCalls {
+		conn := f.rawConn(nodeport.Join)
+		expect(t, conn.post(join, maxJoinBody+1, stalledBody()), ErrTooLarge)
+		if n := conn.http.Available(); n > maxJoinCalls {
 			t.Errorf("the server allows %d concurrent calls", n)
 		}
 	})
@@ -65,7 +58,7 @@ func TestAnonymousPeersAreRestricted(t *testing.T) {
 
 func TestAbsurdLengthsCostNoMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conn := newFixture(t).rawConn("a")
+		conn := newFixture(t).rawConn(nodeport.Control)
 		for _, length := range []int64{MaxBody + 1, 1 << 60} {
 			expect(t, conn.post(echo, length, stalledBody()), ErrTooLarge)
 			expect(t, readResponse(&http.Response{ContentLength: length, Body: io.NopCloser(stalledBody())}, nil), ErrUnknown)
@@ -76,7 +69,7 @@ func TestAbsurdLengthsCostNoMemory(t *testing.T) {
 
 func TestBodiesOfAConnectionHaveABudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conn := newFixture(t).rawConn("a")
+		conn := newFixture(t).rawConn(nodeport.Control)
 		for range connBudget / MaxBody {
 			go conn.post(echo, MaxBody, stalledBody())
 		}
@@ -93,7 +86,7 @@ func TestUnfinishedRequestReachesNoHandler(t *testing.T) {
 		conn := newFixture(t, never.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) {
 			t.Error("the handler ran")
 			return nil, nil
-		})).rawConn("a")
+		})).rawConn(nodeport.Control)
 		for _, length := range []int64{0, 100} {
 			expect(t, conn.post(never, length, stalledBody()), ErrNotSent)
 		}
@@ -119,7 +112,7 @@ func TestBrokenClientsAreClosed(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t)
-			conn := f.connect("a")
+			conn := f.connect(nodeport.Control)
 			go io.Copy(io.Discard, conn)
 			go io.WriteString(conn, sent)
 			time.Sleep(transferTimeout + time.Second)
@@ -131,7 +124,7 @@ func TestBrokenClientsAreClosed(t *testing.T) {
 func TestClientThatNeverReadsIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		conn := f.connect("a")
+		conn := f.connect(nodeport.Control)
 		expect(t, readGreeting(conn))
 		_, _ = io.WriteString(conn, preface)
 		for range transferTimeout/time.Second + 1 {
@@ -160,7 +153,7 @@ func FuzzCall(f *testing.F) {
 	f.Add("/echo", "-1", int64(-1), []byte("hi"))
 	server := NewServer(slog.New(slog.DiscardHandler), echo.Handler(echoBody))
 	f.Fuzz(func(t *testing.T, path, timeout string, length int64, body []byte) {
-		conn := &serverConn{server, nodeport.Peer{NodeID: "a"}, MaxBody, semaphore.NewWeighted(connBudget)}
+		conn := &serverConn{server, nodeport.Peer{Claims: nodeport.Claims{NodeID: "a"}}, MaxBody, semaphore.NewWeighted(connBudget)}
 		req := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body))
 		req.URL.Path, req.ContentLength = path, length
 		req.Header.Set(timeoutHeader, timeout)

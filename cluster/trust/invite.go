@@ -8,95 +8,88 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// MaxInviteAddrs is how many addresses an invite can have.
+// MaxInviteAddrs is the maximum number of addresses in an invite.
 const MaxInviteAddrs = 8
 
 const (
-	inviteMark    = "trunkline-invite-"
-	inviteVersion = 1
-	inviteSum     = 4 // bytes of the checksum, which detects a truncated invite
-	maxInvite     = 4 << 10
+	invitePrefix   = "trunkline-invite-"
+	inviteVersion  = 2
+	inviteHeader   = 1 + 16 + secretSize
+	inviteChecksum = 4 // bytes
+	maxInvite      = 4 << 10
 )
 
-// Invite has what one new node needs to join a cluster: addresses of its nodes, and a secret for which they send it the key file.
+var errDamagedInvite = errors.New("the invite is incomplete or changed: copy the whole output of `trunkline invite`, without quotes or spaces")
+
+// Invite lets one new node join a cluster. The node proves that it knows the invite's secret, and receives the key file.
 type Invite struct {
-	Cluster string
-	Lineage [16]byte // the incarnation that the cluster was formed with
-	Secret  Secret
-	Addrs   []string // host:port of node ports
+	Cluster   string
+	ClusterID [16]byte // distinguishes clusters with the same name
+	Secret    Secret
+	Addrs     []string // host:port of node ports
 }
 
 // IsInvite reports whether text contains the prefix of an invite. ParseInvite validates the rest.
-func IsInvite(text string) bool { return strings.Contains(text, inviteMark) }
+func IsInvite(text string) bool { return strings.Contains(text, invitePrefix) }
 
-// Reveal returns the invite as one word, for an operator and nothing else: it contains the secret. The word is inviteMark and, in
-// base64url:
+// Reveal encodes the invite, including its secret, as one word. The prefix is followed by these bytes in base64url:
 //
-//	u8 version (1) | text cluster | 16 lineage | 32 secret | u8 n, 1 to 8, and n times: text host:port | 4 bytes of the SHA-256 of that
+//	u8 version | 16 cluster ID | 32 secret | cluster name and addresses, separated by spaces | first 4 bytes of the SHA-256
 func (i *Invite) Reveal() string {
-	b := appendText([]byte{inviteVersion}, i.Cluster)
-	b = append(append(b, i.Lineage[:]...), i.Secret.bytes[:]...)
-	b = append(b, byte(len(i.Addrs)))
-	for _, addr := range i.Addrs {
-		b = appendText(b, addr)
-	}
+	names := i.Cluster + " " + strings.Join(i.Addrs, " ")
+	b := slices.Concat([]byte{inviteVersion}, i.ClusterID[:], i.Secret.bytes[:], []byte(names))
 	sum := sha256.Sum256(b)
-	return inviteMark + base64.RawURLEncoding.EncodeToString(append(b, sum[:inviteSum]...))
+	return invitePrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:inviteChecksum]...))
 }
 
-// ParseInvite reads what Reveal has returned. Its errors do not quote the word.
+// ParseInvite decodes the result of Reveal. Its errors never quote the input.
 func ParseInvite(word string) (*Invite, error) {
-	text, ok := strings.CutPrefix(word, inviteMark)
+	text, ok := strings.CutPrefix(word, invitePrefix)
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if !ok || err != nil || len(b) <= inviteSum || len(word) > maxInvite {
+	if !ok || err != nil || len(b) < inviteHeader+inviteChecksum || len(word) > maxInvite {
 		return nil, errDamagedInvite
 	}
-	b, sum := b[:len(b)-inviteSum], b[len(b)-inviteSum:]
-	if want := sha256.Sum256(b); !bytes.Equal(sum, want[:inviteSum]) {
+	b, sum := b[:len(b)-inviteChecksum], b[len(b)-inviteChecksum:]
+	if want := sha256.Sum256(b); !bytes.Equal(sum, want[:inviteChecksum]) {
 		return nil, errDamagedInvite
 	}
 	if b[0] != inviteVersion {
-		return nil, fmt.Errorf("the invite is of version %d, this program reads version %d: update it", b[0], inviteVersion)
+		return nil, fmt.Errorf("unsupported invite version %d: run the same Trunkline version as the cluster", b[0])
 	}
-	in, out := input{rest: b[1:]}, &Invite{}
-	out.Cluster = in.text()
-	copy(out.Lineage[:], in.take(len(out.Lineage)))
-	copy(out.Secret.bytes[:], in.take(secretSize))
-	n := int(in.u8())
-	for range min(n, MaxInviteAddrs) {
-		out.Addrs = append(out.Addrs, in.text())
-	}
-	if in.end() != nil || CheckName(out.Cluster) != nil || n == 0 || slices.Contains(out.Addrs, "") {
+	names := strings.Fields(string(b[inviteHeader:]))
+	if len(names) < 2 || len(names) > 1+MaxInviteAddrs || CheckName(names[0]) != nil {
 		return nil, errDamagedInvite
 	}
-	return out, nil
+	return &Invite{Cluster: names[0], ClusterID: [16]byte(b[1:]), Secret: Secret{[secretSize]byte(b[17:])}, Addrs: names[1:]}, nil
 }
 
-var errDamagedInvite = errors.New("the invite is incomplete or changed: copy the whole word that `trunkline invite` has printed, without quotes or spaces")
-
-// Keys returns keys that contain only the invite's secret. Accept replaces them with the cluster's keys, and writes the key file to
-// path unless path is empty.
+// Keys returns keys that contain only the invite's secret. Accept later writes the cluster's key file to path, unless path is empty.
 func (i *Invite) Keys(path string) *Keys {
 	return makeKeys(path, &ring{name: i.Cluster, secrets: []Secret{i.Secret}, invite: true})
 }
 
-// Accept takes the key file that the cluster has sent for an invite (Answer.KeyFile).
+// Accept replaces the invite's secret with the cluster's key file. It does nothing if k already has the cluster's secrets.
 func (k *Keys) Accept(file []byte) error {
+	if !k.Invited() {
+		return nil
+	}
 	next, err := parseRing(file)
 	if err == nil && k.path != "" {
-		err = WritePrivate(k.path, file)
+		err = osfile.WritePrivate(k.path, file)
 	}
 	if err != nil {
-		return fmt.Errorf("accept the cluster's key file: %w", err)
+		return fmt.Errorf("store the cluster's key file: %w", err)
 	}
 	k.set(next)
 	return nil
 }
 
-// Invited reports whether these are the keys of an invite, and the cluster's are still to be accepted.
-func (k *Keys) Invited() bool { return k.now().invite }
+// Invited reports whether k still holds an invite's secret instead of the cluster's secrets.
+func (k *Keys) Invited() bool { return k.current().invite }
 
-// File returns the text of the key file, to be sent to a node that has an invite.
-func (k *Keys) File() []byte { return k.now().text() }
+// File returns the content of the key file.
+func (k *Keys) File() []byte { return k.current().text() }

@@ -20,12 +20,12 @@ const (
 	MaxSecrets = 8
 )
 
-// ring is the content of a key file. It is not changed once it is made.
+// ring is the immutable content of a key file.
 type ring struct {
 	name    string
-	secrets []Secret // in the order of the file; no two are alike
+	secrets []Secret // unique, in file order
 	primary int      // index into secrets
-	invite  bool     // the secret is that of an invite, not the cluster's
+	invite  bool     // the only secret belongs to an invite
 }
 
 // Generate returns the text of a key file with one new secret.
@@ -36,15 +36,15 @@ func Generate(name string) ([]byte, error) {
 	return newRing(name).text(), nil
 }
 
-// CheckName says what is wrong with the name of a cluster.
+// CheckName validates a cluster name.
 func CheckName(name string) error {
 	if name == "" || len(name) > MaxName {
-		return fmt.Errorf("the name of a cluster has 1 to %d characters, not %d", MaxName, len(name))
+		return fmt.Errorf("cluster name must have 1 to %d characters, got %d", MaxName, len(name))
 	}
 	for _, c := range []byte(name) {
 		plain := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == '.'
 		if !plain {
-			return fmt.Errorf("the name of a cluster has letters, digits, '-', '_' and '.' only, not %q", name)
+			return fmt.Errorf("invalid cluster name %q: use only letters, digits, '-', '_' and '.'", name)
 		}
 	}
 	return nil
@@ -52,7 +52,7 @@ func CheckName(name string) error {
 
 func newRing(name string) *ring { return &ring{name: name, secrets: []Secret{NewSecret()}} }
 
-// text is the key file. Its bytes are a function of the content.
+// text encodes r as a key file. Equal rings have equal encodings.
 func (r *ring) text() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s %s %s\n", keyFileMagic, keyFileVersion, r.name)
@@ -66,20 +66,20 @@ func (r *ring) text() []byte {
 	return b.Bytes()
 }
 
-// parseRing reads the text of a key file. Its errors name lines and never quote one that may hold a secret.
+// parseRing parses a key file. Its errors never quote a line that may hold a secret.
 func parseRing(text []byte) (*ring, error) {
 	if len(text) > maxKeyFile {
-		return nil, fmt.Errorf("it has more than %d bytes", maxKeyFile)
+		return nil, fmt.Errorf("file has more than %d bytes", maxKeyFile)
 	}
 	lines := strings.Split(string(text), "\n")
 	head := strings.Fields(lines[0])
 	switch {
 	case len(head) == 0 || head[0] != keyFileMagic:
-		return nil, fmt.Errorf("its first line is not %q: `trunkline keygen` makes one", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
+		return nil, fmt.Errorf("first line is not %q: `trunkline keygen` creates a key file", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
 	case len(head) != 3:
-		return nil, fmt.Errorf("its first line has %d words, not three: %s, the version, the cluster's name", len(head), keyFileMagic)
+		return nil, fmt.Errorf("first line has %d words, want three: %s, the version and the cluster name", len(head), keyFileMagic)
 	case head[1] != keyFileVersion:
-		return nil, fmt.Errorf("it is of version %.20q, this program reads version %s", head[1], keyFileVersion)
+		return nil, fmt.Errorf("unsupported version %.20q, want %s", head[1], keyFileVersion)
 	}
 	if err := CheckName(head[2]); err != nil {
 		return nil, err
@@ -92,15 +92,15 @@ func parseRing(text []byte) (*ring, error) {
 	}
 	switch {
 	case len(r.secrets) == 0:
-		return nil, fmt.Errorf("it has no secret: `trunkline keygen %s` makes one", r.name)
+		return nil, fmt.Errorf("file has no secret: `trunkline keygen %s` creates a key file", r.name)
 	case r.primary < 0:
-		return nil, fmt.Errorf("no secret is marked %q: put the word behind the one that the cluster encrypts with", primaryMark)
+		return nil, fmt.Errorf("no secret is marked %q: add that word after the secret that the cluster encrypts with", primaryMark)
 	}
 	return r, nil
 }
 
-// ParseOneKey returns the secret of a key file that has one, or of its one line `SECRET primary`. It refuses a bare
-// secret, since the secret of an app looks the same.
+// ParseOneKey parses a key file with exactly one secret, or the single line `SECRET primary`. It rejects a bare secret, which could be
+// an app's secret.
 func ParseOneKey(text string) (Secret, error) {
 	if !strings.HasPrefix(text, keyFileMagic) {
 		text = keyFileMagic + " " + keyFileVersion + " any\n" + text
@@ -124,11 +124,11 @@ func (r *ring) parseLine(line string) error {
 	marked := len(words) == 2 && words[1] == primaryMark
 	switch {
 	case len(words) > 1 && !marked:
-		return fmt.Errorf("behind a secret there is %q or nothing", primaryMark)
+		return fmt.Errorf("only %q may follow a secret", primaryMark)
 	case r.index(s.ID()) >= 0:
-		return fmt.Errorf("secret %s is there twice", s.ID())
+		return fmt.Errorf("secret %s appears twice", s.ID())
 	case len(r.secrets) == MaxSecrets:
-		return fmt.Errorf("there are more than %d secrets", MaxSecrets)
+		return fmt.Errorf("file has more than %d secrets", MaxSecrets)
 	case marked && r.primary >= 0:
 		return fmt.Errorf("two secrets are marked %q", primaryMark)
 	case marked:
@@ -138,7 +138,7 @@ func (r *ring) parseLine(line string) error {
 	return nil
 }
 
-// index returns where a secret is, -1 if it is not there.
+// index returns the position of a secret, or -1.
 func (r *ring) index(id KeyID) int {
 	for i, s := range r.secrets {
 		if s.ID() == id {

@@ -17,8 +17,8 @@ func TestKeyFileGolden(t *testing.T) {
 
 func TestDerivedKeysGolden(t *testing.T) {
 	s := fixedSecret(1)
-	golden(t, "derived", fmt.Sprintf("id %s\ngossip %s\nenrolment %s\nsealing %s\n", s.ID(),
-		hex.EncodeToString(s.derive(labelGossip, 32)), hex.EncodeToString(s.derive(labelEnrol, 32)), hex.EncodeToString(s.derive(labelSeal, 32))))
+	golden(t, "derived", fmt.Sprintf("id %s\ngossip %s\nproof %s\nsealing %s\n", s.ID(),
+		hex.EncodeToString(s.derive(labelGossip, 32)), hex.EncodeToString(s.derive(labelProof, 32)), hex.EncodeToString(s.derive(labelSeal, 32))))
 }
 
 func TestGeneratedKeyFileIsReadBack(t *testing.T) {

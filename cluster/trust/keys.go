@@ -5,29 +5,29 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// Errors of changes to Keys.
 var (
-	// ErrNoKey: no secret has that id.
+	// ErrNoKey means that no secret has the given ID.
 	ErrNoKey = errors.New("no such key")
-	// ErrPrimaryKey: the secret encrypts; another has to be made primary before it is dropped.
+	// ErrPrimaryKey is returned for an attempt to drop the primary secret.
 	ErrPrimaryKey = errors.New("the key is the primary one")
-	// ErrTooManyKeys: MaxSecrets are there already.
+	// ErrTooManyKeys means that the key file already has MaxSecrets secrets.
 	ErrTooManyKeys = errors.New("too many keys")
 )
 
-// KeyInfo tells of a secret what everybody may know.
+// KeyInfo is the public information about a secret.
 type KeyInfo struct {
 	ID      KeyID `json:"id"`
 	Primary bool  `json:"primary"`
 }
 
-// Keys is the cluster's name and its secrets, as a key file has them: one is primary, all are accepted. All methods may
-// be called at any time.
+// Keys holds the cluster's name and secrets, and keeps the key file up to date. It is safe for concurrent use.
 type Keys struct {
-	path string        // "" for keys in memory
-	turn chan struct{} // held by who changes the file: changes are made one after the other
+	path    string     // "" for keys in memory
+	writing sync.Mutex // serializes changes
 
 	mu      sync.Mutex
 	ring    *ring
@@ -35,11 +35,10 @@ type Keys struct {
 }
 
 func makeKeys(path string, r *ring) *Keys {
-	return &Keys{path: path, turn: make(chan struct{}, 1), ring: r, changed: make(chan struct{})}
+	return &Keys{path: path, ring: r, changed: make(chan struct{})}
 }
 
-// NewKeys makes keys with one new secret that are kept nowhere, for tests and for a cluster that does not outlive its
-// process. The name is one that CheckName has nothing against.
+// NewKeys returns in-memory keys with one random secret. The name must pass CheckName.
 func NewKeys(name string) *Keys { return makeKeys("", newRing(name)) }
 
 // LoadKeys reads a key file.
@@ -52,9 +51,9 @@ func LoadKeys(path string) (*Keys, error) {
 }
 
 func loadRing(path string) (*ring, error) {
-	text, err := ReadPrivate(path, maxKeyFile)
+	text, err := osfile.ReadPrivate(path, maxKeyFile)
 	if err != nil {
-		return nil, fmt.Errorf("key file: %w", err)
+		return nil, fmt.Errorf("read key file: %w", err)
 	}
 	r, err := parseRing(text)
 	if err != nil {
@@ -63,21 +62,21 @@ func loadRing(path string) (*ring, error) {
 	return r, nil
 }
 
-func (k *Keys) now() *ring {
+func (k *Keys) current() *ring {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.ring
 }
 
-// Name is the cluster's name.
-func (k *Keys) Name() string { return k.now().name }
+// Name returns the cluster's name.
+func (k *Keys) Name() string { return k.current().name }
 
-// Path is where the key file is, "" for keys in memory.
+// Path returns the path of the key file, or "" for in-memory keys.
 func (k *Keys) Path() string { return k.path }
 
-// List returns what may be known of all secrets, in the order of the file.
+// List describes all secrets in file order.
 func (k *Keys) List() []KeyInfo {
-	r := k.now()
+	r := k.current()
 	list := make([]KeyInfo, len(r.secrets))
 	for i, s := range r.secrets {
 		list[i] = KeyInfo{ID: s.ID(), Primary: i == r.primary}
@@ -87,27 +86,27 @@ func (k *Keys) List() []KeyInfo {
 
 // Secret returns a secret by its id.
 func (k *Keys) Secret(id KeyID) (Secret, bool) {
-	r := k.now()
+	r := k.current()
 	if i := r.index(id); i >= 0 {
 		return r.secrets[i], true
 	}
 	return Secret{}, false
 }
 
-// Primary returns the secret that is used where only one can be.
+// Primary returns the secret used for encryption.
 func (k *Keys) Primary() Secret {
-	r := k.now()
+	r := k.current()
 	return r.secrets[r.primary]
 }
 
-// Changed returns a channel that is closed at the next change. Take it before looking.
+// Changed returns a channel that is closed at the next change. Call it before reading the keys.
 func (k *Keys) Changed() <-chan struct{} {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.changed
 }
 
-// GossipKeys returns the AES-256 keys of gossip: the one to encrypt with, and all that decrypt, that one first.
+// GossipKeys returns the AES-256 keys for gossip: the encryption key and all decryption keys.
 func (k *Keys) GossipKeys() (primary []byte, all [][]byte) {
 	all = k.derive(labelGossip)
 	return all[0], all
@@ -121,15 +120,15 @@ func (k *Keys) TicketKeys() (all [][32]byte) {
 	return all
 }
 
-// QUICKeys returns the keys of the tokens by which QUIC clients prove their address, and of stateless resets.
+// QUICKeys returns the keys for QUIC address validation tokens and for stateless resets.
 func (k *Keys) QUICKeys() (token, reset [32]byte) {
 	primary := k.Primary()
 	return [32]byte(primary.derive(labelQUICToken, 32)), [32]byte(primary.derive(labelQUICReset, 32))
 }
 
-// derive returns a key of 32 bytes from each secret, that of the primary one first.
+// derive returns one 32-byte key per secret, starting with the primary secret.
 func (k *Keys) derive(label string) [][]byte {
-	r := k.now()
+	r := k.current()
 	all := [][]byte{r.secrets[r.primary].derive(label, 32)}
 	for i, s := range r.secrets {
 		if i != r.primary {
@@ -139,8 +138,7 @@ func (k *Keys) derive(label string) [][]byte {
 	return all
 }
 
-// Add has a secret accepted beside the others, and says its id. One that is there already is no error, here as in the
-// other changes: a step that was taken may be taken again.
+// Add adds a secret and returns its ID. Adding a known secret has no effect.
 func (k *Keys) Add(s Secret) (KeyID, error) {
 	id := s.ID()
 	return id, k.change(func(r *ring) (*ring, error) {
@@ -154,7 +152,7 @@ func (k *Keys) Add(s Secret) (KeyID, error) {
 	})
 }
 
-// Use makes a secret the primary one.
+// Use selects the primary secret.
 func (k *Keys) Use(id KeyID) error {
 	return k.change(func(r *ring) (*ring, error) {
 		i := r.index(id)
@@ -168,7 +166,7 @@ func (k *Keys) Use(id KeyID) error {
 	})
 }
 
-// Drop has a secret no longer accepted. The primary one is not dropped.
+// Drop removes a secret other than the primary one. Dropping an unknown secret has no effect.
 func (k *Keys) Drop(id KeyID) error {
 	return k.change(func(r *ring) (*ring, error) {
 		i := r.index(id)
@@ -186,11 +184,11 @@ func (k *Keys) Drop(id KeyID) error {
 	})
 }
 
-// change replaces the ring, in the file before in memory.
+// change applies step to the key file first, and then to the keys in memory.
 func (k *Keys) change(step func(*ring) (*ring, error)) error {
-	k.turn <- struct{}{}
-	defer func() { <-k.turn }()
-	old := k.now()
+	k.writing.Lock()
+	defer k.writing.Unlock()
+	old := k.current()
 	next, err := step(old)
 	if err != nil {
 		return err
@@ -208,36 +206,36 @@ func (k *Keys) change(step func(*ring) (*ring, error)) error {
 func (k *Keys) set(next *ring) {
 	k.mu.Lock()
 	k.ring = next
-	told := k.changed
+	changed := k.changed
 	k.changed = make(chan struct{})
 	k.mu.Unlock()
-	close(told)
+	close(changed)
 }
 
-// write brings the key file up to next. The nodes of one machine may share a file, so another of them may have taken
-// this step, or one before, already; a secret in it that this node has never known was put there by hand and is kept.
+// write stores next in the key file. Nodes on one machine may share the file, so it may be up to date already. An unknown secret in
+// the file indicates a manual edit, which write refuses to overwrite.
 func (k *Keys) write(old, next *ring) error {
 	if k.path == "" {
 		return nil
 	}
-	there, err := loadRing(k.path)
+	onDisk, err := loadRing(k.path)
 	if err != nil {
-		return fmt.Errorf("change %w", err)
+		return err
 	}
 	text := next.text()
-	if there.name != next.name {
-		return fmt.Errorf("key file %s is now one of cluster %s, this node is of %s: put its own file back", k.path, there.name, next.name)
+	if onDisk.name != next.name {
+		return fmt.Errorf("key file %s now belongs to cluster %s instead of %s: restore the original file", k.path, onDisk.name, next.name)
 	}
-	for _, s := range there.secrets {
+	for _, s := range onDisk.secrets {
 		if old.index(s.ID()) < 0 && next.index(s.ID()) < 0 {
-			return fmt.Errorf("key file %s was changed by hand: it has key %s, which this node does not know; start the node anew to use it", k.path, s.ID())
+			return fmt.Errorf("key file %s was changed by hand and has the unknown key %s: restart the node to load it", k.path, s.ID())
 		}
 	}
-	if string(there.text()) == string(text) {
+	if string(onDisk.text()) == string(text) {
 		return nil
 	}
-	return WritePrivate(k.path, text)
+	return osfile.WritePrivate(k.path, text)
 }
 
-// Format writes the name and no secret, whatever the verb.
+// Format hides the secrets from every verb of package fmt.
 func (k *Keys) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "keys of %s", k.Name()) }

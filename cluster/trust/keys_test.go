@@ -11,13 +11,15 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/osfile"
 )
 
 func keyFile(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cluster.key")
 	r := &ring{name: "games", secrets: []Secret{fixedSecret(1)}}
-	if err := WritePrivate(path, r.text()); err != nil {
+	if err := osfile.WritePrivate(path, r.text()); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -126,7 +128,7 @@ func TestRotationAddUseDrop(t *testing.T) {
 	}
 }
 
-// A client keeps its session ticket while the secret changes. Nothing accepts it any more when the old secret is dropped.
+// A session ticket stays valid until its secret is dropped.
 func TestSessionTicketsOutliveAChangeOfThePrimaryKey(t *testing.T) {
 	first, second := fixedSecret(1), fixedSecret(101)
 	k := fixedKeys("games", first, second)
@@ -208,7 +210,7 @@ func TestKeyFileChangedByHandIsKept(t *testing.T) {
 	path := keyFile(t)
 	k := load(t, path)
 	byHand := &ring{name: "games", secrets: []Secret{fixedSecret(50)}}
-	if err := WritePrivate(path, byHand.text()); err != nil {
+	if err := osfile.WritePrivate(path, byHand.text()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := k.Add(fixedSecret(101)); err == nil || !strings.Contains(err.Error(), "by hand") {
@@ -282,7 +284,7 @@ func TestRevealedSecretIsParsed(t *testing.T) {
 	if len(s.ID()) != 16 || s.ID() == NewSecret().ID() {
 		t.Errorf("id %q", s.ID())
 	}
-	// The last character has two bits that are not used: another one in its place is another text for the same secret.
+	// The last character has two unused bits. Setting them must not yield a second encoding of the secret.
 	for _, text := range []string{"", s.Reveal() + "A", s.Reveal()[1:], s.Reveal()[:42] + "!", fixedSecret(1).Reveal()[:42] + "B"} {
 		if _, err := ParseSecret(text); err == nil {
 			t.Errorf("%d characters are read", len(text))

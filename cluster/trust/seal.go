@@ -9,22 +9,22 @@ import (
 )
 
 // ErrSealed is returned for data that is damaged, or was encrypted with a secret that the cluster has dropped.
-var ErrSealed = errors.New("no secret of the cluster decrypts it")
+var ErrSealed = errors.New("data cannot be decrypted with any of the cluster's secrets")
 
-// sealedID is the length of the id of a secret in front of what Seal encrypts.
+// sealedID is the length of the secret's ID at the start of sealed data.
 const sealedID = 8
 
-// Sealed is how many bytes Seal adds: the secret's id, a nonce and a tag.
+// Sealed is the number of bytes that Seal adds: the secret's ID, a nonce and a tag.
 const Sealed = sealedID + 12 + 16
 
-// Seal encrypts data with a key of the primary secret (AES-256-GCM). Open returns it for the same name only.
+// Seal encrypts data under the primary secret with AES-256-GCM. Open must be called with the same name.
 func (k *Keys) Seal(name string, data []byte) []byte {
 	s := k.Primary()
 	id, _ := hex.DecodeString(string(s.ID()))
 	return s.sealer().Seal(id, nil, data, []byte(name))
 }
 
-// Open decrypts what Seal has returned, for any secret that the cluster still has. The error is ErrSealed.
+// Open decrypts the result of Seal. It returns ErrSealed if the data is damaged or its secret was dropped.
 func (k *Keys) Open(name string, sealed []byte) ([]byte, error) {
 	s, ok := k.Secret(SealedBy(sealed))
 	if !ok {
@@ -50,5 +50,5 @@ func (s Secret) sealer() cipher.AEAD {
 			return aead
 		}
 	}
-	panic(fmt.Sprintf("trust: %v", err)) // only for keys of another length
+	panic(fmt.Sprintf("trust: %v", err)) // AES fails only for an invalid key size
 }

@@ -11,54 +11,53 @@ import (
 	"log/slog"
 )
 
-// secretSize is how many bytes a secret has.
-const secretSize = 32
+const secretSize = 32 // bytes
 
-// What is derived from a secret, by HKDF-SHA256. A label is never used for anything else.
+// HKDF labels of the keys that are derived from a secret. Never reuse a label for another purpose.
 const (
 	labelID        = "trunkline key id 1"
 	labelGossip    = "trunkline gossip 1"
-	labelEnrol     = "trunkline enrolment 1"
+	labelProof     = "trunkline peer proof 1"
 	labelTickets   = "trunkline session tickets 1"
 	labelSeal      = "trunkline sealing 1"
 	labelQUICToken = "trunkline quic address tokens 1"
 	labelQUICReset = "trunkline quic stateless resets 1"
 )
 
-// Secret is one secret of a cluster. It must never be shown: every way to print, log or marshal it gives "***".
+// Secret is one secret of a cluster. Printing, logging or marshaling it yields "***".
 type Secret struct{ bytes [secretSize]byte }
 
-// KeyID names a secret without telling it: 16 lowercase hex digits.
+// KeyID is the public fingerprint of a secret: 16 lowercase hex digits.
 type KeyID string
 
-// NewSecret makes a random secret.
+// NewSecret returns a random secret.
 func NewSecret() Secret {
 	var s Secret
-	_, _ = rand.Read(s.bytes[:]) // crypto/rand never fails: it ends the process instead
+	_, _ = rand.Read(s.bytes[:]) // crypto/rand never fails
 	return s
 }
 
-// ParseSecret reads what Reveal gives: 43 characters of base64url.
+// ParseSecret decodes the result of Reveal.
 func ParseSecret(text string) (Secret, error) {
 	var s Secret
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) != secretSize {
-		return Secret{}, errors.New("a secret is 43 characters of base64url (32 bytes)")
+		return Secret{}, errors.New("invalid secret: want 43 characters of base64url (32 bytes)")
 	}
 	copy(s.bytes[:], b)
 	return s, nil
 }
 
-// Reveal returns the secret as text, for a key file or the control port and for nothing else.
+// Reveal returns the secret in base64url. The result must never be logged.
 func (s Secret) Reveal() string { return base64.RawURLEncoding.EncodeToString(s.bytes[:]) }
 
-// ID returns the name of the secret.
+// ID returns the fingerprint of the secret.
 func (s Secret) ID() KeyID { return KeyID(hex.EncodeToString(s.derive(labelID, 8))) }
 
 func (s Secret) derive(label string, size int) []byte {
 	key, err := hkdf.Key(sha256.New, s.bytes[:], nil, label, size)
 	if err != nil {
-		panic(fmt.Sprintf("trust: derive %d bytes: %v", size, err)) // only for more than 255 hashes
+		panic(fmt.Sprintf("trust: derive %d bytes: %v", size, err)) // HKDF fails only for sizes above 255 hashes
 	}
 	return key
 }
@@ -75,5 +74,5 @@ func (Secret) LogValue() slog.Value { return slog.StringValue("***") }
 // MarshalText returns "***", for JSON and everything else that encodes text.
 func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
-// Format writes "***" whatever the verb, so that %x and %q do not leak either.
+// Format writes "***" for every verb, including %x and %q.
 func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("***")) }

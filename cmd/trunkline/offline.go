@@ -59,7 +59,6 @@ type recoverReport struct {
 	LastIndex     uint64 `json:"lastIndex"` // of its log: how much it has of what was agreed on
 	Generation    uint32 `json:"generation"`
 	NewGeneration uint32 `json:"newGeneration,omitempty"` // 0 while it has only looked
-	HasCAKey      bool   `json:"hasCAKey"`                // else a new one is made
 }
 
 // clusterFiles answers how package cluster does it.
@@ -89,6 +88,6 @@ func recoverNode(cfg recoverConfig) (recoverReport, error) {
 		return recoverReport{}, err
 	}
 	return recoverReport{
-		Cluster: r.Cluster, NodeID: r.Node, ServerID: r.Server, Term: r.Term, LastIndex: r.Index, Generation: r.Generation, NewGeneration: r.NewGeneration, HasCAKey: r.Authority,
+		Cluster: r.Cluster, NodeID: r.Node, ServerID: r.Server, Term: r.Term, LastIndex: r.Index, Generation: r.Generation, NewGeneration: r.NewGeneration,
 	}, nil
 }

@@ -202,7 +202,4 @@ func recoverRows(t io.Writer, r recoverReport) {
 	row(t, "cluster", fmt.Sprintf("%s (generation %d)", r.Cluster, r.Generation))
 	row(t, "term", r.Term)
 	row(t, "index", r.LastIndex)
-	if !r.HasCAKey {
-		row(t, "ca key", "not here: a new one is made, and nodes fetch new certificates with the key file")
-	}
 }

@@ -57,12 +57,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows {{ $value }} nodes by gossip, others know more."
           runbook: docs/operations/alarms/gossip-split.md
-      - alert: TrunklineEnrolmentsRefused
-        expr: increase(trunkline_enrolments_refused_total[15m]) > 5
+      - alert: TrunklineJoinsRejected
+        expr: increase(trunkline_node_joins_rejected_total[15m]) > 5
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects requests for a node certificate."
-          runbook: docs/operations/alarms/enrolments-refused.md
+          runbook: docs/operations/alarms/joins-rejected.md
   - name: trunkline-disk
     rules:
       - alert: TrunklineDiskSlow

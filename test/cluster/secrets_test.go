@@ -113,8 +113,8 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 		}
 		w.together(5 * time.Second)
 		for _, n := range w.nodes {
-			if refused := n.metric(t, "trunkline_enrolments_refused_total"); refused != 0 {
-				t.Errorf("%s refused %v enrolments", n.name, refused)
+			if refused := n.metric(t, "trunkline_node_joins_rejected_total"); refused != 0 {
+				t.Errorf("%s rejected %v joins", n.name, refused)
 			}
 		}
 		// One that was away, or is new, with the old file.

@@ -2,11 +2,9 @@ package faults
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -20,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// holder has the certificate and key of a node, and is somebody else, on another host: what it sends, no node would.
+// holder has the key of a node, and is somebody else, on another host: what it sends, no node would.
 type holder struct {
 	as     string
 	host   *clustertest.Host
@@ -28,35 +26,25 @@ type holder struct {
 	client *rpc.Client
 }
 
-// newHolder steals the certificate of a node that is a member.
+// newHolder steals the key of a node that is a member.
 func newHolder(t *testing.T, c *clustertest.Cluster, of string) *holder {
 	t.Helper()
-	id, err := trust.OpenIdentity(filepath.Join(c.Node(of).Dir, "node"), time.Now)
+	id, err := trust.OpenIdentity(filepath.Join(c.Node(of).Dir, "node", "node.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	h := &holder{as: of, host: c.Net.Host("holder-of-"+of, fmt.Sprintf("10.9.9.%s", of[1:]))}
-	cfg := nodeport.Default()
-	cfg.Network = h.host
+	node := c.Node(of).Get()
+	claims := nodeport.Claims{NodeID: of, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.Node())}
+	cfg := nodeport.Config{
+		Network: h.host, Identity: id, Keys: c.Keys,
+		Claims:    func() nodeport.Claims { return claims },
+		Authorize: func(nodeport.Peer) error { return nil },
+	}
 	if cfg.Listener, err = h.host.Listen(":7947"); err != nil {
 		t.Fatal(err)
 	}
-	anybody := func(trust.Peer) error { return nil }
-	cfg.ServerTLS = id.ServerTLS(anybody)
-	cfg.ClientTLS = func(node string) *tls.Config { return id.ClientTLS(node, anybody) }
-	cfg.Peer = func(s tls.ConnectionState) (nodeport.Peer, error) {
-		p, ok := trust.PeerOf(s)
-		if !ok {
-			return nodeport.Peer{}, errors.New("no node")
-		}
-		return nodeport.Peer{NodeID: p.NodeID, KeyHash: p.KeyHash, Incarnation: p.Incarnation}, nil
-	}
-	cfg.Serve = map[nodeport.Kind]nodeport.Handler{
-		nodeport.Control: func(_ context.Context, conn net.Conn, _ nodeport.Peer) { conn.Close() },
-	}
-	if h.port, err = nodeport.New(cfg); err != nil {
-		t.Fatal(err)
-	}
+	h.port = nodeport.New(cfg)
 	h.client = rpc.NewClient(h.port)
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup

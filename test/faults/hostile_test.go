@@ -3,6 +3,7 @@ package faults
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -14,12 +15,11 @@ import (
 )
 
 var (
-	statusVerb      = rpc.Raw{Name: "status"}
-	methodPropose   = rpc.Raw{Name: "propose"}
-	methodRenew     = rpc.Raw{Name: "renew"}
-	methodEnter     = rpc.Raw{Name: "enter"}
-	methodLeave     = rpc.Raw{Name: "leave"}
-	methodAuthority = rpc.Raw{Name: "authority"}
+	statusVerb    = rpc.Raw{Name: "status"}
+	methodPropose = rpc.Raw{Name: "propose"}
+	methodRenew   = rpc.Raw{Name: "renew"}
+	methodJoin    = rpc.Raw{Name: "join", Join: true}
+	methodLeave   = rpc.Raw{Name: "leave"}
 )
 
 // denied says whether a node has answered that it will not do it.
@@ -89,15 +89,14 @@ func (h *holder) impersonations(leases map[string]wire.LeaseID, victim *clustert
 		return attack{methodPropose, asks(q, len(cmds), b)}
 	}
 	return map[string]attack{
-		"renewing another's lease":              {methodRenew, text(binary.BigEndian.AppendUint64(append([]byte(nil), lease...), 1), server)},
-		"entering as another's replica":         {methodEnter, text(text(nil, server), "10.9.9.4:7947")},
-		"leaving for another":                   {methodLeave, text(append([]byte(nil), lease...), victim.Name)},
-		"opening another's lease":               ask(placement.Request{}, open),
-		"opening one with another key":          ask(placement.Request{}, mine),
-		"opening another's behind one's own":    ask(placement.Request{}, put, open),
-		"a request of another's lease":          ask(placement.Request{Lease: leases[victim.Name], Counter: 1 << 40}, put),
-		"giving itself what signs certificates": {methodAuthority, []byte("-----BEGIN PRIVATE KEY-----")},
-		"a call that nobody knows":              {rpc.Raw{Name: "unknown"}, nil},
+		"renewing another's lease":           {methodRenew, text(binary.BigEndian.AppendUint64(append([]byte(nil), lease...), 1), server)},
+		"joining as another's replica":       {methodJoin, fmt.Appendf(nil, `{"server":%q,"node_addr":"10.9.9.4:7947"}`, server)},
+		"leaving for another":                {methodLeave, text(append([]byte(nil), lease...), victim.Name)},
+		"opening another's lease":            ask(placement.Request{}, open),
+		"opening one with another key":       ask(placement.Request{}, mine),
+		"opening another's behind one's own": ask(placement.Request{}, put, open),
+		"a request of another's lease":       ask(placement.Request{Lease: leases[victim.Name], Counter: 1 << 40}, put),
+		"a call that nobody knows":           {rpc.Raw{Name: "unknown"}, nil},
 	}
 }
 

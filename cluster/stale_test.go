@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -241,31 +238,6 @@ func restartsWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
 	}
 }
 
-// TestOnlyVoterIsUpgradedFirst: the other node is of an older version, which cannot say how far its log reaches. It is upgraded later, and has
-// entries by then that the only voter has sent since its start.
-func TestOnlyVoterIsUpgradedFirst(t *testing.T) {
-	clustertest.Bubble(t, func(t *testing.T) {
-		c := clustertest.Form(t, 2)
-		c.Change = func(node string, cfg *cluster.Config) {
-			if node == "n2" {
-				cfg.Handlers = []rpc.Handler{
-					rpc.Raw{Name: "position"}.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) { return nil, rpc.ErrUnknownMethod }),
-				}
-			}
-		}
-		c.Node("n2").Restart().Joined()
-		time.Sleep(2 * time.Second) // the other node has noted that it is the only voter
-		restartsWithin(t, c.Node("n1"), 3*time.Second)
-		c.Same()
-		register(t, c.Node("n1"), "a")
-		p := create(t, c.Node("n1"))
-		c.Same()
-		c.Change = nil
-		c.Node("n2").Restart().Joined()
-		hasRoom(t, c, p)
-	})
-}
-
 // TestOldDataOfANodeThatHasLeft is from when the other node had no vote. That one is the only voter now, and starts later.
 func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -345,4 +317,47 @@ func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 		}
 	}
 	c.Same()
+}
+
+// TestNodesRecoveredApartKeepWhatTheyHave: two generations that came about apart are nobody's to throw away.
+func TestNodesRecoveredApartKeepWhatTheyHave(t *testing.T) {
+	clustertest.Bubble(t, nodesRecoveredApartKeepWhatTheyHave)
+}
+
+func nodesRecoveredApartKeepWhatTheyHave(t *testing.T) {
+	c := clustertest.Form(t, 3)
+	c.Voters(3)
+	register(t, c.Leader(), "a")
+	for range 5 {
+		create(t, c.Leader())
+	}
+	c.Same()
+	for _, n := range c.All() {
+		n.Kill()
+	}
+	now := time.Now()
+	apart := []*clustertest.Node{c.Node("n1"), c.Node("n2")}
+	for i, n := range apart {
+		cfg := cluster.RecoverConfig{DataDir: n.Dir, Apply: true, Now: func() time.Time { return now }}
+		if _, err := cluster.Recover(cfg); err != nil {
+			t.Fatal(err)
+		}
+		n.Join = []string{apart[1-i].Host.Addr(clustertest.NodePort)}
+	}
+	first := map[string]*cluster.Node{}
+	for _, n := range apart {
+		n.Start()
+	}
+	for _, n := range apart {
+		first[n.Name] = n.Joined()
+	}
+	c.Until("they have met", func() bool { return strings.Contains(c.Log(), "recovered separately") })
+	for _, n := range apart {
+		if n.Err() != nil || n.Get() != first[n.Name] || n.Get().Table().Stats().Rows != 5 {
+			t.Errorf("%s: %v, %d rows", n.Name, n.Err(), n.Get().Table().Stats().Rows)
+		}
+	}
+	for _, n := range apart {
+		n.Kill() // their tables are not one
+	}
 }

@@ -158,7 +158,7 @@ func dataOfAnotherNodeIsRefused(t *testing.T) {
 	for want, change := range map[string]func(*cluster.Config){
 		`of node "n1"`:       func(cfg *cluster.Config) { cfg.NodeID = "other" },
 		`of cluster "test"`:  func(cfg *cluster.Config) { cfg.Keys = trust.NewKeys("games") },
-		"survives no more":   func(cfg *cluster.Config) { cfg.MaxVoters = 4 },
+		"must be odd":        func(cfg *cluster.Config) { cfg.MaxVoters = 4 },
 		"needs its key file": func(cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, []string{"10.0.0.9"} },
 	} {
 		c.Change = func(_ string, cfg *cluster.Config) { change(cfg) }

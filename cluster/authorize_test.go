@@ -1,16 +1,16 @@
 package cluster_test
 
 import (
-	"crypto/tls"
 	"errors"
+	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
@@ -67,9 +67,9 @@ func replacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 	c := clustertest.Form(t, 3)
 	c.Voters(3)
 	replaced, follower := c.Node("n2"), c.Node("n3")
+	old := cluster.Credentials(replaced.Get())
 	replaced.Kill()
-	old, err := trust.OpenIdentity(filepath.Join(replaced.Dir, "node"), time.Now)
-	if err := errors.Join(err, os.RemoveAll(replaced.Dir)); err != nil {
+	if err := os.RemoveAll(replaced.Dir); err != nil {
 		t.Fatal(err)
 	}
 	replaced.Start().Joined()
@@ -79,15 +79,67 @@ func replacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 		_, held := follower.Get().LeaseUntil()
 		return !held
 	})
-	conn, err := follower.Host.Dial(t.Context(), follower.Host.Addr(clustertest.NodePort))
-	if err != nil {
-		t.Fatal(err)
+	expectDial(t, old, follower, nodeport.Raft, "removed or replaced")
+}
+
+// expectDial dials a node with the given credentials. The error must contain want, or be nil if want is empty.
+func expectDial(t *testing.T, from nodeport.Config, to *clustertest.Node, kind nodeport.Kind, want string) {
+	t.Helper()
+	from.Network, from.Authorize = to.Host, func(nodeport.Peer) error { return nil }
+	conn, err := nodeport.New(from).Dial(t.Context(), to.Host.Addr(clustertest.NodePort), to.Name, kind)
+	if err == nil {
+		_ = conn.Close()
 	}
-	defer conn.Close()
-	_, err = tls.Client(conn, old.ClientTLS("n3", nil)).Read(make([]byte, 1))
-	if err == nil || !strings.Contains(err.Error(), "bad certificate") {
-		t.Errorf("the certificate of the old machine was not rejected: %v", err)
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("dial %s for %s: got %v, want %q", to.Name, kind, err, want)
 	}
+}
+
+func TestSecretDoesNotReplaceAPinnedKey(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		leader, own := c.Node("n1"), cluster.Credentials(c.Node("n2").Get())
+		claims := own.Claims()
+		claims.PinnedAt = 1 << 60 // pretends that the leader's table is stale
+		own.Claims = func() nodeport.Claims { return claims }
+		forged := own
+		forged.Identity, _ = trust.OpenIdentity("")
+		expectDial(t, own, leader, nodeport.Control, "")
+		expectDial(t, forged, leader, nodeport.Control, "pinned to another key")
+		claims.Incarnation[0]++
+		expectDial(t, own, leader, nodeport.Raft, "another cluster")
+		claims.Incarnation[0]--
+
+		c.Node("n2").Crash()
+		if err := leader.Get().Revoke(t.Context(), "n2"); err != nil {
+			t.Fatal(err)
+		}
+		for _, kind := range []nodeport.Kind{nodeport.Raft, nodeport.Control, nodeport.Link} {
+			expectDial(t, own, leader, kind, "is revoked")
+			expectDial(t, forged, leader, kind, "pinned to another key")
+		}
+	})
+}
+
+// A member that has missed a whole rotation restarts with its pinned key. After it has left, that key is worthless.
+func TestPinnedKeyIsEnoughOnlyForMembers(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		n := c.Node("n2")
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		old := cluster.Credentials(n.Restart().Joined())
+		if n.Get().Secrets().Primary() == c.Keys.Primary() {
+			t.Error("the node has received the key file")
+		}
+		if err := n.Get().Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.Crash()
+		time.Sleep(10 * time.Second) // the lease of its first run expires
+		for _, kind := range []nodeport.Kind{nodeport.Control, nodeport.Join} {
+			expectDial(t, old, c.Node("n1"), kind, "no secret in common")
+		}
+	})
 }
 
 // TestRemovedNodeNeedsTheSecretToReturn: an operator has revoked the node, rotated the secret, and freed the name.

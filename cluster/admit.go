@@ -1,0 +1,249 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// admitTimeout limits the commits of one admission.
+const admitTimeout = 10 * time.Second
+
+// joinRequest asks the leader for a replica and a lease. The connection supplies the caller's ID and key.
+type joinRequest struct {
+	RunID      string      `json:"run_id"` // random for each Open; identifies repeated requests
+	Probe      bool        `json:"probe"`  // run the checks without admitting the caller
+	Cluster    clusterInfo `json:"cluster"`
+	Server     string      `json:"server"` // the caller's replica, or empty to request a new one
+	Position   logPosition `json:"position"`
+	Region     string      `json:"region"`
+	NodeAddr   string      `json:"node_addr"`
+	GossipAddr string      `json:"gossip_addr"`
+	Level      uint16      `json:"level"`
+}
+
+// joinResponse always describes the responder, even if it rejects the request.
+type joinResponse struct {
+	Node       string      `json:"node"`
+	Self       bool        `json:"self"` // the caller has reached itself
+	Cluster    clusterInfo `json:"cluster"`
+	Position   logPosition `json:"position"`
+	NodeAddr   string      `json:"node_addr"`
+	GossipAddr string      `json:"gossip_addr"`
+
+	BootstrapExpect int    `json:"bootstrap_expect"`
+	Founder         string `json:"founder"` // the node that the responder expects to form the cluster
+
+	admission
+	KeyFile    []byte     `json:"key_file"`    // for a caller with an invite
+	LeaderAddr string     `json:"leader_addr"` // set by a follower
+	Error      *rpc.Error `json:"error"`
+	Final      bool       `json:"final"` // the caller can skip the responses of other nodes
+}
+
+// admission is the result of a successful join.
+type admission struct {
+	Server string       `json:"server"`
+	Lease  wire.LeaseID `json:"lease"`
+	runID  string
+}
+
+// handleJoin serves the join call on every node. Only the leader admits the caller.
+func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
+	if req.NodeAddr == "" || max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion ||
+		req.Server != "" && nodeOf(req.Server) != from.NodeID {
+		return resp, rpc.ErrBadRequest
+	}
+	resp = joinResponse{
+		Node: n.cfg.NodeID, Self: req.RunID == n.runID, Cluster: n.state().Cluster,
+		NodeAddr: n.nodeAddr, GossipAddr: n.GossipAddr(), BootstrapExpect: n.cfg.BootstrapExpect,
+	}
+	if b := n.bootstrap.Load(); b != nil {
+		resp.Founder = b.founder
+	}
+	if resp.Position, err = n.logPosition(); err != nil || resp.Self {
+		return resp, err
+	}
+	if err = n.decideJoin(ctx, from, req, &resp); err == nil {
+		resp.Final = !req.Probe
+		return resp, nil
+	}
+	resp.Error = coded(cmp.Or(codeOf(err), codeUnable), "%v", err)
+	switch resp.Error.Code {
+	case codeRevoked, codeNameTaken, codeBadInvite, codeDenied:
+		resp.Final = true
+		fallthrough
+	case codeOtherCluster:
+		n.counts.joinsRejected.Add(1)
+		n.limitedLog.Warn("join rejected", "from", from.Remote, "peer", from.NodeID, "err", err)
+	case codeCopy, codeRemoved:
+		resp.Final = true
+	}
+	return resp, nil
+}
+
+// decideJoin adds the key file, a redirect or an admission to resp.
+func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinRequest, resp *joinResponse) (err error) {
+	switch own := resp.Cluster; {
+	case req.Cluster.Name != own.Name:
+		return coded(codeOtherCluster, "the key file of node %s is for cluster %.128q instead of %q", from.NodeID, req.Cluster.Name, own.Name)
+	case !own.exists():
+		return ErrNoLeader
+	case req.Cluster.exists() && req.Cluster.ID != own.ID:
+		return coded(codeOtherCluster, "node %s belongs to another cluster", from.NodeID)
+	case req.Cluster.exists() && req.Cluster.Incarnation != own.Incarnation:
+		return ErrNoLeader // the caller compares the generations
+	}
+	if from.Secret != "" && !n.hasSecret(from) {
+		if resp.KeyFile, err = n.redeemInvite(ctx, from); err != nil {
+			return err
+		}
+	}
+	if n.leader.leading() {
+		resp.admission, err = n.admit(ctx, from, req)
+		return err
+	}
+	if _, addr, known := n.leaderAddr(); known {
+		resp.LeaderAddr = addr
+		return ErrNoLeader
+	}
+	// The election may need the vote of a caller that has moved to a new address.
+	if m, known := n.gossip.Load().Member(from.NodeID); (!known || m.State != gossip.Live) && n.authorizeMember(from) == nil {
+		err = n.updateState(func(s *nodeState) { s.setPeerAddr(from.NodeID, req.NodeAddr, s.Peers[from.NodeID].Index+1) })
+	}
+	return cmp.Or(err, ErrNoLeader)
+}
+
+// admit checks a join request on the leader and commits it. A repeated request returns the same admission.
+func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
+	unlock, err := n.leader.serversLock.await(ctx)
+	if err != nil {
+		return admission{}, err
+	}
+	defer unlock()
+	if err := n.replica.Load().Barrier(ctx); err != nil {
+		return admission{}, err
+	}
+	if err := n.checkJoin(from, req); err != nil || req.Probe {
+		return admission{}, err
+	}
+	last := n.admissions[from.NodeID]
+	if _, open := n.table.Lease(last.Lease); open && last.runID == req.RunID {
+		return last, nil
+	}
+	// The commits outlive the call, so a retry succeeds even if they take longer than the caller waits.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admitTimeout)
+	defer cancel()
+	a, err := n.commitJoin(ctx, from, req)
+	if err != nil {
+		return admission{}, err
+	}
+	n.admissions[from.NodeID] = a
+	n.counts.joins.Add(1)
+	return a, nil
+}
+
+// checkJoin returns the leader's reason to reject a request, or nil.
+func (n *Node) checkJoin(from nodeport.Peer, req joinRequest) error {
+	node, local := from.NodeID, req.RunID == n.runID
+	info, _ := n.table.NodeInfo(node)
+	if info.Revoked {
+		return nodeError(node, ErrRevoked)
+	}
+	if err := n.compareLog(node, req.Position); err != nil {
+		n.stopIfStale(err)
+		return err
+	}
+	if err := placement.CheckLevel(n.table.Level(), req.Level); err != nil {
+		return coded(codeDenied, "%v", err)
+	}
+	hasLease := slices.ContainsFunc(n.table.Leases(), func(l placement.Lease) bool { return l.Node == node })
+	switch {
+	case !local && n.state().PinnedAt == 0: // a new replica could not authenticate this leader yet
+		return ErrNoLeader
+	case info.Key != from.KeyHash && (hasLease || node == n.cfg.NodeID && !local):
+		return nodeError(node, ErrBound)
+	case info.Key != from.KeyHash && from.Secret == "":
+		return nodeport.ErrNoSharedSecret
+	case node == n.cfg.NodeID && !local:
+		return duplicateError(node, n.nodeAddr)
+	case req.Server != "" && !n.replica.Load().HasServer(req.Server):
+		return errRemoved
+	}
+	return n.checkAddress(node, req.NodeAddr)
+}
+
+// checkAddress returns an error if another live node has addr, or if the node is live at another address.
+// A node counts as live until it has missed two renewals.
+func (n *Node) checkAddress(node, addr string) error {
+	for _, lease := range n.table.Leases() {
+		silence, known := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
+		switch {
+		case !known || silence >= 2*n.times().Renew:
+		case lease.Node != node && n.addrOf(lease.Node) == addr:
+			return fmt.Errorf("%s is already the address of node %s: give one of them another address", addr, lease.Node)
+		case lease.Node == node && lease.NodeAddr != addr && node != n.cfg.NodeID:
+			return duplicateError(node, lease.NodeAddr)
+		}
+	}
+	return nil
+}
+
+func duplicateError(node, addr string) error {
+	return coded(codeCopy, "node %s still runs at %s, and this one has a copy of its data: "+
+		"start this one with another --node-id and an empty data directory", node, addr)
+}
+
+// commitJoin pins the caller's key, adds its replica and opens its lease. It skips the steps that a returning node does not need.
+func (n *Node) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (a admission, err error) {
+	node, term := from.NodeID, n.replica.Load().Term()
+	commit := func(cmd placement.Command) (wire.LeaseID, error) {
+		results, err := n.leader.commitInTerm(ctx, term, cmd)
+		if err != nil {
+			return 0, err
+		}
+		return results[0].Node, outcomeError(results[0], nil)
+	}
+	if info, _ := n.table.NodeInfo(node); info.Key != from.KeyHash {
+		if _, err := commit(&placement.BindNode{NodeID: node, Key: from.KeyHash}); err != nil {
+			return a, fmt.Errorf("pin node key: %w", err)
+		}
+	}
+	if err := n.updateState(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, n.table.Index()+1) }); err != nil {
+		return a, err
+	}
+	a = admission{Server: req.Server, runID: req.RunID}
+	if a.Server == "" {
+		if a.Server, err = n.addReplica(ctx, node); err != nil {
+			return a, err
+		}
+	}
+	a.Lease, err = commit(&placement.OpenLease{
+		NodeID: node, Region: req.Region, NodeAddr: req.NodeAddr, GossipAddr: req.GossipAddr, Key: from.KeyHash, Level: req.Level,
+	})
+	return a, wrapf(err, "open node lease")
+}
+
+// addReplica replaces a node's replicas with a new non-voter. The server ID includes a log index, so it is never reused.
+func (n *Node) addReplica(ctx context.Context, node string) (server string, err error) {
+	r := n.replica.Load()
+	for _, s := range r.Servers() {
+		if nodeOf(s.ID) != node {
+			continue
+		}
+		if err := r.Remove(ctx, s.ID); err != nil {
+			return "", err
+		}
+	}
+	server = serverID(node, r.LastIndex()+1)
+	n.log.Info("adding a replica for a joining node", "peer", node, "server", server, "address", n.addrOf(node))
+	return server, r.AddNonvoter(ctx, server)
+}

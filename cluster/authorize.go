@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+)
+
+func (n *Node) claims() nodeport.Claims {
+	s := n.state()
+	return nodeport.Claims{NodeID: s.Node, Incarnation: s.Cluster.Incarnation, PinnedAt: s.PinnedAt}
+}
+
+// self returns this node as the caller of its own handlers.
+func (n *Node) self() nodeport.Peer {
+	return nodeport.Peer{Claims: n.claims(), KeyHash: n.identity.KeyHash(), Secret: n.keys.Primary().ID()}
+}
+
+// authorize decides whether the node port accepts a peer. docs/adr/0010-pinned-keys.md explains the rules.
+func (n *Node) authorize(p nodeport.Peer) error {
+	if err := checkNodeID(p.NodeID); err != nil {
+		return err
+	}
+	if p.Kind != nodeport.Join {
+		return n.authorizeMember(p)
+	}
+	if p.Secret == "" && !n.hasMemberKey(p) {
+		n.counts.joinsRejected.Add(1)
+		return nodeport.ErrNoSharedSecret
+	}
+	// A revoked node may call, so that it learns why it must stop. This node never relies on its responses.
+	if info, _ := n.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
+		return fmt.Errorf("node %q is revoked", p.NodeID)
+	}
+	return nil
+}
+
+// authorizeMember returns an error unless p may use Raft, calls and links.
+func (n *Node) authorizeMember(p nodeport.Peer) error {
+	index := n.table.Index() // read first, so that info is at least as new
+	info, known := n.table.NodeInfo(p.NodeID)
+	_, held := n.LeaseUntil()
+	switch pinned := info.Key == p.KeyHash; {
+	case !n.hasSecret(p) && !n.hasMemberKey(p):
+		return nodeport.ErrNoSharedSecret
+	case !n.sameIncarnation(p):
+		return fmt.Errorf("node %q belongs to another cluster or generation, or has not joined yet", p.NodeID)
+	case pinned && info.Revoked:
+		return fmt.Errorf("node %q is revoked", p.NodeID)
+	case pinned:
+		return nil
+	case known && p.PinnedAt <= index:
+		return fmt.Errorf("node %q was removed or replaced", p.NodeID)
+	case info.Key != [32]byte{} && held && n.Node() != 0:
+		return fmt.Errorf("node %q is pinned to another key", p.NodeID)
+	}
+	// The local table is too old to have the peer's key. The peer may be the leader, which alone can update the table.
+	return nil
+}
+
+// sameIncarnation reports whether p is in this node's cluster and generation.
+//
+// The leader dials a new replica before that node has received the join response. So a node without a cluster may accept Raft
+// connections. They wait in the listener's queue, and startReplica authorizes them again.
+func (n *Node) sameIncarnation(p nodeport.Peer) bool {
+	dialer, acceptor := n.state().Cluster.Incarnation, id128(p.Incarnation)
+	if p.Inbound {
+		dialer, acceptor = acceptor, dialer
+	}
+	return dialer != id128{} && (dialer == acceptor || acceptor == id128{} && p.Kind == nodeport.Raft)
+}
+
+// hasSecret reports whether p has proved a current secret of the cluster. An invite does not count.
+func (n *Node) hasSecret(p nodeport.Peer) bool {
+	_, ok := n.keys.Secret(p.Secret)
+	return ok && !n.keys.Invited()
+}
+
+// hasMemberKey reports whether p has the pinned key of a node with a lease or replica. It reads the state file's copy of the keys,
+// because the table is incomplete after a restart.
+func (n *Node) hasMemberKey(p nodeport.Peer) bool {
+	return bytes.Equal(n.state().Peers[p.NodeID].Key, p.KeyHash[:])
+}

@@ -1,0 +1,352 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+)
+
+const (
+	minJoinBackoff    = 100 * time.Millisecond
+	maxJoinBackoff    = time.Second
+	joinTimeout       = 5 * time.Second  // for a round of calls
+	probeTimeout      = 2 * time.Second  // for a round that delays a restart or only checks the membership
+	maxJoinPeers      = 8                // known peers per round, once the replica runs
+	maxSurveyInterval = 10 * time.Second // between calls to a join address that has never responded
+)
+
+// joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin alike.
+// Afterwards it repeats the call as a probe whenever renewals fail, because a removed or revoked node receives no more log entries.
+//
+// Only the goroutine in run changes the fields.
+type joiner struct {
+	node  *Node
+	spawn func(func(context.Context) error) // starts a task under Node.Run
+	began time.Time
+
+	started     bool // the replica runs
+	admitted    bool // the leader has granted a lease
+	seenCluster bool // another node has a cluster, so this one must not form another
+
+	responded  map[string]bool // by address
+	nextSurvey time.Time       // when to call the join addresses that have never responded; zero if all have
+
+	rejectedSince map[rpc.Code]time.Time
+	lastDuplicate time.Time // of the last rejection with codeCopy
+}
+
+func newJoiner(n *Node, spawn func(func(context.Context) error)) *joiner {
+	return &joiner{
+		node: n, spawn: spawn, began: time.Now(), nextSurvey: time.Now(),
+		responded: map[string]bool{}, rejectedSince: map[rpc.Code]time.Time{},
+	}
+}
+
+// joinResult is the outcome of one call.
+type joinResult struct {
+	addr string
+	resp *joinResponse // nil if the call failed
+	err  error
+}
+
+func (r joinResult) failed() bool { return r.resp == nil }
+
+// run returns when ctx is done or the node must stop.
+func (j *joiner) run(ctx context.Context) error {
+	for backoff := minJoinBackoff; ; backoff = min(2*backoff, maxJoinBackoff) {
+		started, changed := j.started, j.node.leaderChanged()
+		results := j.round(ctx)
+		if err := cmp.Or(ctx.Err(), j.record(results), j.fatalError(results)); err != nil {
+			return err
+		}
+		if err := j.advance(ctx, results); err != nil {
+			return err
+		}
+		switch {
+		case j.started != started:
+			continue
+		case !j.admitted && backoff > 2*minJoinBackoff:
+			j.logFailure(results)
+		}
+		select {
+		case <-changed:
+		case <-time.After(backoff):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// round sends the calls that the node's current state requires, if any.
+func (j *joiner) round(ctx context.Context) []joinResult {
+	n := j.node
+	switch {
+	case !j.started && n.state().Forming:
+		return nil
+	case !j.started && n.state().Server != "":
+		return j.callAll(ctx, probeTimeout, n.staleGuard.Load() != nil, n.peerAddrs(), nil)
+	case !j.admitted && n.leader.leading():
+		return []joinResult{n.joinLocally(ctx)}
+	case !j.admitted:
+		return j.callAll(ctx, joinTimeout, false, j.somePeers(), nil)
+	case n.leaving.Load():
+		return nil
+	case j.renewalsOverdue():
+		return j.callAll(ctx, probeTimeout, true, j.somePeers(), nil)
+	case j.nextSurvey.IsZero() || time.Now().Before(j.nextSurvey):
+		return nil
+	}
+	// A node behind a join address may have been recovered, while this one has rejoined the old majority.
+	results := j.callAll(ctx, probeTimeout, true, nil, j.responded)
+	j.nextSurvey = time.Time{}
+	if slices.ContainsFunc(results, joinResult.failed) {
+		j.nextSurvey = time.Now().Add(min(time.Since(j.began), maxSurveyInterval))
+	}
+	return results
+}
+
+// renewalsOverdue reports whether the last three renewals have failed.
+func (j *joiner) renewalsOverdue() bool {
+	times := j.node.times()
+	until, _ := j.node.LeaseUntil()
+	return time.Since(j.began) > 3*times.Renew && until.Sub(j.node.cfg.Now()) <= times.Lease-3*times.Renew
+}
+
+// somePeers returns the addresses of the leader and of a random sample of the other nodes.
+func (j *joiner) somePeers() []string {
+	addrs := j.node.peerAddrs()
+	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
+	_, leader, _ := j.node.leaderAddr()
+	return append(addrs[:min(len(addrs), maxJoinPeers)], leader)
+}
+
+// callAll calls addrs and Config.Join concurrently, except for those in skip, and follows redirects to the leader.
+// It cancels the remaining calls when the leader has decided or a new leader is elected.
+func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool, addrs []string, skip map[string]bool) []joinResult {
+	n := j.node
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	var calls, watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	leader, _ := n.Leader()
+	watcher.Go(func() {
+		n.waitForOtherLeader(ctx, leader)
+		cancel()
+	})
+	var (
+		called  sync.Map
+		call    func(addr string)
+		mu      sync.Mutex
+		results []joinResult
+	)
+	call = func(addr string) {
+		if _, duplicate := called.LoadOrStore(addr, true); duplicate || skip[addr] || addr == "" || addr == n.nodeAddr {
+			return
+		}
+		calls.Go(func() {
+			r := n.callJoin(ctx, addr, "", probe)
+			switch {
+			case r.failed():
+			case r.resp.Final:
+				cancel()
+			default:
+				call(r.resp.LeaderAddr)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			results = append(results, r)
+		})
+	}
+	for _, host := range slices.Concat(addrs, n.cfg.Join) {
+		calls.Go(func() {
+			for _, addr := range resolve(ctx, host) {
+				call(addr)
+			}
+		})
+	}
+	calls.Wait()
+	slices.SortFunc(results, func(a, b joinResult) int { return cmp.Compare(a.addr, b.addr) })
+	return results
+}
+
+func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
+	for ctx.Err() == nil {
+		changed := n.leaderChanged()
+		if leader, ok := n.Leader(); ok && leader != previous {
+			return
+		}
+		waitForChange(ctx, changed)
+	}
+}
+
+// resolve returns all addresses of a host or host:port. If the lookup fails it returns the name, which Config.Network may know.
+func resolve(ctx context.Context, hostPort string) (addrs []string) {
+	if hostPort == "" {
+		return nil
+	}
+	host, port, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		host, port = hostPort, defaultNodePort
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // LookupHost would ignore the cancellation of ctx
+	if err != nil || strings.Contains(host, ":") {               // the lookup drops the zone of an IPv6 address
+		return []string{net.JoinHostPort(host, port)}
+	}
+	for _, ip := range ips {
+		addrs = append(addrs, net.JoinHostPort(ip.Unmap().String(), port))
+	}
+	return addrs
+}
+
+func (n *Node) newJoinRequest(probe bool) (joinRequest, error) {
+	s := n.state()
+	position, err := n.logPosition()
+	return joinRequest{
+		RunID: n.runID, Probe: probe, Cluster: s.Cluster, Server: s.Server, Position: position,
+		Region: n.cfg.Region, NodeAddr: n.nodeAddr, GossipAddr: n.GossipAddr(), Level: n.cfg.Level,
+	}, err
+}
+
+// callJoin sends one join call, and compares the responder's cluster and log with this node's. An empty nodeID accepts any node.
+func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) joinResult {
+	var resp joinResponse
+	req, err := n.newJoinRequest(probe)
+	if err == nil {
+		resp, err = methodJoin.Call(ctx, n.client, addr, nodeID, req)
+	}
+	if err != nil {
+		return joinResult{addr: addr, err: err}
+	}
+	err = n.compareCluster(addr, resp.Cluster)
+	if err == nil {
+		err = n.compareLog(resp.Node, resp.Position)
+	}
+	if err == nil && resp.Error != nil {
+		err = resp.Error
+	}
+	return joinResult{addr, &resp, err}
+}
+
+// joinLocally admits this node while it is the leader.
+func (n *Node) joinLocally(ctx context.Context) joinResult {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	resp := joinResponse{Node: n.cfg.NodeID, Cluster: n.state().Cluster}
+	req, err := n.newJoinRequest(false)
+	if err == nil {
+		resp.admission, err = n.admit(ctx, n.self(), req)
+	}
+	return joinResult{n.nodeAddr, &resp, err}
+}
+
+// record stores the key file and the gossip addresses from a round's responses.
+func (j *joiner) record(results []joinResult) error {
+	n := j.node
+	var seeds []string
+	for _, r := range results {
+		if r.failed() {
+			continue
+		}
+		j.responded[r.addr] = true
+		if r.resp.GossipAddr != "" && r.resp.Cluster == n.state().Cluster {
+			seeds = append(seeds, r.resp.GossipAddr)
+		}
+		if r.resp.KeyFile != nil {
+			if err := n.keys.Accept(r.resp.KeyFile); err != nil {
+				return err
+			}
+		}
+	}
+	if len(seeds) > 0 && !j.admitted {
+		n.joinSeeds.Store(&seeds)
+	}
+	return nil
+}
+
+// advance takes the next step towards membership that a round's results allow.
+func (j *joiner) advance(ctx context.Context, results []joinResult) error {
+	n := j.node
+	granted := slices.IndexFunc(results, func(r joinResult) bool { return r.err == nil && r.resp.Lease != 0 })
+	switch {
+	case j.admitted || n.keys.Invited():
+		return nil
+	case granted >= 0:
+		return j.accept(ctx, results[granted].resp)
+	case !n.state().Cluster.exists():
+		return j.bootstrap(ctx, results)
+	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateGap: // a copied replica must not vote
+		return nil
+	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.began) < probeTimeout:
+		return nil // the only voter gives the other nodes time to report newer data
+	}
+	return j.start(ctx) // the election of a leader may need this replica
+}
+
+// accept stores an admission and starts to renew its lease.
+func (j *joiner) accept(ctx context.Context, resp *joinResponse) error {
+	n := j.node
+	j.admitted = true
+	n.bootstrap.Store(nil)
+	n.joinSeeds.Store(nil) // the table has the current addresses
+	err := n.updateState(func(s *nodeState) {
+		s.Cluster, s.Server, s.PinnedAt = resp.Cluster, resp.Server, cmp.Or(s.PinnedAt, uint64(resp.Lease))
+		s.setPeerAddr(resp.Node, resp.NodeAddr, uint64(resp.Lease))
+	})
+	if err == nil {
+		err = j.start(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	// Renewals start at once, because catching up with the log can take longer than a lease lasts.
+	j.spawn(func(ctx context.Context) error { return n.renew(ctx, resp.Lease) })
+	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
+	return nil
+}
+
+func (j *joiner) start(ctx context.Context) error {
+	if j.started {
+		return nil
+	}
+	j.started = true
+	return j.node.startReplica(ctx, j.spawn)
+}
+
+func (j *joiner) logFailure(results []joinResult) {
+	n := j.node
+	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
+		n.limitedLog.Log(slog.LevelInfo, "bootstrap", "no cluster yet: this node waits", "for", b.waitingFor)
+		return
+	}
+	var reasons []string
+	for _, r := range results {
+		if r.err != nil && !errors.Is(r.err, context.Canceled) {
+			reasons = append(reasons, r.describe())
+		}
+	}
+	if _, elected := n.Leader(); elected && len(reasons) == 0 { // the election has interrupted the round
+		return
+	}
+	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))
+}
+
+// describe explains r.err to an operator.
+func (r joinResult) describe() string {
+	text := unreachable(r.err)
+	if !strings.Contains(text, r.addr) {
+		text = r.addr + ": " + text
+	}
+	if errors.Is(r.err, io.EOF) {
+		text += " (check that this is a node port, " + defaultNodePort + " by default, and not the gossip port)"
+	}
+	return text
+}

@@ -1,0 +1,138 @@
+package nodeport
+
+import (
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+// ErrNoSharedSecret means that a peer neither proved a known secret nor used a trusted key. Dial returns it if the peer rejects this
+// node for that reason. Such a rejection is not authenticated.
+var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give the new node the cluster's key file or a new invite")
+
+const maxHello = 4 << 10
+
+// hello is the first message in each direction: a big-endian u16 length, followed by JSON. The dialer sends first.
+type hello struct {
+	Claims
+	Kind     Kind          `json:"kind,omitzero"`
+	Proofs   []trust.Proof `json:"proofs,omitzero"`
+	Rejected bool          `json:"rejected,omitzero"`
+	Reason   string        `json:"reason,omitzero"` // sent only to a dialer that has proved a secret
+}
+
+func writeHello(w io.Writer, h hello) error {
+	b, err := json.Marshal(h)
+	if err == nil {
+		_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...))
+	}
+	return err
+}
+
+func readHello(r io.Reader) (h hello, err error) {
+	var size uint16
+	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
+		return h, err
+	}
+	if size > maxHello {
+		return h, errTooLarge
+	}
+	b := make([]byte, size)
+	if _, err = io.ReadFull(r, b); err == nil {
+		err = json.Unmarshal(b, &h)
+	}
+	return h, err
+}
+
+// session is the result of a TLS handshake.
+type session struct {
+	peerKey [32]byte
+	// The challenges are exported from the TLS session, so a relayed proof is invalid. They differ, so a reflected proof is invalid too.
+	dialerChallenge, acceptorChallenge []byte
+}
+
+func handshakeTLS(conn *tls.Conn) (session, error) {
+	if err := conn.Handshake(); err != nil {
+		return session{}, fmt.Errorf("TLS handshake: %w", err)
+	}
+	state := conn.ConnectionState()
+	b, err := state.ExportKeyingMaterial("EXPORTER-trunkline-peer-proof", nil, 64)
+	if err != nil {
+		return session{}, err
+	}
+	return session{trust.KeyHash(state.PeerCertificates[0]), b[:32], b[32:]}, nil
+}
+
+// handshakeOutbound authenticates a dialed connection. An empty nodeID accepts any node.
+func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
+	guard := &handshakeGuard{Conn: c.raw}
+	conn := tls.Client(guard, p.tls)
+	s, err := handshakeTLS(conn)
+	if err != nil {
+		return err
+	}
+	if err := writeHello(conn, hello{Claims: p.cfg.Claims(), Kind: kind, Proofs: p.cfg.Keys.Prove(s.dialerChallenge)}); err != nil {
+		return err
+	}
+	reply, err := readHello(conn)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read hello: %w", err)
+	case reply.Rejected && reply.Reason == "":
+		return ErrNoSharedSecret
+	case reply.Rejected:
+		return fmt.Errorf("rejected by peer: %.256s", reply.Reason)
+	case nodeID != "" && reply.NodeID != nodeID:
+		return fmt.Errorf("reached node %.128q instead of %q", reply.NodeID, nodeID)
+	}
+	c.Conn, c.peer = conn, Peer{Claims: reply.Claims, KeyHash: s.peerKey, Kind: kind, Remote: c.raw.RemoteAddr()}
+	if secret, ok := trust.Verify(reply.Proofs, s.acceptorChallenge, p.cfg.Keys.Secret); ok {
+		c.peer.Secret = secret.ID()
+	}
+	if err := p.authorize(c); err != nil {
+		return err
+	}
+	guard.finish(kind)
+	return nil
+}
+
+// handshakeInbound authenticates an accepted connection. A rejected dialer without a secret learns only this node's public key.
+func (p *Port) handshakeInbound(c *Conn) error {
+	guard := &handshakeGuard{Conn: c.raw, inbound: true}
+	conn := tls.Server(guard, p.tls)
+	s, err := handshakeTLS(conn)
+	if err != nil {
+		return err
+	}
+	h, err := readHello(conn)
+	if err != nil {
+		return fmt.Errorf("read hello: %w", err)
+	}
+	c.Conn, c.peer = conn, Peer{Claims: h.Claims, KeyHash: s.peerKey, Kind: h.Kind, Inbound: true, Remote: c.raw.RemoteAddr()}
+	secret, proved := trust.Verify(h.Proofs, s.dialerChallenge, p.cfg.Keys.Secret)
+	if !proved && h.Kind == Join && p.cfg.Invite != nil {
+		secret, proved = trust.Verify(h.Proofs, s.dialerChallenge, p.cfg.Invite)
+	}
+	reply := hello{Claims: p.cfg.Claims()}
+	if proved {
+		c.peer.Secret, reply.Proofs = secret.ID(), []trust.Proof{secret.Prove(s.acceptorChallenge)}
+	}
+	if err := p.authorize(c); err != nil {
+		reply = hello{Rejected: true}
+		if proved {
+			reply.Reason = fmt.Sprintf("%.256s", err)
+		}
+		_ = writeHello(conn, reply)
+		return err
+	}
+	if err := writeHello(conn, reply); err != nil {
+		return err
+	}
+	guard.finish(h.Kind)
+	return nil
+}

@@ -1,0 +1,58 @@
+package nodeport
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+)
+
+// pendingSet limits the connections of peers that are not known to be members, in total and per source address.
+type pendingSet struct {
+	mu    sync.Mutex
+	conns []pendingConn // oldest first
+}
+
+type pendingConn struct {
+	conn   *Conn
+	source netip.Prefix
+}
+
+// add adds c. If that exceeds a limit, it removes and returns the oldest connection of the busiest source.
+func (s *pendingSet) add(c *Conn) (evicted *Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns = append(s.conns, pendingConn{c, sourceOf(c.raw.RemoteAddr())})
+	counts, busiest := map[netip.Prefix]int{}, 0
+	for _, p := range s.conns {
+		counts[p.source]++
+		busiest = max(busiest, counts[p.source])
+	}
+	if busiest <= maxPendingPerAddr && len(s.conns) <= maxPending {
+		return nil
+	}
+	i := slices.IndexFunc(s.conns, func(p pendingConn) bool { return counts[p.source] == busiest })
+	evicted = s.conns[i].conn
+	s.conns = slices.Delete(s.conns, i, i+1)
+	return evicted
+}
+
+func (s *pendingSet) remove(c *Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns = slices.DeleteFunc(s.conns, func(p pendingConn) bool { return p.conn == c })
+}
+
+func (s *pendingSet) len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.conns)
+}
+
+// sourceOf returns an IPv4 address, or the /64 of an IPv6 address. All other addresses share the zero prefix.
+func sourceOf(a net.Addr) netip.Prefix {
+	addr, _ := netip.ParseAddrPort(a.String())
+	ip := addr.Addr().Unmap()
+	prefix, _ := ip.Prefix(min(ip.BitLen(), 64))
+	return prefix
+}

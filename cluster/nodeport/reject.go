@@ -1,0 +1,60 @@
+package nodeport
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+)
+
+// Reason is the cause for which the port closed an accepted connection.
+type Reason string
+
+// The reasons appear in the log and as metric labels.
+const (
+	NotTLS       Reason = "not tls"
+	Stalled      Reason = "stalled"       // the handshake timed out
+	TooLarge     Reason = "too large"     // the handshake exceeded its size limit
+	BadHandshake Reason = "bad handshake" // TLS failed, or the hello was invalid
+	Unauthorized Reason = "unauthorized"  // Config.Authorize returned an error
+	UnknownKind  Reason = "unknown kind"  // the kind has neither a handler nor a listener
+	Evicted      Reason = "evicted"       // too many connections were pending
+	TooMany      Reason = "too many"      // the peer reached its connection limit
+	BacklogFull  Reason = "backlog full"  // the listener's queue was full
+	Panicked     Reason = "panicked"      // the handler panicked
+	Expired      Reason = "expired"       // a Join connection stayed open for too long
+)
+
+var reasons = []Reason{NotTLS, Stalled, TooLarge, BadHandshake, Unauthorized, UnknownKind, Evicted, TooMany, BacklogFull, Panicked, Expired}
+
+// rejection is an error with a Reason.
+type rejection struct {
+	reason Reason
+	error
+}
+
+func (r *rejection) Unwrap() error { return r.error }
+
+// reasonOf classifies the error of a handshake.
+func reasonOf(err error) Reason {
+	if r, ok := errors.AsType[*rejection](err); ok {
+		return r.reason
+	}
+	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+		return Stalled
+	}
+	return BadHandshake
+}
+
+// reject counts, logs and closes a connection. The error may be nil.
+func (p *Port) reject(c *Conn, reason Reason, err error, attrs ...any) {
+	defer c.abort()
+	p.mu.Lock()
+	p.rejected[reason]++
+	p.mu.Unlock()
+	attrs = append(attrs, "reason", string(reason), "from", c.raw.RemoteAddr().String())
+	if err != nil {
+		attrs = append(attrs, "err", fmt.Sprintf("%.256s", err))
+	}
+	p.log.Log(slog.LevelWarn, string(reason), "node port: connection rejected", attrs...)
+}

@@ -1,0 +1,132 @@
+package nodeport_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+var keys = trust.NewKeys("test")
+
+func newTLS() *tls.Config { return must(trust.OpenIdentity("")).TLS() }
+
+// config configures a port that accepts every peer with a secret, and serves all kinds except Raft with echo.
+func config(network nodeport.Network, node string) nodeport.Config {
+	return nodeport.Config{
+		Listener: must(network.Listen("127.0.0.1:0")), Network: network, Identity: must(trust.OpenIdentity("")), Keys: keys,
+		Claims: func() nodeport.Claims { return nodeport.Claims{NodeID: node} },
+		Serve:  map[nodeport.Kind]nodeport.Handler{nodeport.Control: echo, nodeport.Link: echo, nodeport.Join: echo},
+		Authorize: func(p nodeport.Peer) error {
+			if p.Secret == "" {
+				return nodeport.ErrNoSharedSecret
+			}
+			return nil
+		},
+	}
+}
+
+// run starts a port and stops it at the end of the test.
+func run(t testing.TB, cfg nodeport.Config) *nodeport.Port {
+	t.Helper()
+	p := nodeport.New(cfg)
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- p.Run(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-ended; err != nil {
+			t.Errorf("Run: %v", err)
+		}
+	})
+	return p
+}
+
+// onBoth runs a test on the simulated network and on loopback.
+func onBoth(t *testing.T, f func(t *testing.T, here, there nodeport.Network)) {
+	t.Run("memory", func(t *testing.T) {
+		n := clustertest.New(1)
+		f(t, n.Host("a", "10.0.0.1"), n.Host("b", "10.0.0.2"))
+	})
+	t.Run("loopback", func(t *testing.T) { f(t, nodeport.OS(), nodeport.OS()) })
+}
+
+// echo sends the peer's name and then echoes its input.
+func echo(_ context.Context, conn net.Conn, peer nodeport.Peer) {
+	if _, err := io.WriteString(conn, peer.NodeID+"\n"); err == nil {
+		_, _ = io.Copy(conn, conn)
+	}
+}
+
+func expectRead(t testing.TB, c net.Conn, want string) {
+	t.Helper()
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(c, got); err != nil || string(got) != want {
+		t.Fatalf("read %q, %v; want %q", got, err, want)
+	}
+}
+
+func expectClosed(t testing.TB, c net.Conn) {
+	t.Helper()
+	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_, err := io.Copy(io.Discard, c)
+	if late, ok := err.(net.Error); ok && late.Timeout() {
+		t.Fatalf("the connection is still open: %v", err)
+	}
+}
+
+// waitRejected waits until the port has counted n connections for a reason.
+func waitRejected(t testing.TB, p *nodeport.Port, r nodeport.Reason, n uint64) {
+	t.Helper()
+	until(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
+}
+
+// until polls a condition, such as the value of a counter.
+func until(t testing.TB, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for: %s", what)
+		}
+	}
+}
+
+// logBuffer is a log in memory.
+type logBuffer struct {
+	mu  sync.Mutex
+	buf bytes.Buffer
+}
+
+func (l *logBuffer) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.buf.Write(b)
+}
+
+func (l *logBuffer) count(s string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return bytes.Count(l.buf.Bytes(), []byte(s))
+}
+
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

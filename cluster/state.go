@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// nodeState is the content of the state file. Together with the replica, it lets a node restart without any join address.
+type nodeState struct {
+	Node     string      `json:"node"`
+	Cluster  clusterInfo `json:"cluster"`
+	Server   string      `json:"server"`    // Raft ID of the replica; empty if the node needs a new replica
+	PinnedAt uint64      `json:"pinned_at"` // see nodeport.Claims
+
+	Forming   bool `json:"forming,omitempty"`   // the node forms the cluster, and the first entry is not committed yet
+	Joined    bool `json:"joined,omitempty"`    // the node has been a member with this replica
+	Left      bool `json:"left,omitempty"`      // the node has left the cluster
+	Copy      bool `json:"copy,omitempty"`      // the leader has rejected this directory as a copy of a running node's
+	Recovered bool `json:"recovered,omitempty"` // the next run starts a new generation of the cluster
+
+	OnlyVoter     bool   `json:"only_voter,omitempty"`
+	OnlyVoterTerm uint64 `json:"only_voter_term,omitempty"` // the term in which OnlyVoter last changed
+
+	Peers map[string]peerState `json:"peers,omitempty"` // by node ID
+}
+
+// clusterInfo identifies a cluster. Before a node's first join, only Name is set.
+type clusterInfo struct {
+	Name        string `json:"name"`
+	ID          id128  `json:"id"`          // the first incarnation, which survives a recovery
+	Incarnation id128  `json:"incarnation"` // changes with the generation
+	Generation  uint32 `json:"generation"`
+	Profile     uint8  `json:"profile"`
+}
+
+func (c clusterInfo) exists() bool { return c.ID != id128{} }
+
+// peerState lets a restarted node reach and authenticate a peer before gossip and the table are available.
+type peerState struct {
+	Addr  string `json:"addr"`          // of the node port
+	Index uint64 `json:"index"`         // the log index at which Addr was learned
+	Key   []byte `json:"key,omitempty"` // hash of the pinned key
+}
+
+// setPeerAddr sets the address of another node, unless a newer one is known.
+func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
+	if old := s.Peers[node]; node != s.Node && addr != "" && addr != old.Addr && index > old.Index {
+		s.Peers[node] = peerState{addr, index, old.Key}
+	}
+}
+
+// dropReplica marks the replica as unusable, so that the node requests a new one.
+func (s *nodeState) dropReplica() { s.Server, s.PinnedAt, s.Joined, s.Forming = "", 0, false, false }
+
+// startGeneration switches to a recovered cluster. Log indexes and pinned keys from the old generation are invalid there.
+func (s *nodeState) startGeneration(c clusterInfo) {
+	s.Cluster, s.PinnedAt = c, 0
+	for node, p := range s.Peers {
+		s.Peers[node] = peerState{Addr: p.Addr}
+	}
+}
+
+// state returns the current state. The caller must not modify it.
+func (n *Node) state() *nodeState { return n.saved.Load() }
+
+// updateState applies change to a copy of the state, writes the copy to disk and then publishes it.
+func (n *Node) updateState(change func(*nodeState)) error {
+	n.stateMu.Lock()
+	defer n.stateMu.Unlock()
+	next := *n.state()
+	next.Peers = maps.Clone(next.Peers)
+	change(&next)
+	if reflect.DeepEqual(&next, n.state()) {
+		return nil
+	}
+	if err := n.dir.writeState(&next); err != nil {
+		return err
+	}
+	n.saved.Store(&next)
+	return nil
+}
+
+// peerAddrs returns the node ports of all known peers. Gossip and the state file may each contribute an address.
+func (n *Node) peerAddrs() (addrs []string) {
+	for node, p := range n.state().Peers {
+		addrs = append(addrs, n.addrOf(node), p.Addr)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// serverID returns the Raft ID of a replica that is added at a log index.
+func serverID(node string, index uint64) string { return fmt.Sprintf("%s.%d", node, index) }
+
+// nodeOf returns the node ID in a server ID.
+func nodeOf(server string) string {
+	if i := strings.LastIndexByte(server, '.'); i >= 0 {
+		return server[:i]
+	}
+	return server
+}
+
+type id128 [16]byte
+
+func randomID() (id id128) {
+	_, _ = rand.Read(id[:]) // crypto/rand never fails
+	return id
+}
+
+// MarshalText encodes the ID as 32 hex digits.
+func (id id128) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, id[:]), nil }
+
+// UnmarshalText decodes 32 hex digits.
+func (id *id128) UnmarshalText(text []byte) error {
+	if len(text) != 2*len(id) {
+		return fmt.Errorf("invalid ID %.40q: want 32 hex digits", text)
+	}
+	_, err := hex.Decode(id[:], text)
+	return err
+}

@@ -1,0 +1,136 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+)
+
+// This file decides when a node stops, and how its next run starts.
+
+var (
+	// ErrRevoked is returned by Run after an operator has revoked the node.
+	ErrRevoked error = coded(codeRevoked, "was revoked and cannot rejoin its cluster: keep it stopped, and see docs/operations/security.md")
+	// ErrBound is returned by Run if a live node with another key has the same ID.
+	ErrBound error = coded(codeNameTaken, "is the name of another node that is live: give this one another --node-id, "+
+		"or wait a few seconds if the other node has just stopped")
+
+	errRemoved error = coded(codeRemoved, "this node's replica was removed from the cluster")
+)
+
+// nodeError completes the text of ErrRevoked or ErrBound.
+func nodeError(node string, err error) error { return fmt.Errorf("node %q %w", node, err) }
+
+const (
+	// nameTimeout is how long a new node waits for its name. A dead node's lease ends sooner, even if the leader died with it.
+	nameTimeout = 40 * time.Second
+	// inviteTimeout is how long a node retries an invite that no member knows. A member that is catching up may not have it yet.
+	inviteTimeout = 15 * time.Second
+	// duplicateGap is the longest pause within a series of codeCopy rejections.
+	duplicateGap = 5 * time.Second
+)
+
+// fatalError returns the error of a round that stops the node. All other errors are retried.
+func (j *joiner) fatalError(results []joinResult) error {
+	n, s := j.node, j.node.state()
+	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
+		delete(j.rejectedSince, codeBadInvite)
+	}
+	for _, r := range results {
+		switch {
+		case isStale(r.err) || j.isFatalRejection(codeOf(r.err)):
+			return r.err
+		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.Invited() && j.rejectedFor(codeBadInvite, inviteTimeout):
+			return invalidInvite("it was cancelled, expired long ago, or belongs to another cluster")
+		case errors.Is(r.err, errOtherCluster) && !j.started && n.staleGuard.Load() != nil && len(s.Peers) == 0:
+			// This node probably formed a cluster by mistake, in an earlier run without --join.
+			return fmt.Errorf("the node at %s and the data in %s belong to different clusters, both named %q: "+
+				"start with an empty data directory to join that node, or without --join to keep the data", r.addr, n.cfg.DataDir, s.Cluster.Name)
+		}
+	}
+	return nil
+}
+
+func (j *joiner) isFatalRejection(code rpc.Code) bool {
+	n := j.node
+	switch code {
+	case codeRevoked, codeDenied, codeBadInvite:
+		return true
+	case codeRemoved:
+		return !n.leader.leading() && n.staleGuard.Load() == nil // between two leaders, the logs decide
+	case codeNameTaken:
+		return n.state().Cluster.exists() || j.rejectedFor(code, nameTimeout) // a rebuilt node waits for its old lease to end
+	case codeCopy:
+		// A node that has moved looks like a copy too, until its previous run has missed two renewals.
+		if time.Since(j.lastDuplicate) > duplicateGap {
+			delete(j.rejectedSince, code)
+		}
+		j.lastDuplicate = time.Now()
+		return !j.admitted && j.rejectedFor(code, n.times().Dead)
+	}
+	return false
+}
+
+// rejectedFor records a rejection, and reports whether the first one with this code is at least limit old.
+func (j *joiner) rejectedFor(code rpc.Code, limit time.Duration) bool {
+	j.rejectedSince[code] = cmp.Or(j.rejectedSince[code], time.Now())
+	return time.Since(j.rejectedSince[code]) >= limit
+}
+
+// checkLease returns an error if the table has ended this node's lease.
+func (n *Node) checkLease() error {
+	id := n.Node()
+	if _, open := n.table.Lease(id); open || id == 0 || n.leaving.Load() {
+		return nil
+	}
+	if info, _ := n.table.NodeInfo(n.cfg.NodeID); info.Revoked {
+		return nodeError(n.cfg.NodeID, ErrRevoked)
+	}
+	return ErrLeaseOver
+}
+
+// stopIfStale stops the running replica, and with it the node, if err shows that its data is stale.
+func (n *Node) stopIfStale(err error) {
+	if isStale(err) {
+		n.replica.Load().Fail(err)
+	}
+}
+
+// ignoreWhileLeaving drops the errors that a leaving node expects. That node keeps serving its clients until its owner stops it.
+func (n *Node) ignoreWhileLeaving(err error) error {
+	if n.leaving.Load() && (errors.Is(err, ErrLeaseOver) || errors.Is(err, errRemoved)) {
+		return nil
+	}
+	return err
+}
+
+// prepareNextRun updates the state file after all tasks have stopped, and returns the result of Run.
+func (n *Node) prepareNextRun(cause error) error {
+	update := (*nodeState).dropReplica
+	switch recovered, ok := errors.AsType[*recoveredError](cause); {
+	case ok:
+		n.log.Warn("the cluster was recovered without this node; fetching the new table", "generation", recovered.cluster.Generation)
+		update = func(s *nodeState) {
+			s.dropReplica()
+			s.startGeneration(recovered.cluster)
+		}
+	case errors.Is(cause, consensus.ErrOld):
+		n.log.Error("this node's data is older than the cluster's; if it finds no other node, start it with --join", "err", cause)
+	case errors.Is(cause, errRemoved):
+		n.log.Warn("this node's replica was removed from the cluster; rejoining with a new one", "server", n.state().Server)
+	case codeOf(cause) == codeCopy:
+		return errors.Join(cause, n.updateState(func(s *nodeState) { s.Copy = true }))
+	case errors.Is(cause, context.Canceled), errors.Is(cause, context.DeadlineExceeded):
+		return nil
+	default:
+		return cause
+	}
+	return cmp.Or(n.updateState(update), fmt.Errorf("%w: %w", ErrLeaseOver, cause))
+}
