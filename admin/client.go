@@ -13,92 +13,64 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxAnswer bounds what the client reads of one answer: a full page of rooms.
-const maxAnswer = 16 << 20
+// maxResponse is the largest response that the client reads. It fits a full page of rooms.
+const maxResponse = 16 << 20
 
-// Client speaks to a node's admin port. It is safe for concurrent use.
+// Client calls a node's admin API. It is safe for concurrent use.
 type Client struct {
 	base  *url.URL
-	token Secret
-	node  string // that is to answer; "": the one at base
+	token wire.Secret
+	node  string // target of forwarded reads, if any
 	http  *http.Client
 }
 
-// NewClient makes a client for the port at base (http://HOST:PORT). The token
-// may be empty. transport nil is http.DefaultTransport.
-func NewClient(base string, token Secret, transport http.RoundTripper) (*Client, error) {
+// NewClient returns a client for the admin API at base. The token may be empty, and transport defaults to
+// [http.DefaultTransport].
+func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Client, error) {
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
 	u, err := url.Parse(base)
-	if err != nil {
-		return nil, fmt.Errorf("admin: address %q: %w", base, err)
-	}
-	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("admin: address %q: want http://HOST:PORT", base)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, fmt.Errorf("invalid address %q: use http://HOST:PORT", base)
 	}
 	return &Client{base: u, token: token, http: &http.Client{Transport: transport}}, nil
 }
 
-// At answers a client whose reading requests the node of that name answers, through the one at the client's address. ""
-// is that one itself.
+// At returns a client whose read requests are forwarded to the named node. An empty name disables forwarding.
 func (c *Client) At(node string) *Client {
 	at := *c
 	at.node = node
 	return &at
 }
 
-// Failure is an answer that is not 2xx.
-type Failure struct {
-	Status  int
-	Code    string
-	Message string
-}
+// Host returns the host name or IP address that the client connects to.
+func (c *Client) Host() string { return c.base.Hostname() }
 
-// Error answers the node's sentence.
-func (f *Failure) Error() string { return f.Message }
-
-// send makes one request and answers the status with the body.
-func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any) (int, []byte, error) {
+// send sends a request with an optional JSON body. Responses other than 2xx and extraStatus become a [*Failure].
+func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
+	params := url.Values{}
+	maps.Copy(params, query)
 	if c.node != "" && method == http.MethodGet {
-		query = maps.Clone(query)
-		if query == nil {
-			query = url.Values{}
-		}
-		query.Set("node", c.node)
+		params.Set("node", c.node)
 	}
 	var payload io.Reader
 	if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
-			return 0, nil, fmt.Errorf("admin: encode request: %w", err)
+			return nil, fmt.Errorf("encode request: %w", err)
 		}
 		payload = bytes.NewReader(b)
 	}
-	resp, err := c.ask(ctx, method, path, query, payload)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
-	if err != nil {
-		return 0, nil, fmt.Errorf("admin: read answer of %s: %w", c.base, err)
-	}
-	if len(answer) > maxAnswer {
-		return 0, nil, fmt.Errorf("admin: the answer of %s has more than %d MiB: ask for one app with --app", c.base, maxAnswer>>20)
-	}
-	return resp.StatusCode, answer, nil
-}
-
-// ask makes one request; a payload is JSON.
-func (c *Client) ask(ctx context.Context, method, path string, query url.Values, payload io.Reader) (*http.Response, error) {
 	u := c.base.JoinPath(path)
-	u.RawQuery = query.Encode()
+	u.RawQuery = params.Encode()
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), payload)
 	if err != nil {
-		return nil, fmt.Errorf("admin: %s %s: %w", method, path, err)
+		return nil, err
 	}
 	if payload != nil {
 		req.Header.Set("Content-Type", "application/json")
@@ -108,47 +80,49 @@ func (c *Client) ask(ctx context.Context, method, path string, query url.Values,
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		var inner *url.Error
-		if errors.As(err, &inner) {
-			err = inner.Err
-		}
-		return nil, fmt.Errorf("no node answers at %s: %w (is `trunkline serve` or `trunkline dev` running? --admin names another address)", c.base, err)
+		return nil, fmt.Errorf("cannot reach a node at %s (start one with `trunkline dev`, or check --admin): %w", c.base, errors.Unwrap(err))
+	}
+	if resp.StatusCode/100 != 2 && resp.StatusCode != extraStatus {
+		return nil, c.readFailure(resp)
 	}
 	return resp, nil
 }
 
-// do makes one request and reads what it answers into a value, unless that is
-// nil. An answer other than 2xx is a *Failure.
-func (c *Client) do(ctx context.Context, method, path string, query url.Values, body, into any) error {
-	status, answer, err := c.send(ctx, method, path, query, body)
-	switch {
-	case err != nil:
+// do sends a request and decodes the response into result, unless result is nil.
+func (c *Client) do(ctx context.Context, method, path string, query url.Values, body, result any) error {
+	resp, err := c.send(ctx, method, path, query, body, 0)
+	if err != nil {
 		return err
-	case status/100 != 2:
-		return failureOf(status, answer)
-	case into == nil:
-		return nil
 	}
-	return c.decode(answer, into)
+	return c.read(resp, result)
 }
 
-func (c *Client) decode(answer []byte, into any) error {
-	if err := json.Unmarshal(answer, into); err != nil {
-		return fmt.Errorf("admin: %s answers something else than a Trunkline node: %w", c.base, err)
+func (c *Client) read(resp *http.Response, result any) error {
+	defer func() { _ = resp.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	if len(body) > maxResponse {
+		return fmt.Errorf("response from %s exceeds %d MiB; select one app with --app", c.base, maxResponse>>20)
+	}
+	if err == nil && result != nil {
+		err = json.Unmarshal(body, result)
+	}
+	if err != nil {
+		return fmt.Errorf("read response from %s: %w", c.base, err)
 	}
 	return nil
 }
 
-func failureOf(status int, answer []byte) error {
-	var body errorBody
-	if json.Unmarshal(answer, &body) != nil || body.Error.Message == "" {
-		var client struct{ Code string } // the port for clients writes errors like this
-		if status == http.StatusNotFound && json.Unmarshal(answer, &client) == nil && client.Code == "not_found" {
-			return &Failure{Status: status, Code: "unknown", Message: "this is the node's port for clients: use its admin port, which is 7180 unless --admin-addr changes it"}
-		}
-		return &Failure{Status: status, Code: "unknown", Message: fmt.Sprintf("the node answers %d %s", status, http.StatusText(status))}
+func (c *Client) readFailure(resp *http.Response) error {
+	var body struct {
+		errorBody
+		Code string // set by the client port, which has a different error format
 	}
-	return &Failure{Status: status, Code: body.Error.Code, Message: body.Error.Message}
+	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
+	_ = c.read(resp, &body) // an unreadable body keeps the generic message
+	if body.Code == "not_found" {
+		body.Error.Message = "this is the node's port for clients; use its admin port (default 7180)"
+	}
+	return &body.Error
 }
 
 func appFilter(app string) url.Values {
@@ -159,33 +133,25 @@ func appFilter(app string) url.Values {
 	return q
 }
 
-// Status asks what the node is.
+// Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, c.do(ctx, http.MethodGet, "/v1/status", nil, nil, &s)
 }
 
-// Ready asks for the readiness checks. A node that is not ready is no error.
+// Ready returns the node's readiness checks. It succeeds even if the node is not ready.
 func (c *Client) Ready(ctx context.Context) (r Readiness, err error) {
-	status, answer, err := c.send(ctx, http.MethodGet, "/readyz", url.Values{"verbose": {""}}, nil)
+	resp, err := c.send(ctx, http.MethodGet, "/readyz", url.Values{"verbose": {""}}, nil, http.StatusServiceUnavailable)
 	if err != nil {
 		return r, err
 	}
-	if status != http.StatusOK && status != http.StatusServiceUnavailable {
-		return r, failureOf(status, answer)
-	}
-	return r, c.decode(answer, &r)
+	return r, c.read(resp, &r)
 }
 
-// Health returns nil if the node is ready, and otherwise an error with the reason. Without a token the reason may be missing.
+// Health returns nil if the node is ready. Otherwise the error lists the failed checks, if the client may read them.
 func (c *Client) Health(ctx context.Context) error {
-	status, answer, err := c.send(ctx, http.MethodGet, "/readyz", nil, nil)
-	switch {
-	case err != nil:
+	err := c.do(ctx, http.MethodGet, "/readyz", nil, nil, nil)
+	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Status != http.StatusServiceUnavailable {
 		return err
-	case status == http.StatusOK:
-		return nil
-	case status != http.StatusServiceUnavailable:
-		return failureOf(status, answer)
 	}
 	reasons := []string{"the node is not ready"}
 	if r, err := c.Ready(ctx); err == nil {
@@ -198,15 +164,14 @@ func (c *Client) Health(ctx context.Context) error {
 	return errors.New(strings.Join(reasons, ": "))
 }
 
-// Backends lists the backends of one app, or of all for "".
+// Backends lists the backends of an app, or of all apps if app is empty.
 func (c *Client) Backends(ctx context.Context, app string) ([]Backend, error) {
 	var l BackendList
 	err := c.do(ctx, http.MethodGet, "/v1/backends", appFilter(app), nil, &l)
 	return l.Backends, err
 }
 
-// Rooms lists one page of the rooms of one app, or of all for ""; after is the
-// Next of the page before.
+// Rooms returns one page of rooms of an app, or of all apps if app is empty. Pass the previous page's Next as after.
 func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l RoomList, err error) {
 	q := appFilter(app)
 	if after != "" {
@@ -218,14 +183,14 @@ func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l Roo
 	return l, c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l)
 }
 
-// Where finds a room in one app, or in all for "".
+// Where looks up a room in an app, or in all apps if app is empty.
 func (c *Client) Where(ctx context.Context, app, room string) ([]Where, error) {
 	var l WhereList
 	err := c.do(ctx, http.MethodGet, "/v1/rooms/"+url.PathEscape(room), appFilter(app), nil, &l)
 	return l.Where, err
 }
 
-// Route asks where DNS leads an address.
+// Route returns the nodes that DNS selects for a client address.
 func (c *Client) Route(ctx context.Context, addr netip.Addr) (r Route, err error) {
 	return r, c.do(ctx, http.MethodGet, "/v1/dns/"+url.PathEscape(addr.String()), nil, nil, &r)
 }
@@ -237,7 +202,7 @@ func (c *Client) Apps(ctx context.Context) ([]App, error) {
 	return l.Apps, err
 }
 
-// CreateApp makes an app.
+// CreateApp creates an app.
 func (c *Client) CreateApp(ctx context.Context, req CreateApp) (a CreatedApp, err error) {
 	return a, c.do(ctx, http.MethodPost, "/v1/apps", nil, req, &a)
 }
@@ -252,17 +217,17 @@ func (c *Client) AddSecret(ctx context.Context, app string, req AddSecret) (s Ap
 	return s, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/secrets", nil, req, &s)
 }
 
-// RemoveSecret takes the secret with that fingerprint from an app.
+// RemoveSecret removes an app's secret by its fingerprint.
 func (c *Client) RemoveSecret(ctx context.Context, app, fingerprint string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/apps/"+url.PathEscape(app)+"/secrets/"+url.PathEscape(fingerprint), nil, nil, nil)
 }
 
-// DeleteApp forgets an app.
+// DeleteApp deletes an app with its secrets and rooms.
 func (c *Client) DeleteApp(ctx context.Context, app string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/apps/"+url.PathEscape(app), nil, nil, nil)
 }
 
-// MintToken makes a test token of an app.
+// MintToken issues a test token for an app.
 func (c *Client) MintToken(ctx context.Context, app string, req TestToken) (t Token, err error) {
 	return t, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/tokens", nil, req, &t)
 }

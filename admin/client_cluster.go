@@ -16,72 +16,65 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	return l.Members, err
 }
 
-// ClusterStatus asks how every node is.
+// ClusterStatus returns the status of every node.
 func (c *Client) ClusterStatus(ctx context.Context) (s ClusterStatus, err error) {
 	return s, c.do(ctx, http.MethodGet, "/v1/cluster", nil, nil, &s)
 }
 
-// Peers asks for raft's configuration.
+// Peers returns the Raft configuration.
 func (c *Client) Peers(ctx context.Context) (p Peers, err error) {
 	return p, c.do(ctx, http.MethodGet, "/v1/raft/peers", nil, nil, &p)
 }
 
-// Leave takes the node at the client's address out of the cluster and answers its name.
+// Leave removes the connected node from the cluster. The node then shuts down.
 func (c *Client) Leave(ctx context.Context) (r Removed, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/leave", nil, nil, &r)
 }
 
-// ForceRemove takes another node out.
+// ForceRemove removes a dead node from the cluster.
 func (c *Client) ForceRemove(ctx context.Context, node string) (r Removed, err error) {
 	return r, c.do(ctx, http.MethodDelete, "/v1/members/"+url.PathEscape(node), nil, nil, &r)
 }
 
-// Revoke makes every node refuse that one's certificate.
+// Revoke bans a node from the cluster.
 func (c *Client) Revoke(ctx context.Context, node string) (r Removed, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/members/"+url.PathEscape(node)+"/revoke", nil, nil, &r)
 }
 
-// Snapshot writes the table to w as a snapshot file. After an error, what was written is to be thrown away.
+// Snapshot writes a snapshot of the table to w. On error, the caller must discard the partial output.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
-	resp, err := c.ask(ctx, http.MethodGet, "/v1/snapshot", nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, "/v1/snapshot", nil, nil, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
-		if err != nil {
-			return fmt.Errorf("admin: read answer of %s: %w", c.base, err)
-		}
-		return failureOf(resp.StatusCode, text)
-	}
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("the snapshot of %s was cut off: %w", c.base, err)
+		return fmt.Errorf("download snapshot from %s: %w", c.base, err)
 	}
 	return nil
 }
 
-// Invite asks for an invite for one new node.
+// Invite creates an invite for one new node.
 func (c *Client) Invite(ctx context.Context, ttl time.Duration) (i Invite, err error) {
 	return i, c.do(ctx, http.MethodPost, "/v1/invites", nil, NewInvite{TTLSeconds: int32(ttl / time.Second)}, &i)
 }
 
-// Keys asks which secrets the cluster has.
+// Keys lists the cluster secrets and the nodes that have them.
 func (c *Client) Keys(ctx context.Context) (l KeyList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/keys", nil, nil, &l)
 }
 
-// AddKey adds a secret to every live member's key file and answers its id.
+// AddKey adds a secret to the key file of every live member.
 func (c *Client) AddKey(ctx context.Context, req AddKey) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys", nil, req, &k)
 }
 
-// UseKey makes a secret the primary one.
+// UseKey selects the primary cluster secret.
 func (c *Client) UseKey(ctx context.Context, id string) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys/"+url.PathEscape(id)+"/use", nil, nil, &k)
 }
 
-// DropKey takes a secret away.
+// DropKey removes a secret from the key file of every live member.
 func (c *Client) DropKey(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/keys/"+url.PathEscape(id), nil, nil, nil)
 }

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestAnswerThatIsTooLongIsNamed: a cut one looks like that of another program.
+// An oversized response must get its own error instead of a JSON syntax error.
 func TestAnswerThatIsTooLongIsNamed(t *testing.T) {
-	long := []byte(`{"backends":[{"storeId":"` + strings.Repeat("a", maxAnswer) + `"}]}`)
+	long := []byte(`{"backends":[{"storeId":"` + strings.Repeat("a", maxResponse) + `"}]}`)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(long) }))
 	defer node.Close()
 	c, err := NewClient(node.URL, "", nil)

@@ -1,210 +1,191 @@
 package admin
 
 import (
-	"context"
-	"errors"
-	"io"
+	"slices"
 	"time"
 )
 
-// What a Cluster answers besides ErrNotFound, ErrExists and ErrRefused.
-var (
-	// ErrNotYet is the answer to a step that others must make possible first: 409.
-	ErrNotYet = errors.New("not yet")
-	// ErrUnavailable is the answer while the cluster cannot agree, as without a leader: 503.
-	ErrUnavailable = errors.New("unavailable")
-	// ErrUnreachable is the answer when the node that was named does not answer: 502.
-	ErrUnreachable = errors.New("unreachable")
-)
-
-// Cluster is this node as one of several. Nodes are named by their ids (--node-id); a name that no member has is
-// ErrNotFound.
-type Cluster interface {
-	// Ready answers nil while this node knows its leader, holds its own lease and has caught up, else which of these it
-	// does not.
-	Ready() error
-	// Members lists every node that the table or gossip knows, in the order of their names.
-	Members(ctx context.Context) ([]Member, error)
-	// ClusterStatus asks every member how it is, for at most two seconds. One that does not answer is listed with its
-	// Error, and so is one that has no lease and is still a server of raft. The port fills in Unreachable.
-	ClusterStatus(ctx context.Context) (ClusterStatus, error)
-	// Peers lists the servers of raft's configuration as this node knows it.
-	Peers(ctx context.Context) (Peers, error)
-
-	// Leave takes this node out of the cluster. It answers when the cluster has let go of it, and the process then stops
-	// in order by itself. ErrRefused for the last node.
-	Leave(ctx context.Context) error
-	// ForceRemove takes another node out that will not come back as it was. ErrRefused for this node.
-	ForceRemove(ctx context.Context, node string) error
-	// Revoke makes every node refuse this one's certificate, for good. ErrRefused for this node.
-	Revoke(ctx context.Context, node string) error
-
-	// Invite makes an invite for one new node, valid for ttl. ErrRefused if that is too short or too long.
-	Invite(ctx context.Context, ttl time.Duration) (Invite, error)
-
-	// Snapshot writes the table, as it is now, in the form of a snapshot file.
-	Snapshot(ctx context.Context, w io.Writer) error
-
-	// Keys says which secrets each live member has in its key file.
-	Keys(ctx context.Context) (KeyList, error)
-	// AddKey sends a secret to every live member; empty: this node makes one. It is never answered, only its id.
-	AddKey(ctx context.Context, secret Secret) (id string, err error)
-	// UseKey makes a secret the primary one on every live member. ErrNotYet while one of them lacks it.
-	UseKey(ctx context.Context, id string) error
-	// DropKey takes a secret out of every live member's key file. ErrNotYet while it is anybody's primary one.
-	DropKey(ctx context.Context, id string) error
-
-	// Forward has another node answer a request, by Server.Answer there. ErrNotFound when there is no such member,
-	// ErrUnreachable when it does not answer.
-	Forward(ctx context.Context, node, method, path string, body []byte) (status int, answer []byte, err error)
-}
-
-// Member is one node as the cluster knows it.
+// Member describes one node of the cluster.
 type Member struct {
 	NodeID      string `json:"nodeId"`
-	Number      uint32 `json:"number"` // of the node in the table; 0: none yet
-	Boot        uint32 `json:"boot"`   // lives so far
+	Number      uint32 `json:"number"` // node number in the table; 0 until assigned
+	Boot        uint32 `json:"boot"`   // number of starts so far
 	LeaseID     uint64 `json:"leaseId"`
 	Region      string `json:"region"`
 	NodeAddr    string `json:"nodeAddr"`
 	GossipAddr  string `json:"gossipAddr"`
 	Version     string `json:"version"`
-	Status      string `json:"status"` // "live", "suspect" (gossip does not find it), "gone" (no lease is open), "left", "revoked"
-	Role        string `json:"role"`   // "voter", "non-voter", "joining" or "" when raft does not have it
+	Status      string `json:"status"` // "live", "suspect" (missing from gossip), "gone" (no lease), "left" or "revoked"
+	Role        string `json:"role"`   // "voter", "non-voter" or "joining"; empty if the node is not in Raft
 	Leader      bool   `json:"leader"`
 	Draining    bool   `json:"draining"`
-	LeaseMillis int64  `json:"leaseLeftMillis"` // until its lease ends if nothing more is heard of it; -1: not known here
-	Lag         int64  `json:"lag"`             // entries behind the leader; -1: not known here
+	LeaseMillis int64  `json:"leaseLeftMillis"` // time until the lease expires; -1 if unknown
+	Lag         int64  `json:"lag"`             // entries behind the leader; -1 if unknown
 }
 
-// MemberList is the answer to a listing of members.
+// MemberList is the response to GET /v1/members.
 type MemberList struct {
 	Members []Member `json:"members"`
 }
 
-// ClusterStatus is how the cluster is, asked of all its nodes at once.
+// ClusterStatus is the response to GET /v1/cluster. It combines the status of all nodes.
 type ClusterStatus struct {
-	Cluster     string       `json:"cluster"`      // its name, from the key file
-	Incarnation string       `json:"incarnation"`  // 32 hex digits, made when it formed
-	Generation  uint32       `json:"generation"`   // higher after each recovery and restore; minutes of the clock, about
-	Profile     string       `json:"profile"`      // "one-region" or "multi-region"
-	Region      string       `json:"region"`       // of the node that formed it; its voters are preferred
-	Level       uint16       `json:"featureLevel"` // of the table
-	AskedAt     string       `json:"askedAt"`      // node that answers
-	Leader      string       `json:"leader"`       // as that node knows; "": none
+	Cluster     string       `json:"cluster"`     // cluster name from the key file
+	Incarnation string       `json:"incarnation"` // random cluster ID in hex
+	Generation  uint32       `json:"generation"`  // increases with each recovery or restore
+	Profile     string       `json:"profile"`     // "one-region" or "multi-region"
+	Region      string       `json:"region"`      // region in which the cluster was formed
+	Level       uint16       `json:"featureLevel"`
+	AskedAt     string       `json:"askedAt"` // the node that served the request
+	Leader      string       `json:"leader"`  // empty if unknown
 	Term        uint64       `json:"term"`
 	Voters      []string     `json:"voters"`
 	MaxVoters   int          `json:"maxVoters"`
 	Nodes       []NodeStatus `json:"nodes"`
-	Unreachable []Pair       `json:"unreachablePairs"` // pairs of nodes that both answer and have no link
+	Unreachable []Pair       `json:"unreachablePairs"`
 }
 
-// NodeStatus is what one node answers about itself.
+// NodeStatus is the status that one node reports.
 type NodeStatus struct {
 	NodeID        string  `json:"nodeId"`
-	Error         string  `json:"error,omitempty"` // why it did not answer; then the rest is empty
+	Error         string  `json:"error,omitempty"` // set if the node did not respond
 	LeaseID       uint64  `json:"leaseId"`
 	Region        string  `json:"region"`
 	Version       string  `json:"version"`
-	Level         uint16  `json:"featureLevel"` // the highest that it knows
+	Level         uint16  `json:"featureLevel"` // highest supported feature level
 	Role          string  `json:"role"`         // "voter", "non-voter", "joining"
-	Leader        string  `json:"leader"`       // as it knows
+	Leader        string  `json:"leader"`
 	Term          uint64  `json:"term"`
-	LastIndex     uint64  `json:"lastIndex"`   // of its log
-	CommitIndex   uint64  `json:"commitIndex"` // as it knows
+	LastIndex     uint64  `json:"lastIndex"`
+	CommitIndex   uint64  `json:"commitIndex"`
 	AppliedIndex  uint64  `json:"appliedIndex"`
-	Lag           uint64  `json:"lag"`               // applied, behind the greatest commit index of all answers; the port fills it in
-	ContactMillis int64   `json:"lastContactMillis"` // since it heard of the leader; 0 at the leader, -1: never
+	Lag           uint64  `json:"lag"`               // committed entries that this node has not applied
+	ContactMillis int64   `json:"lastContactMillis"` // time since the last contact with the leader; -1 if there was none
 	LeaseHeld     bool    `json:"leaseHeld"`
 	LeaseMillis   int64   `json:"leaseLeftMillis"`
 	Draining      bool    `json:"draining"`
-	Sessions      int     `json:"sessions"` // of clients
+	Sessions      int     `json:"sessions"`
 	Tunnels       int     `json:"tunnels"`
 	Links         []Link  `json:"links"`
-	SyncMillis    float64 `json:"longestSyncMillis"` // of its log since it started
+	SyncMillis    float64 `json:"longestSyncMillis"` // longest log sync since the node started
 }
 
-// Link is what one node says about its way to another. Only ways that it wants are listed: who has nothing to send to a
-// node needs none.
+// Link is the state of a node's connection to a peer. Peers without traffic have no link.
 type Link struct {
 	Peer      string    `json:"peer"`
 	Connected bool      `json:"connected"`
 	Unacked   int       `json:"unackedBytes"`
 	Breaks    uint64    `json:"breaks"`
-	Since     time.Time `json:"since"`           // of the present status
-	Error     string    `json:"error,omitempty"` // why it cannot be connected
+	Since     time.Time `json:"since"` // time at which Connected last changed
+	Error     string    `json:"error,omitempty"`
 }
 
-// Pair is two nodes that both answer and cannot reach each other.
+// Pair identifies two responsive nodes that cannot reach each other.
 type Pair struct {
-	From  string    `json:"from"` // who says so
+	From  string    `json:"from"` // the reporting node
 	To    string    `json:"to"`
 	Since time.Time `json:"since"`
 	Error string    `json:"error,omitempty"`
 }
 
-// Peers is raft's configuration.
+// Peers is the response to GET /v1/raft/peers.
 type Peers struct {
-	Leader string `json:"leader"` // node; "": none known
+	Leader string `json:"leader"` // empty if unknown
 	Term   uint64 `json:"term"`
 	Peers  []Peer `json:"peers"`
 }
 
-// Peer is one server of raft's configuration.
+// Peer is one server in the Raft configuration.
 type Peer struct {
-	ServerID      string `json:"serverId"` // the node's id and the index at which it joined
+	ServerID      string `json:"serverId"` // node ID and the index at which the node joined
 	NodeID        string `json:"nodeId"`
 	Addr          string `json:"address"`
 	Voter         bool   `json:"voter"`
 	Leader        bool   `json:"leader"`
-	Self          bool   `json:"self"`              // the node that answers
-	ContactMillis int64  `json:"lastContactMillis"` // since the leader heard of it; -1: not known here
+	Self          bool   `json:"self"`              // whether this node served the request
+	ContactMillis int64  `json:"lastContactMillis"` // time since the last contact with the leader; -1 if unknown
 }
 
-// KeyList says which secrets the cluster has. An id is a fingerprint: it tells nothing about the secret.
+// KeyList is the response to GET /v1/keys. It identifies the cluster secrets by fingerprint.
 type KeyList struct {
 	Cluster string      `json:"cluster"`
 	Keys    []Key       `json:"keys"`
 	Members []KeyMember `json:"members"`
 }
 
-// Key is one secret of the cluster.
+// Key describes one cluster secret.
 type Key struct {
 	ID      string   `json:"id"`
-	Primary bool     `json:"primary"` // on the node that answers
-	Missing []string `json:"missing"` // live members that do not report it
+	Primary bool     `json:"primary"` // as seen by the node that served the request
+	Missing []string `json:"missing"` // live members that lack the secret
 }
 
-// KeyMember is what one live member reports.
+// KeyMember lists the secrets of one live member.
 type KeyMember struct {
 	NodeID  string   `json:"nodeId"`
 	Primary string   `json:"primary"`
 	Keys    []string `json:"keys"`
-	Error   string   `json:"error,omitempty"` // why it reports nothing
+	Error   string   `json:"error,omitempty"` // set if the member did not respond
 }
 
-// AddKey asks for a further secret of the cluster; empty: the node makes one.
+// AddKey is the request body of POST /v1/keys.
 type AddKey struct {
-	Secret Secret `json:"secret,omitempty"`
+	Secret string `json:"secret,omitempty"` // generated if empty
 }
 
-// KeyID is the answer to adding a secret.
+// KeyID identifies a cluster secret by its fingerprint.
 type KeyID struct {
 	ID string `json:"id"`
 }
 
-// NewInvite asks for an invite.
+// NewInvite is the request body of POST /v1/invites.
 type NewInvite struct {
 	TTLSeconds int32 `json:"ttlSeconds"`
 }
 
-// Invite lets one new node join. Invite is the value for its --join, and a secret.
+// Invite lets one new node join the cluster.
 type Invite struct {
-	Invite  Secret    `json:"invite"`
+	Invite  string    `json:"invite"` // the secret value for --join
 	Expires time.Time `json:"expires"`
 }
 
-// Removed is the answer to taking a node away.
+// Removed identifies a node that has left, or was removed or revoked.
 type Removed struct {
 	NodeID string `json:"nodeId"`
+}
+
+// Summarize computes each node's Lag and the Unreachable pairs from the nodes' reports.
+func (c *ClusterStatus) Summarize() {
+	var committed uint64
+	responded := make(map[string]bool)
+	for _, n := range c.Nodes {
+		committed = max(committed, n.CommitIndex)
+		responded[n.NodeID] = n.Error == ""
+	}
+	c.Unreachable = []Pair{}
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		if n.Error != "" {
+			continue
+		}
+		n.Lag = committed - min(committed, n.AppliedIndex)
+		for _, l := range n.Links {
+			if !l.Connected && responded[l.Peer] {
+				c.addPair(Pair{From: n.NodeID, To: l.Peer, Since: l.Since, Error: l.Error})
+			}
+		}
+	}
+}
+
+// addPair records a pair once, regardless of direction. It prefers a report that includes an error.
+func (c *ClusterStatus) addPair(p Pair) {
+	i := slices.IndexFunc(c.Unreachable, func(o Pair) bool {
+		return o.From == p.To && o.To == p.From || o.From == p.From && o.To == p.To
+	})
+	switch {
+	case i < 0:
+		c.Unreachable = append(c.Unreachable, p)
+	case c.Unreachable[i].Error == "":
+		c.Unreachable[i] = p
+	}
 }

@@ -1,130 +1,63 @@
 package admin
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"io"
 	"log/slog"
 	"net"
-	"net/http/httptest"
+	"net/http"
+	"strings"
 	"testing"
-	"time"
-
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var (
-	appA = wire.AppIDOf("a secret of the first app")
-	appB = wire.AppIDOf("a secret of the second app")
-)
-
-// fakeNode is every dependency at once, with fixed answers.
+// fakeNode supplies the callbacks of a Config.
 type fakeNode struct {
 	checks  []Check
-	apps    map[wire.AppID]App
-	created []Secret
-	failure error
-	query   RoomsQuery
-	emitted func(emit func(string, float64, ...string))
-	cluster Cluster // nil: none
+	created int // number of successful POST /v1/apps requests
+	status  Status
+	failure error // returned by GET /v1/status and the snapshot
+	emitted func(Emit)
+
+	peer      *Server // node n2
+	forwarded []string
+	snapshot  string
 }
 
 func newFakeNode() *fakeNode {
-	return &fakeNode{
-		checks: []Check{{Name: "serving", OK: true}},
-		apps: map[wire.AppID]App{
-			appA: {ID: appA.String(), Listed: true, Secrets: []string{appA.String()}, Settings: Settings{MaxRooms: 7}},
+	return &fakeNode{checks: []Check{{Name: "serving", OK: true}}, emitted: func(Emit) {}}
+}
+
+func (f *fakeNode) config() Config {
+	return Config{
+		NodeID: "n1", Log: slog.New(slog.DiscardHandler), Collect: f.emitted, Forward: f.forward,
+		Checks: func() []Check { return f.checks },
+		Snapshot: func(w io.Writer) error {
+			_, err := io.Copy(w, strings.NewReader(f.snapshot))
+			return cmp.Or(err, f.failure)
+		},
+		Endpoints: map[string]Endpoint{
+			"GET /v1/status": func(*http.Request) (any, error) { return f.status, f.failure },
+			"GET /v1/rooms":  func(r *http.Request) (any, error) { return RoomList{Next: r.URL.RawQuery}, nil },
+			"GET /v1/panic":  func(*http.Request) (any, error) { panic("canary") },
+			"POST /v1/apps": func(r *http.Request) (any, error) {
+				if err := Decode(r, new(CreateApp)); err != nil {
+					return nil, err
+				}
+				f.created++
+				return Created{App{}}, nil
+			},
 		},
 	}
 }
 
-func (f *fakeNode) Status(context.Context) (Status, error) {
-	return Status{NodeID: "n1", Region: "local", StartedAt: time.Unix(1_800_000_000, 0).UTC(), Addresses: map[string][]string{"client": {"127.0.0.1:1"}}}, f.failure
-}
-func (f *fakeNode) Checks() []Check { return f.checks }
-
-func (f *fakeNode) Backends(_ context.Context, app *wire.AppID) ([]Backend, error) {
-	if app != nil && *app != appA {
-		return nil, nil
+func (f *fakeNode) forward(ctx context.Context, node, path string) (int, []byte, error) {
+	f.forwarded = append(f.forwarded, path)
+	if node != "n2" {
+		return 0, nil, Unreachable.Errorf("node %s is down", node)
 	}
-	return []Backend{{ID: 3, App: appA.String(), BackendName: "store-1", Kind: "native", Connected: true}}, nil
-}
-
-func (f *fakeNode) Rooms(_ context.Context, q RoomsQuery) ([]Room, error) {
-	f.query = q
-	var out []Room
-	for i := range min(q.Limit, 3) {
-		out = append(out, Room{App: appA.String(), Room: wire.RoomID(i + 1).String(), Status: "firm"})
-	}
-	return out, nil
-}
-
-func (f *fakeNode) Where(_ context.Context, _ *wire.AppID, name string) ([]Where, error) {
-	if name != "1" {
-		return nil, nil
-	}
-	return []Where{{Room: Room{App: appA.String(), Room: "1"}, Owner: &Backend{ID: 3}}}, nil
-}
-
-func (f *fakeNode) Apps(context.Context) (out []App, _ error) {
-	for _, a := range f.apps {
-		out = append(out, a)
-	}
-	return out, nil
-}
-
-func (f *fakeNode) App(_ context.Context, id wire.AppID) (App, error) {
-	a, ok := f.apps[id]
-	if !ok {
-		return App{}, fmt.Errorf("app %s: %w", id, ErrNotFound)
-	}
-	return a, nil
-}
-
-func (f *fakeNode) CreateApp(ctx context.Context, id wire.AppID, secret Secret, s Settings) (App, error) {
-	f.created = append(f.created, secret)
-	if _, ok := f.apps[id]; ok {
-		return App{}, fmt.Errorf("app %s: %w", id, ErrExists)
-	}
-	f.apps[id] = App{ID: id.String(), Listed: true, Secrets: []string{wire.AppIDOf(string(secret)).String()}, Settings: s}
-	return f.App(ctx, id)
-}
-
-func (f *fakeNode) SetApp(ctx context.Context, id wire.AppID, change SettingsChange) (App, error) {
-	a, err := f.App(ctx, id)
-	if err == nil && change.MaxRooms != nil {
-		a.Settings.MaxRooms = *change.MaxRooms
-		f.apps[id] = a
-	}
-	return a, err
-}
-
-func (f *fakeNode) AddSecret(ctx context.Context, id wire.AppID, secret Secret) error {
-	f.created = append(f.created, secret)
-	_, err := f.App(ctx, id)
-	return err
-}
-
-func (f *fakeNode) RemoveSecret(ctx context.Context, id wire.AppID, _ wire.AppID) error {
-	if _, err := f.App(ctx, id); err != nil {
-		return err
-	}
-	return fmt.Errorf("the last one stays: %w", ErrRefused)
-}
-
-func (f *fakeNode) DeleteApp(ctx context.Context, id wire.AppID) error {
-	_, err := f.App(ctx, id)
-	delete(f.apps, id)
-	return err
-}
-
-func (f *fakeNode) MintTest(_ context.Context, app wire.AppID, t TestToken) (Token, error) {
-	return Token{Token: "t", AppID: app.String(), User: t.User}, nil
-}
-
-func (f *fakeNode) Collect(emit func(string, float64, ...string)) {
-	if f.emitted != nil {
-		f.emitted(emit)
-	}
+	status, body := f.peer.ServeForwarded(ctx, path)
+	return status, body, nil
 }
 
 func listenOn(t *testing.T, address string) net.Listener {
@@ -140,18 +73,17 @@ func listenOn(t *testing.T, address string) net.Listener {
 
 func newServer(t *testing.T, f *fakeNode, change func(*Config)) *Server {
 	t.Helper()
-	cfg := Config{Listeners: []net.Listener{listenOn(t, "127.0.0.1:0")}, Version: "v0", Log: slog.New(slog.DiscardHandler)}
+	cfg := f.config()
+	cfg.Listeners = []net.Listener{listenOn(t, "127.0.0.1:0")}
 	if change != nil {
 		change(&cfg)
 	}
-	s, err := New(cfg, Deps{Node: f, Backends: f, Rooms: f, Apps: f, Tokens: f, Cluster: f.cluster, Sources: []Source{f}})
+	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
-
-func newRecorder() *httptest.ResponseRecorder { return httptest.NewRecorder() }
 
 func dialTo(t *testing.T, address string) net.Conn {
 	t.Helper()

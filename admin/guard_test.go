@@ -12,7 +12,7 @@ import (
 
 const goodToken = "0123456789abcdef0123456789abcdef"
 
-func ask(s http.Handler, method, target string, headers ...string) *httptest.ResponseRecorder {
+func request(s http.Handler, method, target string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, nil)
 	r.Host = "127.0.0.1:7180"
 	for i := 0; i < len(headers); i += 2 {
@@ -34,24 +34,24 @@ func TestTokenIsAskedForEverywhereButBareHealth(t *testing.T) {
 			"none": "", "wrong": "Bearer " + goodToken[:31] + "0", "prefix": "Bearer " + goodToken[:8], "longer": "Bearer " + goodToken + "0",
 			"basic": "Basic " + goodToken, "bare": goodToken,
 		} {
-			if w := ask(s, "GET", path, "Authorization", header); w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") == "" {
+			if w := request(s, "GET", path, "Authorization", header); w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") == "" {
 				t.Errorf("GET %s with %s token: %d, want 401 with WWW-Authenticate", path, name, w.Code)
 			}
 		}
 	}
 	for _, path := range []string{"/livez", "/readyz"} {
-		if w := ask(s, "GET", path, "Host", "edge.example.com"); w.Code != http.StatusOK {
+		if w := request(s, "GET", path, "Host", "edge.example.com"); w.Code != http.StatusOK {
 			t.Errorf("GET %s without a token: %d, want 200", path, w.Code)
 		}
 	}
 	for _, scheme := range []string{"Bearer ", "bearer "} {
-		if w := ask(s, "GET", "/v1/status", "Authorization", scheme+goodToken, "Host", "edge.example.com"); w.Code != http.StatusOK {
+		if w := request(s, "GET", "/v1/status", "Authorization", scheme+goodToken, "Host", "edge.example.com"); w.Code != http.StatusOK {
 			t.Errorf("the right token as %q: %d, want 200", scheme, w.Code)
 		}
 	}
 }
 
-// A web page whose own name was rebound to 127.0.0.1 sends that name as Host.
+// In a DNS rebinding attack, the Host header carries the attacker's domain.
 func TestOnlyLoopbackNamesAreAnsweredWithoutToken(t *testing.T) {
 	s := newServer(t, newFakeNode(), nil)
 	for host, want := range map[string]int{
@@ -59,14 +59,14 @@ func TestOnlyLoopbackNamesAreAnsweredWithoutToken(t *testing.T) {
 		"evil.example": 403, "evil.example:7180": 403, "localhost.evil.example": 403, "127.0.0.1.evil.example": 403, "10.0.0.1": 403, "": 403, "[::]": 403,
 	} {
 		for _, path := range []string{"/v1/status", "/metrics", "/livez"} {
-			if w := ask(s, "GET", path, "Host", host); w.Code != want {
+			if w := request(s, "GET", path, "Host", host); w.Code != want {
 				t.Errorf("GET %s with Host %q: %d, want %d", path, host, w.Code, want)
 			}
 		}
 	}
 }
 
-// A page of another site may send a POST to localhost with the right Host.
+// A page on another site can send a POST to localhost with a valid Host header.
 func TestBrowsersMayNotChangeAnythingForOtherSites(t *testing.T) {
 	f := newFakeNode()
 	s := newServer(t, f, nil)
@@ -74,15 +74,15 @@ func TestBrowsersMayNotChangeAnythingForOtherSites(t *testing.T) {
 		{"Origin", "https://evil.example", "Content-Type", "application/json"},
 		{"Sec-Fetch-Site", "cross-site", "Content-Type", "application/json"},
 	} {
-		if w := ask(s, "POST", "/v1/apps", headers...); w.Code != http.StatusForbidden {
+		if w := request(s, "POST", "/v1/apps", headers...); w.Code != http.StatusForbidden {
 			t.Errorf("POST with %v: %d, want 403", headers, w.Code)
 		}
 	}
-	if w := ask(s, "POST", "/v1/apps", "Content-Type", "text/plain"); w.Code != http.StatusUnsupportedMediaType {
+	if w := request(s, "POST", "/v1/apps", "Content-Type", "text/plain"); w.Code != http.StatusUnsupportedMediaType {
 		t.Errorf("a form's content type: %d, want 415", w.Code)
 	}
-	if len(f.created) != 0 {
-		t.Errorf("%d apps were made", len(f.created))
+	if f.created != 0 {
+		t.Errorf("%d apps were made", f.created)
 	}
 }
 
@@ -98,29 +98,29 @@ func TestBeyondLoopbackNeedsToken(t *testing.T) {
 	for _, ip := range []string{"0.0.0.0", "10.1.2.3", "::", "2001:db8::1"} {
 		far := otherAddr{ln, &net.TCPAddr{IP: net.ParseIP(ip), Port: 7180}}
 		cfg := Config{Listeners: []net.Listener{ln, far}, Log: slog.New(slog.DiscardHandler)}
-		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "--admin-token-file") {
+		if err := cfg.validate(); err == nil || !strings.Contains(err.Error(), "--admin-token-file") {
 			t.Errorf("listening on %s without a token: %v, want an error that names the flag", ip, err)
 		}
 		cfg.Token = "short"
-		if err := cfg.Validate(); err == nil {
+		if err := cfg.validate(); err == nil {
 			t.Errorf("a token of 5 bytes is taken")
 		}
 		cfg.Token = goodToken
-		if err := cfg.Validate(); err != nil {
+		if err := cfg.validate(); err != nil {
 			t.Errorf("listening on %s with a token: %v", ip, err)
 		}
 	}
 }
 
 func TestPprofOnlyWhenAsked(t *testing.T) {
-	if w := ask(newServer(t, newFakeNode(), nil), "GET", "/debug/pprof/heap"); w.Code != http.StatusNotFound {
+	if w := request(newServer(t, newFakeNode(), nil), "GET", "/debug/pprof/heap"); w.Code != http.StatusNotFound {
 		t.Errorf("pprof unasked: %d, want 404", w.Code)
 	}
 	s := newServer(t, newFakeNode(), func(c *Config) { c.Pprof = true })
-	if w := ask(s, "GET", "/debug/pprof/heap?debug=1"); w.Code != http.StatusOK {
+	if w := request(s, "GET", "/debug/pprof/heap?debug=1"); w.Code != http.StatusOK {
 		t.Errorf("pprof asked for: %d, want 200", w.Code)
 	}
-	if w := ask(s, "GET", "/debug/pprof/cmdline"); w.Code != http.StatusNotFound {
+	if w := request(s, "GET", "/debug/pprof/cmdline"); w.Code != http.StatusNotFound {
 		t.Errorf("the command line: %d, want 404", w.Code)
 	}
 }
@@ -144,17 +144,4 @@ func (spaces) Read(p []byte) (int, error) {
 		p[i] = ' '
 	}
 	return len(p), nil
-}
-
-func TestSecretsPrintAsStars(t *testing.T) {
-	var b strings.Builder
-	log := slog.New(slog.NewJSONHandler(&b, nil))
-	secret := Secret("canary-secret-value")
-	log.Info("x", "secret", secret, "body", AddSecret{Secret: secret}.Secret)
-	if got := b.String(); strings.Contains(got, "canary") || !strings.Contains(got, "***") {
-		t.Errorf("logged %s", got)
-	}
-	if got := secret.String() + secret.GoString(); strings.Contains(got, "canary") {
-		t.Errorf("printed %s", got)
-	}
 }

@@ -1,47 +1,42 @@
 package admin
 
 import (
-	"io"
+	"fmt"
 	"net/http"
 	"slices"
 )
 
-func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = io.WriteString(w, "ok\n")
-}
-
-// Readiness is the answer to /readyz?verbose.
+// Readiness is the response to /readyz?verbose.
 type Readiness struct {
 	Ready  bool    `json:"ready"`
 	Checks []Check `json:"checks"`
 }
 
+// Check is the result of one readiness check.
+type Check struct {
+	Name   string `json:"name"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail,omitempty"`
+}
+
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
-	out := Readiness{Ready: true, Checks: slices.Clone(s.deps.Node.Checks())}
-	if s.deps.Cluster != nil {
-		c := Check{Name: "cluster", OK: true}
-		if err := s.deps.Cluster.Ready(); err != nil {
-			c.OK, c.Detail = false, err.Error()
-		}
-		out.Checks = append(out.Checks, c)
-	}
-	for _, c := range out.Checks {
-		out.Ready = out.Ready && c.OK
-	}
-	code := http.StatusOK
+	out := Readiness{Checks: s.cfg.Checks()}
+	out.Ready = !slices.ContainsFunc(out.Checks, func(c Check) bool { return !c.OK })
+	status, text := http.StatusOK, "ready"
 	if !out.Ready {
-		code = http.StatusServiceUnavailable
+		status, text = http.StatusServiceUnavailable, "not ready"
 	}
 	if r.URL.Query().Has("verbose") {
-		answer(w, code, out)
+		writeJSON(w, status, out)
 		return
 	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.WriteHeader(code)
-	if out.Ready {
-		_, _ = io.WriteString(w, "ready\n")
-		return
+	plainText(status, text)(w, r)
+}
+
+func plainText(status int, line string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		w.WriteHeader(status)
+		_, _ = fmt.Fprintln(w, line)
 	}
-	_, _ = io.WriteString(w, "not ready\n")
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"fmt"
 	"math"
 	"net/http"
 	"runtime"
@@ -14,83 +13,67 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// prefix goes before every name that a Source emits.
+// Emit reports one sample. The name omits the trunkline_ prefix, and labels alternate between key and value. Names that
+// end in _total are counters, and other names are gauges.
+type Emit = func(name string, value float64, labels ...string)
+
 const prefix = "trunkline_"
 
-// Series that one scrape answers from the Sources: of all names, and of one.
+// Limits on the number of series in one scrape.
 const (
 	maxSeries        = 20_000
 	maxSeriesPerName = 500
 )
 
-// forbiddenLabels would make one series per user, room or connection.
+// forbiddenLabels would create one series per user, room or connection.
 var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", "conn", "token"}
 
-// collector reads every Source once per scrape. It is unchecked (it describes
-// nothing beforehand) because the packages decide what they count.
-type collector struct {
-	sources []Source
-}
+// collector adapts Config.Collect to Prometheus.
+type collector func(Emit)
 
-func newRegistry(version string, sources []Source) (*prometheus.Registry, error) {
+func metricsHandler(version string, collect collector) http.Handler {
 	reg := prometheus.NewRegistry()
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        prefix + "build_info",
-		Help:        "Always 1; the labels say which build this is.",
+		Help:        "Always 1. The labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": version, "go": runtime.Version()},
 	}, func() float64 { return 1 })
-	for _, c := range []prometheus.Collector{
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		build,
-		&collector{sources: sources},
-	} {
-		if err := reg.Register(c); err != nil {
-			return nil, fmt.Errorf("admin: register metrics: %w", err)
-		}
-	}
-	return reg, nil
-}
-
-func (s *Server) scrape() http.Handler {
-	return promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), build, collect)
+	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{
 		ErrorHandling:       promhttp.ContinueOnError,
 		MaxRequestsInFlight: maxScrapes,
 	})
 }
 
-// Describe says nothing: that is what makes the collector unchecked.
-func (c *collector) Describe(chan<- *prometheus.Desc) {}
+// Describe sends no descriptors, so the registry accepts any metric from this collector.
+func (collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends what the Sources count now, and how many of their values it
-// refused and why.
-func (c *collector) Collect(out chan<- prometheus.Metric) {
+// Collect sends the current samples, and the number of rejected samples by reason.
+func (c collector) Collect(out chan<- prometheus.Metric) {
 	var labels, repeated, excess float64
-	seen, ofName := make(map[string]struct{}), make(map[string]int)
+	seen, perName := make(map[string]struct{}), make(map[string]int)
 	found := make(histograms)
-	for _, source := range c.sources {
-		source.Collect(func(name string, value float64, pairs ...string) {
-			if found.add(name, value, pairs) {
-				return
-			}
-			metric, key, ok := newMetric(name, value, pairs)
-			if !ok {
-				labels++
-				return
-			}
-			if _, again := seen[key]; again {
-				repeated++
-				return
-			}
-			if len(seen) >= maxSeries || ofName[name] >= maxSeriesPerName {
-				excess++
-				return
-			}
-			seen[key] = struct{}{}
-			ofName[name]++
-			out <- metric
-		})
-	}
+	c(func(name string, value float64, pairs ...string) {
+		if found.add(name, value, pairs) {
+			return
+		}
+		metric, key, ok := newMetric(name, value, pairs)
+		if !ok {
+			labels++
+			return
+		}
+		if _, duplicate := seen[key]; duplicate {
+			repeated++
+			return
+		}
+		if len(seen) >= maxSeries || perName[name] >= maxSeriesPerName {
+			excess++
+			return
+		}
+		seen[key] = struct{}{}
+		perName[name]++
+		out <- metric
+	})
 	for name, h := range found {
 		out <- prometheus.MustNewConstHistogram(prometheus.NewDesc(prefix+name, helpOf(name), nil, nil), h.count, h.sum, h.buckets)
 	}
@@ -100,8 +83,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// newMetric turns one emitted value into a metric; key tells series apart. It
-// refuses odd, unsorted-equal and forbidden labels.
+// newMetric converts a sample to a metric and a key that identifies its series. It rejects unpaired, duplicate and
+// forbidden labels.
 func newMetric(name string, value float64, pairs []string) (prometheus.Metric, string, bool) {
 	if len(pairs)%2 != 0 {
 		return nil, "", false
@@ -122,7 +105,7 @@ func newMetric(name string, value float64, pairs []string) (prometheus.Metric, s
 	return metric, name + "\xff" + strings.Join(pairs, "\xff"), err == nil
 }
 
-// histograms are those of one scrape, by name.
+// histograms holds the histograms of one scrape by name.
 type histograms map[string]*histogram
 
 type histogram struct {
@@ -131,7 +114,8 @@ type histogram struct {
 	sum     float64
 }
 
-// add accepts the series that package histogram emits, NAME_bucket with the label le and then NAME_sum, and reports whether this is one.
+// add records a NAME_bucket or NAME_sum sample and reports whether it belongs to a histogram. The buckets must come before
+// the sum.
 func (h histograms) add(name string, value float64, pairs []string) bool {
 	if base, ok := strings.CutSuffix(name, "_sum"); ok && h[base] != nil {
 		h[base].sum = value

@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 )
 
-func scraped(t *testing.T, emitted func(emit func(string, float64, ...string))) string {
+func scrape(t *testing.T, emitted func(emit func(string, float64, ...string))) string {
 	t.Helper()
 	f := newFakeNode()
 	f.emitted = emitted
-	w := ask(newServer(t, f, nil), "GET", "/metrics")
+	w := request(newServer(t, f, nil), "GET", "/metrics")
 	if w.Code != 200 {
 		t.Fatalf("GET /metrics: %d %s", w.Code, w.Body)
 	}
@@ -20,7 +20,7 @@ func scraped(t *testing.T, emitted func(emit func(string, float64, ...string))) 
 }
 
 func TestMetricsAreExposedAsLinted(t *testing.T) {
-	text := scraped(t, func(emit func(string, float64, ...string)) {
+	text := scrape(t, func(emit func(string, float64, ...string)) {
 		emit("client_connections", 3, "proto", "ws")
 		emit("client_connections", 1, "proto", "tcp")
 		emit("client_closed_total", 5, "reason", "slow")
@@ -52,7 +52,7 @@ func TestMetricsAreExposedAsLinted(t *testing.T) {
 }
 
 func TestMetricsThatWouldExplodeAreLeftOut(t *testing.T) {
-	text := scraped(t, func(emit func(string, float64, ...string)) {
+	text := scrape(t, func(emit func(string, float64, ...string)) {
 		emit("bad_user", 1, "user", "u1")
 		emit("bad_room", 1, "room_id", "s1")
 		emit("odd", 1, "proto")

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
-
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// running runs a server and answers a client of it; both end with the test.
-func running(t *testing.T, f *fakeNode, change func(*Config)) *Client {
+// startServer runs a server until the test ends and returns a client for it.
+func startServer(t *testing.T, f *fakeNode, change func(*Config)) *Client {
 	t.Helper()
 	s := newServer(t, f, change)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -33,110 +32,18 @@ func running(t *testing.T, f *fakeNode, change func(*Config)) *Client {
 	return c
 }
 
-func TestClientAndServerUnderstandEachOther(t *testing.T) {
-	f := newFakeNode()
-	c := running(t, f, func(cfg *Config) { cfg.Token = goodToken })
-	ctx := t.Context()
-
-	if st, err := c.Status(ctx); err != nil || st.NodeID != "n1" {
-		t.Errorf("status: %+v, %v", st, err)
-	}
-	if l, err := c.Backends(ctx, appA.String()); err != nil || len(l) != 1 || l[0].BackendName != "store-1" {
-		t.Errorf("backends: %+v, %v", l, err)
-	}
-	if l, err := c.Backends(ctx, appB.String()); err != nil || l == nil || len(l) != 0 {
-		t.Errorf("backends of another app: %+v, %v", l, err)
-	}
-	if l, err := c.Where(ctx, "", "1"); err != nil || len(l) != 1 || l[0].Owner.ID != 3 {
-		t.Errorf("where: %+v, %v", l, err)
-	}
-	app, err := c.CreateApp(ctx, CreateApp{Settings: Settings{MaxRooms: 5}})
-	if err != nil || len(app.Secret) < MinSecretLength || wire.AppIDOf(app.Secret).String() != app.ID || app.Settings.MaxRooms != 5 {
-		t.Fatalf("create: %+v, %v", app, err)
-	}
-	most := 9
-	if a, err := c.SetApp(ctx, app.ID, SettingsChange{MaxRooms: &most}); err != nil || a.Settings.MaxRooms != 9 {
-		t.Errorf("set: %+v, %v", a, err)
-	}
-	if l, err := c.Apps(ctx); err != nil || len(l) != 2 {
-		t.Errorf("apps: %+v, %v", l, err)
-	}
-	if s, err := c.AddSecret(ctx, app.ID, AddSecret{}); err != nil || wire.AppIDOf(s.Secret).String() != s.Fingerprint {
-		t.Errorf("add secret: %+v, %v", s, err)
-	}
-	if tok, err := c.MintToken(ctx, app.ID, TestToken{User: "u"}); err != nil || tok.User != "u" {
-		t.Errorf("token: %+v, %v", tok, err)
-	}
-	if err := c.DeleteApp(ctx, app.ID); err != nil {
-		t.Errorf("delete: %v", err)
-	}
-}
-
-func TestErrorsKeepTheirMeaning(t *testing.T) {
-	f := newFakeNode()
-	c := running(t, f, nil)
-	ctx := t.Context()
-	var failed *Failure
-	for name, tc := range map[string]struct {
-		err  error
-		want int
-	}{
-		"no such app":     {c.DeleteApp(ctx, appB.String()), 404},
-		"bad app id":      {c.DeleteApp(ctx, "xyz"), 400},
-		"last secret":     {c.RemoveSecret(ctx, appA.String(), appA.String()), 400},
-		"bad fingerprint": {c.RemoveSecret(ctx, appA.String(), "abc"), 400},
-		"exists":          {second(c.CreateApp(ctx, CreateApp{Secret: "a secret of the first app"})), 409},
-		"weak":            {second(c.CreateApp(ctx, CreateApp{Secret: "dev-secret"})), 400},
-		"too long":        {second(c.CreateApp(ctx, CreateApp{Secret: Secret(strings.Repeat("x", 1025))})), 400},
-		"long name":       {second(c.CreateApp(ctx, CreateApp{Settings: Settings{Name: strings.Repeat("x", 129)}})), 400},
-		"odd name":        {second(c.CreateApp(ctx, CreateApp{Settings: Settings{Name: "a\x1b[2J"}})), 400},
-		"negative":        {second(c.CreateApp(ctx, CreateApp{Settings: Settings{MaxRooms: -1}})), 400},
-		"too big":         {second(c.CreateApp(ctx, CreateApp{Settings: Settings{MaxMessage: 16 << 20}})), 400},
-		"bad room":        {second(c.Where(ctx, "", strings.Repeat("x", 65))), 400},
-		"bad limit":       {second(c.Rooms(ctx, "", "", MaxPage+1)), 400},
-		"bad after":       {second(c.Rooms(ctx, "", "x", 1)), 400},
-	} {
-		if !errors.As(tc.err, &failed) || failed.Status != tc.want || failed.Message == "" {
-			t.Errorf("%s: %v, want status %d with a sentence", name, tc.err, tc.want)
-		}
-	}
-	if _, err := c.CreateApp(ctx, CreateApp{Secret: "dev-secret", AllowWeakSecret: true}); err != nil {
-		t.Errorf("a weak secret that was insisted on: %v", err)
-	}
-}
-
-func second[T any](_ T, err error) error { return err }
-
-func TestRoomsComeInPages(t *testing.T) {
-	f := newFakeNode()
-	c := running(t, f, nil)
-	page, err := c.Rooms(t.Context(), "", "", 2)
-	if err != nil || len(page.Rooms) != 2 || page.Next != appA.String()+"/2" {
-		t.Fatalf("first page: %+v, %v", page, err)
-	}
-	if _, err := c.Rooms(t.Context(), "", page.Next, 2); err != nil {
-		t.Fatal(err)
-	}
-	if f.query.After == nil || f.query.After.App != appA || f.query.After.Room != 2 || f.query.Limit != 2 {
-		t.Errorf("second page asked for %+v", f.query)
-	}
-	if page, err = c.Rooms(t.Context(), "", "", 4); err != nil || page.Next != "" {
-		t.Errorf("last page: %+v, %v", page, err)
-	}
-}
-
 func TestReadinessTellsWhy(t *testing.T) {
 	f := newFakeNode()
-	c := running(t, f, nil)
+	c := startServer(t, f, nil)
 	if r, err := c.Ready(t.Context()); err != nil || !r.Ready {
 		t.Errorf("ready: %+v, %v", r, err)
 	}
 	f.checks = append(f.checks, Check{Name: "table", Detail: "still reading"})
 	s := newServer(t, f, nil)
-	if w := ask(s, "GET", "/readyz"); w.Code != 503 || w.Body.String() != "not ready\n" {
+	if w := request(s, "GET", "/readyz"); w.Code != 503 || w.Body.String() != "not ready\n" {
 		t.Errorf("readyz: %d %q", w.Code, w.Body)
 	}
-	w := ask(s, "GET", "/readyz?verbose")
+	w := request(s, "GET", "/readyz?verbose")
 	var got Readiness
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 503 || got.Ready || len(got.Checks) != 2 || got.Checks[1].Detail != "still reading" {
 		t.Errorf("readyz?verbose: %d %s", w.Code, w.Body)
@@ -151,7 +58,7 @@ func TestUnknownFieldsAndTrailersAreRefused(t *testing.T) {
 	for _, body := range []string{`{"secrets":"x"}`, `{} {}`, `[]`, `{"secret":`, `"x"`} {
 		r, _ := http.NewRequestWithContext(t.Context(), "POST", "http://localhost/v1/apps", strings.NewReader(body))
 		r.Header.Set("Content-Type", "application/json")
-		w := newRecorder()
+		w := httptest.NewRecorder()
 		s.ServeHTTP(w, r)
 		if w.Code != http.StatusBadRequest {
 			t.Errorf("%s: %d, want 400", body, w.Code)
@@ -162,7 +69,7 @@ func TestUnknownFieldsAndTrailersAreRefused(t *testing.T) {
 func TestFailuresOfTheNodeAre500(t *testing.T) {
 	f := newFakeNode()
 	f.failure = errors.New("the table is not there")
-	if w := ask(newServer(t, f, nil), "GET", "/v1/status"); w.Code != 500 || !strings.Contains(w.Body.String(), "the table is not there") {
+	if w := request(newServer(t, f, nil), "GET", "/v1/status"); w.Code != 500 || !strings.Contains(w.Body.String(), "the table is not there") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
@@ -185,7 +92,7 @@ func TestClientSaysWhatToDoWhenNobodyAnswers(t *testing.T) {
 }
 
 func TestConnectionsBeyondTheCapAreClosed(t *testing.T) {
-	ln := newCapped(listenOn(t, "127.0.0.1:0"), 1)
+	ln := newLimitListener(listenOn(t, "127.0.0.1:0"), 1)
 	accepted := make(chan error, 2)
 	serve := func() {
 		conn, err := ln.Accept()
@@ -210,18 +117,12 @@ func TestConnectionsBeyondTheCapAreClosed(t *testing.T) {
 	}
 }
 
-type brokenNode struct{ *fakeNode }
-
-func (brokenNode) Checks() []Check { panic("canary") }
-
 func TestPanicEndsItsRequestOnly(t *testing.T) {
-	f := newFakeNode()
-	s := newServer(t, f, nil)
-	s.deps.Node = brokenNode{f}
-	if w := ask(s, "GET", "/readyz"); w.Code != http.StatusInternalServerError || strings.Contains(w.Body.String(), "canary") {
+	s := newServer(t, newFakeNode(), nil)
+	if w := request(s, "GET", "/v1/panic"); w.Code != http.StatusInternalServerError || strings.Contains(w.Body.String(), "canary") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if w := ask(s, "GET", "/livez"); w.Code != http.StatusOK {
+	if w := request(s, "GET", "/livez"); w.Code != http.StatusOK {
 		t.Errorf("the request after it: %d", w.Code)
 	}
 }

@@ -1,26 +1,13 @@
 package admin
 
 import (
-	"context"
+	"cmp"
 	"encoding/json"
-	"errors"
 	"net/netip"
 	"time"
-
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// What the deps answer so that the port can choose a status code.
-var (
-	// ErrNotFound is the answer to a name that nothing has: 404.
-	ErrNotFound = errors.New("not found")
-	// ErrExists is the answer to making what is already there: 409.
-	ErrExists = errors.New("exists already")
-	// ErrRefused is the answer to a request that can never succeed as it is: 400.
-	ErrRefused = errors.New("refused")
-)
-
-// Status is what a node says about itself.
+// Status is the response to GET /v1/status.
 type Status struct {
 	NodeID    string              `json:"nodeId"`
 	Region    string              `json:"region"`
@@ -32,10 +19,10 @@ type Status struct {
 	AppsMode  string              `json:"appsMode"` // "open" or "listed"
 	PublicURL string              `json:"publicUrl,omitempty"`
 	TLS       string              `json:"tls"`              // "on", "off" or "both"
-	CAFile    string              `json:"caFile,omitempty"` // of dev's CA
-	Addresses map[string][]string `json:"addresses"`        // listener name -> bound host:port
+	CAFile    string              `json:"caFile,omitempty"` // path of the dev CA certificate
+	Addresses map[string][]string `json:"addresses"`        // bound addresses by listener name
 
-	Certificates []Certificate `json:"certificates,omitempty"` // that clients see
+	Certificates []Certificate `json:"certificates,omitempty"`
 
 	TableIndex uint64 `json:"tableIndex"` // index of the last applied change
 	Apps       int    `json:"apps"`
@@ -44,31 +31,22 @@ type Status struct {
 	Sessions   int    `json:"sessions"`
 }
 
-// Certificate is one that the node uses for clients and backends.
+// Certificate describes a TLS certificate that the node serves.
 type Certificate struct {
 	Names   []string  `json:"names"`
-	Expires time.Time `json:"expires,omitzero"` // missing: it is still being ordered
+	Expires time.Time `json:"expires,omitzero"` // zero until the certificate is issued
 }
 
-// Check is one reason why a node is, or is not, ready.
-type Check struct {
-	Name   string `json:"name"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail,omitempty"`
-}
-
-// Settings are what an operator may set for one app. A zero value means the
-// node's default.
+// Settings are the settings of one app. Zero values select the node's defaults.
 type Settings struct {
-	Name        string          `json:"name,omitempty"`        // for people, at most 128 bytes
-	MaxRooms    int             `json:"maxRooms"`              // rows the app may have; 0: the default
-	MaxMessage  int             `json:"maxMessage"`            // bytes of one client message; 0: the node's --max-message
-	Greeting    bool            `json:"greeting"`              // send type 4 to legacy tunnels (server-sdk 0.5.0 waits for it)
-	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"` // login configuration that holds instead of the backends'
+	Name        string          `json:"name,omitempty"` // display name, at most 128 bytes
+	MaxRooms    int             `json:"maxRooms"`
+	MaxMessage  int             `json:"maxMessage"`            // in bytes
+	Greeting    bool            `json:"greeting"`              // whether legacy backends get the greeting that server-sdk 0.5.0 expects
+	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"` // overrides the login configuration that backends register
 }
 
-// SettingsChange is a partial change: nil leaves a setting as it is. A
-// PinnedLogin of JSON null takes the pin away.
+// SettingsChange is a partial update, in which nil fields are left unchanged. JSON null removes PinnedLogin.
 type SettingsChange struct {
 	Name        *string         `json:"name,omitempty"`
 	MaxRooms    *int            `json:"maxRooms,omitempty"`
@@ -77,110 +55,131 @@ type SettingsChange struct {
 	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"`
 }
 
-// App is one tenant as operators see it. Secrets are named by their
-// fingerprints (lowercase hex SHA-256), never shown.
+// Apply returns s with the change applied.
+func (c SettingsChange) Apply(s Settings) Settings {
+	s.Name = *cmp.Or(c.Name, &s.Name)
+	s.MaxRooms = *cmp.Or(c.MaxRooms, &s.MaxRooms)
+	s.MaxMessage = *cmp.Or(c.MaxMessage, &s.MaxMessage)
+	s.Greeting = *cmp.Or(c.Greeting, &s.Greeting)
+	if c.PinnedLogin != nil {
+		s.PinnedLogin = c.PinnedLogin
+	}
+	return s
+}
+
+// AppList is the response to GET /v1/apps.
+type AppList struct {
+	Apps []App `json:"apps"`
+}
+
+// App describes one tenant.
 type App struct {
 	ID       string   `json:"appId"`
-	Listed   bool     `json:"listed"` // made by an operator, not merely seen
-	Secrets  []string `json:"secrets"`
+	Listed   bool     `json:"listed"`  // whether an operator created the app
+	Secrets  []string `json:"secrets"` // SHA-256 fingerprints in hex
 	Settings Settings `json:"settings"`
 }
 
-// CreateApp asks for a new app. An empty Secret asks the node to make one, an
-// empty AppID is the secret's SHA-256.
+// CreateApp is the request body of POST /v1/apps.
 type CreateApp struct {
-	AppID           string   `json:"appId,omitempty"`
-	Secret          Secret   `json:"secret,omitempty"`
+	AppID           string   `json:"appId,omitempty"`  // defaults to the SHA-256 of the secret
+	Secret          string   `json:"secret,omitempty"` // generated if empty
 	AllowWeakSecret bool     `json:"allowWeakSecret,omitempty"`
 	Settings        Settings `json:"settings"`
 }
 
-// AddSecret asks for a further secret of an app; empty: the node makes one.
+// CreatedApp is the response to CreateApp.
+type CreatedApp struct {
+	App
+	Secret string `json:"appSecret,omitempty"` // set only if the node generated it
+}
+
+// AddSecret is the request body of POST /v1/apps/{app}/secrets.
 type AddSecret struct {
-	Secret          Secret `json:"secret,omitempty"`
+	Secret          string `json:"secret,omitempty"` // generated if empty
 	AllowWeakSecret bool   `json:"allowWeakSecret,omitempty"`
 }
 
-// AppSecret is the answer that shows a secret, the only time it is shown. The
-// field is empty when the caller brought the secret.
+// AppSecret is the response to AddSecret.
 type AppSecret struct {
 	AppID       string `json:"appId"`
-	Secret      string `json:"appSecret,omitempty"`
+	Secret      string `json:"appSecret,omitempty"` // set only if the node generated it
 	Fingerprint string `json:"fingerprint"`
 }
 
-// Backend is one life of a backend process.
+// BackendList is the response to GET /v1/backends.
+type BackendList struct {
+	Backends []Backend `json:"backends"`
+}
+
+// Backend describes one backend process.
 type Backend struct {
 	ID          uint64  `json:"backend"`
 	App         string  `json:"appId"`
 	BackendName string  `json:"backendName"`
 	Kind        string  `json:"kind"` // "native" or "legacy"
 	Region      string  `json:"region"`
-	Capacity    uint32  `json:"capacity"`            // 0: not said
-	NodeID      string  `json:"nodeId"`              // of the node that holds its tunnel; "" when that node's lease is over
-	LeaseID     uint64  `json:"leaseId"`             // of that node
-	Gen         uint32  `json:"gen"`                 // attachments so far
-	Load        uint32  `json:"loadPermille"`        // of its capacity, as it last reported; 0: nothing fresh
-	Connected   bool    `json:"connected"`           // its tunnel is up on this node
-	Elsewhere   bool    `json:"elsewhere,omitempty"` // its tunnel is at another node, NodeID, which says how that is
-	Remote      string  `json:"remote,omitempty"`    // address of the tunnel's other end
-	Version     string  `json:"version,omitempty"`   // of its program, as it says; only if its tunnel is up on this node
-	RTTMillis   float64 `json:"rttMillis"`           // of the tunnel; 0: not measured
-	Queued      int     `json:"queuedBytes"`         // what the backend has not taken
+	Capacity    uint32  `json:"capacity"`            // 0 if not reported
+	NodeID      string  `json:"nodeId"`              // owner node; empty if its lease has expired
+	LeaseID     uint64  `json:"leaseId"`             // lease of the owner node
+	Gen         uint32  `json:"gen"`                 // number of tunnels so far
+	Load        uint32  `json:"loadPermille"`        // share of the capacity in use; 0 without a recent report
+	Connected   bool    `json:"connected"`           // whether the tunnel is up on this node
+	Elsewhere   bool    `json:"elsewhere,omitempty"` // whether another node holds the tunnel
+	Remote      string  `json:"remote,omitempty"`    // remote address of the tunnel
+	Version     string  `json:"version,omitempty"`   // known only to the owner node
+	RTTMillis   float64 `json:"rttMillis"`           // round-trip time of the tunnel; 0 if not measured
+	Queued      int     `json:"queuedBytes"`         // bytes waiting to be sent to the backend
 	Draining    bool    `json:"draining"`
 	Rooms       int     `json:"rooms"`
-	Sessions    int     `json:"sessions"` // of all nodes
+	Sessions    int     `json:"sessions"` // summed over all nodes
+}
+
+// RoomList is one page of GET /v1/rooms. Pass Next as ?after= to get the following page.
+type RoomList struct {
+	Rooms []Room `json:"rooms"`
+	Next  string `json:"next,omitempty"`
 }
 
 // Room is one row of the table.
 type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`
-	Name        string `json:"name,omitempty"` // by which clients call the room; only if this node has sessions in it
+	Name        string `json:"name,omitempty"` // known only if this node has sessions in the room
 	Status      string `json:"status"`         // "firm", "pending", "tentative" or "free"
 	Backend     uint64 `json:"backend"`
 	BackendName string `json:"backendName,omitempty"`
-	NodeID      string `json:"nodeId,omitempty"` // of the node that holds its backend's tunnel
-	Region      string `json:"region,omitempty"` // of its backend
+	NodeID      string `json:"nodeId,omitempty"` // owner node of the backend
+	Region      string `json:"region,omitempty"` // region of the backend
 	Epoch       uint64 `json:"epoch"`
-	Tainted     string `json:"taintedBackendName,omitempty"` // name of the backend that it last moved from
-	Sessions    int    `json:"sessions"`                     // of all nodes
+	Tainted     string `json:"taintedBackendName,omitempty"` // the backend that the room last moved from
+	Sessions    int    `json:"sessions"`                     // summed over all nodes
 }
 
-// Where is a room with the backend that has it. Backend is nil when no
-// living backend does.
+// WhereList is the response to GET /v1/rooms/{room}, with one entry for each app that has the room.
+type WhereList struct {
+	Where []Where `json:"where"`
+}
+
+// Where is a room and its backend. Owner is nil if the room has no live backend.
 type Where struct {
 	Room
 	Owner *Backend `json:"owner,omitempty"`
 }
 
-// RoomName is a room's name across apps.
-type RoomName struct {
-	App  wire.AppID
-	Room wire.RoomID
-}
-
-// RoomsQuery names one page of rooms, in the order of app and id.
-type RoomsQuery struct {
-	App   *wire.AppID // nil: all apps
-	After *RoomName   // continue behind it; nil: from the first
-	Limit int         // 1 to MaxPage
-}
-
-// MaxPage is the most rows that one listing of rooms answers, DefaultPage what
-// it answers when not told.
+// Maximum and default number of rooms in a RoomList.
 const (
 	MaxPage     = 10_000
 	DefaultPage = 1_000
 )
 
-// TestToken asks for a token that a developer uses by hand.
+// TestToken is the request body of POST /v1/apps/{app}/tokens.
 type TestToken struct {
-	User string `json:"user,omitempty"` // its id; empty: a new anonymous one
+	User string `json:"user,omitempty"` // defaults to a new anonymous user
 	Name string `json:"name,omitempty"`
 }
 
-// Token is a minted test token.
+// Token is the response to TestToken.
 type Token struct {
 	Token   string    `json:"token"`
 	AppID   string    `json:"appId"`
@@ -188,62 +187,12 @@ type Token struct {
 	Expires time.Time `json:"expires"`
 }
 
-// Node says what the node is.
-type Node interface {
-	Status(ctx context.Context) (Status, error)
-	// Checks lists what readiness depends on; the node is ready when all are OK.
-	Checks() []Check
-}
-
-// Backends lists backends in a stable order.
-type Backends interface {
-	Backends(ctx context.Context, app *wire.AppID) ([]Backend, error)
-}
-
-// Rooms lists and finds rooms.
-type Rooms interface {
-	Rooms(ctx context.Context, q RoomsQuery) ([]Room, error)
-	// Where finds a room in one app, or in every app when app is nil. It answers
-	// an empty list when nothing has it.
-	Where(ctx context.Context, app *wire.AppID, room string) ([]Where, error)
-}
-
-// Apps keeps the tenants. Unknown apps and fingerprints are ErrNotFound.
-type Apps interface {
-	Apps(ctx context.Context) ([]App, error)
-	App(ctx context.Context, id wire.AppID) (App, error)
-	// CreateApp creates an app. ErrExists: the id, the name or the secret belongs to another app.
-	CreateApp(ctx context.Context, id wire.AppID, secret Secret, s Settings) (App, error)
-	SetApp(ctx context.Context, id wire.AppID, change SettingsChange) (App, error)
-	AddSecret(ctx context.Context, id wire.AppID, secret Secret) error
-	// RemoveSecret takes a secret away by its fingerprint; ErrRefused for the last.
-	RemoveSecret(ctx context.Context, id wire.AppID, fingerprint wire.AppID) error
-	DeleteApp(ctx context.Context, id wire.AppID) error
-}
-
-// Tokens mints test tokens.
-type Tokens interface {
-	MintTest(ctx context.Context, app wire.AppID, t TestToken) (Token, error)
-}
-
-// DNS leads clients to nodes. ErrNotFound: the node serves no zone.
-type DNS interface {
-	Route(ctx context.Context, addr netip.Addr) (Route, error)
-}
-
-// Route is where DNS leads an address, and why.
+// Route explains which nodes DNS returns for a client address.
 type Route struct {
 	Address netip.Addr   `json:"address"`
-	Network netip.Prefix `json:"network"` // its clients are led to the same region
+	Network netip.Prefix `json:"network"` // all clients in this network get the same region
 	Region  string       `json:"region"`
-	Nodes   []string     `json:"nodes"` // one of them is in an answer
+	Nodes   []string     `json:"nodes"` // each DNS response contains one of these
 	By      string       `json:"by"`    // "override", "learned", "location" or "asked"
 	Why     []string     `json:"why"`
-}
-
-// Source is a package that counts. Names come without the trunkline_ prefix;
-// a name that ends in _total is a counter, any other a gauge; labels alternate
-// key and value.
-type Source interface {
-	Collect(emit func(name string, value float64, labels ...string))
 }

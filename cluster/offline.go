@@ -42,15 +42,15 @@ type RecoverConfig struct {
 
 // RecoverReport describes a data directory and the result of its recovery.
 type RecoverReport struct {
-	Node    string `json:"node"`
-	Server  string `json:"server"`
+	Node    string `json:"nodeId"`
+	Server  string `json:"serverId"`
 	Cluster string `json:"cluster"`
 	// Term and Index identify the last log entry. The best node to recover has the highest term, and then the highest index.
 	Term  uint64 `json:"term"`
-	Index uint64 `json:"index"`
+	Index uint64 `json:"lastIndex"`
 	// Generation is the cluster's generation before the recovery. NewGeneration is zero after a dry run.
 	Generation    uint32 `json:"generation"`
-	NewGeneration uint32 `json:"new_generation,omitempty"`
+	NewGeneration uint32 `json:"newGeneration,omitempty"`
 }
 
 // Recover turns a stopped node into the only voter of a new generation, after the permanent loss of a quorum. Entries that this node
@@ -87,9 +87,10 @@ func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 
 // RestoreReport describes the result of RestoreSnapshot.
 type RestoreReport struct {
-	Generation uint32
+	Generation uint32 `json:"newGeneration"`
 	// Revoked lists the nodes that are revoked in the snapshot. Readmitted lists those that were revoked only in the replaced table.
-	Revoked, Readmitted []string
+	Revoked    []string `json:"revoked,omitempty"`
+	Readmitted []string `json:"readmitted,omitempty"`
 }
 
 func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err error) {

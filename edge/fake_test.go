@@ -286,7 +286,7 @@ func (w *world) attach(tun *fakeTunnel, secret, name string) {
 
 // serve registers a backend in a goroutine of its own.
 func (w *world) serve(tun *fakeTunnel, secret, name string) {
-	reg := &tunnel.Registration{Kind: tun.kind, Secret: tunnel.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.largest}
+	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.largest}
 	if tun.kind == tunnel.Native {
 		copy(reg.Incarnation[:], name+"-incarnation")
 	}

@@ -151,7 +151,7 @@ func TestAppOfARegistration(t *testing.T) {
 	} {
 		for open, wanted := range map[bool]string{true: c.whenOpen, false: c.whenClose} {
 			w := newWorld(t, func(cfg *Config) { cfg.OpenApps = open }, p)
-			app, refusal := w.r.appOf(&tunnel.Registration{Secret: tunnel.Secret(c.secret), AppID: c.says})
+			app, refusal := w.r.appOf(&tunnel.Registration{Secret: wire.Secret(c.secret), AppID: c.says})
 			if refusal != wanted || app != c.opens {
 				t.Errorf("%s, open %v: %q, app %v; want %q, %v", name, open, refusal, app, wanted, c.opens)
 			}

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -91,7 +90,7 @@ type BackendConfig struct {
 }
 
 // Secret is an app's secret; it prints as ***.
-type Secret = tunnel.Secret
+type Secret = wire.Secret
 
 // Login is the login configuration of an app.
 type Login struct {

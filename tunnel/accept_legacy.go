@@ -47,7 +47,7 @@ func legacyRegistration(text []byte) (*Registration, error) {
 		return nil, fail(ReasonRegistration, err)
 	}
 	reg := &Registration{
-		Kind: Legacy, Secret: Secret(parsed.AppSecret), BackendName: parsed.StoreID, Named: parsed.StoreID != "",
+		Kind: Legacy, Secret: wire.Secret(parsed.AppSecret), BackendName: parsed.StoreID, Named: parsed.StoreID != "",
 		Region: parsed.StoreRegion, Login: parsed.AuthInfo,
 	}
 	if parsed.AppID != "" {

@@ -118,7 +118,7 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 		return nil, 0, fail(ReasonRegistration, fmt.Errorf("too many held rooms: %d", body.Held))
 	}
 	reg := &Registration{
-		Kind: Native, Secret: Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
+		Kind: Native, Secret: wire.Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
 		Incarnation: body.Incarnation, Region: string(body.Region), Capacity: body.Capacity,
 		MaxMessage: int(body.MaxMessage), Version: string(body.Version),
 	}

@@ -3,7 +3,6 @@ package tunnel
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -31,22 +30,6 @@ func (k Kind) String() string {
 	}
 }
 
-// Secret is an app's secret. It prints as *** wherever it is formatted or
-// logged; convert it to string to use it.
-type Secret string
-
-// String redacts the secret.
-func (Secret) String() string { return "***" }
-
-// GoString redacts the secret.
-func (Secret) GoString() string { return "***" }
-
-// LogValue redacts the secret.
-func (Secret) LogValue() slog.Value { return slog.StringValue("***") }
-
-// MarshalText redacts the secret.
-func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
-
 // Held identifies a room that a native backend kept from an earlier tunnel.
 type Held = wire.Held
 
@@ -56,7 +39,7 @@ type Registration struct {
 	// AppID is zero if the backend omitted it.
 	AppID wire.AppID
 	// Secret is the app secret that the backend sent. The caller of Accept must verify it.
-	Secret Secret
+	Secret wire.Secret
 	// BackendName identifies the backend within its app. Accept generates a name if the backend omitted it.
 	BackendName string
 	// Named reports whether the backend chose its own name.

@@ -3,7 +3,10 @@ package wire
 import (
 	"crypto/ed25519"
 	"crypto/hkdf"
+	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
 )
 
 // tokenKeyLabel separates the token key from other keys derived from an app's secret.
@@ -17,4 +20,23 @@ func TokenKeyOf(secret string) ed25519.PrivateKey {
 		panic("wire: " + err.Error()) // only a length above 8,160 bytes is an error
 	}
 	return ed25519.NewKeyFromSeed(seed)
+}
+
+// Secret is a string that prints, logs and marshals as "***". Convert it to string to use its value.
+type Secret string
+
+// String returns "***".
+func (Secret) String() string { return "***" }
+
+// MarshalText returns "***", which hides the secret from JSON and slog.
+func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
+
+// Format writes "***" for every verb, including %x and %#v.
+func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("***")) }
+
+// NewSecret returns 32 random bytes in unpadded base64url.
+func NewSecret() Secret {
+	var b [32]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return Secret(base64.RawURLEncoding.EncodeToString(b[:]))
 }

@@ -9,33 +9,35 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// refused runs a verb that must fail, with why in its error.
-func (a *actor) refused(t *testing.T, why string, args ...string) {
+// mustFail runs a command against the node and expects an error that contains why.
+func (a *testNode) mustFail(t *testing.T, why string, args ...string) {
 	t.Helper()
-	th := newTheatre("", "TRUNKLINE_ADMIN", a.admin())
-	if status := play(t, th, args...); status != exitFailed || !strings.Contains(th.err.String(), why) {
-		t.Errorf("%v: status %d: %s", args, status, th.err.String())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	if status := runCLI(t, term, args...); status != exitFailed || !strings.Contains(term.err.String(), why) {
+		t.Errorf("%v: status %d: %s", args, status, term.err.String())
 	}
 }
 
 func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
-	a := act(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
-	const secret, other = "canary-of-an-earlier-node", "canary-of-somebody-else-entirely"
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
+	const secret, other = "canary-of-an-earlier-node", "canary-of-a-different-application"
 	old := strings.Repeat("0123abcd", 8)
-	secretFile, otherFile := write(t, "old", secret, 0o600), write(t, "other", other, 0o600)
-	var made admin.CreatedApp
-	if err := json.Unmarshal([]byte(a.verb(t, "", "apps", "create", "--id", old, "--secret-file", secretFile, "--json")), &made); err != nil {
+	secretFile, otherFile := writeFile(t, "old", secret, 0o600), writeFile(t, "other", other, 0o600)
+	var created admin.CreatedApp
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "apps", "create", "--id", old, "--secret-file", secretFile, "--json")), &created); err != nil {
 		t.Fatal(err)
 	}
-	if made.ID != old || made.Secret != "" || len(made.Secrets) != 1 || made.Secrets[0] != wire.AppIDOf(secret).String() {
-		t.Fatalf("created %+v", made)
+	if created.ID != old || created.Secret != "" || len(created.Secrets) != 1 || created.Secrets[0] != wire.AppIDOf(secret).String() {
+		t.Fatalf("created %+v", created)
 	}
-	token := strings.TrimSpace(a.verb(t, "", "token", "--app", old))
+	token := strings.TrimSpace(a.mustRun(t, "", "token", "--app", old))
 
-	// The registrations of builder and of server-sdk 0.4.1. Only the latter has the id.
+	// Hathora's builder registers without the app ID, and server-sdk 0.4.1 registers with it.
 	for i, registration := range []string{`{"appSecret":%q,"storeId":"s%d"}`, `{"appId":"` + old + `","appSecret":%q,"storeId":"s%d"}`} {
 		nc, err := net.Dial("tcp", a.ports.Tunnel[0])
 		if err != nil {
@@ -62,31 +64,73 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 	}
 	http.DefaultClient.CloseIdleConnections()
 
-	a.refused(t, "exists", "apps", "create", "--id", old, "--secret-file", otherFile)
-	a.refused(t, "belongs to app "+old, "apps", "create", "--secret-file", secretFile)
-	a.refused(t, "64 lowercase hex digits", "apps", "create", "--id", "mygame", "--secret-file", otherFile)
-	a.verb(t, "", "apps", "create", "--secret-file", otherFile)
-	a.refused(t, "belongs to app "+wire.AppIDOf(other).String(), "apps", "secret", "add", old, "--secret-file", otherFile)
+	a.mustFail(t, "exists", "apps", "create", "--id", old, "--secret-file", otherFile)
+	a.mustFail(t, "in use by app "+old, "apps", "create", "--secret-file", secretFile)
+	a.mustFail(t, "64 lowercase hex digits", "apps", "create", "--id", "mygame", "--secret-file", otherFile)
+	a.mustRun(t, "", "apps", "create", "--secret-file", otherFile)
+	a.mustFail(t, "in use by app "+wire.AppIDOf(other).String(), "apps", "secret", "add", old, "--secret-file", otherFile)
 	if log := a.err.String(); strings.Contains(log, "canary") {
 		t.Errorf("a secret is in the log:\n%s", log)
 	}
 }
 
-// With --apps open, an unlisted app has backends and clients too, and its id cannot be given to another app.
+// An unlisted app can have live backends and clients, so another app must not claim its ID.
 func TestListedAppTakesNoOpenAppOver(t *testing.T) {
-	a := act(t, "dev")
-	echo(t, a)
-	file := write(t, "secret", "canary-that-wants-the-dev-app", 0o600)
-	a.refused(t, "exists", "apps", "create", "--id", wire.AppIDOf(devSecret).String(), "--secret-file", file)
-	a.verb(t, "hello\n", "connect", "abc", "--wait", "200ms")
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	file := writeFile(t, "secret", "canary-that-wants-the-dev-app", 0o600)
+	a.mustFail(t, "exists", "apps", "create", "--id", wire.AppIDOf(server.DevSecret).String(), "--secret-file", file)
+	a.expectEcho(t, "hello\n", "abc")
 }
 
 func TestNameOfAnAppIsGivenOnce(t *testing.T) {
-	a := act(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
-	a.verb(t, "", "apps", "create", "--name", "shop")
-	a.verb(t, "", "apps", "create", "--name", "bakery")
-	a.refused(t, "trunkline apps secret add", "apps", "create", "--name", "shop")
-	a.refused(t, "choose another name", "apps", "set", "bakery", "--name", "shop")
-	a.verb(t, "", "apps", "set", "shop", "--name", "shop", "--max-rooms", "7")
-	a.verb(t, "", "token", "--app", "shop")
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
+	a.mustRun(t, "", "apps", "create", "--name", "shop")
+	a.mustRun(t, "", "apps", "create", "--name", "bakery")
+	a.mustFail(t, "trunkline apps secret add", "apps", "create", "--name", "shop")
+	a.mustFail(t, "choose another name", "apps", "set", "bakery", "--name", "shop")
+	a.mustRun(t, "", "apps", "set", "shop", "--name", "shop", "--max-rooms", "7")
+	a.mustRun(t, "", "token", "--app", "shop")
+}
+
+// A removed secret stays invalid even with --apps open, which accepts any other secret.
+func TestRemovedSecretOpensNothing(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--apps", "open")
+	var created admin.CreatedApp
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "apps", "create", "--json")), &created); err != nil {
+		t.Fatal(err)
+	}
+	var added admin.AppSecret
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "apps", "secret", "add", created.ID, "--json")), &added); err != nil {
+		t.Fatal(err)
+	}
+	lookUpUser := func(secret string) int {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+a.ports.Client[0]+"/"+created.ID+"/users/unknown", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header.Set("Authorization", secret)
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+		return resp.StatusCode
+	}
+	for _, secret := range []string{created.Secret, added.Secret} {
+		if status := lookUpUser(secret); status != http.StatusNotFound {
+			t.Errorf("a secret of the app: status %d, want 404 for the user", status)
+		}
+	}
+	a.mustRun(t, "", "apps", "secret", "remove", created.ID, created.Secrets[0])
+	if status := lookUpUser(created.Secret); status != http.StatusUnauthorized {
+		t.Errorf("the removed secret: status %d, want 401", status)
+	}
+	if status := lookUpUser(added.Secret); status != http.StatusNotFound {
+		t.Errorf("the secret that is left: status %d, want 404 for the user", status)
+	}
+	http.DefaultClient.CloseIdleConnections()
 }

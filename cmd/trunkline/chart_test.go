@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -28,7 +29,7 @@ func readChart(t *testing.T, name string) (values map[string]any) {
 	return values
 }
 
-// renderChart returns the objects of the chart by kind and name. It has the few functions of Helm that the chart uses.
+// renderChart returns the chart's objects by kind and name. It implements the few Helm functions that the chart uses.
 func renderChart(t *testing.T) map[string]map[string]any {
 	t.Helper()
 	chart := template.New("").Option("missingkey=error")
@@ -42,12 +43,7 @@ func renderChart(t *testing.T) map[string]map[string]any {
 		"toYaml": text(yaml.Marshal), "toJson": text(json.Marshal),
 		"sha256sum": func(string) string { return "0" },
 		"quote":     func(s string) string { return `"` + s + `"` },
-		"default": func(otherwise, s string) string {
-			if s == "" {
-				return otherwise
-			}
-			return s
-		},
+		"default":   func(fallback, s string) string { return cmp.Or(s, fallback) },
 		"nindent": func(n int, s string) string {
 			pad := "\n" + strings.Repeat(" ", n)
 			return pad + strings.ReplaceAll(s, "\n", pad)
@@ -90,8 +86,8 @@ func renderChart(t *testing.T) map[string]map[string]any {
 	return objects
 }
 
-// at returns what is below keys and indexes of a YAML value.
-func at(t *testing.T, v any, path ...any) any {
+// yamlPath returns the value at a path of keys and indexes.
+func yamlPath(t *testing.T, v any, path ...any) any {
 	t.Helper()
 	for _, step := range path {
 		switch in := v.(type) {
@@ -106,23 +102,24 @@ func at(t *testing.T, v any, path ...any) any {
 	return v
 }
 
-// The nodes of the chart start with settings that serve accepts, and are asked for their health where they listen.
+// The chart's settings must be valid for serve, and its probes must target the client port.
 func TestChartStartsNodes(t *testing.T) {
+	t.Parallel()
 	objects := renderChart(t)
-	container := at(t, objects["StatefulSet edge"], "spec", "template", "spec", "containers", 0)
-	settings := at(t, objects["ConfigMap edge-settings"], "data", "trunkline.yaml").(string)
-	file := write(t, "trunkline.yaml", settings, 0o600)
+	container := yamlPath(t, objects["StatefulSet edge"], "spec", "template", "spec", "containers", 0)
+	settings := yamlPath(t, objects["ConfigMap edge-settings"], "data", "trunkline.yaml").(string)
+	file := writeFile(t, "trunkline.yaml", settings, 0o600)
 	var args []string
-	for _, arg := range at(t, container, "args").([]any) {
+	for _, arg := range yamlPath(t, container, "args").([]any) {
 		args = append(args, strings.ReplaceAll(arg.(string), "/etc/trunkline/trunkline.yaml", file))
 	}
 	env := []string{
-		at(t, container, "env", 0, "name").(string), "edge-0",
-		at(t, container, "env", 1, "name").(string), "10.0.0.1",
+		yamlPath(t, container, "env", 0, "name").(string), "edge-0",
+		yamlPath(t, container, "env", 1, "name").(string), "10.0.0.1",
 	}
-	g, _, err := parsed(t, newTheatre("", env...), args...)
+	g, _, err := parseArgs(t, newTestCLI("", env...), args...)
 	if err == nil {
-		err = errors.Join(g.Serve.check(), g.Serve.checkServe())
+		err = g.Serve.CheckServe()
 	}
 	if err != nil {
 		t.Fatalf("%q: %v", args, err)
@@ -134,14 +131,14 @@ func TestChartStartsNodes(t *testing.T) {
 		t.Errorf("there is no %s", service)
 	}
 	for _, probe := range []string{"readinessProbe", "livenessProbe"} {
-		if port := at(t, container, probe, "httpGet", "port"); port != 8080 || g.Serve.ClientAddr != ":8080" {
+		if port := yamlPath(t, container, probe, "httpGet", "port"); port != 8080 || g.Serve.ClientAddr != ":8080" {
 			t.Errorf("%s asks port %v, and clients have %s", probe, port, g.Serve.ClientAddr)
 		}
 	}
 }
 
-// VERSION decides, and the chart has to say it again.
 func TestChartHasTheVersionOfTheProgram(t *testing.T) {
+	t.Parallel()
 	for _, key := range []string{"version", "appVersion"} {
 		if got := readChart(t, "Chart.yaml")[key]; got != trunkline.Version() {
 			t.Errorf("%s of the chart is %v, and VERSION %s", key, got, trunkline.Version())

@@ -1,92 +1,55 @@
 package main
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+	"text/template"
 
 	"github.com/alecthomas/kong"
 )
 
 type completionCommand struct {
-	Shell string `arg:"" enum:"bash,zsh,fish" help:"The shell."`
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"Shell to generate the script for."`
 }
 
-// completionHow says how each shell reads its script.
-var completionHow = map[string]string{
-	"bash": "# source <(trunkline completion bash)",
-	"zsh":  "# source <(trunkline completion zsh), behind compinit",
-	"fish": "# trunkline completion fish | source",
+func (c *completionCommand) Run(w *cli, k *kong.Kong) error {
+	scripts := template.Must(template.New("").Funcs(template.FuncMap{"join": strings.Join}).Parse(completionScripts))
+	return scripts.ExecuteTemplate(w.stdout, c.Shell, completions(k.Model.Node))
 }
 
-// Run prints the script: a table of what may follow each command, read off the
-// grammar.
-func (c *completionCommand) Run(w *world, k *kong.Kong) error {
-	var b strings.Builder
-	fmt.Fprintln(&b, completionHow[c.Shell])
-	words := followers(k.Model.Node, nil)
-	switch c.Shell {
-	case "bash":
-		bashScript(&b, words)
-	case "zsh":
-		b.WriteString("autoload -U +X bashcompinit && bashcompinit\n")
-		bashScript(&b, words)
-	case "fish":
-		fishScript(&b, words)
-	}
-	if _, err := fmt.Fprint(w.stdout, b.String()); err != nil {
-		return fmt.Errorf("print: %w", err)
-	}
-	return nil
+// completion lists the words and flags that can follow one command.
+type completion struct {
+	Path  string   // such as "apps secret"
+	Words []string // subcommands and argument values
+	Flags []*kong.Flag
 }
 
-// follower is what may come after a path of commands.
-type follower struct {
-	path   string // "apps secret"
-	words  []string
-	values []flagValues // of the flags among them that take one
-}
-
-// flagValues are what a flag takes; none: anything, a file perhaps.
-type flagValues struct {
-	flag   string // "--tls"
-	values []string
-}
-
-func followers(n *kong.Node, path []string) []follower {
-	var words []string
-	var values []flagValues
-	for _, child := range n.Children {
-		if !child.Hidden {
-			words = append(words, child.Name)
-		}
-	}
-	for _, group := range n.AllFlags(true) {
-		for _, flag := range group {
-			words = append(words, "--"+flag.Name)
-			if !flag.IsBool() {
-				values = append(values, flagValues{"--" + flag.Name, choices(flag.Value)})
-			}
-		}
-	}
+// completions returns an entry for n, followed by entries for all of its subcommands.
+func completions(n *kong.Node) []completion {
+	out := []completion{{Path: n.Path(), Flags: slices.Concat(n.AllFlags(true)...)}}
 	for _, arg := range n.Positional {
-		words = append(words, choices(arg)...)
+		if arg.Enum != "" {
+			out[0].Words = append(out[0].Words, arg.EnumSlice()...)
+		}
 	}
-	out := []follower{{strings.Join(path, " "), words, values}}
 	for _, child := range n.Children {
 		if !child.Hidden {
-			out = append(out, followers(child, append(slices.Clone(path), child.Name))...)
+			out[0].Words = append(out[0].Words, child.Name)
+			out = append(out, completions(child)...)
 		}
 	}
 	return out
 }
 
-func choices(v *kong.Value) []string {
-	return slices.DeleteFunc(v.EnumSlice(), func(s string) bool { return s == "" })
-}
+const completionScripts = `
+{{define "bash"}}# Usage: source <(trunkline completion bash)
+{{template "function" .}}{{end}}
 
-func bashScript(b *strings.Builder, table []follower) {
-	b.WriteString(`_trunkline() {
+{{define "zsh"}}# Usage, after compinit: source <(trunkline completion zsh)
+autoload -U +X bashcompinit && bashcompinit
+{{template "function" .}}{{end}}
+
+{{define "function"}}_trunkline() {
   local path="" word i cur="${COMP_WORDS[COMP_CWORD]}" prev="${COMP_WORDS[COMP_CWORD - 1]}"
   [[ "$prev" == "=" ]] && prev="${COMP_WORDS[COMP_CWORD - 2]}"
   [[ "$cur" == "=" ]] && cur=""
@@ -94,32 +57,24 @@ func bashScript(b *strings.Builder, table []follower) {
     word="${COMP_WORDS[i]}"
     [[ "$word" == -* ]] && continue
     case "${path:+$path }$word" in
-`)
-	var paths []string
-	for _, f := range table {
-		if f.path != "" {
-			paths = append(paths, `"`+f.path+`"`)
-		}
-	}
-	fmt.Fprintf(b, "      %s) path=\"${path:+$path }$word\" ;;\n    esac\n  done\n  local words=\"\"\n  case \"$path\" in\n", strings.Join(paths, "|"))
-	for _, f := range table {
-		fmt.Fprintf(b, "    %q) words=%q ;;\n", f.path, strings.Join(f.words, " "))
-	}
-	b.WriteString("  esac\n  case \"$path $prev\" in\n")
-	for _, f := range table {
-		for _, v := range f.values {
-			fmt.Fprintf(b, "    %q) words=%q ;;\n", f.path+" "+v.flag, strings.Join(v.values, " "))
-		}
-	}
-	b.WriteString(`  esac
+      {{range $i, $c := slice . 1}}{{if $i}}|{{end}}"{{.Path}}"{{end}}) path="${path:+$path }$word" ;;
+    esac
+  done
+  local words=""
+  case "$path:$prev" in
+{{- range $c := .}}{{range .Flags}}{{if not .IsBool}}
+    "{{$c.Path}}:--{{.Name}}") words="{{join .EnumSlice " "}}" ;;
+{{- end}}{{end}}
+    "{{.Path}}:"*) words="{{join .Words " "}}{{range .Flags}} --{{.Name}}{{end}}" ;;
+{{- end}}
+  esac
   COMPREPLY=($(compgen -W "$words" -- "$cur"))
 }
 complete -o default -F _trunkline trunkline
-`)
-}
+{{end}}
 
-func fishScript(b *strings.Builder, table []follower) {
-	b.WriteString(`function __trunkline_at
+{{define "fish"}}# Usage: trunkline completion fish | source
+function __trunkline_at
   set -l path
   for word in (commandline -opc)[2..]
     string match -q -- '-*' $word; or set -a path $word
@@ -127,26 +82,10 @@ func fishScript(b *strings.Builder, table []follower) {
   test "$path" = "$argv[1]"
 end
 complete -c trunkline -f
-`)
-	for _, f := range table {
-		for _, word := range f.words {
-			if flag, ok := strings.CutPrefix(word, "--"); ok {
-				fmt.Fprintf(b, "complete -c trunkline -n '__trunkline_at \"%s\"' -l %s%s\n", f.path, flag, fishValues(f, word))
-				continue
-			}
-			fmt.Fprintf(b, "complete -c trunkline -n '__trunkline_at \"%s\"' -a %s\n", f.path, word)
-		}
-	}
-}
-
-// fishValues says what may follow a flag.
-func fishValues(f follower, flag string) string {
-	i := slices.IndexFunc(f.values, func(v flagValues) bool { return v.flag == flag })
-	switch {
-	case i < 0:
-		return ""
-	case len(f.values[i].values) == 0:
-		return " -r -F"
-	}
-	return " -x -a '" + strings.Join(f.values[i].values, " ") + "'"
-}
+{{- range $c := .}}{{range .Words}}
+complete -c trunkline -n '__trunkline_at "{{$c.Path}}"' -a {{.}}
+{{- end}}{{range .Flags}}
+complete -c trunkline -n '__trunkline_at "{{$c.Path}}"' -l {{.Name}}
+{{- if .Enum}} -x -a '{{join .EnumSlice " "}}'{{else if not .IsBool}} -r -F{{end}}
+{{- end}}{{end}}
+{{end}}`

@@ -1,38 +1,35 @@
 package main
 
 import (
+	"encoding/json"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A client that knows several nodes needs any one of them, and a token from any.
 func TestConnectGoesOnAtAnotherNode(t *testing.T) {
-	a := act(t, "dev")
-	echo(t, a)
-	th := newTheatre("hello\n")
-	status := play(t, th, "connect", "abc", "--wait", "2s", "--admin", "127.0.0.1:1,"+a.ports.Admin[0], "--url", "ws://127.0.0.1:1,ws://"+a.ports.Client[0])
-	if status != exitDone || th.out.String() != "echo hello\n" {
-		t.Errorf("status %d, %q: %s", status, th.out.String(), th.err.String())
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	admins := "127.0.0.1:1," + a.ports.Admin[0]
+	stderr := a.expectEcho(t, "hello\n", "abc", "--admin", admins, "--url", "ws://127.0.0.1:1,ws://"+a.ports.Client[0])
+	if strings.Count(stderr, "connected to ") != 1 || strings.Contains(stderr, "msg=connected") {
+		t.Errorf("want the connection reported once: %s", stderr)
 	}
-	if said := th.err.String(); strings.Count(said, "connected to ") != 1 || strings.Contains(said, "msg=connected") {
-		t.Errorf("the connection is told of not once: %s", said)
-	}
-	if got := a.verb(t, "hello\n", "connect", "abc", "--wait", "2s", "--admin", "127.0.0.1:1,"+a.ports.Admin[0]); got != "echo hello\n" {
-		t.Errorf("where one node says where clients connect: %q", got)
-	}
+	a.expectEcho(t, "hello\n", "abc", "--admin", admins)
 }
 
-// The backend recognizes repeated messages by their user, so a new token must not bring a new user.
+// The backend deduplicates messages per user, so a renewed token must keep the user.
 func TestConnectKeepsItsUser(t *testing.T) {
-	a := act(t, "dev")
+	t.Parallel()
+	a := startNode(t, "dev")
 	node, err := admin.NewClient(a.ports.Admin[0], "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &minted{nodes: []connectNode{{Client: node}}, app: wire.AppIDOf("dev-secret").String()}
+	m := &tokenSource{nodes: []*admin.Client{node}, app: gameApp}
 	first, err := m.token(t.Context(), false)
 	if err != nil {
 		t.Fatal(err)
@@ -47,10 +44,11 @@ func TestConnectKeepsItsUser(t *testing.T) {
 }
 
 func TestConnectRefusesWhatIsNoAddress(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{"nonsense", "http://127.0.0.1:80", "ws://", "ws://127.0.0.1:0", "ws://127.0.0.1:99999", "ws://127.0.0.1:", "tcp://127.0.0.1", "wss://https://a", "ws://a:x", "ws://a?b"} {
-		th := newTheatre("")
-		if status := play(t, th, "connect", "abc", "--url", text); status != exitMisuse || !strings.Contains(th.err.String(), "--url") {
-			t.Errorf("%s: status %d, %s", text, status, th.err.String())
+		term := newTestCLI("")
+		if status := runCLI(t, term, "connect", "abc", "--url", text); status != exitUsage || !strings.Contains(term.err.String(), "--url") {
+			t.Errorf("%s: status %d, %s", text, status, term.err.String())
 		}
 	}
 	for _, text := range []string{"ws://edge.example", "wss://[::1]:443/", "tcp://10.0.0.1:7148", "tls://edge.example:7148"} {
@@ -61,68 +59,83 @@ func TestConnectRefusesWhatIsNoAddress(t *testing.T) {
 }
 
 func TestConnectSaysThatThereIsNoDevApp(t *testing.T) {
-	a := act(t, "serve", "--tls", "off", "--data-dir", t.TempDir())
-	th := newTheatre("", "TRUNKLINE_ADMIN", a.admin())
-	if status := play(t, th, "connect", "abc"); status != exitFailed || !strings.Contains(th.err.String(), "has no dev app") || !strings.Contains(th.err.String(), "--app") {
-		t.Errorf("status %d: %s", status, th.err.String())
-	}
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir())
+	a.mustFail(t, "has no dev app; select one from `trunkline apps list` with --app", "connect", "abc")
 }
 
-// Nobody is asked for what cannot be.
 func TestWhatIsNoRoomIsMisuse(t *testing.T) {
-	for _, verb := range []string{"where", "connect"} {
-		th := newTheatre("", "TRUNKLINE_ADMIN", "127.0.0.1:1")
-		if status := play(t, th, verb, strings.Repeat("a", 65)); status != exitMisuse || !strings.Contains(th.err.String(), "1 to 64 bytes") {
-			t.Errorf("%s: status %d: %s", verb, status, th.err.String())
+	t.Parallel()
+	for _, command := range []string{"where", "connect"} {
+		term := newTestCLI("", "TRUNKLINE_ADMIN", "127.0.0.1:1")
+		if status := runCLI(t, term, command, strings.Repeat("a", 65)); status != exitUsage || !strings.Contains(term.err.String(), "1 to 64 bytes") {
+			t.Errorf("%s: status %d: %s", command, status, term.err.String())
 		}
 	}
 }
 
 func TestConnectSaysAtOnceThatTheAppHasNoBackend(t *testing.T) {
-	a := act(t, "dev")
-	th := newTheatre("hello\n")
+	t.Parallel()
+	a := startNode(t, "dev")
+	term := newTestCLI("hello\n")
 	ended := make(chan int, 1)
 	go func() {
-		ended <- play(t, th, "connect", "abc", "--wait", "2s", "--timeout", "1m", "--admin", a.ports.Admin[0])
+		ended <- runCLI(t, term, "connect", "abc", "--wait", "1m", "--timeout", "1m", "--admin", a.ports.Admin[0])
 	}()
-	th.err.await(t, "app dev has no backend, waiting for one (in a clone of Trunkline, `go run ./sdk/examples/chat`")
-	echo(t, a)
-	if status := <-ended; status != exitDone || th.out.String() != "echo hello\n" {
-		t.Errorf("status %d, %q: %s", status, th.out.String(), th.err.String())
+	term.err.await(t, "app dev has no backend, waiting for one (in a clone of Trunkline, `go run ./sdk/examples/chat`")
+	startEcho(t, a)
+	term.out.await(t, "echo hello\n")
+	term.signal <- syscall.SIGINT
+	if status := <-ended; status != exitOK || term.out.String() != "echo hello\n" {
+		t.Errorf("status %d, %q: %s", status, term.out.String(), term.err.String())
 	}
 }
 
 func TestAdminFlagWithTheClientPortNamesTheAdminPort(t *testing.T) {
-	a := act(t, "dev")
-	th := newTheatre("")
-	if status := play(t, th, "connect", "abc", "--admin", a.ports.Client[0]); status != exitFailed || !strings.Contains(th.err.String(), "port for clients") || !strings.Contains(th.err.String(), "7180") {
-		t.Errorf("status %d: %s", status, th.err.String())
-	}
+	t.Parallel()
+	a := startNode(t, "dev")
+	a.mustFail(t, "port for clients; use its admin port (default 7180)", "connect", "abc", "--admin", a.ports.Client[0])
 }
 
-// The input may come faster than the node takes it.
+// The input can arrive faster than the node accepts it.
 func TestConnectSendsLongInputWhole(t *testing.T) {
-	a := act(t, "dev")
-	echo(t, a)
-	const lines = 100_000
-	th := newTheatre(strings.Repeat("hello\n", lines))
-	status := play(t, th, "connect", "abc", "--wait", "2s", "--timeout", "2m", "--admin", a.ports.Admin[0])
-	if got := strings.Count(th.out.String(), "echo hello\n"); status != exitDone || got != lines {
-		t.Errorf("status %d, %d of %d answers: %s", status, got, lines, th.err.String())
-	}
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	a.expectEcho(t, strings.Repeat("hello\n", 100_000), "abc")
 }
 
 // A public certificate has host names only, and the node reports an IP address.
 func TestConnectAcceptsACertificateWithoutTheNodesAddress(t *testing.T) {
-	cert, key := write(t, "cert.pem", "", 0o600), write(t, "key.pem", "", 0o600)
+	t.Parallel()
+	cert, key := writeFile(t, "cert.pem", "", 0o600), writeFile(t, "key.pem", "", 0o600)
 	writeCertificate(t, cert, key)
-	a := act(t, "dev", "--tls", "on", "--tls-cert", cert, "--tls-key", key)
-	echo(t, a)
-	a.verb(t, "hello\n", "connect", "lobby", "--wait", "1ms", "--ca", cert)
+	a := startNode(t, "dev", "--tls", "on", "--tls-cert", cert, "--tls-key", key)
+	startEcho(t, a)
+	a.mustRun(t, "hello\n", "connect", "lobby", "--wait", "1ms", "--ca", cert)
 }
 
 func TestConnectByQUIC(t *testing.T) {
-	a := act(t, "dev")
-	echo(t, a)
-	a.verb(t, "hello\n", "connect", "lobby", "--wait", "1ms", "--ca", a.ports.CAFile, "--url", "quic://"+a.ports.QUIC[0])
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	a.mustRun(t, "hello\n", "connect", "lobby", "--wait", "1ms", "--ca", a.ports.CAFile, "--url", "quic://"+a.ports.QUIC[0])
+}
+
+func TestRoomsArePaginated(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	for _, room := range []string{"1", "2", "3"} {
+		a.expectEcho(t, "hello\n", room)
+	}
+	var first, last admin.RoomList
+	err := json.Unmarshal([]byte(a.mustRun(t, "", "rooms", "--json", "--limit", "2")), &first)
+	if err != nil || len(first.Rooms) != 2 || first.Next != gameApp+"/2" {
+		t.Fatalf("first page: %+v, %v", first, err)
+	}
+	err = json.Unmarshal([]byte(a.mustRun(t, "", "rooms", "--json", "--limit", "2", "--after", first.Next)), &last)
+	if err != nil || len(last.Rooms) != 1 || last.Rooms[0].Room != "3" || last.Next != "" {
+		t.Errorf("last page: %+v, %v", last, err)
+	}
 }

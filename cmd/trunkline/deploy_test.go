@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -20,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// repository is the root of the module, seen from this folder.
+// repository is the path of the module root.
 const repository = "../.."
 
 type alertRule struct {
@@ -55,10 +54,11 @@ func alertRules(t *testing.T) []alertRule {
 	return out
 }
 
-// Each alarm has a page that begins with its name and shows its rule, and each page an alarm.
+// Alerts and runbook pages must match one to one, and each page must show its alert's rule.
 func TestEveryAlarmHasAPage(t *testing.T) {
-	const folder = "docs/operations/alarms"
-	index, err := os.ReadFile(filepath.Join(repository, folder, "README.md"))
+	t.Parallel()
+	const dir = "docs/operations/alarms"
+	index, err := os.ReadFile(filepath.Join(repository, dir, "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestEveryAlarmHasAPage(t *testing.T) {
 	for _, r := range alertRules(t) {
 		page := r.Annotations["runbook"]
 		text, err := os.ReadFile(filepath.Join(repository, page))
-		if err != nil || filepath.Dir(page) != folder {
+		if err != nil || filepath.Dir(page) != dir {
 			t.Errorf("%s: its runbook is %q: %v", r.Alert, page, err)
 			continue
 		}
@@ -86,20 +86,21 @@ func TestEveryAlarmHasAPage(t *testing.T) {
 			t.Errorf("%s has no summary, or is not in the lists of alarms", r.Alert)
 		}
 	}
-	files, err := os.ReadDir(filepath.Join(repository, folder))
+	files, err := os.ReadDir(filepath.Join(repository, dir))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range files {
 		if !slices.Contains(pages, f.Name()) {
-			t.Errorf("%s/%s is no alarm's page", folder, f.Name())
+			t.Errorf("%s/%s is no alarm's page", dir, f.Name())
 		}
 	}
 }
 
-// What the dashboard and the rules ask for is emitted somewhere, and has its sentence.
+// Every metric in the dashboard and the alert rules must be emitted and have a help text.
 func TestDeployUsesMetricsThatExist(t *testing.T) {
-	emitted := stringsOfTheProgram(t)
+	t.Parallel()
+	emitted := stringLiterals(t)
 	metric := regexp.MustCompile(`\btrunkline_([a-z0-9_]+)`)
 	used := make(map[string]bool)
 	for _, r := range alertRules(t) {
@@ -116,7 +117,7 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 		t.Errorf("%d metrics are used only", len(used))
 	}
 	for name := range used {
-		name = strings.TrimSuffix(name, "_bucket") // of a histogram
+		name = strings.TrimSuffix(name, "_bucket")
 		if name == "build_info" {
 			continue
 		}
@@ -124,13 +125,14 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 			t.Errorf("deploy uses %s, which nothing emits", name)
 		}
 		if !admin.HasHelp(name) {
-			t.Errorf("%s has no sentence in admin/help.go", name)
+			t.Errorf("%s has no help text in admin/help.go", name)
 		}
 	}
 }
 
-// The dashboard and the rules use only labels that Prometheus adds or that metrics have.
+// The dashboard and the alert rules may use only labels from our metrics or from Prometheus.
 func TestDeployUsesLabelsThatExist(t *testing.T) {
+	t.Parallel()
 	known := []string{"job", "instance", "le", "peer", "status", "direction", "reason", "result"}
 	label := regexp.MustCompile(`\{\{ ?(?:\$labels\.)?([a-z_]+) ?\}\}|\b(?:by|on|without) \(([a-z_, ]+)\)|[{,]([a-z_]+)(?:=|!=|=~|!~)\\?"`)
 	for _, file := range []string{"deploy/grafana/trunkline.json", "deploy/alerts/trunkline.rules.yml"} {
@@ -191,8 +193,8 @@ func dashboardQueries(t *testing.T) []string {
 	return out
 }
 
-// stringsOfTheProgram are the string literals of all files but tests and the sentences of metrics.
-func stringsOfTheProgram(t *testing.T) map[string]bool {
+// stringLiterals returns the string literals of all Go files except tests and admin/help.go.
+func stringLiterals(t *testing.T) map[string]bool {
 	t.Helper()
 	out := make(map[string]bool)
 	err := filepath.WalkDir(repository, func(path string, d fs.DirEntry, err error) error {
@@ -225,8 +227,9 @@ func stringsOfTheProgram(t *testing.T) map[string]bool {
 	return out
 }
 
-// The unit, the image and the composition start the program with flags that it has.
+// The systemd unit, the Dockerfile and the Compose file must use valid flags.
 func TestDeployedCommandsParse(t *testing.T) {
+	t.Parallel()
 	var text []string
 	for _, name := range []string{"systemd/trunkline.service", "Dockerfile", "compose.yaml"} {
 		b, err := os.ReadFile(filepath.Join(repository, "deploy", name))
@@ -235,14 +238,14 @@ func TestDeployedCommandsParse(t *testing.T) {
 		}
 		text = append(text, string(b))
 	}
-	file := write(t, "trunkline.yaml", "data-dir: /var/lib/trunkline\nkey-file: /var/lib/trunkline/cluster.key\n", 0o600)
+	file := writeFile(t, "trunkline.yaml", "data-dir: /var/lib/trunkline\nkey-file: /var/lib/trunkline/cluster.key\n", 0o600)
 	commands := regexp.MustCompile(`(?m)^Exec\w+=trunkline (.*)$|^#\s+trunkline (serve .*)$|^    command: (.*)$`).FindAllStringSubmatch(strings.Join(text, "\n"), -1)
 	if len(commands) != 6 {
 		t.Fatalf("%d commands: %q", len(commands), commands)
 	}
 	for _, c := range commands {
 		args := strings.Fields(strings.ReplaceAll(c[1]+c[2]+c[3], "/etc/trunkline/trunkline.yaml", file))
-		if _, _, err := parsed(t, newTheatre(""), args...); err != nil {
+		if _, _, err := parseArgs(t, newTestCLI(""), args...); err != nil {
 			t.Errorf("%q: %v", args, err)
 		}
 	}
@@ -252,9 +255,9 @@ func TestDeployedCommandsParse(t *testing.T) {
 	if command == nil || json.Unmarshal([]byte(command[1]), &args) != nil {
 		t.Fatalf("no default command in the image: %s", command)
 	}
-	g, _, err := parsed(t, newTheatre("", "TRUNKLINE_DATA_DIR", "/var/lib/trunkline"), args...)
+	g, _, err := parseArgs(t, newTestCLI("", "TRUNKLINE_DATA_DIR", "/var/lib/trunkline"), args...)
 	if err == nil {
-		err = errors.Join(g.Serve.check(), g.Serve.checkServe())
+		err = g.Serve.CheckServe()
 	}
 	if err != nil {
 		t.Errorf("the image's default command %q: %v", args, err)

@@ -1,17 +1,13 @@
-// Command trunkline is a node, and the tool to operate one.
+// Trunkline runs a node, and provides the commands that operate one.
 //
-// Its own job is small: one description of flags, environment and file
-// (settings.go), the assembly of a node in order and its shutdown in order
-// (node.go), and the verbs, which speak to a running node over its operators'
-// port. No rule about rooms, tunnels or tokens lives here.
+// This package parses the command line and prints results. Package server runs the node and defines its flags. Most other
+// commands call a node through package admin.
 //
-// It refuses to serve without TLS unless told, to listen beyond loopback in dev
-// unless told, a key file that others may read, and a configuration key that it
-// does not know. Secrets come from files and the environment, never from the
-// command line.
+// To add a command, define a struct with its flags and a Run method, and list it in commands.go. If the struct embeds
+// adminFlags or queryFlags, Run can take an *admin.Client parameter.
 //
-// Exit status: 0 done, 1 failed, 2 misused.
+// App secrets, tokens and keys are read from files, because command lines are visible to other users. The exit status is 0
+// on success, 1 on failure and 2 on a usage error.
 //
-// Goroutines: a node's errgroup (node.go) owns all of serve and dev; the verbs
-// run on the main goroutine, connect with one more that reads the terminal.
+// Commands run on the main goroutine. The connect command also starts goroutines for its client and standard input.
 package main

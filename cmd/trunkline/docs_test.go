@@ -12,9 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// part compares what stands between <!-- name --> and <!-- end of name --> in a
-// page of docs with what the program says.
-func part(t *testing.T, page, name, want string) {
+// checkGenerated compares the text between <!-- name --> and <!-- end of name --> in a docs page with want. With -update,
+// it rewrites the page instead.
+func checkGenerated(t *testing.T, page, name, want string) {
 	t.Helper()
 	path := "../../docs/" + page
 	text, err := os.ReadFile(path)
@@ -38,11 +38,11 @@ func part(t *testing.T, page, name, want string) {
 		}
 		return
 	}
-	t.Errorf("the part %s of %s differs from the program: go test ./cmd/trunkline -run TestDocs -update writes it", name, page)
+	t.Errorf("section %s of %s is stale; run go test ./cmd/trunkline -run TestDocs -update", name, page)
 }
 
-// code answers text for a cell of a table.
-func code(text string) string {
+// codeCell formats text as code in a Markdown table.
+func codeCell(text string) string {
 	if text == "" {
 		return ""
 	}
@@ -51,16 +51,8 @@ func code(text string) string {
 
 func flagsOf(t *testing.T, command string) []*kong.Flag {
 	t.Helper()
-	var g grammar
-	parser, _, err := newParser(&g, &newTheatre("").world)
-	if err != nil {
-		t.Fatal(err)
-	}
-	flags := settingsOf(parser.Model.Node, command)
-	if len(flags) == 0 {
-		t.Fatalf("no command %s", command)
-	}
-	return flags
+	parser, _ := newParser(new(commands), &newTestCLI("").cli)
+	return commandFlags(parser.Model.Node, command)
 }
 
 func TestDocsListEverySetting(t *testing.T) {
@@ -75,36 +67,31 @@ func TestDocsListEverySetting(t *testing.T) {
 			group = f.Group.Key
 			fmt.Fprintf(&b, "\n### %s\n\n| flag | default in `serve` | in `dev` | |\n|---|---|---|---|\n", group)
 		}
-		flag := strings.TrimSpace("--" + f.Name + " " + valueOf(f))
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(flag), code(f.Default), code(dev[f.Name]), strings.ReplaceAll(describe(f), "|", `\|`))
+		flag := strings.TrimSpace("--" + f.Name + " " + placeholder(f))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", codeCell(flag), codeCell(f.Default), codeCell(dev[f.Name]), strings.ReplaceAll(describe(f.Value), "|", `\|`))
 	}
-	part(t, "configuration.md", "settings", b.String())
+	checkGenerated(t, "configuration.md", "settings", b.String())
 }
 
 func TestDocsListEveryMetric(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("\n| metric | what |\n|---|---|\n")
 	for _, m := range admin.MetricsReference() {
-		fmt.Fprintf(&b, "| %s | %s |\n", code(m.Name), m.Text)
+		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(m.Name), m.Text)
 	}
-	part(t, "operations/monitoring.md", "metrics", b.String())
+	checkGenerated(t, "operations/monitoring.md", "metrics", b.String())
 }
 
 func TestDocsListEveryCommand(t *testing.T) {
-	var g grammar
-	parser, _, err := newParser(&g, &newTheatre("").world)
-	if err != nil {
-		t.Fatal(err)
-	}
+	parser, _ := newParser(new(commands), &newTestCLI("").cli)
 	var b strings.Builder
 	b.WriteString("\n| command | what |\n|---|---|\n")
 	for _, leaf := range parser.Model.Leaves(true) {
-		fmt.Fprintf(&b, "| %s | %s |\n", code(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), leaf.Help)
+		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), leaf.Help)
 	}
-	part(t, "operations/commands.md", "commands", b.String())
+	checkGenerated(t, "operations/commands.md", "commands", b.String())
 }
 
-// The example of a file in the page is one that a node takes.
 func TestDocsExampleIsGood(t *testing.T) {
 	text, err := os.ReadFile("../../docs/configuration.md")
 	if err != nil {
@@ -114,14 +101,11 @@ func TestDocsExampleIsGood(t *testing.T) {
 	if example == nil {
 		t.Fatal("no example")
 	}
-	g, _, err := parsed(t, newTheatre(""), "serve", "--config", write(t, "c.yaml", string(example[1]), 0o644))
+	g, _, err := parseArgs(t, newTestCLI(""), "serve", "--config", writeFile(t, "c.yaml", string(example[1]), 0o644))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Serve.check(); err != nil {
-		t.Error(err)
-	}
-	if err := g.Serve.checkServe(); err != nil {
+	if err := g.Serve.CheckServe(); err != nil {
 		t.Error(err)
 	}
 }

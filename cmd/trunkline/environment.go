@@ -10,7 +10,6 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// envPrefix is the prefix of Trunkline's environment variables.
 const envPrefix = "TRUNKLINE_"
 
 // envName returns the environment variable of a flag.
@@ -18,7 +17,7 @@ func envName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// environment picks Trunkline's variables from a list of NAME=VALUE.
+// environment returns the TRUNKLINE_ variables from a list of NAME=VALUE pairs.
 func environment(list []string) map[string]string {
 	out := make(map[string]string)
 	for _, pair := range list {
@@ -29,30 +28,22 @@ func environment(list []string) map[string]string {
 	return out
 }
 
-// nameVariables gives environment variables to some flags: the settings of a node, and the address and token of the admin API.
-// Other flags have none, since a variable such as TRUNKLINE_YES would skip every confirmation.
-func (s *sources) nameVariables(k *kong.Kong) error {
-	s.variables = make(map[*kong.Flag]string)
-	_ = kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
-		if n, ok := node.(*kong.Node); ok {
-			settings := hasFlag(n.Flags, "config")
-			for _, flag := range n.Flags {
-				if settings && flag.Name != "help" && flag.Name != "for" || slices.Contains([]string{"admin", "admin-token-file", "admin-ca"}, flag.Name) {
-					s.variables[flag] = envName(flag.Name)
-				}
+// assignVariables assigns environment variables to the node settings and the admin connection flags. Other flags get none,
+// because a stray TRUNKLINE_YES would skip every confirmation.
+func (s *sources) assignVariables(k *kong.Kong) {
+	for _, command := range k.Model.Leaves(false) {
+		configuresNode := hasFlag(command.Flags, "config")
+		for _, flag := range command.Flags {
+			if configuresNode && flag.Name != "for" || strings.HasPrefix(flag.Name, "admin") {
+				s.variables[flag] = envName(flag.Name)
 			}
 		}
-		return next(nil)
-	})
-	return nil
+	}
 }
 
-// describe adds to a flag's help the values it accepts, its default and its environment variable.
+// describe returns a flag's help text with its allowed values, default and environment variable.
 func (s *sources) describe(value *kong.Value) string {
-	text := value.Help
-	if value.Enum != "" {
-		text += " One of " + strings.ReplaceAll(value.Enum, ",", ", ") + "."
-	}
+	text := describe(value)
 	if value.Default != "" && value.Default != "false" {
 		text += " Default: " + value.Default + "."
 	}
@@ -62,7 +53,7 @@ func (s *sources) describe(value *kong.Value) string {
 	return strings.TrimSpace(text)
 }
 
-// warn prints a warning for each variable that sets nothing, since it is probably misspelt.
+// warn prints a warning for each unknown TRUNKLINE_ variable, since it is probably misspelled.
 func (s *sources) warn(out io.Writer) {
 	var flags []string
 	for flag := range s.variables {
@@ -70,15 +61,14 @@ func (s *sources) warn(out io.Writer) {
 	}
 	slices.Sort(flags)
 	for _, name := range slices.Sorted(maps.Keys(s.env)) {
-		meant := envName(similar(strings.TrimPrefix(name, envPrefix), flags))
-		if meant != name && !fromKubernetes(name, s.env[name]) {
-			_, _ = fmt.Fprintf(out, "trunkline: warning: the environment variable %s has no effect; did you mean %s?\n", clip(name), meant)
+		suggestion := envName(closestName(strings.TrimPrefix(name, envPrefix), flags))
+		if suggestion != name && !fromKubernetes(name, s.env[name]) {
+			_, _ = fmt.Fprintf(out, "trunkline: warning: unknown environment variable %.64s; did you mean %s?\n", name, suggestion)
 		}
 	}
 }
 
-// fromKubernetes reports whether a variable describes a Kubernetes service. Every pod beside a service called trunkline
-// has such variables.
+// fromKubernetes reports whether a variable is one that Kubernetes injects for a service named trunkline.
 func fromKubernetes(name, value string) bool {
 	return strings.Contains(name, "_SERVICE_HOST") || strings.Contains(name, "_SERVICE_PORT") ||
 		strings.Contains(name, "_PORT_") || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")

@@ -1,57 +1,36 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"net"
-	"os"
+	"net/http"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-
-	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// A node that waits for its cluster answers health checks, and is not ready.
-func TestNodeThatWaitsToJoinIsUnhealthy(t *testing.T) {
-	dir := t.TempDir()
-	text, err := trust.Generate("shop")
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "ports.json")
-	th, status := newTheatre(""), make(chan int, 1)
-	go func() {
-		status <- run(context.Background(), []string{
-			"serve", "--tls", "off", "--data-dir", filepath.Join(dir, "data"), "--key-file", write(t, "cluster.key", string(text), 0o600), "--join", "127.0.0.1:1",
-			"--bind-addr", "127.0.0.1", "--client-addr", ":0", "--tunnel-addr", ":0", "--tcp-addr", ":0", "--udp-addr", ":0", "--gossip-addr", ":0", "--node-addr", ":0",
-			"--admin-addr", "127.0.0.1:0", "--ports-file", file, "--drain", "0s",
-		}, &th.world)
-	}()
-	th.err.await(t, "127.0.0.1:1")
-	var ports portsFile
-	if said, err := os.ReadFile(file); err != nil || json.Unmarshal(said, &ports) != nil {
-		t.Errorf("no ports file while the node waits: %v", err)
-	} else {
-		for verb, want := range map[string]string{
-			"health": "the node is not up yet", "members": "has not joined", "key status": "has not joined",
-			"snapshot save " + filepath.Join(dir, "table.snap"): "has not joined",
-		} {
-			asked := newTheatre("", "TRUNKLINE_ADMIN", ports.Admin[0])
-			if status := play(t, asked, strings.Fields(verb)...); status != exitFailed || !strings.Contains(asked.err.String(), want) {
-				t.Errorf("trunkline %s: status %d: %s", verb, status, asked.err.String())
+func TestJoiningNodeIsLiveButNotReady(t *testing.T) {
+	t.Parallel()
+	a := startJoiningNode(t, "dev", "--key-file", writeKeyFile(t), "--log-level", "debug")
+	a.mustFail(t, "the node is not up yet", "health")
+	a.mustFail(t, "has not joined", "members")
+	a.mustFail(t, "has not joined", "key", "status")
+	a.mustFail(t, "has not joined", "snapshot", "save", filepath.Join(t.TempDir(), "table.snap"))
+	client := clientTrusting(t, a.ports.CAFile)
+	for path, want := range map[string]int{"/livez": http.StatusOK, "/readyz": http.StatusServiceUnavailable, "/v2/rooms": http.StatusServiceUnavailable} {
+		for _, scheme := range []string{"http://", "https://"} {
+			code, body := fetch(t, client, scheme+a.ports.Client[0]+path)
+			if code != want || code != http.StatusOK && !strings.Contains(body, `"not_ready"`) {
+				t.Errorf("%s %s: %d %s", scheme, path, code, body)
 			}
 		}
 	}
-	th.signal <- syscall.SIGTERM
-	<-status
 }
 
-// The health check of the container image needs no settings, also where Prometheus asks from another machine, by TLS.
+// The container's health check must work without flags, even if the admin port uses TLS for remote clients.
 func TestHealthOfANodeWhoseAdminPortSpeaksTLS(t *testing.T) {
-	token := write(t, "token", "canary-admin-token-of-a-health-check", 0o600)
-	a := act(t, "dev", "--allow-remote", "--admin-addr", "0.0.0.0:0", "--admin-token-file", token)
+	t.Parallel()
+	token := writeFile(t, "token", "canary-admin-token-of-a-health-check", 0o600)
+	a := startNode(t, "dev", "--allow-remote", "--admin-addr", "0.0.0.0:0", "--admin-token-file", token)
 	_, port, err := net.SplitHostPort(a.ports.Admin[0])
 	if err != nil {
 		t.Fatal(err)
@@ -59,16 +38,17 @@ func TestHealthOfANodeWhoseAdminPortSpeaksTLS(t *testing.T) {
 	for _, args := range [][]string{
 		{"health"}, {"status", "--admin-token-file", token}, {"status", "--admin-token-file", token, "--admin-ca", a.ports.CAFile, "--admin", "https://localhost:" + port},
 	} {
-		th := newTheatre("", "TRUNKLINE_ADMIN", "http://127.0.0.1:"+port)
-		if status := play(t, th, args...); status != exitDone {
-			t.Errorf("%v: status %d: %s", args, status, th.err.String())
+		term := newTestCLI("", "TRUNKLINE_ADMIN", "http://127.0.0.1:"+port)
+		if status := runCLI(t, term, args...); status != exitOK {
+			t.Errorf("%v: status %d: %s", args, status, term.err.String())
 		}
 	}
 }
 
 func TestVerbsTakeSeveralAddresses(t *testing.T) {
-	th := newTheatre("", "TRUNKLINE_ADMIN", "127.0.0.1:1,"+stillAdmin(t))
-	if status := play(t, th, "apps", "list"); status != exitDone {
-		t.Errorf("status %d: %s", status, th.err.String())
+	t.Parallel()
+	term := newTestCLI("", "TRUNKLINE_ADMIN", "127.0.0.1:1,"+fakeAdmin(t))
+	if status := runCLI(t, term, "apps", "list"); status != exitOK {
+		t.Errorf("status %d: %s", status, term.err.String())
 	}
 }

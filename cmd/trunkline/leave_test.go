@@ -5,31 +5,26 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// TestNodeThatLeavesEndsWithItsProcess, however young it is, and does not come back by itself.
+// A node that leaves must exit instead of rejoining, even right after its start.
 func TestNodeThatLeavesEndsWithItsProcess(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	text, err := trust.Generate("shop")
-	if err != nil {
-		t.Fatal(err)
-	}
-	key := write(t, "cluster.key", string(text), 0o600)
-	serve := func(name string, more ...string) *actor {
+	key := writeKeyFile(t)
+	serve := func(name string, more ...string) *testNode {
 		args := []string{"serve", "--tls", "off", "--node-id", name, "--data-dir", filepath.Join(dir, name), "--key-file", key, "--drain", "1s"}
-		return act(t, append(args, more...)...)
+		return startNode(t, append(args, more...)...)
 	}
 	first := serve("n1")
 	join := []string{"--join", first.ports.Node[0]}
 	serve("n2", join...)
 	leaver := serve("n3", join...)
-	leaver.verb(t, "", "leave", "--yes")
+	leaver.mustRun(t, "", "leave", "--yes")
 	select {
 	case status := <-leaver.status:
 		leaver.status = nil
-		if log := leaver.err.String(); status != exitDone || strings.Contains(log, "new life") {
+		if log := leaver.err.String(); status != exitOK || strings.Contains(log, "rejoining") {
 			t.Errorf("status %d:\n%s", status, log)
 		}
 	case <-time.After(20 * time.Second):

@@ -14,58 +14,50 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Exit statuses.
 const (
-	exitDone   = 0
+	exitOK     = 0
 	exitFailed = 1
-	exitMisuse = 2
+	exitUsage  = 2
 )
 
-// world is what a command touches of the process, so that tests can hand it
-// another.
-type world struct {
+// cli is the process environment of a command. Tests substitute their own.
+type cli struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	// env holds the process's environment variables that begin with TRUNKLINE_.
 	env map[string]string
 	// signals delivers the signals that stop a command: SIGINT, SIGTERM and, except in serve, SIGHUP.
 	signals <-chan os.Signal
-	// hangups delivers SIGHUP in serve, which reloads its files.
+	// hangups delivers SIGHUP to serve, which then reloads its files.
 	hangups <-chan os.Signal
-	// notify starts the delivery of signals for commands that shut down in an orderly way. Others end at once.
+	// notify installs the signal handlers for the given command.
 	notify func(command string)
-	// args is the command line, which a reload parses again, and level the present log level.
-	args  []string
-	level *slog.LevelVar
-	// offline works on the files of nodes that do not run.
-	offline offline
-	// cacheDir returns the user's folder for files that can be made again.
+	// args is the command line, which serve parses again on reload.
+	args     []string
+	level    slog.LevelVar
 	cacheDir func() (string, error)
 }
 
-// misuse is an error about how the command was called: exit status 2.
-type misuse struct{ error }
+// usageError is an error in the flags or arguments of a command. It results in exit status 2.
+type usageError struct{ error }
 
-func misused(format string, args ...any) error { return misuse{fmt.Errorf(format, args...)} }
-
-// Unwrap answers what was wrong.
-func (m misuse) Unwrap() error { return m.error }
+func usageErrorf(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 func main() {
 	signals, hangups := make(chan os.Signal, 2), make(chan os.Signal, 1)
-	os.Exit(run(context.Background(), os.Args[1:], &world{
-		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: environment(os.Environ()), offline: clusterFiles(), cacheDir: os.UserCacheDir,
+	os.Exit(run(context.Background(), os.Args[1:], &cli{
+		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: environment(os.Environ()), cacheDir: os.UserCacheDir,
 		signals: signals, hangups: hangups, notify: func(command string) { notify(command, signals, hangups) },
 	}))
 }
 
-// notify delivers the signals that a command handles.
+// notify installs signal handlers for long-running commands. Other commands keep the default handling.
 func notify(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
 	case "dev", "demo", "connect":
-		if !signal.Ignored(syscall.SIGHUP) { // nohup
+		if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 			signal.Notify(signals, syscall.SIGHUP)
 		}
 	default:
@@ -74,34 +66,29 @@ func notify(command string, signals, hangups chan<- os.Signal) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 }
 
-// leave is what kong's exit becomes: --help ends the parse without an error.
-type leave int
+// exitPanic unwinds the parser when kong wants to exit, as it does after --help.
+type exitPanic int
 
-// run carries out one command line and answers the exit status.
-func run(ctx context.Context, args []string, w *world) (status int) {
+// run executes a command line and returns the exit status.
+func run(ctx context.Context, args []string, w *cli) (status int) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
-		case leave:
+		case exitPanic:
 			status = int(r)
 		default:
 			panic(r)
 		}
 	}()
-	var g grammar
-	parser, sources, err := newParser(&g, w)
-	if err != nil {
-		_, _ = fmt.Fprintln(w.stderr, "trunkline:", err)
-		return exitFailed
-	}
+	parser, sources := newParser(new(commands), w)
 	command := withAliases(args)
 	if successor := renamed[command[0]]; successor != "" {
-		return report(w, misused("`trunkline %s` is now `trunkline %s`", command[0], successor))
+		return report(w, usageErrorf("`trunkline %s` is now `trunkline %s`", command[0], successor))
 	}
 	kctx, err := parser.Parse(command)
 	sources.warn(w.stderr)
 	if err != nil {
-		return report(w, misuse{sources.explain(err)})
+		return report(w, usageError{sources.explain(err)})
 	}
 	w.args = args
 	if w.notify != nil {
@@ -109,13 +96,16 @@ func run(ctx context.Context, args []string, w *world) (status int) {
 	}
 	kctx.BindTo(ctx, (*context.Context)(nil))
 	kctx.Bind(w, sources)
+	if err := bindAdmin(ctx, kctx); err != nil {
+		return report(w, err)
+	}
 	return report(w, kctx.Run())
 }
 
-// renamed maps the commands of earlier builds to their successors.
+// renamed maps former command names to their replacements.
 var renamed = map[string]string{"states": "rooms", "instances": "backends"}
 
-// withAliases translates common ways to ask for help and for the version.
+// withAliases rewrites the common spellings of --help and version.
 func withAliases(args []string) []string {
 	switch {
 	case len(args) == 0:
@@ -128,42 +118,41 @@ func withAliases(args []string) []string {
 	return args
 }
 
-// report prints an error and answers the exit status that belongs to it.
-func report(w *world, err error) int {
+// report prints err, if any, and returns the matching exit status.
+func report(w *cli, err error) int {
 	if err == nil {
-		return exitDone
+		return exitOK
 	}
 	_, _ = fmt.Fprintln(w.stderr, "trunkline:", err)
-	var m misuse
-	if errors.As(err, &m) {
-		_, _ = fmt.Fprintln(w.stderr, "`trunkline --help` lists the commands, `trunkline COMMAND --help` its flags.")
-		return exitMisuse
+	if _, ok := errors.AsType[usageError](err); ok {
+		_, _ = fmt.Fprintln(w.stderr, "Run `trunkline --help` for commands, or `trunkline COMMAND --help` for flags.")
+		return exitUsage
 	}
 	return exitFailed
 }
 
-func newParser(g *grammar, w *world) (*kong.Kong, *sources, error) {
-	src := &sources{env: w.env}
-	parser, err := kong.New(g,
+func newParser(g *commands, w *cli) (*kong.Kong, *sources) {
+	src := &sources{env: w.env, variables: map[*kong.Flag]string{}, origin: map[string]string{}}
+	parser := kong.Must(g,
 		kong.Name("trunkline"),
 		kong.Description("Edge nodes for stateful backends. Start with `trunkline dev`."),
 		kong.Writers(w.stdout, w.stderr),
-		kong.Exit(func(code int) { panic(leave(code)) }),
+		kong.Exit(func(code int) { panic(exitPanic(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true, WrapUpperBound: 100}),
 		kong.ValueFormatter(src.describe),
 		kong.Resolvers(src),
-		kong.PostBuild(giveDevItsDefaults),
-		kong.PostBuild(src.nameVariables),
 	)
-	if err != nil {
-		return nil, nil, fmt.Errorf("build the command line: %w", err)
+	for _, flag := range commandFlags(parser.Model.Node, "dev") {
+		if flag.Tag.Has("dev") {
+			flag.Default, flag.HasDefault = flag.Tag.Get("dev"), true
+		}
 	}
-	return parser, src, nil
+	src.assignVariables(parser)
+	return parser, src
 }
 
-// untilSignal answers a context that the first signal ends, for commands that
-// have nothing to hand over.
-func (w *world) untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+// untilSignal returns a context that is canceled by the first stop signal.
+func (w *cli) untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		select {

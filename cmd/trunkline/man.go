@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -11,7 +13,7 @@ import (
 
 type manCommand struct{}
 
-// manHead and manFoot stand around the lists that come from the grammar.
+// manHead and manFoot are the fixed sections before and after the generated lists.
 const (
 	manHead = `.TH TRUNKLINE 1 "" "Trunkline %s"
 .SH NAME
@@ -21,7 +23,7 @@ trunkline \- edge nodes for stateful backends
 .I COMMAND
 [flags]
 .SH DESCRIPTION
-A node keeps the connections of clients, and forwards their messages to the backend that has their room.
+A node accepts client connections and forwards their messages to the backend that has their room.
 Start with
 .BR "trunkline dev" .
 .SH COMMANDS
@@ -31,23 +33,22 @@ Start with
 lists the flags of a command.
 `
 	manFoot = `.SH ENVIRONMENT
-Each setting has a variable:
+Each setting has an environment variable, named
 .B TRUNKLINE_
-and the name of the flag in capitals, with underscores.
+followed by the flag name in upper case with underscores.
 .SH FILES
 .TP
 .I /etc/trunkline/trunkline.yaml
-Settings of the service. The keys are the names of the flags.
+Configuration of the service, with flag names as keys.
 .TP
 .I /var/lib/trunkline
-Data directory of the service, with the key file of the cluster.
+Data directory of the service, including the cluster key file.
 .SH EXIT STATUS
-0 after success, 1 after a failure, 2 if a flag, a variable or the file is wrong.
+0 on success, 1 on failure, 2 if a flag, variable or configuration file is invalid.
 `
 )
 
-// Run prints the manual page.
-func (c *manCommand) Run(w *world, k *kong.Kong) error {
+func (c *manCommand) Run(w *cli, k *kong.Kong) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, manHead, trunkline.Version())
 	for _, leaf := range k.Model.Leaves(true) {
@@ -55,52 +56,44 @@ func (c *manCommand) Run(w *world, k *kong.Kong) error {
 	}
 	b.WriteString(".SH SETTINGS\nThese are the flags of\n.BR \"trunkline serve\" .\n")
 	group := ""
-	for _, f := range settingsOf(k.Model.Node, "serve") {
+	for _, f := range commandFlags(k.Model.Node, "serve") {
 		if f.Group.Key != group {
 			group = f.Group.Key
 			fmt.Fprintf(&b, ".SS %s\n", roff(group))
 		}
-		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", roff("--"+f.Name), roff(valueOf(f)), roff(describe(f)))
+		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", roff("--"+f.Name), roff(placeholder(f)), roff(describe(f.Value)))
 		if f.Default != "" {
 			fmt.Fprintf(&b, "Default:\n.BR %s .\n", roff(f.Default))
 		}
 	}
 	b.WriteString(manFoot)
-	if _, err := fmt.Fprint(w.stdout, b.String()); err != nil {
-		return fmt.Errorf("print: %w", err)
-	}
-	return nil
+	_, err := io.WriteString(w.stdout, b.String())
+	return err
 }
 
-// settingsOf returns the flags of a command without --help.
-func settingsOf(program *kong.Node, command string) (out []*kong.Flag) {
-	for _, child := range program.Children {
-		for _, f := range child.Flags {
-			if child.Name == command && f.Name != "help" {
-				out = append(out, f)
-			}
-		}
-	}
-	return out
+// commandFlags returns the flags of a top-level command, which must exist.
+func commandFlags(program *kong.Node, command string) []*kong.Flag {
+	i := slices.IndexFunc(program.Children, func(n *kong.Node) bool { return n.Name == command })
+	return program.Children[i].Flags
 }
 
-// valueOf returns the placeholder of a flag's value, if it takes one.
-func valueOf(f *kong.Flag) string {
+// placeholder returns the placeholder for a flag's value, or "" for a boolean flag.
+func placeholder(f *kong.Flag) string {
 	if f.IsBool() {
 		return ""
 	}
 	return f.PlaceHolder
 }
 
-// describe returns the help of a flag and the values that it is limited to.
-func describe(f *kong.Flag) string {
+// describe returns a flag's help text with its allowed values.
+func describe(f *kong.Value) string {
 	if f.Enum == "" {
 		return f.Help
 	}
 	return f.Help + " One of " + strings.ReplaceAll(f.Enum, ",", ", ") + "."
 }
 
-// roff escapes one line of text: a dot or a quote at its beginning would be a request.
+// roff escapes one line of text. An unescaped leading dot or quote would start a roff request.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {

@@ -8,11 +8,12 @@ import (
 
 // The manual page has every setting, and groff formats it without a warning.
 func TestManListsEverySetting(t *testing.T) {
-	th := newTheatre("")
-	if status := play(t, th, "man"); status != exitDone {
+	t.Parallel()
+	term := newTestCLI("")
+	if status := runCLI(t, term, "man"); status != exitOK {
 		t.Fatalf("status %d", status)
 	}
-	page := th.out.String()
+	page := term.out.String()
 	for _, f := range flagsOf(t, "serve") {
 		if !strings.Contains(page, roff("--"+f.Name)) {
 			t.Errorf("--%s is missing", f.Name)

@@ -5,10 +5,8 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,45 +18,55 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/auth/logins"
-	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// actor is a node that runs in this process through the command line.
-type actor struct {
-	*theatre
-	ports  portsFile
+// testNode is a node that runs in this process, started through the command line.
+type testNode struct {
+	*testCLI
+	portsFile string
+	ports     struct {
+		Client, QUIC, Tunnel, TCP, Node, Admin []string
+		CAFile                                 string
+	}
 	status chan int
 }
 
-// act starts a node with free ports on 127.0.0.1 and waits until it is up.
-func act(t *testing.T, args ...string) *actor {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "ports.json")
-	a := &actor{theatre: newTheatre(""), status: make(chan int, 1)}
-	args = append([]string{
-		args[0],
+// withFreePorts inserts flags for free loopback ports after the command name.
+func withFreePorts(args ...string) []string {
+	return slices.Insert(slices.Clone(args), 1,
 		"--bind-addr", "127.0.0.1", "--client-addr", ":0", "--tunnel-addr", ":0", "--tcp-addr", ":0", "--udp-addr", ":0",
-		"--gossip-addr", ":0", "--node-addr", ":0", "--admin-addr", "127.0.0.1:0", "--ports-file", file,
-	}, args[1:]...)
-	if !slices.Contains(args, "--drain") {
-		args = append(args, "--drain", "200ms")
-	}
-	go func() { a.status <- run(context.Background(), args, &a.world) }()
+		"--gossip-addr", ":0", "--node-addr", ":0", "--admin-addr", "127.0.0.1:0", "--drain", "200ms")
+}
+
+// startNode starts a node on free ports and waits until it is up.
+func startNode(t *testing.T, args ...string) *testNode {
+	t.Helper()
+	a := launchNode(t, args...)
 	if args[0] == "dev" {
 		a.out.await(t, "Ctrl-C stops it")
 	} else {
 		a.err.await(t, "the node is up")
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(text, &a.ports); err != nil {
-		t.Fatal(err)
-	}
+	a.readPorts(t)
+	return a
+}
+
+// startJoiningNode starts a node whose cluster is unreachable.
+func startJoiningNode(t *testing.T, args ...string) *testNode {
+	t.Helper()
+	a := launchNode(t, append(args, "--join", "127.0.0.1:1")...)
+	a.err.await(t, "127.0.0.1:1")
+	a.readPorts(t)
+	return a
+}
+
+func launchNode(t *testing.T, args ...string) *testNode {
+	a := &testNode{testCLI: newTestCLI(""), status: make(chan int, 1), portsFile: filepath.Join(t.TempDir(), "ports.json")}
+	args = append(withFreePorts(args...), "--ports-file", a.portsFile)
+	go func() { a.status <- run(context.Background(), args, &a.cli) }()
 	t.Cleanup(func() {
 		if a.status != nil {
 			a.stop(t)
@@ -67,8 +75,19 @@ func act(t *testing.T, args ...string) *actor {
 	return a
 }
 
-// stop sends a signal and answers the exit status.
-func (a *actor) stop(t *testing.T) int {
+func (a *testNode) readPorts(t *testing.T) {
+	t.Helper()
+	text, err := os.ReadFile(a.portsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(text, &a.ports); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// stop sends SIGTERM and returns the exit status.
+func (a *testNode) stop(t *testing.T) int {
 	t.Helper()
 	a.signal <- syscall.SIGTERM
 	select {
@@ -81,16 +100,32 @@ func (a *actor) stop(t *testing.T) int {
 	}
 }
 
-func (a *actor) admin() string { return "http://" + a.ports.Admin[0] }
+func (a *testNode) admin() string { return "http://" + a.ports.Admin[0] }
 
-// verb runs another command against the node and answers what it prints.
-func (a *actor) verb(t *testing.T, stdin string, args ...string) string {
+// expectEcho sends input with the connect command, checks the echo backend's replies and returns stderr.
+func (a *testNode) expectEcho(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	th := newTheatre(stdin, "TRUNKLINE_ADMIN", a.admin())
-	if status := play(t, th, args...); status != exitDone {
-		t.Fatalf("%v: status %d: %s", args, status, th.err.String())
+	term, status := newTestCLI(input, "TRUNKLINE_ADMIN", a.admin()), make(chan int, 1)
+	go func() {
+		status <- runCLI(t, term, append([]string{"connect", "--wait", "1m", "--timeout", "1m"}, args...)...)
+	}()
+	want := "echo " + strings.ReplaceAll(strings.TrimSuffix(input, "\n"), "\n", "\necho ") + "\n"
+	term.out.await(t, want)
+	term.signal <- syscall.SIGINT
+	if got := <-status; got != exitOK || term.out.String() != want {
+		t.Errorf("status %d, output %.200q: %s", got, term.out.String(), term.err.String())
 	}
-	return th.out.String()
+	return term.err.String()
+}
+
+// mustRun runs a command against the node and returns its output.
+func (a *testNode) mustRun(t *testing.T, stdin string, args ...string) string {
+	t.Helper()
+	term := newTestCLI(stdin, "TRUNKLINE_ADMIN", a.admin())
+	if status := runCLI(t, term, args...); status != exitOK {
+		t.Fatalf("%v: status %d: %s", args, status, term.err.String())
+	}
+	return term.out.String()
 }
 
 func fetch(t *testing.T, c *http.Client, url string) (int, string) {
@@ -111,12 +146,12 @@ func fetch(t *testing.T, c *http.Client, url string) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// echo attaches a native backend of the dev app that answers every message.
-func echo(t *testing.T, a *actor) {
+// startEcho attaches a backend of the dev app that echoes every message.
+func startEcho(t *testing.T, a *testNode) {
 	t.Helper()
 	attached := make(chan struct{}, 8)
 	b, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: []string{a.ports.Tunnel[0]}, Secret: devSecret, BackendName: "store-1", Plain: true,
+		Addrs: []string{a.ports.Tunnel[0]}, Secret: server.DevSecret, BackendName: "store-1", Plain: true,
 		OnAttached: func(string) { attached <- struct{}{} },
 	}, sdk.Handlers{
 		Message: func(_ *sdk.Room, from *sdk.Session, data []byte) { _ = from.Send(append([]byte("echo "), data...)) },
@@ -140,26 +175,26 @@ func echo(t *testing.T, a *actor) {
 
 func TestDevIsUpInUnderASecondAndPrintsWhatToPaste(t *testing.T) {
 	begun := time.Now()
-	a := act(t, "dev")
+	a := startNode(t, "dev")
 	if took := time.Since(begun); took > time.Second {
 		t.Errorf("up after %v", took)
 	}
-	app := wire.AppIDOf(devSecret).String()
+	app := wire.AppIDOf(server.DevSecret).String()
 	for _, want := range []string{
-		a.ports.Client[0], a.ports.Tunnel[0], a.ports.TCP[0], a.ports.Admin[0], app, devSecret, "NODE_EXTRA_CA_CERTS=" + a.ports.CAFile,
+		a.ports.Client[0], a.ports.Tunnel[0], a.ports.TCP[0], a.ports.Admin[0], app, server.DevSecret, "NODE_EXTRA_CA_CERTS=" + a.ports.CAFile,
 		"curl", `import("/trunkline.js")`, "trunkline token --admin " + a.admin(),
 	} {
 		if !strings.Contains(a.out.String(), want) {
 			t.Errorf("the greeting lacks %s:\n%s", want, a.out.String())
 		}
 	}
-	if status := a.stop(t); status != exitDone {
+	if status := a.stop(t); status != exitOK {
 		t.Errorf("status %d after SIGTERM: %s", status, a.err.String())
 	}
 }
 
-// trusting returns a client that trusts a CA. Its handshakes are for localhost.
-func trusting(t *testing.T, caFile string) *http.Client {
+// clientTrusting returns a client that trusts caFile and expects a certificate for localhost.
+func clientTrusting(t *testing.T, caFile string) *http.Client {
 	t.Helper()
 	pool, err := certPool("--ca", caFile)
 	if err != nil {
@@ -171,61 +206,58 @@ func trusting(t *testing.T, caFile string) *http.Client {
 }
 
 func TestDevTakesPlainAndTLSOnOnePort(t *testing.T) {
-	a := act(t, "dev")
+	t.Parallel()
+	a := startNode(t, "dev")
 	if code, _ := fetch(t, http.DefaultClient, "http://"+a.ports.Client[0]+"/livez"); code != http.StatusOK {
 		t.Errorf("plain: %d", code)
 	}
-	if code, _ := fetch(t, trusting(t, a.ports.CAFile), "https://"+a.ports.Client[0]+"/readyz"); code != http.StatusOK {
+	if code, _ := fetch(t, clientTrusting(t, a.ports.CAFile), "https://"+a.ports.Client[0]+"/readyz"); code != http.StatusOK {
 		t.Errorf("TLS: %d", code)
 	}
 	http.DefaultClient.CloseIdleConnections()
 }
 
 func TestConnectTalksToABackend(t *testing.T) {
-	a := act(t, "dev")
-	echo(t, a)
-	got := a.verb(t, "hello\nworld\n", "connect", "abc", "--wait", "2s")
-	if got != "echo hello\necho world\n" {
-		t.Errorf("got %q", got)
-	}
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	a.expectEcho(t, "hello\nworld\n", "abc")
 	var where admin.WhereList
-	if err := json.Unmarshal([]byte(a.verb(t, "", "where", "abc", "--json")), &where); err != nil {
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "where", "abc", "--json")), &where); err != nil {
 		t.Fatal(err)
 	}
 	if len(where.Where) != 1 || where.Where[0].Status != "firm" || where.Where[0].Owner == nil || where.Where[0].Owner.BackendName != "store-1" || where.Where[0].Owner.NodeID != "dev" || where.Where[0].NodeID != "dev" || !where.Where[0].Owner.Connected {
 		t.Errorf("where: %+v", where)
 	}
-	if got := a.verb(t, "hello\n", "connect", "Café №7", "--wait", "2s"); got != "echo hello\n" {
-		t.Errorf("in a room with a name: got %q", got)
-	}
-	if list := a.verb(t, "", "where", "Café №7"); !strings.Contains(list, "store-1") {
+	a.expectEcho(t, "hello\n", "Café №7")
+	if list := a.mustRun(t, "", "where", "Café №7"); !strings.Contains(list, "store-1") {
 		t.Errorf("where: %s", list)
 	}
 	var st admin.Status
-	if err := json.Unmarshal([]byte(a.verb(t, "", "status", "--json")), &st); err != nil {
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "status", "--json")), &st); err != nil {
 		t.Fatal(err)
 	}
 	if st.Backends != 1 || st.Rooms != 2 || st.Apps != 1 || !st.Ready {
 		t.Errorf("status: %+v", st)
 	}
-	if list := a.verb(t, "", "rooms", "--app", "dev"); !strings.Contains(list, "abc") {
+	if list := a.mustRun(t, "", "rooms", "--app", "dev"); !strings.Contains(list, "abc") {
 		t.Errorf("rooms: %s", list)
 	}
-	if list := a.verb(t, "", "backends"); !strings.Contains(list, "store-1") || !strings.Contains(list, "native") {
+	if list := a.mustRun(t, "", "backends"); !strings.Contains(list, "store-1") || !strings.Contains(list, "native") {
 		t.Errorf("backends: %s", list)
 	}
-	th := newTheatre("x\n", "TRUNKLINE_ADMIN", a.admin())
-	if status := play(t, th, "connect", "abc", "--token-file", write(t, "token", "canary.not.token", 0o600)); status != exitFailed || !strings.Contains(th.err.String(), "4002") || strings.Contains(th.err.String(), "canary") {
-		t.Errorf("a bad token: status %d, %s", status, th.err.String())
+	term := newTestCLI("x\n", "TRUNKLINE_ADMIN", a.admin())
+	if status := runCLI(t, term, "connect", "abc", "--token-file", writeFile(t, "token", "canary.not.token", 0o600)); status != exitFailed || !strings.Contains(term.err.String(), "4002") || strings.Contains(term.err.String(), "canary") {
+		t.Errorf("a bad token: status %d, %s", status, term.err.String())
 	}
 }
 
-// Every metric of a node that has worked has a sentence, and none names a room
-// or a user.
+// Every metric has a help text, and no metric exposes a room or user.
 func TestMetricsOfAWorkingNode(t *testing.T) {
-	a := act(t, "dev")
-	echo(t, a)
-	a.verb(t, "hello\n", "connect", "s0mestate", "--wait", "500ms", "--user", "s0meuser")
+	t.Parallel()
+	a := startNode(t, "dev")
+	startEcho(t, a)
+	a.expectEcho(t, "hello\n", "s0mestate", "--user", "s0meuser")
 	code, text := fetch(t, http.DefaultClient, a.admin()+"/metrics")
 	http.DefaultClient.CloseIdleConnections()
 	if code != http.StatusOK {
@@ -237,10 +269,10 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 	}
 	for _, m := range names {
 		if m[1] != "build_info" && !admin.HasHelp(m[1]) {
-			t.Errorf("%s has no sentence in admin/help.go", m[1])
+			t.Errorf("%s has no help text in admin/help.go", m[1])
 		}
 	}
-	for _, never := range []string{"s0mestate", "s0meuser", devSecret} {
+	for _, never := range []string{"s0mestate", "s0meuser", server.DevSecret} {
 		if strings.Contains(text, never) {
 			t.Errorf("the metrics name %s", never)
 		}
@@ -253,53 +285,54 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 }
 
 func TestListedAppsAreMadeRotatedAndDeleted(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	args := []string{"serve", "--tls", "off", "--data-dir", dir, "--node-id", "n1"}
-	a := act(t, args...)
-	var made admin.CreatedApp
-	if err := json.Unmarshal([]byte(a.verb(t, "", "apps", "create", "--max-rooms", "7", "--json")), &made); err != nil {
+	a := startNode(t, args...)
+	var created admin.CreatedApp
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "apps", "create", "--max-rooms", "7", "--json")), &created); err != nil {
 		t.Fatal(err)
 	}
-	if made.Secret == "" || wire.AppIDOf(made.Secret).String() != made.ID || made.Settings.MaxRooms != 7 {
-		t.Fatalf("created %+v", made)
+	if created.Secret == "" || wire.AppIDOf(created.Secret).String() != created.ID || created.Settings.MaxRooms != 7 {
+		t.Fatalf("created %+v", created)
 	}
-	token := strings.TrimSpace(a.verb(t, "", "token", "--app", made.ID[:8]))
-	th := newTheatre("", "TRUNKLINE_ADMIN", a.admin())
-	if status := play(t, th, "token", "--app", wire.AppIDOf("nobody's").String()); status != exitFailed || !strings.Contains(th.err.String(), "apps create") {
-		t.Errorf("a token of an app that is not listed: %d %s", status, th.err.String())
+	token := strings.TrimSpace(a.mustRun(t, "", "token", "--app", created.ID[:8]))
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	if status := runCLI(t, term, "token", "--app", wire.AppIDOf("unlisted").String()); status != exitFailed || !strings.Contains(term.err.String(), "apps create") {
+		t.Errorf("a token of an app that is not listed: %d %s", status, term.err.String())
 	}
 	var added admin.AppSecret
-	if err := json.Unmarshal([]byte(a.verb(t, "", "apps", "secret", "add", made.ID, "--json")), &added); err != nil {
+	if err := json.Unmarshal([]byte(a.mustRun(t, "", "apps", "secret", "add", created.ID, "--json")), &added); err != nil {
 		t.Fatal(err)
 	}
-	a.verb(t, "", "apps", "secret", "remove", made.ID, made.Secrets[0])
-	th = newTheatre("", "TRUNKLINE_ADMIN", a.admin())
-	if status := play(t, th, "apps", "secret", "remove", made.ID, added.Fingerprint); status != exitFailed || !strings.Contains(th.err.String(), "last secret") {
-		t.Errorf("removing the last secret: %d %s", status, th.err.String())
+	a.mustRun(t, "", "apps", "secret", "remove", created.ID, created.Secrets[0])
+	term = newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	if status := runCLI(t, term, "apps", "secret", "remove", created.ID, added.Fingerprint); status != exitFailed || !strings.Contains(term.err.String(), "last secret") {
+		t.Errorf("removing the last secret: %d %s", status, term.err.String())
 	}
-	a.verb(t, "", "apps", "set", made.ID, "--max-message", "64KiB", "--greeting")
-	if status := a.stop(t); status != exitDone {
+	a.mustRun(t, "", "apps", "set", created.ID, "--max-message", "64KiB", "--greeting")
+	if status := a.stop(t); status != exitOK {
 		t.Fatalf("status %d: %s", status, a.err.String())
 	}
 
-	// Everything survives a restart, the token's key included.
-	b := act(t, args...)
+	// The app, its settings and the token's key survive a restart.
+	b := startNode(t, args...)
 	var list admin.AppList
-	if err := json.Unmarshal([]byte(b.verb(t, "", "apps", "list", "--json")), &list); err != nil {
+	if err := json.Unmarshal([]byte(b.mustRun(t, "", "apps", "list", "--json")), &list); err != nil {
 		t.Fatal(err)
 	}
 	if len(list.Apps) != 1 || list.Apps[0].Settings.MaxMessage != 64<<10 || !list.Apps[0].Settings.Greeting || len(list.Apps[0].Secrets) != 1 || list.Apps[0].Secrets[0] != added.Fingerprint {
 		t.Errorf("after a restart: %+v", list)
 	}
-	th = newTheatre("", "TRUNKLINE_ADMIN", b.admin())
-	if status := play(t, th, "connect", "abc", "--token-file", write(t, "token", token, 0o600), "--app", made.ID, "--timeout", "400ms"); status != exitFailed || strings.Contains(th.err.String(), "4002") || !strings.Contains(th.err.String(), "trunkline backends") {
-		t.Errorf("a token of before the restart, and no backend: %d %s", status, th.err.String())
+	term = newTestCLI("", "TRUNKLINE_ADMIN", b.admin())
+	if status := runCLI(t, term, "connect", "abc", "--token-file", writeFile(t, "token", token, 0o600), "--app", created.ID, "--timeout", "400ms"); status != exitFailed || strings.Contains(term.err.String(), "4002") || !strings.Contains(term.err.String(), "trunkline backends") {
+		t.Errorf("a token of before the restart, and no backend: %d %s", status, term.err.String())
 	}
-	b.verb(t, "", "apps", "delete", made.ID, "--yes")
-	if got := b.verb(t, "", "apps", "list", "--json"); strings.Contains(got, made.ID) {
+	b.mustRun(t, "", "apps", "delete", created.ID, "--yes")
+	if got := b.mustRun(t, "", "apps", "list", "--json"); strings.Contains(got, created.ID) {
 		t.Errorf("after deleting: %s", got)
 	}
-	for _, secret := range []string{made.Secret, added.Secret, token} {
+	for _, secret := range []string{created.Secret, added.Secret, token} {
 		if log := a.err.String() + b.err.String(); strings.Contains(log, secret) {
 			t.Errorf("a secret is in the log:\n%s", log)
 		}
@@ -307,21 +340,22 @@ func TestListedAppsAreMadeRotatedAndDeleted(t *testing.T) {
 }
 
 func TestSecondSignalStopsAtOnce(t *testing.T) {
-	a := act(t, "dev", "--drain", "10m")
-	echo(t, a)
-	// Clients are told to leave over five minutes: some of these stay long enough.
+	t.Parallel()
+	a := startNode(t, "dev", "--drain", "10m")
+	startEcho(t, a)
+	// The drain is spread over five minutes, so some of these clients are still connected at the second signal.
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait)
 	for range 8 {
 		typing, typed := io.Pipe()
-		th := newTheatre("", "TRUNKLINE_ADMIN", a.admin())
-		th.stdin = typing
-		clients.Go(func() { run(context.Background(), []string{"connect", "abc"}, &th.world) })
+		term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+		term.stdin = typing
+		clients.Go(func() { run(context.Background(), []string{"connect", "abc"}, &term.cli) })
 		t.Cleanup(func() {
-			th.signal <- syscall.SIGINT
+			term.signal <- syscall.SIGINT
 			_ = typed.Close()
 		})
-		th.err.await(t, "connected")
+		term.err.await(t, "connected")
 	}
 	a.signal <- syscall.SIGTERM
 	a.err.await(t, "the node is stopping")
@@ -343,7 +377,7 @@ func TestSecondSignalStopsAtOnce(t *testing.T) {
 	}
 }
 
-func halfOpen(t *testing.T, address string) net.Conn {
+func dial(t *testing.T, address string) net.Conn {
 	t.Helper()
 	var d net.Dialer
 	conn, err := d.DialContext(t.Context(), "tcp", address)
@@ -353,91 +387,29 @@ func halfOpen(t *testing.T, address string) net.Conn {
 	return conn
 }
 
-// A life that ends before the node has joined lets go of its files: the process goes on with another one.
-func TestLifeThatNeverJoinedLetsGoOfItsFiles(t *testing.T) {
-	dir := t.TempDir()
-	text, err := trust.Generate("alone")
-	if err != nil {
-		t.Fatal(err)
-	}
-	key := write(t, "key", string(text), 0o600)
-	a := &actor{theatre: newTheatre(""), status: make(chan int, 1)}
-	args := []string{
-		"serve", "--tls", "off", "--data-dir", filepath.Join(dir, "data"), "--key-file", key, "--join", "127.0.0.1:1", "--bind-addr", "127.0.0.1",
-		"--client-addr", ":0", "--tunnel-addr", ":0", "--tcp-addr", ":0", "--udp-addr", ":0", "--gossip-addr", ":0", "--node-addr", ":0", "--admin-addr", "127.0.0.1:0",
-	}
-	go func() { a.status <- run(context.Background(), args, &a.world) }()
-	a.err.await(t, "retrying")
-	a.stop(t)
-	store, err := logins.Open(filepath.Join(dir, "data", "logins.db"), logins.Config{Retention: time.Hour, Clock: time.Now, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	store.Close()
-}
-
-func TestDrainingNodeIsNotReady(t *testing.T) {
-	s := loopbackSettings()
-	s.Apps, s.TokenTTL, s.LoginRetention = "open", span(time.Hour), span(time.Hour)
-	s.BackendWait, s.Hold, s.Grace, s.LegacyGrace, s.TunnelStall = span(time.Second), span(time.Second), span(time.Second), span(time.Second), span(time.Second)
-	s.PlainFrom = []string{"private"}
-	th := newTheatre("")
-	n, err := assemble(t.Context(), s, nil, s.logger(&th.world), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := newStages()
-	defer func() {
-		if err := run.stop(t.Context()); err != nil {
-			t.Error(err)
-		}
-		n.bound.close()
-	}()
-	if err := n.start(t.Context(), run); err != nil {
-		t.Fatal(err)
-	}
-	for again := time.NewTicker(10 * time.Millisecond); n.ready() != nil; {
-		<-again.C // for its lease
-	}
-	for _, draining := range []bool{false, true} {
-		n.draining.Store(draining)
-		r := httptest.NewRequest("GET", "/readyz?verbose", nil)
-		r.Host = "localhost"
-		w := httptest.NewRecorder()
-		n.admin.ServeHTTP(w, r)
-		if want := map[bool]int{false: 200, true: 503}[draining]; w.Code != want {
-			t.Errorf("admin port, draining %v: %d %s", draining, w.Code, w.Body)
-		}
-		w = httptest.NewRecorder()
-		n.endpoints.ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
-		if want := map[bool]int{false: 200, true: 503}[draining]; w.Code != want {
-			t.Errorf("clients' port, draining %v: %d %s", draining, w.Code, w.Body)
-		}
-	}
-}
-
 func TestServeReadsChangedCertificates(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	writeCertificate(t, cert, key)
 	if err := os.Chmod(key, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	th := newTheatre("")
-	if status := play(t, th, "serve", "--tls-cert", cert, "--tls-key", key, "--data-dir", dir); status != exitFailed || !strings.Contains(th.err.String(), "chmod 600") {
-		t.Errorf("a key that others may read: %d %s", status, th.err.String())
+	term := newTestCLI("")
+	if status := runCLI(t, term, "serve", "--tls-cert", cert, "--tls-key", key, "--data-dir", dir); status != exitFailed || !strings.Contains(term.err.String(), "chmod 600") {
+		t.Errorf("a key that others may read: %d %s", status, term.err.String())
 	}
 	if err := os.Chmod(key, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := act(t, "serve", "--tls-cert", cert, "--tls-key", key, "--data-dir", filepath.Join(dir, "data"), "--node-id", "n1")
-	first := seenCertificate(t, a.ports.Client[0])
+	a := startNode(t, "serve", "--tls-cert", cert, "--tls-key", key, "--data-dir", filepath.Join(dir, "data"), "--node-id", "n1")
+	first := servedCertificate(t, a.ports.Client[0])
 	writeCertificate(t, cert, key)
 	a.err.await(t, "the certificate was replaced")
-	if second := seenCertificate(t, a.ports.Client[0]); string(first) == string(second) {
+	if second := servedCertificate(t, a.ports.Client[0]); string(first) == string(second) {
 		t.Error("the old certificate is still served")
 	}
-	if conn := halfOpen(t, a.ports.Client[0]); true {
+	if conn := dial(t, a.ports.Client[0]); true {
 		_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
 		if got, _ := io.ReadAll(io.LimitReader(conn, 12)); strings.HasPrefix(string(got), "HTTP/1.1 200") {
 			t.Error("serve answers without TLS")
@@ -446,7 +418,7 @@ func TestServeReadsChangedCertificates(t *testing.T) {
 	}
 }
 
-func seenCertificate(t *testing.T, address string) []byte {
+func servedCertificate(t *testing.T, address string) []byte {
 	t.Helper()
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 	conn, err := d.DialContext(t.Context(), "tcp", address)
@@ -457,21 +429,30 @@ func seenCertificate(t *testing.T, address string) []byte {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Raw
 }
 
-// TestLifeThatNeverJoinedLeavesNothingOpen: the next one in the same process has the same data directory.
-func TestLifeThatNeverJoinedLeavesNothingOpen(t *testing.T) {
-	text, err := trust.Generate("shop")
+// A restart in the same process reuses the data directory, so no file may stay locked.
+func TestNodeThatNeverJoinedReleasesItsFiles(t *testing.T) {
+	t.Parallel()
+	args := []string{"serve", "--tls", "off", "--data-dir", t.TempDir(), "--key-file", writeKeyFile(t), "--node-id", "n1"}
+	startJoiningNode(t, args...).stop(t)
+	startNode(t, args...)
+}
+
+func TestTakenPortNamesPortAndFlag(t *testing.T) {
+	t.Parallel()
+	var lc net.ListenConfig
+	taken, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, key := t.TempDir(), write(t, "cluster.key", string(text), 0o600)
-	args := []string{
-		"serve", "--tls", "off", "--data-dir", dir, "--key-file", key, "--node-id", "n1", "--bind-addr", "127.0.0.1",
-		"--client-addr", ":0", "--tunnel-addr", ":0", "--tcp-addr", ":0", "--udp-addr", ":0", "--gossip-addr", ":0", "--node-addr", ":0", "--admin-addr", "127.0.0.1:0",
+	defer func() { _ = taken.Close() }()
+	_, port, _ := net.SplitHostPort(taken.Addr().String())
+	for _, flag := range []string{"--client-addr", "--tunnel-addr", "--tcp-addr", "--gossip-addr", "--node-addr", "--admin-addr"} {
+		term := newTestCLI("")
+		if status := runCLI(t, term, withFreePorts("dev", flag, "127.0.0.1:"+port)...); status != exitFailed {
+			t.Errorf("%s: status %d, want 1", flag, status)
+		}
+		if got := term.err.String(); !strings.Contains(got, "port "+port+" is in use") || !strings.Contains(got, flag) {
+			t.Errorf("%s: %s", flag, got)
+		}
 	}
-	th, ended := newTheatre(""), make(chan int, 1)
-	go func() { ended <- run(t.Context(), append(args, "--join", "127.0.0.1:1"), &th.world) }()
-	th.err.await(t, "retrying")
-	th.signal <- syscall.SIGTERM
-	<-ended
-	act(t, "serve", "--tls", "off", "--data-dir", dir, "--key-file", key, "--node-id", "n1")
 }

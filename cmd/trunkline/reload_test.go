@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -13,6 +12,7 @@ import (
 )
 
 func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cert, key, token, config := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "token"), filepath.Join(dir, "c.yaml")
 	put := func(file, text string) {
@@ -24,30 +24,23 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 	writeCertificate(t, cert, key)
 	put(token, "first-token-of-the-admin-api")
 	put(config, "log-level: info\n")
-	a := act(t, "serve", "--data-dir", filepath.Join(dir, "data"), "--config", config, "--tls-cert", cert, "--tls-key", key, "--admin-token-file", token)
-	serial := func() string {
-		conn, err := (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(t.Context(), "tcp", a.ports.Client[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = conn.Close() }()
-		return string(conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Signature)
-	}
-	before := serial()
+	a := startNode(t, "serve", "--data-dir", filepath.Join(dir, "data"), "--config", config, "--tls-cert", cert, "--tls-key", key, "--admin-token-file", token)
+	served := func() string { return string(servedCertificate(t, a.ports.Client[0])) }
+	before := served()
 	writeCertificate(t, cert, key)
 	put(token, "second-token-of-the-admin-api")
 	put(config, "log-level: debug\n")
 	a.hangup <- syscall.SIGHUP
 	a.err.await(t, "log-level=debug")
-	if serial() == before {
+	if served() == before {
 		t.Error("the certificate is the old one")
 	}
-	th := newTheatre("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", token)
-	if status := play(t, th, "status"); status != exitDone {
-		t.Errorf("the new token is refused: %s", th.err.String())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", token)
+	if status := runCLI(t, term, "status"); status != exitOK {
+		t.Errorf("the new token is refused: %s", term.err.String())
 	}
-	th = newTheatre("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", write(t, "old", "first-token-of-the-admin-api", 0o600))
-	if status := play(t, th, "status"); status != exitFailed {
+	term = newTestCLI("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", writeFile(t, "old", "first-token-of-the-admin-api", 0o600))
+	if status := runCLI(t, term, "status"); status != exitFailed {
 		t.Error("the old token is accepted")
 	}
 	if a.level.Level() != slog.LevelDebug {
@@ -60,13 +53,13 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 	if log := a.err.String(); !strings.Contains(log, "shorter than 16") || !strings.Contains(log, "loud") || strings.Contains(log, "second-token") {
 		t.Errorf("the log:\n%s", log)
 	}
-	th = newTheatre("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", write(t, "second", "second-token-of-the-admin-api", 0o600))
-	if status := play(t, th, "health"); status != exitDone || th.out.String() != "ready\n" {
-		t.Errorf("after a reload that failed: status %d, %s", status, th.err.String())
+	term = newTestCLI("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", writeFile(t, "second", "second-token-of-the-admin-api", 0o600))
+	if status := runCLI(t, term, "health"); status != exitOK || term.out.String() != "ready\n" {
+		t.Errorf("after a reload that failed: status %d, %s", status, term.err.String())
 	}
 }
 
-// SIGHUP reloads serve. It stops every other long-running command in an orderly way.
+// SIGHUP reloads serve, and gracefully stops other long-running commands.
 func TestHangupIsForServe(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	if err != nil {

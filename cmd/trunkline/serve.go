@@ -4,88 +4,97 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/netip"
+	"slices"
+	"strings"
 
-	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/certs"
-	"github.com/trunkline-edge/trunkline/dns"
-	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline/server"
 )
 
-type serveCommand struct {
-	settings
+type serveCommand struct{ server.Config }
+
+func (c *serveCommand) Run(ctx context.Context, w *cli) error {
+	if err := c.CheckServe(); err != nil {
+		return usageError{err}
+	}
+	return server.Serve(ctx, &c.Config, w.process(c.LogFormat))
 }
 
-// Run runs a node until a signal ends it.
-func (c *serveCommand) Run(ctx context.Context, w *world) error {
-	if err := c.check(); err != nil {
-		return err
+type devCommand struct{ server.DevConfig }
+
+func (c *devCommand) Run(ctx context.Context, w *cli) error {
+	if err := c.Check(); err != nil {
+		return usageError{err}
 	}
-	if err := c.checkServe(); err != nil {
-		return err
-	}
-	if err := c.checkFiles(); err != nil {
-		return err
-	}
-	log := c.logger(w)
-	files, err := c.loadCertificates(log)
-	if err != nil {
-		return err
-	}
-	return runNode(ctx, w, &c.settings, files, log, nil)
+	return server.Dev(ctx, &c.DevConfig, w.process(c.LogFormat))
 }
 
-// checkServe says what serve needs that dev does not.
-func (s *settings) checkServe() error {
-	if s.TLS != "off" && len(s.TLSCert) == 0 && len(s.ACMEDomain) == 0 {
-		return misused("serve needs a certificate: --acme-domain NAME for one from Let's Encrypt, --tls-cert FILE and --tls-key FILE, or --tls off behind a proxy that terminates TLS")
+func (w *cli) process(logFormat string) server.Process {
+	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: withShortApp}))
+	if logFormat == "json" {
+		log = slog.New(slog.NewJSONHandler(w.stderr, &slog.HandlerOptions{Level: &w.level}))
 	}
-	s.QUIC = s.QUIC && s.TLS != "off" // it needs a certificate
-	if s.DataDir == "" {
-		return misused("serve needs a directory for its table, apps and logins: --data-dir DIR (`trunkline dev` keeps everything in memory)")
+	return server.Process{
+		Version: thisBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
+		Stop: w.signals, Reload: w.hangups, ReadConfig: w.readConfig, CacheDir: w.cacheDir,
 	}
-	return nil
 }
 
-// checkFiles reads every file that the settings name, so that a mistake is seen
-// before anything is bound.
-func (s *settings) checkFiles() (err error) {
-	if s.AdminTokenFile != "" {
-		if _, err := readSecret("--admin-token-file", s.AdminTokenFile); err != nil {
-			return err
+// readConfig parses the command line of serve again, which rereads the configuration file.
+func (w *cli) readConfig() (*server.Config, error) {
+	var g commands
+	parser, sources := newParser(&g, w)
+	if _, err := parser.Parse(w.args); err != nil {
+		return nil, sources.explain(err)
+	}
+	return &g.Serve.Config, nil
+}
+
+// withShortApp abbreviates app IDs in text logs.
+func withShortApp(_ []string, a slog.Attr) slog.Attr {
+	if a.Key == "app" {
+		a.Value = slog.StringValue(shortID(a.Value.String()))
+	}
+	return a
+}
+
+type configCommand struct {
+	Check configCheckCommand `cmd:"" help:"Validate the settings and show the source of each."`
+}
+
+type configCheckCommand struct {
+	server.Config
+	For string `help:"Command to validate the settings for." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
+}
+
+func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *sources) error {
+	check := c.Check
+	if c.For == "serve" {
+		check = c.CheckServe
+	}
+	if err := check(); err != nil {
+		return usageError{err}
+	}
+	if err := c.LoadFiles(); err != nil {
+		return err
+	}
+	for _, p := range k.Path {
+		if p.Flag != nil && !p.Resolved {
+			src.origin[p.Flag.Name] = "the command line"
 		}
 	}
-	if s.KeyFile != "" {
-		if _, err := trust.LoadKeys(s.KeyFile); err != nil {
-			return fmt.Errorf("--key-file: %w", err)
+	var lines []string
+	for _, flag := range k.Flags() {
+		switch origin := src.origin[flag.Name]; {
+		case flag.Name == "help" || flag.Name == "for":
+		case origin == "":
+			lines = append(lines, "--"+flag.Name+": default")
+		default:
+			lines = append(lines, "--"+flag.Name+": from "+origin)
 		}
 	}
-	if len(s.GeoDB) > 0 {
-		if s.locations, err = dns.OpenLocations(s.GeoDB); err != nil {
-			return fmt.Errorf("--geo-db: %w", err)
-		}
-	}
-	for _, file := range s.TLSKey {
-		key, err := openPrivate("--tls-key", file)
-		if err != nil {
-			return err
-		}
-		_ = key.Close()
-	}
-	_, err = certs.LoadFiles(s.TLSCert, s.TLSKey, slog.New(slog.DiscardHandler))
+	slices.Sort(lines)
+	_, err := fmt.Fprintf(w.stdout, "%s\nThe configuration is valid.\n", strings.Join(lines, "\n"))
 	return err
 }
-
-// loadCertificates returns the certificates of the files, nil if there are none.
-func (s *settings) loadCertificates(log *slog.Logger) (certs.Source, error) {
-	if len(s.TLSCert) == 0 {
-		return nil, nil
-	}
-	files, err := certs.LoadFiles(s.TLSCert, s.TLSKey, log)
-	if err != nil {
-		return nil, fmt.Errorf("--tls-cert: %w", err)
-	}
-	return files, nil
-}
-
-func privateRanges() []netip.Prefix { return edge.PrivateRanges() }

@@ -11,35 +11,34 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// No file of a node contains messages that it has forwarded, and docs/what-is-stored.md lists all of its files.
+// Forwarded messages must never reach the disk, and docs/what-is-stored.md must list every file of a node.
 func TestNoGameDataIsStored(t *testing.T) {
+	t.Parallel()
 	const payload, nickname = "canary-move-pawn-e4", "canary-nickname"
 	dir := t.TempDir()
 	data, saved := filepath.Join(dir, "data"), filepath.Join(dir, "table.snap")
-	a := act(t, "serve", "--tls", "off", "--apps", "open", "--node-id", "n1", "--data-dir", data)
-	echo(t, a)
+	a := startNode(t, "serve", "--tls", "off", "--apps", "open", "--node-id", "n1", "--data-dir", data)
+	startEcho(t, a)
 	long := strings.Repeat(payload+" ", 10_000)
-	if got := a.verb(t, payload+"\n"+long+"\n", "connect", "abc", "--wait", "2s"); got != "echo "+payload+"\necho "+long+"\n" {
-		t.Fatalf("the backend answers %.200q", got)
-	}
-	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(devSecret).String()+"/create", strings.TrimSpace(a.verb(t, "", "token")), `{"map":"`+payload+`"}`)
-	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(devSecret).String()+"/login/nickname", "", `{"nickname":"`+nickname+`"}`)
+	a.expectEcho(t, payload+"\n"+long+"\n", "abc")
+	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(server.DevSecret).String()+"/create", strings.TrimSpace(a.mustRun(t, "", "token")), `{"map":"`+payload+`"}`)
+	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(server.DevSecret).String()+"/login/nickname", "", `{"nickname":"`+nickname+`"}`)
 	http.DefaultClient.CloseIdleConnections()
-	th := newTheatre("", "TRUNKLINE_ADMIN", a.admin())
-	th.offline = clusterFiles()
-	if status := play(t, th, "snapshot", "save", saved); status != exitDone {
-		t.Fatal(th.err.String())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	if status := runCLI(t, term, "snapshot", "save", saved); status != exitOK {
+		t.Fatal(term.err.String())
 	}
-	if status := a.stop(t); status != exitDone {
+	if status := a.stop(t); status != exitOK {
 		t.Fatalf("status %d: %s", status, a.err.String())
 	}
 	files := make(map[string]bool)
 	names := 0
-	look := func() {
-		for file, text := range filesBelow(t, data) {
+	scan := func() {
+		for file, text := range readTree(t, data) {
 			files[file] = true
 			if bytes.Contains(text, []byte(payload)) {
 				t.Errorf("%s contains a message", file)
@@ -47,7 +46,7 @@ func TestNoGameDataIsStored(t *testing.T) {
 			names += bytes.Count(text, []byte(nickname))
 		}
 	}
-	look()
+	scan()
 	if names == 0 {
 		t.Error("the nickname is in no file: the search finds nothing")
 	}
@@ -57,14 +56,14 @@ func TestNoGameDataIsStored(t *testing.T) {
 	if strings.Contains(a.err.String(), payload) {
 		t.Error("the log contains a message")
 	}
-	if status := play(t, th, "snapshot", "restore", saved, "--data-dir", data, "--yes"); status != exitDone {
-		t.Fatal(th.err.String())
+	if status := runCLI(t, term, "snapshot", "restore", saved, "--data-dir", data, "--yes"); status != exitOK {
+		t.Fatal(term.err.String())
 	}
-	look() // snapshots are there now
+	scan() // the restore has added snapshot files
 	comparePage(t, files)
 }
 
-// comparePage compares the files with those that the page lists.
+// comparePage checks that docs/what-is-stored.md lists exactly these files.
 func comparePage(t *testing.T, files map[string]bool) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join(repository, "docs/what-is-stored.md"))
@@ -90,15 +89,15 @@ func comparePage(t *testing.T, files map[string]bool) {
 	}
 }
 
-// filesBelow reads all files of a folder, by their paths in it.
-func filesBelow(t *testing.T, folder string) map[string][]byte {
+// readTree returns the contents of all files under a directory, keyed by relative path.
+func readTree(t *testing.T, dir string) map[string][]byte {
 	t.Helper()
 	out := make(map[string][]byte)
-	err := fs.WalkDir(os.DirFS(folder), ".", func(file string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(dir), ".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		out[file], err = os.ReadFile(filepath.Join(folder, file))
+		out[file], err = os.ReadFile(filepath.Join(dir, file))
 		return err
 	})
 	if err != nil {

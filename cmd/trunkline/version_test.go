@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The revision is known however the binary was built: make stamps it, the go command records it in one of these ways.
 func TestRevisionIsReadFromWhatTheGoCommandRecords(t *testing.T) {
+	t.Parallel()
 	clone := []debug.BuildSetting{{Key: "vcs.revision", Value: "998365e4c1aa5b0c"}, {Key: "vcs.modified", Value: "true"}}
 	for _, c := range []struct {
 		how, version string
@@ -19,7 +19,7 @@ func TestRevisionIsReadFromWhatTheGoCommandRecords(t *testing.T) {
 		{"go run", "(devel)", nil, "0.1.0"},
 	} {
 		b := build{Version: "0.1.0"}
-		b.Revision, b.Modified = recorded(&debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: c.settings})
+		b.Revision, b.Modified = recordedRevision(&debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: c.settings})
 		if got := b.String(); got != c.want {
 			t.Errorf("%s: %s, want %s", c.how, got, c.want)
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -254,7 +253,7 @@ func (a *API) registerApp(w http.ResponseWriter, r *http.Request) error {
 	if !a.mayLogin(r) {
 		return problemRate
 	}
-	secret := auth.MintSecret()
+	secret := wire.NewSecret()
 	writeJSON(w, http.StatusOK, struct {
 		AppID     string `json:"appId"`
 		AppSecret string `json:"appSecret"`

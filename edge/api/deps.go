@@ -50,7 +50,7 @@ type Apps interface {
 	// MaxMessage is the largest create body in bytes.
 	MaxMessage(app wire.AppID) int
 	// HasSecret reports whether the secret is one of the app's.
-	HasSecret(app wire.AppID, secret auth.Secret) bool
+	HasSecret(app wire.AppID, secret wire.Secret) bool
 }
 
 // Lobby is a room as a list of lobbies shows it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -143,7 +144,7 @@ func (a *API) appUser(w http.ResponseWriter, r *http.Request) error {
 	if given == "" || len(given) > auth.MaxToken {
 		return problemSecret
 	}
-	if !a.deps.Apps.HasSecret(app, auth.Secret(given)) {
+	if !a.deps.Apps.HasSecret(app, wire.Secret(given)) {
 		if _, err := a.userOf(r, app, problemSecret); err != nil {
 			return err
 		}

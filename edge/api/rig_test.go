@@ -74,7 +74,7 @@ type testApps struct {
 func (a *testApps) Allowed(app wire.AppID) bool       { return app != nobody }
 func (a *testApps) Login(wire.AppID) auth.LoginConfig { return a.login }
 func (a *testApps) MaxMessage(wire.AppID) int         { return a.max }
-func (a *testApps) HasSecret(app wire.AppID, s auth.Secret) bool {
+func (a *testApps) HasSecret(app wire.AppID, s wire.Secret) bool {
 	return app == wire.AppIDOf(string(s))
 }
 

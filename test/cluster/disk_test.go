@@ -80,7 +80,7 @@ func (l *load) fill(full func() bool) (written int) {
 	until(l.w.t, "an app that takes room", patience, func() bool {
 		ctx, cancel := call()
 		defer cancel()
-		_, err := l.w.nodes[1].operator().CreateApp(ctx, admin.CreateApp{Secret: admin.Secret(filler.secret)})
+		_, err := l.w.nodes[1].operator().CreateApp(ctx, admin.CreateApp{Secret: filler.secret})
 		return err == nil
 	})
 	const size = 15 << 10

@@ -284,7 +284,7 @@ func (l *load) lists(who string, at *node, dice *mathrand.Rand) {
 	e := event{At: time.Now().UnixNano(), Proc: who, Node: at.name, Key: fmt.Sprintf("app-%d", which+1), Op: "list"}
 	var err error
 	if dice.IntN(2) == 0 {
-		_, err = at.operator().CreateApp(ctx, admin.CreateApp{Secret: admin.Secret(listed[which].secret)})
+		_, err = at.operator().CreateApp(ctx, admin.CreateApp{Secret: listed[which].secret})
 	} else {
 		e.Op = "delete"
 		err = at.operator().DeleteApp(ctx, listed[which].id)

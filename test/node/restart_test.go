@@ -46,7 +46,7 @@ func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 	backends := map[string]map[string]*backend{}
 	for _, kind := range kinds {
 		a := newApp(kind)
-		if _, err := operator.CreateApp(t.Context(), admin.CreateApp{Secret: admin.Secret(a.secret)}); err != nil {
+		if _, err := operator.CreateApp(t.Context(), admin.CreateApp{Secret: a.secret}); err != nil {
 			t.Fatal(err)
 		}
 		apps[kind] = a

@@ -1,0 +1,138 @@
+package admin
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+)
+
+// An Endpoint handles one API request. The server sends the result as JSON with status 200, or status 204 if it is nil.
+// Errors from [Code.Errorf] set their own status, and all other errors have status 500.
+type Endpoint func(*http.Request) (result any, err error)
+
+// Created wraps the result of an Endpoint to send it with status 201.
+type Created struct{ Result any }
+
+// Code is a kind of API error, with its HTTP status and its name in the response body.
+type Code struct {
+	Status int
+	Name   string
+}
+
+// Codes that endpoints return.
+var (
+	BadRequest  = Code{http.StatusBadRequest, "bad_request"} // the request is malformed
+	Refused     = Code{http.StatusBadRequest, "refused"}     // the request violates a rule
+	NotFound    = Code{http.StatusNotFound, "not_found"}
+	Exists      = Code{http.StatusConflict, "exists"}
+	NotYet      = Code{http.StatusConflict, "not_yet"}               // an earlier step is incomplete
+	Unreachable = Code{http.StatusBadGateway, "unreachable"}         // the target node does not respond
+	Unavailable = Code{http.StatusServiceUnavailable, "unavailable"} // a retry may succeed
+
+	internal = Code{http.StatusInternalServerError, "internal"}
+)
+
+// Errorf returns a [*Failure] with this code.
+func (c Code) Errorf(format string, args ...any) error {
+	return &Failure{Status: c.Status, Code: c.Name, Message: fmt.Sprintf(format, args...)}
+}
+
+// Failure is an error response of the admin API.
+type Failure struct {
+	Status  int    `json:"-"`
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
+func (f *Failure) Error() string { return f.Message }
+
+type errorBody struct {
+	Error Failure `json:"error"`
+}
+
+// Decode reads a JSON request body into v. It rejects unknown fields and trailing data. An empty body leaves v unchanged.
+func Decode(r *http.Request, v any) error {
+	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
+		return Code{http.StatusUnsupportedMediaType, "content_type"}.Errorf("content type must be application/json")
+	}
+	dec := json.NewDecoder(r.Body)
+	dec.DisallowUnknownFields()
+	err := dec.Decode(v)
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	if err == nil {
+		if _, more := dec.Token(); !errors.Is(more, io.EOF) {
+			err = errors.New("unexpected data after the JSON value")
+		}
+	}
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return Code{http.StatusRequestEntityTooLarge, "too_big"}.Errorf("request body exceeds %d bytes", maxBodyBytes)
+	}
+	if err != nil {
+		return BadRequest.Errorf("invalid request body: %v", err)
+	}
+	return nil
+}
+
+func (s *Server) serve(endpoint Endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		result, err := endpoint(r)
+		switch created, isCreated := result.(Created); {
+		case err != nil:
+			s.writeError(w, r, err)
+		case result == nil:
+			w.WriteHeader(http.StatusNoContent)
+		case isCreated:
+			writeJSON(w, http.StatusCreated, created.Result)
+		default:
+			writeJSON(w, http.StatusOK, result)
+		}
+	}
+}
+
+// writeJSON indents its output for people who use curl.
+func writeJSON(w http.ResponseWriter, code int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(v) // fails only if the client has disconnected
+}
+
+func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
+	failure, ok := errors.AsType[*Failure](err)
+	if !ok {
+		s.cfg.Log.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "err", err)
+		failure = &Failure{internal.Status, internal.Name, err.Error()}
+	}
+	writeJSON(w, failure.Status, errorBody{*failure})
+}
+
+// snapshot streams the table. An error after the first byte aborts the response, so that the client detects the truncation.
+func (s *Server) snapshot(w http.ResponseWriter, r *http.Request) {
+	out := &trackingWriter{w: w}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	switch err := s.cfg.Snapshot(out); {
+	case err == nil:
+	case !out.written:
+		s.writeError(w, r, err)
+	default:
+		s.cfg.Log.Error("snapshot download failed", "err", err)
+		panic(http.ErrAbortHandler)
+	}
+}
+
+type trackingWriter struct {
+	w       io.Writer
+	written bool
+}
+
+func (t *trackingWriter) Write(p []byte) (int, error) {
+	t.written = true
+	return t.w.Write(p)
+}

@@ -1,0 +1,249 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type appsCommand struct {
+	Create appCreateCommand `cmd:"" help:"Create an app. Its secret is printed once."`
+	List   appListCommand   `cmd:"" help:"List apps."`
+	Set    appSetCommand    `cmd:"" help:"Change an app's settings."`
+	Secret struct {
+		Add    secretAddCommand    `cmd:"" help:"Add a secret to an app. Existing secrets stay valid."`
+		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint."`
+	} `cmd:"" help:"Rotate an app's secrets."`
+	Key    appKeyCommand    `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
+	Delete appDeleteCommand `cmd:"" help:"Delete an app, its secrets and its rooms."`
+}
+
+// secretFlags lets the operator supply an app secret.
+type secretFlags struct {
+	SecretFile      string `help:"File (mode 0600) with the app secret. Default: a generated secret." placeholder:"FILE"`
+	AllowWeakSecret bool   `help:"Permission to use a secret shorter than 22 characters."`
+}
+
+type appSettings struct {
+	Name       *string      `help:"Name of the app, which commands accept in place of its ID." placeholder:"NAME"`
+	MaxRooms   *int         `help:"Maximum number of rooms, or 0 for the node's default." placeholder:"N"`
+	MaxMessage *server.Size `help:"Maximum size of a client message, or 0 for the node's --max-message." placeholder:"SIZE"`
+	Greeting   *bool        `help:"Greeting frame for legacy backends. Enable it only for Hathora server-sdk 0.5.0." negatable:""`
+	Login      string       `help:"JSON file that overrides the backends' login configuration, or 'none' to remove the override." placeholder:"FILE"`
+}
+
+func (s *appSettings) change() (admin.SettingsChange, error) {
+	out := admin.SettingsChange{Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting}
+	switch s.Login {
+	case "":
+		return out, nil
+	case "none":
+		out.PinnedLogin = json.RawMessage("null")
+		return out, nil
+	}
+	text, err := os.ReadFile(s.Login)
+	if err != nil {
+		return out, fmt.Errorf("--login: %w", err)
+	}
+	var object map[string]json.RawMessage
+	if err := json.Unmarshal(text, &object); err != nil {
+		return out, fmt.Errorf("--login: %s must contain a JSON object such as {\"anonymous\":{}}: %w", s.Login, err)
+	}
+	out.PinnedLogin = text
+	return out, nil
+}
+
+type appCreateCommand struct {
+	adminFlags
+	outputFlags
+	ID      string `name:"id" help:"Existing app ID to keep when migrating from Hathora. Default: the SHA-256 of the secret." placeholder:"APP"`
+	AppName string `arg:"" optional:"" name:"name" help:"Name of the app, equivalent to --name."`
+	secretFlags
+	appSettings
+}
+
+func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	secret, err := readOptionalSecret("--secret-file", c.SecretFile)
+	if err != nil {
+		return err
+	}
+	if c.AppName != "" {
+		if c.Name != nil && *c.Name != c.AppName {
+			return usageErrorf("argument %.64q conflicts with --name %.64q; use only one", c.AppName, *c.Name)
+		}
+		c.Name = &c.AppName
+	}
+	change, err := c.change()
+	if err != nil {
+		return err
+	}
+	req := admin.CreateApp{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
+	app, err := client.CreateApp(ctx, req)
+	if err != nil {
+		return err
+	}
+	return c.print(w, app, func(t io.Writer) {
+		row(t, "appId", app.ID)
+		secretRows(t, app.Secret)
+	})
+}
+
+type appListCommand struct {
+	queryFlags
+}
+
+func (c *appListCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	apps, err := client.Apps(ctx)
+	if err != nil {
+		return err
+	}
+	return c.print(w, admin.AppList{Apps: apps}, func(t io.Writer) {
+		row(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "LOGIN")
+		for _, a := range apps {
+			login := "as registered"
+			if len(a.Settings.PinnedLogin) > 0 {
+				login = "pinned"
+			}
+			row(t, a.ID, orDash(a.Settings.Name), yesNo(a.Listed), len(a.Secrets), formatLimit(a.Settings.MaxRooms), formatLimit(a.Settings.MaxMessage), yesNo(a.Settings.Greeting), login)
+		}
+	})
+}
+
+func formatLimit(n int) string { return formatOr("%d", n, "default") }
+
+func secretRows(t io.Writer, generated string) {
+	if generated != "" {
+		row(t, "appSecret", generated)
+		row(t, "The secret is not shown again.")
+	}
+}
+
+type appArg struct {
+	App string `arg:"" help:"Name, ID or ID prefix of the app."`
+}
+
+func (a *appArg) selectedApp() string { return a.App }
+
+type appSetCommand struct {
+	adminFlags
+	outputFlags
+	appArg
+	appSettings
+}
+
+func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
+	change, err := c.change()
+	if err != nil {
+		return err
+	}
+	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil {
+		return usageErrorf("nothing to change: use --name, --max-rooms, --max-message, --greeting or --login")
+	}
+	app, err := client.SetApp(ctx, id, change)
+	if err != nil {
+		return err
+	}
+	return c.print(w, app, func(t io.Writer) {
+		row(t, "appId", app.ID)
+		row(t, "name", orDash(app.Settings.Name))
+		row(t, "max rooms", formatLimit(app.Settings.MaxRooms))
+		row(t, "max message", formatLimit(app.Settings.MaxMessage))
+		row(t, "greeting", yesNo(app.Settings.Greeting))
+		var login bytes.Buffer
+		_ = json.Compact(&login, app.Settings.PinnedLogin) // fails only if no login is pinned
+		row(t, "pinned login", cmp.Or(login.String(), "none"))
+	})
+}
+
+type secretAddCommand struct {
+	adminFlags
+	outputFlags
+	appArg
+	secretFlags
+}
+
+func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
+	secret, err := readOptionalSecret("--secret-file", c.SecretFile)
+	if err != nil {
+		return err
+	}
+	added, err := client.AddSecret(ctx, id, admin.AddSecret{Secret: secret, AllowWeakSecret: c.AllowWeakSecret})
+	if err != nil {
+		return err
+	}
+	return c.print(w, added, func(t io.Writer) {
+		row(t, "fingerprint", added.Fingerprint)
+		secretRows(t, added.Secret)
+	})
+}
+
+type secretRemoveCommand struct {
+	adminFlags
+	outputFlags
+	appArg
+	Fingerprint string `arg:"" help:"Fingerprint of the secret, from 'trunkline apps list --json'."`
+}
+
+func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
+	if err := client.RemoveSecret(ctx, id, c.Fingerprint); err != nil {
+		return err
+	}
+	return c.print(w, map[string]string{"appId": id, "removed": c.Fingerprint}, func(t io.Writer) {
+		row(t, "removed", c.Fingerprint)
+	})
+}
+
+type appKeyCommand struct {
+	outputFlags
+	SecretFile string `required:"" help:"File (mode 0600) with one of the app's secrets." placeholder:"FILE"`
+}
+
+// Run prints the private key as PEM (PKCS #8), or as a JSON Web Key. It needs no node.
+func (c *appKeyCommand) Run(w *cli) error {
+	secret, err := server.ReadSecret("--secret-file", c.SecretFile)
+	if err != nil {
+		return err
+	}
+	key := wire.TokenKeyOf(secret)
+	if c.JSON {
+		text := base64.RawURLEncoding.EncodeToString
+		return printJSON(w.stdout, map[string]string{
+			"kty": "OKP", "crv": "Ed25519", "alg": "EdDSA", "use": "sig",
+			"x": text(key.Public().(ed25519.PublicKey)), "d": text(key.Seed()),
+		})
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return fmt.Errorf("encode key: %w", err)
+	}
+	return pem.Encode(w.stdout, &pem.Block{Type: "PRIVATE KEY", Bytes: der})
+}
+
+type appDeleteCommand struct {
+	adminFlags
+	outputFlags
+	confirmFlag
+	appArg
+}
+
+func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
+	if err := c.confirm(w, "This deletes the app "+id+", its secrets and its rooms.", "the first 6 digits", id[:6]); err != nil {
+		return err
+	}
+	if err := client.DeleteApp(ctx, id); err != nil {
+		return err
+	}
+	return c.print(w, map[string]string{"deleted": id}, func(t io.Writer) { row(t, "deleted", id) })
+}

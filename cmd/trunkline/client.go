@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// adminFlags selects the node that a command calls.
+type adminFlags struct {
+	Admin          []string `help:"Admin API address of the node. If several are given, the first reachable one is used." placeholder:"URL" default:"http://127.0.0.1:7180"`
+	AdminTokenFile string   `help:"File (mode 0600) with the bearer token for the admin API." placeholder:"FILE"`
+	AdminCA        string   `name:"admin-ca" help:"PEM file with additional CA certificates to trust for the admin API." placeholder:"FILE"`
+}
+
+// queryFlags holds the flags of read-only commands, which can be forwarded to another node.
+type queryFlags struct {
+	adminFlags
+	outputFlags
+	Node string `help:"Name of the node to query. Default: the node at --admin." placeholder:"NAME"`
+}
+
+func (f *queryFlags) targetNode() string { return f.Node }
+
+// appID is the full ID of the app that a command's flag or argument selects. It is empty for all apps.
+type appID = string
+
+// bindAdmin resolves the *admin.Client and appID parameters of the selected command's Run method.
+func bindAdmin(ctx context.Context, k *kong.Context) error {
+	command := k.Selected().Target.Addr().Interface()
+	remote, ok := command.(interface {
+		clients() ([]*admin.Client, error)
+	})
+	if !ok {
+		return nil
+	}
+	clients, err := remote.clients()
+	if err != nil {
+		return err
+	}
+	client := firstReachable(ctx, clients)
+	if c, ok := command.(interface{ targetNode() string }); ok {
+		client = client.At(c.targetNode())
+	}
+	var app appID
+	if c, ok := command.(interface{ selectedApp() string }); ok {
+		app, err = findApp(ctx, client, c.selectedApp())
+	}
+	k.Bind(clients, client, app)
+	return err
+}
+
+const probeTimeout = 2 * time.Second
+
+// firstReachable returns the first client whose node responds, even with an error. It falls back to the last client
+// without probing it.
+func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client {
+	last := len(clients) - 1
+	for _, c := range clients[:last] {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, err := c.Ready(ctx)
+		cancel()
+		if _, responded := errors.AsType[*admin.Failure](err); err == nil || responded {
+			return c
+		}
+	}
+	return clients[last]
+}
+
+// clients returns one client for each --admin address.
+func (n *adminFlags) clients() ([]*admin.Client, error) {
+	token, err := readOptionalSecret("--admin-token-file", n.AdminTokenFile)
+	if err != nil {
+		return nil, err
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.Proxy = nil // admin traffic must bypass HTTP_PROXY
+	if n.AdminCA != "" {
+		pool, err := certPool("--admin-ca", n.AdminCA)
+		if err != nil {
+			return nil, err
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	}
+	out := make([]*admin.Client, 0, len(n.Admin))
+	for _, address := range n.Admin {
+		c, err := admin.NewClient(address, wire.Secret(token), transport)
+		if err != nil {
+			return nil, usageErrorf("--admin: %w", err)
+		}
+		out = append(out, c)
+	}
+	if len(out) == 0 {
+		return nil, usageErrorf("--admin requires an address")
+	}
+	return out, nil
+}
+
+func readOptionalSecret(flag, path string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	return server.ReadSecret(flag, path)
+}
+
+// certPool returns the system's root certificates plus those in a PEM file.
+func certPool(flag, path string) (*x509.CertPool, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s: no PEM certificate found in %s", flag, path)
+	}
+	return pool, nil
+}
+
+// findApp resolves an app's ID, ID prefix or name to its full ID. The name "dev" selects the dev app.
+func findApp(ctx context.Context, client *admin.Client, text string) (string, error) {
+	switch {
+	case text == "":
+		return "", nil
+	case text == "dev":
+		return wire.AppIDOf(server.DevSecret).String(), nil
+	}
+	if id, err := wire.ParseAppID(text); err == nil {
+		return id.String(), nil
+	}
+	apps, err := client.Apps(ctx)
+	if err != nil {
+		return "", err
+	}
+	var found []string
+	for _, app := range apps {
+		if app.Settings.Name == text || strings.HasPrefix(app.ID, text) {
+			found = append(found, app.ID)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return "", fmt.Errorf("no app matches %.64q; see `trunkline apps list`", text)
+	}
+	return "", fmt.Errorf("%d apps match %.64q; use a longer ID prefix", len(found), text)
+}

@@ -1,0 +1,226 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+// stoppedNodeWithSnapshot runs node n1 with one app, and returns its data directory and a snapshot file.
+func stoppedNodeWithSnapshot(t *testing.T) (dir, snapshot string) {
+	dir, snapshot = t.TempDir(), writeFile(t, "table.snap", "old", 0o644)
+	a := startNode(t, "serve", "--tls", "off", "--node-id", "n1", "--data-dir", dir)
+	a.mustRun(t, "", "apps", "create")
+	a.mustRun(t, "", "snapshot", "save", snapshot, "--overwrite")
+	a.stop(t)
+	return dir, snapshot
+}
+
+func TestOfflineCommandsPrintTablesAndJSON(t *testing.T) {
+	t.Parallel()
+	dir, snapshot := stoppedNodeWithSnapshot(t)
+	if info, err := os.Stat(snapshot); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("saved snapshot: %v, %v; want mode 0600", info, err)
+	}
+	const snapshotKeys = "file cluster incarnation generation term index savedAt savedBy bytes apps backends rooms"
+	for _, tc := range []struct{ args, text, keys string }{
+		{"snapshot inspect " + snapshot, "apps      1\n", snapshotKeys},
+		{"recover --yes --data-dir " + dir, "recovered  n1, generation", "cluster nodeId serverId term lastIndex generation newGeneration"},
+		{"snapshot restore " + snapshot + " --yes --data-dir " + dir, restartHint, snapshotKeys + " newGeneration"},
+	} {
+		term := newTestCLI("")
+		if status := runCLI(t, term, strings.Fields(tc.args)...); status != exitOK || !strings.Contains(term.out.String(), tc.text) {
+			t.Errorf("%s: status %d: %s%s", tc.args, status, term.out.String(), term.err.String())
+		}
+		term = newTestCLI("")
+		runCLI(t, term, strings.Fields(tc.args+" --json")...)
+		var got map[string]any
+		err := json.Unmarshal([]byte(term.out.String()), &got)
+		for key := range strings.FieldsSeq(tc.keys) {
+			if got[key] == nil {
+				t.Errorf("%s --json lacks %s (%v): %s", tc.args, key, err, term.out.String())
+			}
+		}
+	}
+}
+
+func TestVerbsThatTakeAwayAsk(t *testing.T) {
+	t.Parallel()
+	address := fakeAdmin(t)
+	dir, snap := stoppedNodeWithSnapshot(t)
+	generation := func() uint32 {
+		report, err := cluster.Recover(cluster.RecoverConfig{DataDir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return report.Generation
+	}
+	for _, tc := range []struct{ args, word string }{
+		{"leave --admin " + address, "n1"},
+		{"force-remove n3 --admin " + address, "n3"},
+		{"revoke n3 --admin " + address, "n3"},
+		{"key drop 77aa0000 --admin " + address, "77aa0000"},
+		{"apps delete dev --admin " + address, gameApp[:6]},
+		{"snapshot restore " + snap + " --data-dir " + dir, "restore"},
+		{"recover --data-dir " + dir, "n1"},
+		{"recover --json --data-dir " + dir, "n1"},
+	} {
+		for typed, want := range map[string]int{tc.word + "\n": exitOK, "y\n": exitFailed, "": exitFailed} {
+			before, term := generation(), newTestCLI(typed)
+			if status := runCLI(t, term, strings.Fields(tc.args)...); status != want {
+				t.Errorf("%s, typed %q: status %d, want %d: %s", tc.args, typed, status, want, term.err.String())
+			}
+			if want == exitFailed && (generation() != before || !strings.Contains(term.err.String(), "canceled")) {
+				t.Errorf("%s, typed %q: not canceled: %s", tc.args, typed, term.err.String())
+			}
+			if typed == "" && !strings.Contains(term.err.String(), "to continue: \ntrunkline: ") {
+				t.Errorf("%s: missing newline after the prompt: %s", tc.args, term.err.String())
+			}
+		}
+	}
+}
+
+func TestSnapshotsReplaceNoFileUnasked(t *testing.T) {
+	t.Parallel()
+	file := writeFile(t, "table.snap", "yesterday's", 0o600)
+	term := newTestCLI("", "TRUNKLINE_ADMIN", fakeAdmin(t))
+	if status := runCLI(t, term, "snapshot", "save", file); status != exitFailed || !strings.Contains(term.err.String(), "--overwrite") {
+		t.Errorf("status %d: %s", status, term.err.String())
+	}
+	if text, err := os.ReadFile(file); string(text) != "yesterday's" {
+		t.Errorf("the file has %q, %v", text, err)
+	}
+}
+
+func TestDamagedSnapshotsAreNotKept(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	term := newTestCLI("")
+	if status := runCLI(t, term, "snapshot", "save", filepath.Join(dir, "x"), "--admin", fakeAdmin(t)); status != exitFailed || !strings.Contains(term.err.String(), "inspect ") {
+		t.Errorf("status %d: %s", status, term.err.String())
+	}
+	if list, _ := os.ReadDir(dir); len(list) != 0 {
+		t.Errorf("%d files are left", len(list))
+	}
+	term = newTestCLI("")
+	if status := runCLI(t, term, "snapshot", "restore", writeFile(t, "bad", "something else", 0o600), "--data-dir", dir, "--yes"); status != exitFailed || !strings.Contains(term.err.String(), "inspect ") {
+		t.Errorf("status %d: %s", status, term.err.String())
+	}
+}
+
+func TestKeygen(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "cluster.key")
+	for _, tc := range []struct {
+		args, wantErr string
+		want          int
+	}{
+		{"keygen", "", exitOK},
+		{"keygen my/shop", "letters", exitUsage},
+		{"keygen cluster.key", "keygen -o cluster.key", exitUsage},
+		{"keygen shop -o " + file, file, exitOK},
+		{"keygen shop -o " + file, "already exists", exitFailed},
+		{"keygen -o /nowhere/at/all", "--output", exitFailed},
+	} {
+		term := newTestCLI("")
+		if status := runCLI(t, term, strings.Fields(tc.args)...); status != tc.want || !strings.Contains(term.err.String(), tc.wantErr) {
+			t.Errorf("%s: status %d, %s", tc.args, status, term.err.String())
+		}
+		if printed := term.out.String() != ""; printed != (tc.args == "keygen") {
+			t.Errorf("%s printed %q", tc.args, term.out.String())
+		}
+	}
+	text, err := os.ReadFile(file)
+	if err != nil || !bytes.HasPrefix(text, []byte("trunkline-key 1 shop\n")) {
+		t.Errorf("the file: %q, %v", text, err)
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the file: %v, %v", info, err)
+	}
+	if keys, err := trust.LoadKeys(file); err != nil || keys.Name() != "shop" {
+		t.Errorf("the file is not taken: %v", err)
+	}
+}
+
+func TestClusterVerbsSayWhatToDo(t *testing.T) {
+	t.Parallel()
+	address := startNode(t, "dev", "--node-id", "n1", "--key-file", writeKeyFile(t)).admin()
+	line := trust.NewSecret().Reveal()
+	secret := writeFile(t, "secret", line+" primary\n", 0o600)
+	whole := writeFile(t, "whole.key", "trunkline-key 1 shop\n"+line+" primary\n", 0o600)
+	// An app secret has the same length as a cluster secret.
+	appSecret := writeFile(t, "app.secret", line+"\n", 0o600)
+	for _, tc := range []struct {
+		args, wantErr string
+		want          int
+	}{
+		{"members --node n9", `no live node is named "n9"`, exitFailed},
+		{"force-remove n1 --yes", "leave", exitFailed},
+		{"revoke N_1 --yes", "trunkline members", exitFailed},
+		{"key use 00000000", "trunkline key status", exitFailed},
+		{"dns explain 192.0.2.1", "--dns-zone", exitFailed},
+		{"dns explain nowhere", "nowhere", exitUsage},
+		{"key add --secret-file " + secret, "", exitOK},
+		{"key add --secret-file " + whole, "", exitOK},
+		{"key add --secret-file " + appSecret, "trunkline keygen", exitFailed},
+		{"leave --yes --admin 127.0.0.1:1," + address, "exactly one", exitUsage},
+		{"key add --secret-file /nowhere", "--secret-file", exitFailed},
+		{"force-remove", "expected", exitUsage},
+		{"snapshot restore x", "--data-dir", exitUsage},
+		{"recover", "--data-dir", exitUsage},
+	} {
+		term := newTestCLI("", "TRUNKLINE_ADMIN", address)
+		if status := runCLI(t, term, strings.Fields(tc.args)...); status != tc.want || !strings.Contains(term.err.String(), tc.wantErr) {
+			t.Errorf("%s: status %d, %s", tc.args, status, term.err.String())
+		}
+	}
+}
+
+func TestStatusOfANodeWhoseClusterCannotBeAsked(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	clusterRows(&out, &admin.ClusterStatus{AskedAt: "n1", Voters: []string{"n1", "n2", "n3"}, Nodes: []admin.NodeStatus{{NodeID: "n1"}}})
+	for _, want := range []string{"none known at n1", "no quorum"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing: %s", want, out.String())
+		}
+	}
+	for voters, want := range map[string]string{
+		"eu1": "none may fail", "eu1 eu2 eu3": "1 more may fail", "eu1 eu2 us1": "1 more may fail",
+		"eu1 us1 ap1": "1 more may fail, or any one region", "eu1 eu2 us1 us2 ap1": "2 more may fail, or any one region",
+		"eu1 eu2 eu3 us1 ap1": "2 more may fail", "eu1 eu2 us1 us2 down": "1 more may fail",
+	} {
+		c := &admin.ClusterStatus{Voters: strings.Fields(voters)}
+		for _, v := range c.Voters {
+			n := admin.NodeStatus{NodeID: v, Region: v[:2]}
+			if v == "down" {
+				n.Error = "unreachable"
+			}
+			c.Nodes = append(c.Nodes, n)
+		}
+		if got := formatTolerance(c); got != want {
+			t.Errorf("%s: %s", voters, got)
+		}
+	}
+}
+
+func TestForceRemoveSaysThatANodeIsLive(t *testing.T) {
+	t.Parallel()
+	for node, live := range map[string]bool{"n2": true, "n3": false} {
+		term := newTestCLI(node+"\n", "TRUNKLINE_ADMIN", fakeAdmin(t))
+		if status := runCLI(t, term, "force-remove", node); status != exitOK {
+			t.Fatalf("status %d: %s", status, term.err.String())
+		}
+		if strings.Contains(term.err.String(), "live now") != live || strings.Contains(term.out.String(), "was live") != live {
+			t.Errorf("%s: asks %q and says %q", node, term.err.String(), term.out.String())
+		}
+	}
+}

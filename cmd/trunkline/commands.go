@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/demo"
+)
+
+// commands lists every top-level command.
+type commands struct {
+	Dev   devCommand   `cmd:"" help:"Run an in-memory node for local development."`
+	Demo  demoCommand  `cmd:"" help:"Run a small cluster, kill a backend and a node, and check every message."`
+	Serve serveCommand `cmd:"" help:"Run a node."`
+
+	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
+
+	Status   statusCommand   `cmd:"" help:"Show the status of a node and its cluster." group:"A running node:"`
+	Health   healthCommand   `cmd:"" help:"Exit with status 0 if the node is ready, 1 if not." group:"A running node:"`
+	Members  membersCommand  `cmd:"" help:"List the nodes of a cluster." group:"A running node:"`
+	Apps     appsCommand     `cmd:"" help:"Create, list and change apps." group:"A running node:"`
+	Backends backendsCommand `cmd:"" help:"List backends." group:"A running node:"`
+	Rooms    roomsCommand    `cmd:"" help:"List rooms." group:"A running node:"`
+	Where    whereCommand    `cmd:"" help:"Show which backend has a room." group:"A running node:"`
+	DNS      dnsCommand      `cmd:"" name:"dns" help:"Inspect DNS routing." group:"A running node:"`
+	Connect  connectCommand  `cmd:"" help:"Join a room, send each input line and print incoming messages." group:"A running node:"`
+	Token    tokenCommand    `cmd:"" help:"Issue a user token for testing." group:"A running node:"`
+
+	Raft        raftCommand        `cmd:"" help:"Inspect the Raft configuration." group:"A cluster:"`
+	Invite      inviteCommand      `cmd:"" help:"Create an invite that lets one new node join." group:"A cluster:"`
+	Leave       leaveCommand       `cmd:"" help:"Remove a running node from its cluster and stop it." group:"A cluster:"`
+	ForceRemove forceRemoveCommand `cmd:"" help:"Remove a dead node from its cluster." group:"A cluster:"`
+	Revoke      revokeCommand      `cmd:"" help:"Ban a node from the cluster." group:"A cluster:"`
+	Key         keyCommand         `cmd:"" help:"Rotate the cluster secret." group:"A cluster:"`
+	Snapshot    snapshotCommand    `cmd:"" help:"Save, restore and inspect snapshots of the table." group:"A cluster:"`
+	Recover     recoverCommand     `cmd:"" help:"Recover from a lost quorum by making a stopped node the only voter." group:"A cluster:"`
+
+	Config     configCommand     `cmd:"" help:"Check a configuration." group:"Tools:"`
+	Completion completionCommand `cmd:"" help:"Print a shell completion script." group:"Tools:"`
+	Man        manCommand        `cmd:"" hidden:"" help:"Print the manual page."`
+	Version    versionCommand    `cmd:"" help:"Print the version." group:"Tools:"`
+}
+
+type demoCommand struct {
+	demo.Options
+}
+
+func (c *demoCommand) Run(ctx context.Context, w *cli) error {
+	ctx, cancel := w.untilSignal(ctx)
+	defer cancel()
+	return demo.Run(ctx, c.Options, w.stdout)
+}

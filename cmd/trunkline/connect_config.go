@@ -1,0 +1,160 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// configure builds the client configuration. It uses the admin API for the URLs and token, unless flags provide them.
+func (c *connectCommand) configure(ctx context.Context, w *cli, nodes []*admin.Client, app appID) (cfg sdk.ClientConfig, err error) {
+	cfg = sdk.ClientConfig{App: app, Room: c.Room, Addrs: c.URL, TLS: &tls.Config{MinVersion: tls.VersionTLS12}}
+	if err := checkRoom(c.Room); err != nil {
+		return cfg, err
+	}
+	for _, text := range c.URL {
+		if err := checkClientURL(text); err != nil {
+			return cfg, err
+		}
+	}
+	if cfg.Token, err = readOptionalSecret("--token-file", c.TokenFile); err != nil {
+		return cfg, err
+	}
+	if cfg.Token == "" {
+		cfg.TokenSource = (&tokenSource{nodes: nodes, app: app, user: c.User}).token
+	}
+	if len(c.URL) == 0 || cfg.Token == "" {
+		if err := c.checkApp(ctx, w, firstReachable(ctx, nodes), app); err != nil {
+			return cfg, err
+		}
+	}
+	ca := c.CA
+	if len(c.URL) == 0 {
+		var statuses []admin.Status
+		if cfg.Addrs, statuses, err = discoverNodes(ctx, nodes); err != nil {
+			return cfg, err
+		}
+		ca, cfg.TLS.ServerName = cmp.Or(ca, statuses[0].CAFile), certifiedName(statuses)
+	}
+	if ca != "" {
+		cfg.TLS.RootCAs, err = certPool("--ca", ca)
+	}
+	return cfg, err
+}
+
+func checkClientURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || !slices.Contains([]string{"ws", "wss", "tcp", "tls", "quic"}, u.Scheme) || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
+		return usageErrorf("invalid --url %.64q: use SCHEME://HOST:PORT with ws, wss, tcp, tls or quic", text)
+	}
+	port, err := strconv.ParseUint(u.Port(), 10, 16)
+	if bare := u.Port() == "" && !strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Scheme, "ws"); !bare && (err != nil || port == 0) {
+		return usageErrorf("invalid --url %.64q: port must be between 1 and 65535", text)
+	}
+	return nil
+}
+
+// checkApp fails if the default dev app is missing, and prints a hint if the app has no backend.
+func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Client, app appID) error {
+	status, err := node.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if c.App == "dev" && status.AppsMode == "listed" {
+		apps, err := node.Apps(ctx)
+		if !slices.ContainsFunc(apps, func(a admin.App) bool { return a.ID == app }) {
+			return cmp.Or(err, errors.New("this node has no dev app; select one from `trunkline apps list` with --app"))
+		}
+	}
+	if backends, err := node.Backends(ctx, app); err == nil && len(backends) == 0 {
+		example := ""
+		if c.App == "dev" {
+			example = " (in a clone of Trunkline, `go run ./sdk/examples/chat` starts one)"
+		}
+		_, _ = fmt.Fprintf(w.stderr, "app %s has no backend, waiting for one%s\n", c.App, example)
+	}
+	return nil
+}
+
+// discoverNodes returns the client URL and status of each reachable node. It fails if there is none.
+func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, statuses []admin.Status, err error) {
+	for _, node := range nodes {
+		var status admin.Status
+		if status, err = node.Status(ctx); err != nil {
+			continue
+		}
+		u, err := clientURL(status, node.Host())
+		if err != nil {
+			return nil, nil, err
+		}
+		urls, statuses = append(urls, u), append(statuses, status)
+	}
+	if len(urls) == 0 {
+		return nil, nil, err
+	}
+	return urls, statuses, nil
+}
+
+// tokenSource fetches test tokens for one user from the first reachable node.
+type tokenSource struct {
+	nodes     []*admin.Client
+	app, user string
+	last      string
+}
+
+// token returns the cached token, or fetches a new one if renew is set.
+func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
+	if m.last != "" && !renew {
+		return m.last, nil
+	}
+	t, err := firstReachable(ctx, m.nodes).MintToken(ctx, m.app, admin.TestToken{User: m.user})
+	if err != nil {
+		return "", err
+	}
+	m.user, m.last = t.User, t.Token
+	return t.Token, nil
+}
+
+// certifiedName returns a host name that every node has a certificate for, or "". Nodes report IP addresses, which
+// certificates rarely cover.
+func certifiedName(nodes []admin.Status) string {
+	for _, first := range nodes[0].Certificates {
+		for _, name := range first.Names {
+			covers := func(c admin.Certificate) bool { return slices.Contains(c.Names, name) }
+			lacks := func(n admin.Status) bool { return !slices.ContainsFunc(n.Certificates, covers) }
+			if !slices.ContainsFunc(nodes, lacks) {
+				return strings.Replace(name, "*", "node", 1)
+			}
+		}
+	}
+	return ""
+}
+
+// clientURL returns a node's WebSocket URL. It uses adminHost if the node listens on all interfaces.
+func clientURL(st admin.Status, adminHost string) (string, error) {
+	if len(st.Addresses["client"]) == 0 {
+		return "", errors.New("the node reported no client address; set --url")
+	}
+	host, port, err := net.SplitHostPort(st.Addresses["client"][0])
+	if err != nil {
+		return "", fmt.Errorf("parse client address: %w", err)
+	}
+	if net.ParseIP(host).IsUnspecified() {
+		host = adminHost
+	}
+	scheme := "ws"
+	if st.TLS == "on" {
+		scheme = "wss"
+	}
+	return scheme + "://" + net.JoinHostPort(host, port), nil
+}

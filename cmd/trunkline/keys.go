@@ -1,0 +1,153 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+type keygenCommand struct {
+	Name   string `arg:"" optional:"" default:"trunkline" help:"Name of the cluster."`
+	Output string `short:"o" help:"Key file to create (mode 0600). Default: standard output." placeholder:"FILE"`
+}
+
+func (c *keygenCommand) Run(w *cli) error {
+	if err := trust.CheckName(c.Name); err != nil {
+		return usageError{err}
+	}
+	if c.Output == "" && strings.HasSuffix(c.Name, ".key") {
+		return usageErrorf("the argument is the cluster name; to write the file %s, use `trunkline keygen -o %s`", c.Name, c.Name)
+	}
+	text, err := trust.Generate(c.Name)
+	if err != nil {
+		return err
+	}
+	if c.Output == "" {
+		_, err := w.stdout.Write(text)
+		return err
+	}
+	f, err := os.OpenFile(c.Output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("--output: %s already exists; move it or choose another file", c.Output)
+	}
+	if err != nil {
+		return fmt.Errorf("--output: %w", err)
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(c.Output)
+		return fmt.Errorf("--output: %w", err)
+	}
+	_, _ = fmt.Fprintf(w.stderr, "Wrote %s, the key file of cluster %s. Nodes without an invite need a copy (--key-file). Keep it secret, because any machine with a copy can join.\n", c.Output, c.Name)
+	return nil
+}
+
+type keyCommand struct {
+	Add    keyAddCommand    `cmd:"" help:"Add a secret to the key file of every live node."`
+	Use    keyUseCommand    `cmd:"" help:"Switch all nodes to a different primary secret."`
+	Drop   keyDropCommand   `cmd:"" help:"Remove a secret from the key file of every node."`
+	Status keyStatusCommand `cmd:"" help:"List the cluster secrets and the nodes that have them."`
+}
+
+type keyStatusCommand struct {
+	queryFlags
+}
+
+func (c *keyStatusCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	list, err := client.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	return c.print(w, list, func(t io.Writer) {
+		row(t, "KEY", "PRIMARY", "MISSING AT")
+		for _, k := range list.Keys {
+			row(t, k.ID, yesNo(k.Primary), cmp.Or(strings.Join(k.Missing, " "), "-"))
+		}
+		row(t, "")
+		row(t, "NODE", "PRIMARY", "KEYS")
+		for _, m := range list.Members {
+			if m.Error != "" {
+				row(t, m.NodeID, "-", m.Error)
+				continue
+			}
+			row(t, m.NodeID, orDash(m.Primary), strings.Join(m.Keys, " "))
+		}
+	})
+}
+
+type keyAddCommand struct {
+	adminFlags
+	outputFlags
+	SecretFile string `help:"Key file (mode 0600) with the secret to add, from 'trunkline keygen -o FILE'. Default: a new secret." placeholder:"FILE"`
+}
+
+func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	var req admin.AddKey
+	if c.SecretFile != "" {
+		text, err := server.ReadSecret("--secret-file", c.SecretFile)
+		if err != nil {
+			return err
+		}
+		secret, err := trust.ParseOneKey(text)
+		if err != nil {
+			return fmt.Errorf("--secret-file %s: %w", c.SecretFile, err)
+		}
+		req.Secret = secret.Reveal()
+	}
+	added, err := client.AddKey(ctx, req)
+	if err != nil {
+		return err
+	}
+	return c.print(w, added, func(t io.Writer) {
+		row(t, "added", added.ID)
+		row(t, "Next: `trunkline key use "+added.ID+"`, once `trunkline key status` shows the secret on all nodes.")
+	})
+}
+
+type keyArg struct {
+	ID string `arg:"" help:"Fingerprint of the secret, from 'trunkline key status'."`
+}
+
+type keyUseCommand struct {
+	adminFlags
+	outputFlags
+	keyArg
+}
+
+func (c *keyUseCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	used, err := client.UseKey(ctx, c.ID)
+	if err != nil {
+		return err
+	}
+	return c.print(w, used, func(t io.Writer) {
+		row(t, "primary", used.ID)
+		row(t, "Next: `trunkline key drop OLD`, once `trunkline key status` shows this one as primary on all nodes.")
+	})
+}
+
+type keyDropCommand struct {
+	adminFlags
+	outputFlags
+	confirmFlag
+	keyArg
+}
+
+func (c *keyDropCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	warning := fmt.Sprintf("This removes the secret %s from the key file of every node. An offline node with only this secret will need a new key file to rejoin.", c.ID)
+	if err := c.confirm(w, warning, "its fingerprint", c.ID); err != nil {
+		return err
+	}
+	if err := client.DropKey(ctx, c.ID); err != nil {
+		return err
+	}
+	return c.print(w, map[string]string{"dropped": c.ID}, func(t io.Writer) { row(t, "dropped", c.ID) })
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+type outputFlags struct {
+	JSON bool `name:"json" help:"JSON output instead of text."`
+}
+
+// print writes v as JSON if --json is set. Otherwise it calls rows and aligns the columns.
+func (l *outputFlags) print(w *cli, v any, rows func(table io.Writer)) error {
+	if l.JSON {
+		return printJSON(w.stdout, v)
+	}
+	t := tabwriter.NewWriter(w.stdout, 0, 4, 2, ' ', 0)
+	rows(t)
+	return t.Flush()
+}
+
+func printJSON(w io.Writer, v any) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	enc.SetEscapeHTML(false)
+	return enc.Encode(v)
+}
+
+// row writes one table row. It quotes cells with control characters, because backends and clients choose some of the text.
+func row(t io.Writer, cells ...any) {
+	for i, c := range cells {
+		if i > 0 {
+			_, _ = io.WriteString(t, "\t")
+		}
+		text := fmt.Sprint(c)
+		if strings.ContainsRune(text, '\t') {
+			text = strconv.Quote(text)
+		}
+		_, _ = io.WriteString(t, printable([]byte(text)))
+	}
+	_, _ = io.WriteString(t, "\n")
+}
+
+// printable returns data as text, quoted if it could control the terminal.
+func printable(data []byte) string {
+	if !utf8.Valid(data) || bytes.ContainsFunc(data, func(r rune) bool { return !unicode.IsPrint(r) && r != '\t' }) {
+		return strconv.Quote(string(data))
+	}
+	return string(data)
+}
+
+// shortID abbreviates a hex ID for display.
+func shortID(id string) string { return id[:min(len(id), 12)] }
+
+// formatOr formats v, or returns fallback if v is zero.
+func formatOr[T int | uint32 | float64](format string, v T, fallback string) string {
+	if v == 0 {
+		return fallback
+	}
+	return fmt.Sprintf(format, v)
+}
+
+func orDash(text string) string { return cmp.Or(text, "-") }
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
+
+func formatMillis(n int64) string {
+	if n < 0 {
+		return "-"
+	}
+	return (time.Duration(n) * time.Millisecond).String()
+}
+
+// confirmFlag guards destructive commands.
+type confirmFlag struct {
+	Yes bool `help:"Automatic confirmation, without a prompt."`
+}
+
+// confirm prints a warning and requires the operator to type word, unless --yes is set.
+func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
+	if s.Yes {
+		return nil
+	}
+	_, _ = fmt.Fprintf(w.stderr, "%s Type %s to continue: ", warning, what)
+	var typed string
+	_, err := fmt.Fscanln(w.stdin, &typed)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		_, _ = fmt.Fprintln(w.stderr) // the input ended without a newline
+	}
+	if typed != word {
+		return errors.New("canceled; pass --yes to skip the confirmation")
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// appFilter restricts a listing to one app.
+type appFilter struct {
+	App string `help:"Name, ID or ID prefix of the app to list. Default: all apps." placeholder:"APP"`
+}
+
+func (f *appFilter) selectedApp() string { return f.App }
+
+type backendsCommand struct {
+	queryFlags
+	appFilter
+}
+
+func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	list, err := client.Backends(ctx, app)
+	if err != nil {
+		return err
+	}
+	return c.print(w, admin.BackendList{Backends: list}, func(t io.Writer) {
+		row(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY")
+		for _, b := range list {
+			row(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
+				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"))
+		}
+	})
+}
+
+func tunnelState(b admin.Backend) string {
+	switch {
+	case b.Draining:
+		return "draining"
+	case b.Connected:
+		return "up"
+	case b.Elsewhere:
+		return "elsewhere"
+	}
+	return "down"
+}
+
+type roomsCommand struct {
+	queryFlags
+	appFilter
+	Limit int    `help:"Maximum number of rooms to list, 1 to 10000." placeholder:"N" default:"1000"`
+	After string `help:"Pagination cursor, as printed at the end of the previous page." placeholder:"APP/ROOM"`
+}
+
+func (c *roomsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if c.Limit < 1 || c.Limit > admin.MaxPage {
+		return usageErrorf("invalid --limit %d: must be between 1 and %d", c.Limit, admin.MaxPage)
+	}
+	list, err := client.Rooms(ctx, app, c.After, c.Limit)
+	if err != nil {
+		return err
+	}
+	return c.print(w, list, func(t io.Writer) {
+		row(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH")
+		for _, s := range list.Rooms {
+			row(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+		}
+		if list.Next != "" {
+			row(t, "more: --after "+list.Next)
+		}
+	})
+}
+
+type whereCommand struct {
+	queryFlags
+	appFilter
+	Room string `arg:"" help:"Name or ID of the room."`
+}
+
+func checkRoom(text string) error {
+	if _, err := wire.RoomOf(wire.AppID{}, text); err != nil {
+		return usageErrorf("room %.64q: %w", text, err)
+	}
+	return nil
+}
+
+func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := checkRoom(c.Room); err != nil {
+		return err
+	}
+	list, err := client.Where(ctx, app, c.Room)
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		return fmt.Errorf("room %q not found; see `trunkline rooms`", c.Room)
+	}
+	return c.print(w, admin.WhereList{Where: list}, func(t io.Writer) {
+		row(t, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH")
+		for _, s := range list {
+			tunnel := "gone"
+			if s.Owner != nil {
+				tunnel = tunnelState(*s.Owner)
+			}
+			row(t, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+		}
+	})
+}
+
+type tokenCommand struct {
+	adminFlags
+	outputFlags
+	devAppFlag
+	User string `help:"User ID. Default: a new anonymous user." placeholder:"ID"`
+	Name string `help:"Display name of the user." placeholder:"NAME"`
+}
+
+// devAppFlag selects one app and defaults to the dev app.
+type devAppFlag struct {
+	App string `help:"Name, ID or ID prefix of the app." placeholder:"APP" default:"dev"`
+}
+
+func (f *devAppFlag) selectedApp() string { return f.App }
+
+func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	token, err := client.MintToken(ctx, app, admin.TestToken{User: c.User, Name: c.Name})
+	if err != nil {
+		return err
+	}
+	return c.print(w, token, func(t io.Writer) { row(t, token.Token) })
+}

@@ -1,0 +1,202 @@
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+)
+
+type snapshotCommand struct {
+	Save    snapshotSaveCommand    `cmd:"" help:"Save a snapshot of a running node's table."`
+	Restore snapshotRestoreCommand `cmd:"" help:"Restore a snapshot into the data directory of a stopped node."`
+	Inspect snapshotInspectCommand `cmd:"" help:"Verify a snapshot and summarize its contents."`
+}
+
+type snapshotArg struct {
+	File string `arg:"" help:"Path of the snapshot file."`
+}
+
+// snapshotOutput is the JSON output of the snapshot commands.
+type snapshotOutput struct {
+	File        string    `json:"file"`
+	Cluster     string    `json:"cluster"`
+	Incarnation string    `json:"incarnation"`
+	Generation  uint32    `json:"generation"`
+	Term        uint64    `json:"term"`
+	Index       uint64    `json:"index"`
+	SavedAt     time.Time `json:"savedAt"`
+	SavedBy     string    `json:"savedBy"` // Raft server ID
+	Bytes       int64     `json:"bytes"`   // size of the table
+	Apps        int       `json:"apps"`
+	Backends    int       `json:"backends"`
+	Rooms       int       `json:"rooms"`
+}
+
+func snapshotRows(t io.Writer, a snapshotOutput) {
+	row(t, "file", a.File)
+	row(t, "bytes", a.Bytes)
+	row(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d)", a.Cluster, shortID(a.Incarnation), a.Generation))
+	row(t, "index", fmt.Sprintf("%d (term %d)", a.Index, a.Term))
+	row(t, "saved", fmt.Sprintf("%s by %s", a.SavedAt.UTC().Format(time.RFC3339), a.SavedBy))
+	row(t, "apps", a.Apps)
+	row(t, "backends", a.Backends)
+	row(t, "rooms", a.Rooms)
+}
+
+type snapshotSaveCommand struct {
+	adminFlags
+	outputFlags
+	snapshotArg
+	Overwrite bool `help:"Permission to replace an existing file."`
+}
+
+func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	if _, err := os.Lstat(c.File); err == nil && !c.Overwrite {
+		return fmt.Errorf("%s already exists; choose another file or pass --overwrite", c.File)
+	}
+	// Verify a temporary file first, so that a failed download cannot replace a good snapshot.
+	f, err := os.CreateTemp(filepath.Dir(c.File), ".snapshot-*") // mode 0600, because the table contains keys
+	if err != nil {
+		return fmt.Errorf("save snapshot: %w", err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	if err := errors.Join(client.Snapshot(ctx, f), f.Sync(), f.Close()); err != nil {
+		return fmt.Errorf("save snapshot: %w", err)
+	}
+	out, err := inspectSnapshot(f.Name())
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), c.File); err != nil {
+		return err
+	}
+	out.File = c.File
+	return c.print(w, out, func(t io.Writer) { snapshotRows(t, out) })
+}
+
+type snapshotInspectCommand struct {
+	outputFlags
+	snapshotArg
+}
+
+func (c *snapshotInspectCommand) Run(w *cli) error {
+	out, err := inspectSnapshot(c.File)
+	if err != nil {
+		return err
+	}
+	return c.print(w, out, func(t io.Writer) { snapshotRows(t, out) })
+}
+
+func inspectSnapshot(path string) (snapshotOutput, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return snapshotOutput{}, err
+	}
+	defer func() { _ = f.Close() }()
+	i, err := cluster.InspectSnapshot(f)
+	if err != nil {
+		return snapshotOutput{}, fmt.Errorf("inspect %s: %w", path, err)
+	}
+	return snapshotOutput{
+		File:    path,
+		Cluster: i.Cluster.Name, Incarnation: hex.EncodeToString(i.Cluster.Incarnation[:]), Generation: i.Cluster.Generation, Term: i.Term, Index: i.Index,
+		SavedAt: i.SavedAt, SavedBy: i.SavedBy, Bytes: i.Bytes, Apps: i.Stats.Apps, Backends: i.Stats.Backends, Rooms: i.Stats.Rows,
+	}, nil
+}
+
+const restartHint = "Next: start this node without --join, then the others with --join. They will copy its table."
+
+type dataDirFlag struct {
+	DataDir string `help:"Data directory of the stopped node." placeholder:"DIR" required:""`
+}
+
+type snapshotRestoreCommand struct {
+	outputFlags
+	confirmFlag
+	dataDirFlag
+	snapshotArg
+}
+
+func (c *snapshotRestoreCommand) Run(w *cli) error {
+	out, err := inspectSnapshot(c.File)
+	if err != nil {
+		return err
+	}
+	warning := fmt.Sprintf("This replaces the table in %s with %s (index %d, %d rooms) and starts a new cluster generation. Other nodes must copy the new table when they rejoin.", c.DataDir, c.File, out.Index, out.Rooms)
+	if err := c.confirm(w, warning, "restore", "restore"); err != nil {
+		return err
+	}
+	f, err := os.Open(c.File)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	done, err := cluster.RestoreSnapshot(c.DataDir, f)
+	if err != nil {
+		return fmt.Errorf("restore %s: %w", c.File, err)
+	}
+	restored := struct {
+		snapshotOutput
+		cluster.RestoreReport
+	}{out, done}
+	return c.print(w, restored, func(t io.Writer) {
+		row(t, "restored", fmt.Sprintf("%s, generation %d", c.DataDir, done.Generation))
+		if len(done.Revoked) > 0 {
+			row(t, "revoked", strings.Join(done.Revoked, " "))
+		}
+		if len(done.Readmitted) > 0 {
+			row(t, "no longer revoked", strings.Join(done.Readmitted, " ")+": revoke them again")
+		}
+		row(t, "Nodes that were revoked after the snapshot are no longer revoked: revoke them again. See docs/operations/backup.md.")
+		row(t, restartHint)
+	})
+}
+
+type recoverCommand struct {
+	outputFlags
+	confirmFlag
+	dataDirFlag
+}
+
+func (c *recoverCommand) Run(w *cli) error {
+	found, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir})
+	if err != nil {
+		return err
+	}
+	if !c.JSON {
+		if err := c.print(w, found, func(t io.Writer) { recoverRows(t, found) }); err != nil {
+			return err
+		}
+	}
+	warning := fmt.Sprintf("This makes %s the only voter. Changes after index %d are lost. Recover only the voter with the highest term, and then the highest index. The other nodes must rejoin.", found.Node, found.Index)
+	if err := c.confirm(w, warning, "its name", found.Node); err != nil {
+		if c.JSON {
+			err = errors.Join(err, printJSON(w.stdout, found))
+		}
+		return err
+	}
+	done, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir, Apply: true})
+	if err != nil {
+		return err
+	}
+	return c.print(w, done, func(t io.Writer) {
+		row(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))
+		row(t, restartHint)
+	})
+}
+
+func recoverRows(t io.Writer, r cluster.RecoverReport) {
+	row(t, "node", fmt.Sprintf("%s (server %s)", r.Node, r.Server))
+	row(t, "cluster", fmt.Sprintf("%s (generation %d)", r.Cluster, r.Generation))
+	row(t, "term", r.Term)
+	row(t, "index", r.Index)
+}

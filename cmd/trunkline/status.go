@@ -1,0 +1,242 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+type statusCommand struct {
+	queryFlags
+}
+
+// statusOutput is the output of status --json.
+type statusOutput struct {
+	admin.Status
+	Checks  []admin.Check        `json:"checks"`
+	Cluster *admin.ClusterStatus `json:"cluster,omitempty"`
+	// ClusterError is set if the node responded but could not query the cluster.
+	ClusterError string `json:"clusterError,omitempty"`
+}
+
+func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	st, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	ready, err := client.Ready(ctx)
+	if err != nil {
+		return err
+	}
+	out := statusOutput{Status: st, Checks: ready.Checks}
+	if cluster, err := client.ClusterStatus(ctx); err != nil {
+		out.ClusterError = err.Error()
+	} else {
+		out.Cluster = &cluster
+	}
+	return c.print(w, out, func(t io.Writer) {
+		statusRows(t, st, ready.Checks, formatSessions(st, out.Cluster))
+		if out.Cluster == nil {
+			row(t, "cluster", out.ClusterError)
+		} else if out.Cluster.Cluster != "" { // empty until the node has joined
+			clusterRows(t, out.Cluster)
+		}
+	})
+}
+
+type healthCommand struct{ adminFlags }
+
+func (c *healthCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	if err := client.Health(ctx); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintln(w.stdout, "ready")
+	return nil
+}
+
+// formatSessions formats the session counts of the cluster and of this node.
+func formatSessions(st admin.Status, c *admin.ClusterStatus) string {
+	all := 0
+	if c != nil {
+		for _, n := range c.Nodes {
+			all += n.Sessions
+		}
+	}
+	if all <= st.Sessions {
+		return fmt.Sprint(st.Sessions)
+	}
+	return fmt.Sprintf("%d (%d at this node)", all, st.Sessions)
+}
+
+func statusRows(t io.Writer, st admin.Status, checks []admin.Check, sessions string) {
+	row(t, "node", fmt.Sprintf("%s (region %s, lease %d)", st.NodeID, st.Region, st.LeaseID))
+	row(t, "version", st.Version)
+	row(t, "started", st.StartedAt.UTC().Format(time.RFC3339))
+	row(t, "ready", yesNo(st.Ready))
+	for _, check := range checks {
+		if !check.OK {
+			row(t, "", fmt.Sprintf("%s: %s", check.Name, check.Detail))
+		}
+	}
+	if st.LeaseID != 0 { // unknown before the node has joined
+		row(t, "apps", fmt.Sprintf("%d (%s)", st.Apps, st.AppsMode))
+		row(t, "backends", st.Backends)
+		row(t, "rooms", st.Rooms)
+	}
+	row(t, "sessions", sessions)
+	row(t, "tls", st.TLS)
+	for _, c := range st.Certificates {
+		until := "none yet, see the log"
+		if !c.Expires.IsZero() {
+			until = "until " + c.Expires.UTC().Format(time.RFC3339)
+		}
+		row(t, "certificate", strings.Join(c.Names, " ")+": "+until)
+	}
+	for _, name := range slices.Sorted(maps.Keys(st.Addresses)) {
+		row(t, name, strings.Join(st.Addresses[name], " "))
+	}
+	if st.PublicURL != "" {
+		row(t, "public url", st.PublicURL)
+	}
+	if st.CAFile != "" {
+		row(t, "ca file", st.CAFile)
+	}
+}
+
+func clusterRows(t io.Writer, c *admin.ClusterStatus) {
+	row(t, "")
+	row(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d, %s)", c.Cluster, shortID(c.Incarnation), c.Generation, c.Profile))
+	row(t, "formed in", c.Region)
+	row(t, "features", formatLevel(c))
+	row(t, "leader", cmp.Or(c.Leader, "none known at "+c.AskedAt)+fmt.Sprintf(" (term %d)", c.Term))
+	row(t, "voters", fmt.Sprintf("%s (at most %d; %s)", cmp.Or(strings.Join(c.Voters, " "), "none"), c.MaxVoters, formatTolerance(c)))
+	row(t, "")
+	row(t, "NODE", "REGION", "ROLE", "APPLIED", "COMMITTED", "BEHIND", "CONTACT", "LEASE", "SESSIONS", "TUNNELS", "LINKS", "VERSION")
+	for _, n := range c.Nodes {
+		if n.Error != "" {
+			continue // listed below, because a short row would break the column alignment
+		}
+		role := n.Role
+		if n.NodeID == c.Leader {
+			role = "leader"
+		}
+		if n.Draining {
+			role += ", draining"
+		}
+		row(t, n.NodeID, n.Region, orDash(role), n.AppliedIndex, n.CommitIndex, n.Lag, formatMillis(n.ContactMillis), formatLease(n.LeaseHeld, n.LeaseMillis), n.Sessions, n.Tunnels, formatLinks(n.Links), n.Version)
+	}
+	for _, n := range c.Nodes {
+		if n.Error != "" {
+			row(t, n.NodeID, n.Error)
+		}
+	}
+	for _, p := range c.Unreachable {
+		text := fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339))
+		if p.Error != "" {
+			text += ": " + p.Error
+		}
+		row(t, text)
+	}
+}
+
+// formatLevel formats the feature level. During an upgrade, it lists the nodes that block the next level.
+func formatLevel(c *admin.ClusterStatus) string {
+	var behind []string
+	next := c.Level
+	for _, n := range c.Nodes {
+		next = max(next, n.Level)
+		if n.Level <= c.Level {
+			behind = append(behind, n.NodeID)
+		}
+	}
+	switch {
+	case next == c.Level:
+		return fmt.Sprintf("level %d", c.Level)
+	case len(behind) == 0:
+		return fmt.Sprintf("level %d (%d activates once all nodes have supported it for an hour)", c.Level, next)
+	}
+	return fmt.Sprintf("level %d (%d waits for %s)", c.Level, next, strings.Join(behind, " "))
+}
+
+// formatTolerance describes how many more voters, and whether a whole region, can fail without losing the quorum.
+func formatTolerance(c *admin.ClusterStatus) string {
+	responding, largest, regions := 0, 0, map[string]int{}
+	for _, n := range c.Nodes {
+		if n.Error == "" && slices.Contains(c.Voters, n.NodeID) {
+			responding++
+			regions[n.Region]++
+			largest = max(largest, regions[n.Region])
+		}
+	}
+	switch spare := responding - (len(c.Voters)/2 + 1); {
+	case spare < 0:
+		return "no quorum: too few are responding"
+	case spare == 0:
+		return "none may fail"
+	case largest <= spare:
+		return fmt.Sprintf("%d more may fail, or any one region", spare)
+	default:
+		return fmt.Sprintf("%d more may fail", spare)
+	}
+}
+
+func formatLease(held bool, millis int64) string {
+	if !held {
+		return "not held"
+	}
+	return formatMillis(millis)
+}
+
+func formatLinks(links []admin.Link) string {
+	up, down, unacked := 0, 0, 0
+	for _, l := range links {
+		if l.Connected {
+			up++
+		} else {
+			down++
+		}
+		unacked += l.Unacked
+	}
+	text := fmt.Sprintf("%d up", up)
+	if down > 0 {
+		text += fmt.Sprintf(", %d down", down)
+	}
+	if unacked > 0 {
+		text += fmt.Sprintf(", %s unacked", server.Size(unacked))
+	}
+	return text
+}
+
+type dnsCommand struct {
+	Explain dnsExplainCommand `cmd:"" help:"Show which nodes DNS returns for a client address, and why."`
+}
+
+type dnsExplainCommand struct {
+	queryFlags
+	Address netip.Addr `arg:"" help:"IP address of a client or its resolver."`
+}
+
+func (c *dnsExplainCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	route, err := client.Route(ctx, c.Address)
+	if err != nil {
+		return err
+	}
+	return c.print(w, route, func(t io.Writer) {
+		row(t, "address", route.Address)
+		row(t, "region", route.Region)
+		row(t, "nodes", strings.Join(route.Nodes, " "))
+		row(t, "network", route.Network)
+		for i, why := range route.Why {
+			row(t, []string{"why", ""}[min(i, 1)], why)
+		}
+	})
+}

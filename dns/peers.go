@@ -1,0 +1,44 @@
+package dns
+
+import (
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+const (
+	// PollInterval is how often a node polls its peers.
+	PollInterval = 3 * time.Second
+	// maxSilence is how long an unresponsive peer still counts as ready. Gossip can take over 10 s to detect a failed region.
+	maxSilence = 7 * time.Second
+)
+
+// Peers tracks which other nodes respond to polls. The zero value is ready for concurrent use.
+type Peers struct {
+	reports sync.Map // node name to its latest peerReport
+}
+
+type peerReport struct {
+	url string
+	at  time.Time
+}
+
+// Report records that a node has responded with its client URL.
+func (p *Peers) Report(node, url string) { p.reports.Store(node, peerReport{url, time.Now()}) }
+
+// Silent reports whether a node has stopped responding, so that clients must be sent elsewhere.
+func (p *Peers) Silent(node string) bool {
+	r, known := p.reports.Load(node)
+	return known && time.Since(r.(peerReport).at) > maxSilence
+}
+
+// RegionURLs returns the client URL of one random ready peer per region.
+func (p *Peers) RegionURLs(nodes []Node) map[string]string {
+	urls := map[string]string{}
+	for _, i := range rand.Perm(len(nodes)) {
+		if r, known := p.reports.Load(nodes[i].Name); known && nodes[i].Ready {
+			urls[nodes[i].Region] = r.(peerReport).url
+		}
+	}
+	return urls
+}

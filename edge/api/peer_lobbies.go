@@ -1,0 +1,94 @@
+package api
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// MaxPeerLobbies is the maximum number of lobbies that other nodes contribute to a listing.
+	MaxPeerLobbies    = 1000
+	maxPeerLobbyBytes = 1 << 20
+
+	lobbyCacheTTL  = time.Second
+	lobbyCacheSize = 256
+)
+
+// WithPeerLobbies extends the lobby listings of local with the lobbies of other nodes, which fetch returns. Results of
+// fetch are cached briefly, because listings require no authentication.
+func WithPeerLobbies(local Rooms, fetch func(LobbyQuery) []Lobby) Rooms {
+	return &peerLobbies{Rooms: local, fetch: fetch}
+}
+
+type peerLobbies struct {
+	Rooms
+	fetch   func(LobbyQuery) []Lobby
+	fetches singleflight.Group
+
+	mu    sync.Mutex
+	cache map[LobbyQuery]cachedLobbies
+}
+
+// LobbyQuery selects the lobbies of an app in a region.
+type LobbyQuery struct {
+	App    wire.AppID `json:"app"`
+	Region string     `json:"region"`
+}
+
+type cachedLobbies struct {
+	list    []Lobby
+	expires time.Time
+}
+
+// Lobbies returns up to limit public lobbies from all nodes, newest first.
+func (r *peerLobbies) Lobbies(app wire.AppID, region string, limit int) []Lobby {
+	return newest(slices.Concat(r.Rooms.Lobbies(app, region, limit), r.cachedFetch(LobbyQuery{app, region})), limit)
+}
+
+func newest(list []Lobby, limit int) []Lobby {
+	slices.SortStableFunc(list, func(a, b Lobby) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	return slices.Clone(list[:min(len(list), limit)])
+}
+
+func (r *peerLobbies) cachedFetch(q LobbyQuery) []Lobby {
+	r.mu.Lock()
+	known := r.cache[q]
+	r.mu.Unlock()
+	if time.Now().Before(known.expires) {
+		return known.list
+	}
+	got, _, _ := r.fetches.Do(q.App.String()+q.Region, func() (any, error) {
+		list := newest(r.fetch(q), MaxPeerLobbies)
+		now := time.Now()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		maps.DeleteFunc(r.cache, func(_ LobbyQuery, l cachedLobbies) bool { return now.After(l.expires) })
+		if len(r.cache) >= lobbyCacheSize || r.cache == nil {
+			r.cache = make(map[LobbyQuery]cachedLobbies)
+		}
+		r.cache[q] = cachedLobbies{list, now.Add(lobbyCacheTTL)}
+		return list, nil
+	})
+	return got.([]Lobby)
+}
+
+// EncodeLobbies encodes list as JSON, dropping lobbies from the end until the result fits in one RPC.
+func EncodeLobbies(list []Lobby) json.RawMessage {
+	if list == nil {
+		list = []Lobby{}
+	}
+	for {
+		text, err := json.Marshal(list)
+		if err != nil || len(text) <= maxPeerLobbyBytes {
+			return text
+		}
+		list = list[:len(list)/2]
+	}
+}

@@ -1,0 +1,78 @@
+package apps
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	maxNameLength = 128
+	// minSecretLength is the length of 128 bits in base64.
+	minSecretLength = 22
+	// maxSecretLength is the longest secret that fits in a backend's registration.
+	maxSecretLength = 1024
+)
+
+// ErrInUse means that a name or secret belongs to another app.
+var ErrInUse = errors.New("already in use")
+
+// CheckSecret returns an error if the secret has an invalid length or belongs to another app.
+func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) error {
+	hash := wire.AppIDOf(string(secret))
+	owner, inUse := p.Table.Owner(hash)
+	if a, _ := p.Table.App(hash); !inUse && a.Listed {
+		owner, inUse = hash, true // an app's first secret stays reserved after its removal
+	}
+	switch {
+	case len(secret) > maxSecretLength:
+		return fmt.Errorf("secret must be at most %d bytes", maxSecretLength)
+	case len(secret) < minSecretLength && !allowWeak:
+		return fmt.Errorf("secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
+	case inUse && owner != app:
+		return fmt.Errorf("secret is %w by app %s; choose another secret", ErrInUse, owner)
+	}
+	return nil
+}
+
+// CheckName returns an error if the name is too long, is unsafe to print or belongs to another app.
+func (p Policy) CheckName(app wire.AppID, name string) error {
+	if len(name) > maxNameLength || !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Errorf("app name must be printable text of at most %d bytes", maxNameLength)
+	}
+	for _, a := range p.Table.Apps() {
+		if name != "" && a.Settings.Name == name && a.ID != app {
+			return fmt.Errorf("name %q is %w; choose another name, or reuse that app with `trunkline apps secret add %.12s`", name, ErrInUse, a.ID)
+		}
+	}
+	return nil
+}
+
+// CheckLimits validates an app's room and message size limits.
+func CheckLimits(maxRooms, maxMessage int) error {
+	switch {
+	case maxRooms < 0:
+		return errors.New("max-rooms must not be negative")
+	case maxMessage < 0 || maxMessage > MaxMessageLimit:
+		return fmt.Errorf("max-message must be between 0 and %d bytes", MaxMessageLimit)
+	}
+	return nil
+}
+
+// CheckLogin validates a login configuration, which may be empty.
+func CheckLogin(raw json.RawMessage) error {
+	if len(raw) > placement.MaxLogin {
+		return fmt.Errorf("login configuration must be at most %d bytes", placement.MaxLogin)
+	}
+	if _, err := auth.ParseLogin(raw); err != nil {
+		return fmt.Errorf("invalid login configuration: %w", err)
+	}
+	return nil
+}

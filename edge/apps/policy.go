@@ -1,0 +1,80 @@
+// Package apps decides which apps may use a node, and with which limits, secrets and login methods. It only reads the
+// table, performs no I/O and starts no goroutines.
+package apps
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"encoding/json"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// MaxMessageLimit is the highest message size limit that an app can set. The length prefix of a legacy frame must start
+// with a zero byte.
+const MaxMessageLimit = 15 << 20
+
+// Policy combines the app settings in the table with the node's defaults.
+type Policy struct {
+	Table *placement.Table
+	// Open admits apps that no operator has created.
+	Open              bool
+	DefaultMaxMessage int
+}
+
+// Limits reports whether the app may use the node, and returns its maximum message size in bytes.
+func (p Policy) Limits(app wire.AppID) (allowed bool, maxMessage int) {
+	a, _ := p.Table.App(app)
+	return p.Open || a.Listed, cmp.Or(int(min(a.Settings.MaxMessage, MaxMessageLimit)), p.DefaultMaxMessage)
+}
+
+// Allowed reports whether the app may use the node.
+func (p Policy) Allowed(app wire.AppID) bool {
+	allowed, _ := p.Limits(app)
+	return allowed
+}
+
+// MaxMessage returns the app's maximum message size in bytes.
+func (p Policy) MaxMessage(app wire.AppID) int {
+	_, size := p.Limits(app)
+	return size
+}
+
+// Login returns the app's login configuration.
+func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
+
+// parseLogin disables all logins if raw is invalid. An empty configuration would enable anonymous and nickname logins.
+func parseLogin(raw json.RawMessage) auth.LoginConfig {
+	cfg, err := auth.ParseLogin(raw)
+	if err != nil {
+		return auth.LoginConfig{Configured: true}
+	}
+	return cfg
+}
+
+// HasSecret reports whether secret belongs to the app. The secret of an unlisted app is the one that hashes to its ID.
+func (p Policy) HasSecret(app wire.AppID, secret wire.Secret) bool {
+	hash := wire.AppIDOf(string(secret))
+	if a, _ := p.Table.App(app); a.Listed {
+		return a.HasSecret(hash)
+	}
+	return p.Open && app == hash
+}
+
+// TokenKeys returns the public keys that verify tokens issued by the app's own servers.
+func (p Policy) TokenKeys(app string) []ed25519.PublicKey {
+	id, err := wire.ParseAppID(app)
+	if err != nil {
+		return nil
+	}
+	a, _ := p.Table.App(id)
+	keys := make([]ed25519.PublicKey, 0, len(a.Secrets))
+	for i := range a.Secrets {
+		if key := a.Secrets[i].Key; key != [32]byte{} { // signatures for the zero key can be forged
+			keys = append(keys, key[:])
+		}
+	}
+	return keys
+}

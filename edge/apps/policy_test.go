@@ -1,0 +1,28 @@
+package apps
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/auth"
+)
+
+func TestUnreadableLoginsAreClosed(t *testing.T) {
+	for name, raw := range map[string]string{
+		"no object": `["anonymous"]`,
+		"no JSON":   `{"anonymous"`,
+		"too large": `{"google":{"clientId":"` + strings.Repeat("x", 1<<20) + `"}}`,
+	} {
+		cfg := parseLogin(json.RawMessage(raw))
+		for _, method := range []string{auth.TypeAnonymous, auth.TypeNickname, auth.TypeGoogle} {
+			if cfg.Enabled(method) {
+				t.Errorf("%s: %s is open", name, method)
+			}
+		}
+	}
+	none := parseLogin(nil)
+	if !none.Enabled(auth.TypeAnonymous) || !none.Enabled(auth.TypeNickname) {
+		t.Error("nothing configured closes logins")
+	}
+}

@@ -1,0 +1,175 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/edge"
+)
+
+// defaultNodePort is the port of --join addresses that have none.
+const defaultNodePort = "7947"
+
+// splitHost parses HOST[:PORT]. The port is empty if text has none.
+func splitHost(text string) (host, port string, err error) {
+	host = text
+	if _, parseErr := netip.ParseAddr(text); parseErr != nil {
+		if h, p, splitErr := net.SplitHostPort(text); splitErr == nil {
+			host, port = h, p
+			if n, err := strconv.ParseUint(p, 10, 16); err != nil || n == 0 {
+				return "", "", fmt.Errorf("invalid port %.64q: must be between 1 and 65535", p)
+			}
+		}
+	}
+	if _, err := netip.ParseAddr(host); err != nil && !hostName.MatchString(host) {
+		return "", "", fmt.Errorf("invalid address %.64q: use HOST or HOST:PORT", text)
+	}
+	return host, port, nil
+}
+
+// parseJoin returns the invite in --join, if any, and the addresses to dial. Host names stay unresolved, so that each
+// attempt can resolve them again.
+func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
+	for _, join := range s.Join {
+		if trust.IsInvite(join) {
+			if invite != nil {
+				return nil, nil, errors.New("got two invites; remove one")
+			}
+			if invite, err = trust.ParseInvite(join); err != nil {
+				return nil, nil, err
+			}
+			addrs = slices.Concat(invite.Addrs, addrs)
+			continue
+		}
+		host, port, err := splitHost(join)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, l := range s.listenFlags() {
+			if l.tcp != "node" && port != "" && portOf(l.addr) == port {
+				return nil, nil, fmt.Errorf("port %s belongs to %s; use the --node-addr port (default %s)", port, l.flag, defaultNodePort)
+			}
+		}
+		addrs = append(addrs, net.JoinHostPort(host, cmp.Or(port, defaultNodePort)))
+	}
+	return invite, addrs, nil
+}
+
+// parseNetworks parses the CIDRs and keywords of a flag.
+func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
+	var out []netip.Prefix
+	for _, text := range list {
+		switch text {
+		case "private":
+			out = append(out, edge.PrivateRanges()...)
+		case "all":
+			out = append(out, netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"))
+		case "none":
+		default:
+			p, err := netip.ParsePrefix(text)
+			if err != nil {
+				return nil, fmt.Errorf("invalid %s %q: use a CIDR such as 10.0.0.0/8, or private, all or none", flag, text)
+			}
+			out = append(out, p.Masked())
+		}
+	}
+	return out, nil
+}
+
+// publicAddrs parses --public-addr, which defaults to the host of the advertised address.
+func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
+	list := s.PublicAddr
+	if at, err := netip.ParseAddrPort(advertised); err == nil && len(list) == 0 {
+		list = []string{at.Addr().String()}
+	}
+	for _, text := range list {
+		addr, err := netip.ParseAddr(text)
+		addr = addr.Unmap()
+		slot := &v6
+		if addr.Is4() {
+			slot = &v4
+		}
+		if err != nil || slot.IsValid() || addr.IsUnspecified() || addr.Zone() != "" {
+			return v4, v6, fmt.Errorf("invalid --public-addr %.64q: use at most one IPv4 and one IPv6 address", text)
+		}
+		*slot = addr
+	}
+	return v4, v6, nil
+}
+
+// advertised returns the addresses that other nodes dial, given the bound gossip and node addresses.
+func (s *Config) advertised(ctx context.Context, boundGossip, boundNode string) (gossip, node string, err error) {
+	if s.AdvertiseAddr == "" {
+		local, err := machineAddrs()
+		return dialable(boundGossip, local), dialable(boundNode, local), err
+	}
+	host, port, _ := splitHost(s.AdvertiseAddr) // validated by Check
+	// Gossip carries IP addresses only.
+	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return "", "", fmt.Errorf("resolve --advertise-addr: %w", err)
+	}
+	host = preferredAddr(addrs).String()
+	gossipPort, nodePort := portOf(boundGossip), portOf(boundNode)
+	if n, _ := strconv.Atoi(port); n > 0 {
+		gossipPort, nodePort = port, strconv.Itoa(n+1)
+	}
+	return net.JoinHostPort(host, gossipPort), net.JoinHostPort(host, nodePort), nil
+}
+
+func portOf(addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return port
+}
+
+func machineAddrs() ([]netip.Addr, error) {
+	list, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("list interface addresses: %w", err)
+	}
+	var out []netip.Addr
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			out = append(out, p.Addr())
+		}
+	}
+	return out, nil
+}
+
+// dialable replaces an unspecified host in address with the preferred local address.
+func dialable(address string, local []netip.Addr) string {
+	ap, err := netip.ParseAddrPort(address)
+	if err != nil || !ap.Addr().IsUnspecified() || len(local) == 0 {
+		return address
+	}
+	return netip.AddrPortFrom(preferredAddr(local), ap.Port()).String()
+}
+
+// preferredAddr returns the address that other nodes can most likely reach. It prefers private over public over loopback
+// addresses, and IPv4 over IPv6.
+func preferredAddr(addrs []netip.Addr) netip.Addr {
+	rank := func(a netip.Addr) int {
+		n := 0
+		switch {
+		case a.IsPrivate():
+		case a.IsGlobalUnicast():
+			n = 2
+		case a.IsLoopback():
+			n = 4
+		default:
+			n = 6 // link-local addresses are unusable without a zone
+		}
+		if !a.Is4() {
+			n++
+		}
+		return n
+	}
+	return slices.MinFunc(addrs, func(a, b netip.Addr) int { return rank(a.Unmap()) - rank(b.Unmap()) }).Unmap()
+}

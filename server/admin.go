@@ -1,0 +1,197 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// adminEndpoints returns the endpoints of the admin API. Each has a matching method on [admin.Client].
+func (n *node) adminEndpoints() map[string]admin.Endpoint {
+	return map[string]admin.Endpoint{
+		"GET /v1/status":        n.status,
+		"GET /v1/dns/{address}": n.afterJoin(n.explainDNS),
+
+		// admin_rooms.go
+		"GET /v1/backends":     n.afterJoin(n.listBackends),
+		"GET /v1/rooms":        n.afterJoin(n.listRooms),
+		"GET /v1/rooms/{room}": n.afterJoin(n.findRoom),
+
+		// admin_apps.go
+		"GET /v1/apps":                       n.afterJoin(n.listApps),
+		"POST /v1/apps":                      n.afterJoin(n.createApp),
+		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
+		"PATCH /v1/apps/{app}":               n.withApp(n.setApp),
+		"DELETE /v1/apps/{app}":              n.withApp(n.deleteApp),
+		"POST /v1/apps/{app}/secrets":        n.withApp(n.addSecret),
+		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
+		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
+
+		// admin_cluster.go
+		"GET /v1/cluster":                n.clusterStatus,
+		"GET /v1/members":                n.listMembers,
+		"GET /v1/raft/peers":             n.listPeers,
+		"POST /v1/leave":                 n.leave,
+		"DELETE /v1/members/{node}":      removeNode(n.cluster.ForceRemove),
+		"POST /v1/members/{node}/revoke": removeNode(n.cluster.Revoke),
+		"POST /v1/invites":               n.createInvite,
+		"GET /v1/keys":                   n.listKeys,
+		"POST /v1/keys":                  n.addKey,
+		"POST /v1/keys/{id}/use":         withKey(n.useKey),
+		"DELETE /v1/keys/{id}":           withKey(n.dropKey),
+	}
+}
+
+func (n *node) initAdmin() (err error) {
+	s := n.cfg
+	var token string
+	if s.AdminTokenFile != "" {
+		if token, err = ReadSecret("--admin-token-file", s.AdminTokenFile); err != nil {
+			return err
+		}
+	}
+	n.admin, err = admin.New(admin.Config{
+		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
+		Endpoints: n.adminEndpoints(), Checks: n.checks, Collect: n.collect, Snapshot: n.snapshot, Forward: n.forwardAdmin,
+	})
+	return err
+}
+
+// afterJoin rejects requests until the node has joined, because its table may be stale or empty before that.
+func (n *node) afterJoin(endpoint admin.Endpoint) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		if !n.joined.Load() {
+			return nil, admin.Unavailable.Errorf("%v; retry or use another node", errNotUp)
+		}
+		return endpoint(r)
+	}
+}
+
+func (n *node) checks() []admin.Check {
+	check := func(name string, err error) admin.Check {
+		if err != nil {
+			return admin.Check{Name: name, Detail: err.Error()}
+		}
+		return admin.Check{Name: name, OK: true}
+	}
+	return []admin.Check{check("serving", n.ready()), check("cluster", n.clusterReady())}
+}
+
+func (n *node) clusterReady() error {
+	if n.cluster.Node() == 0 {
+		return errors.New(cmp.Or(n.cluster.WaitingFor(), "the node's table is not up to date yet"))
+	}
+	if _, held := n.cluster.LeaseUntil(); !held {
+		return errNoLease
+	}
+	return nil
+}
+
+func (n *node) status(*http.Request) (any, error) {
+	table := n.cluster.Table()
+	out := admin.Status{
+		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Version: n.proc.Version,
+		StartedAt: n.started.Round(0), Ready: n.ready() == nil, Draining: n.draining.Load(),
+		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
+		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
+		Backends: len(table.AllBackends()),
+	}
+	if n.joined.Load() {
+		out.LeaseID, out.Sessions = uint64(n.cluster.Node()), n.router.Sessions()
+	}
+	for _, c := range n.certificates() {
+		out.Certificates = append(out.Certificates, admin.Certificate(c))
+	}
+	for _, a := range table.Apps() {
+		out.Apps++
+		out.Rooms += a.Rooms
+	}
+	return out, nil
+}
+
+func (n *node) explainDNS(r *http.Request) (any, error) {
+	addr, err := netip.ParseAddr(r.PathValue("address"))
+	switch {
+	case err != nil || addr.Zone() != "":
+		return nil, admin.BadRequest.Errorf("invalid IP address %.64q", r.PathValue("address"))
+	case n.dns == nil:
+		return nil, admin.NotFound.Errorf("node %s serves no zone; start it with --dns-zone or use another node", n.cfg.NodeID)
+	}
+	return admin.Route(n.dns.Explain(addr.Unmap())), nil
+}
+
+const forwardTimeout = 5 * time.Second
+
+// forwardAdmin sends an admin read request to another node.
+func (n *node) forwardAdmin(ctx context.Context, node, path string) (status int, body []byte, err error) {
+	lease, ok := latestLeases(n.cluster.Table())[node]
+	if !ok {
+		return 0, nil, admin.NotFound.Errorf("no live node is named %.64q; see `trunkline members`", node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
+	defer cancel()
+	response, err := n.cluster.Call(ctx, lease.ID, methodAdmin, []byte(path))
+	if err != nil || len(response) < 2 {
+		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v", node, cmp.Or(err, io.ErrUnexpectedEOF))
+	}
+	return int(binary.BigEndian.Uint16(response)), response[2:], nil
+}
+
+// handleAdmin serves a forwarded admin request. The response is a two-byte HTTP status followed by the body.
+func (n *node) handleAdmin(ctx context.Context, _ nodeport.Peer, path []byte) ([]byte, error) {
+	status, body := n.admin.ServeForwarded(ctx, string(path))
+	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), body...), nil
+}
+
+// apiError converts an error from package cluster to an admin API error that suggests a next step.
+func apiError(err error) error {
+	is := func(target error) bool { return errors.Is(err, target) }
+	switch {
+	case err == nil:
+		return nil
+	case is(placement.ErrNoApp):
+		return admin.NotFound.Errorf("app not found; see `trunkline apps list`")
+	case is(placement.ErrAppExists):
+		return admin.Exists.Errorf("app already exists; change it with `trunkline apps set` or `trunkline apps secret add`")
+	case is(apps.ErrInUse):
+		return admin.Exists.Errorf("%v", err)
+	case is(cluster.ErrNoNode):
+		return admin.NotFound.Errorf("%v; see `trunkline members`", err)
+	case is(trust.ErrNoKey):
+		return admin.NotFound.Errorf("%v; see `trunkline key status`", err)
+	case is(cluster.ErrNotYet):
+		return admin.NotYet.Errorf("%v; see `trunkline key status`", err)
+	case slices.ContainsFunc(temporaryErrors, is):
+		return admin.Unavailable.Errorf("%v; check `trunkline status`, and see docs/operations/lost-quorum.md if there is no leader", err)
+	}
+	return admin.Refused.Errorf("%v", err)
+}
+
+// temporaryErrors mean that a request did not reach the cluster, or that its outcome is unknown.
+var temporaryErrors = []error{
+	context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
+	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,
+}
+
+// notNil ensures that an empty list is encoded as [] instead of null.
+func notNil[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}

@@ -1,0 +1,245 @@
+package server
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/auth/logins"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/dns/nearest"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/netsim"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// newNode binds the ports and creates the components that work before the node has joined. It starts no goroutines.
+func newNode(ctx context.Context, r runner) (*node, error) {
+	// Bind first, so that a port conflict leaves the data directory untouched.
+	b, err := r.cfg.listenAll()
+	if err != nil {
+		return nil, err
+	}
+	if r.dev != nil {
+		r.dev.listenHTTPS(r.cfg, b, httpsPort)
+	}
+	n := &node{runner: r, sockets: b, started: time.Now(), components: newComponents(), left: make(chan struct{})}
+	if err := n.openCluster(ctx); err != nil {
+		b.close()
+		return nil, err
+	}
+	err = runSteps(n.initTLS, n.openLogins, n.initAdmin)
+	if err == nil && r.cfg.PortsFile != "" {
+		err = b.writePorts(r.cfg.PortsFile, r.caFile)
+	}
+	if err != nil {
+		b.close()
+		if n.logins != nil {
+			_ = n.logins.Close()
+		}
+		_ = n.cluster.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// initAfterJoin creates the components that need the node lease and an up-to-date table.
+func (n *node) initAfterJoin() error {
+	n.apps = apps.Policy{Table: n.cluster.Table(), Open: n.cfg.Apps == "open", DefaultMaxMessage: int(n.cfg.MaxMessage)}
+	err := runSteps(n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
+	n.joined.Store(err == nil)
+	return err
+}
+
+func runSteps(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *node) openCluster(ctx context.Context) (err error) {
+	s := n.cfg
+	cfg := cluster.Default()
+	cfg.DataDir, cfg.NodeID, cfg.Region, cfg.Log = s.DataDir, s.NodeID, s.Region, n.log
+	cfg.BootstrapExpect, cfg.MaxVoters, cfg.Version = s.BootstrapExpect, s.MaxVoters, n.proc.Version
+	cfg.ForgetAfter = s.ForgetAfter.Duration()
+	if cfg.Invite, cfg.Join, err = s.parseJoin(); err != nil {
+		return err
+	}
+	if s.Profile == "multi-region" {
+		cfg.Profile = placement.MultiRegion
+	}
+	// Keep old signing keys until their last tokens have expired.
+	cfg.KeyRetention = max(cfg.KeyRetention, s.TokenTTL.Duration()+time.Hour)
+	if s.KeyFile != "" {
+		if cfg.Keys, err = trust.LoadKeys(s.KeyFile); err != nil {
+			return fmt.Errorf("--key-file: %w", err)
+		}
+	} else if n.dev != nil {
+		cfg.Keys = n.dev.keys
+	}
+	cfg.GossipAddr, cfg.NodeAddr = n.sockets.addr("gossip"), n.sockets.addr("node")
+	if cfg.AdvertiseGossip, cfg.AdvertiseNode, err = s.advertised(ctx, cfg.GossipAddr, cfg.NodeAddr); err != nil {
+		return err
+	}
+	if cfg.IPv4, cfg.IPv6, err = s.publicAddrs(cfg.AdvertiseNode); err != nil {
+		return err
+	}
+	cfg.DNS = s.DNSZone != ""
+	cfg.Network = boundNetwork{nodeport.OS(), n.sockets}
+	if n.dev != nil && n.dev.rtt != nil {
+		own := net.ParseIP(s.BindAddr[0])
+		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
+	}
+	cfg.Handlers, cfg.Link, cfg.Extra = n.handlers(), n.serveLink, n.extraStatus
+	if n.cluster, err = cluster.Open(cfg); err != nil {
+		return fmt.Errorf("open the table: %w", err)
+	}
+	return nil
+}
+
+func (n *node) openLogins() (err error) {
+	s := n.cfg
+	path := ""
+	if s.DataDir != "" {
+		path = filepath.Join(s.DataDir, "logins.db")
+	}
+	n.logins, err = logins.Open(path, logins.Config{Retention: s.LoginRetention.Duration(), Clock: time.Now, Log: n.log})
+	if err != nil {
+		return fmt.Errorf("open login store: %w", err)
+	}
+	return nil
+}
+
+// initTokens generates the signing key for this run. The private key never leaves memory.
+func (n *node) initTokens() error {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return fmt.Errorf("generate signing key: %w", err)
+	}
+	mac := n.cluster.MACKey()
+	n.publicKey, n.keyID = public, auth.KeyID(n.cfg.NodeID, uint64(n.cluster.Lease().Boot))
+	// The issuer derives from a cluster secret, so it survives restarts and differs between clusters.
+	issuer := sha256.Sum256(append([]byte("trunkline issuer "), mac[:]...))
+	n.tokens, err = auth.NewTokens(auth.Config{
+		Issuer: "trunkline-" + hex.EncodeToString(issuer[:8]), KeyID: n.keyID, Private: private,
+		TTL: n.cfg.TokenTTL.Duration(), Clock: time.Now, Public: n.cluster.Key, AppKeys: n.apps.TokenKeys,
+	})
+	if err != nil {
+		return err
+	}
+	n.providers, err = auth.NewProviders(auth.ProvidersConfig{
+		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log,
+	})
+	return err
+}
+
+func (n *node) initEdge() (err error) {
+	s := n.cfg
+	plainFrom, _ := parseNetworks("--plain-from", s.PlainFrom) // validated by Check
+	cfg := edge.Default()
+	cfg.Region, cfg.OpenApps = s.Region, s.Apps == "open"
+	cfg.BackendWait, cfg.Hold = s.BackendWait.Duration(), s.Hold.Duration()
+	cfg.Grace, cfg.LegacyGrace = s.Grace.Duration(), s.LegacyGrace.Duration()
+	cfg.TunnelStall, cfg.PlainFrom = s.TunnelStall.Duration(), plainFrom
+	cfg.LiftLoopback = n.dev != nil
+	tunnels := tunnel.Default()
+	n.tunnels = &tunnel.Counters{}
+	tunnels.Log, tunnels.Counters = n.log, n.tunnels
+	n.memory = pipe.NewBudget(s.bufferMemory())
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probe, Memory: n.memory}
+	if n.dev != nil {
+		deps.OnAttached = func(app wire.AppID) { n.dev.warnOfOtherApp(n.log, app) }
+	}
+	n.router, err = edge.New(cfg, deps)
+	if err != nil {
+		return err
+	}
+	public := api.Deps{
+		Tokens: n.tokens, Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
+		Keys: n.publicKeys, Ready: n.ready, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
+	}
+	if len(n.sockets.udp["quic"]) > 0 {
+		public.WebTransport = n.certificateHash
+	}
+	n.endpoints, err = api.New(api.Config{
+		Listed: s.Apps == "listed", PublicURL: s.PublicURL,
+		LoginsPerSecond: float64(s.LimitLoginsPerIP), LiftLoopback: n.dev != nil,
+	}, public)
+	if err != nil {
+		return err
+	}
+	clients := client.Default()
+	clients.PlainHTTP, clients.PlainFrom, clients.URLTokens = s.TLS != "on", plainFrom, s.URLTokens
+	clients.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
+	clients.ProxyHTTP, clients.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
+	clients.ConnsPerIP, clients.ConnsPerApp, clients.LiftLoopback = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit()), n.dev != nil
+	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
+	n.rtts = nearest.New(s.NodeID, time.Now)
+	n.client, err = client.New(clients, client.Deps{
+		Router: n.router.ForClients(), Auth: verifier{n.tokens}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
+		Memory: n.memory, OnRTT: n.rtts.Note,
+	})
+	return err
+}
+
+func (n *node) initDNS() (err error) {
+	s := n.cfg
+	if s.DNSZone == "" {
+		return nil
+	}
+	cfg := dns.Config{
+		Zone: s.DNSZone, Node: s.NodeID, Nodes: n.publicNodes, Learned: n.rtts, Locations: s.locations,
+		Secret: n.cluster.MACKey(), Log: n.log, Now: time.Now,
+	}
+	if cfg.Overrides, cfg.NameServers, err = s.parseDNSFlags(); err != nil {
+		return err
+	}
+	cfg.Challenges = func(name string) []string { return certs.Challenges(n.cluster, name) }
+	n.dns, err = dns.New(cfg)
+	return err
+}
+
+// publicKeys returns the token keys that the JWKS endpoint publishes.
+func (n *node) publicKeys() map[string]ed25519.PublicKey {
+	out := make(map[string]ed25519.PublicKey)
+	for _, k := range n.cluster.Keys() {
+		out[k.ID] = ed25519.PublicKey(k.Public[:])
+	}
+	return out
+}
+
+// verifier adapts auth.Tokens to the interface of edge/client.
+type verifier struct{ tokens *auth.Tokens }
+
+func (v verifier) Verify(token []byte) (client.Verified, error) {
+	got, err := v.tokens.Verify(token)
+	if err != nil {
+		return client.Verified{}, err
+	}
+	app, err := wire.ParseAppID(got.App)
+	if err != nil {
+		return client.Verified{}, fmt.Errorf("parse token audience: %w", err)
+	}
+	return client.Verified{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires}, nil
+}

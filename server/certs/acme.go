@@ -1,0 +1,305 @@
+package certs
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+	"go.uber.org/zap"
+)
+
+const (
+	// alpn is the only protocol that an ACME server offers in a TLS-ALPN-01 challenge.
+	alpn = "acme-tls/1"
+	// retryInterval is the delay between attempts to obtain a certificate, in addition to certmagic's own backoff.
+	retryInterval = 10 * time.Second
+)
+
+// ACMEConfig configures certificates from an ACME server.
+type ACMEConfig struct {
+	Email   string
+	Domains []string // lowercase names, each with its own certificate
+	Server  string   // URL of the directory
+	// Zone is the DNS zone that the nodes serve, if any. Names in it use DNS-01 challenges, which wildcards require.
+	Zone string
+	// TLSAddr and HTTPAddr are the addresses on which the node serves ServerConfig and Handler. An empty HTTPAddr disables HTTP-01.
+	TLSAddr, HTTPAddr string
+	Table             Table
+	Log               *slog.Logger
+}
+
+// ACME manages certificates that all nodes share. One node places each order, and any node can respond to its challenge.
+type ACME struct {
+	cfg       ACMEConfig
+	temporary *tls.Certificate // served until a certificate is issued
+	running   atomic.Pointer[certmagicState]
+	loaded    chan struct{} // closed once the stored certificates are in use
+
+	ordered, failed atomic.Uint64
+}
+
+// certmagicState holds the certmagic objects that Run creates.
+type certmagicState struct {
+	cache  *certmagic.Cache
+	config *certmagic.Config
+	issuer *certmagic.ACMEIssuer
+	inZone *certmagic.Config // used for names in the DNS zone
+}
+
+func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
+	if InZone(name, a.cfg.Zone) {
+		return r.inZone
+	}
+	return r.config
+}
+
+// NewACME returns an ACME that serves a self-signed certificate until Run obtains a real one.
+func NewACME(cfg ACMEConfig) (*ACME, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("generate key: %w", err)
+	}
+	c := template("no certificate yet", time.Now())
+	c.DNSNames = cfg.Domains
+	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	if err != nil {
+		return nil, fmt.Errorf("create temporary certificate: %w", err)
+	}
+	return &ACME{cfg: cfg, temporary: &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, loaded: make(chan struct{})}, nil
+}
+
+// Run loads, orders and renews certificates until ctx is canceled. It retries failed orders with backoff.
+func (a *ACME) Run(ctx context.Context) error {
+	r, err := a.initCertmagic()
+	if err != nil {
+		return err
+	}
+	defer r.cache.Stop()
+	a.running.Store(r)
+	var orders sync.WaitGroup
+	defer orders.Wait()
+	for _, domain := range a.cfg.Domains {
+		config := a.configFor(r, domain)
+		if _, err := config.CacheManagedCertificate(ctx, domain); err != nil {
+			orders.Go(func() { a.obtain(ctx, config, domain) })
+		}
+	}
+	close(a.loaded)
+	for every := time.Second; sleep(ctx, every); {
+		every = a.checkEvery()
+		r.cache.SetOptions(a.cacheOptions(every)) // must wait until the cache's own goroutine has read its initial interval
+		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
+			a.cfg.Log.Error("certificate renewal check failed", "err", err)
+		}
+	}
+	return ctx.Err()
+}
+
+// Loaded waits until Run has loaded the stored certificates.
+func (a *ACME) Loaded(ctx context.Context) error {
+	select {
+	case <-a.loaded:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (a *ACME) initCertmagic() (*certmagicState, error) {
+	logger := zap.New(slogCore{a.cfg.Log})
+	r := &certmagicState{cache: certmagic.NewCache(a.cacheOptions(certmagic.DefaultRenewCheckInterval))}
+	settings := certmagic.Config{
+		Storage: storage{a.cfg.Table}, Logger: logger, OnEvent: a.onEvent,
+		DisableStorageCheck: true,                                        // the check would write 10 KiB to the table for each order
+		OCSP:                certmagic.OCSPConfig{DisableStapling: true}, // responses would fill the table
+	}
+	r.config, r.inZone = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
+	template := certmagic.ACMEIssuer{CA: a.cfg.Server, Email: a.cfg.Email, Agreed: true, Logger: logger, DisableHTTPChallenge: a.cfg.HTTPAddr == ""}
+	// certmagic fails to bind these addresses, and then leaves the challenges to the node's listeners.
+	var err error
+	if template.ListenHost, template.AltTLSALPNPort, err = splitAddr(a.cfg.TLSAddr); err == nil && a.cfg.HTTPAddr != "" {
+		_, template.AltHTTPPort, err = splitAddr(a.cfg.HTTPAddr)
+	}
+	if err != nil {
+		r.cache.Stop()
+		return nil, err
+	}
+	r.issuer = certmagic.NewACMEIssuer(r.config, template)
+	r.config.Issuers = []certmagic.Issuer{r.issuer}
+	template.DNS01Solver = dnsSolver{a.cfg.Table}
+	r.inZone.Issuers = []certmagic.Issuer{certmagic.NewACMEIssuer(r.inZone, template)}
+	return r, nil
+}
+
+func splitAddr(addr string) (host string, port int, err error) {
+	host, text, err := net.SplitHostPort(addr)
+	if err == nil {
+		port, err = strconv.Atoi(text)
+	}
+	return host, port, err
+}
+
+func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
+	return certmagic.CacheOptions{
+		RenewCheckInterval: every, Logger: zap.New(slogCore{a.cfg.Log}),
+		GetConfigForCert: func(c certmagic.Certificate) (*certmagic.Config, error) {
+			if r := a.running.Load(); r != nil {
+				return a.configFor(r, c.Names[0]), nil
+			}
+			return nil, errors.New("ACME client is not running")
+		},
+	}
+}
+
+// onEvent counts orders and logs the successful ones. certmagic logs failures itself.
+func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) error {
+	switch event {
+	case "cert_obtained":
+		a.ordered.Add(1)
+		a.cfg.Log.Info("the ACME server has issued a certificate", "domain", data["identifier"], "renewal", data["renewal"])
+	case "cert_failed":
+		a.failed.Add(1)
+	}
+	return nil
+}
+
+// obtain retries until the domain has a certificate or ctx is canceled.
+func (a *ACME) obtain(ctx context.Context, config *certmagic.Config, domain string) {
+	for {
+		err := config.ObtainCertAsync(ctx, domain) // does nothing if the table already has a certificate
+		if err == nil {
+			if _, err = config.CacheManagedCertificate(ctx, domain); err == nil {
+				return
+			}
+			// The key and certificate can mismatch if a node crashed while storing them. Renewing replaces both.
+			err = errors.Join(err, config.RenewCertAsync(ctx, domain, false))
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		a.cfg.Log.Warn("failed to obtain a certificate; retrying", "domain", domain, "err", err, "after", retryInterval)
+		if !sleep(ctx, retryInterval) {
+			return
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// checkEvery returns the interval between renewal checks. It is ten minutes, or less for short-lived certificates.
+func (a *ACME) checkEvery() time.Duration {
+	every := certmagic.DefaultRenewCheckInterval
+	for _, domain := range a.cfg.Domains {
+		if leaf := a.leaf(domain); leaf != nil {
+			every = min(every, leaf.NotAfter.Sub(leaf.NotBefore)/50)
+		} else {
+			every = 0 // the lifetime is still unknown
+		}
+	}
+	return max(every, time.Second)
+}
+
+// leaf returns the domain's certificate, or nil if it has not been issued.
+func (a *ACME) leaf(domain string) *x509.Certificate {
+	if r := a.running.Load(); r != nil {
+		for _, found := range r.cache.AllMatchingCertificates(domain) {
+			return found.Leaf
+		}
+	}
+	return nil
+}
+
+// InUse returns one entry per domain, including domains that still await a certificate.
+func (a *ACME) InUse() (out []InUse) {
+	for _, domain := range a.cfg.Domains {
+		c := InUse{Names: []string{domain}}
+		if leaf := a.leaf(domain); leaf != nil {
+			c.Expires = leaf.NotAfter
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// Collect emits the order counters.
+func (a *ACME) Collect(emit func(name string, value float64, labels ...string)) {
+	emit("certificate_orders_total", float64(a.ordered.Load()), "result", "done")
+	emit("certificate_orders_total", float64(a.failed.Load()), "result", "failed")
+}
+
+func (a *ACME) manages(name string) bool {
+	name = strings.ToLower(strings.TrimSuffix(name, "."))
+	_, parent, _ := strings.Cut(name, ".")
+	return slices.Contains(a.cfg.Domains, name) || slices.Contains(a.cfg.Domains, "*."+parent)
+}
+
+// certificate returns the certificate for a ClientHello, or nil if it has not been issued. Unknown names get the first
+// domain's certificate.
+func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
+	r := a.running.Load()
+	if r == nil {
+		return nil
+	}
+	if !a.manages(hello.ServerName) {
+		first := *hello
+		first.ServerName = a.cfg.Domains[0]
+		hello = &first
+	}
+	pair, err := r.config.GetCertificate(hello)
+	if err != nil {
+		return nil
+	}
+	return pair
+}
+
+// challenge returns the TLS configuration for a TLS-ALPN-01 challenge, or nil for ordinary clients.
+func (a *ACME) challenge(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] != alpn {
+		return nil, nil
+	}
+	r := a.running.Load()
+	if r == nil || !a.manages(hello.ServerName) {
+		return nil, errors.New("ACME challenge for an unmanaged domain")
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{alpn}, GetCertificate: r.config.GetCertificate}, nil
+}
+
+// Handler serves HTTP-01 challenges, and redirects other requests for the managed domains to HTTPS.
+func (a *ACME) Handler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		host := req.Host
+		if name, _, err := net.SplitHostPort(host); err == nil {
+			host = name
+		}
+		r := a.running.Load()
+		switch {
+		case !a.manages(host):
+			http.NotFound(w, req)
+		case r != nil && r.issuer.HandleHTTPChallenge(w, req):
+		default:
+			http.Redirect(w, req, "https://"+host+req.URL.RequestURI(), http.StatusPermanentRedirect)
+		}
+	})
+}

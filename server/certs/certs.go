@@ -1,0 +1,218 @@
+// Package certs provides a node's TLS certificates from files, an ACME server or the dev CA. [ServerConfig] combines them
+// into the TLS configuration that all listeners share.
+//
+// If a certificate file becomes invalid, the last valid certificate stays in use. Clients cannot trigger ACME orders by
+// requesting unknown names.
+//
+// The caller runs [Reloading.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates, though one
+// certmagic request may outlive it.
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+// CheckEvery is the interval at which certificate files are polled for changes.
+const CheckEvery = 5 * time.Second
+
+// Reloading is a certificate and key that are reloaded when their files change. It is safe for concurrent use.
+type Reloading struct {
+	certFile, keyFile string
+	log               *slog.Logger
+
+	mu      sync.RWMutex
+	pair    *tls.Certificate
+	seen    [2]fs.FileInfo // of the certificate and the key
+	reloads uint64
+	failed  uint64
+}
+
+// unchanged also compares file identity, because a replacement can have the same size and modification time.
+func unchanged(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
+
+// Load reads a certificate and its key.
+func Load(certFile, keyFile string, log *slog.Logger) (*Reloading, error) {
+	r := &Reloading{certFile: certFile, keyFile: keyFile, log: log}
+	seen, err := r.stat()
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, err)
+	}
+	r.pair, r.seen = &pair, seen
+	return r, nil
+}
+
+func (r *Reloading) stat() (out [2]fs.FileInfo, err error) {
+	for i, path := range []string{r.certFile, r.keyFile} {
+		if out[i], err = os.Stat(path); err != nil {
+			return out, fmt.Errorf("check certificate files: %w", err)
+		}
+	}
+	return out, nil
+}
+
+// Check reloads the files if they have changed, and reports whether it replaced the certificate. Invalid files cause one
+// error per change, and the old certificate stays in use.
+func (r *Reloading) Check() (bool, error) {
+	seen, err := r.stat()
+	if err != nil {
+		return false, err
+	}
+	r.mu.RLock()
+	same := slices.EqualFunc(seen[:], r.seen[:], unchanged)
+	r.mu.RUnlock()
+	if same {
+		return false, nil
+	}
+	pair, err := tls.LoadX509KeyPair(r.certFile, r.keyFile)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.seen = seen
+	if err != nil {
+		r.failed++
+		return false, fmt.Errorf("reload certificate %s: %w", r.certFile, err)
+	}
+	r.pair = &pair
+	r.reloads++
+	return true, nil
+}
+
+// Run calls Check on every tick until ctx is canceled.
+func (r *Reloading) Run(ctx context.Context, ticks <-chan time.Time) error {
+	var last string
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticks:
+		}
+		changed, err := r.Check()
+		switch {
+		case changed:
+			last = ""
+			r.log.Info("the certificate was replaced", "file", r.certFile)
+		case err == nil:
+		case err.Error() != last:
+			last = err.Error()
+			r.log.Warn("keeping the previous certificate", "err", err)
+		}
+	}
+}
+
+// Certificate returns the current certificate.
+func (r *Reloading) Certificate() *tls.Certificate {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.pair
+}
+
+// Files is a list of file-based certificates in order of preference.
+type Files []*Reloading
+
+// LoadFiles reads each certificate with the key at the same index. The slices must have equal length.
+func LoadFiles(certFiles, keyFiles []string, log *slog.Logger) (Files, error) {
+	files := make(Files, len(certFiles))
+	for i := range files {
+		var err error
+		if files[i], err = Load(certFiles[i], keyFiles[i], log); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// GetCertificate returns the first certificate that the client supports, and falls back to the first in the list.
+func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	for _, r := range f {
+		if pair := r.Certificate(); hello.SupportsCertificate(pair) == nil {
+			return pair, nil
+		}
+	}
+	return f[0].Certificate(), nil
+}
+
+// Check reloads all files that have changed.
+func (f Files) Check() error {
+	var failed []error
+	for _, r := range f {
+		_, err := r.Check()
+		failed = append(failed, err)
+	}
+	return errors.Join(failed...)
+}
+
+// InUse describes the current certificates.
+func (f Files) InUse() (out []InUse) {
+	for _, r := range f {
+		leaf := r.Certificate().Leaf
+		names := leaf.DNSNames
+		for _, ip := range leaf.IPAddresses {
+			names = append(names, ip.String())
+		}
+		if len(names) == 0 {
+			names = []string{leaf.Subject.CommonName}
+		}
+		out = append(out, InUse{names, leaf.NotAfter})
+	}
+	return out
+}
+
+// InUse describes a certificate that the node serves.
+type InUse struct {
+	Names   []string
+	Expires time.Time // zero until the certificate is issued
+}
+
+// Collect emits the reload counters.
+func (f Files) Collect(emit func(name string, value float64, labels ...string)) {
+	var reloads, failed uint64
+	for _, r := range f {
+		r.mu.RLock()
+		reloads, failed = reloads+r.reloads, failed+r.failed
+		r.mu.RUnlock()
+	}
+	emit("certificate_reloads_total", float64(reloads), "result", "done")
+	emit("certificate_reloads_total", float64(failed), "result", "failed")
+}
+
+// Source selects a certificate for a ClientHello.
+type Source interface {
+	GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
+}
+
+// ServerConfig returns the TLS configuration for a node's listeners. Either files or acme may be nil. An issued ACME
+// certificate takes precedence for its domain.
+func ServerConfig(files Source, acme *ACME) *tls.Config {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	if acme == nil {
+		config.GetCertificate = files.GetCertificate
+		return config
+	}
+	config.GetConfigForClient = acme.challenge
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		if files == nil || acme.manages(hello.ServerName) {
+			if pair := acme.certificate(hello); pair != nil {
+				return pair, nil
+			}
+		}
+		if files == nil {
+			return acme.temporary, nil
+		}
+		return files.GetCertificate(hello)
+	}
+	return config
+}

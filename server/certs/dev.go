@@ -1,0 +1,205 @@
+package certs
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/osfile"
+)
+
+const (
+	caLifetime = 10 * 365 * 24 * time.Hour
+	// minCAValidity is the remaining validity below which OpenDevCA replaces the CA.
+	minCAValidity = 365 * 24 * time.Hour
+	// lockTimeout limits the wait for other processes that are opening the same CA.
+	lockTimeout = 5 * time.Second
+	// leafLifetime stays below 14 days, the limit for certificates that WebTransport clients trust by hash.
+	leafLifetime = 13 * 24 * time.Hour
+	// renewBefore is the remaining validity at which the leaf certificate is reissued.
+	renewBefore = 24 * time.Hour
+)
+
+// DevCA is the certificate authority of `trunkline dev`. It is stored per user, so clients keep trusting it across restarts.
+type DevCA struct {
+	// File is the path of the CA certificate in PEM format.
+	File string
+
+	hosts []string
+	ca    *x509.Certificate
+	caKey crypto.PrivateKey
+	mu    sync.Mutex
+	pair  *tls.Certificate
+}
+
+// OpenDevCA opens the CA in dir, and creates a new one if it is missing, corrupt or about to expire. The leaf certificate
+// covers localhost and hosts.
+func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
+	err := os.MkdirAll(filepath.Dir(dir), 0o700)
+	if err == nil {
+		err = osfile.MakePrivateFolder(dir)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create CA directory: %w", err)
+	}
+	lock, err := lockCA(filepath.Join(dir, "lock"))
+	if err != nil {
+		return nil, fmt.Errorf("lock CA directory: %w", err)
+	}
+	defer func() {
+		osfile.Unlock(lock)
+		_ = lock.Close()
+	}()
+	d := &DevCA{File: filepath.Join(dir, "ca.pem"), hosts: append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)}
+	keyFile := filepath.Join(dir, "ca.key")
+	if !d.load(keyFile) {
+		if err := d.create(keyFile); err != nil {
+			return nil, fmt.Errorf("create CA: %w", err)
+		}
+	}
+	_, err = d.GetCertificate(nil)
+	return d, err
+}
+
+// lockCA locks a file, waiting up to lockTimeout for other processes to release it.
+func lockCA(path string) (*os.File, error) {
+	f, err := osfile.OpenPrivate(path, os.O_CREATE|os.O_RDWR)
+	if err != nil {
+		return nil, err
+	}
+	for end := time.Now().Add(lockTimeout); ; time.Sleep(10 * time.Millisecond) {
+		locked, err := osfile.Lock(f)
+		if locked {
+			return f, nil
+		}
+		if err == nil && time.Now().After(end) {
+			err = fmt.Errorf("another process has locked %s", path)
+		}
+		if err != nil {
+			_ = f.Close()
+			return nil, err
+		}
+	}
+}
+
+// load reads the CA and reports whether it is usable. It rejects a CA that expires soon or whose key other users can read.
+func (d *DevCA) load(keyFile string) bool {
+	f, err := osfile.OpenPrivate(keyFile, os.O_RDONLY)
+	if err != nil {
+		return false
+	}
+	_ = f.Close()
+	pair, err := tls.LoadX509KeyPair(d.File, keyFile)
+	if err != nil || !pair.Leaf.IsCA || time.Now().Before(pair.Leaf.NotBefore) || time.Until(pair.Leaf.NotAfter) < minCAValidity {
+		return false
+	}
+	d.ca, d.caKey = pair.Leaf, pair.PrivateKey
+	return true
+}
+
+// create generates a CA and overwrites the previous files.
+func (d *DevCA) create(keyFile string) error {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	ca := template("Trunkline dev", time.Now())
+	ca.IsCA, ca.BasicConstraintsValid, ca.MaxPathLenZero = true, true, true
+	ca.KeyUsage = x509.KeyUsageCertSign
+	der, err := x509.CreateCertificate(rand.Reader, ca, ca, key.Public(), key)
+	if err != nil {
+		return err
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(replace(keyFile, "PRIVATE KEY", keyDER), replace(d.File, "CERTIFICATE", der)); err != nil {
+		return err
+	}
+	d.caKey = key
+	d.ca, err = x509.ParseCertificate(der) // the parsed form includes the key ID that leaf certificates refer to
+	return err
+}
+
+// replace writes a PEM file that only its owner can read. It replaces a symlink instead of following it.
+func replace(path, kind string, der []byte) error {
+	_ = os.Remove(path) // OpenPrivate fails if the file remains
+	f, err := osfile.OpenPrivate(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY)
+	if err != nil {
+		return err
+	}
+	return errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: der}), f.Close())
+}
+
+// GetCertificate returns the leaf certificate, reissuing it if it is about to expire.
+func (d *DevCA) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.pair == nil || time.Until(d.pair.Leaf.NotAfter) < renewBefore {
+		pair, err := d.issue()
+		if err != nil {
+			return nil, err
+		}
+		d.pair = pair
+	}
+	return d.pair, nil
+}
+
+// Hash returns the base64 SHA-256 of the leaf certificate, which WebTransport clients can pin.
+func (d *DevCA) Hash() (string, error) {
+	pair, err := d.GetCertificate(nil)
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(pair.Certificate[0])
+	return base64.StdEncoding.EncodeToString(sum[:]), nil
+}
+
+func (d *DevCA) issue() (*tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("generate key: %w", err)
+	}
+	leaf := template("localhost", time.Now())
+	leaf.NotAfter = leaf.NotBefore.Add(leafLifetime)
+	leaf.KeyUsage = x509.KeyUsageDigitalSignature
+	leaf.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	for _, host := range d.hosts {
+		if addr, err := netip.ParseAddr(host); err == nil {
+			leaf.IPAddresses = append(leaf.IPAddresses, addr.Unmap().AsSlice())
+		} else {
+			leaf.DNSNames = append(leaf.DNSNames, host)
+		}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, leaf, d.ca, key.Public(), d.caKey)
+	if err != nil {
+		return nil, fmt.Errorf("create certificate: %w", err)
+	}
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
+}
+
+func template(name string, now time.Time) *x509.Certificate {
+	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)) // rand.Reader never fails
+	return &x509.Certificate{
+		SerialNumber: serial,
+		Subject:      pkix.Name{CommonName: name},
+		NotBefore:    now.Add(-time.Hour),
+		NotAfter:     now.Add(caLifetime),
+	}
+}

@@ -1,0 +1,70 @@
+package certs
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+)
+
+// dnsRecords is the prefix of DNS-01 challenge records. Their names are acme-dns/DOMAIN/CREATED, with CREATED in Unix
+// nanoseconds.
+const dnsRecords = "acme-dns"
+
+// challengeTTL is the age at which a challenge record is ignored. A node that crashes during an order leaves its record behind.
+const challengeTTL = time.Hour
+
+// Challenges returns the TXT records of a name such as _acme-challenge.play.example.com.
+func Challenges(table Table, name string) (out []string) {
+	for _, record := range table.Records(path.Join(dnsRecords, name)) {
+		if data, ok := table.Record(record); ok && !stale(record) {
+			out = append(out, string(data))
+		}
+	}
+	return out
+}
+
+func stale(record string) bool {
+	put, err := strconv.ParseInt(path.Base(record), 10, 64)
+	return err != nil || time.Since(time.Unix(0, put)) > challengeTTL
+}
+
+// dnsSolver solves DNS-01 challenges through the nodes' own name servers.
+type dnsSolver struct{ Table }
+
+// Present stores the challenge record in the table.
+func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
+	root := path.Join(dnsRecords, c.DNS01TXTRecordName())
+	for _, record := range s.Records(root) {
+		if stale(record) {
+			_ = s.DeleteRecords(ctx, record) // stale records are ignored anyway
+		}
+	}
+	record := path.Join(root, strconv.FormatInt(time.Now().UnixNano(), 10))
+	if err := s.PutRecord(ctx, record, []byte(c.DNS01KeyAuthorization())); err != nil {
+		return fmt.Errorf("store DNS-01 challenge: %w", err)
+	}
+	return nil
+}
+
+// Wait blocks until all name servers have the challenge record.
+func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.Spread(ctx) }
+
+// CleanUp deletes the record.
+func (s dnsSolver) CleanUp(ctx context.Context, c acme.Challenge) error {
+	for _, record := range s.Records(path.Join(dnsRecords, c.DNS01TXTRecordName())) {
+		if data, ok := s.Record(record); ok && string(data) == c.DNS01KeyAuthorization() {
+			return s.DeleteRecords(ctx, record)
+		}
+	}
+	return nil
+}
+
+// InZone reports whether name is zone or one of its subdomains. It returns false if zone is empty.
+func InZone(name, zone string) bool {
+	return zone != "" && (name == zone || strings.HasSuffix(name, "."+zone))
+}

@@ -1,0 +1,93 @@
+package certs
+
+import (
+	"context"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+)
+
+// Table is the cluster's store of encrypted records and locks. A lock is released when its holder's lease expires.
+type Table interface {
+	// Record returns this node's copy of a record.
+	Record(name string) (data []byte, ok bool)
+	// Records returns the names of the records at or below root.
+	Records(root string) []string
+	// PutRecord and DeleteRecords block until the change is committed.
+	PutRecord(ctx context.Context, name string, data []byte) error
+	DeleteRecords(ctx context.Context, root string) error
+	// CatchUp blocks until this node has every record that was committed before the call.
+	CatchUp(ctx context.Context) error
+	// Spread blocks until all reachable nodes have this node's records.
+	Spread(ctx context.Context) error
+	Lock(ctx context.Context, name string) error
+	Unlock(ctx context.Context, name string) error
+}
+
+// storage implements certmagic.Storage on a Table.
+type storage struct{ Table }
+
+var _ certmagic.Storage = storage{}
+
+// catchUpTimeout limits the wait for a challenge that another node has stored.
+const catchUpTimeout = 3 * time.Second
+
+func (s storage) Store(ctx context.Context, key string, value []byte) error {
+	return s.PutRecord(ctx, key, value)
+}
+
+// Load returns a record. For a missing challenge it catches up first, because another node may have just stored it.
+func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
+	data, ok := s.Record(key)
+	if !ok && strings.Contains(key, "/challenge_tokens/") {
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+		if err := s.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		data, ok = s.Record(key)
+	}
+	if !ok {
+		return nil, fs.ErrNotExist
+	}
+	return data, nil
+}
+
+func (s storage) Delete(ctx context.Context, key string) error { return s.DeleteRecords(ctx, key) }
+
+func (s storage) Exists(ctx context.Context, key string) bool {
+	_, err := s.Stat(ctx, key)
+	return err == nil
+}
+
+func (s storage) List(_ context.Context, root string, recursive bool) ([]string, error) {
+	var out []string
+	for _, name := range s.Records(root) {
+		rest, ok := strings.CutPrefix(name, root+"/")
+		if !ok {
+			continue
+		}
+		if first, _, deeper := strings.Cut(rest, "/"); deeper && !recursive {
+			name = path.Join(root, first)
+		}
+		out = append(out, name)
+	}
+	if len(out) == 0 {
+		return nil, fs.ErrNotExist
+	}
+	return slices.Compact(out), nil
+}
+
+func (s storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error) {
+	if data, ok := s.Record(key); ok {
+		return certmagic.KeyInfo{Key: key, Size: int64(len(data)), IsTerminal: true}, nil
+	}
+	if slices.ContainsFunc(s.Records(key), func(name string) bool { return name != key }) {
+		return certmagic.KeyInfo{Key: key}, nil
+	}
+	return certmagic.KeyInfo{}, fs.ErrNotExist
+}

@@ -1,0 +1,21 @@
+package certs
+
+import "crypto/tls"
+
+// Tickets holds TLS session ticket keys. Nodes with the same keys accept each other's tickets. It is safe for concurrent use.
+type Tickets struct{ keys tls.Config }
+
+// Set replaces the keys. The first key encrypts new tickets, and all keys can decrypt.
+func (t *Tickets) Set(keys [][32]byte) { t.keys.SetSessionTicketKeys(keys) }
+
+// Use configures c and its future clones to use the keys from the latest call to Set.
+func (t *Tickets) Use(c *tls.Config) {
+	c.UnwrapSession = t.keys.DecryptTicket
+	c.WrapSession = func(cs tls.ConnectionState, s *tls.SessionState) ([]byte, error) {
+		// Skip tickets for TLS 1.2, where a long-lived ticket key would break forward secrecy.
+		if cs.Version < tls.VersionTLS13 {
+			return nil, nil
+		}
+		return t.keys.EncryptTicket(cs, s)
+	}
+}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// components runs the parts of a node. Each has its own context, so they can be stopped one by one in reverse start order.
+type components struct {
+	list []*component
+	// failed receives the error of the first component that stops unexpectedly.
+	failed chan error
+}
+
+type component struct {
+	name   string
+	cancel context.CancelFunc
+	done   chan struct{}
+	err    error // valid once done is closed
+}
+
+func newComponents() *components { return &components{failed: make(chan error, 1)} }
+
+// start runs a component in a new goroutine. Only stop cancels the component, even if ctx is canceled earlier.
+func (s *components) start(ctx context.Context, name string, run func(ctx context.Context) error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	c := &component{name: name, cancel: cancel, done: make(chan struct{})}
+	s.list = append(s.list, c)
+	go func() {
+		defer close(c.done)
+		err := run(ctx)
+		if ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)) {
+			return
+		}
+		if err == nil {
+			err = errors.New("stopped unexpectedly")
+		}
+		c.err = fmt.Errorf("%s: %w", name, err)
+		select {
+		case s.failed <- c.err:
+		default:
+		}
+	}()
+}
+
+// stop stops the components in reverse start order and returns their errors. It stops waiting when ctx is done.
+func (s *components) stop(ctx context.Context) error {
+	var all []error
+	for len(s.list) > 0 {
+		c := s.list[len(s.list)-1]
+		s.list = s.list[:len(s.list)-1]
+		c.cancel()
+		select {
+		case <-c.done:
+			all = append(all, c.err)
+		case <-ctx.Done():
+			return errors.Join(append(all, fmt.Errorf("stop %s: %w", c.name, ctx.Err()))...)
+		}
+	}
+	return errors.Join(all...)
+}

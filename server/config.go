@@ -1,0 +1,164 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/server/certs"
+)
+
+// Config holds the settings of a node. Its struct tags define the flags, environment variables, YAML keys and
+// docs/configuration.md. A dev tag overrides the default for `trunkline dev`.
+type Config struct {
+	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
+
+	NodeID  string `help:"Unique, stable name of the node, in lowercase letters, digits, dots and dashes. Default in serve: the host name." placeholder:"NAME" dev:"dev" group:"Node"`
+	Region  string `help:"Region of the node. New rooms prefer backends in the same region." default:"local" placeholder:"NAME" group:"Node"`
+	DataDir string `help:"Directory for the table, apps, keys and logins. Required by serve; dev defaults to memory." placeholder:"DIR" group:"Node"`
+
+	KeyFile string   `help:"Cluster key file (mode 0600) from 'trunkline keygen', identical on every node. Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
+	Join    []string `help:"Addresses of nodes to join (default port 7947), or an invite from 'trunkline invite'. If omitted, a node with an empty data directory starts a new cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
+
+	BootstrapExpect int `help:"Number of nodes to wait for before forming a new cluster, identical on each of them. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
+
+	Profile   string `help:"Timeout profile, fixed when the cluster forms. Use 'multi-region' if voters are more than 10 ms apart." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
+	MaxVoters int    `help:"Maximum number of voters (1, 3, 5 or 7), identical on every node." placeholder:"N" default:"5" group:"Cluster"`
+
+	ForgetAfter Duration `help:"Time until a dead node is removed from the cluster (at least 10m), identical on every node. 0 disables removal." placeholder:"TIME" default:"24h" group:"Cluster"`
+
+	BindAddr      []string `help:"Hosts to bind for listen addresses that have only a port. Default in serve: all interfaces. The gossip and node ports bind only the first host." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
+	QUIC          bool     `name:"quic" help:"QUIC and WebTransport support, on the UDP port of --client-addr. Disabled in serve by --tls off." default:"true" negatable:"" group:"Addresses"`
+	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
+	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
+	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients (DTLS), or 'off'. Disabled by --tls off unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	InsecureUDP   bool     `name:"insecure-udp" help:"Unencrypted UDP instead of DTLS on --udp-addr. Use it only for debugging or on trusted networks." group:"Addresses"`
+	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
+	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
+	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
+	AdvertiseAddr string   `help:"Address advertised to other nodes, with PORT for gossip and PORT+1 as the node port. Default: the bound address, or the machine's first private address." placeholder:"HOST[:PORT]" group:"Addresses"`
+	PublicURL     string   `name:"public-url" help:"Public URL that the node advertises to clients. Default: the Host header of each request." placeholder:"URL" group:"Addresses"`
+	PortsFile     string   `help:"JSON file to write the bound addresses to." placeholder:"FILE" group:"Addresses"`
+	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
+	ProxyFrom     []string `help:"Networks of proxies and load balancers that are trusted to report client addresses: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
+	ProxyProtocol string   `help:"Client ports that expect a PROXY protocol header from the --proxy-from networks. 'tcp' means only --tcp-addr." enum:"all,tcp,none" placeholder:"WHERE" default:"all" group:"Addresses"`
+
+	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
+	TLSCert []string `name:"tls-cert" help:"PEM certificate chains, selected by host name and reloaded when they change. Default in dev: a certificate from the dev CA." placeholder:"FILE" group:"TLS"`
+	TLSKey  []string `name:"tls-key" help:"PEM private keys (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
+
+	ACMEDomain   []string `name:"acme-domain" help:"Host names to obtain ACME certificates for, at most 100. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
+	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting it, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
+	ACMEServer   string   `name:"acme-server" help:"Directory URL of the ACME server." placeholder:"URL" default:"https://acme-v02.api.letsencrypt.org/directory" group:"TLS"`
+	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and redirects to HTTPS, usually :80. If omitted, the ACME server validates on port 443." placeholder:"[HOST]:PORT" group:"TLS"`
+
+	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
+	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
+	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53, identical on every node. Default: up to four nodes that serve the zone." placeholder:"LABEL=ADDRESS" group:"DNS"`
+	DNSRegion  []string `name:"dns-region" help:"Fixed regions for client networks, such as 10.0.0.0/8=eu. They override measured round trips and --geo-db." placeholder:"CIDR=REGION" group:"DNS"`
+	GeoDB      []string `name:"geo-db" help:"City databases in MaxMind format (.mmdb), searched in order and reloaded on SIGHUP." placeholder:"FILE" group:"DNS"`
+	PublicAddr []string `name:"public-addr" help:"Addresses of this node in DNS responses, at most one IPv4 and one IPv6. Default: the advertised address." placeholder:"IP" group:"DNS"`
+
+	locations *dns.Locations // opened from GeoDB by LoadFiles
+
+	Apps           string   `help:"Admission mode for apps. 'listed' accepts only apps from 'trunkline apps create', and 'open' creates an app for any backend secret." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	URLTokens      bool     `name:"url-tokens" help:"Support for tokens in WebSocket URLs, which some Hathora SDKs require." default:"true" negatable:"" group:"Apps and tokens"`
+	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of login tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
+	LoginRetention Duration `help:"Time to keep a login after its last use." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
+
+	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
+
+	MaxMessage       Size      `help:"Maximum size of a client message, up to 15MiB. Apps can override it." placeholder:"SIZE" default:"1MiB" group:"Limits"`
+	BufferMemory     Size      `help:"Memory budget for messages and request bodies in transit. 0 means a quarter of the memory available to the process." placeholder:"SIZE" default:"0" group:"Limits"`
+	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum client connections per IPv4 address or IPv6 /64, or 0 for no limit. Loopback is exempt in dev." placeholder:"N" default:"1000" group:"Limits"`
+	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum messages per second read from one client, or 0 for no limit. Loopback is exempt in dev." placeholder:"N" default:"10000" group:"Limits"`
+	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum bytes per second read from one client, or 0 for no limit. Loopback is exempt in dev." placeholder:"SIZE" default:"16MiB" group:"Limits"`
+	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum logins per second from one IPv4 address or IPv6 /64. Loopback is exempt in dev." placeholder:"N" default:"20" group:"Limits"`
+	LimitConnsPerApp ConnLimit `help:"Maximum client connections per app, or 0 for no limit. 'half' means half of the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+
+	BackendWait Duration `help:"Maximum time that a join or create request waits for a backend." placeholder:"TIME" default:"5s" group:"Failure"`
+	Hold        Duration `help:"Time to keep clients connected after their app loses its last backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`
+	Grace       Duration `help:"Grace period for a native backend to reconnect before its rooms move." placeholder:"TIME" default:"1s" group:"Failure"`
+	LegacyGrace Duration `help:"Grace period for a legacy backend to reconnect before its rooms move." placeholder:"TIME" default:"3s" group:"Failure"`
+	TunnelStall Duration `help:"Timeout for disconnecting a backend that has stopped reading." placeholder:"TIME" default:"10s" group:"Failure"`
+	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
+
+	AdminTokenFile string `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
+	Pprof          bool   `help:"Go profiling endpoints under /debug/pprof/ on the admin port." group:"Operating"`
+	LogFormat      string `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
+	LogLevel       string `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" group:"Operating"`
+}
+
+// zone returns --dns-zone in lower case, without a trailing dot.
+func (s *Config) zone() string { return strings.ToLower(strings.TrimSuffix(s.DNSZone, ".")) }
+
+func (s *Config) logLevel() (level slog.Level) {
+	_ = level.UnmarshalText([]byte(s.LogLevel)) // the flag parser accepts only valid levels
+	return level
+}
+
+// LoadFiles reads the files that the configuration refers to, so that errors surface before any port is bound.
+func (s *Config) LoadFiles() (err error) {
+	if s.AdminTokenFile != "" {
+		if _, err := ReadSecret("--admin-token-file", s.AdminTokenFile); err != nil {
+			return err
+		}
+	}
+	if s.KeyFile != "" {
+		if _, err := trust.LoadKeys(s.KeyFile); err != nil {
+			return fmt.Errorf("--key-file: %w", err)
+		}
+	}
+	if len(s.GeoDB) > 0 {
+		if s.locations, err = dns.OpenLocations(s.GeoDB); err != nil {
+			return fmt.Errorf("--geo-db: %w", err)
+		}
+	}
+	for _, file := range s.TLSKey {
+		if _, err := ReadSecret("--tls-key", file); err != nil {
+			return err
+		}
+	}
+	_, err = certs.LoadFiles(s.TLSCert, s.TLSKey, slog.New(slog.DiscardHandler))
+	return err
+}
+
+// maxSecretFile is the maximum size of a secret file, in bytes. A PEM key file may also contain its certificate chain.
+const maxSecretFile = 1 << 20
+
+// ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.
+// Errors start with flag.
+func ReadSecret(flag, path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", flag, err)
+	}
+	defer func() { _ = f.Close() }()
+	// Check the open file, because the path could be replaced in the meantime.
+	switch info, err := f.Stat(); {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", flag, err)
+	case !info.Mode().IsRegular():
+		return "", fmt.Errorf("%s: %s is not a regular file", flag, path)
+	case !osfile.Private(info.Mode()):
+		return "", fmt.Errorf("%s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
+	}
+	text, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", flag, err)
+	}
+	secret := strings.TrimSpace(string(text))
+	switch {
+	case len(text) > maxSecretFile:
+		return "", fmt.Errorf("%s: %s is larger than %d bytes", flag, path, maxSecretFile)
+	case secret == "":
+		return "", fmt.Errorf("%s: %s is empty", flag, path)
+	}
+	return secret, nil
+}

@@ -1,0 +1,213 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/server/certs"
+)
+
+const (
+	// maxHold is the idle timeout of clients, which --hold must stay below.
+	maxHold        = 45 * time.Second
+	maxACMEDomains = 100
+	// maxACMEName keeps the name of a certificate's record, which contains the domain twice, within the table's limit.
+	maxACMEName = 90
+)
+
+var (
+	nodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
+	hostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+)
+
+// Check validates the settings that serve and dev share. It also defaults NodeID to the host name and normalizes ACMEDomain.
+func (s *Config) Check() error {
+	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses())
+}
+
+// CheckServe calls Check, and also requires the certificate and data directory that [Serve] needs.
+func (s *Config) CheckServe() error {
+	switch err := s.Check(); {
+	case err != nil:
+		return err
+	case s.TLS != "off" && len(s.TLSCert) == 0 && len(s.ACMEDomain) == 0:
+		return errors.New("serve needs a certificate: set --acme-domain, or --tls-cert and --tls-key, or use --tls off behind a proxy that terminates TLS")
+	case s.DataDir == "":
+		return errors.New("serve requires --data-dir; use `trunkline dev` to run in memory")
+	}
+	return nil
+}
+
+func (s *Config) checkNames() error {
+	if s.NodeID == "" {
+		host, err := os.Hostname()
+		if err != nil {
+			return fmt.Errorf("get host name: %w; set --node-id", err)
+		}
+		s.NodeID = strings.ToLower(host)
+	}
+	switch {
+	case !nodeName.MatchString(s.NodeID):
+		return fmt.Errorf("invalid --node-id %q: use 1 to 64 lowercase letters, digits, dots and dashes", s.NodeID)
+	case !nodeName.MatchString(s.Region):
+		return fmt.Errorf("invalid --region %q: use 1 to 64 lowercase letters, digits, dots and dashes", s.Region)
+	}
+	return nil
+}
+
+func (s *Config) checkTLS() error {
+	switch {
+	case len(s.TLSCert) != len(s.TLSKey):
+		return fmt.Errorf("each --tls-cert requires one --tls-key: got %d certificates and %d keys", len(s.TLSCert), len(s.TLSKey))
+	case s.TLS == "off" && len(s.TLSCert) > 0:
+		return errors.New("--tls off and --tls-cert are mutually exclusive")
+	case len(s.ACMEDomain) > 0:
+		return s.checkACME()
+	case s.ACMEEmail != "" || s.ACMEHTTPAddr != "":
+		return errors.New("--acme-email and --acme-http-addr require --acme-domain")
+	}
+	return nil
+}
+
+func (s *Config) checkACME() error {
+	for i, domain := range s.ACMEDomain {
+		switch name, wildcard := strings.CutPrefix(domain, "*."); {
+		case len(domain) > maxACMEName:
+			return fmt.Errorf("invalid --acme-domain %.64q: must be at most %d bytes", domain, maxACMEName)
+		case wildcard && !certs.InZone(strings.ToLower(name), s.zone()):
+			return fmt.Errorf("invalid --acme-domain %q: a wildcard must be inside --dns-zone", domain)
+		case !hostName.MatchString(name) || !strings.Contains(name, ".") || net.ParseIP(name) != nil:
+			return fmt.Errorf("invalid --acme-domain %q: use a host name such as edge.example.com, without a port", domain)
+		}
+		s.ACMEDomain[i] = strings.ToLower(strings.TrimSuffix(domain, "."))
+	}
+	switch directory, err := url.Parse(s.ACMEServer); {
+	case len(s.ACMEDomain) > maxACMEDomains:
+		return fmt.Errorf("--acme-domain accepts at most %d names, got %d", maxACMEDomains, len(s.ACMEDomain))
+	case s.TLS == "off":
+		return errors.New("--tls off and --acme-domain are mutually exclusive")
+	case !strings.Contains(s.ACMEEmail, "@"):
+		return errors.New("--acme-domain requires a valid --acme-email")
+	case err != nil || directory.Scheme != "https" || directory.Host == "":
+		return fmt.Errorf("invalid --acme-server %.64q: must be an https URL", s.ACMEServer)
+	}
+	return nil
+}
+
+func (s *Config) checkLimits() error {
+	switch {
+	case s.MaxMessage < 1 || s.MaxMessage > apps.MaxMessageLimit:
+		return fmt.Errorf("invalid --max-message %s: must be between 1B and 15MiB", s.MaxMessage)
+	case s.Hold.Duration() >= maxHold:
+		return fmt.Errorf("invalid --hold %s: must be less than %s, the client idle timeout", s.Hold, maxHold)
+	case s.LimitConnsPerIP < 0:
+		return fmt.Errorf("invalid --limit-conns-per-ip %d: must be positive, or 0 for no limit", s.LimitConnsPerIP)
+	case s.LimitMessages < 0:
+		return fmt.Errorf("invalid --limit-messages-per-client %d: must be positive, or 0 for no limit", s.LimitMessages)
+	case s.LimitLoginsPerIP < 1:
+		return fmt.Errorf("invalid --limit-logins-per-ip %d: must be at least 1", s.LimitLoginsPerIP)
+	}
+	return nil
+}
+
+func (s *Config) checkJoin() error {
+	switch invite, _, err := s.parseJoin(); {
+	case err != nil:
+		return fmt.Errorf("--join: %w", err)
+	case invite != nil && s.KeyFile != "":
+		return errors.New("--key-file and an invite are mutually exclusive: an invited node receives the key file from the cluster")
+	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
+		return errors.New("--join requires either --key-file (see `trunkline keygen`) or an invite (see `trunkline invite`)")
+	}
+	return nil
+}
+
+func (s *Config) checkCluster() error {
+	switch {
+	case s.BootstrapExpect < 0 || s.BootstrapExpect > cluster.MaxBootstrap:
+		return fmt.Errorf("invalid --bootstrap-expect %d: must be between 1 and %d", s.BootstrapExpect, cluster.MaxBootstrap)
+	case s.BootstrapExpect > 1 && len(s.Join) == 0:
+		return fmt.Errorf("--bootstrap-expect %d requires --join with the addresses of all initial nodes", s.BootstrapExpect)
+	case s.MaxVoters < 1 || s.MaxVoters > 7 || s.MaxVoters%2 == 0:
+		return fmt.Errorf("invalid --max-voters %d: must be 1, 3, 5 or 7", s.MaxVoters)
+	case s.ForgetAfter != 0 && s.ForgetAfter.Duration() < 10*time.Minute:
+		return fmt.Errorf("invalid --forget-after %s: must be at least 10m, or 0 to disable removal", s.ForgetAfter)
+	case s.AdvertiseAddr == "":
+		return nil
+	}
+	switch host, port, err := splitHost(s.AdvertiseAddr); {
+	case err != nil:
+		return fmt.Errorf("--advertise-addr: %w", err)
+	case port == "65535":
+		return errors.New("--advertise-addr: port must be below 65535, because the node port is one higher")
+	case net.ParseIP(host).IsUnspecified():
+		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", host)
+	}
+	return nil
+}
+
+func (s *Config) checkDNS() error {
+	if _, _, err := s.publicAddrs(""); err != nil {
+		return err
+	}
+	if s.DNSZone == "" {
+		if len(s.DNSNS) > 0 || len(s.DNSRegion) > 0 || len(s.GeoDB) > 0 {
+			return errors.New("--dns-ns, --dns-region and --geo-db require --dns-zone")
+		}
+		return nil
+	}
+	if err := dns.CheckZone(s.DNSZone); err != nil {
+		return fmt.Errorf("--dns-zone: %w", err)
+	}
+	_, _, err := s.parseDNSFlags()
+	return err
+}
+
+func (s *Config) parseDNSFlags() (overrides dns.Overrides, servers []dns.NameServer, err error) {
+	for _, text := range s.DNSRegion {
+		o, err := dns.ParseOverride(text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("--dns-region: %w", err)
+		}
+		overrides = append(overrides, o)
+	}
+	for _, text := range s.DNSNS {
+		ns, err := dns.ParseNameServer(text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("--dns-ns: %w", err)
+		}
+		servers = append(servers, ns)
+	}
+	return overrides, servers, nil
+}
+
+func (s *Config) checkAddresses() error {
+	for flag, list := range map[string][]string{"--plain-from": s.PlainFrom, "--proxy-from": s.ProxyFrom} {
+		if _, err := parseNetworks(flag, list); err != nil {
+			return err
+		}
+	}
+	for _, a := range s.listenFlags() {
+		if _, err := a.hosts(s.BindAddr); err != nil {
+			return err
+		}
+	}
+	if s.PublicURL == "" {
+		return nil
+	}
+	u, err := url.Parse(s.PublicURL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
+		return fmt.Errorf("invalid --public-url %q: use https://HOST[:PORT] without a path", s.PublicURL)
+	}
+	return nil
+}

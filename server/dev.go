@@ -1,0 +1,166 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// DevSecret is the well-known secret of the app that [Dev] creates.
+const DevSecret = "dev-secret"
+
+// DevConfig holds the settings of `trunkline dev`.
+type DevConfig struct {
+	Config
+	Nodes       int      `help:"Number of nodes to run, up to 9, on 127.0.0.1, 127.0.0.2 and so on. On macOS, first add each address with 'sudo ifconfig lo0 alias ADDRESS'." placeholder:"N" default:"1" group:"Node"`
+	RTT         []string `name:"rtt" help:"Simulated regions (us, eu or ap), assigned to the nodes round-robin. Round-trip times are 80ms for us-eu, 150ms for us-ap and 220ms for eu-ap." placeholder:"REGION" group:"Node"`
+	TLSName     []string `name:"tls-name" help:"Additional host names for the dev certificate." placeholder:"HOST" group:"TLS"`
+	AllowRemote bool     `help:"Access from other machines. Anyone who can reach the ports can then use the node." group:"Addresses"`
+}
+
+// Check validates the settings and adjusts the default addresses to --bind-addr and --allow-remote.
+func (c *DevConfig) Check() error {
+	// The default admin port follows --bind-addr, so a second node needs only that flag.
+	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
+		c.AdminAddr = ":7180"
+	}
+	return cmp.Or(c.Config.Check(), c.checkNodes(), c.checkLoopback())
+}
+
+// Dev runs development nodes until they receive a stop signal or one fails. The caller must validate c with [DevConfig.Check].
+func Dev(ctx context.Context, c *DevConfig, proc Process) error {
+	r, err := newRunner(&c.Config, proc)
+	if err != nil {
+		return err
+	}
+	if c.LogLevel == "info" {
+		proc.LogLevel.Set(slog.LevelWarn) // keeps startup logs out of the banner
+	}
+	if r.cert == nil && (c.TLS != "off" || c.QUIC) {
+		ca, remove, err := c.openCA(proc)
+		if err != nil {
+			return err
+		}
+		defer remove()
+		r.cert, r.caFile = ca, ca.File
+	}
+	return c.runNodes(ctx, r)
+}
+
+// openCA opens the user's dev CA. If that fails, it creates a temporary CA, which remove deletes.
+func (c *DevConfig) openCA(proc Process) (ca *certs.DevCA, remove func(), err error) {
+	dir, err := proc.CacheDir()
+	if err == nil {
+		ca, err = certs.OpenDevCA(filepath.Join(dir, "trunkline", "dev"), c.certificateHosts())
+	}
+	if err == nil {
+		return ca, func() {}, nil
+	}
+	proc.Log.Warn("using a temporary dev CA; TLS clients must trust a new one after each restart", "err", err)
+	if dir, err = os.MkdirTemp("", "trunkline-dev-"); err != nil {
+		return nil, nil, fmt.Errorf("create CA directory: %w", err)
+	}
+	remove = func() { _ = os.RemoveAll(dir) }
+	if ca, err = certs.OpenDevCA(dir, c.certificateHosts()); err != nil {
+		remove()
+	}
+	return ca, remove, err
+}
+
+// checkLoopback rejects non-loopback addresses unless --allow-remote is set. If that flag is set without such an address,
+// the node binds all interfaces.
+func (c *DevConfig) checkLoopback() error {
+	for _, l := range c.listenFlags() {
+		hosts, err := l.hosts(c.BindAddr)
+		if err != nil {
+			return err
+		}
+		if host, remote := firstNonLoopback(hosts); remote && c.AllowRemote {
+			return nil
+		} else if remote {
+			return fmt.Errorf("%s listens on %q, but dev accepts any secret and is limited to loopback; use 127.0.0.1 or add --allow-remote", l.flag, cmp.Or(host, "all addresses"))
+		}
+	}
+	if c.AllowRemote && slices.Equal(c.BindAddr, []string{"localhost"}) {
+		c.BindAddr = nil
+	}
+	return nil
+}
+
+// certificateHosts returns the hosts of the dev certificate other than localhost.
+func (c *DevConfig) certificateHosts() []string {
+	out := slices.Clone(c.TLSName)
+	if public, err := url.Parse(c.PublicURL); err == nil && public.Hostname() != "" {
+		out = append(out, public.Hostname())
+	}
+	for _, l := range c.listenFlags() {
+		hosts, _ := l.hosts(c.BindAddr) // validated by Check
+		for _, h := range hosts {
+			if h.host != "" {
+				out = append(out, h.host)
+			}
+		}
+	}
+	if name, err := os.Hostname(); err == nil && c.AllowRemote {
+		out = append(out, name)
+	}
+	if c.AllowRemote {
+		addrs, _ := machineAddrs() // on error, the certificate just covers fewer hosts
+		for _, addr := range addrs {
+			out = append(out, addr.String())
+		}
+	}
+	return out
+}
+
+// devNode holds the state that only development nodes have.
+type devNode struct {
+	keys   *trust.Keys                   // shared cluster secrets; nil for a single node
+	rtt    func(ip string) time.Duration // simulated round-trip time; nil without --rtt
+	others []Config                      // every node except the first, for the banner
+
+	starting   *atomic.Int32              // number of nodes that are still starting
+	httpsError string                     // the reason why binding httpsPort failed
+	otherApp   atomic.Pointer[wire.AppID] // the app of the most recent warning
+}
+
+// httpsPort is the port that Hathora SDKs connect to. They can only be configured with a host.
+const httpsPort = "443"
+
+// listenHTTPS binds an additional client port, unless --client-addr was changed. A failure only shows up in the banner.
+func (d *devNode) listenHTTPS(s *Config, b sockets, port string) {
+	host, given, _ := net.SplitHostPort(s.ClientAddr) // validated by Check
+	if given != "8080" || s.TLS == "off" {
+		return
+	}
+	l := s.listenFlags()[0]
+	l.addr = net.JoinHostPort(host, port)
+	if err := b.listen(l, s.BindAddr); err != nil {
+		for cause := err; cause != nil; cause = errors.Unwrap(cause) {
+			d.httpsError = cause.Error() // the innermost error is the shortest
+		}
+	}
+}
+
+// warnOfOtherApp warns when a backend attaches to an app other than the dev app, which usually means a mistyped secret.
+func (d *devNode) warnOfOtherApp(log *slog.Logger, app wire.AppID) {
+	if app == wire.AppIDOf(DevSecret) {
+		return
+	}
+	if last := d.otherApp.Swap(&app); last == nil || *last != app {
+		log.Warn("a backend of another app has attached; check its secret if it should serve the dev app", "app", app.String())
+	}
+}

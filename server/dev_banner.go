@@ -1,0 +1,114 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"text/template"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// announceDev prints the banner, and restores the log level once the last node is up.
+func (n *node) announceDev() {
+	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
+	if n.dev.starting.Add(-1) == 0 {
+		n.proc.LogLevel.Set(n.cfg.logLevel())
+	}
+}
+
+// banner returns the startup text of dev: the bound addresses, the dev app and example commands.
+func (r runner) banner(addrs map[string][]string) string {
+	nodes, storage, udp := "one node", "everything in memory", "DTLS"
+	if len(r.dev.others) > 0 {
+		nodes = fmt.Sprintf("%d nodes", len(r.dev.others)+1)
+	}
+	if r.cfg.DataDir != "" {
+		storage = "data in " + r.cfg.DataDir
+	}
+	if r.cfg.InsecureUDP {
+		udp = "not encrypted"
+	}
+	var out strings.Builder
+	fmt.Fprintf(&out, "Trunkline %s is up: %s, %s.\n\n", r.proc.Version, nodes, storage)
+	line := func(name, description string, addrs ...string) {
+		if len(addrs) > 0 {
+			fmt.Fprintf(&out, "  %-8s %-40s %s\n", name, strings.Join(addrs, " "), description)
+		}
+	}
+	line("clients", clientProtocols[r.cfg.TLS], addrs["client"]...)
+	if local, err := machineAddrs(); err == nil && localAddr(addrs["client"][0]) != addrs["client"][0] {
+		line("", "for other devices", dialable(addrs["client"][0], local))
+	}
+	if r.dev.httpsError != "" {
+		line("", "cannot listen on port "+httpsPort+" for Hathora SDKs: "+r.dev.httpsError, "")
+	}
+	line("quic", "QUIC and WebTransport (UDP)", addrs["quic"]...)
+	line("tunnels", "backends", addrs["tunnel"]...)
+	line("tcp", "TCP clients", addrs["tcp"]...)
+	line("udp", "UDP clients ("+udp+")", addrs["udp"]...)
+	line("dns", "name server for "+r.cfg.DNSZone, addrs["dns"]...)
+	line("admin", "metrics, health, JSON API", addrs["admin"]...)
+	for _, other := range r.dev.others {
+		line(other.NodeID, "region "+other.Region, other.BindAddr...)
+	}
+	_ = bannerExamples.Execute(&out, map[string]string{ // writing to memory cannot fail
+		"App": wire.AppIDOf(DevSecret).String(), "Secret": DevSecret, "CA": r.caFile, "TLS": r.cfg.TLS,
+		"Client": localAddr(addrs["client"][0]), "Host": hostOf(localAddr(addrs["client"][0])),
+		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0],
+	})
+	return out.String()
+}
+
+var clientProtocols = map[string]string{
+	"on":   "HTTPS and WebSocket (TLS)",
+	"off":  "HTTP and WebSocket (no TLS)",
+	"both": "HTTP and WebSocket, TLS or plain",
+}
+
+// bannerExamples is the second half of the banner. The chat example only connects to the default address. The browser
+// example runs on one of the node's own pages, because other sites may block local connections.
+var bannerExamples = template.Must(template.New("").Parse(`
+{{- $url := print "http://" .Client}}{{if eq .TLS "on"}}{{$url = print "https://" .Client}}{{end}}
+{{- $admin := ""}}{{if ne .Admin "127.0.0.1:7180"}}{{$admin = print " --admin http://" .Admin}}{{end}}
+  app      {{.App}}
+  secret   {{.Secret}}
+{{- with .CA}}
+  CA       {{.}}
+{{- end}}
+
+Backend (the first line works in a clone of Trunkline):
+  go run ./sdk/examples/{{if eq .Tunnel "localhost:7147" "127.0.0.1:7147"}}chat{{else}}echo -node {{.Tunnel}}{{end}}
+{{- if ne .TLS "off"}}
+  {{with .CA}}NODE_EXTRA_CA_CERTS={{.}} {{end}}COORDINATOR_HOST={{.Host}} APP_SECRET={{.Secret}} node YOUR-BACKEND.mjs
+{{- end}}
+
+Shell:
+  curl -s{{if and .CA (eq .TLS "on")}} --cacert {{.CA}}{{end}} -X POST {{$url}}/{{.App}}/login/anonymous
+  trunkline status{{$admin}}
+  trunkline token{{$admin}}
+  trunkline connect lobby{{$admin}}
+
+Browser (open {{$url}}/livez, press F12, paste into the console, then: room.send("hello")):
+  import("/trunkline.js").then(({connect}) => {room = connect({nodes: location.origin, app: "{{.App}}", room: "lobby"}); room.on("message", m => console.log(String(m))); room.on("status", console.log)})
+
+Ctrl-C stops it. Press it twice to skip the drain.
+`))
+
+// localAddr replaces an unspecified host in address with localhost.
+func localAddr(address string) string {
+	host, port, _ := net.SplitHostPort(address)
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
+		return net.JoinHostPort("localhost", port)
+	}
+	return address
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	if host == "127.0.0.1" {
+		return "localhost"
+	}
+	return host
+}

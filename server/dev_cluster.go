@@ -1,0 +1,135 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+const maxDevNodes = 9
+
+// roundTrips holds the simulated round-trip times for --rtt. Each pair of regions is in alphabetical order.
+var roundTrips = map[[2]string]time.Duration{
+	{"eu", "us"}: 80 * time.Millisecond,
+	{"ap", "us"}: 150 * time.Millisecond,
+	{"ap", "eu"}: 220 * time.Millisecond,
+}
+
+func roundTrip(a, b string) time.Duration { return roundTrips[[2]string{min(a, b), max(a, b)}] }
+
+// checkNodes validates --nodes and --rtt.
+func (c *DevConfig) checkNodes() error {
+	for _, region := range c.RTT {
+		if !slices.Contains([]string{"us", "eu", "ap"}, region) {
+			return fmt.Errorf("invalid --rtt %.64q: the regions are us, eu and ap", region)
+		}
+	}
+	switch {
+	case c.Nodes < 1 || c.Nodes > maxDevNodes:
+		return fmt.Errorf("invalid --nodes %d: must be between 1 and %d", c.Nodes, maxDevNodes)
+	case c.Nodes == 1 && len(c.RTT) > 0:
+		return errors.New("--rtt requires --nodes 2 or more")
+	case c.Nodes == 1:
+		return nil
+	case len(c.RTT) > 0 && c.Region != "local":
+		return errors.New("--rtt and --region are mutually exclusive")
+	case c.AllowRemote || !slices.Equal(c.BindAddr, []string{"localhost"}):
+		return errors.New("--nodes assigns loopback addresses itself; remove --bind-addr and --allow-remote")
+	case len(c.Join) > 0:
+		return errors.New("--nodes starts a new cluster; remove --join")
+	}
+	for _, l := range c.listenFlags() {
+		if host, port, _ := net.SplitHostPort(l.addr); host != "" && host != "localhost" || port == "0" {
+			return fmt.Errorf("invalid %s %q: with --nodes, use :PORT with a fixed port", l.flag, l.addr)
+		}
+	}
+	return nil
+}
+
+// nodeConfigs returns the configuration of each node. Node i binds 127.0.0.i, and all nodes join the first.
+func (c *DevConfig) nodeConfigs() []Config {
+	if c.Nodes == 1 {
+		return []Config{c.Config}
+	}
+	var out []Config
+	for i := range c.Nodes {
+		s := c.Config
+		host := fmt.Sprintf("127.0.0.%d", i+1)
+		s.NodeID = fmt.Sprintf("%s-%d", c.NodeID, i+1)
+		s.BindAddr = []string{host}
+		s.AdminAddr = host + ":" + portOf(s.AdminAddr)
+		if len(c.RTT) > 0 {
+			s.Region, s.Profile = c.RTT[i%len(c.RTT)], "multi-region"
+		}
+		if s.DataDir != "" {
+			s.DataDir = filepath.Join(s.DataDir, s.NodeID)
+		}
+		if s.PortsFile != "" && i > 0 {
+			s.PortsFile = fmt.Sprintf("%s.%d", s.PortsFile, i+1)
+		}
+		if i == 0 {
+			s.BootstrapExpect = 1
+		} else {
+			s.Join = []string{"127.0.0.1:" + portOf(s.NodeAddr)}
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// runNodes runs all nodes in this process, each with a copy of base. If one fails, the others stop.
+func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
+	all := c.nodeConfigs()
+	starting := new(atomic.Int32)
+	starting.Store(int32(len(all)))
+	if len(all) == 1 {
+		base.dev = &devNode{starting: starting}
+		return base.run(ctx)
+	}
+	keys := trust.NewKeys("dev")
+	regions := make(map[string]string, len(all))
+	for _, s := range all {
+		regions[s.BindAddr[0]] = s.Region
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	var signals []chan os.Signal
+	for i := range all {
+		r, stop := base, make(chan os.Signal, 2)
+		r.cfg, r.proc.Stop = &all[i], stop
+		r.dev = &devNode{keys: keys, others: all[1:], starting: starting}
+		if len(c.RTT) > 0 {
+			r.dev.rtt = func(ip string) time.Duration { return roundTrip(r.cfg.Region, regions[ip]) }
+		}
+		if i > 0 {
+			r.proc.Stdout = io.Discard // only the first node prints the banner
+		}
+		signals = append(signals, stop)
+		g.Go(func() error { return r.run(ctx) })
+	}
+	done := make(chan error, 1)
+	go func() { done <- g.Wait() }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case sig := <-base.proc.Stop:
+			for _, stop := range signals {
+				select {
+				case stop <- sig:
+				default: // two signals are already pending
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+)
+
+// devConfig parses flags of dev, binding localhost by default.
+func devConfig(t *testing.T, args string) *DevConfig {
+	t.Helper()
+	var c DevConfig
+	if !strings.Contains(args, "--bind-addr") {
+		args += " --bind-addr localhost"
+	}
+	if _, err := kong.Must(&c).Parse(strings.Fields("--node-id dev " + args)); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Check(); err != nil {
+		t.Fatal(err)
+	}
+	return &c
+}
+
+func TestDevWithoutACacheFolderHasATemporaryCA(t *testing.T) {
+	for _, cacheDir := range []func() (string, error){
+		func() (string, error) { return "", errors.New("$HOME is not defined") },
+		func() (string, error) { return writeFile(t, "file", "", 0o600), nil },
+	} {
+		var log bytes.Buffer
+		ca, remove, err := devConfig(t, "").openCA(Process{CacheDir: cacheDir, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(ca.File); err != nil || !strings.Contains(log.String(), "level=WARN") {
+			t.Errorf("%v, logged %q", err, log.String())
+		}
+		remove()
+		if _, err := os.Stat(ca.File); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the temporary CA is still there: %v", err)
+		}
+	}
+}
+
+func TestDevListensWhereHathoraProgramsLook(t *testing.T) {
+	s := loopbackConfig()
+	s.TLS, s.QUIC, s.ClientAddr = "both", true, ":8080"
+	var d devNode
+	b := newSockets()
+	defer b.close()
+	d.listenHTTPS(s, b, "0")
+	if len(b.tcp["client"]) != 1 || len(b.udp["quic"]) != 1 || d.httpsError != "" {
+		t.Fatalf("listens on %v, %q", b.addresses(), d.httpsError)
+	}
+	_, taken, _ := net.SplitHostPort(b.addresses()["client"][0])
+	d.listenHTTPS(s, b, taken)
+	if len(b.tcp["client"]) != 1 || d.httpsError != "address already in use" {
+		t.Errorf("a taken port: listens on %v, %q", b.addresses(), d.httpsError)
+	}
+	s.ClientAddr = ":8081" // chosen by the user
+	d.listenHTTPS(s, b, "0")
+	if len(b.tcp["client"]) != 1 {
+		t.Errorf("listens on %v beside a port that was chosen", b.addresses())
+	}
+}
+
+func TestDevCertificateHasTheNamesThatItIsGiven(t *testing.T) {
+	c := devConfig(t, "--tls-name coordinator.hathora.dev,game.example --public-url https://edge.example:8443")
+	got := strings.Join(c.certificateHosts(), " ")
+	for _, want := range []string{"coordinator.hathora.dev", "game.example", "edge.example"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%s is missing: %s", want, got)
+		}
+	}
+}
+
+func TestBannerMatchesBoundAddresses(t *testing.T) {
+	for host, want := range map[string]string{
+		"127.0.0.1":  "go run ./sdk/examples/chat\n",
+		"127.55.0.1": "go run ./sdk/examples/echo -node 127.55.0.1:7147\n",
+		"::":         "go run ./sdk/examples/chat\n",
+	} {
+		addrs := map[string][]string{}
+		for name, port := range map[string]string{"client": "8080", "tunnel": "7147", "admin": "7180", "dns": "8053"} {
+			addrs[name] = []string{net.JoinHostPort(host, port)}
+		}
+		text := runner{cfg: &Config{}, dev: &devNode{}}.banner(addrs)
+		if !strings.Contains(text, want) || !strings.Contains(text, addrs["dns"][0]) {
+			t.Errorf("banner on %s lacks %q or the DNS address:\n%s", host, want, text)
+		}
+	}
+}
+
+func TestAllowRemoteIsEnoughForOtherDevices(t *testing.T) {
+	for args, want := range map[string]string{
+		"":                           "", // all addresses
+		" --bind-addr 10.0.0.1":      "10.0.0.1",
+		" --tunnel-addr 10.0.0.1:71": "127.0.0.1",
+	} {
+		c := devConfig(t, "--allow-remote"+args)
+		if hosts, err := c.listenFlags()[0].hosts(c.BindAddr); err != nil || hosts[0].host != want {
+			t.Errorf("--allow-remote%s: clients connect to %v, want %q: %v", args, hosts, want, err)
+		}
+	}
+}
+
+func TestBindAddrIsEnoughForASecondDevNode(t *testing.T) {
+	for args, want := range map[string]string{
+		"--bind-addr 127.0.0.9":                    "127.0.0.9",
+		"--bind-addr 127.0.0.9 --admin-addr :7190": "127.0.0.9",
+		"--bind-addr 0.0.0.0 --allow-remote":       "127.0.0.1",
+	} {
+		c := devConfig(t, args)
+		for _, l := range c.listenFlags() {
+			if hosts, err := l.hosts(c.BindAddr); l.tcp == "admin" && (err != nil || hosts[0].host != want) {
+				t.Errorf("%s: the admin port is on %v, want %s: %v", args, hosts, want, err)
+			}
+		}
+	}
+}
+
+func TestDevNodesGetOwnAddressesAndRegions(t *testing.T) {
+	list := devConfig(t, "--nodes 4 --rtt us,eu,ap --data-dir /d --ports-file /p").nodeConfigs()
+	if len(list) != 4 {
+		t.Fatalf("%d nodes", len(list))
+	}
+	last := list[3]
+	if last.NodeID != "dev-4" || last.Region != "us" || last.BindAddr[0] != "127.0.0.4" || last.AdminAddr != "127.0.0.4:7180" || last.DataDir != "/d/dev-4" || last.PortsFile != "/p.4" {
+		t.Errorf("the last node: %+v", last)
+	}
+	if len(list[0].Join) != 0 || !slices.Equal(last.Join, []string{"127.0.0.1:7947"}) {
+		t.Errorf("joins %v and %v", list[0].Join, last.Join)
+	}
+	for _, tc := range []struct {
+		a, b string
+		want time.Duration
+	}{{"us", "eu", 80}, {"eu", "us", 80}, {"us", "ap", 150}, {"ap", "eu", 220}, {"eu", "eu", 0}, {"local", "local", 0}} {
+		if got := roundTrip(tc.a, tc.b); got != tc.want*time.Millisecond {
+			t.Errorf("%s-%s: %v", tc.a, tc.b, got)
+		}
+	}
+}

@@ -1,0 +1,286 @@
+package server
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+)
+
+// listenFlag describes the sockets of one address flag.
+type listenFlag struct {
+	flag          string
+	addr          string // [HOST]:PORT
+	tcp, udp      string // socket names in the ports file and in status; empty if the protocol is unused
+	firstHostOnly bool
+}
+
+func (s *Config) listenFlags() []listenFlag {
+	quic := ""
+	if s.QUIC {
+		quic = "quic"
+	}
+	list := []listenFlag{
+		{flag: "--client-addr", addr: s.ClientAddr, tcp: "client", udp: quic},
+		{flag: "--tunnel-addr", addr: s.TunnelAddr, tcp: "tunnel"},
+		{flag: "--tcp-addr", addr: s.TCPAddr, tcp: "tcp"},
+		{flag: "--gossip-addr", addr: s.GossipAddr, tcp: "gossip", udp: "gossip", firstHostOnly: true},
+		{flag: "--node-addr", addr: s.NodeAddr, tcp: "node", firstHostOnly: true},
+		{flag: "--admin-addr", addr: s.AdminAddr, tcp: "admin"},
+	}
+	if s.UDPAddr != "off" && (s.TLS != "off" || s.InsecureUDP) {
+		list = append(list, listenFlag{flag: "--udp-addr", addr: s.UDPAddr, udp: "udp"})
+	}
+	if s.ACMEHTTPAddr != "" {
+		list = append(list, listenFlag{flag: "--acme-http-addr", addr: s.ACMEHTTPAddr, tcp: "http"})
+	}
+	if s.DNSZone != "" {
+		list = append(list, listenFlag{flag: "--dns-addr", addr: s.DNSAddr, tcp: "dns", udp: "dns"})
+	}
+	return list
+}
+
+type bindHost struct {
+	host     string
+	optional bool // skipped if the machine lacks this address
+}
+
+// hosts returns the hosts to bind. If the address has no host, it uses bind, the value of --bind-addr.
+func (l listenFlag) hosts(bind []string) ([]bindHost, error) {
+	host, port, err := net.SplitHostPort(l.addr)
+	if err != nil {
+		return nil, fmt.Errorf("invalid %s %q: use HOST:PORT or :PORT", l.flag, l.addr)
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 && port != "0" {
+		return nil, fmt.Errorf("invalid %s %q: port must be between 0 and 65535", l.flag, l.addr)
+	}
+	names := []string{host}
+	if host == "" && len(bind) > 0 {
+		names = bind
+	}
+	var out []bindHost
+	for _, name := range names {
+		switch _, err := netip.ParseAddr(name); {
+		case name == "localhost":
+			out = append(out, bindHost{host: "127.0.0.1"}, bindHost{host: "::1", optional: true})
+		case name == "" || err == nil:
+			out = append(out, bindHost{host: name})
+		default:
+			return nil, fmt.Errorf("invalid host %.64q in %s or --bind-addr: use an IP address or localhost", name, l.flag)
+		}
+	}
+	if l.firstHostOnly {
+		out = out[:1]
+	}
+	return out, nil
+}
+
+// firstNonLoopback returns the first host that other machines can reach.
+func firstNonLoopback(hosts []bindHost) (string, bool) {
+	for _, h := range hosts {
+		addr, err := netip.ParseAddr(h.host)
+		if err != nil || !addr.Unmap().IsLoopback() {
+			return h.host, true
+		}
+	}
+	return "", false
+}
+
+// explain adds the flag and a suggested fix to a bind error.
+func (l listenFlag) explain(host, port string, err error) error {
+	where := net.JoinHostPort(host, port)
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("port %s is in use (stop the other program or change %s): %w", port, l.flag, err)
+	case errors.Is(err, syscall.EACCES):
+		return fmt.Errorf("port %s requires privileges (grant CAP_NET_BIND_SERVICE or set %s to a port above 1023): %w", port, l.flag, err)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fmt.Errorf("this machine does not have the address %s (check %s and --bind-addr): %w", host, l.flag, err)
+	}
+	return fmt.Errorf("listen on %s (%s): %w", where, l.flag, err)
+}
+
+// sockets holds the bound sockets of a node by name.
+type sockets struct {
+	tcp map[string][]net.Listener
+	udp map[string][]net.PacketConn
+}
+
+func newSockets() sockets {
+	return sockets{tcp: map[string][]net.Listener{}, udp: map[string][]net.PacketConn{}}
+}
+
+// listenAll binds all ports of the node. If one fails, it closes the others.
+func (s *Config) listenAll() (sockets, error) {
+	b := newSockets()
+	var inUse []listenFlag
+	var failure error
+	for _, l := range s.listenFlags() {
+		switch err := b.listen(l, s.BindAddr); {
+		case errors.Is(err, syscall.EADDRINUSE):
+			inUse, failure = append(inUse, l), err
+		case err != nil:
+			b.close()
+			return sockets{}, err
+		}
+	}
+	if len(inUse) > 1 {
+		failure = portsInUseError(inUse, s.BindAddr)
+	}
+	if failure != nil {
+		b.close()
+	}
+	return b, failure
+}
+
+func portsInUseError(inUse []listenFlag, bind []string) error {
+	var ports []string
+	for _, l := range inUse {
+		ports = append(ports, fmt.Sprintf("%s (%s)", portOf(l.addr), l.flag))
+	}
+	example := ""
+	hosts, _ := inUse[0].hosts(bind) // validated by Check
+	if addr, _ := netip.ParseAddr(hosts[0].host); addr.IsLoopback() && addr.Is4() {
+		example = " " + addr.Next().String()
+	}
+	return fmt.Errorf("ports %s are in use, probably by another node; stop it or use --bind-addr%s", strings.Join(ports, ", "), example)
+}
+
+// freePortAttempts limits the search for a port that is free on all hosts, for both TCP and UDP.
+const freePortAttempts = 32
+
+// listen binds the sockets of l and adds them to b. On error, b is unchanged.
+func (b sockets) listen(l listenFlag, bind []string) error {
+	hosts, err := l.hosts(bind)
+	if err != nil {
+		return err
+	}
+	for range freePortAttempts {
+		added := newSockets()
+		if err = added.bindHosts(l, hosts); err == nil {
+			b.tcp[l.tcp] = append(b.tcp[l.tcp], added.tcp[l.tcp]...)
+			b.udp[l.udp] = append(b.udp[l.udp], added.udp[l.udp]...)
+			return nil
+		}
+		added.close()
+		if portOf(l.addr) != "0" || !errors.Is(err, syscall.EADDRINUSE) {
+			break
+		}
+	}
+	return err
+}
+
+// bindHosts binds the same port on every host. With port 0, the first socket determines the port.
+func (b sockets) bindHosts(l listenFlag, hosts []bindHost) error {
+	port := portOf(l.addr)
+	bind := func(host string) error {
+		if l.tcp != "" {
+			ln, err := net.Listen("tcp", net.JoinHostPort(host, port))
+			if err != nil {
+				return err
+			}
+			b.tcp[l.tcp], port = append(b.tcp[l.tcp], ln), portOf(ln.Addr().String())
+		}
+		if l.udp != "" {
+			conn, err := net.ListenPacket("udp", net.JoinHostPort(host, port))
+			if err != nil {
+				return err
+			}
+			b.udp[l.udp], port = append(b.udp[l.udp], conn), portOf(conn.LocalAddr().String())
+		}
+		return nil
+	}
+	for _, h := range hosts {
+		err := bind(h.host)
+		skip := h.optional && (errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT))
+		if err != nil && !skip {
+			return l.explain(h.host, port, err)
+		}
+	}
+	return nil
+}
+
+func (b sockets) close() {
+	for _, list := range b.tcp {
+		for _, ln := range list {
+			_ = ln.Close()
+		}
+	}
+	for _, list := range b.udp {
+		for _, conn := range list {
+			_ = conn.Close()
+		}
+	}
+}
+
+// addr returns the address of the first TCP listener with the given name.
+func (b sockets) addr(name string) string { return b.tcp[name][0].Addr().String() }
+
+// addresses returns the bound addresses by socket name. An address that serves both TCP and UDP appears once.
+func (b sockets) addresses() map[string][]string {
+	out := map[string][]string{}
+	for name, list := range b.tcp {
+		for _, ln := range list {
+			out[name] = append(out[name], ln.Addr().String())
+		}
+	}
+	for name, list := range b.udp {
+		for _, conn := range list {
+			if len(b.tcp[name]) == 0 {
+				out[name] = append(out[name], conn.LocalAddr().String())
+			}
+		}
+	}
+	return out
+}
+
+// boundNetwork gives package cluster the gossip and node sockets that listenAll has already bound.
+type boundNetwork struct {
+	nodeport.Network
+	sockets sockets
+}
+
+func (n boundNetwork) Listen(addr string) (net.Listener, error) {
+	if addr == n.sockets.addr("gossip") {
+		return n.sockets.tcp["gossip"][0], nil
+	}
+	return n.sockets.tcp["node"][0], nil
+}
+
+func (n boundNetwork) ListenPacket(string) (net.PacketConn, error) {
+	return n.sockets.udp["gossip"][0], nil
+}
+
+// writePorts atomically writes the process ID, the bound addresses and the path of the dev CA to a JSON file.
+func (b sockets) writePorts(path, caFile string) error {
+	content := map[string]any{"pid": os.Getpid()}
+	for name, list := range b.addresses() {
+		content[name] = list
+	}
+	if caFile != "" {
+		content["caFile"] = caFile
+	}
+	text, _ := json.MarshalIndent(content, "", "  ") // strings and numbers always encode
+	f, err := os.CreateTemp(filepath.Dir(path), ".ports-*")
+	if err != nil {
+		return fmt.Errorf("write --ports-file: %w", err)
+	}
+	_, err = f.Write(append(text, '\n'))
+	err = errors.Join(err, f.Chmod(0o644), f.Close())
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return fmt.Errorf("write --ports-file: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"bytes"
+	"math"
+	"os"
+	"path"
+	"runtime/debug"
+	"strconv"
+)
+
+// minBufferMemory is the default budget if the machine's memory is small or unknown.
+const minBufferMemory = 128 << 20
+
+// bufferMemory returns --buffer-memory, which defaults to a quarter of the process's memory limit.
+func (s *Config) bufferMemory() int64 {
+	if s.BufferMemory > 0 {
+		return int64(s.BufferMemory)
+	}
+	return max(memoryLimit("/")/4, minBufferMemory)
+}
+
+// memoryLimit returns the minimum of GOMEMLIMIT, physical memory and the cgroup limits, or 0 if all are unknown. It reads
+// proc and sys under root.
+func memoryLimit(root string) int64 {
+	limit := debug.SetMemoryLimit(-1)
+	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}
+	own, _ := os.ReadFile(path.Join(root, "proc/self/cgroup"))
+	if _, group, ok := bytes.Cut(own, []byte("0::")); ok {
+		group, _, _ = bytes.Cut(group, []byte("\n"))
+		files = append(files, path.Join("sys/fs/cgroup", string(group), "memory.max"))
+	}
+	for _, file := range files {
+		text, _ := os.ReadFile(path.Join(root, file))
+		if n, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil && n > 0 {
+			limit = min(limit, n)
+		}
+	}
+	info, _ := os.ReadFile(path.Join(root, "proc/meminfo"))
+	if fields := bytes.Fields(info); len(fields) > 1 && string(fields[0]) == "MemTotal:" {
+		if n, err := strconv.ParseInt(string(fields[1]), 10, 64); err == nil {
+			limit = min(limit, n<<10)
+		}
+	}
+	if limit == math.MaxInt64 {
+		return 0
+	}
+	return limit
+}

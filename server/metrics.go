@@ -1,0 +1,68 @@
+package server
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/certs"
+)
+
+// collect emits the metrics of all components. Each metric needs a help text in admin/help.go.
+func (n *node) collect(emit admin.Emit) {
+	n.cluster.Collect(emit)
+	n.logins.Collect(emit)
+	n.collectCertificates(emit)
+	if !n.joined.Load() {
+		return
+	}
+	used, cuts := n.memory.Used()
+	emit("buffer_bytes", float64(used))
+	emit("buffer_cuts_total", float64(cuts))
+	for _, part := range []interface{ Collect(admin.Emit) }{n.tokens, n.providers, n.router, n.client, n.endpoints, n.tunnels, n.rtts} {
+		part.Collect(emit)
+	}
+	if n.udp != nil {
+		n.udp.Collect(emit)
+	}
+	if n.quic != nil {
+		n.quic.Collect(emit)
+	}
+	if n.dns != nil {
+		n.dns.Collect(emit)
+	}
+	n.collectLinks(emit)
+}
+
+func (n *node) collectCertificates(emit admin.Emit) {
+	if files, ok := n.cert.(certs.Files); ok {
+		files.Collect(emit)
+	}
+	if n.acme != nil {
+		n.acme.Collect(emit)
+	}
+	// If certificates share their first name, report the earliest expiry.
+	first := map[string]time.Time{}
+	for _, c := range n.certificates() {
+		if at, known := first[c.Names[0]]; !c.Expires.IsZero() && (!known || c.Expires.Before(at)) {
+			first[c.Names[0]] = c.Expires
+		}
+	}
+	for name, at := range first {
+		emit("certificate_expiry_timestamp_seconds", float64(at.Unix()), "name", name)
+	}
+}
+
+func (n *node) collectLinks(emit admin.Emit) {
+	seen := make(map[string]bool)
+	for _, l := range n.links() {
+		if seen[l.Peer] {
+			continue // a restarted peer briefly has two leases
+		}
+		seen[l.Peer] = true
+		up := 0.0
+		if l.Connected {
+			up = 1
+		}
+		emit("link_connected", up, "peer", l.Peer)
+	}
+}

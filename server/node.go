@@ -1,0 +1,198 @@
+package server
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/auth/logins"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/dns/nearest"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/quicport"
+	"github.com/trunkline-edge/trunkline/edge/udpport"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+const (
+	// stopTimeout limits the wait for components to stop after the drain.
+	stopTimeout = 10 * time.Second
+	// handOverTimeout limits the leadership transfer during shutdown.
+	handOverTimeout = 3 * time.Second
+)
+
+var (
+	errNotUp    = errors.New("the node is not up yet")
+	errDraining = errors.New("the node is stopping")
+	errNoLease  = errors.New("the node has no lease because it cannot reach the leader")
+)
+
+// node is one run of a node, from binding its ports to shutdown. A restart creates a new node.
+type node struct {
+	runner
+	started    time.Time
+	components *components
+	draining   atomic.Bool
+	left       chan struct{} // closed when an operator has made the node leave the cluster
+	leaveOnce  sync.Once
+
+	sockets sockets
+	acme    *certs.ACME // nil without --acme-domain
+	tls     *tls.Config // nil with --tls off
+	quicTLS *tls.Config // like tls, but also set in dev with --tls off
+	tickets certs.Tickets
+	cluster *cluster.Node
+	logins  *logins.Store
+	admin   *admin.Server
+
+	// joined reports whether the fields below are initialized. Check it before using them.
+	joined      atomic.Bool
+	keyID       string
+	publicKey   ed25519.PublicKey
+	apps        apps.Policy
+	tokens      *auth.Tokens
+	providers   *auth.Providers
+	router      *edge.Router
+	tunnels     *tunnel.Counters
+	endpoints   *api.API
+	client      *client.Server
+	quic        *quicport.Port // nil if disabled
+	udp         *udpport.Port  // nil if disabled
+	dns         *dns.Server    // nil if disabled
+	memory      *pipe.Budget
+	rtts        *nearest.Map
+	peers       dns.Peers
+	regionCache regionCache
+}
+
+// ready returns nil if the node accepts new clients and backends, and the reason otherwise.
+func (n *node) ready() error {
+	switch {
+	case n.draining.Load():
+		return errDraining
+	case !n.joined.Load():
+		return errNotUp
+	}
+	// The lease outlasts a leader election, so the node stays in the load balancer during one.
+	if _, held := n.cluster.LeaseUntil(); !held {
+		return errNoLease
+	}
+	return n.router.Ready()
+}
+
+// start joins the cluster and starts the components in dependency order.
+func (n *node) start(ctx context.Context) error {
+	run := n.components
+	run.start(ctx, "cluster", n.cluster.Run)
+	// The admin port starts early, so that operators can inspect a node that cannot join.
+	run.start(ctx, "admin", n.admin.Run)
+	stopJoiningServer := n.serveWhileJoining(ctx)
+	defer stopJoiningServer()
+	if err := n.cluster.Joined(ctx); err != nil {
+		return fmt.Errorf("join the cluster: %w", err)
+	}
+	if err := n.initAfterJoin(); err != nil {
+		return err
+	}
+	// Publish the signing key before issuing tokens, so that every node can verify them.
+	if err := n.cluster.PutKey(ctx, n.keyID, n.publicKey); err != nil {
+		return fmt.Errorf("publish the signing key: %w", err)
+	}
+	if n.dev != nil {
+		secret := placement.SecretOf(DevSecret)
+		if err := n.cluster.PutApp(ctx, secret.Hash, secret, placement.AppSettings{}); err != nil && !errors.Is(err, placement.ErrAppExists) {
+			return fmt.Errorf("create the dev app: %w", err)
+		}
+	}
+	run.start(ctx, "logins", n.logins.Run)
+	run.start(ctx, "login replication", func(ctx context.Context) error { return n.logins.Follow(ctx, n.loginPeers) })
+	if err := n.startCertificates(ctx); err != nil {
+		return fmt.Errorf("load the certificates: %w", err)
+	}
+	run.start(ctx, "session tickets", n.renewTickets)
+	run.start(ctx, "router", n.router.Run)
+	// Tunnels start before clients, so that backends can reconnect before clients request their rooms.
+	for _, ln := range n.sockets.tcp["tunnel"] {
+		run.start(ctx, "tunnels", func(ctx context.Context) error { return n.router.ServeTunnels(ctx, ln, n.tls) })
+	}
+	// The UDP ports start before the client server and so stop after it, which lets clients receive their last frames.
+	for _, socket := range n.sockets.udp["quic"] {
+		run.start(ctx, "quic", func(ctx context.Context) error { return n.quic.Serve(ctx, socket) })
+	}
+	for _, socket := range n.sockets.udp["udp"] {
+		run.start(ctx, "udp clients", func(ctx context.Context) error { return n.udp.Serve(ctx, socket) })
+	}
+	run.start(ctx, "round trips", n.pollPeers)
+	run.start(ctx, "clients", n.client.Run)
+	for _, ln := range n.sockets.tcp["tcp"] {
+		run.start(ctx, "tcp clients", func(ctx context.Context) error { return n.client.ServeTCP(ctx, ln) })
+	}
+	stopJoiningServer()
+	for _, ln := range n.sockets.tcp["client"] {
+		run.start(ctx, "http clients", func(ctx context.Context) error { return n.client.ServeHTTP(ctx, ln) })
+	}
+
+	for _, socket := range n.sockets.udp["dns"] {
+		run.start(ctx, "dns", func(ctx context.Context) error { return n.dns.ServePackets(ctx, socket) })
+	}
+	for _, ln := range n.sockets.tcp["dns"] {
+		run.start(ctx, "dns", func(ctx context.Context) error { return n.dns.ServeStreams(ctx, ln) })
+	}
+	n.log.Info("the node is up", "version", n.proc.Version, "region", n.cfg.Region, "addresses", n.sockets.addresses())
+	if n.dev != nil {
+		n.announceDev()
+	}
+	return nil
+}
+
+// shutdown stops the node gracefully. Canceling drain skips the wait for clients.
+func (n *node) shutdown(ctx, drain context.Context) error {
+	// Fail the readiness check first, so that load balancers and DNS send new clients elsewhere.
+	n.draining.Store(true)
+	if err := n.cluster.AnnounceStop(drain); err != nil {
+		n.log.Warn("failed to announce the shutdown to other nodes", "err", err)
+	}
+	if n.joined.Load() {
+		n.drain(drain)
+	}
+	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.
+	handOverCtx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	if err := n.cluster.HandOver(handOverCtx); err != nil {
+		n.log.Warn("failed to transfer leadership", "err", err)
+	}
+	cancel()
+	// The cluster component stops last, because the others may still submit proposals.
+	stopCtx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	err := n.components.stop(stopCtx)
+	n.sockets.close()
+	// If the node never joined, the login store is still open and would block a restart.
+	return errors.Join(err, n.logins.Close())
+}
+
+// drain asks clients, and then backends, to reconnect to other nodes.
+func (n *node) drain(ctx context.Context) {
+	timeout := n.cfg.Drain.Duration()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
+	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
+		n.log.Warn("failed to drain clients", "err", err)
+	}
+	// Backends move last, because they serve the remaining clients until then.
+	n.router.Drain()
+}

@@ -1,0 +1,113 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"go.uber.org/goleak"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+var discardLog = slog.New(slog.DiscardHandler)
+
+// loopbackConfig returns the default settings with free ports on 127.0.0.1 and without TLS.
+func loopbackConfig() *Config {
+	s := &Config{
+		NodeID: "n1", BindAddr: []string{"127.0.0.1"}, ClientAddr: ":0", TunnelAddr: ":0", TCPAddr: ":0", UDPAddr: ":0",
+		GossipAddr: ":0", NodeAddr: ":0", AdminAddr: "127.0.0.1:0", TLS: "off",
+	}
+	if err := kong.ApplyDefaults(s); err != nil {
+		panic(err)
+	}
+	s.QUIC = false
+	return s
+}
+
+// startNode starts an in-memory node, and returns it with a client for its admin API.
+func startNode(t *testing.T) (*node, *admin.Client) {
+	t.Helper()
+	n, err := newNode(t.Context(), runner{cfg: loopbackConfig(), log: discardLog})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.shutdown(context.Background(), t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := n.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for again := time.NewTicker(10 * time.Millisecond); n.ready() != nil; {
+		<-again.C // wait for the lease
+	}
+	c, err := admin.NewClient(n.sockets.addr("admin"), "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n, c
+}
+
+func TestDrainingNodeIsNotReady(t *testing.T) {
+	n, _ := startNode(t)
+	for _, draining := range []bool{false, true} {
+		n.draining.Store(draining)
+		r := httptest.NewRequest("GET", "/readyz?verbose", nil)
+		r.Host = "localhost"
+		w := httptest.NewRecorder()
+		n.admin.ServeHTTP(w, r)
+		if want := map[bool]int{false: 200, true: 503}[draining]; w.Code != want {
+			t.Errorf("admin port, draining %v: %d %s", draining, w.Code, w.Body)
+		}
+		w = httptest.NewRecorder()
+		n.endpoints.ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
+		if want := map[bool]int{false: 200, true: 503}[draining]; w.Code != want {
+			t.Errorf("clients' port, draining %v: %d %s", draining, w.Code, w.Body)
+		}
+	}
+}
+
+// The listener must accept connections again, even if a silent client was connected when the joining server stopped.
+func TestJoiningServerGivesItsListenersBack(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = ln.Close() }()
+	n := &node{runner: runner{log: discardLog}, sockets: sockets{tcp: map[string][]net.Listener{"client": {ln}}}}
+	stop := n.serveWhileJoining(t.Context())
+	dialTo(t, ln.Addr().String())
+	stop()
+	stop()
+	next := dialTo(t, ln.Addr().String())
+	for {
+		nc, err := ln.Accept() // may return the silent client first
+		if err != nil {
+			t.Fatal(err)
+		}
+		from := nc.RemoteAddr().String()
+		_ = nc.Close()
+		if from == next.LocalAddr().String() {
+			return
+		}
+	}
+}
+
+func dialTo(t *testing.T, address string) net.Conn {
+	t.Helper()
+	var d net.Dialer
+	conn, err := d.DialContext(t.Context(), "tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}

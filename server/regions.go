@@ -1,0 +1,146 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/dns/nearest"
+	"github.com/trunkline-edge/trunkline/edge/api"
+)
+
+// maxClientURL is the maximum length of the client URL that a peer reports.
+const maxClientURL = 300
+
+// publicNodes returns the nodes that clients can be sent to. It includes dead members, so a failed region keeps its DNS name.
+func (n *node) publicNodes() (out []dns.Node) {
+	for _, m := range n.cluster.Members() {
+		if m.Revoked {
+			continue
+		}
+		live := m.Status == "live"
+		next := dns.Node{
+			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, Serves: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining,
+		}
+		if m.Node == n.cfg.NodeID {
+			next.Ready = n.ready() == nil
+		} else if n.peers.Silent(m.Node) {
+			next.Ready = false
+		}
+		if last := len(out) - 1; last >= 0 && out[last].Name == m.Node { // a restarted node briefly has two leases
+			out = out[:last]
+		}
+		out = append(out, next)
+	}
+	return out
+}
+
+// regionCache caches the response to GET /discovery/v2/ping.
+type regionCache struct {
+	mu   sync.Mutex
+	at   time.Time
+	list []api.Region
+}
+
+// regions returns the URL of one ready node per region. This node represents its own region if it is ready.
+func (n *node) regions() []api.Region {
+	o := &n.regionCache
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.at) < dns.Fresh {
+		return o.list
+	}
+	urls := n.peers.RegionURLs(n.publicNodes())
+	switch {
+	case n.ready() != nil:
+	case n.cfg.DNSZone == "":
+		urls[n.cfg.Region] = "" // the API substitutes the request's host
+	default:
+		urls[n.cfg.Region] = n.clientURL()
+	}
+	o.at, o.list = time.Now(), nil
+	for region, at := range urls {
+		o.list = append(o.list, api.Region{Name: region, URL: at})
+	}
+	slices.SortFunc(o.list, func(a, b api.Region) int { return strings.Compare(a.Name, b.Name) })
+	return o.list
+}
+
+func (n *node) clientURL() string {
+	return n.cfg.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client")))
+}
+
+// regionURL returns the URL of the node's region. It uses the first available of --public-url, the DNS zone, --public-addr
+// and nodeAddr.
+func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
+	if s.PublicURL != "" {
+		u, _ := url.Parse(s.PublicURL) // validated by Check
+		if strings.EqualFold(u.Hostname(), s.zone()) {
+			u.Host = s.Region + "." + u.Host // the zone apex may resolve to any region
+		}
+		return u.String()
+	}
+	host, _, _ := net.SplitHostPort(nodeAddr)
+	if s.DNSZone != "" {
+		host = s.Region + "." + s.zone()
+	} else if len(s.PublicAddr) > 0 {
+		host = s.PublicAddr[0]
+	}
+	if secure {
+		return "https://" + net.JoinHostPort(host, port)
+	}
+	return "http://" + net.JoinHostPort(host, port)
+}
+
+// pollPeers periodically fetches the round-trip measurements and client URLs of the other nodes. The poll also serves as
+// their DNS health check.
+func (n *node) pollPeers(ctx context.Context) error {
+	tick := time.NewTicker(dns.PollInterval)
+	defer tick.Stop()
+	for {
+		var nodes []nearest.Node
+		for _, m := range n.publicNodes() {
+			nodes = append(nodes, nearest.Node{Name: m.Name, Region: m.Region, RTT: m.RTT, Ready: m.Ready})
+		}
+		n.rtts.SetNodes(nodes)
+		n.fetchRTTs(ctx)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+func (n *node) fetchRTTs(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, dns.PollInterval)
+	defer cancel()
+	n.callPeers(ctx, methodRTTs, n.rtts.Question, func(node string, response []byte) {
+		url, measurements, ok := bytes.Cut(response, []byte("\n"))
+		err := errors.New("missing or oversized client URL")
+		if ok && len(url) <= maxClientURL {
+			n.peers.Report(node, string(url))
+			err = n.rtts.Take(node, measurements)
+		}
+		if err != nil {
+			n.log.Debug("ignoring invalid round-trip report", "peer", node, "err", err)
+		}
+	})
+}
+
+// handleRTTs returns this node's client URL on one line, followed by its new measurements.
+func (n *node) handleRTTs(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+	if !n.joined.Load() {
+		return nil, errNotUp
+	}
+	measurements, err := n.rtts.Answer(body)
+	return slices.Concat([]byte(n.clientURL()+"\n"), measurements), err
+}

@@ -1,0 +1,180 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/auth/logins"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var (
+	methodProbe    = rpc.Raw{Name: "probe"}
+	methodRTTs     = rpc.Raw{Name: "rtts"}
+	methodLogins   = rpc.Raw{Name: "logins", Bulk: true}
+	methodLobbies  = rpc.Raw{Name: "lobbies", Bulk: true}
+	methodAdmin    = rpc.Raw{Name: "admin", Bulk: true}
+	methodSessions = rpc.Raw{Name: "sessions", Bulk: true}
+)
+
+// handlers returns the handlers for the RPCs that package cluster does not serve itself.
+func (n *node) handlers() []rpc.Handler {
+	return []rpc.Handler{
+		methodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+			return n.logins.ServePoll(ctx, body)
+		}),
+		methodAdmin.Handler(n.handleAdmin),
+		methodProbe.Handler(jsonHandler(n, n.handleProbe)),
+		methodLobbies.Handler(jsonHandler(n, n.handleLobbies)),
+		methodSessions.Handler(jsonHandler(n, n.localSessions)),
+		methodRTTs.Handler(n.handleRTTs),
+	}
+}
+
+// jsonHandler adapts a typed function to an RPC handler. The handler fails until the node has joined.
+func jsonHandler[Request, Response any](n *node, handle func(context.Context, Request) Response) func(context.Context, nodeport.Peer, []byte) ([]byte, error) {
+	return func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+		if !n.joined.Load() {
+			return nil, errNotUp
+		}
+		var req Request
+		if err := json.Unmarshal(body, &req); err != nil {
+			return nil, fmt.Errorf("decode request: %w", err)
+		}
+		return json.Marshal(handle(ctx, req))
+	}
+}
+
+// serveLink passes an inbound link connection to the router and waits until it is closed.
+func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
+	if !n.joined.Load() {
+		return // the peer retries
+	}
+	c := &notifyingConn{Conn: conn, closed: make(chan struct{})}
+	n.router.ServeLink(ctx, c, from)
+	select {
+	case <-c.closed:
+	case <-ctx.Done():
+	}
+}
+
+// notifyingConn closes a channel when the connection is closed.
+type notifyingConn struct {
+	net.Conn
+	once   sync.Once
+	closed chan struct{}
+}
+
+// NetConn returns the underlying connection.
+func (c *notifyingConn) NetConn() net.Conn { return c.Conn }
+
+func (c *notifyingConn) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return c.Conn.Close()
+}
+
+type probeRequest struct {
+	Backend wire.BackendID
+	Gen     wire.Gen
+}
+
+// probe reports whether a backend's tunnel on another node is alive.
+func (n *node) probe(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error) {
+	body, _ := json.Marshal(probeRequest{backend, gen}) // numbers always encode
+	response, err := n.cluster.Call(ctx, at, methodProbe, body)
+	if err == nil {
+		err = json.Unmarshal(response, &alive)
+	}
+	return alive, err
+}
+
+func (n *node) handleProbe(ctx context.Context, req probeRequest) bool {
+	return n.router.ProbeBackend(ctx, req.Backend, req.Gen)
+}
+
+// peerLobbies returns the lobbies that were created on other nodes.
+func (n *node) peerLobbies(q api.LobbyQuery) []api.Lobby {
+	return slices.Concat(queryPeers[[]api.Lobby](context.Background(), n, methodLobbies, q)...)
+}
+
+func (n *node) handleLobbies(_ context.Context, q api.LobbyQuery) json.RawMessage {
+	return api.EncodeLobbies(n.router.Lobbies(q.App, q.Region, api.MaxPeerLobbies))
+}
+
+const queryTimeout = time.Second
+
+// queryPeers sends a JSON request to all other nodes and returns the responses that arrive within queryTimeout.
+func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, request any) (responses []Response) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	body, _ := json.Marshal(request) // requests contain only strings and numbers
+	n.callPeers(ctx, method, func(string) []byte { return body }, func(_ string, body []byte) {
+		var response Response
+		if json.Unmarshal(body, &response) == nil {
+			responses = append(responses, response)
+		}
+	})
+	return responses
+}
+
+// callPeers calls all other nodes concurrently and passes each successful response to use, one at a time.
+func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, use func(node string, response []byte)) {
+	var mu sync.Mutex
+	var g errgroup.Group
+	g.SetLimit(16)
+	for name, s := range latestLeases(n.cluster.Table()) {
+		if name == n.cfg.NodeID {
+			continue
+		}
+		g.Go(func() error {
+			response, err := n.cluster.Call(ctx, s.ID, method, request(name))
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				use(name, response)
+			}
+			return nil
+		})
+	}
+	_ = g.Wait()
+}
+
+// loginPeers returns the login stores of the other nodes, and a channel that is closed when the list may have changed.
+func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
+	table := n.cluster.Table()
+	changed := table.Changed()
+	var out []logins.Peer
+	for name := range latestLeases(table) {
+		if name == n.cfg.NodeID {
+			continue
+		}
+		out = append(out, logins.Peer{Name: name, Poll: func(ctx context.Context, request []byte) ([]byte, error) {
+			to, ok := latestLeases(table)[name]
+			if !ok {
+				return nil, fmt.Errorf("node %s has no lease", name)
+			}
+			return n.cluster.Call(ctx, to.ID, methodLogins, request)
+		}})
+	}
+	return out, changed
+}
+
+// latestLeases returns the newest lease of each node, keyed by node name.
+func latestLeases(table *placement.Table) map[string]placement.Lease {
+	out := map[string]placement.Lease{}
+	for _, s := range table.Leases() { // oldest first
+		out[s.Node] = s
+	}
+	return out
+}

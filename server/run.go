@@ -1,0 +1,211 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// duplicateSignalWindow is the period in which a second signal is ignored. Supervisors often signal both the process and
+	// its group.
+	duplicateSignalWindow = 200 * time.Millisecond
+	// forceTimeout limits the shutdown after a second signal.
+	forceTimeout = 2 * time.Second
+
+	// stableUptime is the uptime that resets the restart backoff.
+	stableUptime = time.Minute
+	minBackoff   = time.Second
+	maxBackoff   = 30 * time.Second
+)
+
+var errForced = errors.New("shutdown forced by a second signal before all clients had moved")
+
+// Process connects a node to the process that runs it.
+type Process struct {
+	Version string
+	// Stdout receives the startup banner of Dev.
+	Stdout io.Writer
+	Log    *slog.Logger
+	// LogLevel is the level of Log. The node sets it from its configuration.
+	LogLevel *slog.LevelVar
+	// Stop delivers shutdown signals. The first starts a graceful shutdown, and the second forces it.
+	Stop <-chan os.Signal
+	// Reload delivers requests to reload files and the log level.
+	Reload <-chan os.Signal
+	// ReadConfig returns the current configuration during a reload.
+	ReadConfig func() (*Config, error)
+	// CacheDir returns the directory under which Dev stores its CA.
+	CacheDir func() (string, error)
+}
+
+// Serve runs a node until it receives a stop signal, leaves the cluster or fails. The caller must validate cfg with
+// [Config.CheckServe].
+func Serve(ctx context.Context, cfg *Config, proc Process) error {
+	cfg.QUIC = cfg.QUIC && cfg.TLS != "off" // QUIC requires a certificate
+	r, err := newRunner(cfg, proc)
+	if err != nil {
+		return err
+	}
+	return r.run(ctx)
+}
+
+// runner holds the state that survives the restarts of a node within one process.
+type runner struct {
+	cfg    *Config
+	proc   Process
+	log    *slog.Logger
+	cert   certs.Source // certificate files or the dev CA, if any
+	caFile string       // path of the dev CA, if it is in use
+	dev    *devNode     // nil in Serve
+}
+
+func newRunner(cfg *Config, proc Process) (runner, error) {
+	proc.LogLevel.Set(cfg.logLevel())
+	r := runner{cfg: cfg, proc: proc, log: proc.Log}
+	err := cfg.LoadFiles()
+	if err == nil && len(cfg.TLSCert) > 0 {
+		r.cert, err = certs.LoadFiles(cfg.TLSCert, cfg.TLSKey, r.log)
+	}
+	return r, err
+}
+
+func (r runner) run(ctx context.Context) error {
+	r.log = r.log.With("node", r.cfg.NodeID)
+	return r.restartLoop(ctx, func() (bool, error) {
+		n, err := newNode(ctx, r)
+		if err != nil {
+			return false, err
+		}
+		return n.runOnce(ctx)
+	})
+}
+
+// restartLoop calls runOnce again each time the cluster expires the node's lease, with exponential backoff.
+func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested bool, err error)) error {
+	var backoff time.Duration
+	for {
+		started := time.Now()
+		stopRequested, err := runOnce()
+		if stopRequested || !errors.Is(err, cluster.ErrLeaseOver) || ctx.Err() != nil {
+			return err
+		}
+		wait := backoff
+		backoff = min(max(2*backoff, minBackoff), maxBackoff)
+		if time.Since(started) >= stableUptime {
+			wait, backoff = 0, 0
+		}
+		r.log.Warn("the node lease has expired; rejoining the cluster", "in", wait, "err", err)
+		select {
+		case <-time.After(wait):
+		case <-r.proc.Stop:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// runOnce starts the node, waits for a reason to stop, and shuts the node down.
+func (n *node) runOnce(ctx context.Context) (stopRequested bool, err error) {
+	startCtx, cancelStart := context.WithCancel(ctx)
+	startFailed := make(chan error, 1)
+	var starting sync.WaitGroup
+	starting.Go(func() {
+		if err := n.start(startCtx); err != nil {
+			startFailed <- err
+		}
+	})
+	stopRequested, cause := n.waitForStop(ctx, startFailed)
+	cancelStart()
+	starting.Wait()
+	err = n.shutdownOrForce(context.WithoutCancel(ctx))
+	if !errors.Is(err, cause) {
+		err = errors.Join(cause, err)
+	}
+	return stopRequested, err
+}
+
+// waitForStop handles reload requests until the node must stop.
+func (n *node) waitForStop(ctx context.Context, startFailed <-chan error) (requested bool, cause error) {
+	for {
+		select {
+		case <-n.proc.Reload:
+			n.reload()
+		case sig := <-n.proc.Stop:
+			n.log.Info("the node is stopping; send a second signal to force it", "signal", sig.String(), "drain", n.cfg.Drain.Duration())
+			return true, nil
+		case <-n.left:
+			n.log.Info("the node has left the cluster and is stopping", "drain", n.cfg.Drain.Duration())
+			return true, nil
+		case <-ctx.Done():
+			return true, nil
+		case err := <-startFailed:
+			return false, err
+		case err := <-n.components.failed:
+			n.log.Error("a component failed; the node is stopping", "err", err)
+			return n.cluster.Left(), err // a node that has left must not rejoin by itself
+		}
+	}
+}
+
+// shutdownOrForce shuts the node down. A second signal cuts the drain short.
+func (n *node) shutdownOrForce(ctx context.Context) error {
+	drain, force := context.WithCancel(ctx)
+	defer force()
+	started := time.Now()
+	done := make(chan error, 1)
+	go func() { done <- n.shutdown(ctx, drain) }()
+	for drain.Err() == nil {
+		select {
+		case err := <-done:
+			n.log.Info("the node has stopped")
+			return err
+		case <-n.proc.Stop:
+			if time.Since(started) >= duplicateSignalWindow {
+				force()
+			}
+		}
+	}
+	select {
+	case err := <-done:
+		return errors.Join(errForced, err)
+	case <-time.After(forceTimeout):
+		return errForced
+	}
+}
+
+// reload rereads the certificate files, admin token, location database and log level. Other settings require a restart.
+func (n *node) reload() {
+	var failed []error
+	if files, ok := n.cert.(certs.Files); ok {
+		failed = append(failed, files.Check())
+	}
+	if file := n.cfg.AdminTokenFile; file != "" {
+		token, err := ReadSecret("--admin-token-file", file)
+		if err == nil {
+			err = n.admin.SetToken(wire.Secret(token))
+		}
+		failed = append(failed, err)
+	}
+	if locations := n.cfg.locations; locations != nil {
+		failed = append(failed, locations.Reload())
+	}
+	cfg, err := n.proc.ReadConfig()
+	if err == nil {
+		n.proc.LogLevel.Set(cfg.logLevel())
+	}
+	if err := errors.Join(append(failed, err)...); err != nil {
+		n.log.Error("reload failed; keeping the previous values of invalid files", "err", err)
+		return
+	}
+	n.log.Info("reloaded the certificate, the admin token, the location database and the log level", "log-level", cfg.LogLevel)
+}

@@ -1,0 +1,70 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+)
+
+var errExpired = fmt.Errorf("table: %w", cluster.ErrLeaseOver)
+
+// A stop request wins even if the lease expires during the shutdown.
+func TestNodeThatIsStoppedBeginsNoLife(t *testing.T) {
+	w, runs := runner{log: discardLog}, 0
+	err := w.restartLoop(t.Context(), func() (bool, error) {
+		runs++
+		return true, errExpired
+	})
+	if runs != 1 || !errors.Is(err, cluster.ErrLeaseOver) {
+		t.Errorf("%d lives, %v", runs, err)
+	}
+}
+
+// The first restart is immediate, so that a node returns quickly after a partition.
+func TestShortLivesComeMoreSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runner{log: discardLog}
+		broken := errors.New("the disk is full")
+		lengths := []time.Duration{0, 0, 0, time.Hour, 0, 0, 0, 0, 0, 0, 0, 0, 0}
+		want := []time.Duration{0, 1, 2, 0, 0, 1, 2, 4, 8, 16, 30, 30}
+		var waited []time.Duration
+		var ended time.Time
+		err := w.restartLoop(t.Context(), func() (bool, error) {
+			if !ended.IsZero() {
+				waited = append(waited, time.Since(ended)/time.Second)
+			}
+			run := len(waited)
+			time.Sleep(lengths[run])
+			ended = time.Now()
+			if run == len(want) {
+				return false, broken
+			}
+			return false, errExpired
+		})
+		if !errors.Is(err, broken) || fmt.Sprint(waited) != fmt.Sprint(want) {
+			t.Errorf("waited %v, want %v, then %v", waited, want, err)
+		}
+	})
+}
+
+func TestSignalBetweenLivesEndsTheNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		signals := make(chan os.Signal, 1)
+		w, runs := runner{log: discardLog, proc: Process{Stop: signals}}, 0
+		err := w.restartLoop(t.Context(), func() (bool, error) {
+			if runs++; runs == 3 {
+				signals <- syscall.SIGTERM
+			}
+			return false, errExpired
+		})
+		if err != nil || runs != 3 {
+			t.Errorf("%d lives, %v", runs, err)
+		}
+	})
+}
