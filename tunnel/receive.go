@@ -55,7 +55,10 @@ func (c *conn) elapsed() time.Duration { return c.cfg.Now().Sub(c.start) }
 // decodeFrames passes the complete frames in b to handle and returns their total size.
 func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, err error) {
 	for count := 0; ; count++ {
-		n, err := m.frame.DecodeFirst(b[used:])
+		body, n, err := wire.SplitFrame(b[used:], wire.MaxFrame) // faster than DecodeFirst, which is not inlined
+		if n > 0 {
+			err = m.frame.Decode(body)
+		}
 		if err != nil {
 			return used, frameError(err)
 		}
