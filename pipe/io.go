@@ -155,6 +155,15 @@ func readSocket(fd int, p []byte) (int, error) {
 	}
 }
 
+// wouldBlock is a temporary net.Error. Package crypto/tls returns such errors without failing the connection.
+type wouldBlock struct{}
+
+var errWouldBlock net.Error = wouldBlock{}
+
+func (wouldBlock) Error() string   { return "pipe: would block" }
+func (wouldBlock) Timeout() bool   { return true }
+func (wouldBlock) Temporary() bool { return true }
+
 // Acquire locks the Writer and returns the current batch for appending. The caller must call Release and must not do I/O in
 // between. Use Grow before appending more than a few hundred bytes.
 func (w *Writer) Acquire() []byte {

@@ -115,12 +115,3 @@ func (c *Conn) PeekByte() (byte, error) {
 
 // IsTLS reports whether a connection that starts with the given byte uses TLS.
 func IsTLS(first byte) bool { return first == 0x16 }
-
-// wouldBlock is a temporary net.Error. Package crypto/tls returns such errors without failing the connection.
-type wouldBlock struct{}
-
-var errWouldBlock net.Error = wouldBlock{}
-
-func (wouldBlock) Error() string   { return "pipe: would block" }
-func (wouldBlock) Timeout() bool   { return true }
-func (wouldBlock) Temporary() bool { return true }
