@@ -10,66 +10,66 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// attachment is the backend's connection to a node. It handles what the node sends and passes it to the rooms. The tunnel's
-// reader calls its tunnel.Handler methods.
+// attachment is one connection from the backend to a node. It implements tunnel.Handler and turns incoming frames into room
+// events.
 type attachment struct {
-	b      *Backend
-	tun    *tunnel.Attachment
-	flush  chan struct{} // wakes the flusher
-	leave  chan struct{} // the node asked us to go
-	late   *time.Timer   // flushes while handlers take their time
-	armed  atomic.Bool   // late will fire
-	inputs map[uint32]*input
-	dirty  []*Room // rooms that got input since the last Drained
+	b          *Backend
+	tun        *tunnel.Attachment
+	flush      chan struct{} // requests a flush from controlLoop
+	goAway     chan struct{} // signaled when the node sends GoAway
+	flushTimer *time.Timer   // flushes the output of slow handlers
+	armed      atomic.Bool   // flushTimer is running
+	inputs     map[uint32]*input
+	dirty      []*Room // rooms with new events since the last call to Drained
 }
 
 // input is the receiving side of one channel.
 type input struct {
-	att     *attachment
-	conn    wire.ConnID
-	channel uint32
-	session *Session
-	expect  uint64
-	holed   bool   // Repeat was sent for the gap at expect
-	older   *input // the channel that the same session had on this tunnel before
+	att             *attachment
+	conn            wire.ConnID
+	channel         uint32
+	session         *Session
+	nextSeq         uint64
+	resendRequested bool   // a resend from nextSeq has been requested
+	older           *input // the session's previous channel on this tunnel
 }
 
 func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
 	att := &attachment{
-		b: b, tun: a, flush: make(chan struct{}, 1), leave: make(chan struct{}, 1),
+		b: b, tun: a, flush: make(chan struct{}, 1), goAway: make(chan struct{}, 1),
 		inputs: make(map[uint32]*input),
 	}
-	att.late = time.AfterFunc(time.Hour, func() {
+	att.flushTimer = time.AfterFunc(time.Hour, func() {
 		att.armed.Store(false)
 		a.Flush()
 	})
 	return att
 }
 
-// soon makes sure that queued frames are written before long, even if the handlers take their time.
-func (att *attachment) soon() {
+// scheduleFlush flushes the tunnel within flushAfter, even if handlers are still running.
+func (att *attachment) scheduleFlush() {
 	if !att.armed.Load() && att.armed.CompareAndSwap(false, true) {
-		att.late.Reset(flushAfter)
+		att.flushTimer.Reset(flushAfter)
 	}
 }
 
-// serve runs the tunnel until it ends. When ctx ends, it tells the node first that the backend is about to end.
+// serve runs the tunnel until it closes. When ctx is canceled, it notifies the node of the shutdown and closes the tunnel.
 func (att *attachment) serve(ctx context.Context) error {
 	ended := make(chan struct{})
-	helped := make(chan struct{})
+	loopDone := make(chan struct{})
 	go func() {
-		defer close(helped)
-		att.help(ctx, ended)
+		defer close(loopDone)
+		att.controlLoop(ctx, ended)
 	}()
 	err := att.tun.Run(context.WithoutCancel(ctx), att)
-	att.late.Stop()
+	att.flushTimer.Stop()
 	close(ended)
-	<-helped
+	<-loopDone
 	return err
 }
 
-// help flushes for rooms, ends the tunnel when the node asks for that, and ends sessions that did not come back.
-func (att *attachment) help(ctx context.Context, ended <-chan struct{}) {
+// controlLoop handles flush requests, shutdown, GoAway and the RejoinWait timeout.
+func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	rejoin := time.NewTimer(att.b.cfg.RejoinWait)
 	defer rejoin.Stop()
 	done := ctx.Done()
@@ -81,10 +81,10 @@ func (att *attachment) help(ctx context.Context, ended <-chan struct{}) {
 			done = nil
 			att.tun.Goodbye()
 			att.tun.Close("going_away")
-		case <-att.leave:
+		case <-att.goAway:
 			att.tun.Close("going_away")
 		case <-att.flush:
-			// Behind whatever is runnable now: its output goes along.
+			// Yield first, so that the output of other runnable rooms joins this write.
 			runtime.Gosched()
 			att.tun.Flush()
 		case <-rejoin.C:
@@ -93,10 +93,10 @@ func (att *attachment) help(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// sweep ends the sessions that are still missing in every room.
+// sweep makes every room remove the sessions that have not resumed.
 func (att *attachment) sweep() {
 	att.b.mu.Lock()
-	all := att.b.snapshot()
+	all := att.b.roomsLocked()
 	att.b.mu.Unlock()
 	for _, r := range all {
 		if first, _ := r.push(event{kind: evSweep, att: att}, nil); first {
@@ -105,17 +105,17 @@ func (att *attachment) sweep() {
 	}
 }
 
-// give queues an event. The room's handlers start when the input is drained.
-func (att *attachment) give(r *Room, e event, payload []byte) (taken bool) {
+// enqueue queues an event for r. The room's handlers start at the next call to Drained.
+func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	e.att = att
-	first, taken := r.push(e, payload)
+	first, queued := r.push(e, payload)
 	if first {
 		att.dirty = append(att.dirty, r)
 	}
-	return taken
+	return queued
 }
 
-// Drained starts the handlers of every room that got input.
+// Drained starts the handlers of every room that has new events.
 func (att *attachment) Drained() {
 	for i, r := range att.dirty {
 		att.dirty[i] = nil
@@ -126,19 +126,19 @@ func (att *attachment) Drained() {
 
 // NewRoom sets up a room that a user has created.
 func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
-	if r, fresh := att.b.room(att, id, epoch); fresh {
-		att.give(r, event{kind: evNew, user: string(user)}, data)
+	if r, created := att.b.findOrCreate(att, id, epoch); created {
+		att.enqueue(r, event{kind: evNew, user: string(user)}, data)
 	}
 }
 
-// Open adds a session to its room, and loads the room if it is not here.
+// Open adds a session to its room and loads the room if necessary.
 func (att *attachment) Open(o tunnel.Session) {
-	r, fresh := att.b.room(att, o.Room, o.Epoch)
-	if fresh {
-		att.give(r, event{kind: evLoad}, nil)
+	r, created := att.b.findOrCreate(att, o.Room, o.Epoch)
+	if created {
+		att.enqueue(r, event{kind: evLoad}, nil)
 	}
-	session, told := r.bind(att, &o)
-	in := &input{att: att, conn: o.Conn, channel: o.Channel, session: session, expect: o.Next}
+	session, confirmed := r.bind(att, &o)
+	in := &input{att: att, conn: o.Conn, channel: o.Channel, session: session, nextSeq: o.Next}
 	if latest := session.latest; latest != nil && latest.att == att {
 		in.older = latest
 	}
@@ -147,10 +147,10 @@ func (att *attachment) Open(o tunnel.Session) {
 		r.opened = make(map[uint32]struct{})
 	}
 	r.opened[o.Channel] = struct{}{}
-	att.give(r, event{kind: evOpen, told: told, session: session, channel: o.Channel}, nil)
+	att.enqueue(r, event{kind: evOpen, confirmed: confirmed, session: session, channel: o.Channel}, nil)
 }
 
-// Data accepts only the message with the expected number, and any unreliable message.
+// Data queues a message for its room. It drops duplicates and requests a resend if a reliable message is missing.
 func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
 	in := att.inputs[channel]
 	if in == nil {
@@ -158,26 +158,26 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 	}
 	r := in.session.room
 	if unreliable {
-		att.give(r, event{kind: evUnreliable, session: in.session}, payload)
+		att.enqueue(r, event{kind: evUnreliable, session: in.session}, payload)
 		return
 	}
 	switch {
-	case seq == in.expect:
-		in.expect++
-		in.holed, in.session.spoke = false, true
-		if att.give(r, event{kind: evData, session: in.session, channel: channel, seq: seq}, payload) {
+	case seq == in.nextSeq:
+		in.nextSeq++
+		in.resendRequested, in.session.sentData = false, true
+		if att.enqueue(r, event{kind: evData, session: in.session, channel: channel, seq: seq}, payload) {
 			return
 		}
-	case seq < in.expect:
+	case seq < in.nextSeq:
 		att.tun.Uplink(r.id, r.epoch).Ack(channel, min(seq, in.session.acked.Load()))
-	case !in.holed:
-		in.holed = true
-		att.tun.Uplink(r.id, r.epoch).Repeat(channel, in.expect)
+	case !in.resendRequested:
+		in.resendRequested = true
+		att.tun.Uplink(r.id, r.epoch).Repeat(channel, in.nextSeq)
 	}
-	r.consumed(att, len(payload))
+	r.returnCredit(att, len(payload))
 }
 
-// Closed ends a session after its earlier messages were handled.
+// Closed ends a session once its earlier messages have been handled.
 func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	in := att.inputs[channel]
 	if in == nil {
@@ -186,20 +186,20 @@ func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	r := in.session.room
 	delete(att.inputs, channel)
 	delete(r.opened, channel)
-	if other := in.leave(); other != nil {
+	if other := in.unlink(); other != nil {
 		r.rebind(in.session, att, channel, other)
 	}
-	if !in.session.spoke && r.skip(in.session, att, channel) {
+	if !in.session.sentData && r.skipSession(in.session, att, channel) {
 		return
 	}
-	if !att.give(r, event{kind: evClose, session: in.session, channel: channel}, nil) {
+	if !att.enqueue(r, event{kind: evClose, session: in.session, channel: channel}, nil) {
 		att.tun.CloseChannel(channel)
 	}
 }
 
-// leave removes a closed channel from its session and returns the session's latest other channel, or nil. A client that has
-// moved to another node has two channels for a while, and the older one may be closed last.
-func (in *input) leave() (latest *input) {
+// unlink removes a closed channel from its session and returns the newest remaining channel, or nil. A client that switches
+// nodes briefly has two channels, which can close in either order.
+func (in *input) unlink() (latest *input) {
 	at := &in.session.latest
 	for *at != nil && *at != in {
 		at = &(*at).older
@@ -210,13 +210,13 @@ func (in *input) leave() (latest *input) {
 	return in.session.latest
 }
 
-// Released ends a room that this backend has released.
-func (att *attachment) Released(id wire.RoomID, epoch wire.Epoch) { att.lose(id, epoch) }
+// Released evicts a room after the node has confirmed its release.
+func (att *attachment) Released(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
-// NotOwner ends a room that another backend has now.
-func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.lose(id, epoch) }
+// NotOwner evicts a room that now belongs to another backend.
+func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
-func (att *attachment) lose(id wire.RoomID, epoch wire.Epoch) {
+func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	r := att.b.find(id, epoch)
 	if r == nil {
 		att.tun.Uplink(id, epoch).End()
@@ -227,21 +227,20 @@ func (att *attachment) lose(id wire.RoomID, epoch wire.Epoch) {
 	}
 	r.opened = nil
 	att.b.drop(r)
-	r.lose()
+	r.evict()
 	att.tun.Uplink(id, epoch).End()
 }
 
-// GoAway ends the tunnel, so that the backend attaches to another node. Its rooms are kept.
+// GoAway closes the tunnel, so that the backend attaches to another node. The backend keeps its rooms.
 func (att *attachment) GoAway() {
 	select {
-	case att.leave <- struct{}{}:
+	case att.goAway <- struct{}{}:
 	default:
 	}
 }
 
-// sent makes sure that the messages of a room are written: at once if no other room has running handlers, otherwise together with
-// theirs.
-func (att *attachment) sent(others bool) {
+// flushOutput flushes a room's output. If other rooms are running handlers, it defers the flush to batch the writes.
+func (att *attachment) flushOutput(others bool) {
 	if !others {
 		att.tun.Flush()
 		return

@@ -1,51 +1,45 @@
 package sdk
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net"
+	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"time"
 )
 
-const (
-	// measureTime limits one request of a measurement. maxRegions limits the bytes of its answer.
-	measureTime = 3 * time.Second
-	maxRegions  = 64 << 10
-)
+// measureTimeout limits each request of a latency measurement.
+const measureTimeout = 3 * time.Second
 
-// measure looks for a nearer region in the background until stop is called.
-func (c *Client) measure(ctx context.Context, addr string) (stop func()) {
+// measureRegions looks for a nearer region in the background until stop is called.
+func (c *Client) measureRegions(ctx context.Context, addr string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan string, 1)
-	go func() { found <- c.nearer(ctx, addr) }()
+	go func() { found <- c.findNearest(ctx, addr) }()
 	return func() {
 		cancel()
 		c.nearest = <-found
 	}
 }
 
-// nearer asks the node at addr for a node of each region, and returns the address of the nearest one, or "" if that is the same.
-func (c *Client) nearer(ctx context.Context, addr string) string {
+// findNearest measures the latency to one node in each region. It returns the nearest node's address, or "" if the client should
+// stay at addr.
+func (c *Client) findNearest(ctx context.Context, addr string) string {
 	u, err := url.Parse(addr)
 	if err != nil {
 		return ""
 	}
-	list, _, err := c.regions(ctx, u)
+	list, _, err := c.fetchRegions(ctx, u)
 	if err != nil {
 		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "error", err)
 		return ""
 	}
-	here, best, least := httpHost(u), "", measureTime
+	here, best, least := httpHost(u), "", measureTimeout
 	for _, host := range list {
 		at := *u
 		at.Host = host
-		if _, rtt, err := c.regions(ctx, &at); err == nil && rtt < least {
+		if _, rtt, err := c.fetchRegions(ctx, &at); err == nil && rtt < least {
 			best, least = host, rtt
 		}
 	}
@@ -56,53 +50,36 @@ func (c *Client) nearer(ctx context.Context, addr string) string {
 	return u.String()
 }
 
-// regions returns the host and port of a node of each region. rtt is how long the node took to answer on an open connection.
-// The request is written by hand, since net/http would make every program with this package larger.
-func (c *Client) regions(ctx context.Context, u *url.URL) (hosts []string, rtt time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, measureTime)
-	defer cancel()
-	var nc net.Conn
+// fetchRegions returns the host and port of one node in each region. rtt is the duration of the
+// request, excluding connection setup.
+func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (hosts []string, rtt time.Duration, err error) {
+	target := url.URL{Scheme: "https", Host: u.Host, Path: "/discovery/v2/ping"}
 	if u.Scheme == "ws" {
-		nc, err = new(net.Dialer).DialContext(ctx, "tcp", httpHost(u))
-	} else {
-		nc, err = (&tls.Dialer{Config: c.secureFor(u)}).DialContext(ctx, "tcp", httpHost(u))
+		target.Scheme = "http"
 	}
+	var start time.Time
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start = time.Now() }})
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
 		return nil, 0, err
 	}
-	defer nc.Close()
-	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	began := time.Now()
-	if _, err := fmt.Fprintf(nc, "GET /discovery/v2/ping HTTP/1.0\r\nHost: %s\r\n\r\n", u.Host); err != nil {
-		return nil, 0, err
-	}
-	var first [1]byte
-	if _, err := io.ReadFull(nc, first[:]); err != nil {
-		return nil, 0, err
-	}
-	rtt = time.Since(began)
-	answer, err := io.ReadAll(io.LimitReader(nc, maxRegions))
-	if err != nil {
-		return nil, 0, err
-	}
-	head, body, _ := bytes.Cut(answer, []byte("\r\n\r\n"))
-	if !bytes.Contains(head[:min(len(head), 12)], []byte(" 200")) {
-		return nil, 0, errors.New("the node has no list of regions")
-	}
+	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: c.tlsConfigFor(u)}}
+	defer client.CloseIdleConnections() // also cancels an unfinished dial
 	var list []struct {
 		Host string
 		Port uint16
 	}
-	if err := json.Unmarshal(body, &list); err != nil {
+	if err := doJSON(client, req, &list); err != nil {
 		return nil, 0, err
 	}
+	rtt = time.Since(start)
 	for _, r := range list {
 		hosts = append(hosts, fmt.Sprintf("%s:%d", r.Host, r.Port))
 	}
 	return hosts, rtt, nil
 }
 
-// httpHost returns the host and port of a node's HTTP. QUIC has the UDP port of the same number.
+// httpHost returns the host and port of a node's HTTP API. QUIC uses the same port number.
 func httpHost(u *url.URL) string {
 	switch {
 	case u.Port() != "":

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// region is the HTTP of a node that takes this long to answer, and lists the nodes of all regions.
-func region(t *testing.T, away time.Duration, list func() string) (host string) {
+// startRegion starts a discovery endpoint that responds with list() after a delay.
+func startRegion(t *testing.T, delay time.Duration, list func() string) (host string) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/discovery/v2/ping" {
 			t.Errorf("a request for %s", r.URL)
 		}
-		time.Sleep(away)
+		time.Sleep(delay)
 		_, _ = fmt.Fprint(w, list())
 	}))
 	t.Cleanup(s.Close)
@@ -41,18 +41,18 @@ func TestTheNearestRegionIsPreferred(t *testing.T) {
 		}
 		return "[" + strings.Join(text, ",") + "]"
 	}
-	far, near := region(t, 500*time.Millisecond, list), region(t, 0, list)
+	far, near := startRegion(t, 500*time.Millisecond, list), startRegion(t, 0, list)
 	hosts = []string{far, near}
-	if got := autoClient(t, "ws://"+far).nearer(t.Context(), "ws://"+far); got != "ws://"+near {
+	if got := autoClient(t, "ws://"+far).findNearest(t.Context(), "ws://"+far); got != "ws://"+near {
 		t.Errorf("a client at the far region prefers %q", got)
 	}
-	if got := autoClient(t, "ws://"+near).nearer(t.Context(), "ws://"+near); got != "" {
+	if got := autoClient(t, "ws://"+near).findNearest(t.Context(), "ws://"+near); got != "" {
 		t.Errorf("a client at the near region prefers %q", got)
 	}
 }
 
 func TestAClientBeginsWithThePreferredRegion(t *testing.T) {
-	first, second := newNode(t, true), newNode(t, true)
+	first, second := newFakeNode(t, true), newFakeNode(t, true)
 	c := autoClient(t, first.addr())
 	c.nearest = second.addr()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -67,9 +67,9 @@ func TestAClientBeginsWithThePreferredRegion(t *testing.T) {
 }
 
 func TestANodeWithoutRegionsChangesNothing(t *testing.T) {
-	for _, answer := range []string{"nonsense", `{"code":"not_found"}`, "[]", `[{"host":"x","port":123456}]`, strings.Repeat("[", maxRegions+1)} {
-		addr := "ws://" + region(t, 0, func() string { return answer })
-		if got := autoClient(t, addr).nearer(t.Context(), addr); got != "" {
+	for _, answer := range []string{"nonsense", `{"code":"not_found"}`, "[]", `[{"host":"x","port":123456}]`, strings.Repeat("[", maxResponse+1)} {
+		addr := "ws://" + startRegion(t, 0, func() string { return answer })
+		if got := autoClient(t, addr).findNearest(t.Context(), addr); got != "" {
 			t.Errorf("%.20q leads to %q", answer, got)
 		}
 	}

@@ -12,80 +12,72 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Handlers are the functions of a backend. The handlers of one room run one at a
-// time and in order; those of different rooms run concurrently. A handler may
-// block, which delays only its own room. Nil handlers do nothing, except Load.
+// Handlers are a backend's callbacks. The handlers of one room run one at a time and in order. Different rooms run
+// concurrently, so a handler that blocks only delays its own room. All handlers are optional.
 //
-// Messages that a handler sends are written within a millisecond, or at once by
-// Room.Flush. If a handler panics, its room is released and can move to another
-// backend. The panic is logged with its stack, and the other rooms go on.
+// Messages that a handler sends are written within a millisecond, or immediately by [Room.Flush]. If a handler panics, the
+// backend logs the stack trace and releases the room. Other rooms are unaffected.
 type Handlers struct {
-	// NewRoom sets up a room that user has created with data, which is valid
-	// during the call only. If it returns an error, another backend gets the room.
+	// NewRoom initializes a room that user has created. data is only valid during the call. If NewRoom returns an error, the
+	// room is offered to another backend.
 	NewRoom func(r *Room, user string, data []byte) error
-	// Load sets up a room that was not created on this backend: after a crash or
-	// a move, or when a client connects to an id that no create call made, such
-	// as "lobby". If it returns an error, the room's clients are closed with 4000.
-	// If Load is nil, NewRoom is called without user and data.
+	// Load initializes a room that has moved here, for example after a crash. It also runs when a client connects to a room
+	// that was never created, such as "lobby". If Load returns an error, the room's clients are closed with code 4000. If
+	// Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
-	// Join is called when a session joins the room. If it returns an error, the
-	// session is closed; a *CloseError sets the code and reason. The session is in
-	// r.Sessions already and gets broadcasts of Join. When a player's node dies,
-	// the player may join again some seconds before Leave is called for the old
-	// session.
+	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
+	// Join. Returning an error closes the session, and a *CloseError sets the code and reason. After a node failure, a user
+	// may rejoin a few seconds before Leave is called for the old session.
 	Join func(r *Room, session *Session) error
-	// Leave is called once for each Join that returned nil, when the session has
-	// ended. It is not called when the whole room leaves this backend: Gone is.
+	// Leave is called when a session ends, once for each Join that returned nil. If the whole room leaves this backend, Gone
+	// is called instead.
 	Leave func(r *Room, session *Session)
-	// Message handles one message of a session. data is valid during the call only.
+	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
-	// Gone is called last, when the room has left this backend: it was released,
-	// or has moved to another one.
+	// Gone is called after the room has been released or has moved to another backend. It is the last handler to run for the
+	// room.
 	Gone func(r *Room)
 }
 
 // BackendConfig configures a backend.
 type BackendConfig struct {
-	// Addrs are the tunnel ports of one or more nodes, "host:port". The backend
-	// tries them in turn, beginning with a random one.
+	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn, starting with a
+	// random one.
 	Addrs []string
-	// InOrder makes the backend begin with the first of Addrs, for example the
-	// nearest node.
+	// InOrder makes the backend start with the first address, for example that of the nearest node.
 	InOrder bool
-	// Secret is the secret of the app.
+	// Secret is the app's secret.
 	Secret Secret
-	// BackendName names this backend within its app, at most 256 bytes; empty =
-	// random. A process that replaces an earlier one uses the same name.
+	// BackendName identifies this backend within its app, in at most 256 bytes. A process that replaces another one should
+	// reuse its name. The default is a random name.
 	BackendName string
-	// Region is where the backend runs, at most 64 bytes; may be empty.
+	// Region is the optional name of the backend's region, at most 64 bytes.
 	Region string
-	// Version is the version of the backend's program, at most 64 bytes; may be empty.
+	// Version is the optional version of the backend program, at most 64 bytes.
 	Version string
-	// Capacity is the highest number of sessions that the backend should get;
-	// 0 = not said.
+	// Capacity is the maximum number of sessions that the backend should receive. Zero leaves it unspecified.
 	Capacity int
-	// Login says which logins the app offers; nil = not said.
+	// Login optionally sets the app's login providers.
 	Login *Login
-	// TLS configures TLS; an empty ServerName is set to the host of the address.
-	// If TLS is nil, RootCAs replaces the root certificates of the system. Plain
-	// turns TLS off.
-	TLS     *tls.Config
+	// TLS is the optional TLS configuration. Its ServerName defaults to the host of the address.
+	TLS *tls.Config
+	// RootCAs replaces the system's root certificates. It is ignored if TLS is set.
 	RootCAs *x509.CertPool
-	Plain   bool
-	// Load, if set, returns how full the backend is, from 0 to 1. It is called
-	// for every heartbeat. By default it is the number of sessions over Capacity.
+	// Plain disables TLS.
+	Plain bool
+	// Load returns the backend's utilization, from 0 to 1. It is called for every heartbeat. The default is the number of
+	// sessions divided by Capacity.
 	Load func() float64
-	// OnAttached and OnDetached, if set, are called when the tunnel to a node is
-	// ready and when it has ended. They must not block.
+	// OnAttached, if set, is called when a node has accepted the tunnel. It must not block.
 	OnAttached func(addr string)
+	// OnDetached, if set, is called when the tunnel has closed. It must not block.
 	OnDetached func(err error)
-	// RejoinWait is how long a session may be missing after a break of the tunnel
-	// before Leave is called for it; 0 = 10 s.
+	// RejoinWait is how long sessions have to resume after the backend reconnects. Leave is then called for the missing
+	// ones. The default is 10 seconds.
 	RejoinWait time.Duration
-	// MaxMessage is the largest message either way, in bytes; 0 = 15 MiB.
+	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
-	// Log gets a line when the backend attaches, cannot attach, or loses its
-	// connection, and when a handler panics; nil = slog.Default.
+	// Log receives connection events and handler panics. The default is slog.Default().
 	Log *slog.Logger
 }
 
@@ -94,36 +86,37 @@ type Secret = wire.Secret
 
 // Login is the login configuration of an app.
 type Login struct {
-	// Anonymous allows anonymous logins; Separator joins the words of a name.
+	// Anonymous enables anonymous logins.
 	Anonymous *AnonymousLogin `json:"anonymous,omitempty"`
-	// Nickname allows logins by nickname.
+	// Nickname enables logins with a nickname.
 	Nickname *NicknameLogin `json:"nickname,omitempty"`
-	// Google allows logins by a Google id token.
+	// Google enables logins with a Google ID token.
 	Google *GoogleLogin `json:"google,omitempty"`
 }
 
 // AnonymousLogin configures anonymous logins.
 type AnonymousLogin struct {
+	// Separator joins the words of a generated user name.
 	Separator string `json:"separator"`
 }
 
-// NicknameLogin configures logins by nickname.
+// NicknameLogin configures logins with a nickname.
 type NicknameLogin struct{}
 
-// GoogleLogin configures logins by Google: the audience of its tokens.
+// GoogleLogin configures logins with a Google ID token.
 type GoogleLogin struct {
+	// ClientID is the OAuth client ID that tokens must have as their audience.
 	ClientID string `json:"clientId"`
 }
 
-// CloseError is a close code with a reason. If Handlers.Join returns one, the
-// session is closed with it. Choose a code from 4100 to 4399 if the client should
-// connect again after a pause, and from 4600 to 4999 if not.
+// CloseError is a close code with a reason. If Handlers.Join returns one, the session is closed with it. Codes 4100 to 4399
+// make the client reconnect after a delay. Codes 4600 to 4999 make it stop.
 type CloseError struct {
 	Code   wire.Code
 	Reason string
 }
 
-// Error returns code and reason.
+// Error returns the code and the reason.
 func (e *CloseError) Error() string { return fmt.Sprintf("closed with code %d: %q", e.Code, e.Reason) }
 
 var (
@@ -135,7 +128,7 @@ var (
 	ErrTooBig = errors.New("the message is too big")
 )
 
-// loginJSON is the login configuration as the tunnel carries it.
+// loginJSON encodes the configuration for the backend's registration.
 func (l *Login) loginJSON() (json.RawMessage, error) {
 	if l == nil {
 		return nil, nil

@@ -17,29 +17,29 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// scribe is a set of handlers that write down what is called.
-func scribe(j *journal) Handlers {
+// recordingHandlers returns handlers that record their calls in j.
+func recordingHandlers(j *eventLog) Handlers {
 	return Handlers{
 		NewRoom: func(r *Room, user string, data []byte) error {
-			j.note("new %v %s %s", r.ID(), user, data)
+			j.record("new %v %s %s", r.ID(), user, data)
 			return nil
 		},
-		Load: func(r *Room) error { j.note("load %v", r.ID()); return nil },
-		Join: func(r *Room, who *Session) error {
-			j.note("join %v %s", r.ID(), who.User())
+		Load: func(r *Room) error { j.record("load %v", r.ID()); return nil },
+		Join: func(r *Room, session *Session) error {
+			j.record("join %v %s", r.ID(), session.User())
 			return nil
 		},
-		Leave:   func(r *Room, who *Session) { j.note("leave %v %s", r.ID(), who.User()) },
-		Message: func(_ *Room, from *Session, data []byte) { j.note("message %s %s", from.User(), data) },
-		Gone:    func(r *Room) { j.note("gone %v", r.ID()) },
+		Leave:   func(r *Room, session *Session) { j.record("leave %v %s", r.ID(), session.User()) },
+		Message: func(_ *Room, from *Session, data []byte) { j.record("message %s %s", from.User(), data) },
+		Gone:    func(r *Room) { j.record("gone %v", r.ID()) },
 	}
 }
 
-func TestBackendLivesThroughARoom(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+func TestRoomLifecycle(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	h.Message = func(r *Room, from *Session, data []byte) {
-		j.note("message %s %s", from.User(), data)
+		j.record("message %s %s", from.User(), data)
 		switch string(data) {
 		case "all":
 			r.Broadcast([]byte("to all"))
@@ -57,7 +57,7 @@ func TestBackendLivesThroughARoom(t *testing.T) {
 		Addrs: []string{c.addr()}, Plain: true, BackendName: "store-1", Region: "eu", Capacity: 10,
 		Login: &Login{Anonymous: &AnonymousLogin{Separator: "-"}},
 	}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	if a.reg.BackendName != "store-1" || a.reg.Region != "eu" || a.reg.Capacity != 10 || a.reg.Secret != "s3cr3t" ||
 		string(a.reg.Login) != `{"anonymous":{"separator":"-"}}` || a.reg.Incarnation == [16]byte{} {
 		t.Fatalf("registration %+v", a.reg)
@@ -72,13 +72,13 @@ func TestBackendLivesThroughARoom(t *testing.T) {
 	l.Data(bob, 5, []byte("out"), false)
 	a.Flush()
 	j.expect(t, "new 5 alice map", "join 5 alice", "message alice all", "join 5 bob", "message bob out", "leave 5 bob")
-	said := c.await(t, 10)
+	sent := c.await(t, 10)
 	for _, want := range []string{
 		"accepted 5 9", "joined 1", "all 5 9 but 0 to all", "all 5 9 but 1 to others", "user 5 9 alice to alice",
 		"session 1 1 to you", "session 1 1 perhaps", "acked 1 1", "joined 2", "close 2 4321 out you go",
 	} {
-		if !strings.Contains(strings.Join(said, "\n")+"\n", want+"\n") {
-			t.Errorf("%q was not said: %q", want, said)
+		if !strings.Contains(strings.Join(sent, "\n")+"\n", want+"\n") {
+			t.Errorf("%q was not sent: %q", want, sent)
 		}
 	}
 	l.Close(alice, 2, wire.CodeNormal)
@@ -107,13 +107,13 @@ func TestBackendLivesThroughARoom(t *testing.T) {
 	c.awaitLine(t, "leaving")
 }
 
-func TestRoomsThatCannotBeHad(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+func TestHandlerErrorRejectsTheRoom(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	h.NewRoom = func(*Room, string, []byte) error { return &CloseError{Code: wire.CodeTryLater, Reason: "full"} }
 	h.Load = func(*Room) error { return errors.New("no such file") }
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	a.Line(1, 1).New("u", nil)
 	a.Flush()
 	c.expect(t, "refused 1 1 1013 full")
@@ -131,31 +131,31 @@ func TestRoomsThatCannotBeHad(t *testing.T) {
 	j.expect(t)
 }
 
-func TestJoinTurnsAway(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
-	h.Join = func(_ *Room, who *Session) error {
-		if who.User() == "bob" {
+func TestJoinErrorClosesTheSession(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
+	h.Join = func(_ *Room, session *Session) error {
+		if session.User() == "bob" {
 			return &CloseError{Code: 4123, Reason: "not bob"}
 		}
-		return errors.New("nobody")
+		return errors.New("rejected")
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	l.Open(&tunnel.Session{Channel: 1, User: "bob", Client: clientID(1), Next: 1})
 	l.Open(&tunnel.Session{Channel: 2, User: "eve", Client: clientID(2), Next: 1})
 	a.Flush()
-	c.expect(t, "accepted 2 1", "close 1 4123 not bob", "close 2 1008 nobody")
+	c.expect(t, "accepted 2 1", "close 1 4123 not bob", "close 2 1008 rejected")
 	j.expect(t, "load 2")
 }
 
 func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	blocked, detached, sendErr := make(chan struct{}), make(chan struct{}, 2), make(chan error, 1)
 	h.Message = func(r *Room, from *Session, data []byte) {
-		j.note("message %s %s", from.User(), data)
+		j.record("message %s %s", from.User(), data)
 		if string(data) == "block" {
 			close(blocked)
 			<-detached
@@ -166,7 +166,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		Addrs: []string{c.addr()}, Plain: true, RejoinWait: 200 * time.Millisecond,
 		OnDetached: func(error) { detached <- struct{}{} },
 	}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	v := &tunnel.Session{Channel: 2, User: "v", Client: clientID(2), Next: 1}
@@ -181,14 +181,13 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	if err := <-sendErr; !errors.Is(err, ErrDetached) {
 		t.Fatalf("a send on a broken tunnel: %v", err)
 	}
-	again := c.attached(t)
+	again := c.nextTunnel(t)
 	if again.reg.Incarnation != a.reg.Incarnation || again.reg.BackendName != a.reg.BackendName ||
 		len(again.reg.Holds) != 1 || again.reg.Holds[0] != (tunnel.Held{Room: 2, Epoch: 1}) {
 		t.Fatalf("registered again as %+v", again.reg)
 	}
 	j.expect(t, "load 2", "join 2 u", "join 2 v", "message u block")
-	// u resumes, and message 1, which was handled but not acknowledged, is
-	// repeated; v does not come back.
+	// Session u resumes and resends message 1, which was handled but not acknowledged. Session v never resumes.
 	l = again.Line(2, 1)
 	u2 := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1, Resumed: true}
 	l.Open(u2)
@@ -201,9 +200,9 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	if b.Sessions() != 1 {
 		t.Errorf("%d sessions", b.Sessions())
 	}
-	// The next break moves the room away.
+	// The room moves to another backend during the next disconnect.
 	again.cut()
-	third := c.attached(t)
+	third := c.nextTunnel(t)
 	third.Line(2, 1).NotOwner()
 	third.Flush()
 	j.expect(t, "gone 2")
@@ -212,15 +211,14 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	}
 }
 
-// A room that comes back with a later epoch is loaded anew, after Gone of what
-// was here has returned.
+// A room that returns with a later epoch is reloaded after the previous Gone handler has returned.
 func TestLaterEpochReplacesTheRoom(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	release := make(chan struct{})
-	h.Gone = func(*Room) { <-release; j.note("gone") }
+	h.Gone = func(*Room) { <-release; j.record("gone") }
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u")
@@ -232,13 +230,13 @@ func TestLaterEpochReplacesTheRoom(t *testing.T) {
 
 func TestRefusedRegistrationEndsRun(t *testing.T) {
 	c := newTunnelNode(t)
-	c.refuse <- "shutdown" // tried again,
+	c.refuse <- "shutdown" // the backend retries after this rejection
 	c.refuse <- "unknown_app"
 	b, err := NewBackend(BackendConfig{Addrs: []string{c.addr()}, Plain: true, Secret: "x"}, Handlers{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	err = b.Run(ctx)
 	var code *tunnel.CodeError
@@ -252,13 +250,13 @@ func TestBackendTriesEveryAddressAndHonoursGoAway(t *testing.T) {
 	dead.ln.Close()
 	c1, c2 := newTunnelNode(t), newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{dead.addr(), c1.addr(), c2.addr()}, Plain: true}, Handlers{})
-	next := func() *attached {
+	next := func() *nodeTunnel {
 		select {
 		case a := <-c1.tunnels:
 			return a
 		case a := <-c2.tunnels:
 			return a
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatal("no tunnel")
 			return nil
 		}
@@ -267,14 +265,15 @@ func TestBackendTriesEveryAddressAndHonoursGoAway(t *testing.T) {
 	first.GoAway()
 	second := next()
 	if first.raw.LocalAddr().String() == second.raw.LocalAddr().String() {
-		t.Error("it came back to the node that is going away")
+		t.Error("backend reconnected to the node that sent GoAway")
 	}
 	<-first.ended
 }
 
-// A machine that is off does not refuse connections, and a node that hangs accepts them. The backend reaches the next node before its rooms
-// move, 7.5 s after it was detached.
-func TestBackendPassesASilentAddressInTime(t *testing.T) {
+// A powered-off machine or a hung node never refuses a connection. The backend must reach the next node before its rooms
+// move, 7.5 seconds after the disconnect.
+func TestBackendSkipsAnUnresponsiveAddressInTime(t *testing.T) {
+	t.Parallel()
 	for name, plain := range map[string]bool{"TLS": false, "plain": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -292,14 +291,13 @@ func TestBackendPassesASilentAddressInTime(t *testing.T) {
 			select {
 			case <-c.tunnels:
 			case <-time.After(7 * time.Second):
-				t.Error("it still waits for the silent address")
+				t.Error("backend is still waiting for the unresponsive address")
 			}
 		})
 	}
 }
 
-// Handlers of one room run one at a time and in order; of many, beside each
-// other; everything that was sent arrives.
+// Each room's handlers run one at a time and in order, and no message is lost.
 func TestManyRoomsAtOnce(t *testing.T) {
 	c := newTunnelNode(t)
 	c.quiet = true
@@ -332,7 +330,7 @@ func TestManyRoomsAtOnce(t *testing.T) {
 		},
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	for id := 1; id <= rooms; id++ {
 		a.Line(wire.RoomID(id), 1).Open(&tunnel.Session{Channel: uint32(id), User: "u", Client: clientID(byte(id)), Next: 1})
 	}
@@ -345,7 +343,7 @@ func TestManyRoomsAtOnce(t *testing.T) {
 	}
 	select {
 	case <-all:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("%d handled", handled.Load())
 	}
 	if lines := c.await(t, rooms+rooms*each/100); len(lines) != rooms+rooms*each/100 {
@@ -353,7 +351,7 @@ func TestManyRoomsAtOnce(t *testing.T) {
 	}
 }
 
-// Large messages both ways pass, although they are above the window.
+// Messages larger than the flow control window are delivered in both directions.
 func TestLargeMessages(t *testing.T) {
 	c := newTunnelNode(t)
 	c.quiet = true
@@ -367,7 +365,7 @@ func TestLargeMessages(t *testing.T) {
 			}
 		},
 	})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(1, 1)
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
@@ -379,7 +377,7 @@ func TestLargeMessages(t *testing.T) {
 		"session 1 3 3145728 bytes", "session 1 4 3145728 bytes", "session 1 5 3145728 bytes")
 }
 
-// certificate makes a server's certificate for 127.0.0.1 and the roots that know it.
+// certificate returns a server configuration for 127.0.0.1 and a root pool that trusts it.
 func certificate(t *testing.T) (*tls.Config, *x509.CertPool) {
 	t.Helper()
 	https := httptest.NewTLSServer(nil) // for its certificate
@@ -389,17 +387,16 @@ func certificate(t *testing.T) (*tls.Config, *x509.CertPool) {
 	return &tls.Config{Certificates: https.TLS.Certificates}, roots
 }
 
-// TLS is what a backend speaks unless it is told not to, and it checks who answers.
-func TestBackendSpeaksTLSByDefault(t *testing.T) {
+func TestBackendUsesTLSByDefault(t *testing.T) {
 	server, roots := certificate(t)
-	c, j := newSecureTunnelNode(t, server), newJournal()
+	c, j := newSecureTunnelNode(t, server), newEventLog()
 	_, stop := runBackend(t, BackendConfig{Addrs: []string{c.addr()}}, Handlers{})
-	c.awaitPrefix(t, "refused: ") // its certificate is not known
+	c.awaitPrefix(t, "refused: ") // the backend does not trust the certificate
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, RootCAs: roots}, scribe(j))
-	a := c.attached(t)
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, RootCAs: roots}, recordingHandlers(j))
+	a := c.nextTunnel(t)
 	l, s := a.Line(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	l.Data(s, 1, make([]byte, 1<<20), false)
@@ -407,16 +404,15 @@ func TestBackendSpeaksTLSByDefault(t *testing.T) {
 	c.awaitLine(t, "acked 1 1")
 }
 
-// After Close, nothing that the session had sent is handled.
-func TestKickedSessionIsNotHeard(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+func TestMessagesOfAClosedSessionAreDropped(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	h.Message = func(_ *Room, from *Session, data []byte) {
-		j.note("message %s", data)
-		j.note("%v %v %v", from.Close(4200, "bye"), from.Close(4200, "again"), from.Send([]byte("x")))
+		j.record("message %s", data)
+		j.record("%v %v %v", from.Close(4200, "bye"), from.Close(4200, "again"), from.Send([]byte("x")))
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l, s := a.Line(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	l.Data(s, 1, []byte("one"), false)
@@ -433,18 +429,17 @@ func TestBackendConfigIsChecked(t *testing.T) {
 		"huge message": {Addrs: []string{"localhost:1"}, Secret: "s", MaxMessage: 1 << 30},
 	} {
 		if _, err := NewBackend(cfg, Handlers{}); err == nil {
-			t.Errorf("%s is accepted", name)
+			t.Errorf("%s was accepted", name)
 		}
 	}
 }
 
-// Without Load, NewRoom sets up a room that no create call made.
 func TestNewRoomRunsIfLoadIsNil(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	h.Load = nil
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "new 2  ", "join 2 u")
@@ -460,7 +455,7 @@ func TestBackendRunsAgainAfterItStopped(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- b.Run(ctx) }()
-		c.attached(t)
+		c.nextTunnel(t)
 		stop()
 		if err := <-ended; err != nil {
 			t.Fatal(err)

@@ -14,25 +14,25 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// answers counts the messages of a backend to its sessions.
-type answers struct {
+// replyCounter counts the messages that a backend sends to its sessions.
+type replyCounter struct {
 	sink
 	got, due int
 	all      chan struct{}
 }
 
-func (a *answers) ToSession(uint32, uint64, []byte, bool) {
+func (a *replyCounter) ToSession(uint32, uint64, []byte, bool) {
 	if a.got++; a.got == a.due {
 		a.got = 0
 		a.all <- struct{}{}
 	}
 }
-func (*answers) Acked(uint32, uint64)   {}
-func (*answers) SessionAccepted(uint32) {}
-func (*answers) Load(tunnel.Load)       {}
+func (*replyCounter) Acked(uint32, uint64)   {}
+func (*replyCounter) SessionAccepted(uint32) {}
+func (*replyCounter) Load(tunnel.Load)       {}
 
-// BenchmarkAnswer sends one message from each of 1,000 sessions in 100 rooms and waits for the answers. Both ends of the tunnel
-// are in this process.
+// BenchmarkAnswer sends one message from each of 1,000 sessions in 100 rooms and waits for the replies. Both ends of the
+// tunnel run in this process.
 func BenchmarkAnswer(b *testing.B) {
 	const rooms, sessions = 100, 1000
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,7 +58,7 @@ func BenchmarkAnswer(b *testing.B) {
 		b.Fatal(err)
 	}
 	t.Confirm(7, 1)
-	in := &answers{sink: sink{&tunnelNode{journal: newJournal()}}, due: sessions, all: make(chan struct{}, 1)}
+	in := &replyCounter{sink: sink{&tunnelNode{eventLog: newEventLog()}}, due: sessions, all: make(chan struct{}, 1)}
 	go func() { ended <- t.Run(ctx, in) }()
 	lines, open := make([]tunnel.Line, rooms), make([]tunnel.Session, sessions)
 	for i := range lines {

@@ -17,150 +17,142 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ClientConfig configures a client. Callbacks run one at a time, and all have returned
-// when Run does; nil callbacks are not called.
+// ClientConfig configures a client. All callbacks are optional. They run one at a time and finish before [Client.Run]
+// returns.
 type ClientConfig struct {
-	// Addrs are one or more nodes: "wss://host[:port]" or "ws://…" for WebSocket,
-	// "quic://host:port" for QUIC on the UDP port of the same number (443), "tls://host:port"
-	// or "tcp://…" for the TCP port (7148). The client tries them in turn, beginning with a
-	// random one. Only QUIC has datagrams for SendUnreliable, and keeps the connection when
-	// the client's address changes.
+	// Addrs lists the URLs of one or more nodes. The client tries them in turn, starting with a random one. The scheme
+	// selects the transport:
+	//   - "wss://host[:port]" or "ws://host[:port]" for WebSocket
+	//   - "quic://host:port" for QUIC, usually on port 443
+	//   - "tls://host:port" or "tcp://host:port" for TCP, usually on port 7148
+	//
+	// Only QUIC sends unreliable messages as datagrams and survives a change of the client's IP address.
 	Addrs []string
-	// InOrder makes the client begin with the first of Addrs, for example the
-	// nearest node.
+	// InOrder makes the client start with the first address, for example that of the nearest node.
 	InOrder bool
-	// Auto makes the client measure the regions of the cluster in the background while it is
-	// connected. Its next connection begins with the nearest one. The addresses must be of
-	// WebSocket or QUIC.
+	// Auto makes a connected client measure its latency to each region in the background. The next reconnect tries the
+	// nearest region first. Auto requires WebSocket or QUIC addresses.
 	Auto bool
-	// App is the app's id, 64 lowercase hex digits.
+	// App is the app's ID, 64 lowercase hex digits.
 	App string
-	// Room is the name of the room to connect to: any text of 1 to 64 bytes. The id of a
-	// room, in base 36, is a name too.
+	// Room is a room name of 1 to 64 bytes, or a room ID as returned by [API.Create].
 	Room string
-	// Version is the version of the application, at most 64 bytes; may be empty. The
-	// backend learns it.
+	// Version is the optional version of the application, at most 64 bytes. The backend receives it in Info.Version.
 	Version string
-	// Token is sent with every connect. It is ignored if TokenSource is set.
+	// Token authenticates the user. It is ignored if TokenSource is set.
 	Token string
-	// TokenSource returns the token to send. It is called before each connect, and
-	// from another goroutine when the token is about to expire. Calls do not overlap.
+	// TokenSource returns the user's token. It is called before each connection attempt, and from another goroutine when the
+	// token is about to expire. Calls do not overlap.
 	//
-	// Return the same token again until renew is true. Then the node has rejected it, or
-	// it is about to expire. If the node rejects the new token as well, Run returns.
+	// Return the same token until renew is true, which means that the token was rejected or is about to expire. If the node
+	// also rejects the new token, Run returns.
 	//
-	// All tokens must be of the same user. After a reconnect the client repeats
-	// messages, and the backend recognizes them by the user. It would handle those of
-	// another user twice. An anonymous login creates a new user each time, so log in
-	// once and keep the token.
+	// All tokens must belong to the same user, because the backend detects duplicate messages per user. Each anonymous login
+	// creates a new user, so log in once and keep the token.
 	TokenSource func(ctx context.Context, renew bool) (string, error)
-	// TLS configures TLS; an empty ServerName is set to the host of the address.
-	// If TLS is nil, RootCAs replaces the root certificates of the system.
-	TLS     *tls.Config
+	// TLS is the optional TLS configuration. Its ServerName defaults to the host of the address.
+	TLS *tls.Config
+	// RootCAs replaces the system's root certificates. It is ignored if TLS is set.
 	RootCAs *x509.CertPool
-	// OnMessage handles one message; data is valid during the call only.
+	// OnMessage handles a message from the backend. data is only valid during the call.
 	OnMessage func(data []byte)
-	// OnConnected is called after each connect.
+	// OnConnected is called each time the client connects.
 	OnConnected func(c Connected)
-	// OnGap is called when messages may have been lost. The application should
-	// load the room again.
+	// OnGap is called when messages may have been lost. The application should reload the room's state.
 	OnGap func(g Gap)
 	// OnDisconnected is called when a connection has ended. The client reconnects
 	// unless Run returns.
 	OnDisconnected func(err error)
-	// MaxMessage is the largest message either way, in bytes; 0 = 15 MiB.
+	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
-	// Keep is how many bytes of messages are kept until they are acknowledged,
-	// to be sent again after a reconnect; 0 = 1 MiB.
+	// Keep is the size of the send buffer in bytes. The buffer holds unacknowledged messages for resending after a
+	// reconnect. The default is 1 MiB.
 	Keep int
-	// Log gets a line when the client cannot connect or is disconnected; nil =
-	// slog.Default.
+	// Log receives connection failures and disconnects. The default is slog.Default().
 	Log *slog.Logger
 }
 
-// Connected describes a connection of a client.
+// Connected describes a newly established connection.
 type Connected struct {
 	// Addr is the entry of ClientConfig.Addrs that the client is connected to.
 	Addr string
-	// Room is the id of the room.
+	// Room is the room's ID.
 	Room wire.RoomID
 	// Resumed is true if the client was connected before.
 	Resumed bool
 }
 
-// Gap describes messages that are missing or may be.
+// Gap describes messages that were lost or may have been lost.
 type Gap struct {
-	// From and To are the numbers of the first and the last missing message from
-	// the backend; 0 = unknown.
+	// From and To are the sequence numbers of the first and last missing message from the backend. Both are zero if unknown.
 	From, To uint64
-	// Lost is how many messages of this client may not have arrived. The client
-	// dropped them because Keep was reached, or the node dropped them because
-	// two backends ended while they handled them.
+	// Lost is the number of this client's messages that may not have arrived. Either the send buffer overflowed, or the node
+	// dropped them after two backends failed while handling them.
 	Lost int
-	// Certain is true if messages are missing, and false if they may be.
+	// Certain reports whether messages are known to be missing.
 	Certain bool
 }
 
 const (
-	// keepBytes is ClientConfig.Keep by default.
-	keepBytes = 1 << 20
-	// keptCost is what a kept message counts beside its bytes.
-	keptCost = 64
+	// defaultKeep is the default for ClientConfig.Keep.
+	defaultKeep = 1 << 20
+	// messageOverhead is the number of bytes that each message uses in the send buffer in addition to its payload.
+	messageOverhead = 64
 )
 
-// ErrFull means that Keep bytes wait to be sent, because the connection is slow or broken.
-var ErrFull = errors.New("too many bytes wait to be sent")
+// ErrFull means that the send buffer is full of unsent messages, because the connection is slow or down.
+var ErrFull = errors.New("send buffer is full")
 
-// Client is a client of one room. Create it with NewClient.
+// Client is a connection to one room that reconnects automatically. Create one with [NewClient].
 type Client struct {
-	cfg    ClientConfig
-	app    wire.AppID
-	id     wire.ClientID
-	secure *tls.Config
-	tokens quic.TokenStore // by which QUIC clients prove their address
-	addrs  []string
+	cfg        ClientConfig
+	app        wire.AppID
+	id         wire.ClientID
+	tlsConfig  *tls.Config
+	quicTokens quic.TokenStore // QUIC address validation tokens
+	addrs      []string
 
-	// Of the goroutine of Run.
-	seen      uint64 // number of the last message received
-	connected bool   // there was a connection
-	renew     bool   // the node has rejected the token, and accepted none since
-	user      string // of the last token from TokenSource; "" = unknown
-	nearest   string // address in a nearer region, for the next connection; "" = none
+	// Owned by the goroutine that calls Run.
+	seen      uint64 // sequence number of the last received message
+	connected bool   // the client has connected at least once
+	renew     bool   // the node rejected the most recent token
+	user      string // user ID in the last token from TokenSource, if known
+	nearest   string // address in a nearer region to try next, if any
 
-	// turn is held during OnMessage and OnGap, which two goroutines call.
-	turn          sync.Mutex
-	gotUnreliable uint64 // number of the last unreliable message received on this connection; guarded by turn
+	// callbackMu serializes OnMessage and OnGap between the stream and datagram readers.
+	callbackMu     sync.Mutex
+	lastUnreliable uint64 // newest unreliable message on this connection; guarded by callbackMu
 
-	mu    sync.Mutex
-	kept  []keptMessage // not acknowledged, oldest first
-	bytes int           // of kept, with keptCost each
-	next  int           // index in kept of the first that this connection has not sent
-	seq   uint64        // number of the last message given to Send
-	lost  int           // given up unacknowledged since the last connection
-	done  uint64        // number of the last message that was acknowledged or reported as lost
-	out   *outbox       // of the present connection, or nil
-	over  bool
-	// flushed wakes calls of Flush when done or over has changed.
+	mu           sync.Mutex
+	pending      []pendingMessage // unacknowledged messages, oldest first
+	pendingBytes int              // size of pending, including messageOverhead
+	next         int              // index of the first pending message that this connection has not sent
+	seq          uint64           // sequence number of the last message passed to Send
+	lost         int              // unacknowledged messages dropped since the last connect
+	completed    uint64           // sequence number of the last message that was acknowledged or reported lost
+	out          *outbox          // nil while disconnected
+	stopped      bool
+	// flushed wakes Flush when completed or stopped changes.
 	flushed sync.Cond
 }
 
-// keptMessage is a message of ours that is not acknowledged.
-type keptMessage struct {
+// pendingMessage is an outgoing message that the backend has not acknowledged yet.
+type pendingMessage struct {
 	seq  uint64
 	data []byte
 }
 
-// NewClient checks the configuration and returns a client. Call Run to connect.
+// NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("sdk: a client needs the address of a node")
+		return nil, errors.New("sdk: ClientConfig.Addrs is empty")
 	}
 	for _, addr := range cfg.Addrs {
 		if err := checkAddr(addr); err != nil {
 			return nil, err
 		}
 		if cfg.Auto && (strings.HasPrefix(addr, "tcp:") || strings.HasPrefix(addr, "tls:")) {
-			return nil, fmt.Errorf("sdk: Auto needs addresses that begin with wss://, ws:// or quic://, not %q", addr)
+			return nil, fmt.Errorf("sdk: ClientConfig.Auto requires wss://, ws:// or quic:// addresses, got %q", addr)
 		}
 	}
 	app, err := wire.ParseAppID(cfg.App)
@@ -171,21 +163,24 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		return nil, fmt.Errorf("sdk: %w", err)
 	}
 	if len(cfg.Version) > wire.MaxVersionText {
-		return nil, fmt.Errorf("sdk: version has more than %d bytes", wire.MaxVersionText)
+		return nil, fmt.Errorf("sdk: ClientConfig.Version exceeds %d bytes", wire.MaxVersionText)
 	}
-	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage || cfg.Keep < 0 {
-		return nil, errors.New("sdk: largest message or bytes to keep out of range")
+	if cfg.Keep < 0 {
+		return nil, errors.New("sdk: ClientConfig.Keep is negative")
+	}
+	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
+		return nil, errors.New("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB")
 	}
 	if cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage
 	}
 	if cfg.Keep == 0 {
-		cfg.Keep = keepBytes
+		cfg.Keep = defaultKeep
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
-	c := &Client{cfg: cfg, app: app, secure: secureConfig(cfg.TLS, cfg.RootCAs), addrs: cfg.Addrs, tokens: quic.NewLRUTokenStore(8, 2)}
+	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), addrs: cfg.Addrs, quicTokens: quic.NewLRUTokenStore(8, 2)}
 	c.flushed.L = &c.mu
 	rand.Read(c.id[:])
 	return c, nil
@@ -211,61 +206,60 @@ func checkAddr(addr string) error {
 	return nil
 }
 
-// Send sends one message and copies data. While the client is disconnected, it keeps
-// messages up to Keep bytes and sends them later. Call Flush before you end Run. Any
-// goroutine may call Send. Errors: ErrTooBig, ErrFull, and ErrGone after Run has returned.
+// Send queues a copy of data for the backend. While the client is disconnected, it buffers up to ClientConfig.Keep bytes.
+// Call [Client.Flush] before you stop the client.
+//
+// Send is safe for concurrent use. It can return [ErrTooBig] or [ErrFull]. After Run has returned, it returns [ErrGone].
 func (c *Client) Send(data []byte) error {
 	if len(data) > c.cfg.MaxMessage {
 		return ErrTooBig
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.over {
+	if c.stopped {
 		return ErrGone
 	}
 	// A slow backend must not block Send, so the oldest unacknowledged messages are
 	// dropped. They are counted for OnGap.
-	for c.bytes+len(data)+keptCost > c.cfg.Keep && c.next > 0 {
-		c.forget(1)
+	for c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep && c.next > 0 {
+		c.dropOldest(1)
 		c.lost++
 	}
-	if c.bytes > 0 && c.bytes+len(data)+keptCost > c.cfg.Keep {
+	if c.pendingBytes > 0 && c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep {
 		return ErrFull
 	}
 	c.seq++
-	c.kept = append(c.kept, keptMessage{c.seq, append([]byte(nil), data...)})
-	c.bytes += len(data) + keptCost
+	c.pending = append(c.pending, pendingMessage{c.seq, append([]byte(nil), data...)})
+	c.pendingBytes += len(data) + messageOverhead
 	if c.out != nil {
 		c.out.wake()
 	}
 	return nil
 }
 
-// SendUnreliable sends one message that may be lost, such as a position that the next
-// message replaces. It is never repeated, and does not wait behind other messages. With
-// a quic:// address it is a datagram. While the
-// client is disconnected or the connection is slow, older unreliable messages are dropped.
-// A message has at most 32 KiB; one of 1,000 bytes fits on every transport. Errors:
-// ErrTooBig, and ErrGone after Run has returned.
+// SendUnreliable sends a message that may be lost, such as a position update. The message is never resent and skips the
+// queue of reliable messages. On QUIC, it is sent as a datagram. It may be dropped if the connection is slow or down.
+//
+// Messages of up to 1,000 bytes fit on every transport. SendUnreliable returns [ErrTooBig] above 32 KiB, and [ErrGone] after
+// Run has returned.
 func (c *Client) SendUnreliable(data []byte) error {
 	if len(data) > min(c.cfg.MaxMessage, wire.MaxFragment) {
 		return ErrTooBig
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.over {
+	if c.stopped {
 		return ErrGone
 	}
 	if c.out != nil {
-		c.out.unreliable(data)
+		c.out.sendUnreliable(data)
 	}
 	return nil
 }
 
-// Flush waits until the backend has acknowledged all messages sent so far, or OnGap
-// reports them as lost. It returns the error of ctx if ctx ends first, and ErrGone if Run
-// returns first. Do not call it in a callback of the client, since acknowledgements wait
-// for the callback.
+// Flush waits until all messages sent so far are acknowledged or reported to OnGap as lost. It returns ctx.Err() if ctx is
+// done first, and [ErrGone] if Run returns first. Do not call it from a callback, because callbacks block the processing of
+// acknowledgements.
 func (c *Client) Flush(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() {
 		c.mu.Lock()
@@ -275,8 +269,8 @@ func (c *Client) Flush(ctx context.Context) error {
 	defer stop()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for last := c.seq; c.done < last; c.flushed.Wait() {
-		if c.over {
+	for last := c.seq; c.completed < last; c.flushed.Wait() {
+		if c.stopped {
 			return ErrGone
 		}
 		if ctx.Err() != nil {
@@ -286,83 +280,82 @@ func (c *Client) Flush(ctx context.Context) error {
 	return nil
 }
 
-// finish records that no message up to seq has to be sent again; c.mu is held.
-func (c *Client) finish(seq uint64) {
-	c.done = max(c.done, seq)
+// complete records that the messages up to seq need no resend. The caller holds c.mu.
+func (c *Client) complete(seq uint64) {
+	c.completed = max(c.completed, seq)
 	c.flushed.Broadcast()
 }
 
-// forget drops the n oldest kept messages; c.mu is held.
-func (c *Client) forget(n int) {
+// dropOldest drops the n oldest pending messages. The caller holds c.mu.
+func (c *Client) dropOldest(n int) {
 	for i := range n {
-		c.bytes -= len(c.kept[i].data) + keptCost
-		c.kept[i] = keptMessage{}
+		c.pendingBytes -= len(c.pending[i].data) + messageOverhead
+		c.pending[i] = pendingMessage{}
 	}
-	c.kept = c.kept[n:]
+	c.pending = c.pending[n:]
 	c.next = max(c.next-n, 0)
 }
 
-// acked forgets every message up to seq that was sent on this connection. The backend may have had more of them, by an
-// earlier one that was thought dead; but the node takes them in order only, so they are sent again and dropped there.
-func (c *Client) acked(seq uint64) {
+// handleAck drops the messages up to seq that this connection has sent. The acknowledgement may cover later messages from an
+// earlier connection. Those are still resent, because the node requires consecutive sequence numbers.
+func (c *Client) handleAck(seq uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.forget(c.upTo(seq, c.next))
-	c.finish(seq)
-	if first := c.firstLocked(); seq < first {
+	c.dropOldest(c.countUpTo(seq, c.next))
+	c.complete(seq)
+	if first := c.firstSeqLocked(); seq < first {
 		c.lost = min(c.lost, int(first-1-seq)) // some of the dropped messages had arrived
 	}
 }
 
-// begin makes a connection begin with seq: what comes before is not asked for any more.
-func (c *Client) begin(seq uint64) {
+// startAt makes a new connection start at message seq and drops all earlier messages.
+func (c *Client) startAt(seq uint64) {
 	c.mu.Lock()
-	c.forget(c.upTo(seq-1, len(c.kept)))
-	c.finish(seq - 1)
+	c.dropOldest(c.countUpTo(seq-1, len(c.pending)))
+	c.complete(seq - 1)
 	c.mu.Unlock()
 	c.rewind(seq)
 }
 
-// upTo counts the kept messages up to seq, most at most; c.mu is held.
-func (c *Client) upTo(seq uint64, most int) (n int) {
-	for n < most && c.kept[n].seq <= seq {
+// countUpTo counts the pending messages up to seq, but no more than limit. The caller holds c.mu.
+func (c *Client) countUpTo(seq uint64, limit int) (n int) {
+	for n < limit && c.pending[n].seq <= seq {
 		n++
 	}
 	return n
 }
 
-// disconnected makes the next connection send all kept messages again.
+// disconnected makes the next connection resend all pending messages.
 func (c *Client) disconnected() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.out, c.next = nil, 0
 }
 
-// rewind makes the connection send again from message seq on. It returns false if that message was dropped.
+// rewind resends all messages starting at seq. It returns false if that message was already dropped.
 func (c *Client) rewind(seq uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if seq < c.firstLocked() {
+	if seq < c.firstSeqLocked() {
 		return false
 	}
-	c.next = c.upTo(seq-1, len(c.kept))
+	c.next = c.countUpTo(seq-1, len(c.pending))
 	if c.out != nil {
 		c.out.wake()
 	}
 	return true
 }
 
-// first is the number that a new connection begins with: the oldest kept, or
-// the next.
-func (c *Client) first() uint64 {
+// firstSeq returns the sequence number of the oldest pending message, or of the next message if none is pending.
+func (c *Client) firstSeq() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.firstLocked()
+	return c.firstSeqLocked()
 }
 
-func (c *Client) firstLocked() uint64 {
-	if len(c.kept) > 0 {
-		return c.kept[0].seq
+func (c *Client) firstSeqLocked() uint64 {
+	if len(c.pending) > 0 {
+		return c.pending[0].seq
 	}
 	return c.seq + 1
 }

@@ -20,9 +20,9 @@ type outbox struct {
 	renewing atomic.Bool
 
 	mu               sync.Mutex
-	waiting          []byte // control frames
+	controlFrames    []byte
 	unreliableFrames []byte
-	seq              uint64 // number of the last unreliable message
+	seq              uint64 // sequence number of the last unreliable message
 }
 
 func (o *outbox) wake() {
@@ -32,25 +32,25 @@ func (o *outbox) wake() {
 	}
 }
 
-// control queues a frame that goes before messages.
-func (o *outbox) control(f *wire.Frame) {
+// sendControl queues a control frame ahead of all messages.
+func (o *outbox) sendControl(f *wire.Frame) {
 	o.mu.Lock()
-	o.waiting = wire.AppendFrame(o.waiting, f)
+	o.controlFrames = wire.AppendFrame(o.controlFrames, f)
 	o.mu.Unlock()
 	o.wake()
 }
 
-// unreliable sends an unreliable message as a datagram, or queues it for the stream. If too many bytes wait there, it replaces all older
-// ones.
-func (o *outbox) unreliable(data []byte) {
+// sendUnreliable sends an unreliable message as a datagram, or queues it for the stream. If the queue is full, the message
+// replaces all older ones.
+func (o *outbox) sendUnreliable(data []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.seq++
 	f := wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: o.seq, Payload: data}
-	if d, ok := o.t.(datagrams); ok && d.sendDatagram(&f) {
+	if d, ok := o.t.(datagramTransport); ok && d.sendDatagram(&f) {
 		return
 	}
-	if len(o.unreliableFrames)+len(data) > unreliableMark {
+	if len(o.unreliableFrames)+len(data) > maxUnreliableBytes {
 		o.unreliableFrames = o.unreliableFrames[:0]
 	}
 	o.unreliableFrames = wire.AppendFrame(o.unreliableFrames, &f)
@@ -68,18 +68,18 @@ func (o *outbox) renew(ctx context.Context) {
 		return
 	}
 	if len(token) <= wire.MaxToken {
-		o.control(&wire.Frame{Type: wire.Token, Payload: []byte(token)})
+		o.sendControl(&wire.Frame{Type: wire.Token, Payload: []byte(token)})
 	}
 }
 
-// run writes what waits until the connection has ended; when ctx ends it says
-// so and closes. A write that fails ends the reader.
+// run writes queued frames until the connection closes. When ctx is canceled, it sends a Close frame. After a write error it
+// closes the transport, which stops the reader.
 func (o *outbox) run(ctx context.Context, ended <-chan struct{}) {
-	beat := time.NewTicker(clientBeat)
+	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
 	var b []byte
 	for {
-		b = o.take(b[:0])
+		b = o.nextBatch(b[:0])
 		if len(b) > 0 {
 			if o.t.write(b) != nil {
 				o.t.close()
@@ -91,7 +91,7 @@ func (o *outbox) run(ctx context.Context, ended <-chan struct{}) {
 		select {
 		case <-o.ready:
 		case <-beat.C:
-			o.control(&wire.Frame{Type: wire.Heartbeat})
+			o.sendControl(&wire.Frame{Type: wire.Heartbeat})
 		case <-ctx.Done():
 			_ = o.t.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal}))
 			o.t.close()
@@ -103,25 +103,25 @@ func (o *outbox) run(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// take appends what is to be sent next: control frames, then unreliable messages, then
-// others, at most about one batch, whole messages only.
-func (o *outbox) take(b []byte) []byte {
+// nextBatch appends the next batch to b. Control frames come first, then unreliable messages, then whole reliable messages up to
+// about writeBatch bytes.
+func (o *outbox) nextBatch(b []byte) []byte {
 	o.mu.Lock()
-	b = append(append(b, o.waiting...), o.unreliableFrames...)
-	o.waiting, o.unreliableFrames = o.waiting[:0], o.unreliableFrames[:0]
+	b = append(append(b, o.controlFrames...), o.unreliableFrames...)
+	o.controlFrames, o.unreliableFrames = o.controlFrames[:0], o.unreliableFrames[:0]
 	o.mu.Unlock()
 	c := o.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.next < len(c.kept) && len(b) < writeBatch {
-		b = appendMessage(b, &c.kept[c.next])
+	for c.next < len(c.pending) && len(b) < writeBatch {
+		b = appendMessage(b, &c.pending[c.next])
 		c.next++
 	}
 	return b
 }
 
 // appendMessage appends a message as one or more Data frames.
-func appendMessage(b []byte, m *keptMessage) []byte {
+func appendMessage(b []byte, m *pendingMessage) []byte {
 	f := wire.Frame{Type: wire.Data, Seq: m.seq, Payload: m.data}
 	if len(m.data) <= wire.MaxFragment {
 		return wire.AppendFrame(b, &f)
@@ -138,15 +138,15 @@ func appendMessage(b []byte, m *keptMessage) []byte {
 	return wire.AppendFrame(b, &f)
 }
 
-// frames cuts what a transport brings into frames.
-type frames struct {
+// frameReader splits a transport's byte stream into frames.
+type frameReader struct {
 	t    transport
 	buf  []byte
 	used int
 }
 
-// fill makes at least one more byte available.
-func (in *frames) fill() error {
+// fill reads at least one more byte into the buffer.
+func (in *frameReader) fill() error {
 	in.buf = append(in.buf[:0], in.buf[in.used:]...)
 	in.used = 0
 	b, err := in.t.read(in.buf)
@@ -160,7 +160,7 @@ func (in *frames) fill() error {
 	return nil
 }
 
-func (in *frames) hello() (wire.Hello, error) {
+func (in *frameReader) hello() (wire.Hello, error) {
 	for {
 		h, n, err := wire.ParseHello(in.buf[in.used:])
 		if err != nil {
@@ -175,8 +175,8 @@ func (in *frames) hello() (wire.Hello, error) {
 	}
 }
 
-// next decodes the next frame; it aliases the buffer until the next call.
-func (in *frames) next(f *wire.Frame) error {
+// next decodes the next frame into f. The payload is valid until the next call.
+func (in *frameReader) next(f *wire.Frame) error {
 	for {
 		body, n, err := wire.SplitFrame(in.buf[in.used:], wire.MaxFrame)
 		if err != nil {

@@ -11,31 +11,30 @@ import (
 )
 
 const (
-	// clientBeat is how often a client makes a silent node answer, and
-	// clientSilence how long it may be silent nevertheless.
-	clientBeat    = 15 * time.Second
-	clientSilence = 40 * time.Second
+	heartbeatInterval = 15 * time.Second
+	// readTimeout is how long the client waits for any data before it reconnects.
+	readTimeout = 40 * time.Second
 )
 
-// errGoAway says that the node asked us to connect elsewhere.
-var errGoAway = &CloseError{Code: wire.CodeGoingAway, Reason: "asked to go elsewhere"}
+// errGoAway ends a connection after a GoAway frame.
+var errGoAway = &CloseError{Code: wire.CodeGoingAway, Reason: "node is going away"}
 
-// errGivenUp says that the node asked for a message that the client has dropped. The next connection begins after it.
-var errGivenUp = errors.New("the node asked for a message that the client has dropped")
+// errCannotResend forces a reconnect, which skips the messages that the client has dropped.
+var errCannotResend = errors.New("node requested a message that is no longer in the send buffer")
 
-// Run connects to the room and reconnects whenever the connection ends. It returns nil
-// when ctx ends, and an error that wraps a *CloseError if the node closes the client with a
-// code that rules out a retry. Messages that are not acknowledged when ctx ends may be lost: call Flush
-// before. Call Run once.
+// Run connects to the room and reconnects whenever the connection breaks. It returns nil when ctx is canceled. If the node's
+// close code forbids a retry, it returns an error that wraps a [*CloseError].
+//
+// Call Run only once. Call [Client.Flush] before canceling ctx, or unacknowledged messages may be lost.
 func (c *Client) Run(ctx context.Context) error {
 	defer func() {
 		c.mu.Lock()
-		c.over = true
-		c.kept, c.bytes, c.next = nil, 0, 0
+		c.stopped = true
+		c.pending, c.pendingBytes, c.next = nil, 0, 0
 		c.flushed.Broadcast()
 		c.mu.Unlock()
 	}()
-	retry, said := newBackoff(c.addrs, c.cfg.InOrder), failures{}
+	retry, logged := newBackoff(c.addrs, c.cfg.InOrder), loggedFailures{}
 	for {
 		if c.nearest != "" {
 			retry.prefer(c.nearest, c.addrs)
@@ -45,57 +44,56 @@ func (c *Client) Run(ctx context.Context) error {
 		if !sleep(ctx, wait) {
 			return nil
 		}
-		began := time.Now()
-		worked, err := c.connect(ctx, addr)
+		start := time.Now()
+		accepted, err := c.connect(ctx, addr)
 		if ctx.Err() != nil {
 			return nil
 		}
-		if worked && c.cfg.OnDisconnected != nil {
+		if accepted && c.cfg.OnDisconnected != nil {
 			c.cfg.OnDisconnected(err)
 		}
-		if worked && (time.Since(began) > backoffMost || errors.Is(err, errGoAway)) {
+		if accepted && (time.Since(start) > maxBackoff || errors.Is(err, errGoAway)) {
 			retry.reset()
 		}
 		var closed *CloseError
-		if errors.As(err, &closed) && !c.again(closed.Code, retry) {
+		if errors.As(err, &closed) && !c.shouldReconnect(closed.Code, retry) {
 			return err
 		}
-		if worked {
-			clear(said)
+		if accepted {
+			clear(logged)
 			c.cfg.Log.Warn("disconnected from "+addr+", reconnecting", "error", err)
-		} else if said.due(addr) {
+		} else if logged.shouldLog(addr) {
 			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "error", explainTrust(err))
 		}
 	}
 }
 
-// again reports whether to connect again after code, and prepares retry for it. After a rejected
-// token, the client tries one new token at once.
-func (c *Client) again(code wire.Code, retry *backoff) bool {
-	then := code.Reconnect()
+// shouldReconnect reports whether to reconnect after a close code, and updates the backoff. If the token was rejected, the client
+// immediately retries once with a new token.
+func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
+	policy := code.Reconnect()
 	if code.NewToken() && c.cfg.TokenSource != nil && !c.renew {
-		c.renew, then = true, wire.ReconnectNow
+		c.renew, policy = true, wire.ReconnectNow
 		retry.reset()
 	}
-	retry.follow(then)
-	return then != wire.ReconnectNever
+	retry.apply(policy)
+	return policy != wire.ReconnectNever
 }
 
-// connect makes one connection and serves it until it ends; worked says that
-// the node accepted it.
-func (c *Client) connect(ctx context.Context, addr string) (worked bool, err error) {
+// connect opens one connection and serves it until it closes. It reports whether the node accepted the connection.
+func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err error) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	token, err := c.token(dialCtx, c.renew)
 	if err != nil {
-		return false, fmt.Errorf("get a token: %w", err)
+		return false, fmt.Errorf("get token: %w", err)
 	}
 	t, err := c.dial(dialCtx, addr)
 	if err != nil {
 		return false, explainPort(addr, err)
 	}
 	defer t.close()
-	in := &frames{t: t}
+	in := &frameReader{t: t}
 	stop := context.AfterFunc(dialCtx, t.close)
 	body, err := c.handshake(t, in, token)
 	if !stop() && err == nil {
@@ -105,15 +103,15 @@ func (c *Client) connect(ctx context.Context, addr string) (worked bool, err err
 		return false, explainPort(addr, err)
 	}
 	if c.cfg.Auto {
-		defer c.measure(ctx, addr)()
+		defer c.measureRegions(ctx, addr)()
 	}
 	return true, c.serve(ctx, t, in, addr, body)
 }
 
-// handshake says hello and Connect, and reads the answer.
-func (c *Client) handshake(t transport, in *frames, token string) (*wire.ConnectedBody, error) {
+// handshake sends the hello and the Connect frame, and reads the node's response.
+func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.ConnectedBody, error) {
 	body := wire.ConnectBody{
-		App: c.app, Client: c.id, Next: c.first(), Seen: c.seen, Room: []byte(c.cfg.Room), Token: []byte(token),
+		App: c.app, Client: c.id, Next: c.firstSeq(), Seen: c.seen, Room: []byte(c.cfg.Room), Token: []byte(token),
 		Version: []byte(c.cfg.Version),
 	}
 	if err := body.Check(); err != nil {
@@ -127,7 +125,7 @@ func (c *Client) handshake(t transport, in *frames, token string) (*wire.Connect
 	if err := t.write(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
 		return nil, err
 	}
-	answer, err := in.hello()
+	theirs, err := in.hello()
 	if err != nil {
 		return nil, err
 	}
@@ -138,17 +136,17 @@ func (c *Client) handshake(t transport, in *frames, token string) (*wire.Connect
 	case wire.Close:
 		return nil, &CloseError{Code: f.Code, Reason: string(f.Payload)}
 	case wire.Connected:
-		if err := ours.Check(answer); err != nil {
+		if err := ours.Check(theirs); err != nil {
 			return nil, err
 		}
-		var said wire.ConnectedBody
-		return &said, said.Decode(f.Payload)
+		var reply wire.ConnectedBody
+		return &reply, reply.Decode(f.Payload)
 	}
-	return nil, fmt.Errorf("%v before connected", f.Type)
+	return nil, fmt.Errorf("unexpected %v frame during handshake", f.Type)
 }
 
-// serve runs one connection: this goroutine reads, another writes.
-func (c *Client) serve(ctx context.Context, t transport, in *frames, addr string, said *wire.ConnectedBody) error {
+// serve runs one connection. It reads on the calling goroutine and starts another one for writing.
+func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr string, reply *wire.ConnectedBody) error {
 	resumed := c.connected
 	c.connected, c.renew = true, false
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
@@ -157,22 +155,22 @@ func (c *Client) serve(ctx context.Context, t transport, in *frames, addr string
 	gap := Gap{Lost: c.lost}
 	c.lost = 0
 	c.mu.Unlock()
-	c.begin(said.Next)
-	if resumed && said.Down > c.seen+1 {
-		gap.From, gap.To, gap.Certain = c.seen+1, said.Down-1, true
+	c.startAt(reply.Next)
+	if resumed && reply.Down > c.seen+1 {
+		gap.From, gap.To, gap.Certain = c.seen+1, reply.Down-1, true
 	}
-	c.seen, c.gotUnreliable = max(said.Down, 1)-1, 0
-	c.cfg.Log.Debug("connected", "addr", addr, "room", said.Room.String())
+	c.seen, c.lastUnreliable = max(reply.Down, 1)-1, 0
+	c.cfg.Log.Debug("connected", "addr", addr, "room", reply.Room.String())
 	if c.cfg.OnConnected != nil {
-		c.cfg.OnConnected(Connected{Addr: addr, Room: said.Room, Resumed: resumed})
+		c.cfg.OnConnected(Connected{Addr: addr, Room: reply.Room, Resumed: resumed})
 	}
 	if gap != (Gap{}) {
-		c.gap(gap)
+		c.reportGap(gap)
 	}
 	ended := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() { out.run(ctx, ended) })
-	if d, ok := t.(datagrams); ok {
+	if d, ok := t.(datagramTransport); ok {
 		wg.Go(func() { c.readDatagrams(d) })
 	}
 	err := c.read(ctx, in, out, &wg)
@@ -183,38 +181,38 @@ func (c *Client) serve(ctx context.Context, t transport, in *frames, addr string
 	return err
 }
 
-func (c *Client) gap(g Gap) {
-	c.turn.Lock()
-	defer c.turn.Unlock()
+func (c *Client) reportGap(g Gap) {
+	c.callbackMu.Lock()
+	defer c.callbackMu.Unlock()
 	if c.cfg.OnGap != nil {
 		c.cfg.OnGap(g)
 	}
 }
 
-// read hands up what comes until the connection ends.
-func (c *Client) read(ctx context.Context, in *frames, out *outbox, wg *sync.WaitGroup) error {
+// read processes incoming frames until the connection closes.
+func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *sync.WaitGroup) error {
 	var f wire.Frame
-	var whole message
+	var message reassembler
 	for {
 		if err := in.next(&f); err != nil {
 			return err
 		}
 		switch f.Type {
 		case wire.Data:
-			if err := c.data(&f, &whole); err != nil {
+			if err := c.handleData(&f, &message); err != nil {
 				return err
 			}
 		case wire.Ack:
-			c.acked(f.Seq)
+			c.handleAck(f.Seq)
 		case wire.Lost:
 			if f.Index == 0 || f.Index >= f.Seq {
 				return errors.New("the node sent a Lost frame with an invalid range")
 			}
-			c.acked(f.Seq - 1)
-			c.gap(Gap{Lost: int(f.Seq - f.Index)})
+			c.handleAck(f.Seq - 1)
+			c.reportGap(Gap{Lost: int(f.Seq - f.Index)})
 		case wire.Repeat:
 			if !c.rewind(f.Seq) {
-				return errGivenUp
+				return errCannotResend
 			}
 		case wire.Gap:
 			g := Gap{}
@@ -222,13 +220,14 @@ func (c *Client) read(ctx context.Context, in *frames, out *outbox, wg *sync.Wai
 				g = Gap{From: f.Index, To: f.Seq - 1, Certain: true}
 			}
 			c.seen = max(f.Seq, 1) - 1
-			c.gap(g)
+			c.reportGap(g)
 		case wire.Heartbeat:
 			if ctx.Err() != nil {
-				return ctx.Err() // the writer may wait for the node
+				return ctx.Err() // the writer may be blocked and unable to close the connection
 			}
-			out.control(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
-			_ = out.t.prolong() // the node reads nothing while a message waits for a backend. An error ends the write
+			out.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+			// The node stops reading while the room has no backend, but its heartbeat shows that it is alive.
+			_ = out.t.extendWriteDeadline()
 		case wire.HeartbeatAck:
 		case wire.Token:
 			if c.cfg.TokenSource != nil && out.renewing.CompareAndSwap(false, true) {
@@ -239,24 +238,24 @@ func (c *Client) read(ctx context.Context, in *frames, out *outbox, wg *sync.Wai
 		case wire.Close:
 			return &CloseError{Code: f.Code, Reason: string(f.Payload)}
 		default:
-			return fmt.Errorf("node sent %v to a client", f.Type)
+			return fmt.Errorf("unexpected %v frame from node", f.Type)
 		}
 	}
 }
 
-// message is one that is being put together.
-type message struct {
+// reassembler reassembles a fragmented message.
+type reassembler struct {
 	seq  uint64
 	size int
 	buf  []byte
 }
 
-// data takes one Data frame. Numbers only grow: what was had is dropped, what
-// was jumped over is a gap. Unreliable messages have numbers of their own, and no gaps.
-func (c *Client) data(f *wire.Frame, m *message) error {
+// handleData processes a Data frame. It drops duplicates and reports skipped sequence numbers as a gap. Unreliable messages are
+// numbered separately and never cause a gap.
+func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 	payload := f.Payload
 	if f.Flags&wire.Unreliable != 0 {
-		c.unreliable(f)
+		c.deliverUnreliable(f)
 		return nil
 	}
 	if f.Flags&(wire.More|wire.Cont) != 0 {
@@ -269,33 +268,33 @@ func (c *Client) data(f *wire.Frame, m *message) error {
 		return nil
 	}
 	if f.Seq > c.seen+1 {
-		c.gap(Gap{From: c.seen + 1, To: f.Seq - 1, Certain: true})
+		c.reportGap(Gap{From: c.seen + 1, To: f.Seq - 1, Certain: true})
 	}
 	c.seen = f.Seq
-	c.turn.Lock()
-	defer c.turn.Unlock()
-	c.message(payload)
+	c.callbackMu.Lock()
+	defer c.callbackMu.Unlock()
+	c.deliver(payload)
 	return nil
 }
 
-// add takes one fragment and returns the whole message with the last.
-func (m *message) add(f *wire.Frame, most int) ([]byte, error) {
+// add appends a fragment. It returns the complete message after the last fragment, and nil until then.
+func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 	if f.Flags&wire.Cont == 0 {
-		if int(f.Size) > most {
+		if int(f.Size) > limit {
 			return nil, fmt.Errorf("message of %d bytes: %w", f.Size, ErrTooBig)
 		}
-		*m = message{seq: f.Seq, size: int(f.Size), buf: append([]byte(nil), f.Payload...)}
+		*m = reassembler{seq: f.Seq, size: int(f.Size), buf: append([]byte(nil), f.Payload...)}
 		return nil, nil
 	}
 	have, last := len(m.buf)+len(f.Payload), f.Flags&wire.More == 0
 	if m.size == 0 || f.Seq != m.seq || have > m.size || last != (have == m.size) {
-		return nil, errors.New("a fragment belongs to no message")
+		return nil, errors.New("unexpected message fragment")
 	}
 	m.buf = append(m.buf, f.Payload...)
 	if !last {
 		return nil, nil
 	}
-	whole := m.buf
-	*m = message{}
-	return whole, nil
+	message := m.buf
+	*m = reassembler{}
+	return message, nil
 }

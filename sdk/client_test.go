@@ -16,17 +16,17 @@ import (
 
 var testApp = wire.AppIDOf("s3cr3t").String()
 
-// runClient runs a client that notes all its callbacks.
-func runClient(t testing.TB, j *journal, cfg ClientConfig) (c *Client, stop func() error) {
+// runClient runs a client that records its callbacks in j.
+func runClient(t testing.TB, j *eventLog, cfg ClientConfig) (c *Client, stop func() error) {
 	t.Helper()
 	cfg.App, cfg.Room = testApp, "5"
 	if cfg.Token == "" && cfg.TokenSource == nil {
 		cfg.Token = "a-token"
 	}
-	cfg.OnMessage = func(b []byte) { j.note("message %s", short(b)) }
-	cfg.OnConnected = func(c Connected) { j.note("connected %v resumed %v", c.Room, c.Resumed) }
-	cfg.OnGap = func(g Gap) { j.note("gap %d-%d lost %d certain %v", g.From, g.To, g.Lost, g.Certain) }
-	cfg.OnDisconnected = func(error) { j.note("disconnected") }
+	cfg.OnMessage = func(b []byte) { j.record("message %s", abbreviate(b)) }
+	cfg.OnConnected = func(c Connected) { j.record("connected %v resumed %v", c.Room, c.Resumed) }
+	cfg.OnGap = func(peer Gap) { j.record("gap %d-%d lost %d certain %v", peer.From, peer.To, peer.Lost, peer.Certain) }
+	cfg.OnDisconnected = func(error) { j.record("disconnected") }
 	c, err := NewClient(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -39,8 +39,8 @@ func runClient(t testing.TB, j *journal, cfg ClientConfig) (c *Client, stop func
 	wait := func() {
 		select {
 		case result = <-ended:
-		case <-time.After(patience):
-			t.Error("the client does not end")
+		case <-time.After(testTimeout):
+			t.Error("client did not stop")
 		}
 	}
 	stop = func() error { once.Do(func() { cancel(); wait() }); return result }
@@ -52,44 +52,44 @@ func data(seq uint64, text string) wire.Frame {
 	return wire.Frame{Type: wire.Data, Seq: seq, Payload: []byte(text)}
 }
 
-func TestClientTalksByWebSocketAndTCP(t *testing.T) {
+func TestClientOverWebSocketAndTCP(t *testing.T) {
 	for _, web := range []bool{true, false} {
 		t.Run(fmt.Sprintf("web=%v", web), func(t *testing.T) {
-			n, j := newNode(t, web), newJournal()
+			n, j := newFakeNode(t, web), newEventLog()
 			c, stop := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}})
 			if err := c.Send([]byte("before connecting")); err != nil {
 				t.Fatal(err)
 			}
-			g := n.nextClient(t)
-			if web && g.path != "/connect/"+testApp {
-				t.Errorf("path %q", g.path)
+			peer := n.nextClient(t)
+			if web && peer.path != "/connect/"+testApp {
+				t.Errorf("path %q", peer.path)
 			}
-			if g.body.App.String() != testApp || string(g.body.Room) != "5" || string(g.body.Token) != "a-token" ||
-				g.body.Next != 1 || g.body.Seen != 0 || g.resumed || g.body.Client == (wire.ClientID{}) {
-				t.Fatalf("connect %+v, resumed %v", g.body, g.resumed)
+			if peer.body.App.String() != testApp || string(peer.body.Room) != "5" || string(peer.body.Token) != "a-token" ||
+				peer.body.Next != 1 || peer.body.Seen != 0 || peer.resumed || peer.body.Client == (wire.ClientID{}) {
+				t.Fatalf("connect %+v, resumed %v", peer.body, peer.resumed)
 			}
-			g.accept(1, 1)
+			peer.accept(1, 1)
 			big := bytes.Repeat([]byte("x"), 3*wire.MaxFragment+5)
 			c.Send(big)
-			if got := g.data(1); string(got) != "before connecting" {
+			if got := peer.data(1); string(got) != "before connecting" {
 				t.Errorf("got %q", got)
 			}
-			if got := g.data(2); !bytes.Equal(got, big) {
+			if got := peer.data(2); !bytes.Equal(got, big) {
 				t.Errorf("%d bytes", len(got))
 			}
-			g.say(data(1, "hello"), wire.Frame{Type: wire.Heartbeat, Seq: 99},
+			peer.send(data(1, "hello"), wire.Frame{Type: wire.Heartbeat, Seq: 99},
 				wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 2, Size: 6, Payload: []byte("abc")},
 				wire.Frame{Type: wire.Data, Flags: wire.Cont, Seq: 2, Payload: []byte("def")},
 				data(2, "again"), data(5, "five"))
 			j.expect(t, "connected 5 resumed false", "message hello", "message abcdef",
 				"gap 3-4 lost 0 certain true", "message five")
-			if f := g.next(); f.Type != wire.HeartbeatAck || f.Seq != 99 {
+			if f := peer.next(); f.Type != wire.HeartbeatAck || f.Seq != 99 {
 				t.Errorf("%v %d", f.Type, f.Seq)
 			}
 			if err := stop(); err != nil {
 				t.Fatal(err)
 			}
-			if f := g.next(); f.Type != wire.Close || f.Code != wire.CodeNormal {
+			if f := peer.next(); f.Type != wire.Close || f.Code != wire.CodeNormal {
 				t.Errorf("%v %v", f.Type, f.Code)
 			}
 			if err := c.Send(nil); !errors.Is(err, ErrGone) {
@@ -99,50 +99,50 @@ func TestClientTalksByWebSocketAndTCP(t *testing.T) {
 	}
 }
 
-func TestClientReconnectsRepeatsAndTellsOfGaps(t *testing.T) {
-	a, b, j := newNode(t, true), newNode(t, false), newJournal()
+func TestClientReconnectsResendsAndReportsGaps(t *testing.T) {
+	a, b, j := newFakeNode(t, true), newFakeNode(t, false), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{a.addr(), b.addr()}})
 	next := func() *nodeClient {
 		select {
-		case g := <-a.clients:
-			return g
-		case g := <-b.clients:
-			return g
-		case <-time.After(patience):
+		case peer := <-a.clients:
+			return peer
+		case peer := <-b.clients:
+			return peer
+		case <-time.After(testTimeout):
 			t.Fatal("no client")
 			return nil
 		}
 	}
-	g := next()
-	g.accept(1, 1)
+	peer := next()
+	peer.accept(1, 1)
 	for i := 1; i <= 3; i++ {
 		c.Send(fmt.Append(nil, "m", i))
-		g.data(uint64(i))
+		peer.data(uint64(i))
 	}
-	g.say(wire.Frame{Type: wire.Ack, Seq: 1}, data(1, "one"))
+	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, data(1, "one"))
 	j.expect(t, "connected 5 resumed false", "message one")
-	g.nc.Close()
+	peer.nc.Close()
 
 	second := next()
-	if !second.resumed || second.body.Client != g.body.Client || second.body.Next != 2 || second.body.Seen != 1 {
+	if !second.resumed || second.body.Client != peer.body.Client || second.body.Next != 2 || second.body.Seen != 1 {
 		t.Fatalf("reconnected with %+v", second.body)
 	}
-	if second.web == g.web {
-		t.Error("the same node was asked first")
+	if second.web == peer.web {
+		t.Error("client retried the same node first")
 	}
-	second.accept(2, 4) // numbers 2 and 3 from the backend are lost
-	second.say(wire.Frame{Type: wire.Gap, Seq: 4, Index: 4})
+	second.accept(2, 4) // the backend's messages 2 and 3 are lost
+	second.send(wire.Frame{Type: wire.Gap, Seq: 4, Index: 4})
 	if string(second.data(2)) != "m2" || string(second.data(3)) != "m3" {
-		t.Error("what was not acknowledged is not repeated")
+		t.Error("unacknowledged messages were not resent")
 	}
 	j.expect(t, "disconnected", "connected 5 resumed true", "gap 2-3 lost 0 certain true", "gap 0-0 lost 0 certain false")
-	second.say(wire.Frame{Type: wire.Repeat, Seq: 3})
+	second.send(wire.Frame{Type: wire.Repeat, Seq: 3})
 	if string(second.data(3)) != "m3" {
-		t.Error("Repeat is not answered")
+		t.Error("client ignored Repeat")
 	}
 	c.Send([]byte("m4"))
 	second.data(4)
-	second.say(wire.Frame{Type: wire.Lost, Index: 2, Seq: 3}, wire.Frame{Type: wire.Repeat, Seq: 3})
+	second.send(wire.Frame{Type: wire.Lost, Index: 2, Seq: 3}, wire.Frame{Type: wire.Repeat, Seq: 3})
 	if string(second.data(3)) != "m3" || string(second.data(4)) != "m4" {
 		t.Error("the client did not repeat exactly the messages after the dropped one")
 	}
@@ -154,65 +154,65 @@ func TestClientReconnectsRepeatsAndTellsOfGaps(t *testing.T) {
 		t.Error("unacknowledged messages are not repeated")
 	}
 	j.expect(t, "disconnected", "connected 5 resumed true")
-	third.say(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+	third.send(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	next()
 }
 
 func TestClientRenewsItsToken(t *testing.T) {
-	n, j := newNode(t, false), newJournal()
+	n, j := newFakeNode(t, false), newEventLog()
 	asked := 0
 	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, TokenSource: func(_ context.Context, renew bool) (string, error) {
 		asked++
 		return fmt.Sprintf("token-%d-%v", asked, renew), nil
 	}})
-	g := n.nextClient(t)
-	if string(g.body.Token) != "token-1-false" {
-		t.Fatalf("token %q", g.body.Token)
+	peer := n.nextClient(t)
+	if string(peer.body.Token) != "token-1-false" {
+		t.Fatalf("token %q", peer.body.Token)
 	}
-	g.accept(1, 1)
-	g.say(wire.Frame{Type: wire.Token, Size: 60})
-	if f := g.next(); f.Type != wire.Token || string(f.Payload) != "token-2-true" {
+	peer.accept(1, 1)
+	peer.send(wire.Frame{Type: wire.Token, Size: 60})
+	if f := peer.next(); f.Type != wire.Token || string(f.Payload) != "token-2-true" {
 		t.Fatalf("%v %q", f.Type, f.Payload)
 	}
-	g.say(wire.Frame{Type: wire.Close, Code: wire.CodeTokenExpired})
-	if g = n.nextClient(t); string(g.body.Token) != "token-3-true" {
-		t.Fatalf("token %q", g.body.Token)
+	peer.send(wire.Frame{Type: wire.Close, Code: wire.CodeTokenExpired})
+	if peer = n.nextClient(t); string(peer.body.Token) != "token-3-true" {
+		t.Fatalf("token %q", peer.body.Token)
 	}
 }
 
-func TestClientKeepsABoundedAmount(t *testing.T) {
-	n, j := newNode(t, false), newJournal()
+func TestClientSendBufferIsBounded(t *testing.T) {
+	n, j := newFakeNode(t, false), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 10_000})
-	g := n.nextClient(t)
+	peer := n.nextClient(t)
 	var err error
 	sent := 0
 	for ; err == nil; sent++ {
 		if sent > 100 {
-			t.Fatal("an unconnected client keeps everything")
+			t.Fatal("send buffer is unbounded")
 		}
 		err = c.Send(make([]byte, 1000))
 	}
 	if !errors.Is(err, ErrFull) || sent < 5 {
 		t.Fatalf("after %d messages: %v", sent, err)
 	}
-	g.accept(1, 1)
+	peer.accept(1, 1)
 	for i := 1; i < sent; i++ {
-		g.data(uint64(i))
+		peer.data(uint64(i))
 	}
-	for range 3 * sent { // none of it acknowledged: the oldest make room
+	for range 3 * sent { // without acknowledgements, the client drops the oldest messages
 		for c.Send(make([]byte, 1000)) != nil {
-			g.data(uint64(sent))
+			peer.data(uint64(sent))
 			sent++
 		}
-		g.data(uint64(sent))
+		peer.data(uint64(sent))
 		sent++
 	}
-	if c.bytes > 10_000 {
-		t.Errorf("%d bytes are kept", c.bytes)
+	if c.pendingBytes > 10_000 {
+		t.Errorf("%d bytes are kept", c.pendingBytes)
 	}
 }
 
-func TestClientRefusesNonsense(t *testing.T) {
+func TestClientRejectsAnInvalidHandshake(t *testing.T) {
 	for name, answer := range map[string]string{
 		"not native":   "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"4 GiB frame":  "TRK1\x01\x01\x00\x00\x00\x00\xff\xff\xff\xff",
@@ -220,17 +220,17 @@ func TestClientRefusesNonsense(t *testing.T) {
 		"nothing":      "",
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newNode(t, false)
+			n := newFakeNode(t, false)
 			c, err := NewClient(ClientConfig{Addrs: []string{n.addr()}, App: testApp, Room: "5"})
 			if err != nil {
 				t.Fatal(err)
 			}
 			go func() {
-				g := <-n.clients
-				g.nc.Write([]byte(answer))
-				g.nc.(*net.TCPConn).CloseWrite()
+				peer := <-n.clients
+				peer.nc.Write([]byte(answer))
+				peer.nc.(*net.TCPConn).CloseWrite()
 			}()
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
 			if worked, err := c.connect(ctx, n.addr()); worked || err == nil {
 				t.Fatalf("worked: %v, %v", worked, err)
@@ -254,7 +254,7 @@ func TestClientConfigIsChecked(t *testing.T) {
 		cfg := good
 		change(&cfg)
 		if _, err := NewClient(cfg); err == nil {
-			t.Errorf("%s is accepted", name)
+			t.Errorf("%s was accepted", name)
 		}
 	}
 	if _, err := NewClient(good); err != nil {
@@ -262,8 +262,8 @@ func TestClientConfigIsChecked(t *testing.T) {
 	}
 }
 
-// A backend may acknowledge more than this connection has carried, since an earlier one carried more. What was not sent
-// yet is sent all the same: a node that misses a number takes none that follows.
+// An acknowledgement can cover messages that only an earlier connection has sent. The client must still resend them, because
+// the node requires consecutive sequence numbers.
 func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 	c := &Client{cfg: ClientConfig{Keep: 1 << 20, MaxMessage: 100}}
 	for range 5 {
@@ -271,37 +271,37 @@ func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.begin(2)
+	c.startAt(2)
 	c.next = 2 // 2 and 3 are sent
-	c.acked(4)
-	if c.next != 0 || len(c.kept) != 2 || c.kept[0].seq != 4 {
-		t.Errorf("kept %v, the next is at %d", c.kept, c.next)
+	c.handleAck(4)
+	if c.next != 0 || len(c.pending) != 2 || c.pending[0].seq != 4 {
+		t.Errorf("kept %v, the next is at %d", c.pending, c.next)
 	}
-	c.begin(6)
-	if len(c.kept) != 0 || c.bytes != 0 {
-		t.Errorf("kept %v, %d bytes", c.kept, c.bytes)
+	c.startAt(6)
+	if len(c.pending) != 0 || c.pendingBytes != 0 {
+		t.Errorf("kept %v, %d bytes", c.pending, c.pendingBytes)
 	}
 }
 
-// A client has dropped messages that the node asks for. It reconnects, continues with those that it has, and reports how many are
-// lost. Dropped messages that had arrived do not count.
+// If the node requests dropped messages, the client reconnects, skips them and reports them as lost. The count excludes
+// dropped messages that were acknowledged.
 func TestClientReportsMessagesThatItCannotRepeat(t *testing.T) {
-	n, j := newNode(t, false), newJournal()
-	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (keptCost + 1)})
-	g := n.nextClient(t)
-	g.accept(1, 1)
+	n, j := newFakeNode(t, false), newEventLog()
+	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (messageOverhead + 1)})
+	peer := n.nextClient(t)
+	peer.accept(1, 1)
 	for i := 1; i <= 6; i++ {
 		if err := c.Send([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		g.data(uint64(i))
+		peer.data(uint64(i))
 	}
-	g.say(wire.Frame{Type: wire.Ack, Seq: 1}, wire.Frame{Type: wire.Repeat, Seq: 2})
-	g = n.nextClient(t)
-	if g.body.Next != 4 || !g.resumed {
-		t.Fatalf("connects again with %+v", g.body)
+	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, wire.Frame{Type: wire.Repeat, Seq: 2})
+	peer = n.nextClient(t)
+	if peer.body.Next != 4 || !peer.resumed {
+		t.Fatalf("connects again with %+v", peer.body)
 	}
-	g.accept(4, 1)
-	g.data(4)
+	peer.accept(4, 1)
+	peer.data(4)
 	j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true", "gap 0-0 lost 2 certain false")
 }

@@ -36,8 +36,8 @@ func (c quicConn) LocalAddr() net.Addr  { return c.conn.LocalAddr() }
 func (c quicConn) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
 func (c quicConn) Close() error         { return c.conn.CloseWithError(0, "") }
 
-// runAlone runs a client and returns what Run does. stop ends it.
-func runAlone(t *testing.T, addr string) (ended chan error, stop func()) {
+// runBareClient runs a client without callbacks until stop is called. The channel receives the result of Run.
+func runBareClient(t *testing.T, addr string) (ended chan error, stop func()) {
 	t.Helper()
 	c, err := NewClient(ClientConfig{Addrs: []string{addr}, App: testApp, Room: "5", TLS: &tls.Config{InsecureSkipVerify: true}})
 	if err != nil {
@@ -50,12 +50,12 @@ func runAlone(t *testing.T, addr string) (ended chan error, stop func()) {
 	return ended, cancel
 }
 
-// A code and its reason reach the client on every transport, before and after it has joined, and it does what the code says.
+// The client follows a close code's reconnect policy on every transport, both during and after the handshake.
 func TestClientHonoursCodesOnEveryTransport(t *testing.T) {
-	for transport, start := range map[string]func() *node{
-		"websocket": func() *node { return newNode(t, true) },
-		"tcp":       func() *node { return newNode(t, false) },
-		"quic":      func() *node { return serveNode(t, quicListener{newQUICNode(t).ln}, false) },
+	for transport, start := range map[string]func() *fakeNode{
+		"websocket": func() *fakeNode { return newFakeNode(t, true) },
+		"tcp":       func() *fakeNode { return newFakeNode(t, false) },
+		"quic":      func() *fakeNode { return serveNode(t, quicListener{newQUICNode(t).ln}, false) },
 	} {
 		for _, code := range []wire.Code{
 			wire.CodeNormal, wire.CodeGoingAway, wire.CodeRoomNotFound, wire.CodeNoBackend, wire.CodeBadToken, wire.CodeUndelivered, 4250, 4750,
@@ -63,13 +63,13 @@ func TestClientHonoursCodesOnEveryTransport(t *testing.T) {
 			for _, late := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%d/late=%v", transport, code, late), func(t *testing.T) {
 					n := start()
-					ended, stop := runAlone(t, n.addr())
-					g := n.nextClient(t)
+					ended, stop := runBareClient(t, n.addr())
+					peer := n.nextClient(t)
 					if late {
-						g.accept(1, 1)
-						g.say(wire.Frame{Type: wire.Close, Code: code, Payload: []byte("because")})
+						peer.accept(1, 1)
+						peer.send(wire.Frame{Type: wire.Close, Code: code, Payload: []byte("because")})
 					} else {
-						g.refuse(code, "because")
+						peer.reject(code, "because")
 					}
 					if code.Reconnect() != wire.ReconnectNever {
 						n.nextClient(t)
@@ -89,8 +89,8 @@ func TestClientHonoursCodesOnEveryTransport(t *testing.T) {
 	}
 }
 
-// An HTTP server before the node refuses the upgrade. That means what the close code would mean.
-func TestRefusedUpgradeMeansWhatACodeMeans(t *testing.T) {
+// If a proxy rejects the WebSocket upgrade, the client treats the HTTP status like the matching close code.
+func TestRejectedUpgradeMapsToACloseCode(t *testing.T) {
 	for status, final := range map[int]bool{401: true, 404: false, 429: false, 503: false} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			asked := make(chan struct{}, 100)
@@ -99,7 +99,7 @@ func TestRefusedUpgradeMeansWhatACodeMeans(t *testing.T) {
 				w.WriteHeader(status)
 			}))
 			defer s.Close()
-			ended, stop := runAlone(t, "ws://"+s.Listener.Addr().String())
+			ended, stop := runBareClient(t, "ws://"+s.Listener.Addr().String())
 			<-asked
 			if !final {
 				<-asked

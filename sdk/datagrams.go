@@ -2,16 +2,16 @@ package sdk
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// datagrams is a transport that can send single frames beside the stream.
-type datagrams interface {
-	// sendDatagram does not block. It returns false if the frame is too large.
+// datagramTransport is implemented by transports that can also send frames as datagrams.
+type datagramTransport interface {
+	// sendDatagram queues a frame without blocking. It returns false if the frame is too large.
 	sendDatagram(f *wire.Frame) bool
-	// receiveDatagram waits for the next datagram, until the connection ends.
+	// receiveDatagram blocks until a datagram arrives or the connection closes.
 	receiveDatagram() ([]byte, error)
 }
 
-// readDatagrams passes on the unreliable messages that come as datagrams, until the connection ends.
-func (c *Client) readDatagrams(t datagrams) {
+// readDatagrams delivers incoming datagrams until the connection closes.
+func (c *Client) readDatagrams(t datagramTransport) {
 	for {
 		b, err := t.receiveDatagram()
 		if err != nil {
@@ -20,23 +20,23 @@ func (c *Client) readDatagrams(t datagrams) {
 		var f wire.Frame
 		body, n, err := wire.SplitFrame(b, wire.MaxFrame)
 		if err == nil && n == len(b) && f.Decode(body) == nil && f.Type == wire.Data && f.Flags == wire.Unreliable {
-			c.unreliable(&f)
+			c.deliverUnreliable(&f)
 		}
 	}
 }
 
-// unreliable passes on an unreliable message, unless a later one was passed on before.
-func (c *Client) unreliable(f *wire.Frame) {
-	c.turn.Lock()
-	defer c.turn.Unlock()
-	if f.Seq > c.gotUnreliable {
-		c.gotUnreliable = f.Seq
-		c.message(f.Payload)
+// deliverUnreliable delivers an unreliable message, unless a newer one has already been delivered.
+func (c *Client) deliverUnreliable(f *wire.Frame) {
+	c.callbackMu.Lock()
+	defer c.callbackMu.Unlock()
+	if f.Seq > c.lastUnreliable {
+		c.lastUnreliable = f.Seq
+		c.deliver(f.Payload)
 	}
 }
 
-// message calls OnMessage; c.turn is held.
-func (c *Client) message(data []byte) {
+// deliver calls OnMessage. The caller holds c.callbackMu.
+func (c *Client) deliver(data []byte) {
 	if c.cfg.OnMessage != nil {
 		c.cfg.OnMessage(data)
 	}

@@ -3,7 +3,9 @@ package sdk_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A room in which everyone hears what anyone says.
+// This backend greets each user and broadcasts every message to the room.
 func ExampleNewBackend() {
 	tunnelNode := listenForBackend()
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
@@ -21,8 +23,8 @@ func ExampleNewBackend() {
 		Secret: "dev-secret",
 		Plain:  true,
 	}, sdk.Handlers{
-		Join: func(room *sdk.Room, who *sdk.Session) error {
-			return who.Send([]byte("welcome, " + who.User()))
+		Join: func(room *sdk.Room, session *sdk.Session) error {
+			return session.Send([]byte("welcome, " + session.User()))
 		},
 		Message: func(room *sdk.Room, from *sdk.Session, data []byte) {
 			room.Broadcast(fmt.Appendf(nil, "%s says %s", from.User(), data))
@@ -33,7 +35,7 @@ func ExampleNewBackend() {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	go tunnelNode.converse("alice", "hello")
+	go tunnelNode.serve("alice", "hello")
 	go func() {
 		tunnelNode.wait()
 		stop()
@@ -46,9 +48,9 @@ func ExampleNewBackend() {
 	// to all: alice says hello
 }
 
-// All players see the list of players, including one that has just joined.
+// These handlers broadcast the player list whenever it changes. A joining player receives it too.
 func ExampleHandlers() {
-	tell := func(room *sdk.Room) {
+	sendPlayers := func(room *sdk.Room) {
 		var users []string
 		for _, session := range room.Sessions() {
 			users = append(users, session.User())
@@ -57,16 +59,15 @@ func ExampleHandlers() {
 		room.Broadcast([]byte("here: " + strings.Join(users, ", ")))
 	}
 	handlers := sdk.Handlers{
-		Join:  func(room *sdk.Room, _ *sdk.Session) error { tell(room); return nil },
-		Leave: func(room *sdk.Room, _ *sdk.Session) { tell(room) },
+		Join:  func(room *sdk.Room, _ *sdk.Session) error { sendPlayers(room); return nil },
+		Leave: func(room *sdk.Room, _ *sdk.Session) { sendPlayers(room) },
 	}
 	runWith(handlers, "alice", "hello")
 	// Output:
 	// to alice: here: alice
 }
 
-// A room with data of its own: no lock is needed, since the handlers of one
-// room run one at a time.
+// A room can keep its state in Data. No lock is needed, because a room's handlers run one at a time.
 func ExampleRoom() {
 	type scores map[string]int
 	handlers := sdk.Handlers{
@@ -75,7 +76,7 @@ func ExampleRoom() {
 			return nil
 		},
 		Load: func(r *sdk.Room) error {
-			r.Data = scores{} // or read it from where Gone has stored it
+			r.Data = scores{} // a real backend would load saved scores here
 			return nil
 		},
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
@@ -90,13 +91,12 @@ func ExampleRoom() {
 	// to bob: you have 8
 }
 
-// A game loop that runs 20 times a second. It starts with the room and ends when the
-// room leaves this backend.
+// This game loop runs 20 times per second until the room leaves the backend.
 func ExampleRoom_Do() {
 	type game struct{ clicks int }
 	start := func(room *sdk.Room) error {
-		g := &game{}
-		room.Data = g
+		peer := &game{}
+		room.Data = peer
 		go func() {
 			turns := time.NewTicker(time.Second / 20)
 			defer turns.Stop()
@@ -106,9 +106,9 @@ func ExampleRoom_Do() {
 					return
 				case <-turns.C:
 					room.Do(func() {
-						if g.clicks > 0 {
-							room.Broadcast(fmt.Appendf(nil, "%d clicks", g.clicks))
-							g.clicks = 0
+						if peer.clicks > 0 {
+							room.Broadcast(fmt.Appendf(nil, "%d clicks", peer.clicks))
+							peer.clicks = 0
 						}
 					})
 				}
@@ -126,17 +126,17 @@ func ExampleRoom_Do() {
 	// to all: 1 clicks
 }
 
-// A client that says hello, prints the answer and leaves.
+// This client sends a message, prints the reply and disconnects.
 func ExampleNewClient() {
 	node := listenForClient("you are welcome")
 	ctx, stop := context.WithCancel(context.Background())
 	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: []string{node}, // in earnest wss://host, and more than one
+		Addrs: []string{node}, // in production, list several wss:// addresses
 		App:   "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736",
 		Room:  "2mpx0epsw3m1j",
 		Token: "from the login",
 		OnMessage: func(data []byte) {
-			fmt.Println("heard:", string(data))
+			fmt.Println("received:", string(data))
 			stop()
 		},
 		OnGap: func(sdk.Gap) { fmt.Println("load the room again") },
@@ -151,16 +151,35 @@ func ExampleNewClient() {
 	}
 	// Output:
 	// node got: hello
-	// heard: you are welcome
+	// received: you are welcome
 }
 
-// exampleTunnelNode stands in for a node: one user in one room.
+// This program logs in, creates a room and connects to it.
+func ExampleAPI() {
+	ctx := context.Background()
+	api := sdk.API{URL: "https://edge.example.com", App: os.Getenv("APP_ID")}
+	token, err := api.Login(ctx, "nickname", sdk.Credentials{Nickname: "Alice"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	room, err := api.Create(ctx, token, []byte(`{"map":"desert"}`))
+	if err != nil {
+		log.Fatal(err)
+	}
+	client, err := sdk.NewClient(sdk.ClientConfig{Addrs: []string{"wss://edge.example.com"}, App: api.App, Room: room, Token: token})
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(client.Run(ctx))
+}
+
+// exampleTunnelNode is a fake node with one user in one room.
 type exampleTunnelNode struct {
-	tunnel.Sink // calls that do not matter here panic
+	tunnel.Sink // nil, so unexpected calls panic
 	ln          net.Listener
 	user        string
 	joined      bool
-	said        int
+	received    int
 	expect      int
 	done        chan struct{}
 }
@@ -181,7 +200,7 @@ func runWith(h sdk.Handlers, user string, messages ...string) {
 		panic(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	go c.converse(user, messages...)
+	go c.serve(user, messages...)
 	go func() {
 		c.wait()
 		stop()
@@ -192,8 +211,8 @@ func runWith(h sdk.Handlers, user string, messages ...string) {
 func (c *exampleTunnelNode) addr() string { return c.ln.Addr().String() }
 func (c *exampleTunnelNode) wait()        { <-c.done }
 
-// converse takes one tunnel and has a user say something on it.
-func (c *exampleTunnelNode) converse(user string, messages ...string) {
+// serve accepts one tunnel and sends the user's messages through it.
+func (c *exampleTunnelNode) serve(user string, messages ...string) {
 	c.user = user
 	nc, err := c.ln.Accept()
 	if err != nil {
@@ -216,7 +235,7 @@ func (c *exampleTunnelNode) converse(user string, messages ...string) {
 }
 
 func (c *exampleTunnelNode) count() {
-	if c.said++; c.said == c.expect {
+	if c.received++; c.received == c.expect {
 		close(c.done)
 	}
 }
@@ -240,8 +259,8 @@ func (c *exampleTunnelNode) Load(tunnel.Load)                     {}
 func (c *exampleTunnelNode) Leaving()                             {}
 func (c *exampleTunnelNode) Drained()                             {}
 
-// listenForClient stands in for a node: it prints the first message and answers.
-func listenForClient(answer string) (addr string) {
+// listenForClient starts a fake node that prints the first message and replies to it.
+func listenForClient(reply string) (addr string) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		panic(err)
@@ -288,8 +307,8 @@ func listenForClient(answer string) (addr string) {
 		nc.Write(b)
 		f, _ := next(at)
 		fmt.Printf("node got: %s\n", f.Payload)
-		nc.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte(answer)}))
-		_, _ = nc.Read(buf) // Close, or the end
+		nc.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte(reply)}))
+		_, _ = nc.Read(buf) // wait for the client to close
 	}()
 	return "tcp://" + ln.Addr().String()
 }

@@ -42,11 +42,11 @@ func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		waits(flushed)
-		c.begin(1)
-		c.next = 4 // all are sent
-		c.acked(2)
+		c.startAt(1)
+		c.next = 4 // mark all messages as sent
+		c.handleAck(2)
 		waits(flushed)
-		c.acked(3)
+		c.handleAck(3)
 		if err := <-flushed; err != nil {
 			t.Errorf("after the acknowledgement: %v", err)
 		}
@@ -67,9 +67,9 @@ func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 	})
 }
 
-// The client drops its oldest messages to make room for new ones. Flush waits for the answer about them too.
+// Flush also waits for messages that the client has dropped from its full send buffer.
 func TestFlushWaitsForMessagesThatTheClientHasDropped(t *testing.T) {
-	c, err := NewClient(ClientConfig{Addrs: []string{"ws://localhost"}, App: testApp, Room: "5", Keep: keptCost + 1})
+	c, err := NewClient(ClientConfig{Addrs: []string{"ws://localhost"}, App: testApp, Room: "5", Keep: messageOverhead + 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,14 +77,14 @@ func TestFlushWaitsForMessagesThatTheClientHasDropped(t *testing.T) {
 		if err := c.Send([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		c.next = 1 // it is sent
+		c.next = 1 // mark the message as sent
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := c.Flush(ended); !errors.Is(err, context.Canceled) {
 		t.Errorf("before the acknowledgement: %v", err)
 	}
-	c.acked(2)
+	c.handleAck(2)
 	if err := c.Flush(t.Context()); err != nil {
 		t.Errorf("after the acknowledgement: %v", err)
 	}

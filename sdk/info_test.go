@@ -9,14 +9,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestBackendLearnsWhoJoins(t *testing.T) {
+func TestBackendReceivesSessionInfo(t *testing.T) {
 	c := newTunnelNode(t)
 	loaded, infos := make(chan string, 2), make(chan Info, 2)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Version: "1.4"}, Handlers{
 		Load: func(r *Room) error { loaded <- r.Name(); return nil },
 		Join: func(_ *Room, s *Session) error { infos <- s.Info(); return nil },
 	})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	if a.reg.Version != "1.4" {
 		t.Errorf("registered %+v", a.reg)
 	}

@@ -18,26 +18,25 @@ const (
 	maxUserData = 1 << 10
 )
 
-// UserToken is what a token says about a user whom your own server has logged in.
+// UserToken holds the claims for a user that your own server has authenticated.
 type UserToken struct {
-	// User is the id of the user, 1 to 255 bytes of UTF-8.
+	// User is the user's ID, 1 to 255 bytes of UTF-8.
 	User string
-	// Name is the user's name for people, at most 256 bytes; may be empty.
+	// Name is the user's optional display name, at most 256 bytes.
 	Name string
-	// Room makes the token valid for this room only; empty = for all rooms of the app.
+	// Room restricts the token to one room. By default, the token is valid for all of the app's rooms.
 	Room string
-	// Data is for the backend, which gets it as JSON, at most 1 KiB; nil = none.
+	// Data is an optional value that the backend receives as JSON in Info.Data. Its encoding is limited to 1 KiB.
 	Data any
-	// Lifetime is how long clients can connect with the token; 0 = 1 h. Nodes
-	// reject tokens that expire in more than 24 h.
+	// Lifetime is how long the token is valid. The default is one hour. Nodes reject tokens that expire in more than 24
+	// hours.
 	Lifetime time.Duration
-	// App is the id of the app. If it is empty, it is derived from the secret,
-	// which is right for the first secret of an app.
+	// App is the app's ID. By default it is derived from the secret, which only works for the app's first secret.
 	App string
 }
 
-// IssueToken returns a token that a client can connect with. It signs the token with a key that it derives from the secret of the
-// app, and needs no connection to a node. Call it on a server: a program of a user must not have the secret.
+// IssueToken returns a client token, signed with a key derived from the app's secret. It does not contact a node. Call it
+// only on a server, because the secret must stay hidden from users.
 func IssueToken(secret Secret, t UserToken) (string, error) {
 	if t.App == "" {
 		t.App = wire.AppIDOf(string(secret)).String()
@@ -49,23 +48,26 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 	if t.Data != nil {
 		var err error
 		if data, err = json.Marshal(t.Data); err != nil {
-			return "", fmt.Errorf("issue a token: data: %w", err)
+			return "", fmt.Errorf("issue token: encode data: %w", err)
 		}
 	}
 	_, err := wire.ParseAppID(t.App)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("issue a token: %w", err)
+		return "", fmt.Errorf("issue token: %w", err)
 	case secret == "":
-		return "", errors.New("issue a token: the secret of the app is empty")
+		return "", errors.New("issue token: app secret is empty")
 	case t.User == "" || len(t.User) > maxUserID:
-		return "", fmt.Errorf("issue a token: the id of the user has %d bytes, want 1 to %d", len(t.User), maxUserID)
-	case len(t.Name) > maxUserName || len(t.Room) > wire.MaxRoomName:
-		return "", fmt.Errorf("issue a token: a name has at most %d bytes, a room %d", maxUserName, wire.MaxRoomName)
-	case !utf8.ValidString(t.User + " " + t.Name + " " + t.Room): // JSON would replace the bytes, and make one user of several
-		return "", errors.New("issue a token: the id of the user, the name or the room is not UTF-8")
+		return "", fmt.Errorf("issue token: user ID must be 1 to %d bytes, got %d", maxUserID, len(t.User))
+	case len(t.Name) > maxUserName:
+		return "", fmt.Errorf("issue token: user name exceeds %d bytes", maxUserName)
+	case len(t.Room) > wire.MaxRoomName:
+		return "", fmt.Errorf("issue token: room name exceeds %d bytes", wire.MaxRoomName)
+	case !utf8.ValidString(t.User + " " + t.Name + " " + t.Room):
+		// JSON encoding replaces invalid bytes, so different users could get the same ID.
+		return "", errors.New("issue token: user ID, name and room must be valid UTF-8")
 	case len(data) > maxUserData:
-		return "", fmt.Errorf("issue a token: the data has %d bytes of JSON, at most %d are allowed", len(data), maxUserData)
+		return "", fmt.Errorf("issue token: data is %d bytes as JSON, limit is %d", len(data), maxUserData)
 	}
 	now := time.Now()
 	claims, err := json.Marshal(struct {
@@ -78,7 +80,7 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 		Data     json.RawMessage `json:"data,omitempty"`
 	}{t.User, t.App, now.Unix(), now.Add(t.Lifetime).Unix(), t.Name, t.Room, data})
 	if err != nil {
-		return "", fmt.Errorf("issue a token: %w", err)
+		return "", fmt.Errorf("issue token: %w", err)
 	}
 	token := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","typ":"JWT"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims)
 	signature := ed25519.Sign(wire.TokenKeyOf(string(secret)), []byte(token))

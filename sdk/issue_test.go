@@ -5,19 +5,19 @@ import (
 	"testing"
 )
 
-func TestIssueTokenRefuses(t *testing.T) {
+func TestIssueTokenRejectsInvalidClaims(t *testing.T) {
 	for name, c := range map[string]struct {
 		secret Secret
 		token  UserToken
 		want   string
 	}{
-		"no secret":            {"", UserToken{User: "ann"}, "secret"},
-		"no user":              {"s", UserToken{}, "id of the user"},
-		"a user in binary":     {"s", UserToken{User: "\x80"}, "UTF-8"},
-		"an app that is none":  {"s", UserToken{User: "ann", App: "game"}, "app id"},
-		"a room of 65 bytes":   {"s", UserToken{User: "ann", Room: strings.Repeat("r", 65)}, "room"},
-		"1,025 bytes of data":  {"s", UserToken{User: "ann", Data: strings.Repeat("x", 1023)}, "1025 bytes"},
-		"data that is no JSON": {"s", UserToken{User: "ann", Data: func() {}}, "data"},
+		"no secret":           {"", UserToken{User: "ann"}, "secret"},
+		"no user":             {"s", UserToken{}, "user ID"},
+		"a user in binary":    {"s", UserToken{User: "\x80"}, "UTF-8"},
+		"invalid app ID":      {"s", UserToken{User: "ann", App: "game"}, "app id"},
+		"a room of 65 bytes":  {"s", UserToken{User: "ann", Room: strings.Repeat("r", 65)}, "room"},
+		"1,025 bytes of data": {"s", UserToken{User: "ann", Data: strings.Repeat("x", 1023)}, "1025 bytes"},
+		"unencodable data":    {"s", UserToken{User: "ann", Data: func() {}}, "data"},
 	} {
 		if _, err := IssueToken(c.secret, c.token); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)

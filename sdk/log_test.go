@@ -17,18 +17,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// lines is an io.Writer for a logger. The channel gets each record.
-type lines chan string
+// logRecords is an io.Writer that sends each log record to a channel.
+type logRecords chan string
 
-func (l lines) Write(p []byte) (int, error) {
+func (l logRecords) Write(p []byte) (int, error) {
 	l <- string(bytes.Clone(p))
 	return len(p), nil
 }
 
 // await returns the next record that contains text.
-func (l lines) await(t testing.TB, text string) string {
+func (l logRecords) await(t testing.TB, text string) string {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for {
 		select {
 		case got := <-l:
@@ -43,22 +43,22 @@ func (l lines) await(t testing.TB, text string) string {
 }
 
 // standardLog collects the records of the standard logger, which writes to stderr by default.
-func standardLog(t testing.TB) lines {
-	l := make(lines, 100)
+func standardLog(t testing.TB) logRecords {
+	l := make(logRecords, 100)
 	before := log.Writer()
 	log.SetOutput(l)
 	t.Cleanup(func() { log.SetOutput(before) })
 	return l
 }
 
-func TestBackendWithoutALoggerSaysWhatHappens(t *testing.T) {
-	said := standardLog(t)
+func TestBackendLogsToTheDefaultLogger(t *testing.T) {
+	logs := standardLog(t)
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
-	said.await(t, "attached to "+c.addr())
-	c.attached(t).cut()
-	said.await(t, "detached from "+c.addr())
-	said.await(t, "attached to "+c.addr())
+	logs.await(t, "attached to "+c.addr())
+	c.nextTunnel(t).cut()
+	logs.await(t, "detached from "+c.addr())
+	logs.await(t, "attached to "+c.addr())
 }
 
 func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
@@ -80,9 +80,9 @@ func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
 		{"unknown certificate", secure.addr(), false, "SSL_CERT_FILE"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			said := standardLog(t)
+			logs := standardLog(t)
 			runBackend(t, BackendConfig{Addrs: []string{c.addr}, Plain: c.plain}, Handlers{})
-			if got := said.await(t, "cannot attach to "+c.addr); !strings.Contains(got, c.want) {
+			if got := logs.await(t, "cannot attach to "+c.addr); !strings.Contains(got, c.want) {
 				t.Errorf("%q does not contain %q", got, c.want)
 			}
 		})
@@ -107,9 +107,9 @@ func TestClientNamesTheDefaultPortWhenItCannotConnect(t *testing.T) {
 		"wss://" + web.Listener.Addr().String(): "use ws://",
 	} {
 		t.Run(addr, func(t *testing.T) {
-			said := standardLog(t)
-			runClient(t, newJournal(), ClientConfig{Addrs: []string{addr}})
-			if got := said.await(t, "cannot connect to "+addr); !strings.Contains(got, want) {
+			logs := standardLog(t)
+			runClient(t, newEventLog(), ClientConfig{Addrs: []string{addr}})
+			if got := logs.await(t, "cannot connect to "+addr); !strings.Contains(got, want) {
 				t.Errorf("%q does not contain %q", got, want)
 			}
 		})
@@ -137,17 +137,17 @@ func TestUnknownSecretIsExplained(t *testing.T) {
 }
 
 func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
-	said := standardLog(t)
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+	logs := standardLog(t)
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	h.Message = func(_ *Room, _ *Session, data []byte) {
 		if string(data) == "boom" {
 			panic("out of luck")
 		}
-		j.note("message %s", data)
+		j.record("message %s", data)
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	broken, other := a.Line(1, 1), a.Line(2, 1)
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	v := &tunnel.Session{Channel: 2, User: "v", Client: clientID(2), Next: 1}
@@ -157,14 +157,14 @@ func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 	j.await(t, 4)
 	broken.Data(u, 1, []byte("boom"), false)
 	a.Flush()
-	got := said.await(t, "panic in Message of room 1: out of luck")
+	got := logs.await(t, "panic in Message of room 1: out of luck")
 	if !strings.Contains(got, "log_test.go:") {
 		t.Errorf("no stack: %s", got)
 	}
 	c.awaitLine(t, "released 1 1")
 	// The acknowledgement comes first, so the next backend does not get the message.
-	if said := c.await(t, 0); !slices.Contains(said, "acked 1 1") || slices.Index(said, "acked 1 1") > slices.Index(said, "released 1 1") {
-		t.Errorf("the message is not acknowledged before the release: %q", said)
+	if logs := c.await(t, 0); !slices.Contains(logs, "acked 1 1") || slices.Index(logs, "acked 1 1") > slices.Index(logs, "released 1 1") {
+		t.Errorf("the message is not acknowledged before the release: %q", logs)
 	}
 	other.Data(v, 1, []byte("still here"), false)
 	a.Flush()
@@ -177,26 +177,26 @@ func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 	}
 }
 
-func TestNewcomerIsInSessionsAndHearsBroadcastsOfJoin(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
+func TestJoiningSessionIsListedAndReceivesBroadcasts(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{
-		Join: func(r *Room, who *Session) error {
+		Join: func(r *Room, session *Session) error {
 			var present []string
 			for _, p := range r.Sessions() {
 				present = append(present, p.User())
 			}
 			slices.Sort(present)
-			j.note("%s", strings.Join(present, " "))
-			r.BroadcastExcept(who, []byte("to the others"))
+			j.record("%s", strings.Join(present, " "))
+			r.BroadcastExcept(session, []byte("to the others"))
 			r.Broadcast([]byte(strings.Join(present, " ")))
-			if who.User() == "eve" {
+			if session.User() == "eve" {
 				return errors.New("not you")
 			}
 			return nil
 		},
-		Leave: func(r *Room, who *Session) { j.note("%s left, %d stay", who.User(), len(r.Sessions())) },
+		Leave: func(r *Room, session *Session) { j.record("%s left, %d stay", session.User(), len(r.Sessions())) },
 	})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(5, 1)
 	alice := &tunnel.Session{Channel: 1, User: "alice", Client: clientID(1), Next: 1}
 	l.Open(alice)
@@ -208,48 +208,48 @@ func TestNewcomerIsInSessionsAndHearsBroadcastsOfJoin(t *testing.T) {
 	l.Close(alice, 1, wire.CodeNormal)
 	a.Flush()
 	j.expect(t, "alice", "alice eve", "alice bob", "alice left, 1 stay")
-	// The node sends "all" to sessions that have joined. The backend sends the broadcasts of Join to the new session by name.
+	// The node only broadcasts to joined sessions, so the backend sends the joining session its own copy.
 	c.expect(t, "accepted 5 1",
 		"all 5 1 but 1 to the others", "all 5 1 but 0 alice", "session 1 1 alice", "joined 1",
 		"all 5 1 but 2 to the others", "all 5 1 but 0 alice eve", "session 2 1 alice eve", "close 2 1008 not you",
 		"all 5 1 but 3 to the others", "all 5 1 but 0 alice bob", "session 3 1 alice bob", "joined 3")
 }
 
-func TestClientWithoutALoggerSaysWhyItIsNotConnected(t *testing.T) {
-	said := standardLog(t)
-	n, j := newNode(t, false), newJournal()
+func TestClientLogsToTheDefaultLogger(t *testing.T) {
+	logs := standardLog(t)
+	n, j := newFakeNode(t, false), newEventLog()
 	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}})
-	n.nextClient(t).refuse(wire.CodeNoBackend, "no backend")
-	said.await(t, "cannot connect to "+n.addr()+", retrying error=\"closed with code 4001: \\\"no backend")
-	n.nextClient(t).refuse(wire.CodeNoBackend, "no backend")
-	g := n.nextClient(t) // the second failure is not logged
-	g.accept(1, 1)
-	g.nc.Close()
-	if line := said.await(t, "127.0.0.1"); !strings.Contains(line, "disconnected from "+n.addr()) {
-		t.Errorf("said %q", line)
+	n.nextClient(t).reject(wire.CodeNoBackend, "no backend")
+	logs.await(t, "cannot connect to "+n.addr()+", retrying error=\"closed with code 4001: \\\"no backend")
+	n.nextClient(t).reject(wire.CodeNoBackend, "no backend")
+	peer := n.nextClient(t) // the second failure is not logged
+	peer.accept(1, 1)
+	peer.nc.Close()
+	if line := logs.await(t, "127.0.0.1"); !strings.Contains(line, "disconnected from "+n.addr()) {
+		t.Errorf("logged %q", line)
 	}
 }
 
 // A client that makes Join panic is closed. Otherwise it would join the next backend at once and make that one panic too.
 func TestPanicInJoinClosesTheSession(t *testing.T) {
-	said := standardLog(t)
+	logs := standardLog(t)
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{
 		Join: func(*Room, *Session) error { panic("out of luck") },
 	})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	a.Line(1, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
-	said.await(t, "panic in Join of room 1: out of luck")
+	logs.await(t, "panic in Join of room 1: out of luck")
 	c.expect(t, "accepted 1 1", "close 1 1011 ", "released 1 1")
 }
 
-func TestClientSaysHowToTrustItsNode(t *testing.T) {
-	said := standardLog(t)
-	n, j := newQUICNode(t), newJournal()
+func TestClientExplainsAnUntrustedCertificate(t *testing.T) {
+	logs := standardLog(t)
+	n, j := newQUICNode(t), newEventLog()
 	addr := "quic://" + n.ln.Addr().String()
 	runClient(t, j, ClientConfig{Addrs: []string{addr}, RootCAs: x509.NewCertPool()})
-	if got := said.await(t, "cannot connect to "+addr); !strings.Contains(got, "SSL_CERT_FILE") {
-		t.Errorf("said %q", got)
+	if got := logs.await(t, "cannot connect to "+addr); !strings.Contains(got, "SSL_CERT_FILE") {
+		t.Errorf("logged %q", got)
 	}
 }

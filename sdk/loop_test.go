@@ -9,20 +9,20 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// A game loop that Load starts continues after a break of the tunnel, and ends when the room leaves.
-func TestLoopOutlivesABreakAndEndsWithItsRoom(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
+// A game loop that Load starts survives a reconnect and stops when the room leaves the backend.
+func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
 	tick := make(chan struct{})
-	h := scribe(j)
+	h := recordingHandlers(j)
 	h.Load = func(room *Room) error {
 		go func() {
 			for {
 				select {
 				case <-room.Context().Done():
-					j.note("loop ended")
+					j.record("loop ended")
 					return
 				case <-tick:
-					room.Do(func() { j.note("tick: %v", room.Broadcast([]byte("tick"))) })
+					room.Do(func() { j.record("tick: %v", room.Broadcast([]byte("tick"))) })
 				}
 			}
 		}()
@@ -32,7 +32,7 @@ func TestLoopOutlivesABreakAndEndsWithItsRoom(t *testing.T) {
 	turn := func() {
 		select {
 		case tick <- struct{}{}:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatal("the loop has ended")
 		}
 	}
@@ -42,17 +42,17 @@ func TestLoopOutlivesABreakAndEndsWithItsRoom(t *testing.T) {
 		OnDetached: func(error) { detached <- struct{}{}; <-mayAttach },
 	}, h)
 	t.Cleanup(func() { close(mayAttach) })
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "join 2 u")
-	c.awaitLine(t, "joined 1") // otherwise the session would join again after the break
+	c.awaitLine(t, "joined 1") // otherwise Join would run again after the reconnect
 	a.cut()
 	<-detached
 	turn()
 	j.expect(t, "tick: "+ErrDetached.Error())
 	mayAttach <- struct{}{}
-	a = c.attached(t)
+	a = c.nextTunnel(t)
 	a.Line(2, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true})
 	a.Flush()
 	c.awaitLine(t, "joined 2")
@@ -63,16 +63,16 @@ func TestLoopOutlivesABreakAndEndsWithItsRoom(t *testing.T) {
 	j.expect(t, "loop ended")
 }
 
-// A function of Do never runs at the same time as a handler of its room. The race detector would report count.
+// The race detector would flag count if Do ran concurrently with a handler.
 func TestDoRunsBetweenHandlers(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
+	c, j := newTunnelNode(t), newEventLog()
 	rooms := make(chan *Room, 1)
 	count := 0
-	h := scribe(j)
+	h := recordingHandlers(j)
 	h.Join = func(room *Room, _ *Session) error { rooms <- room; return nil }
 	h.Message = func(*Room, *Session, []byte) { count++ }
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	a.Line(2, 1).Open(u)
 	a.Flush()
@@ -86,7 +86,7 @@ func TestDoRunsBetweenHandlers(t *testing.T) {
 		}
 	}
 	c.awaitLine(t, fmt.Sprintf("acked 1 %d", each))
-	if err := room.Do(func() { j.note("%d", count); panic("in a timer") }); !errors.Is(err, ErrGone) {
+	if err := room.Do(func() { j.record("%d", count); panic("in a timer") }); !errors.Is(err, ErrGone) {
 		t.Errorf("Do returned %v after a panic", err)
 	}
 	c.awaitLine(t, "released 2 1") // as after a panic in a handler

@@ -17,52 +17,53 @@ import (
 
 const (
 	quicProtocol = "trunkline/1"
-	// quicDoubt is how long a client waits for a sign of the node after a write. Then it also tries another socket, for moveTimeout.
-	quicDoubt   = 400 * time.Millisecond
-	moveTimeout = 1100 * time.Millisecond
-	// quicDial is how long a node may be silent during the handshake.
-	quicDial = 2 * time.Second
-	// mostSockets bounds the sockets of one connection. A new connection begins with one again.
-	mostSockets = 16
-	// mostDatagrams is how many datagrams may wait to be sent.
-	mostDatagrams = 64
+	// quicAckTimeout is the minimum time that the client waits for a packet after a write. It then probes from a new socket for
+	// up to migrationTimeout.
+	quicAckTimeout   = 400 * time.Millisecond
+	migrationTimeout = 1100 * time.Millisecond
+	// quicHandshakeTimeout is the idle timeout during the handshake.
+	quicHandshakeTimeout = 2 * time.Second
+	// maxSockets limits the number of sockets that one connection opens for migration.
+	maxSockets = 16
+	// maxQueuedDatagrams is the capacity of the datagram send queue.
+	maxQueuedDatagrams = 64
 )
 
-var errSilent = errors.New("the node does not react")
+var errUnresponsive = errors.New("node is not responding")
 
 // quicTransport is one QUIC connection with one stream.
 type quicTransport struct {
-	conn   *quic.Conn
-	stream *quic.Stream
-	wrote  chan mark
-	used   chan struct{} // has a value after a read or a datagram, until the next ping
-	out    chan []byte   // datagrams
+	conn       *quic.Conn
+	stream     *quic.Stream
+	wrote      chan checkpoint
+	pingWanted chan struct{} // signaled by reads and datagrams, cleared by ping
+	out        chan []byte   // datagrams to send
 
-	helpers sync.WaitGroup
-	ended   sync.Once
-	sockets []*quic.Transport // those of watch, until it has ended
+	goroutines sync.WaitGroup
+	closeOnce  sync.Once
+	sockets    []*quic.Transport // owned by monitor until it returns
 }
 
-// mark is the moment of a write or ping, and how many packets had come from the node.
-type mark struct {
+// checkpoint records the time of a write or ping and the number of packets received until then.
+type checkpoint struct {
 	at      time.Time
 	packets uint64
 }
 
-func (c *Client) dialQUIC(ctx context.Context, u *url.URL, secure *tls.Config) (transport, error) {
-	// This sends nothing. It chooses an address of the host to which this machine has a route.
+func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config) (transport, error) {
+	// Dialing UDP sends no packets. It only selects a routable address of the host.
 	route, err := new(net.Dialer).DialContext(ctx, "udp", u.Host)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
 	_ = route.Close()
-	secure = secure.Clone()
-	secure.MinVersion, secure.NextProtos = tls.VersionTLS13, []string{quicProtocol}
-	t := &quicTransport{wrote: make(chan mark, 1), used: make(chan struct{}, 1), out: make(chan []byte, mostDatagrams)}
-	socket, err := t.open()
+	tlsConfig = tlsConfig.Clone()
+	tlsConfig.MinVersion, tlsConfig.NextProtos = tls.VersionTLS13, []string{quicProtocol}
+	t := &quicTransport{wrote: make(chan checkpoint, 1), pingWanted: make(chan struct{}, 1), out: make(chan []byte, maxQueuedDatagrams)}
+	socket, err := t.openSocket()
 	if err == nil {
-		t.conn, err = socket.Dial(ctx, route.RemoteAddr(), secure, &quic.Config{
-			HandshakeIdleTimeout: quicDial, MaxIdleTimeout: clientSilence, TokenStore: c.tokens,
+		t.conn, err = socket.Dial(ctx, route.RemoteAddr(), tlsConfig, &quic.Config{
+			HandshakeIdleTimeout: quicHandshakeTimeout, MaxIdleTimeout: readTimeout, TokenStore: c.quicTokens,
 			MaxIncomingStreams: -1, MaxIncomingUniStreams: -1, EnableDatagrams: true,
 		})
 	}
@@ -73,28 +74,28 @@ func (c *Client) dialQUIC(ctx context.Context, u *url.URL, secure *tls.Config) (
 		t.close()
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
-	t.helpers.Go(t.watch)
-	t.helpers.Go(t.sendDatagrams)
+	t.goroutines.Go(t.monitor)
+	t.goroutines.Go(t.sendDatagrams)
 	return t, nil
 }
 
-// open binds another socket.
-func (t *quicTransport) open() (*quic.Transport, error) {
-	if len(t.sockets) == mostSockets {
-		return nil, errors.New("the address has changed too often")
+// openSocket binds a new UDP socket.
+func (t *quicTransport) openSocket() (*quic.Transport, error) {
+	if len(t.sockets) == maxSockets {
+		return nil, errors.New("too many connection migrations")
 	}
 	nc, err := net.ListenUDP("udp", nil)
 	if err != nil {
 		return nil, err
 	}
-	socket := &quic.Transport{Conn: nc, ConnectionIDLength: 4} // without an id the connection could not move
+	socket := &quic.Transport{Conn: nc, ConnectionIDLength: 4} // migration requires a connection ID
 	t.sockets = append(t.sockets, socket)
 	return socket, nil
 }
 
 func (t *quicTransport) read(b []byte) ([]byte, error) {
 	b, err := readSome(t.stream, t.stream, b)
-	t.noteUse()
+	t.requestPing()
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.ErrorMessage != "" {
 		err = errors.New(closed.ErrorMessage)
 	}
@@ -103,21 +104,21 @@ func (t *quicTransport) read(b []byte) ([]byte, error) {
 
 func (t *quicTransport) write(b []byte) error {
 	select {
-	case <-t.wrote: // only the last write shows whether the node still reacts
+	case <-t.wrote: // monitor only needs the latest write
 	default:
 	}
-	t.wrote <- t.now() // one goroutine writes, so there is space
+	t.wrote <- t.now() // cannot block, because there is only one writer
 	return writeAll(t.stream, b)
 }
 
-func (t *quicTransport) prolong() error { return prolong(t.stream) }
+func (t *quicTransport) extendWriteDeadline() error { return extendWriteDeadline(t.stream) }
 
 func (t *quicTransport) close() {
-	t.ended.Do(func() {
+	t.closeOnce.Do(func() {
 		if t.conn != nil {
 			_ = t.conn.CloseWithError(0, "")
 		}
-		t.helpers.Wait()
+		t.goroutines.Wait()
 		for _, socket := range t.sockets {
 			_ = socket.Close()
 			_ = socket.Conn.Close()
@@ -125,70 +126,72 @@ func (t *quicTransport) close() {
 	})
 }
 
-func (t *quicTransport) now() mark { return mark{time.Now(), t.packets()} }
+func (t *quicTransport) now() checkpoint { return checkpoint{time.Now(), t.packets()} }
 
 func (t *quicTransport) packets() uint64 { return t.conn.ConnectionStats().PacketsReceived }
 
-// noteUse makes watch ping the node. A client that writes nothing would otherwise notice a dead node at its next heartbeat.
-func (t *quicTransport) noteUse() {
+// requestPing makes monitor ping the node. Otherwise a client that only reads would not detect a dead node until its next
+// heartbeat.
+func (t *quicTransport) requestPing() {
 	select {
-	case t.used <- struct{}{}:
+	case t.pingWanted <- struct{}{}:
 	default:
 	}
 }
 
-// watch ends the connection when the node does not react to a write or a ping. UDP does not tell that a node is gone.
-func (t *quicTransport) watch() {
+// monitor closes the connection if the node stops responding to writes and pings. Unlike TCP, UDP gives no signal when the
+// peer dies.
+func (t *quicTransport) monitor() {
 	for {
-		var m mark
+		var m checkpoint
 		select {
 		case m = <-t.wrote:
-		case <-t.used:
+		case <-t.pingWanted:
 			m = t.ping()
 		case <-t.conn.Context().Done():
 			return
 		}
-		// What came after m may have been on its way before. Then only the next write, or a ping, shows that the node is gone.
-		if t.silent(m) || len(t.wrote) == 0 && t.silent(t.ping()) {
-			_ = t.conn.CloseWithError(0, errSilent.Error())
+		// A packet received after m may have been sent before it. Confirm with the next write or a ping.
+		if t.unresponsive(m) || len(t.wrote) == 0 && t.unresponsive(t.ping()) {
+			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
 			return
 		}
 	}
 }
 
-// silent waits for a packet that comes after m. The client may have lost its address, so silent tries to go on from another socket before it
-// reports true.
-func (t *quicTransport) silent(m mark) bool {
+// unresponsive reports whether the node has failed to send any packet since m. It tries a new socket first, because the client's
+// address may have changed.
+func (t *quicTransport) unresponsive(m checkpoint) bool {
 	path := t.conn.ConnectionStats()
-	patience := max(quicDoubt, 4*path.SmoothedRTT+12*path.MeanDeviation+quicDoubt/4) // QUIC has sent a lost packet again twice
+	timeout := max(quicAckTimeout, 4*path.SmoothedRTT+12*path.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
 	select {
-	case <-time.After(time.Until(m.at.Add(patience))):
+	case <-time.After(time.Until(m.at.Add(timeout))):
 	case <-t.conn.Context().Done():
 		return false
 	}
-	return t.packets() == m.packets && t.move() != nil && t.packets() == m.packets
+	return t.packets() == m.packets && t.migrate() != nil && t.packets() == m.packets
 }
 
 // ping sends an empty datagram, which the node acknowledges and drops.
-func (t *quicTransport) ping() mark {
+func (t *quicTransport) ping() checkpoint {
 	select {
-	case <-t.used:
+	case <-t.pingWanted:
 	default:
 	}
 	m := t.now()
 	select {
 	case t.out <- nil:
-	default: // the node acknowledges those that are waiting
+	default: // the queued datagrams serve as pings
 	}
 	return m
 }
 
-// move continues the connection from a new socket, if the node can be reached from it.
-func (t *quicTransport) move() error {
-	ctx, cancel := context.WithTimeout(t.conn.Context(), moveTimeout)
+// migrate switches the connection to a new socket if the node is reachable from it.
+func (t *quicTransport) migrate() error {
+	ctx, cancel := context.WithTimeout(t.conn.Context(), migrationTimeout)
 	defer cancel()
-	socket, err := t.open()
-	if err != nil { // the node gets the same time to answer at the present socket
+	socket, err := t.openSocket()
+	if err != nil { // give the node the same time to respond on the current socket
 		t.ping()
 		<-ctx.Done()
 		return err
@@ -198,7 +201,7 @@ func (t *quicTransport) move() error {
 		return err
 	}
 	if err := path.Probe(ctx); err != nil {
-		_ = path.Close() // the node gives few connection ids, and the path has one
+		_ = path.Close() // frees one of the node's few connection IDs
 		return err
 	}
 	return path.Switch()
@@ -209,10 +212,10 @@ func (t *quicTransport) sendDatagram(f *wire.Frame) bool {
 	if len(b) > wire.MaxDatagram {
 		return false
 	}
-	t.noteUse()
+	t.requestPing()
 	select {
 	case t.out <- b:
-	default: // too many are waiting
+	default: // drop the datagram if the queue is full
 	}
 	return true
 }
@@ -221,7 +224,7 @@ func (t *quicTransport) sendDatagrams() {
 	for {
 		select {
 		case b := <-t.out:
-			_ = t.conn.SendDatagram(b) // the reader sees the end of the connection
+			_ = t.conn.SendDatagram(b) // the reader reports connection errors
 		case <-t.conn.Context().Done():
 			return
 		}
@@ -229,6 +232,6 @@ func (t *quicTransport) sendDatagrams() {
 }
 
 func (t *quicTransport) receiveDatagram() ([]byte, error) {
-	defer t.noteUse()
+	defer t.requestPing()
 	return t.conn.ReceiveDatagram(t.conn.Context())
 }

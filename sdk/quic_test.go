@@ -16,28 +16,29 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// quicNode is the other end of a client on QUIC.
+// quicNode is a fake node for QUIC clients.
 type quicNode struct {
 	t      *testing.T
-	socket *dyingSocket
+	socket *faultySocket
 	ln     *quic.Listener
 	conn   *quic.Conn
 	stream *quic.Stream
-	in     frames
+	in     frameReader
 }
 
-// dyingSocket hears nothing once it is dying. It sends one more packet, after the first that it has not heard.
-type dyingSocket struct {
+// faultySocket simulates loss, delay and node failure. Once dying is set, it drops all packets, except for one outgoing
+// packet after the first dropped read.
+type faultySocket struct {
 	net.PacketConn
 	dying   atomic.Bool
-	unheard chan struct{} // closed after the first
+	dropped chan struct{} // closed after the first dropped read
 	first   sync.Once
-	last    chan struct{} // has a value while the last packet may be sent
-	lose    atomic.Int32  // how many of the next packets it does not hear
-	delay   atomic.Int64  // of what it sends, as a time.Duration
+	last    chan struct{} // holds the permit for the last outgoing packet
+	lose    atomic.Int32  // number of incoming packets to drop
+	delay   atomic.Int64  // delay of outgoing packets, as a time.Duration
 }
 
-func (s *dyingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
+func (s *faultySocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := s.PacketConn.ReadFrom(b)
 		if err == nil && s.lose.Load() > 0 {
@@ -49,12 +50,12 @@ func (s *dyingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 		}
 		s.first.Do(func() {
 			s.last <- struct{}{}
-			close(s.unheard)
+			close(s.dropped)
 		})
 	}
 }
 
-func (s *dyingSocket) WriteTo(b []byte, to net.Addr) (int, error) {
+func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
 	if s.dying.Load() {
 		select {
 		case <-s.last:
@@ -78,7 +79,7 @@ func newQUICNode(t *testing.T) *quicNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket := &dyingSocket{PacketConn: udp, unheard: make(chan struct{}), last: make(chan struct{}, 1)}
+	socket := &faultySocket{PacketConn: udp, dropped: make(chan struct{}), last: make(chan struct{}, 1)}
 	ln, err := quic.Listen(socket, server, &quic.Config{EnableDatagrams: true})
 	if err != nil {
 		t.Fatal(err)
@@ -96,11 +97,11 @@ func newQUICNode(t *testing.T) *quicNode {
 
 func (n *quicNode) read(b []byte) ([]byte, error) { return readSome(n.stream, n.stream, b) }
 func (n *quicNode) write(b []byte) error          { return writeAll(n.stream, b) }
-func (n *quicNode) prolong() error                { return nil }
+func (n *quicNode) extendWriteDeadline() error    { return nil }
 
 func (n *quicNode) close() {}
 
-// accept lets the next client in.
+// accept completes the handshake with the next client.
 func (n *quicNode) accept(ctx context.Context) {
 	n.t.Helper()
 	var err error
@@ -110,7 +111,7 @@ func (n *quicNode) accept(ctx context.Context) {
 	if n.stream, err = n.conn.AcceptStream(ctx); err != nil {
 		n.t.Fatal(err)
 	}
-	n.in = frames{t: n}
+	n.in = frameReader{t: n}
 	if _, err := n.in.hello(); err != nil {
 		n.t.Fatal(err)
 	}
@@ -131,9 +132,9 @@ func (n *quicNode) next() (f wire.Frame) {
 }
 
 func TestUnreliableMessagesOnQUICAreDatagrams(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	n, j := newQUICNode(t), newJournal()
+	n, j := newQUICNode(t), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{"quic://" + n.ln.Addr().String()}, TLS: &tls.Config{InsecureSkipVerify: true}})
 	n.accept(ctx)
 	j.expect(t, "connected 5 resumed false")
@@ -141,7 +142,7 @@ func TestUnreliableMessagesOnQUICAreDatagrams(t *testing.T) {
 		t.Fatal(err)
 	}
 	var b []byte
-	for len(b) == 0 { // empty ones are pings
+	for len(b) == 0 { // empty datagrams are pings
 		var err error
 		if b, err = n.conn.ReceiveDatagram(ctx); err != nil {
 			t.Fatal(err)
@@ -155,7 +156,7 @@ func TestUnreliableMessagesOnQUICAreDatagrams(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f := n.next(); f.Flags != wire.Unreliable || f.Seq != 2 || len(f.Payload) != wire.MaxDatagram {
-		t.Errorf("on the stream came %v %v %d", f.Type, f.Flags, f.Seq)
+		t.Errorf("unexpected stream frame %v %v %d", f.Type, f.Flags, f.Seq)
 	}
 	for _, d := range []struct {
 		seq  uint64
@@ -169,15 +170,16 @@ func TestUnreliableMessagesOnQUICAreDatagrams(t *testing.T) {
 	j.expect(t, "message two", "message three")
 }
 
-// The node is there and does not read, as while a room moves. That is no reason to leave it.
+// A healthy node stops reading while a room moves. The client must stay connected.
 func TestQUICClientStaysWhileItsNodeDoesNotRead(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	n, j := newQUICNode(t), newJournal()
+	n, j := newQUICNode(t), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{"quic://" + n.ln.Addr().String()}, TLS: &tls.Config{InsecureSkipVerify: true}})
 	n.accept(ctx)
 	j.expect(t, "connected 5 resumed false")
-	for begun := time.Now(); time.Since(begun) < quicDoubt+moveTimeout+500*time.Millisecond; time.Sleep(20 * time.Millisecond) {
+	for begun := time.Now(); time.Since(begun) < quicAckTimeout+migrationTimeout+500*time.Millisecond; time.Sleep(20 * time.Millisecond) {
 		if err := c.Send(make([]byte, 1000)); err != nil {
 			t.Fatal(err)
 		}
@@ -187,15 +189,16 @@ func TestQUICClientStaysWhileItsNodeDoesNotRead(t *testing.T) {
 	}
 }
 
-// The node dies before the last message of a client that then waits for a reply. A packet of the node is still on its way.
+// The node dies just before the client's last message, while one of the node's packets is still in flight.
 func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	n, j := newQUICNode(t), newJournal()
+	n, j := newQUICNode(t), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{"quic://" + n.ln.Addr().String()}, TLS: &tls.Config{InsecureSkipVerify: true}})
 	n.accept(ctx)
 	j.expect(t, "connected 5 resumed false")
-	for range 10 { // each is a write, which the node acknowledges
+	for range 10 { // the node acknowledges each write
 		if err := c.Send([]byte("hello")); err != nil {
 			t.Fatal(err)
 		}
@@ -205,20 +208,21 @@ func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
 	if err := c.Send([]byte("are you there?")); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	<-n.socket.unheard
+	start := time.Now()
+	<-n.socket.dropped
 	if err := n.conn.SendDatagram(nil); err != nil {
 		t.Fatal(err)
 	}
 	j.expect(t, "disconnected")
-	if took := time.Since(began); took > clientBeat/2 {
+	if took := time.Since(start); took > heartbeatInterval/2 {
 		t.Errorf("the client left after %v", took)
 	}
 }
 
-// Each attempt takes one of the few connection ids of the node.
-func TestQUICClientMovesAfterAttemptsThatFailed(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+// Each migration attempt uses one of the node's few connection IDs, so a failed attempt must release it.
+func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n := newQUICNode(t)
 	u := &url.URL{Scheme: "quic", Host: n.ln.Addr().String()}
@@ -233,26 +237,27 @@ func TestQUICClientMovesAfterAttemptsThatFailed(t *testing.T) {
 	client := dialled.(*quicTransport)
 	for range 3 {
 		n.socket.dying.Store(true)
-		if client.move() == nil {
-			t.Fatal("the client has moved without the node")
+		if client.migrate() == nil {
+			t.Fatal("migration succeeded although the node is down")
 		}
 		n.socket.dying.Store(false)
-		for before := client.packets(); client.packets() == before; time.Sleep(10 * time.Millisecond) { // until the node is there again
+		for before := client.packets(); client.packets() == before; time.Sleep(10 * time.Millisecond) { // wait until the node responds again
 			if err := client.conn.SendDatagram(nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if err := client.move(); err != nil {
+	if err := client.migrate(); err != nil {
 		t.Errorf("the client cannot move: %v", err)
 	}
 }
 
-// QUIC sends lost packets again. The client must not take that for a change of its address, which it can follow a few times only.
+// The client must not mistake packet loss for an address change, because it can only migrate a few times.
 func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	n, j := newQUICNode(t), newJournal()
+	n, j := newQUICNode(t), newEventLog()
 	n.socket.delay.Store(int64(200 * time.Millisecond))
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{"quic://" + n.ln.Addr().String()}, TLS: &tls.Config{InsecureSkipVerify: true}})
 	n.accept(ctx)
@@ -263,7 +268,7 @@ func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 				t.Fatal(err)
 			}
 			n.next()
-			b, err := n.conn.ReceiveDatagram(ctx) // a ping, after the client has heard of the message
+			b, err := n.conn.ReceiveDatagram(ctx) // the client pings after the message is acknowledged
 			if err != nil || len(b) > 0 {
 				t.Fatal(b, err)
 			}
@@ -278,8 +283,9 @@ func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 	}
 }
 
-// A game may send nothing but datagrams, and a spectator nothing at all.
+// A player may send only datagrams, and a spectator may send nothing.
 func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
+	t.Parallel()
 	position := func(flags wire.Flags) []byte {
 		return wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: flags, Seq: 1})
 	}
@@ -292,7 +298,7 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			n := newQUICNode(t)
 			dialled, err := new(Client).dialQUIC(ctx, &url.URL{Host: n.ln.Addr().String()}, &tls.Config{InsecureSkipVerify: true})
@@ -301,7 +307,7 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 			}
 			defer dialled.close()
 			c := dialled.(*quicTransport)
-			_, _ = c.stream.Write([]byte{0}) // opens the stream, and starts no wait for the node
+			_, _ = c.stream.Write([]byte{0}) // opens the stream without triggering the liveness check
 			if n.conn, err = n.ln.Accept(ctx); err != nil {
 				t.Fatal(err)
 			}
@@ -318,15 +324,16 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 			select {
 			case <-c.conn.Context().Done():
 			case <-ctx.Done():
-				t.Error("the client stays")
+				t.Error("client did not disconnect")
 			}
 		})
 	}
 }
 
-// Each short outage takes a socket. A client without further sockets must give its node the same time as before.
+// Each short outage uses up a socket. A client at the socket limit must still wait for the full timeout.
 func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	n := newQUICNode(t)
 	dialled, err := new(Client).dialQUIC(ctx, &url.URL{Host: n.ln.Addr().String()}, &tls.Config{InsecureSkipVerify: true})
@@ -339,17 +346,17 @@ func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
 	}
 	c := dialled.(*quicTransport)
 	for err == nil {
-		_, err = c.open()
+		_, err = c.openSocket()
 	}
 	_ = n.socket.Close()
-	began := time.Now()
-	c.noteUse()
+	start := time.Now()
+	c.requestPing()
 	select {
 	case <-c.conn.Context().Done():
 	case <-ctx.Done():
-		t.Fatal("the client stays")
+		t.Fatal("client did not disconnect")
 	}
-	if took := time.Since(began); took < quicDoubt+moveTimeout {
+	if took := time.Since(start); took < quicAckTimeout+migrationTimeout {
 		t.Errorf("the client left after %v", took)
 	}
 }

@@ -13,55 +13,53 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// phase is where a room is in its life.
+// phase is a stage in a room's lifecycle.
 type phase uint8
 
 const (
-	making    phase = iota // NewRoom or Load has not returned yet
-	live                   // held: named when the backend registers again
-	releasing              // Release was called and is not confirmed
-	gone                   // lost; only Gone is still to be called
+	phaseLoading   phase = iota // NewRoom or Load has not returned yet
+	phaseActive                 // the room is running and survives a reconnect
+	phaseReleasing              // the node has not confirmed Release yet
+	phaseGone                   // the room was evicted, and only Gone may still run
 )
 
-// flushAfter is how long the messages of a handler may wait for other handlers.
+// flushAfter is the maximum time that a handler's output is buffered.
 const flushAfter = 500 * time.Microsecond
 
-// Room is one room of a backend: a match or a document, for example. It stays the same
-// value until the room leaves the backend. Any goroutine may call its methods. Messages
-// that are sent outside of handlers are written at once.
+// Room is a room on this backend, such as a match or a document. Handlers receive the same *Room until the room leaves the
+// backend. Its methods are safe for concurrent use. Messages sent outside of handlers are written immediately.
 type Room struct {
-	// Data is for the application; the package does not use it. Handlers need no
-	// lock for it.
+	// Data holds the application's state for the room. Handlers can access it without a lock.
 	Data any
 
-	b     *Backend
-	id    wire.RoomID
-	epoch wire.Epoch
-	after <-chan struct{} // closed when Gone of the former room with this id has returned
+	b                *Backend
+	id               wire.RoomID
+	epoch            wire.Epoch
+	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID
 
 	finished chan struct{} // closed when Gone has returned
 	ctx      context.Context
 	cancel   context.CancelFunc
 
-	mu       sync.Mutex
-	name     string // what clients call the room; "" if only its id is known
-	phase    phase
-	att      *attachment   // nil while detached
-	up       tunnel.Uplink // the latest one, on upAtt
-	upAtt    *attachment
-	sessions map[clientKey]*Session
-	said     bool     // a message to all or to a user was sent, or failed, since the last break
-	ended    []ended  // oldest first
-	forgot   bool     // ended has dropped an entry
-	joining  *Session // the session for which Join runs, or nil
-	inbox    []event
-	arena    []byte // the payloads of inbox
-	running  bool   // a goroutine handles the inbox, or is about to
-	over     bool   // finished is closed, or about to be
+	mu             sync.Mutex
+	name           string // empty if only the ID is known
+	phase          phase
+	att            *attachment   // nil while detached
+	up             tunnel.Uplink // the most recent uplink, which belongs to upAtt
+	upAtt          *attachment
+	sessions       map[clientKey]*Session
+	broadcasted    bool           // Broadcast or SendUser was called since the last detach
+	ended          []endedSession // oldest first
+	endedTruncated bool           // an entry was dropped from ended
+	joining        *Session       // the session whose Join handler is running, or nil
+	inbox          []event
+	arena          []byte // payloads of the events in inbox
+	running        bool   // a worker is processing inbox or is about to start
+	stopped        bool   // the room accepts no more events
 
-	opened map[uint32]struct{} // channels of the room; used by the tunnel's reader only
+	opened map[uint32]struct{} // open channels, owned by the tunnel's reader
 
-	// Of the goroutine that works.
+	// Owned by the worker that runs the room's handlers.
 	spare      []event
 	spareArena []byte
 	acks       []*Session
@@ -76,11 +74,11 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 	return r
 }
 
-// ID returns the id of the room. Clients connect to its String.
+// ID returns the room's ID. Clients can use its string form as the room name.
 func (r *Room) ID() wire.RoomID { return r.id }
 
-// Name returns the name by which clients connect to the room, for example "Café №7". If no
-// client has used a name, it is the text form of the id.
+// Name returns the name that clients use for the room, such as "Café №7". If no client has used a name, it returns the ID as
+// a string.
 func (r *Room) Name() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,18 +88,17 @@ func (r *Room) Name() string {
 	return r.name
 }
 
-// Context returns a context that ends when the room leaves this backend, just before
-// Handlers.Gone is called. A break of the tunnel does not end it. If the room moves to
-// another backend during the break, the context ends when this backend attaches again.
+// Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. It stays
+// active while the tunnel is down. If the room moves in the meantime, the context is canceled when the backend reconnects.
 func (r *Room) Context() context.Context { return r.ctx }
 
-// Do runs f while no handler of the room runs, so f needs no lock, and returns when f
-// has returned. It is for timers and other goroutines; a handler that calls it
-// deadlocks. If the room has left this backend, Do returns ErrGone without running f.
+// Do runs f in sequence with the room's handlers and waits for it, so f needs no lock. Use it from timers and other
+// goroutines. Calling it from one of the room's handlers deadlocks. If the room has left this backend, Do returns [ErrGone]
+// without running f.
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
-	first, taken := r.push(event{kind: evDo, do: f, done: done}, nil)
-	if !taken {
+	first, queued := r.push(event{kind: evDo, do: f, done: done}, nil)
+	if !queued {
 		return ErrGone
 	}
 	if first {
@@ -110,32 +107,30 @@ func (r *Room) Do(f func()) error {
 	return <-done
 }
 
-// Sessions returns the sessions that have joined, in no order. During Join it includes
-// the new session.
+// Sessions returns the room's sessions in unspecified order. During Join, it includes the joining session.
 func (r *Room) Sessions() []*Session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := make([]*Session, 0, len(r.sessions))
-	for _, c := range r.sessions {
-		if c.joined || c == r.joining {
-			all = append(all, c)
+	for _, s := range r.sessions {
+		if s.joined || s == r.joining {
+			all = append(all, s)
 		}
 	}
 	return all
 }
 
-// Broadcast sends a message to every session that has joined. data is copied.
-// It waits while the tunnel is congested. Errors: ErrDetached, ErrGone,
-// ErrTooBig.
+// Broadcast sends a copy of data to every session in the room. It blocks while the tunnel is congested. It can return
+// [ErrDetached], [ErrGone] or [ErrTooBig].
 func (r *Room) Broadcast(data []byte) error { return r.broadcast(nil, data, false) }
 
-// BroadcastExcept sends a message to every session that has joined but one.
+// BroadcastExcept is like [Room.Broadcast] but skips one session.
 func (r *Room) BroadcastExcept(except *Session, data []byte) error {
 	return r.broadcast(except, data, false)
 }
 
-// BroadcastUnreliable is Broadcast for a message that may be lost, such as a position that
-// the next message replaces. It never waits. See Session.SendUnreliable.
+// BroadcastUnreliable is like [Room.Broadcast], but it never blocks and the message may be lost. See
+// [Session.SendUnreliable].
 func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, data, true) }
 
 func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
@@ -146,13 +141,13 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 		}
 		up.ToAll(channel, data, unreliable)
 		// The node does not send broadcasts to the new session yet.
-		if c := r.joining; c != nil && c != except && c.att == r.att && !c.joined && !c.kicked && !c.left {
-			c.sendLocked(up, data, unreliable)
+		if s := r.joining; s != nil && s != except && s.att == r.att && !s.joined && !s.kicked && !s.left {
+			s.sendLocked(up, data, unreliable)
 		}
 	})
 }
 
-// SendUser sends a message to all sessions of a user.
+// SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
 	return r.send(nil, len(data), false, func(up tunnel.Uplink) { up.ToUser(user, data) })
 }
@@ -167,43 +162,42 @@ func (r *Room) Flush() {
 	}
 }
 
-// Release gives the room up. Store its data before. Gone is the only handler that is
-// still called, when the node has confirmed the release. When a client connects to the
-// room again, any backend of the app may get it.
+// Release removes the room from this backend. Save the room's data first. Only Gone is called afterwards, once the node
+// confirms the release. When a client connects to the room again, any of the app's backends may load it.
 func (r *Room) Release() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case r.phase != live:
+	case r.phase != phaseActive:
 		return ErrGone
 	case r.att == nil:
 		return ErrDetached
 	}
-	r.phase = releasing
+	r.phase = phaseReleasing
 	r.cancel()
 	r.up.Release()
 	if !r.running {
-		r.att.sent(false)
+		r.att.flushOutput(false)
 	}
 	return nil
 }
 
-// send waits until the tunnel has space for n bytes, and then calls say with r.mu locked. So say never uses a tunnel that the room has
-// left. to is nil for a message to more than one session. An unreliable message does not wait. The tunnel drops it if it has no
-// space.
-func (r *Room) send(to *Session, n int, unreliable bool, say func(up tunnel.Uplink)) error {
+// send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so the uplink is
+// current. to is nil for a message with several recipients. An unreliable message skips the wait, and a full tunnel drops
+// it.
+func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
 	}
 	for {
 		r.mu.Lock()
 		switch {
-		case r.phase == gone, r.phase == releasing, to != nil && (to.left || to.kicked):
+		case r.phase == phaseGone, r.phase == phaseReleasing, to != nil && (to.left || to.kicked):
 			r.mu.Unlock()
 			return ErrGone
-		case r.att == nil, to != nil && to.att != r.att: // its client has not come back yet
+		case r.att == nil, to != nil && to.att != r.att: // the room or the session has not resumed yet
 			if !unreliable {
-				r.missed(to)
+				r.recordMissed(to)
 			}
 			r.mu.Unlock()
 			return ErrDetached
@@ -214,86 +208,84 @@ func (r *Room) send(to *Session, n int, unreliable bool, say func(up tunnel.Upli
 		}
 		if wait == nil {
 			if to == nil && !unreliable {
-				r.said = true
+				r.broadcasted = true
 			}
-			say(r.up)
+			write(r.up)
 			att, running := r.att, r.running
 			r.mu.Unlock()
 			if running {
-				att.soon()
+				att.scheduleFlush()
 			} else {
-				att.sent(false)
+				att.flushOutput(false)
 			}
 			return nil
 		}
 		att := r.att
 		r.mu.Unlock()
 		att.tun.Flush()
-		<-wait // closed at the latest when the tunnel ends
+		<-wait // also closed when the tunnel closes
 	}
 }
 
-// missed records that a message could not be sent, so that its sessions get a gap when
-// they are back. The caller holds r.mu.
-func (r *Room) missed(to *Session) {
+// recordMissed records a failed send, so that the recipients are notified of a gap when they resume. The caller holds r.mu.
+func (r *Room) recordMissed(to *Session) {
 	if to == nil {
-		r.said = true
+		r.broadcasted = true
 	} else {
 		to.missed = true
 	}
 }
 
-// push queues an event. first says that the caller must call start. A room that has ended accepts no events, and one with much
-// input accepts no unreliable messages.
-func (r *Room) push(e event, payload []byte) (first, taken bool) {
+// push queues an event. If first is true, the caller must call start. A finished room rejects all events, and a room with a
+// backlog rejects unreliable messages.
+func (r *Room) push(e event, payload []byte) (first, queued bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.over || e.kind == evUnreliable && (len(r.arena)+len(payload) > unreliableMark || len(r.inbox) >= manyEvents) {
+	if r.stopped || e.kind == evUnreliable && (len(r.arena)+len(payload) > maxUnreliableBytes || len(r.inbox) >= backlogThreshold) {
 		return false, false
 	}
 	e.from = len(r.arena)
 	r.arena = append(r.arena, payload...)
 	e.to = len(r.arena)
-	r.trim()
+	r.trimInbox()
 	r.inbox = append(r.inbox, e)
 	first = !r.running
 	r.running = true
 	return first, true
 }
 
-// start runs the handlers until the inbox is empty, in a goroutine that Run of
-// the backend waits for.
+// start hands the room to a worker, which runs handlers until the inbox is empty.
 func (r *Room) start() {
-	r.b.working.Add(1)
+	r.b.busyRooms.Add(1)
 	select {
-	case r.b.next <- r:
+	case r.b.handoff <- r:
 	default:
 		r.b.wg.Go(func() { r.b.worker(r) })
 	}
 }
 
-// maxIdle is the highest number of idle workers.
-const maxIdle = 64
+// maxIdleWorkers is the maximum number of idle workers.
+const maxIdleWorkers = 64
 
 // worker runs the handlers of one room after another. Reusing the goroutine avoids
 // growing a new stack each time.
 func (b *Backend) worker(r *Room) {
 	for {
 		r.work()
-		if b.idle.Add(1) > maxIdle {
+		if b.idle.Add(1) > maxIdleWorkers {
 			b.idle.Add(-1)
 			return
 		}
 		select {
-		case r = <-b.next:
+		case r = <-b.handoff:
 			b.idle.Add(-1)
-		case <-b.over:
+		case <-b.stopped:
 			return
 		}
 	}
 }
 
-// resume puts a kept room on a new tunnel.
+// resume moves the room to a new tunnel.
 func (r *Room) resume(att *attachment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -301,66 +293,66 @@ func (r *Room) resume(att *attachment) {
 	r.opened = nil
 }
 
-// suspend takes the room off a tunnel that has ended. It returns false if the room is not to be kept.
+// suspend detaches the room from a closed tunnel and reports whether the backend should keep it.
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
 	if r.att != nil {
 		lost := !r.att.tun.Arrived(r.up)
-		for _, c := range r.sessions {
-			c.missed = lost || (c.missed || r.said) && c.att != r.att
+		for _, s := range r.sessions {
+			s.missed = lost || (s.missed || r.broadcasted) && s.att != r.att
 		}
-		r.said = false
+		r.broadcasted = false
 	}
 	r.att = nil
-	keep = r.phase == live
+	keep = r.phase == phaseActive
 	r.mu.Unlock()
 	if !keep {
-		r.lose()
+		r.evict()
 	}
 	return keep
 }
 
-// lose ends the room: its sessions are forgotten and Gone is called.
-func (r *Room) lose() {
+// evict ends the room on this backend. It discards the sessions and queues the call to Gone.
+func (r *Room) evict() {
 	r.mu.Lock()
-	if r.phase == gone {
+	if r.phase == phaseGone {
 		r.mu.Unlock()
 		return
 	}
-	wasMade := r.phase != making
-	r.phase = gone
+	initialized := r.phase != phaseLoading
+	r.phase = phaseGone
 	r.cancel()
 	r.att = nil
 	r.b.sessions.Add(-int64(len(r.sessions)))
 	r.sessions = nil
 	r.mu.Unlock()
-	if first, _ := r.push(event{kind: evGone, made: wasMade}, nil); first {
+	if first, _ := r.push(event{kind: evGone, initialized: initialized}, nil); first {
 		r.start()
 	}
 }
 
-// made records that NewRoom or Load has returned without an error. It returns false if the tunnel broke meanwhile, or the room
-// was lost.
-func (r *Room) made(att *attachment) bool {
+// activate marks the room as active after NewRoom or Load has succeeded. It returns false if the tunnel closed or the room was
+// evicted in the meantime.
+func (r *Room) activate(att *attachment) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.phase != making || r.att != att {
+	if r.phase != phaseLoading || r.att != att {
 		return false
 	}
-	r.phase = live
+	r.phase = phaseActive
 	return true
 }
 
-// call runs one handler; a panic is logged and returned as an error.
-func (r *Room) call(what string, handler func() error) (err error) {
+// call runs a handler. If the handler panics, it logs the panic and returns errPanic.
+func (r *Room) call(name string, handler func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			log := r.b.cfg.Log
 			if !log.Enabled(context.Background(), slog.LevelError) {
-				log = slog.Default() // a panic is never silent
+				log = slog.Default() // always log panics
 			}
-			// The stack is in the message, because there the default handler keeps its line breaks.
-			log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", what, r.id, p, debug.Stack()))
+			// The default log handler preserves line breaks in the message, but escapes them in attributes.
+			log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", name, r.id, p, debug.Stack()))
 			err = errPanic
 		}
 	}()

@@ -19,14 +19,13 @@ func (c *Client) token(ctx context.Context, renew bool) (string, error) {
 	}
 	user := userOf(token)
 	if user != "" && c.user != "" && user != c.user {
-		c.cfg.Log.Warn("TokenSource returned a token of another user: the backend may handle repeated messages twice")
+		c.cfg.Log.Warn("TokenSource returned a token for another user, so resent messages may be handled twice")
 	}
 	c.user = user
 	return token, nil
 }
 
-// userOf returns the user id in a token, or "" if the token has none. It does not
-// verify the token.
+// userOf returns the user ID in a token, or "" if there is none. It does not verify the token.
 func userOf(token string) string {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -38,7 +37,7 @@ func userOf(token string) string {
 	}
 	var claims struct {
 		User    string `json:"id"`
-		Subject string `json:"sub"` // of a token that an app issued
+		Subject string `json:"sub"` // set in tokens from IssueToken
 	}
 	_ = json.Unmarshal(payload, &claims)
 	return cmp.Or(claims.Subject, claims.User)

@@ -27,7 +27,7 @@ func cachedTokens() func(context.Context, bool) (string, error) {
 func TestClientReplacesARejectedToken(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeTokenExpired} {
 		t.Run(code.String(), func(t *testing.T) {
-			n := newNode(t, false)
+			n := newFakeNode(t, false)
 			c, err := NewClient(ClientConfig{Addrs: []string{n.addr()}, App: testApp, Room: "5", TokenSource: cachedTokens()})
 			if err != nil {
 				t.Fatal(err)
@@ -36,24 +36,24 @@ func TestClientReplacesARejectedToken(t *testing.T) {
 			go func() { ended <- c.Run(t.Context()) }()
 			connect := func(token string) *nodeClient {
 				t.Helper()
-				g := n.nextClient(t)
-				if string(g.body.Token) != token {
-					t.Fatalf("the client connects with %s, want %s", g.body.Token, token)
+				peer := n.nextClient(t)
+				if string(peer.body.Token) != token {
+					t.Fatalf("the client connects with %s, want %s", peer.body.Token, token)
 				}
-				return g
+				return peer
 			}
 			if err := c.Send([]byte("unsent")); err != nil {
 				t.Fatal(err)
 			}
-			connect("token-1").refuse(code, "")
-			g := connect("token-2")
-			g.accept(1, 1)
-			if got := g.data(1); string(got) != "unsent" {
+			connect("token-1").reject(code, "")
+			peer := connect("token-2")
+			peer.accept(1, 1)
+			if got := peer.data(1); string(got) != "unsent" {
 				t.Errorf("the node got %q", got)
 			}
-			g.nc.Close()
-			connect("token-2").refuse(code, "")
-			connect("token-3").refuse(code, "")
+			peer.nc.Close()
+			connect("token-2").reject(code, "")
+			connect("token-3").reject(code, "")
 			var closed *CloseError
 			if err := <-ended; !errors.As(err, &closed) || closed.Code != code {
 				t.Errorf("after two rejected tokens Run returned %v", err)
@@ -63,10 +63,10 @@ func TestClientReplacesARejectedToken(t *testing.T) {
 }
 
 func TestClientReportsAChangeOfUser(t *testing.T) {
-	n, said := newNode(t, false), make(lines, 100)
+	n, logs := newFakeNode(t, false), make(logRecords, 100)
 	users := []string{"ann", "ann", "bob"}
-	runClient(t, newJournal(), ClientConfig{
-		Addrs: []string{n.addr()}, Log: slog.New(slog.NewTextHandler(said, nil)),
+	runClient(t, newEventLog(), ClientConfig{
+		Addrs: []string{n.addr()}, Log: slog.New(slog.NewTextHandler(logs, nil)),
 		TokenSource: func(context.Context, bool) (string, error) {
 			user := users[0]
 			users = users[1:]
@@ -74,12 +74,12 @@ func TestClientReportsAChangeOfUser(t *testing.T) {
 		},
 	})
 	for range 2 {
-		g := n.nextClient(t)
-		g.accept(1, 1)
-		g.nc.Close()
-		if got := said.await(t, ""); !strings.Contains(got, "disconnected") {
+		peer := n.nextClient(t)
+		peer.accept(1, 1)
+		peer.nc.Close()
+		if got := logs.await(t, ""); !strings.Contains(got, "disconnected") {
 			t.Errorf("for the same user the client logs %s", got)
 		}
 	}
-	said.await(t, "another user")
+	logs.await(t, "another user")
 }

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -22,25 +23,24 @@ import (
 
 const (
 	subprotocol = "trunkline.v1"
-	// readChunk is what one read of a connection takes at most.
+	// readChunk is the minimum free buffer space for a read.
 	readChunk = 16 << 10
-	// writeBatch is when a batch is written although more waits; a message may
-	// make it longer.
+	// writeBatch is the target size of a write. The last message of a batch may exceed it.
 	writeBatch = 64 << 10
-	// wsMessage is how many bytes of whole frames one WebSocket message holds.
-	wsMessage = 4 * wire.MaxFrame
-	// wsMost is the largest WebSocket message that is taken.
-	wsMost = 1 << 20
+	// maxWSWrite is the size limit for outgoing WebSocket messages.
+	maxWSWrite = 4 * wire.MaxFrame
+	// maxWSRead is the size limit for incoming WebSocket frames.
+	maxWSRead = 1 << 20
 )
 
-// transport carries the bytes of native frames.
+// transport is a byte stream that carries native frames.
 type transport interface {
-	// read appends what comes next to b, waiting for it at most clientSilence.
+	// read appends received bytes to b. It fails after readTimeout without data.
 	read(b []byte) ([]byte, error)
-	// write writes whole frames. One goroutine at a time calls it.
+	// write writes whole frames. It must not be called concurrently.
 	write(b []byte) error
-	// prolong gives a write that waits as much time as a new one.
-	prolong() error
+	// extendWriteDeadline restarts the timeout of a blocked write.
+	extendWriteDeadline() error
 	close()
 }
 
@@ -50,43 +50,43 @@ func (c *Client) dial(ctx context.Context, addr string) (transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("address %q: %w", addr, err)
 	}
-	secure := c.secureFor(u)
+	tlsConfig := c.tlsConfigFor(u)
 	switch u.Scheme {
 	case "quic":
-		return c.dialQUIC(ctx, u, secure)
+		return c.dialQUIC(ctx, u, tlsConfig)
 	case "tcp":
 		nc, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
 		if err != nil {
 			return nil, fmt.Errorf("connect to %s: %w", addr, err)
 		}
-		return &plainTransport{nc}, nil
+		return &tcpTransport{nc}, nil
 	case "tls":
-		nc, err := (&tls.Dialer{Config: secure}).DialContext(ctx, "tcp", u.Host)
+		nc, err := (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, "tcp", u.Host)
 		if err != nil {
 			return nil, fmt.Errorf("connect to %s: %w", addr, err)
 		}
-		return &plainTransport{nc}, nil
+		return &tcpTransport{nc}, nil
 	}
-	return dialWebSocket(ctx, u, c.cfg.App, secure)
+	return dialWebSocket(ctx, u, c.cfg.App, tlsConfig)
 }
 
-// secureFor returns the TLS configuration for a node.
-func (c *Client) secureFor(u *url.URL) *tls.Config {
-	if c.secure.ServerName != "" {
-		return c.secure
+// tlsConfigFor returns the TLS configuration for a node.
+func (c *Client) tlsConfigFor(u *url.URL) *tls.Config {
+	if c.tlsConfig.ServerName != "" {
+		return c.tlsConfig
 	}
-	secure := c.secure.Clone()
-	secure.ServerName = u.Hostname()
-	return secure
+	tlsConfig := c.tlsConfig.Clone()
+	tlsConfig.ServerName = u.Hostname()
+	return tlsConfig
 }
 
-// plainTransport is TCP, or TLS over it.
-type plainTransport struct{ nc net.Conn }
+// tcpTransport is a TCP connection, with or without TLS.
+type tcpTransport struct{ nc net.Conn }
 
-func (t *plainTransport) read(b []byte) ([]byte, error) { return readSome(t.nc, t.nc, b) }
+func (t *tcpTransport) read(b []byte) ([]byte, error) { return readSome(t.nc, t.nc, b) }
 
 func readSome(r io.Reader, nc interface{ SetReadDeadline(t time.Time) error }, b []byte) ([]byte, error) {
-	if err := nc.SetReadDeadline(time.Now().Add(clientSilence)); err != nil {
+	if err := nc.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 		return b, err
 	}
 	if cap(b)-len(b) < readChunk {
@@ -99,7 +99,7 @@ func readSome(r io.Reader, nc interface{ SetReadDeadline(t time.Time) error }, b
 	return b[:len(b)+n], err
 }
 
-func (t *plainTransport) write(b []byte) error { return writeAll(t.nc, b) }
+func (t *tcpTransport) write(b []byte) error { return writeAll(t.nc, b) }
 
 // writable is a net.Conn or a QUIC stream.
 type writable interface {
@@ -107,12 +107,12 @@ type writable interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-func prolong(nc writable) error { return nc.SetWriteDeadline(time.Now().Add(stall)) }
+func extendWriteDeadline(nc writable) error { return nc.SetWriteDeadline(time.Now().Add(writeTimeout)) }
 
-// writeAll gives each part of b its own time, so that a large message passes a slow path.
+// writeAll sets a new deadline for each chunk of b, so that a large message does not time out on a slow network.
 func writeAll(nc writable, b []byte) error {
-	for part := range slices.Chunk(b, wsMessage) {
-		if err := prolong(nc); err != nil {
+	for part := range slices.Chunk(b, maxWSWrite) {
+		if err := extendWriteDeadline(nc); err != nil {
 			return err
 		}
 		if _, err := nc.Write(part); err != nil {
@@ -122,22 +122,22 @@ func writeAll(nc writable, b []byte) error {
 	return nil
 }
 
-func (t *plainTransport) prolong() error { return prolong(t.nc) }
+func (t *tcpTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }
 
-func (t *plainTransport) close() { t.nc.Close() }
+func (t *tcpTransport) close() { t.nc.Close() }
 
 // wsTransport is a WebSocket with the native subprotocol.
 type wsTransport struct {
 	nc   net.Conn
 	r    io.Reader
-	left int64 // of the payload of the frame that is being read
+	left int64 // unread payload bytes of the current frame
 
-	mu  sync.Mutex // guards writes: messages and pongs
+	mu  sync.Mutex // serializes writes of messages and pongs
 	out []byte
 }
 
-func dialWebSocket(ctx context.Context, u *url.URL, app string, secure *tls.Config) (transport, error) {
-	d := ws.Dialer{Protocols: []string{subprotocol}, TLSConfig: secure}
+func dialWebSocket(ctx context.Context, u *url.URL, app string, tlsConfig *tls.Config) (transport, error) {
+	d := ws.Dialer{Protocols: []string{subprotocol}, TLSConfig: tlsConfig}
 	target := *u
 	target.Path, target.RawQuery = "/connect/"+app, ""
 	nc, early, hs, err := d.Dial(ctx, target.String())
@@ -149,34 +149,21 @@ func dialWebSocket(ctx context.Context, u *url.URL, app string, secure *tls.Conf
 	}
 	if hs.Protocol != subprotocol {
 		nc.Close()
-		return nil, fmt.Errorf("connect to %s: the server does not speak %s", u, subprotocol)
+		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s", u, subprotocol)
 	}
 	t := &wsTransport{nc: nc, r: bufio.NewReaderSize(nc, readChunk)}
 	if early != nil {
 		b, _ := early.Peek(early.Buffered())
-		t.r = bufio.NewReaderSize(io.MultiReader(&sliceReader{append([]byte(nil), b...)}, nc), readChunk)
+		t.r = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(bytes.Clone(b)), nc), readChunk)
 		ws.PutReader(early)
 	}
 	return t, nil
 }
 
-// sliceReader reads bytes once.
-type sliceReader struct{ b []byte }
-
-func (s *sliceReader) Read(p []byte) (int, error) {
-	if len(s.b) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(p, s.b)
-	s.b = s.b[n:]
-	return n, nil
-}
-
-// read appends payload of binary messages, whose bounds mean nothing here, and
-// answers control frames.
+// read appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.
 func (t *wsTransport) read(b []byte) ([]byte, error) {
 	for t.left == 0 {
-		if err := t.nc.SetReadDeadline(time.Now().Add(clientSilence)); err != nil {
+		if err := t.nc.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 			return b, err
 		}
 		h, err := ws.ReadHeader(t.r)
@@ -187,13 +174,13 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 		case h.Masked || h.Rsv != 0:
 			return b, errors.New("malformed WebSocket frame")
 		case h.OpCode.IsControl():
-			if err := t.control(h); err != nil {
+			if err := t.handleControl(h); err != nil {
 				return b, err
 			}
 		case h.OpCode == ws.OpText:
-			return b, errors.New("text from a native WebSocket")
-		case h.Length > wsMost:
-			return b, fmt.Errorf("WebSocket frame of %d bytes", h.Length)
+			return b, errors.New("unexpected WebSocket text message")
+		case h.Length > maxWSRead:
+			return b, fmt.Errorf("WebSocket frame of %d bytes is too large", h.Length)
 		default:
 			t.left = h.Length
 		}
@@ -204,8 +191,8 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// control handles a ping or the end.
-func (t *wsTransport) control(h ws.Header) error {
+// handleControl handles a WebSocket ping or close frame.
+func (t *wsTransport) handleControl(h ws.Header) error {
 	if h.Length > ws.MaxControlFramePayloadSize {
 		return errors.New("malformed WebSocket control frame")
 	}
@@ -215,9 +202,9 @@ func (t *wsTransport) control(h ws.Header) error {
 	}
 	switch h.OpCode {
 	case ws.OpPing:
-		return t.frame(ws.OpPong, payload)
+		return t.writeFrame(ws.OpPong, payload)
 	case ws.OpClose:
-		_ = t.frame(ws.OpClose, payload[:min(len(payload), 2)])
+		_ = t.writeFrame(ws.OpClose, payload[:min(len(payload), 2)])
 		if len(payload) < 2 {
 			return io.EOF
 		}
@@ -226,7 +213,7 @@ func (t *wsTransport) control(h ws.Header) error {
 	return nil
 }
 
-// write cuts b into messages of whole frames.
+// write splits b into WebSocket messages at frame boundaries.
 func (t *wsTransport) write(b []byte) error {
 	for len(b) > 0 {
 		n := 0
@@ -235,12 +222,12 @@ func (t *wsTransport) write(b []byte) error {
 			if string(b[n:min(n+len(wire.Magic), len(b))]) == wire.Magic {
 				size = wire.HelloSize
 			}
-			if n > 0 && n+size > wsMessage {
+			if n > 0 && n+size > maxWSWrite {
 				break
 			}
 			n += size
 		}
-		if err := t.frame(ws.OpBinary, b[:n]); err != nil {
+		if err := t.writeFrame(ws.OpBinary, b[:n]); err != nil {
 			return err
 		}
 		b = b[n:]
@@ -248,8 +235,8 @@ func (t *wsTransport) write(b []byte) error {
 	return nil
 }
 
-// frame writes one masked frame.
-func (t *wsTransport) frame(op ws.OpCode, payload []byte) error {
+// writeFrame writes one masked frame.
+func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var mask [4]byte
@@ -271,6 +258,6 @@ func (t *wsTransport) frame(op ws.OpCode, payload []byte) error {
 	return writeAll(t.nc, b)
 }
 
-func (t *wsTransport) prolong() error { return prolong(t.nc) }
+func (t *wsTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }
 
 func (t *wsTransport) close() { t.nc.Close() }

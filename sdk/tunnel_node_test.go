@@ -20,19 +20,19 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait for something that has to happen.
-const patience = 20 * time.Second
+// testTimeout limits every wait for an expected event.
+const testTimeout = 20 * time.Second
 
-// journal is a list of lines that tests wait on.
-type journal struct {
+// eventLog records events as lines of text that tests can wait for.
+type eventLog struct {
 	mu    sync.Mutex
 	lines []string
 	grown chan struct{}
 }
 
-func newJournal() *journal { return &journal{grown: make(chan struct{})} }
+func newEventLog() *eventLog { return &eventLog{grown: make(chan struct{})} }
 
-func (j *journal) note(format string, args ...any) {
+func (j *eventLog) record(format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.lines = append(j.lines, fmt.Sprintf(format, args...))
@@ -40,10 +40,10 @@ func (j *journal) note(format string, args ...any) {
 	j.grown = make(chan struct{})
 }
 
-// await waits until count lines are there and returns all.
-func (j *journal) await(t testing.TB, count int) []string {
+// await waits for at least count lines and returns all lines.
+func (j *eventLog) await(t testing.TB, count int) []string {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for {
 		j.mu.Lock()
 		lines, grown := append([]string(nil), j.lines...), j.grown
@@ -59,8 +59,8 @@ func (j *journal) await(t testing.TB, count int) []string {
 	}
 }
 
-// awaitLine waits until a line is there.
-func (j *journal) awaitLine(t testing.TB, want string) {
+// awaitLine waits for a line that equals want.
+func (j *eventLog) awaitLine(t testing.TB, want string) {
 	t.Helper()
 	for n := 0; ; {
 		lines := j.await(t, n)
@@ -71,8 +71,8 @@ func (j *journal) awaitLine(t testing.TB, want string) {
 	}
 }
 
-// awaitPrefix waits for a line that begins so.
-func (j *journal) awaitPrefix(t testing.TB, want string) {
+// awaitPrefix waits for a line that starts with want.
+func (j *eventLog) awaitPrefix(t testing.TB, want string) {
 	t.Helper()
 	for n := 0; ; {
 		lines := j.await(t, n)
@@ -83,8 +83,8 @@ func (j *journal) awaitPrefix(t testing.TB, want string) {
 	}
 }
 
-// expect waits for exactly these lines and clears the journal.
-func (j *journal) expect(t testing.TB, want ...string) {
+// expect waits for exactly these lines and then clears the log.
+func (j *eventLog) expect(t testing.TB, want ...string) {
 	t.Helper()
 	got := j.await(t, len(want))
 	for i := range want {
@@ -93,30 +93,29 @@ func (j *journal) expect(t testing.TB, want ...string) {
 		}
 	}
 	if len(got) > len(want) {
-		t.Fatalf("also %q", got[len(want):])
+		t.Fatalf("unexpected extra lines %q", got[len(want):])
 	}
 	j.mu.Lock()
 	j.lines = nil
 	j.mu.Unlock()
 }
 
-// node is the other end of a Backend: a listener that takes tunnels and
-// writes down what comes.
+// tunnelNode is a fake node that accepts tunnels and records the frames that backends send.
 type tunnelNode struct {
-	*journal
+	*eventLog
 	t       testing.TB
 	ln      net.Listener
-	tunnels chan *attached
-	refuse  chan string   // reasons to refuse the next registrations with
-	quiet   bool          // no acks, loads and joins in the journal
-	secure  *tls.Config   // nil: plain
-	beat    atomic.Int64  // time between two heartbeats; 0: the default
-	stall   chan struct{} // not nil: messages to sessions wait until it is closed
-	beats   chan struct{} // gets a value for each heartbeat of a backend
+	tunnels chan *nodeTunnel
+	refuse  chan string   // reasons for rejecting the next registrations
+	quiet   bool          // omit acknowledgements and joins from the log
+	secure  *tls.Config   // nil without TLS
+	beat    atomic.Int64  // heartbeat interval, or zero for the default
+	stall   chan struct{} // if set, blocks messages to sessions until it is closed
+	beats   chan struct{} // receives a value for each backend heartbeat
 }
 
-// attached is one tunnel of a backend.
-type attached struct {
+// nodeTunnel is the node's side of a tunnel.
+type nodeTunnel struct {
 	tunnel.Tunnel
 	reg   *tunnel.Registration
 	raw   net.Conn
@@ -131,7 +130,7 @@ func newSecureTunnelNode(t testing.TB, secure *tls.Config) *tunnelNode {
 		t.Fatal(err)
 	}
 	c := &tunnelNode{
-		journal: newJournal(), t: t, ln: ln, secure: secure, tunnels: make(chan *attached, 16), refuse: make(chan string, 16),
+		eventLog: newEventLog(), t: t, ln: ln, secure: secure, tunnels: make(chan *nodeTunnel, 16), refuse: make(chan string, 16),
 		beats: make(chan struct{}, 1000),
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -164,10 +163,10 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		}
 		reg, tun, err := tunnel.Accept(ctx, nc, cfg)
 		if err != nil {
-			c.note("refused: %v", err)
+			c.record("refused: %v", err)
 			continue
 		}
-		a := &attached{Tunnel: tun, reg: reg, raw: raw, ended: make(chan struct{})}
+		a := &nodeTunnel{Tunnel: tun, reg: reg, raw: raw, ended: make(chan struct{})}
 		select {
 		case reason := <-c.refuse:
 			tun.Close(reason)
@@ -183,29 +182,29 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// attached waits for the next tunnel.
-func (c *tunnelNode) attached(t testing.TB) *attached {
+// nextTunnel waits for the next tunnel.
+func (c *tunnelNode) nextTunnel(t testing.TB) *nodeTunnel {
 	t.Helper()
 	select {
 	case a := <-c.tunnels:
 		return a
-	case <-time.After(patience):
-		t.Fatal("no backend attaches")
+	case <-time.After(testTimeout):
+		t.Fatal("timed out waiting for a backend")
 		return nil
 	}
 }
 
-// cut breaks the tunnel without a goodbye.
-func (a *attached) cut() {
+// cut resets the tunnel's TCP connection.
+func (a *nodeTunnel) cut() {
 	a.raw.(*net.TCPConn).SetLinger(0)
 	a.raw.Close()
 	<-a.ended
 }
 
-// sink writes down what a backend says.
+// sink records the frames that a backend sends.
 type sink struct{ *tunnelNode }
 
-func short(p []byte) string {
+func abbreviate(p []byte) string {
 	if len(p) > 40 {
 		return fmt.Sprintf("%d bytes", len(p))
 	}
@@ -216,51 +215,50 @@ func (s *sink) ToSession(ch uint32, seq uint64, p []byte, _ bool) {
 	if s.stall != nil {
 		<-s.stall
 	}
-	s.note("session %d %d %s", ch, seq, short(p))
+	s.record("session %d %d %s", ch, seq, abbreviate(p))
 }
 
 func (s *sink) ToUser(id wire.RoomID, e wire.Epoch, user, p []byte) {
-	s.note("user %v %d %s %s", id, e, user, short(p))
+	s.record("user %v %d %s %s", id, e, user, abbreviate(p))
 }
 
 func (s *sink) ToAll(id wire.RoomID, e wire.Epoch, except uint32, p []byte, _ bool) {
-	s.note("all %v %d but %d %s", id, e, except, short(p))
+	s.record("all %v %d but %d %s", id, e, except, abbreviate(p))
 }
 
-func (s *sink) CloseUser(wire.RoomID, []byte) { s.note("close user") }
+func (s *sink) CloseUser(wire.RoomID, []byte) { s.record("close user") }
 
 func (s *sink) CloseSession(ch uint32, code wire.Code, reason []byte) {
-	s.note("close %d %d %s", ch, code, reason)
+	s.record("close %d %d %s", ch, code, reason)
 }
 
-func (s *sink) RoomAccepted(id wire.RoomID, e wire.Epoch) { s.note("accepted %v %d", id, e) }
+func (s *sink) RoomAccepted(id wire.RoomID, e wire.Epoch) { s.record("accepted %v %d", id, e) }
 
 func (s *sink) RoomRefused(id wire.RoomID, e wire.Epoch, code wire.Code, reason []byte) {
-	s.note("refused %v %d %d %s", id, e, code, reason)
+	s.record("refused %v %d %d %s", id, e, code, reason)
 }
 
-func (s *sink) RoomReleased(id wire.RoomID, e wire.Epoch) { s.note("released %v %d", id, e) }
+func (s *sink) RoomReleased(id wire.RoomID, e wire.Epoch) { s.record("released %v %d", id, e) }
 
 func (s *sink) SessionAccepted(ch uint32) {
 	if !s.quiet {
-		s.note("joined %d", ch)
+		s.record("joined %d", ch)
 	}
 }
 
 func (s *sink) Acked(ch uint32, seq uint64) {
 	if !s.quiet {
-		s.note("acked %d %d", ch, seq)
+		s.record("acked %d %d", ch, seq)
 	}
 }
 
-func (s *sink) Repeat(ch uint32, seq uint64) { s.note("repeat %d %d", ch, seq) }
-func (s *sink) Gap(ch uint32)                { s.note("gap %d", ch) }
+func (s *sink) Repeat(ch uint32, seq uint64) { s.record("repeat %d %d", ch, seq) }
+func (s *sink) Gap(ch uint32)                { s.record("gap %d", ch) }
 func (s *sink) Load(tunnel.Load)             { s.beats <- struct{}{} }
-func (s *sink) Leaving()                     { s.note("leaving") }
+func (s *sink) Leaving()                     { s.record("leaving") }
 func (s *sink) Drained()                     {}
 
-// runBackend runs a backend until the test ends; stop ends it earlier and
-// returns what Run did.
+// runBackend runs a backend until the test ends. stop ends it early and returns the result of Run.
 func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop func() error) {
 	t.Helper()
 	if cfg.Secret == "" {
@@ -280,8 +278,8 @@ func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop f
 			cancel()
 			select {
 			case result = <-ended:
-			case <-time.After(patience):
-				t.Error("the backend does not end")
+			case <-time.After(testTimeout):
+				t.Error("backend did not stop")
 			}
 		})
 		return result

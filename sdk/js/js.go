@@ -1,4 +1,4 @@
-// Package js has the JavaScript client as one module, which nodes serve as /trunkline.js, and the module /auto.js beside it.
+// Package js embeds the JavaScript client, which nodes serve as /trunkline.js and /auto.js. It starts no goroutines.
 package js
 
 import (
@@ -30,8 +30,8 @@ var (
 	exports = regexp.MustCompile(`(?m)^export `)
 )
 
-// Client returns the client as one module. It joins the files in the order of their imports. Names at the top of a file must be
-// unique among these files, and each import must be on one line.
+// Client concatenates the client's files into one module, in dependency order. Top-level names must be unique across these
+// files, and each import must be on one line.
 func Client() []byte {
 	inner := exports.ReplaceAllString(codec+api+events+transport+connection, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))

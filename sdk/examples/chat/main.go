@@ -1,10 +1,9 @@
-// Command chat is a backend that stores the messages of each room in a file. After a
-// crash the next process continues with it.
+// Command chat is a backend that stores each room's messages in a file, so that they survive a crash.
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/chat
 //
-// Then open page.html, which is beside this file, in two windows.
+// Then open page.html from this directory in two browser windows.
 package main
 
 import (
@@ -24,11 +23,11 @@ func main() {
 		return err
 	}
 	show := func(room *sdk.Room) error { // sends all messages, including those that a client missed during a crash
-		said, err := os.ReadFile(room.Data.(*os.File).Name())
+		history, err := os.ReadFile(room.Data.(*os.File).Name())
 		if err != nil {
 			return err
 		}
-		return room.Broadcast(said)
+		return room.Broadcast(history)
 	}
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{"localhost:7147"}, Secret: "dev-secret", Plain: true,

@@ -1,11 +1,10 @@
-// Command echo is the smallest backend: a room in which everyone hears what
-// anyone says. With a node in development mode on this machine,
+// Command echo is a minimal backend that broadcasts each message to its room. By default, it serves the app of a local
+// development node:
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/echo
 //
-// every room of the development app is such a room. With an app of your own and
-// several nodes, name its secret and some of their tunnel ports:
+// To serve your own app, pass its secret and the tunnel addresses of some nodes:
 //
 //	APP_SECRET=... go run ./sdk/examples/echo -node 10.0.0.1:7147,10.0.0.2:7147
 package main
@@ -22,11 +21,11 @@ import (
 )
 
 func main() {
-	addrs := flag.String("node", "localhost:7147", "tunnel `addresses` of nodes, with commas between")
-	plain := flag.Bool("plain", true, "speak to it without TLS")
+	addrs := flag.String("node", "localhost:7147", "comma-separated tunnel `addresses` of nodes")
+	plain := flag.Bool("plain", true, "plain TCP instead of TLS")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "echo is a backend in whose rooms everyone hears what anyone says.\n"+
-			"The environment's APP_SECRET is its app's secret; without, it serves the app of `trunkline dev`.")
+		fmt.Fprintln(flag.CommandLine.Output(), "echo is a backend that broadcasts each message to its room.\n"+
+			"Set APP_SECRET to your app's secret. By default, it serves the app of `trunkline dev`.")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -38,7 +37,7 @@ func main() {
 	}
 }
 
-// secret is the app's: from the environment, or that of the development app.
+// secret returns APP_SECRET, or the development app's secret if it is unset.
 func secret() sdk.Secret {
 	if s := os.Getenv("APP_SECRET"); s != "" {
 		return sdk.Secret(s)

@@ -1,11 +1,10 @@
-// Command game is a small game: everyone in a room guesses a number. It shows a
-// room with data of its own, joining and leaving, answers to one and to all,
-// and turning somebody away.
+// Command game is a backend for a number guessing game. It shows per-room state, joins and leaves, replies, broadcasts and
+// how to reject a player.
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/game
 //
-// Players send numbers as text; the backend answers with lines of text.
+// Players send numbers as text, and the backend replies with text.
 package main
 
 import (
@@ -20,7 +19,7 @@ import (
 
 func main() {
 	addr := flag.String("node", "localhost:7147", "tunnel `address` of a node")
-	plain := flag.Bool("plain", true, "speak to it without TLS")
+	plain := flag.Bool("plain", true, "plain TCP instead of TLS")
 	flag.Parse()
 	secret := sdk.Secret(os.Getenv("APP_SECRET"))
 	if secret == "" {

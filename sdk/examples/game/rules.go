@@ -10,13 +10,12 @@ import (
 )
 
 const (
-	most       = 100 // the number is between 1 and most
+	maxNumber  = 100
 	maxPlayers = 8
-	closeFull  = 4100 // a code of the application: the room is full
+	closeFull  = 4100 // application-defined close code for a full room
 )
 
-// match is what a room of the game is made of. Handlers of one room run one
-// at a time, so it needs no lock.
+// match is the state of one room. It needs no lock, because a room's handlers run one at a time.
 type match struct {
 	secret  int
 	guesses map[string]int // by user
@@ -26,9 +25,9 @@ func handlers() sdk.Handlers {
 	return sdk.Handlers{NewRoom: create, Load: load, Join: join, Leave: leave, Message: guess}
 }
 
-// create makes a match. Whoever creates it may choose the number, as text.
+// create starts a match. The room's creator may send the secret number as data.
 func create(r *sdk.Room, _ string, data []byte) error {
-	secret := 1 + rand.IntN(most)
+	secret := 1 + rand.IntN(maxNumber)
 	if len(data) > 0 {
 		n, err := number(data)
 		if err != nil {
@@ -40,15 +39,14 @@ func create(r *sdk.Room, _ string, data []byte) error {
 	return nil
 }
 
-// load is for a match that was elsewhere: it was in that process's memory only,
-// so a new one begins.
+// load starts a new match, because the previous backend kept its state only in memory.
 func load(r *sdk.Room) error { return create(r, "", nil) }
 
 func join(r *sdk.Room, player *sdk.Session) error {
-	if len(r.Sessions()) > maxPlayers { // the new player is among them
+	if len(r.Sessions()) > maxPlayers { // includes the new player
 		return &sdk.CloseError{Code: closeFull, Reason: "the room is full"}
 	}
-	_ = player.Send(fmt.Appendf(nil, "guess a number from 1 to %d", most))
+	_ = player.Send(fmt.Appendf(nil, "guess a number from 1 to %d", maxNumber))
 	_ = r.Broadcast(fmt.Appendf(nil, "%d in the room", len(r.Sessions())))
 	return nil
 }
@@ -57,7 +55,7 @@ func leave(r *sdk.Room, _ *sdk.Session) {
 	_ = r.Broadcast(fmt.Appendf(nil, "%d in the room", len(r.Sessions())))
 }
 
-// guess judges one guess and ends the match when it is right.
+// guess checks a guess and starts the next match if it is correct.
 func guess(r *sdk.Room, from *sdk.Session, data []byte) {
 	m := r.Data.(*match)
 	n, err := number(data)
@@ -73,7 +71,7 @@ func guess(r *sdk.Room, from *sdk.Session, data []byte) {
 		_ = from.Send([]byte("lower"))
 	default:
 		_ = r.Broadcast(fmt.Appendf(nil, "it was %d, found with %d guesses", n, m.guesses[from.User()]))
-		m.secret, m.guesses = 1+rand.IntN(most), make(map[string]int)
+		m.secret, m.guesses = 1+rand.IntN(maxNumber), make(map[string]int)
 	}
 }
 
@@ -81,7 +79,7 @@ var errNumber = errors.New("send a number")
 
 func number(text []byte) (int, error) {
 	n, err := strconv.Atoi(string(text))
-	if err != nil || n < 1 || n > most {
+	if err != nil || n < 1 || n > maxNumber {
 		return 0, errNumber
 	}
 	return n, nil

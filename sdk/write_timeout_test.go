@@ -24,9 +24,9 @@ func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 		defer node.Close()
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		transport := &plainTransport{ours}
+		transport := &tcpTransport{ours}
 		go func() {
-			ended <- c.serve(ctx, transport, &frames{t: transport}, "tcp://node:1", &wire.ConnectedBody{Next: 1, Down: 1})
+			ended <- c.serve(ctx, transport, &frameReader{t: transport}, "tcp://node:1", &wire.ConnectedBody{Next: 1, Down: 1})
 		}()
 		beat := func() error {
 			time.Sleep(time.Second)
@@ -39,21 +39,21 @@ func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 			}
 		}
 		cancel()
-		began := time.Now()
+		start := time.Now()
 		_ = beat()
-		if <-ended; time.Since(began) > time.Second {
-			t.Errorf("the client ends %v after its context", time.Since(began))
+		if <-ended; time.Since(start) > time.Second {
+			t.Errorf("the client ends %v after its context", time.Since(start))
 		}
 	})
 }
 
-// The path carries 64 KiB a second, so the message takes longer than a node may read nothing.
+// At 64 KiB per second, writing the message takes longer than writeTimeout.
 func TestLargeMessageIsWrittenOnASlowPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, node := net.Pipe()
 		go func() {
 			defer ours.Close()
-			if err := (&plainTransport{ours}).write(make([]byte, 1<<20)); err != nil {
+			if err := (&tcpTransport{ours}).write(make([]byte, 1<<20)); err != nil {
 				t.Error(err)
 			}
 		}()

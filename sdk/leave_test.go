@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// All clients of a large room leave at the same time, as they do when a node ends.
+// All clients of a large room leave at once, as they do when a node fails.
 func TestManyLeaveAtOnce(t *testing.T) {
 	const n = 20_000
 	c := newTunnelNode(t)
@@ -24,7 +24,7 @@ func TestManyLeaveAtOnce(t *testing.T) {
 			}
 		},
 	})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	line := a.Line(5, 1)
 	sessions := make([]tunnel.Session, n)
 	for i := range sessions {
@@ -41,7 +41,7 @@ func TestManyLeaveAtOnce(t *testing.T) {
 	a.Flush()
 	select {
 	case <-all:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Errorf("%d of %d have left", left.Load(), n)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A handler closes a client, and the client reconnects with its id while the handler still runs.
+// A handler closes a client, which reconnects with the same ID while the handler is still running.
 func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h, closed, goOn := scribe(j), make(chan struct{}), make(chan struct{})
+	c, j := newTunnelNode(t), newEventLog()
+	h, closed, unblock := recordingHandlers(j), make(chan struct{}), make(chan struct{})
 	message := h.Message
 	h.Message = func(r *Room, from *Session, data []byte) {
 		message(r, from, data)
@@ -20,11 +20,11 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 			_ = from.Close(4200, "away for too long")
 			r.Flush()
 			close(closed)
-			<-goOn
+			<-unblock
 		}
 	}
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	before := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(before)
@@ -39,8 +39,8 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	l.Data(again, 2, []byte("back"), false)
 	a.Line(3, 1).New("x", nil)
 	a.Flush()
-	j.awaitLine(t, "new 3 x ") // all of the above has been read
-	close(goOn)
+	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
+	close(unblock)
 	j.awaitLine(t, "message u back")
 	want := []string{"load 2", "join 2 u", "message u out", "new 3 x ", "leave 2 u", "join 2 u", "message u back"}
 	if got := j.await(t, 0); !slices.Equal(got, want) {
@@ -51,11 +51,11 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	}
 }
 
-// Session.ClientID is no secret. A client that uses the id of another user gets a session of its own.
+// Client IDs are public, so a client that copies another user's ID must get a separate session.
 func TestUsersWithOneClientIDAreTwoSessions(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, scribe(j))
-	a := c.attached(t)
+	c, j := newTunnelNode(t), newEventLog()
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	ann := &tunnel.Session{Channel: 1, User: "ann", Client: clientID(1), Next: 1}
 	eve := &tunnel.Session{Channel: 2, User: "eve", Client: clientID(1), Next: 100}
@@ -77,12 +77,12 @@ func TestUsersWithOneClientIDAreTwoSessions(t *testing.T) {
 func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	for _, how := range []string{"released", "moved away", "lost while it was loaded"} {
 		t.Run(how, func(t *testing.T) {
-			c, j := newTunnelNode(t), newJournal()
-			h, goOn := scribe(j), make(chan struct{})
+			c, j := newTunnelNode(t), newEventLog()
+			h, unblock := recordingHandlers(j), make(chan struct{})
 			wait := func() {
-				j.note("storing")
-				<-goOn
-				j.note("stored")
+				j.record("storing")
+				<-unblock
+				j.record("stored")
 			}
 			h.Gone = func(*Room) { wait() }
 			if how == "lost while it was loaded" {
@@ -94,12 +94,12 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 						wait()
 						return nil
 					}
-					j.note("load %v", r.ID())
+					j.record("load %v", r.ID())
 					return nil
 				}
 			}
 			runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-			a := c.attached(t)
+			a := c.nextTunnel(t)
 			a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 			a.Flush()
 			epoch := wire.Epoch(2)
@@ -113,7 +113,7 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 			default:
 				j.awaitLine(t, "storing")
 				a.cut()
-				a, epoch = c.attached(t), 1
+				a, epoch = c.nextTunnel(t), 1
 			}
 			a.Flush()
 			j.awaitLine(t, "storing")
@@ -121,8 +121,8 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 			a.Line(3, 1).New("x", nil)
 			a.Flush()
 			j.awaitLine(t, "new 3 x ")
-			time.Sleep(20 * time.Millisecond) // a room that does not wait is loaded by now
-			close(goOn)
+			time.Sleep(20 * time.Millisecond) // gives a premature Load time to run
+			close(unblock)
 			j.awaitLine(t, "stored")
 			n := len(j.await(t, 0))
 			lines := j.await(t, n)
@@ -136,16 +136,17 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	}
 }
 
-// Messages that a room sends during a break of the tunnel are lost. The clients get a gap.
+// Messages that a room sends while the tunnel is down are lost, so their recipients get a gap.
 func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
+	t.Parallel()
 	c := newTunnelNode(t)
 	c.beat.Store(int64(500 * time.Millisecond))
 	rooms, detached := make(chan *Room, 4), make(chan struct{}, 4)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, OnDetached: func(error) { detached <- struct{}{} }}, Handlers{
 		Load: func(r *Room) error { rooms <- r; return nil },
 	})
-	a := c.attached(t)
-	open := func(a *attached) {
+	a := c.nextTunnel(t)
+	open := func(a *nodeTunnel) {
 		for id := range wire.RoomID(4) {
 			a.Line(id+2, 1).Open(&tunnel.Session{Channel: uint32(id + 2), Room: id + 2, User: "u", Client: clientID(1), Next: 1})
 		}
@@ -160,21 +161,21 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	for id := range 4 {
 		c.awaitLine(t, "joined "+string(rune('2'+id)))
 	}
-	for range 4 { // each is answered before the next
+	for range 4 { // the node acknowledges each heartbeat before the next one
 		<-c.beats
 	}
 	a.cut()
 	<-detached
 	lost := []error{of[3].Broadcast([]byte("x")), of[4].SendUser("u", []byte("x")), nil}
-	for _, who := range of[5].Sessions() {
-		lost[2] = who.Send([]byte("x"))
+	for _, session := range of[5].Sessions() {
+		lost[2] = session.Send([]byte("x"))
 	}
 	for _, err := range lost {
 		if err != ErrDetached {
-			t.Errorf("sent with the outcome %v", err)
+			t.Errorf("send returned %v", err)
 		}
 	}
-	open(c.attached(t))
+	open(c.nextTunnel(t))
 	for _, gap := range []string{"gap 3", "gap 4", "gap 5"} {
 		c.awaitLine(t, gap)
 	}
@@ -183,33 +184,33 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	}
 }
 
-// The tunnel breaks while a client is being admitted. Join is called again when the client is back, and Leave before that.
+// If the tunnel breaks during Join, Leave is called. Join runs again when the client returns.
 func TestLeaveFollowsAJoinDuringWhichTheTunnelBroke(t *testing.T) {
 	for _, back := range []bool{true, false} {
-		c, j := newTunnelNode(t), newJournal()
-		h, joining, goOn := scribe(j), make(chan struct{}, 2), make(chan struct{})
+		c, j := newTunnelNode(t), newEventLog()
+		h, joining, unblock := recordingHandlers(j), make(chan struct{}, 2), make(chan struct{})
 		join := h.Join
-		h.Join = func(r *Room, who *Session) error {
+		h.Join = func(r *Room, session *Session) error {
 			joining <- struct{}{}
-			<-goOn
-			return join(r, who)
+			<-unblock
+			return join(r, session)
 		}
 		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, RejoinWait: 100 * time.Millisecond}, h)
-		a := c.attached(t)
-		who := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-		a.Line(2, 1).Open(who)
+		a := c.nextTunnel(t)
+		session := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+		a.Line(2, 1).Open(session)
 		a.Flush()
 		<-joining
 		a.cut()
-		a = c.attached(t)
+		a = c.nextTunnel(t)
 		want := []string{"load 2", "join 2 u", "leave 2 u"}
 		if back {
-			a.Line(2, 1).Open(who)
-			a.Line(2, 1).Data(who, 1, []byte("hi"), false)
+			a.Line(2, 1).Open(session)
+			a.Line(2, 1).Data(session, 1, []byte("hi"), false)
 			want = append(want, "join 2 u", "message u hi")
 		}
 		a.Flush()
-		close(goOn)
+		close(unblock)
 		j.expect(t, want...)
 		if back {
 			c.awaitLine(t, "joined 1")
@@ -217,21 +218,21 @@ func TestLeaveFollowsAJoinDuringWhichTheTunnelBroke(t *testing.T) {
 	}
 }
 
-// breakUnder joins the users u and v, breaks the tunnel, and returns a function that opens a user's session on the next one.
-func breakUnder(t *testing.T, c *tunnelNode, j *journal, h Handlers) (reopen func(user string)) {
+// joinAndBreakTunnel joins users u and v and breaks the tunnel. The returned function resumes a user's session on the new tunnel.
+func joinAndBreakTunnel(t *testing.T, c *tunnelNode, j *eventLog, h Handlers) (reopen func(user string)) {
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, RejoinWait: 100 * time.Millisecond}, h)
 	sessions := map[string]*tunnel.Session{
 		"u": {Channel: 1, User: "u", Client: clientID(1), Conn: wire.ConnID{Node: 1, Seq: 1}, Next: 1},
 		"v": {Channel: 2, User: "v", Client: clientID(2), Conn: wire.ConnID{Node: 1, Seq: 2}, Next: 1},
 	}
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	a.Line(2, 1).Open(sessions["u"])
 	a.Line(2, 1).Open(sessions["v"])
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u", "join 2 v")
 	c.awaitLine(t, "joined 2")
 	a.cut()
-	a = c.attached(t)
+	a = c.nextTunnel(t)
 	return func(user string) {
 		s := sessions[user]
 		s.Channel, s.Resumed = 7, true
@@ -241,43 +242,44 @@ func breakUnder(t *testing.T, c *tunnelNode, j *journal, h Handlers) (reopen fun
 	}
 }
 
-// The client's node learns late where the backend is. The client has stayed connected, and has missed the broadcasts since it left.
+// The client stays connected, but its node finds the backend only after RejoinWait. The client has missed the broadcasts in
+// between.
 func TestSessionThatReturnsAfterRejoinWaitGetsAGap(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h, left := scribe(j), make(chan string, 2)
+	c, j := newTunnelNode(t), newEventLog()
+	h, left := recordingHandlers(j), make(chan string, 2)
 	h.Leave = func(_ *Room, s *Session) { left <- s.User() }
-	reopen := breakUnder(t, c, j, h)
+	reopen := joinAndBreakTunnel(t, c, j, h)
 	reopen(<-left)
 	c.awaitLine(t, "gap 7")
 }
 
 func TestSessionThatReturnsWhileAnotherOneLeavesIsServed(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h, left, goOn := scribe(j), make(chan string, 2), make(chan struct{})
+	c, j := newTunnelNode(t), newEventLog()
+	h, left, unblock := recordingHandlers(j), make(chan string, 2), make(chan struct{})
 	h.Leave = func(_ *Room, s *Session) {
 		left <- s.User()
-		<-goOn
+		<-unblock
 	}
-	reopen := breakUnder(t, c, j, h)
+	reopen := joinAndBreakTunnel(t, c, j, h)
 	other := map[string]string{"u": "v", "v": "u"}[<-left]
 	reopen(other)
 	c.awaitLine(t, "joined 7")
-	close(goOn)
+	close(unblock)
 	j.expect(t, "message "+other+" back")
 }
 
 func TestSessionThatItsRoomHasForgottenGetsAGap(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h, left := scribe(j), make(chan string, 2)
+	c, j := newTunnelNode(t), newEventLog()
+	h, left := recordingHandlers(j), make(chan string, 2)
 	h.Leave = func(r *Room, s *Session) {
 		r.mu.Lock()
-		for range endedMost { // other clients leave
-			r.remember(&Session{})
+		for range maxEndedSessions { // other clients leave
+			r.recordEnded(&Session{})
 		}
 		r.mu.Unlock()
 		left <- s.User()
 	}
-	reopen := breakUnder(t, c, j, h)
+	reopen := joinAndBreakTunnel(t, c, j, h)
 	reopen(<-left)
 	c.awaitLine(t, "gap 7")
 }

@@ -19,32 +19,32 @@ import (
 )
 
 const (
-	// maxMessage is what a message may have unless the configuration says less.
+	// maxMessage is the default and the upper bound for MaxMessage.
 	maxMessage = 15 << 20
-	// stall is how long a peer may read nothing while bytes wait for it.
-	stall = 10 * time.Second
-	// dialTimeout bounds connecting, TLS and the registration of a client together. For a backend it bounds each of the two steps.
+	// writeTimeout is how long a write may make no progress before the connection is closed.
+	writeTimeout = 10 * time.Second
+	// dialTimeout limits a client's dial and handshake together. For a backend, it is the upper bound for backoff.timeout.
 	dialTimeout = 10 * time.Second
-	// connectTimeout bounds connecting and TLS of a backend at first, and then its registration. Its rooms move 7.5 s after their node has
-	// ended, and the next address may be that of a machine that is off, or of a node that hangs.
-	connectTimeout = 3 * time.Second
-	rejoinWait     = 10 * time.Second
+	// connectTimeout is a backend's initial timeout for dialing. Registration gets the same time again. The backend must get
+	// past an unresponsive address before its rooms move, 7.5 seconds after their node fails.
+	connectTimeout    = 3 * time.Second
+	defaultRejoinWait = 10 * time.Second
 )
 
-// Backend is a backend process of an app. Create it with NewBackend.
+// Backend hosts rooms of one app. Create one with [NewBackend].
 type Backend struct {
-	cfg    BackendConfig
-	h      Handlers
-	tcfg   tunnel.Config
-	reg    tunnel.Registration
-	secure *tls.Config // nil: plain
+	cfg          BackendConfig
+	handlers     Handlers
+	tunnelConfig tunnel.Config
+	reg          tunnel.Registration
+	tlsConfig    *tls.Config // nil without TLS
 
-	sessions atomic.Int64
-	working  atomic.Int64 // rooms whose handlers run
-	wg       sync.WaitGroup
-	next     chan *Room    // passes a room to an idle worker
-	idle     atomic.Int64  // number of idle workers
-	over     chan struct{} // closed when Run ends, which stops idle workers
+	sessions  atomic.Int64
+	busyRooms atomic.Int64 // number of rooms with running handlers
+	wg        sync.WaitGroup
+	handoff   chan *Room    // passes a room to an idle worker
+	idle      atomic.Int64  // number of idle workers
+	stopped   chan struct{} // closed when Run returns, to stop idle workers
 
 	mu     sync.Mutex
 	rooms  map[wire.RoomID]*Room
@@ -52,10 +52,10 @@ type Backend struct {
 	att    *attachment                     // nil while detached
 }
 
-// NewBackend checks the configuration and returns a backend. Call Run to attach it.
+// NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
 func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("sdk: a backend needs the address of a node")
+		return nil, errors.New("sdk: BackendConfig.Addrs is empty")
 	}
 	for _, addr := range cfg.Addrs {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
@@ -63,16 +63,19 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		}
 	}
 	if cfg.Secret == "" {
-		return nil, errors.New("sdk: a backend needs the secret of its app")
+		return nil, errors.New("sdk: BackendConfig.Secret is empty")
 	}
-	if cfg.Capacity < 0 || cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
-		return nil, errors.New("sdk: capacity or largest message out of range")
+	if cfg.Capacity < 0 {
+		return nil, errors.New("sdk: BackendConfig.Capacity is negative")
+	}
+	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
+		return nil, errors.New("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB")
 	}
 	if cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage
 	}
 	if cfg.RejoinWait <= 0 {
-		cfg.RejoinWait = rejoinWait
+		cfg.RejoinWait = defaultRejoinWait
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
@@ -82,11 +85,11 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		return nil, err
 	}
 	b := &Backend{
-		cfg: cfg, h: h, tcfg: tunnel.Default(),
+		cfg: cfg, handlers: h, tunnelConfig: tunnel.Default(),
 		rooms: make(map[wire.RoomID]*Room), ending: make(map[wire.RoomID]<-chan struct{}),
 	}
-	b.next = make(chan *Room)
-	b.tcfg.Log, b.tcfg.MaxMessage = cfg.Log, cfg.MaxMessage
+	b.handoff = make(chan *Room)
+	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: cfg.Secret, BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
 		Capacity: uint32(cfg.Capacity), Login: login,
@@ -96,21 +99,20 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		b.reg.BackendName = hex.EncodeToString(b.reg.Incarnation[:])
 	}
 	if !cfg.Plain {
-		b.secure = secureConfig(cfg.TLS, cfg.RootCAs)
+		b.tlsConfig = tlsConfigOrDefault(cfg.TLS, cfg.RootCAs)
 	}
 	return b, nil
 }
 
-// Run attaches the backend to a node, and attaches it again whenever the tunnel ends.
-// When ctx ends, it detaches, waits for the running handlers and returns nil. It returns
-// an error if a retry cannot help: the node refuses the registration, or another process
-// with the same BackendName has taken over.
+// Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, it detaches, waits for
+// running handlers and returns nil. It returns an error if the node permanently rejects the backend, or if another process
+// takes over its BackendName.
 func (b *Backend) Run(ctx context.Context) error {
-	b.over = make(chan struct{}) // all workers of an earlier Run have ended
+	b.stopped = make(chan struct{}) // the workers of any earlier Run have exited
 	defer b.wg.Wait()
-	defer b.loseAll()
-	defer close(b.over)
-	retry, said := newBackoff(b.cfg.Addrs, b.cfg.InOrder), failures{}
+	defer b.evictAll()
+	defer close(b.stopped)
+	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loggedFailures{}
 	for {
 		addr, wait := retry.next()
 		if !sleep(ctx, wait) {
@@ -126,14 +128,14 @@ func (b *Backend) Run(ctx context.Context) error {
 		}
 		if attached {
 			retry.reset()
-			clear(said)
-		} else if said.due(addr) {
+			clear(logged)
+		} else if logged.shouldLog(addr) {
 			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "error", b.explain(err))
 		}
 	}
 }
 
-// explain adds a hint to an error of attach if the configuration is the likely cause.
+// explain adds a hint to a connection error that is probably caused by the configuration.
 func (b *Backend) explain(err error) error {
 	var code *tunnel.CodeError
 	var dial *net.OpError
@@ -143,9 +145,9 @@ func (b *Backend) explain(err error) error {
 		return fmt.Errorf("no app has this secret (create one with 'trunkline apps create'): %w", err)
 	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &dial) && dial.Op == "dial",
 		errors.Is(err, context.DeadlineExceeded):
-	case b.secure != nil && (errors.As(err, &record) || errors.Is(err, io.EOF)):
+	case b.tlsConfig != nil && (errors.As(err, &record) || errors.Is(err, io.EOF)):
 		return fmt.Errorf("this port does not use TLS (set Plain: true for plain TCP): %w", err)
-	case b.secure == nil:
+	case b.tlsConfig == nil:
 		return fmt.Errorf("this port does not accept plain tunnels (the default port is 7147; for TLS, do not set Plain): %w", err)
 	}
 	return explainTrust(err)
@@ -153,19 +155,19 @@ func (b *Backend) explain(err error) error {
 
 // attach dials addr and serves the tunnel until it ends. attached reports whether the node accepted the registration.
 func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (attached bool, err error) {
-	began := time.Now()
-	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.connect)
+	start := time.Now()
+	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
-	connectCtx, connected := context.WithTimeout(dialCtx, retry.connect)
-	nc, err := tunnel.Dial(connectCtx, addr, b.secure, stall, b.tcfg)
+	connectCtx, connected := context.WithTimeout(dialCtx, retry.timeout)
+	nc, err := tunnel.Dial(connectCtx, addr, b.tlsConfig, writeTimeout, b.tunnelConfig)
 	connected()
 	if err != nil {
 		return false, err
 	}
-	took := time.Since(began)
+	took := time.Since(start)
 	reg := b.reg
-	reg.Holds = b.holds()
-	a, err := tunnel.Attach(dialCtx, nc, &reg, b.load, b.tcfg)
+	reg.Holds = b.heldRooms()
+	a, err := tunnel.Attach(dialCtx, nc, &reg, b.load, b.tunnelConfig)
 	if err != nil {
 		return false, err
 	}
@@ -187,7 +189,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	return true, err
 }
 
-// load is what a heartbeat reports.
+// load returns the load to report in a heartbeat.
 func (b *Backend) load() tunnel.Load {
 	n := uint64(max(b.sessions.Load(), 0))
 	load := tunnel.Load{Sessions: n}
@@ -200,18 +202,18 @@ func (b *Backend) load() tunnel.Load {
 	return load
 }
 
-// Sessions returns the number of sessions that the backend has.
+// Sessions returns the number of sessions on this backend.
 func (b *Backend) Sessions() int { return int(b.sessions.Load()) }
 
-// Rooms returns the number of rooms that the backend has.
+// Rooms returns the number of rooms on this backend.
 func (b *Backend) Rooms() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.rooms)
 }
 
-// holds returns the rooms that the backend still has.
-func (b *Backend) holds() []tunnel.Held {
+// heldRooms lists the backend's rooms for its registration.
+func (b *Backend) heldRooms() []tunnel.Held {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	held := make([]tunnel.Held, 0, len(b.rooms))
@@ -221,7 +223,7 @@ func (b *Backend) holds() []tunnel.Held {
 	return held
 }
 
-// resume moves the rooms that were kept to a new tunnel.
+// resume moves the backend's rooms to a new tunnel.
 func (b *Backend) resume(att *attachment) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -231,11 +233,11 @@ func (b *Backend) resume(att *attachment) {
 	}
 }
 
-// suspend takes the rooms off a tunnel that has ended. Rooms that were not set up yet are dropped, the others are kept.
+// suspend detaches all rooms from a closed tunnel and drops those that are not active.
 func (b *Backend) suspend(att *attachment) {
 	b.mu.Lock()
 	b.att = nil
-	kept := b.snapshot()
+	kept := b.roomsLocked()
 	b.mu.Unlock()
 	for _, r := range kept {
 		if !r.suspend() {
@@ -244,8 +246,8 @@ func (b *Backend) suspend(att *attachment) {
 	}
 }
 
-// snapshot copies the rooms; b.mu is held.
-func (b *Backend) snapshot() []*Room {
+// roomsLocked returns all rooms. The caller holds b.mu.
+func (b *Backend) roomsLocked() []*Room {
 	all := make([]*Room, 0, len(b.rooms))
 	for _, r := range b.rooms {
 		all = append(all, r)
@@ -253,30 +255,30 @@ func (b *Backend) snapshot() []*Room {
 	return all
 }
 
-// loseAll ends every room, because the backend ends.
-func (b *Backend) loseAll() {
+// evictAll evicts every room when the backend stops.
+func (b *Backend) evictAll() {
 	b.mu.Lock()
-	all := b.snapshot()
+	all := b.roomsLocked()
 	b.mu.Unlock()
 	for _, r := range all {
-		r.lose()
+		r.evict()
 		b.drop(r)
 	}
 }
 
-// drop forgets a room unless a newer one has its id.
+// drop removes r from the backend, unless a newer room has replaced it.
 func (b *Backend) drop(r *Room) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.dropLocked(r)
 }
 
-// refuse refuses a room and forgets it. It does both under the lock: a client that comes in between would get the refused room, or
-// a new one with the Uplink that Refuse ends.
-func (b *Backend) refuse(r *Room, att *attachment, code wire.Code, reason string) {
+// reject rejects a room and drops it in one critical section. Otherwise a new session could join the rejected room, or
+// create a room on an uplink that is about to close.
+func (b *Backend) reject(r *Room, att *attachment, code wire.Code, reason string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	r.uplinkOf(att, func(up tunnel.Uplink) { up.Refuse(code, reason) })
+	r.withUplink(att, func(up tunnel.Uplink) { up.Refuse(code, reason) })
 	b.dropLocked(r)
 }
 
@@ -292,7 +294,7 @@ func (b *Backend) dropLocked(r *Room) {
 	}
 }
 
-// finish closes Room.finished, so that a new room with the same id can load.
+// finish closes r.finished, which lets a new room with the same ID load.
 func (b *Backend) finish(r *Room) {
 	close(r.finished)
 	b.mu.Lock()
@@ -302,9 +304,9 @@ func (b *Backend) finish(r *Room) {
 	}
 }
 
-// room returns the room with the id and epoch. It makes a fresh one if there is none, or only one of an older epoch, which ends
-// then.
-func (b *Backend) room(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, fresh bool) {
+// findOrCreate returns the room with the given ID and epoch, and creates it if necessary. It evicts a room with the same ID from an
+// earlier epoch.
+func (b *Backend) findOrCreate(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, created bool) {
 	b.mu.Lock()
 	old := b.rooms[id]
 	if old != nil && old.epoch == epoch {
@@ -312,19 +314,19 @@ func (b *Backend) room(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Ro
 		return old, false
 	}
 	r = newRoom(b, att, id, epoch)
-	r.after = b.ending[id]
+	r.previousFinished = b.ending[id]
 	if old != nil {
-		r.after = old.finished
+		r.previousFinished = old.finished
 	}
 	b.rooms[id] = r
 	b.mu.Unlock()
 	if old != nil {
-		old.lose()
+		old.evict()
 	}
 	return r, true
 }
 
-// find returns the room of this epoch, or nil.
+// find returns the room with the given ID and epoch, or nil.
 func (b *Backend) find(id wire.RoomID, epoch wire.Epoch) *Room {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Clients that connect to unknown ids are refused. The node closes their sessions, and nothing of them is left.
+// The backend must not leak the channels of clients whose room failed to load.
 func TestRefusedClientsAreForgotten(t *testing.T) {
 	c := newTunnelNode(t)
 	attached, detached := make(chan struct{}, 2), make(chan struct{}, 2)
@@ -19,7 +19,7 @@ func TestRefusedClientsAreForgotten(t *testing.T) {
 		OnAttached: func(string) { attached <- struct{}{} }, OnDetached: func(error) { detached <- struct{}{} },
 	}
 	b, _ := runBackend(t, cfg, Handlers{Load: func(*Room) error { return errors.New("no such room") }})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	<-attached
 	b.mu.Lock()
 	att := b.att
@@ -35,14 +35,14 @@ func TestRefusedClientsAreForgotten(t *testing.T) {
 		a.Flush()
 		l.End()
 	}
-	a.Close("test") // after everything above
+	a.Close("test") // the backend processes the earlier frames first
 	<-detached
 	if n := len(att.inputs); n > 0 {
 		t.Errorf("%d of 100 clients are left", n)
 	}
 }
 
-// A client comes at the moment in which its room is refused to another one. Those that come later are served.
+// A second client arrives while the backend is rejecting the room. Later clients must still be able to join.
 func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	c := newTunnelNode(t)
 	loads, fails, loaded := make(chan *Room, 1), make(chan struct{}), 0
@@ -55,7 +55,7 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 		return errors.New("not now")
 	}}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	open := func(l tunnel.Line, channel uint32) *tunnel.Session {
 		s := &tunnel.Session{Channel: channel, User: "eve", Client: clientID(byte(channel)), Next: 1}
@@ -65,7 +65,7 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	}
 	one := open(l, 1)
 	r := <-loads
-	r.mu.Lock() // holds up the refusal
+	r.mu.Lock() // delays the rejection
 	close(fails)
 	time.Sleep(20 * time.Millisecond)
 	two := open(l, 2)

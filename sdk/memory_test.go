@@ -6,36 +6,36 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// A handler is slow once, and thousands of small messages wait. The room gives their memory back.
-func TestRoomKeepsNoMemoryOfALongInbox(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
+// A slow handler causes a backlog of thousands of messages. The room must free that memory afterwards.
+func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
 	c.quiet = true
-	hangs, goOn := make(chan struct{}), make(chan struct{})
+	blocked, unblock := make(chan struct{}), make(chan struct{})
 	h := Handlers{Message: func(_ *Room, _ *Session, data []byte) {
 		switch string(data) {
 		case "hang":
-			close(hangs)
-			<-goOn
+			close(blocked)
+			<-unblock
 		case "end":
-			j.note("end")
+			j.record("end")
 		}
 	}}
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	ann := &tunnel.Session{Channel: 1, User: "ann", Client: clientID(1), Next: 1}
 	l.Open(ann)
 	l.Data(ann, 1, []byte("hang"), false)
 	a.Flush()
-	<-hangs
+	<-blocked
 	const messages = 15_000
 	for seq := range uint64(messages) {
 		l.Data(ann, 2+seq, nil, false)
 	}
 	a.Line(3, 1).New("x", nil)
 	a.Flush()
-	c.awaitLine(t, "accepted 3 1") // all of the above has been read
-	close(goOn)
+	c.awaitLine(t, "accepted 3 1") // the backend has read all earlier frames
+	close(unblock)
 	l.Data(ann, 2+messages, []byte("end"), false)
 	a.Flush()
 	j.awaitLine(t, "end")
@@ -45,7 +45,7 @@ func TestRoomKeepsNoMemoryOfALongInbox(t *testing.T) {
 	r := b.find(2, 1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if n := cap(r.inbox) + cap(r.spare); n > 4*manyEvents {
+	if n := cap(r.inbox) + cap(r.spare); n > 4*backlogThreshold {
 		t.Errorf("the room has memory for %d events", n)
 	}
 }

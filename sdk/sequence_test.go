@@ -10,12 +10,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Duplicates from a client are acknowledged and dropped, a hole is answered, and
-// a client that resumes is the same session.
-func TestNumbersOfAClient(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, scribe(j))
-	a := c.attached(t)
+// The backend acknowledges and drops duplicates, requests missing messages, and keeps the session of a resuming client.
+func TestBackendTracksClientSequenceNumbers(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
@@ -32,8 +31,7 @@ func TestNumbersOfAClient(t *testing.T) {
 	a.Flush()
 	j.expect(t, "message u two")
 	c.expect(t, "acked 1 2")
-	// The client comes back elsewhere, and repeats what it had no ack for,
-	// before its old connection is known to be gone.
+	// The client reconnects through another node and resends unacknowledged messages before its old channel closes.
 	again := &tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 2, Resumed: true}
 	l.Open(again)
 	l.Data(again, 2, []byte("two"), false)
@@ -54,12 +52,12 @@ func TestNumbersOfAClient(t *testing.T) {
 	j.expect(t, "join 2 u", "message u four")
 }
 
-// A client went to another node, because its first node was cut off. The first node returns and opens the session again before it
-// notices that the client is gone. The session continues where the client is.
-func TestLateNodeTakesNoClientAway(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, scribe(j))
-	a := c.attached(t)
+// A client switches nodes during a partition. The old node then reopens the session before it notices that the client is
+// gone. The session must continue on the new node.
+func TestLateOpenFromTheOldNodeKeepsTheSession(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	here := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	late := &tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true}
@@ -79,13 +77,13 @@ func TestLateNodeTakesNoClientAway(t *testing.T) {
 	j.expect(t, "leave 2 u")
 }
 
-// As above, but the client has sent a message since it moved. Answers go to its new node, not to the one that it has left.
-func TestAnswersGoWhereTheClientIs(t *testing.T) {
+// A client switches nodes and sends a message. A late Open from the old node must not redirect the reply.
+func TestRepliesGoToTheClientsCurrentNode(t *testing.T) {
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{Message: func(_ *Room, from *Session, data []byte) {
 		_ = from.Send(data)
 	}})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	here := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 8, Resumed: true}
 	l.Open(here)
@@ -98,15 +96,15 @@ func TestAnswersGoWhereTheClientIs(t *testing.T) {
 // A client moves to another node while its room is being loaded. Messages through the old node are handled in order. The ones
 // that the client repeats through the new node are dropped.
 func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
-	c, j := newTunnelNode(t), newJournal()
-	h := scribe(j)
+	c, j := newTunnelNode(t), newEventLog()
+	h := recordingHandlers(j)
 	load, opened := h.Load, make(chan struct{})
 	h.Load = func(r *Room) error {
 		<-opened
 		return load(r)
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	l := a.Line(2, 1)
 	left := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	here := &tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true}
@@ -119,7 +117,7 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	l.Data(here, 3, []byte("three"), false)
 	a.Line(3, 1).New("x", nil)
 	a.Flush()
-	j.awaitPrefix(t, "new 3") // all of the above has been read
+	j.awaitPrefix(t, "new 3") // the backend has read all earlier frames
 	close(opened)
 	j.awaitLine(t, "message u three")
 	got := strings.Join(j.await(t, 0), ", ")
@@ -132,9 +130,9 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	c := newTunnelNode(t)
 	c.stall = make(chan struct{})
-	const most = 1000
+	const limit = 1000
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{Message: func(_ *Room, from *Session, _ []byte) {
-		for range most {
+		for range limit {
 			if err := from.SendUnreliable(make([]byte, 30<<10)); err != nil {
 				t.Error(err)
 			}
@@ -142,7 +140,7 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 		close(c.stall)
 		_ = from.Send([]byte("the end"))
 	}})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	a.Line(2, 1).Open(s)
 	a.Line(2, 1).Data(s, 1, []byte("go"), false)
@@ -151,7 +149,7 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	for n := 0; ; n++ {
 		lines := c.await(t, n)
 		if slices.ContainsFunc(lines, func(line string) bool { return strings.HasSuffix(line, "the end") }) { // an ack may follow it
-			if len(lines) >= most {
+			if len(lines) >= limit {
 				t.Errorf("%d messages arrived, so none was dropped", len(lines))
 			}
 			return
@@ -160,44 +158,44 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	}
 }
 
-// Only messages of the last seconds before the tunnel broke may be lost. The node has answered a heartbeat since all
-// earlier ones.
+// A heartbeat acknowledgement confirms all earlier messages, so only sessions with later messages get a gap.
 func TestQuietSessionsMissNothing(t *testing.T) {
+	t.Parallel()
 	c := newTunnelNode(t)
 	c.beat.Store(int64(500 * time.Millisecond))
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{Message: func(_ *Room, from *Session, data []byte) {
 		_ = from.Send(data)
 	}})
-	a := c.attached(t)
+	a := c.nextTunnel(t)
 	quiet := &tunnel.Session{Channel: 1, Room: 2, User: "quiet", Client: clientID(1), Next: 1}
 	busy := &tunnel.Session{Channel: 2, Room: 3, User: "busy", Client: clientID(2), Next: 1}
-	open := func(a *attached) {
+	open := func(a *nodeTunnel) {
 		a.Line(2, 1).Open(quiet)
 		a.Line(3, 1).Open(busy)
 		a.Flush()
 	}
 	open(a)
 	c.awaitLine(t, "joined 1")
-	for range 4 { // each is answered before the next
+	for range 4 { // the node acknowledges each heartbeat before the next one
 		<-c.beats
 	}
 	a.Line(3, 1).Data(busy, 1, []byte("hi"), false)
 	a.Flush()
 	c.awaitLine(t, "session 2 1 hi")
 	a.cut()
-	open(c.attached(t))
+	open(c.nextTunnel(t))
 	c.awaitLine(t, "gap 2")
 	if lines := c.await(t, 0); slices.Contains(lines, "gap 1") {
 		t.Errorf("a session without messages got a gap: %q", lines)
 	}
 }
 
-// The tunnel breaks again and again, before a heartbeat was answered. The room has sent nothing.
+// The tunnel breaks repeatedly before any heartbeat is acknowledged. A room that sent nothing must not report a gap.
 func TestQuietSessionsMissNothingWhenTheTunnelFlaps(t *testing.T) {
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
 	for i := range 3 {
-		a := c.attached(t)
+		a := c.nextTunnel(t)
 		a.Line(2, 1).Open(&tunnel.Session{Channel: 1, Room: 2, User: "quiet", Client: clientID(1), Next: 1, Resumed: i > 0})
 		a.Flush()
 		joined := func(lines []string) (n int) {
@@ -213,7 +211,7 @@ func TestQuietSessionsMissNothingWhenTheTunnelFlaps(t *testing.T) {
 			lines = c.await(t, len(lines)+1)
 		}
 		if slices.Contains(lines, "gap 1") {
-			t.Fatalf("a session that nothing was sent to may miss something: %q", lines)
+			t.Fatalf("idle session got a gap: %q", lines)
 		}
 		a.cut()
 	}

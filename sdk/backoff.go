@@ -1,0 +1,156 @@
+package sdk
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
+)
+
+// backoff chooses the address and the delay of each connection attempt. The delay doubles after each round of failures and
+// after each ReconnectLater code, up to maxBackoff. Jitter keeps the clients of a failed node from reconnecting all at once.
+type backoff struct {
+	addrs []string
+	index int
+	tried int // attempts in the current round
+	delay time.Duration
+	// timeout limits a backend's dial, and registration gets the same time again. It grows after each failed round, in case
+	// the network or DNS is slow.
+	timeout time.Duration
+}
+
+func newBackoff(addrs []string, inOrder bool) *backoff {
+	b := &backoff{addrs: addrs, timeout: connectTimeout}
+	if !inOrder {
+		b.index = rand.IntN(len(addrs))
+	}
+	return b
+}
+
+// next returns the next address and the delay before dialing it.
+func (b *backoff) next() (addr string, wait time.Duration) {
+	if b.tried == len(b.addrs) {
+		b.tried = 0
+		b.delay = min(max(2*b.delay, minBackoff), maxBackoff)
+		b.timeout = min(2*b.timeout, dialTimeout)
+	}
+	addr = b.addrs[b.index]
+	b.index = (b.index + 1) % len(b.addrs)
+	if b.tried++; b.tried == 1 && b.delay > 0 {
+		wait = b.delay/2 + rand.N(b.delay/2)
+	}
+	return addr, wait
+}
+
+// prefer replaces the address list with addr followed by others.
+func (b *backoff) prefer(addr string, others []string) {
+	b.addrs, b.index = append([]string{addr}, others...), 0
+}
+
+// connected adapts the timeout to a successful dial, so that a backend on a slow network can reconnect on its first attempt.
+func (b *backoff) connected(took time.Duration) {
+	b.timeout = min(max(2*took, connectTimeout), dialTimeout)
+}
+
+// reset restores the minimum delay after a successful connection.
+func (b *backoff) reset() {
+	b.tried, b.delay = 0, minBackoff/2
+}
+
+// apply applies a close code's reconnect policy to the next attempt.
+func (b *backoff) apply(r wire.Reconnect) {
+	switch r {
+	case wire.ReconnectNow:
+		b.index = (b.index + len(b.addrs) - 1) % len(b.addrs)
+	case wire.ReconnectLater:
+		b.tried = len(b.addrs)
+	}
+}
+
+// explainTrust adds a hint to err if an unknown CA signed the node's certificate.
+func explainTrust(err error) error {
+	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
+		return fmt.Errorf("the node's certificate is not trusted (for 'trunkline dev', set RootCAs or SSL_CERT_FILE to the CA file that it prints): %w", err)
+	}
+	return err
+}
+
+// portHints holds the hint that explainPort adds for each URL scheme.
+var portHints = map[string]string{
+	"ws":   "WebSockets without TLS on this port (the default port is 443, for 'trunkline dev' 8080; for TLS, use wss://)",
+	"wss":  "WebSockets with TLS on this port (the default port is 443, for 'trunkline dev' 8080; without TLS, use ws://)",
+	"quic": "QUIC clients on this UDP port (the default port is 443, for 'trunkline dev' 8080)",
+	"tcp":  "TCP clients without TLS on this port (the default port is 7148; for TLS, use tls://)",
+	"tls":  "TCP clients with TLS on this port (the default port is 7148; without TLS, use tcp://)",
+}
+
+// explainPort adds a hint to a connection error that is probably caused by a wrong port.
+func explainPort(addr string, err error) error {
+	var closed *CloseError
+	var silent *quic.IdleTimeoutError
+	var record tls.RecordHeaderError
+	var broken *net.OpError
+	switch {
+	case errors.As(err, &closed):
+		if closed.Code != wire.CodeProtocol && closed.Code != 1006 { // 1006 stands for an HTTP status from a server other than a node
+			return err
+		}
+	case errors.As(err, &silent), errors.As(err, &record), errors.Is(err, io.EOF), errors.Is(err, wire.ErrMagic):
+	case errors.As(err, &broken) && broken.Op == "read" && !broken.Timeout():
+	default:
+		return err
+	}
+	scheme, _, _ := strings.Cut(addr, ":")
+	return fmt.Errorf("no node accepts %s: %w", portHints[scheme], err)
+}
+
+// failureLogInterval is the minimum time between two logged failures of one address.
+const failureLogInterval = time.Minute
+
+// loggedFailures maps each address to the time at which its failure was last logged.
+type loggedFailures map[string]time.Time
+
+// shouldLog reports whether to log a failure of addr now. If so, it records the time.
+func (f loggedFailures) shouldLog(addr string) bool {
+	if last, ok := f[addr]; ok && time.Since(last) < failureLogInterval {
+		return false
+	}
+	f[addr] = time.Now()
+	return true
+}
+
+// sleep waits for d. It returns false if ctx is canceled first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// tlsConfigOrDefault returns given if it is set, and otherwise a default configuration that trusts roots.
+func tlsConfigOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
+	if given != nil {
+		return given
+	}
+	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+}

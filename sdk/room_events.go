@@ -1,0 +1,390 @@
+package sdk
+
+import (
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type eventKind uint8
+
+const (
+	evNew        eventKind = iota // a user created the room
+	evLoad                        // the room must be loaded
+	evOpen                        // a session joins or resumes
+	evData                        // a reliable message arrived
+	evUnreliable                  // an unreliable message arrived
+	evClose                       // a session ends
+	evSweep                       // RejoinWait has expired
+	evDo                          // Do was called
+	evGone                        // the room was evicted
+)
+
+// event is one entry of a room's inbox. Its payload is arena[from:to].
+type event struct {
+	kind        eventKind
+	confirmed   bool // evOpen: the join was already confirmed to the node
+	initialized bool // evGone: NewRoom or Load had succeeded
+	channel     uint32
+	att         *attachment
+	session     *Session
+	seq         uint64
+	from, to    int
+	user        string
+	do          func()     // evDo: the function to run
+	done        chan error // evDo: receives the result
+}
+
+// backlogThreshold is the inbox length at which a room starts to drop unreliable messages and sessions that closed before joining.
+const backlogThreshold = 1024
+
+// maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped.
+const maxUnreliableBytes = 64 << 10
+
+// maxSpareArena is the size limit for an arena that a room reuses.
+const maxSpareArena = 64 << 10
+
+// work runs handlers until the inbox is empty.
+func (r *Room) work() {
+	if r.previousFinished != nil {
+		<-r.previousFinished
+		r.previousFinished = nil
+	}
+	last := time.Now()
+	var att *attachment // retained after a detach, so that pending output is flushed
+	for {
+		r.mu.Lock()
+		if r.att != nil {
+			att = r.att
+		}
+		if len(r.inbox) == 0 {
+			r.running = false
+			r.mu.Unlock()
+			others := r.b.busyRooms.Add(-1) > 0
+			if att != nil {
+				att.flushOutput(others)
+			}
+			return
+		}
+		events, arena := r.inbox, r.arena
+		r.inbox, r.arena = r.spare[:0], r.spareArena[:0]
+		r.mu.Unlock()
+		for i := range events {
+			e := &events[i]
+			r.handle(e, arena[e.from:e.to:e.to])
+			if now := time.Now(); now.Sub(last) > flushAfter {
+				last = now
+				r.sendAcks()
+			}
+		}
+		r.sendAcks()
+		clear(events)
+		r.spare, r.spareArena = events[:0], arena[:0]
+		if cap(arena) > maxSpareArena {
+			r.spareArena = nil
+		}
+		if cap(events) > 2*backlogThreshold {
+			r.spare = nil
+		}
+	}
+}
+
+func (r *Room) handle(e *event, payload []byte) {
+	switch e.kind {
+	case evNew:
+		r.initialize("NewRoom", e.att, func() error {
+			if r.b.handlers.NewRoom == nil {
+				return nil
+			}
+			return r.b.handlers.NewRoom(r, e.user, payload)
+		})
+	case evLoad:
+		r.initialize("Load", e.att, func() error {
+			switch {
+			case r.b.handlers.Load != nil:
+				return r.b.handlers.Load(r)
+			case r.b.handlers.NewRoom != nil:
+				return r.b.handlers.NewRoom(r, "", nil)
+			}
+			return nil
+		})
+	case evOpen:
+		r.open(e)
+	case evData, evUnreliable:
+		r.handleMessage(e, payload)
+	case evClose:
+		r.handleClose(e)
+	case evSweep:
+		r.sweep(e.att)
+	case evDo:
+		e.done <- r.do(e.do)
+	case evGone:
+		r.end(e.initialized)
+	}
+}
+
+// withUplink calls write with the room's uplink if the room is still attached to att.
+func (r *Room) withUplink(att *attachment, write func(up tunnel.Uplink)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.att == att && att != nil {
+		write(r.up)
+		att.scheduleFlush()
+	}
+}
+
+// initialize runs NewRoom or Load and reports the result to the node.
+func (r *Room) initialize(name string, att *attachment, handler func() error) {
+	r.mu.Lock()
+	wanted := r.phase == phaseLoading
+	r.mu.Unlock()
+	if !wanted {
+		return
+	}
+	err := r.call(name, handler)
+	if err == nil {
+		if r.activate(att) {
+			r.withUplink(att, tunnel.Uplink.Accept)
+		} else if r.b.handlers.Gone != nil {
+			_ = r.call("Gone", func() error { r.b.handlers.Gone(r); return nil })
+		}
+		return
+	}
+	code, reason := wire.CodeRoomNotFound, ""
+	var closeErr *CloseError
+	if errors.As(err, &closeErr) {
+		code, reason = closeErr.Code, closeErr.Reason
+	}
+	r.b.reject(r, att, code, reason)
+	r.evict()
+}
+
+// open joins a new session or resumes an existing one.
+func (r *Room) open(e *event) {
+	s := e.session
+	r.mu.Lock()
+	current := r.phase == phaseActive && r.att == e.att && !s.left && !s.kicked
+	joined := s.joined
+	if !joined {
+		before, ok := r.lastEnded(s.client)
+		s.lastHandled = max(s.lastHandled, before.lastHandled)
+		// A client that stayed connected has missed the broadcasts since its previous session ended. If that session's
+		// record may have been dropped, assume the same.
+		if current && (ok && before.conn == s.conn || !ok && r.endedTruncated && s.resumed) {
+			r.up.Gap(e.channel, s.lastSent+1)
+		}
+	}
+	r.mu.Unlock()
+	if !current {
+		return
+	}
+	if !joined { // even if the session has switched channels, because this channel's messages come next
+		r.setJoining(s)
+		defer r.setJoining(nil)
+		err := r.call("Join", func() error {
+			if r.b.handlers.Join == nil {
+				return nil
+			}
+			return r.b.handlers.Join(r, s)
+		})
+		if err != nil {
+			r.rejectSession(s, err)
+			return
+		}
+	}
+	r.withUplink(e.att, func(up tunnel.Uplink) {
+		if !s.left && !s.kicked {
+			s.joined = true
+			if !e.confirmed {
+				up.Join(e.channel)
+			}
+		}
+	})
+	r.mu.Lock()
+	aborted := !s.joined && r.phase == phaseActive
+	r.mu.Unlock()
+	if aborted { // the session or the tunnel closed during Join, so a returning client must join again
+		r.setJoining(nil)
+		r.leave(s)
+	}
+}
+
+// leave calls the Leave handler.
+func (r *Room) leave(s *Session) {
+	if r.b.handlers.Leave == nil {
+		return
+	}
+	if err := r.call("Leave", func() error { r.b.handlers.Leave(r, s); return nil }); err != nil {
+		r.releaseAfterPanic()
+	}
+}
+
+func (r *Room) setJoining(s *Session) {
+	r.mu.Lock()
+	r.joining = s
+	r.mu.Unlock()
+}
+
+func (r *Room) rejectSession(s *Session, err error) {
+	if errors.Is(err, errPanic) {
+		_ = s.Close(wire.CodeInternal, "") // otherwise it would join the next backend at once and cause another panic
+		r.releaseAfterPanic()
+		return
+	}
+	code, reason := wire.CodePolicy, err.Error()
+	var closeErr *CloseError
+	if errors.As(err, &closeErr) {
+		code, reason = closeErr.Code, closeErr.Reason
+	}
+	_ = s.Close(code, reason)
+}
+
+// handleMessage calls the Message handler, unless the message is a duplicate.
+func (r *Room) handleMessage(e *event, payload []byte) {
+	s := e.session
+	r.mu.Lock()
+	current := r.phase == phaseActive && r.att == e.att && !s.left && !s.kicked
+	joined := s.joined
+	r.mu.Unlock()
+	reliable := e.kind == evData
+	var err error
+	if current && joined && (e.seq > s.lastHandled || !reliable) {
+		err = r.call("Message", func() error {
+			if r.b.handlers.Message != nil {
+				r.b.handlers.Message(r, s, payload)
+			}
+			return nil
+		})
+		s.lastHandled = max(s.lastHandled, e.seq) // even after a panic, because a resend would panic again
+	}
+	if reliable {
+		if current && joined && !s.unacked {
+			s.unacked = true
+			r.acks = append(r.acks, s)
+		}
+		r.returnCredit(e.att, len(payload))
+	}
+	if err != nil {
+		r.sendAcks()
+		r.releaseAfterPanic()
+	}
+}
+
+// do runs a function that was passed to Do.
+func (r *Room) do(f func()) error {
+	r.mu.Lock()
+	current := r.phase == phaseActive
+	r.mu.Unlock()
+	if !current {
+		return ErrGone
+	}
+	if err := r.call("Do", func() error { f(); return nil }); err != nil {
+		r.releaseAfterPanic()
+		return ErrGone
+	}
+	return nil
+}
+
+// returnCredit returns a message's flow control credit to the node, even if the room has ended.
+func (r *Room) returnCredit(att *attachment, n int) {
+	r.mu.Lock()
+	up, same := r.up, r.upAtt == att
+	r.mu.Unlock()
+	if same {
+		up.Consumed(n)
+		att.scheduleFlush()
+	}
+}
+
+// sendAcks acknowledges the handled messages of each session.
+func (r *Room) sendAcks() {
+	if len(r.acks) == 0 {
+		return
+	}
+	r.mu.Lock()
+	for i, s := range r.acks {
+		if s.unacked = false; s.att == r.att && r.att != nil && !s.left {
+			r.up.Ack(s.channel, s.lastHandled)
+			r.att.scheduleFlush()
+			s.acked.Store(s.lastHandled)
+		}
+		r.acks[i] = nil
+	}
+	r.mu.Unlock()
+	r.acks = r.acks[:0]
+}
+
+// handleClose ends a session, unless it has resumed on another channel.
+func (r *Room) handleClose(e *event) {
+	s := e.session
+	r.mu.Lock()
+	if r.att == e.att {
+		r.up.CloseSession(e.channel, s.lastSent+1, wire.CodeNormal, "")
+	} else {
+		e.att.tun.CloseChannel(e.channel)
+	}
+	r.mu.Unlock()
+	r.removeSession(s, func() bool { return s.att != e.att || s.channel != e.channel })
+}
+
+// removeSession removes a session and calls Leave at most once. The tunnel's reader can resume the session concurrently, so resumed
+// is checked with r.mu held.
+func (r *Room) removeSession(s *Session, resumed func() bool) {
+	r.mu.Lock()
+	if s.left || r.phase == phaseGone || resumed() {
+		r.mu.Unlock()
+		return
+	}
+	if r.sessions[s.client] == s { // otherwise the client has a newer session
+		delete(r.sessions, s.client)
+		r.b.sessions.Add(-1)
+	}
+	if s.lastHandled > 0 || s.joined {
+		r.recordEnded(s)
+	}
+	s.left = true
+	joined := s.joined
+	s.joined = false
+	r.mu.Unlock()
+	if joined {
+		r.leave(s)
+	}
+}
+
+// sweep ends the sessions that have not resumed on the current tunnel.
+func (r *Room) sweep(att *attachment) {
+	r.mu.Lock()
+	var missing []*Session
+	if r.att == att {
+		for _, s := range r.sessions {
+			if s.att != att {
+				missing = append(missing, s)
+			}
+		}
+	}
+	r.mu.Unlock()
+	for _, s := range missing {
+		r.removeSession(s, func() bool { return r.att != att || s.att == att })
+	}
+}
+
+// releaseAfterPanic releases the room, because its state may be inconsistent.
+func (r *Room) releaseAfterPanic() {
+	if r.Release() != nil {
+		r.b.drop(r)
+		r.evict()
+	}
+}
+
+// end calls Gone and then allows a new room with the same ID to load.
+func (r *Room) end(initialized bool) {
+	if initialized && r.b.handlers.Gone != nil {
+		_ = r.call("Gone", func() error { r.b.handlers.Gone(r); return nil })
+	}
+	r.mu.Lock()
+	r.stopped = true
+	r.mu.Unlock()
+	r.b.finish(r)
+}
