@@ -120,7 +120,7 @@ func (c *Client) readFailure(resp *http.Response) error {
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
 	_ = c.read(resp, &body) // an unreadable body keeps the generic message
 	if body.Code == "not_found" {
-		body.Error.Message = "this is the node's port for clients; use its admin port (default 7180)"
+		body.Error.Message = "this is the node's client port; use its admin port (default 7180)"
 	}
 	return &body.Error
 }

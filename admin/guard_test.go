@@ -82,7 +82,7 @@ func TestBrowsersMayNotChangeAnythingForOtherSites(t *testing.T) {
 		t.Errorf("a form's content type: %d, want 415", w.Code)
 	}
 	if f.created != 0 {
-		t.Errorf("%d apps were made", f.created)
+		t.Errorf("%d apps were created", f.created)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestBeyondLoopbackNeedsToken(t *testing.T) {
 		}
 		cfg.Token = "short"
 		if err := cfg.validate(); err == nil {
-			t.Errorf("a token of 5 bytes is taken")
+			t.Errorf("accepted a 5-byte token")
 		}
 		cfg.Token = goodToken
 		if err := cfg.validate(); err != nil {
@@ -114,11 +114,11 @@ func TestBeyondLoopbackNeedsToken(t *testing.T) {
 
 func TestPprofOnlyWhenAsked(t *testing.T) {
 	if w := request(newServer(t, newFakeNode(), nil), "GET", "/debug/pprof/heap"); w.Code != http.StatusNotFound {
-		t.Errorf("pprof unasked: %d, want 404", w.Code)
+		t.Errorf("pprof disabled: %d, want 404", w.Code)
 	}
 	s := newServer(t, newFakeNode(), func(c *Config) { c.Pprof = true })
 	if w := request(s, "GET", "/debug/pprof/heap?debug=1"); w.Code != http.StatusOK {
-		t.Errorf("pprof asked for: %d, want 200", w.Code)
+		t.Errorf("pprof enabled: %d, want 200", w.Code)
 	}
 	if w := request(s, "GET", "/debug/pprof/cmdline"); w.Code != http.StatusNotFound {
 		t.Errorf("the command line: %d, want 404", w.Code)

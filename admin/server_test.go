@@ -86,7 +86,7 @@ func TestClientSaysWhatToDoWhenNobodyAnswers(t *testing.T) {
 	}
 	for _, bad := range []string{"ftp://x", "http://", "http://%zz"} {
 		if _, err := NewClient(bad, "", nil); err == nil {
-			t.Errorf("%s is taken for an address", bad)
+			t.Errorf("%s was accepted as an address", bad)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestConnectionsBeyondTheCapAreClosed(t *testing.T) {
 	}
 	_ = ln.Close()
 	if err := <-accepted; err == nil {
-		t.Error("the second connection was handed out")
+		t.Error("the second connection was accepted")
 	}
 }
 

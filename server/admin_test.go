@@ -57,11 +57,11 @@ func TestErrorsKeepTheirMeaning(t *testing.T) {
 		"long secret":     {errOf(c.AddKey(ctx, admin.AddKey{Secret: strings.Repeat("s", 1025)})), 400},
 	} {
 		if !errors.As(tc.err, &failed) || failed.Status != tc.want || failed.Message == "" {
-			t.Errorf("%s: %v, want status %d with a sentence", name, tc.err, tc.want)
+			t.Errorf("%s: %v, want status %d with a message", name, tc.err, tc.want)
 		}
 	}
 	if _, err := c.CreateApp(ctx, admin.CreateApp{Secret: "dev-secret", AllowWeakSecret: true}); err != nil {
-		t.Errorf("a weak secret that was insisted on: %v", err)
+		t.Errorf("allowed weak secret: %v", err)
 	}
 }
 

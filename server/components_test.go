@@ -40,7 +40,7 @@ func TestPartThatEndsByItselfFailsTheNode(t *testing.T) {
 			t.Errorf("%v: %v", err, failed)
 		}
 		if got := s.stop(t.Context()); got == nil {
-			t.Error("stop forgets the failure")
+			t.Error("stop did not return the failure")
 		}
 	}
 }

@@ -57,11 +57,11 @@ func TestKeyFilesOfOthersAreRefused(t *testing.T) {
 	}
 	for name, text := range map[string]string{"empty": " \n", "huge": strings.Repeat("x", maxSecretFile+1)} {
 		if _, err := ReadSecret("--x", writeFile(t, "token", text, 0o600)); err == nil {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: accepted", name)
 		}
 	}
 	if _, err := ReadSecret("--x", t.TempDir()); err == nil {
-		t.Error("a directory is taken")
+		t.Error("accepted a directory")
 	}
 	if _, err := ReadSecret("--x", "/nowhere/at/all"); err == nil || !strings.Contains(err.Error(), "--x") {
 		t.Errorf("a missing file: %v", err)
@@ -132,7 +132,7 @@ func TestShares(t *testing.T) {
 	for _, text := range []string{"", "-1", "quarter", "1.5", "99999999999"} {
 		var s ConnLimit
 		if err := s.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken for %v", text, s)
+			t.Errorf("%q was accepted as %v", text, s)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestSpansAndSizes(t *testing.T) {
 	for _, text := range []string{"", "5", "-1s", "1w", "d", "1.5d", "99999d", "-1d", "40000h0m0.1x", "1000000h"} {
 		var s Duration
 		if err := s.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken for %v", text, s)
+			t.Errorf("%q was accepted as %v", text, s)
 		}
 	}
 	for text, want := range map[string]Size{"0": 0, "17": 17, "17B": 17, "64KiB": 64 << 10, "1MiB": 1 << 20, "1GiB": 1 << 30} {
@@ -167,7 +167,7 @@ func TestSpansAndSizes(t *testing.T) {
 	for _, text := range []string{"", "x", "-1", "1MB", "1.5MiB", "99999999999", "2000000000GiB"} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken for %v", text, s)
+			t.Errorf("%q was accepted as %v", text, s)
 		}
 	}
 }

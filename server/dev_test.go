@@ -68,7 +68,7 @@ func TestDevListensWhereHathoraProgramsLook(t *testing.T) {
 	s.ClientAddr = ":8081" // chosen by the user
 	d.listenHTTPS(s, b, "0")
 	if len(b.tcp["client"]) != 1 {
-		t.Errorf("listens on %v beside a port that was chosen", b.addresses())
+		t.Errorf("listens on %v despite an explicit port", b.addresses())
 	}
 }
 

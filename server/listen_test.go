@@ -95,7 +95,7 @@ func TestPortsFileIsWhole(t *testing.T) {
 		t.Errorf("%d files are left", len(names))
 	}
 	if err := b.writePorts(filepath.Join(dir, "missing", "ports.json"), ""); err == nil || !strings.Contains(err.Error(), "--ports-file") {
-		t.Errorf("a folder that is not there: %v", err)
+		t.Errorf("missing directory: %v", err)
 	}
 }
 

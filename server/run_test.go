@@ -22,7 +22,7 @@ func TestNodeThatIsStoppedBeginsNoLife(t *testing.T) {
 		return true, errExpired
 	})
 	if runs != 1 || !errors.Is(err, cluster.ErrLeaseOver) {
-		t.Errorf("%d lives, %v", runs, err)
+		t.Errorf("%d runs, %v", runs, err)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestSignalBetweenLivesEndsTheNode(t *testing.T) {
 			return false, errExpired
 		})
 		if err != nil || runs != 3 {
-			t.Errorf("%d lives, %v", runs, err)
+			t.Errorf("%d runs, %v", runs, err)
 		}
 	})
 }

@@ -26,7 +26,7 @@ func TestKeyOfAnAppIsPrintedForOtherLibraries(t *testing.T) {
 		t.Fatal("the output is not one block of PEM")
 	}
 	if key, err := x509.ParsePKCS8PrivateKey(block.Bytes); err != nil || !want.Equal(key.(ed25519.PrivateKey)) {
-		t.Errorf("PEM has another key, %v", err)
+		t.Errorf("wrong key in PEM: %v", err)
 	}
 	term = newTestCLI("")
 	if status := runCLI(t, term, "apps", "key", "--json", "--secret-file", file); status != exitOK {
@@ -38,7 +38,7 @@ func TestKeyOfAnAppIsPrintedForOtherLibraries(t *testing.T) {
 	}
 	text := base64.RawURLEncoding.EncodeToString
 	if jwk.Kty != "OKP" || jwk.Crv != "Ed25519" || jwk.D != text(want.Seed()) || jwk.X != text(want.Public().(ed25519.PublicKey)) {
-		t.Error("the JSON Web Key is another one")
+		t.Error("wrong JSON Web Key")
 	}
 }
 

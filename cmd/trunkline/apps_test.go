@@ -52,7 +52,7 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("Authorization", token)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := httpClient.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,6 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 		}
 		_ = nc.Close()
 	}
-	http.DefaultClient.CloseIdleConnections()
 
 	a.mustFail(t, "exists", "apps", "create", "--id", old, "--secret-file", otherFile)
 	a.mustFail(t, "in use by app "+old, "apps", "create", "--secret-file", secretFile)
@@ -113,7 +112,7 @@ func TestRemovedSecretOpensNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("Authorization", secret)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := httpClient.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -132,5 +131,4 @@ func TestRemovedSecretOpensNothing(t *testing.T) {
 	if status := lookUpUser(added.Secret); status != http.StatusNotFound {
 		t.Errorf("the secret that is left: status %d, want 404 for the user", status)
 	}
-	http.DefaultClient.CloseIdleConnections()
 }

@@ -132,7 +132,7 @@ func TestChartStartsNodes(t *testing.T) {
 	}
 	for _, probe := range []string{"readinessProbe", "livenessProbe"} {
 		if port := yamlPath(t, container, probe, "httpGet", "port"); port != 8080 || g.Serve.ClientAddr != ":8080" {
-			t.Errorf("%s asks port %v, and clients have %s", probe, port, g.Serve.ClientAddr)
+			t.Errorf("%s probes port %v, but the client address is %s", probe, port, g.Serve.ClientAddr)
 		}
 	}
 }

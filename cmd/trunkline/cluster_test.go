@@ -146,7 +146,7 @@ func TestKeygen(t *testing.T) {
 		t.Errorf("the file: %v, %v", info, err)
 	}
 	if keys, err := trust.LoadKeys(file); err != nil || keys.Name() != "shop" {
-		t.Errorf("the file is not taken: %v", err)
+		t.Errorf("load key file: %v", err)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestForceRemoveSaysThatANodeIsLive(t *testing.T) {
 			t.Fatalf("status %d: %s", status, term.err.String())
 		}
 		if strings.Contains(term.err.String(), "live now") != live || strings.Contains(term.out.String(), "was live") != live {
-			t.Errorf("%s: asks %q and says %q", node, term.err.String(), term.out.String())
+			t.Errorf("%s: prompt %q, output %q", node, term.err.String(), term.out.String())
 		}
 	}
 }

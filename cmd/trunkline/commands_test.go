@@ -84,16 +84,16 @@ func TestSecretsComeFromFileOrNode(t *testing.T) {
 	}
 	term = newTestCLI("")
 	if status := runCLI(t, term, "apps", "secret", "add", "dev", "--admin", address); status != exitOK || !strings.Contains(term.out.String(), "appSecret") {
-		t.Errorf("a made one: %d %s%s", status, term.out.String(), term.err.String())
+		t.Errorf("generated secret: %d %s%s", status, term.out.String(), term.err.String())
 	}
 	weak := writeFile(t, "weak", "canary-weak", 0o600)
 	term = newTestCLI("")
 	if status := runCLI(t, term, "apps", "create", "--secret-file", weak, "--admin", address); status != exitFailed || !strings.Contains(term.err.String(), "--allow-weak-secret") || strings.Contains(term.err.String(), "canary") {
-		t.Errorf("a weak one: %d %s", status, term.err.String())
+		t.Errorf("weak secret: %d %s", status, term.err.String())
 	}
 	term = newTestCLI("")
 	if status := runCLI(t, term, "apps", "create", "--allow-weak-secret", "--secret-file", weak, "--admin", address); status != exitOK {
-		t.Errorf("a weak one, insisted on: %d %s", status, term.err.String())
+		t.Errorf("allowed weak secret: %d %s", status, term.err.String())
 	}
 	term = newTestCLI("")
 	if status := runCLI(t, term, "apps", "create", "--secret", mine, "--admin", address); status != exitUsage {

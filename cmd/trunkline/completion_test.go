@@ -10,7 +10,7 @@ func TestCompletionOffersWhatMayFollow(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
-		t.Skip("there is no bash here")
+		t.Skip("bash is not installed")
 	}
 	term := newTestCLI("")
 	if status := runCLI(t, term, "completion", "bash"); status != exitOK {
@@ -28,7 +28,7 @@ func TestCompletionOffersWhatMayFollow(t *testing.T) {
 		script := term.out.String() + "\nCOMP_WORDS=(trunkline " + words + ")\nCOMP_CWORD=$((${#COMP_WORDS[@]} - 1))\n_trunkline\necho \"${COMPREPLY[*]}\"\n"
 		out, err := exec.CommandContext(t.Context(), bash, "--norc", "-c", script).CombinedOutput()
 		if got := strings.TrimSpace(string(out)); err != nil || got != want {
-			t.Errorf("behind %q: %q, want %q: %v", words, got, want, err)
+			t.Errorf("after %q: %q, want %q: %v", words, got, want, err)
 		}
 	}
 }

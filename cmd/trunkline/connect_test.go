@@ -39,7 +39,7 @@ func TestConnectKeepsItsUser(t *testing.T) {
 		t.Errorf("the second connect has another token, error %v", err)
 	}
 	if renewed, err := m.token(t.Context(), true); err != nil || renewed == first || m.user != user {
-		t.Errorf("the new token is of user %q, want another one of %q, error %v", m.user, user, err)
+		t.Errorf("the new token is for user %q, want a fresh one for %q, error %v", m.user, user, err)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestConnectSaysAtOnceThatTheAppHasNoBackend(t *testing.T) {
 func TestAdminFlagWithTheClientPortNamesTheAdminPort(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
-	a.mustFail(t, "port for clients; use its admin port (default 7180)", "connect", "abc", "--admin", a.ports.Client[0])
+	a.mustFail(t, "client port; use its admin port (default 7180)", "connect", "abc", "--admin", a.ports.Client[0])
 }
 
 // The input can arrive faster than the node accepts it.

@@ -92,7 +92,7 @@ func TestEveryAlarmHasAPage(t *testing.T) {
 	}
 	for _, f := range files {
 		if !slices.Contains(pages, f.Name()) {
-			t.Errorf("%s/%s is no alarm's page", dir, f.Name())
+			t.Errorf("%s/%s belongs to no alert", dir, f.Name())
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 		}
 	}
 	if len(used) < 40 {
-		t.Errorf("%d metrics are used only", len(used))
+		t.Errorf("only %d metrics are used", len(used))
 	}
 	for name := range used {
 		name = strings.TrimSuffix(name, "_bucket")
@@ -142,7 +142,7 @@ func TestDeployUsesLabelsThatExist(t *testing.T) {
 		}
 		found := label.FindAllStringSubmatch(string(text), -1)
 		if len(found) < 20 {
-			t.Errorf("%s uses %d labels only", file, len(found))
+			t.Errorf("%s uses only %d labels", file, len(found))
 		}
 		for _, m := range found {
 			for name := range strings.SplitSeq(m[1]+m[2]+m[3], ", ") {

@@ -23,7 +23,7 @@ func checkGenerated(t *testing.T, page, name, want string) {
 	}
 	between := regexp.MustCompile(`(?s)(<!-- ` + name + ` -->\n).*(\n<!-- end of ` + name + ` -->)`)
 	if !between.Match(text) {
-		t.Fatalf("%s has no part %s", page, name)
+		t.Fatalf("%s has no section %s", page, name)
 	}
 	next := between.ReplaceAllStringFunc(string(text), func(old string) string {
 		m := between.FindStringSubmatch(old)

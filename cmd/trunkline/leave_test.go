@@ -28,6 +28,6 @@ func TestNodeThatLeavesEndsWithItsProcess(t *testing.T) {
 			t.Errorf("status %d:\n%s", status, log)
 		}
 	case <-time.After(20 * time.Second):
-		t.Errorf("it does not stop:\n%s", leaver.err.String())
+		t.Errorf("the node did not stop:\n%s", leaver.err.String())
 	}
 }

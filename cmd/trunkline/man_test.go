@@ -21,7 +21,7 @@ func TestManListsEverySetting(t *testing.T) {
 	}
 	groff, err := exec.LookPath("groff")
 	if err != nil {
-		t.Skip("there is no groff here")
+		t.Skip("groff is not installed")
 	}
 	format := exec.CommandContext(t.Context(), groff, "-man", "-Tutf8", "-ww", "-z")
 	format.Stdin = strings.NewReader(page)

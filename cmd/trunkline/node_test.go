@@ -128,6 +128,9 @@ func (a *testNode) mustRun(t *testing.T, stdin string, args ...string) string {
 	return term.out.String()
 }
 
+// httpClient keeps no idle connections, which parallel tests would share.
+var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
 func fetch(t *testing.T, c *http.Client, url string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -185,7 +188,7 @@ func TestDevIsUpInUnderASecondAndPrintsWhatToPaste(t *testing.T) {
 		"curl", `import("/trunkline.js")`, "trunkline token --admin " + a.admin(),
 	} {
 		if !strings.Contains(a.out.String(), want) {
-			t.Errorf("the greeting lacks %s:\n%s", want, a.out.String())
+			t.Errorf("the banner lacks %s:\n%s", want, a.out.String())
 		}
 	}
 	if status := a.stop(t); status != exitOK {
@@ -208,13 +211,12 @@ func clientTrusting(t *testing.T, caFile string) *http.Client {
 func TestDevTakesPlainAndTLSOnOnePort(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
-	if code, _ := fetch(t, http.DefaultClient, "http://"+a.ports.Client[0]+"/livez"); code != http.StatusOK {
+	if code, _ := fetch(t, httpClient, "http://"+a.ports.Client[0]+"/livez"); code != http.StatusOK {
 		t.Errorf("plain: %d", code)
 	}
 	if code, _ := fetch(t, clientTrusting(t, a.ports.CAFile), "https://"+a.ports.Client[0]+"/readyz"); code != http.StatusOK {
 		t.Errorf("TLS: %d", code)
 	}
-	http.DefaultClient.CloseIdleConnections()
 }
 
 func TestConnectTalksToABackend(t *testing.T) {
@@ -222,6 +224,12 @@ func TestConnectTalksToABackend(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\nworld\n", "abc")
+	// The reply can overtake the commit that confirms the room.
+	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
+		if !strings.Contains(a.mustRun(t, "", "where", "abc"), "tentative") {
+			break
+		}
+	}
 	var where admin.WhereList
 	if err := json.Unmarshal([]byte(a.mustRun(t, "", "where", "abc", "--json")), &where); err != nil {
 		t.Fatal(err)
@@ -258,14 +266,13 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\n", "s0mestate", "--user", "s0meuser")
-	code, text := fetch(t, http.DefaultClient, a.admin()+"/metrics")
-	http.DefaultClient.CloseIdleConnections()
+	code, text := fetch(t, httpClient, a.admin()+"/metrics")
 	if code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
 	}
 	names := regexp.MustCompile(`(?m)^# TYPE trunkline_(\S+)`).FindAllStringSubmatch(text, -1)
 	if len(names) < 40 {
-		t.Errorf("%d metrics only", len(names))
+		t.Errorf("only %d metrics", len(names))
 	}
 	for _, m := range names {
 		if m[1] != "build_info" && !admin.HasHelp(m[1]) {
@@ -326,7 +333,7 @@ func TestListedAppsAreMadeRotatedAndDeleted(t *testing.T) {
 	}
 	term = newTestCLI("", "TRUNKLINE_ADMIN", b.admin())
 	if status := runCLI(t, term, "connect", "abc", "--token-file", writeFile(t, "token", token, 0o600), "--app", created.ID, "--timeout", "400ms"); status != exitFailed || strings.Contains(term.err.String(), "4002") || !strings.Contains(term.err.String(), "trunkline backends") {
-		t.Errorf("a token of before the restart, and no backend: %d %s", status, term.err.String())
+		t.Errorf("token from before the restart: %d %s", status, term.err.String())
 	}
 	b.mustRun(t, "", "apps", "delete", created.ID, "--yes")
 	if got := b.mustRun(t, "", "apps", "list", "--json"); strings.Contains(got, created.ID) {
@@ -412,7 +419,7 @@ func TestServeReadsChangedCertificates(t *testing.T) {
 	if conn := dial(t, a.ports.Client[0]); true {
 		_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
 		if got, _ := io.ReadAll(io.LimitReader(conn, 12)); strings.HasPrefix(string(got), "HTTP/1.1 200") {
-			t.Error("serve answers without TLS")
+			t.Error("serve accepts plain HTTP")
 		}
 		_ = conn.Close()
 	}

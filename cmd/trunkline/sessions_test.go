@@ -48,11 +48,11 @@ func TestSessionsAreCountedOverAllNodes(t *testing.T) {
 		if len(rooms.Rooms) != 1 || len(where.Where) != 1 || where.Where[0].Owner == nil || len(backends.Backends) != 1 {
 			t.Fatalf("listed %+v, %+v, %+v", rooms, where, backends)
 		}
-		for what, n := range map[string]int{
+		for source, n := range map[string]int{
 			"rooms": rooms.Rooms[0].Sessions, "where": where.Where[0].Sessions, "the backend of where": where.Where[0].Owner.Sessions, "backends": backends.Backends[0].Sessions,
 		} {
 			if n != 2 {
-				t.Errorf("%s, asked at %s: %d sessions, want 2", what, a.ports.Admin[0], n)
+				t.Errorf("%s, asked at %s: %d sessions, want 2", source, a.ports.Admin[0], n)
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func TestSettingsThatMakeNoSenseAreMisuse(t *testing.T) {
 			t.Errorf("%s: status %d, want 2", tc.args, status)
 		}
 		if got := term.err.String(); !strings.Contains(got, tc.wantErr) || !strings.Contains(got, "--help") {
-			t.Errorf("%s: says %q, want %q in it", tc.args, got, tc.wantErr)
+			t.Errorf("%s: got %q, want %q in it", tc.args, got, tc.wantErr)
 		}
 		if term.out.String() != "" {
 			t.Errorf("%s: prints to stdout: %s", tc.args, term.out.String())
@@ -136,7 +136,7 @@ func TestConfigCheckSaysWhereSettingsComeFrom(t *testing.T) {
 		}
 	}
 	if status := runCLI(t, newTestCLI(""), "config", "check", "--for", "dev"); status != exitOK {
-		t.Errorf("dev without anything: status %d", status)
+		t.Errorf("dev with defaults: status %d", status)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestNoFlagTakesASecret(t *testing.T) {
 				continue
 			}
 			if flag.PlaceHolder != "FILE" {
-				t.Errorf("%s takes --%s itself", node.FullPath(), flag.Name)
+				t.Errorf("%s accepts a secret directly in --%s", node.FullPath(), flag.Name)
 			}
 			files++
 		}
@@ -162,7 +162,7 @@ func TestNoFlagTakesASecret(t *testing.T) {
 	}
 	walk(parser.Model.Node)
 	if files == 0 {
-		t.Error("no flag was looked at")
+		t.Error("no flag was checked")
 	}
 }
 

@@ -32,10 +32,10 @@ func TestFlagBeatsEnvironmentBeatsFileBeatsDefault(t *testing.T) {
 				t.Errorf("hold %v: the flag does not win", s.Hold)
 			}
 			if s.Grace.Duration() != 3*time.Second {
-				t.Errorf("grace %v: the environment does not beat the file", s.Grace)
+				t.Errorf("grace %v: the environment does not override the file", s.Grace)
 			}
 			if s.LegacyGrace.Duration() != 4*time.Second || s.URLTokens || s.MaxMessage != 64<<10 || !slices.Equal(s.BindAddr, []string{"127.0.0.1", "::1"}) {
-				t.Errorf("the file does not beat the defaults: %+v", s)
+				t.Errorf("the file does not override the defaults: %+v", s)
 			}
 			if s.Region != "local" || s.TunnelStall.Duration() != 10*time.Second {
 				t.Errorf("region %q, stall %v: an empty variable or a missing key is not the default", s.Region, s.TunnelStall)
@@ -140,7 +140,7 @@ func TestAnyFileIsRefusedOrKnown(t *testing.T) {
 		}
 		for key := range values {
 			if !slices.Contains(known, key) {
-				t.Fatalf("unknown key %q was taken", key)
+				t.Fatalf("unknown key %q was accepted", key)
 			}
 		}
 	})

@@ -27,7 +27,6 @@ func TestNoGameDataIsStored(t *testing.T) {
 	a.expectEcho(t, payload+"\n"+long+"\n", "abc")
 	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(server.DevSecret).String()+"/create", strings.TrimSpace(a.mustRun(t, "", "token")), `{"map":"`+payload+`"}`)
 	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(server.DevSecret).String()+"/login/nickname", "", `{"nickname":"`+nickname+`"}`)
-	http.DefaultClient.CloseIdleConnections()
 	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
 	if status := runCLI(t, term, "snapshot", "save", saved); status != exitOK {
 		t.Fatal(term.err.String())
@@ -48,7 +47,7 @@ func TestNoGameDataIsStored(t *testing.T) {
 	}
 	scan()
 	if names == 0 {
-		t.Error("the nickname is in no file: the search finds nothing")
+		t.Error("the scan missed the stored nickname")
 	}
 	if text, err := os.ReadFile(saved); err != nil || bytes.Contains(text, []byte(payload)) {
 		t.Errorf("the saved snapshot contains a message (%v)", err)
@@ -114,7 +113,7 @@ func post(t *testing.T, url, token, body string) {
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Authorization", token)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,16 +23,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// memoryTable is a table of one node. It notes what it is asked for.
+// memoryTable is an in-memory Table that records which names were accessed.
 type memoryTable struct {
-	mu      sync.Mutex
-	records map[string][]byte // nil: damaged
-	asked   []string
+	mu        sync.Mutex
+	records   map[string][]byte // a nil value simulates a corrupt record
+	requested []string
 }
 
 func (m *memoryTable) use(name string) func() {
 	m.mu.Lock()
-	m.asked = append(m.asked, name)
+	m.requested = append(m.requested, name)
 	return m.mu.Unlock
 }
 
@@ -68,21 +68,21 @@ func (*memoryTable) Spread(context.Context) error         { return nil }
 func (*memoryTable) Lock(context.Context, string) error   { return nil }
 func (*memoryTable) Unlock(context.Context, string) error { return nil }
 
-// acmeWorld is an ACME with a server that refuses everything.
-type acmeWorld struct {
+// acmeFixture is an ACME client whose server rejects every request.
+type acmeFixture struct {
 	*ACME
-	name  string // of the certificate; another one in each test, since certmagic remembers failures for the whole process
-	table *memoryTable
-	asked chan struct{} // gets something when the server is asked
+	name      string // unique per test, because certmagic caches failures process-wide
+	table     *memoryTable
+	requested chan struct{} // signaled when the server receives a request
 }
 
-// withRefusingServer starts one that finds these records in the table, and waits until the server was asked.
-func withRefusingServer(t *testing.T, records func(server, name string) map[string][]byte) acmeWorld {
+// startRejectedACME starts an ACME client with the given records and waits for its first request to the server.
+func startRejectedACME(t *testing.T, records func(server, name string) map[string][]byte) acmeFixture {
 	t.Helper()
-	w := acmeWorld{name: strings.ToLower(rand.Text()) + ".test", asked: make(chan struct{}, 1)}
+	w := acmeFixture{name: strings.ToLower(rand.Text()) + ".test", requested: make(chan struct{}, 1)}
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 		select {
-		case w.asked <- struct{}{}:
+		case w.requested <- struct{}{}:
 		default:
 		}
 		http.Error(out, "closed", http.StatusServiceUnavailable)
@@ -106,15 +106,15 @@ func withRefusingServer(t *testing.T, records func(server, name string) map[stri
 		}
 	})
 	select {
-	case <-w.asked:
+	case <-w.requested:
 	case <-time.After(20 * time.Second):
-		t.Fatal("the ACME server was not asked")
+		t.Fatal("the ACME server received no request")
 	}
 	return w
 }
 
-// shown returns the certificate that a client gets when it asks for a name.
-func shown(t *testing.T, config *tls.Config, name string, protocols ...string) (der []byte, err error) {
+// handshake returns the certificate that the server presents for a name.
+func handshake(t *testing.T, config *tls.Config, name string, protocols ...string) (der []byte, err error) {
 	t.Helper()
 	a, b := net.Pipe()
 	defer func() { _, _ = a.Close(), b.Close() }()
@@ -129,13 +129,13 @@ func shown(t *testing.T, config *tls.Config, name string, protocols ...string) (
 	return client.ConnectionState().PeerCertificates[0].Raw, nil
 }
 
-// TestServerThatRefusesStopsNothing: health checks work with a temporary certificate, and the damaged record was ordered again.
+// A corrupt record triggers a new order, and a temporary certificate keeps health checks working meanwhile.
 func TestServerThatRefusesStopsNothing(t *testing.T) {
-	w := withRefusingServer(t, func(server, name string) map[string][]byte {
+	w := startRejectedACME(t, func(server, name string) map[string][]byte {
 		issuer := (&certmagic.ACMEIssuer{CA: server}).IssuerKey()
 		return map[string][]byte{certmagic.StorageKeys.SiteCert(issuer, name): nil}
 	})
-	if der, err := shown(t, ServerConfig(nil, w.ACME), w.name); err != nil || !bytes.Equal(der, w.temporary.Certificate[0]) {
+	if der, err := handshake(t, ServerConfig(nil, w.ACME), w.name); err != nil || !bytes.Equal(der, w.temporary.Certificate[0]) {
 		t.Errorf("no temporary certificate: %v", err)
 	}
 	if in := w.InUse(); len(in) != 1 || !in[0].Expires.IsZero() {
@@ -143,14 +143,13 @@ func TestServerThatRefusesStopsNothing(t *testing.T) {
 	}
 }
 
-// TestOldCertificateIsUsedWhileTheServerRefuses to renew it.
 func TestOldCertificateIsUsedWhileTheServerRefuses(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "cert"), filepath.Join(dir, "key")
 	var old []byte
-	w := withRefusingServer(t, func(server, name string) map[string][]byte {
+	w := startRejectedACME(t, func(server, name string) map[string][]byte {
 		issuer := (&certmagic.ACMEIssuer{CA: server}).IssuerKey()
-		old = writePairOf(t, cert, key, name, time.Now().Add(-caLifetime+time.Hour)) // an hour is left
+		old = writePairOf(t, cert, key, name, time.Now().Add(-caLifetime+time.Hour)) // expires in an hour
 		chain, _ := os.ReadFile(cert)
 		private, _ := os.ReadFile(key)
 		return map[string][]byte{
@@ -161,8 +160,8 @@ func TestOldCertificateIsUsedWhileTheServerRefuses(t *testing.T) {
 	})
 	config := ServerConfig(nil, w.ACME)
 	for _, name := range []string{w.name, strings.ToUpper(w.name), "unknown.test", ""} {
-		if der, err := shown(t, config, name); err != nil || !bytes.Equal(der, old) {
-			t.Errorf("a client that asks for %q does not get the old certificate: %v", name, err)
+		if der, err := handshake(t, config, name); err != nil || !bytes.Equal(der, old) {
+			t.Errorf("SNI %q: want the old certificate: %v", name, err)
 		}
 	}
 	if in := w.InUse(); len(in) != 1 || in[0].Expires.IsZero() {
@@ -170,25 +169,24 @@ func TestOldCertificateIsUsedWhileTheServerRefuses(t *testing.T) {
 	}
 }
 
-// TestUnknownNamesCostNoLookUp in handshakes, challenges and requests.
 func TestUnknownNamesCostNoLookUp(t *testing.T) {
-	w := withRefusingServer(t, func(string, string) map[string][]byte { return map[string][]byte{} })
+	w := startRejectedACME(t, func(string, string) map[string][]byte { return map[string][]byte{} })
 	config := ServerConfig(nil, w.ACME)
-	if _, err := shown(t, config, "unknown.test"); err != nil {
+	if _, err := handshake(t, config, "unknown.test"); err != nil {
 		t.Error(err)
 	}
-	if _, err := shown(t, config, "unknown.test", alpn); err == nil {
-		t.Error("a challenge for an unknown name was answered")
+	if _, err := handshake(t, config, "unknown.test", alpn); err == nil {
+		t.Error("accepted a challenge for an unknown name")
 	}
-	answer := httptest.NewRecorder()
-	w.Handler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://unknown.test/.well-known/acme-challenge/x", nil))
-	if answer.Code != http.StatusNotFound {
-		t.Errorf("status %d", answer.Code)
+	response := httptest.NewRecorder()
+	w.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://unknown.test/.well-known/acme-challenge/x", nil))
+	if response.Code != http.StatusNotFound {
+		t.Errorf("status %d", response.Code)
 	}
 	w.table.mu.Lock()
 	defer w.table.mu.Unlock()
-	if slices.ContainsFunc(w.table.asked, func(name string) bool { return strings.Contains(name, "unknown") }) {
-		t.Errorf("the table was asked for %q", w.table.asked)
+	if slices.ContainsFunc(w.table.requested, func(name string) bool { return strings.Contains(name, "unknown") }) {
+		t.Errorf("unexpected table lookups: %q", w.table.requested)
 	}
 }
 
@@ -206,8 +204,8 @@ func TestCertificateFilesAreChosenByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"a.test": "a.test", "b.test": "b.test", "c.test": "a.test", "": "a.test"} {
-		if der, err := shown(t, ServerConfig(files, nil), name); err != nil || !bytes.Equal(der, ders[want]) {
-			t.Errorf("a client that asks for %q does not get the certificate of %s: %v", name, want, err)
+		if der, err := handshake(t, ServerConfig(files, nil), name); err != nil || !bytes.Equal(der, ders[want]) {
+			t.Errorf("SNI %q: want the certificate for %s: %v", name, want, err)
 		}
 	}
 }
@@ -224,6 +222,6 @@ func TestLinesOfCertmagicGoToSlog(t *testing.T) {
 		}
 	}
 	if strings.Contains(out.String(), "choosing") {
-		t.Error("a line of each handshake is logged")
+		t.Error("per-handshake debug lines were logged")
 	}
 }

@@ -20,19 +20,19 @@ import (
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// writePair puts a new self-signed certificate into the two files and answers it.
+// writePair writes a new self-signed certificate and its key, and returns the certificate.
 func writePair(t *testing.T, certFile, keyFile string) []byte {
 	t.Helper()
 	return writePairOf(t, certFile, keyFile, "localhost", time.Now())
 }
 
-func writePairOf(t *testing.T, certFile, keyFile, name string, made time.Time) []byte {
+func writePairOf(t *testing.T, certFile, keyFile, name string, created time.Time) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := template(name, made)
+	c := template(name, created)
 	c.DNSNames = []string{name}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {
@@ -72,15 +72,15 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 
 	second := writePair(t, cert, key)
 	if got := served(t, r); string(got) != string(first) {
-		t.Error("the new certificate is served before anybody looked")
+		t.Error("the new certificate is served before the first check")
 	}
 	ticks <- time.Time{}
-	ticks <- time.Time{} // taken when the first look is over
+	ticks <- time.Time{} // blocks until the first check has finished
 	if got := served(t, r); string(got) != string(second) {
 		t.Error("the changed certificate is not served")
 	}
 
-	// Half of a pair, and then nothing: the last good one stays.
+	// The last valid certificate must survive a partial update and missing files.
 	if err := errors.Join(os.WriteFile(cert+".next", []byte("no certificate"), 0o600), os.Rename(cert+".next", cert)); err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	ticks <- time.Time{}
 	ticks <- time.Time{}
 	if got := served(t, r); string(got) != string(second) {
-		t.Error("a broken file has taken the certificate away")
+		t.Error("an invalid file replaced the certificate")
 	}
 	counted := map[string]float64{}
 	Files{r}.Collect(func(name string, value float64, labels ...string) { counted[name+strings.Join(labels, "=")] = value })
@@ -111,7 +111,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	}
 }
 
-// served answers the certificate that a client of a TLS listener sees.
+// served returns the certificate that a TLS client receives.
 func served(t *testing.T, r *Reloading) []byte {
 	t.Helper()
 	a, b := net.Pipe()
@@ -134,9 +134,9 @@ func TestPairsThatDoNotBelongTogetherAreRefused(t *testing.T) {
 	writePair(t, cert, key)
 	writePair(t, filepath.Join(dir, "x"), other)
 	if _, err := Load(cert, other, quiet); err == nil {
-		t.Error("the key of another certificate is taken")
+		t.Error("accepted the key of another certificate")
 	}
 	if _, err := Load(filepath.Join(dir, "missing"), key, quiet); err == nil {
-		t.Error("a missing file is taken")
+		t.Error("accepted a missing file")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// openDev opens the CA in dir and returns it with the content of its file.
+// openDev opens the CA in dir and returns it with its PEM certificate.
 func openDev(t *testing.T, dir string, hosts ...string) (*DevCA, string) {
 	t.Helper()
 	d, err := OpenDevCA(dir, hosts)
@@ -25,8 +25,8 @@ func openDev(t *testing.T, dir string, hosts ...string) (*DevCA, string) {
 	return d, string(text)
 }
 
-// trusts checks that a client with that CA file trusts the process for a host.
-func trusts(t *testing.T, ca string, d *DevCA, host string) {
+// checkTrusted checks that d's leaf certificate verifies for host against the given CA.
+func checkTrusted(t *testing.T, ca string, d *DevCA, host string) {
 	t.Helper()
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM([]byte(ca))
@@ -38,8 +38,8 @@ func trusts(t *testing.T, ca string, d *DevCA, host string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(leaf.AuthorityKeyId) == 0 { // all CAs of dev have the same name, and OpenSSL takes the first
-		t.Error("the certificate does not say which authority signed it")
+	if len(leaf.AuthorityKeyId) == 0 { // all dev CAs share a name, so OpenSSL needs the key ID
+		t.Error("the certificate has no authority key ID")
 	}
 	if _, err := leaf.Verify(x509.VerifyOptions{Roots: pool, DNSName: host}); err != nil {
 		t.Errorf("%s: %v", host, err)
@@ -51,7 +51,7 @@ func TestClientsTrustDevAfterARestart(t *testing.T) {
 	_, ca := openDev(t, dir)
 	restarted, _ := openDev(t, dir, "127.9.8.7", "dev.example")
 	for _, host := range []string{"localhost", "127.0.0.1", "::1", "127.9.8.7", "dev.example"} {
-		trusts(t, ca, restarted, host)
+		checkTrusted(t, ca, restarted, host)
 	}
 	for name, want := range map[string]os.FileMode{".": 0o700, "ca.key": 0o600} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode().Perm() != want {
@@ -75,7 +75,7 @@ func TestProcessesThatStartTogetherShareACA(t *testing.T) {
 	started.Wait()
 	_, ca := openDev(t, dir)
 	for _, d := range all {
-		trusts(t, ca, d, "localhost")
+		checkTrusted(t, ca, d, "localhost")
 	}
 }
 
@@ -101,7 +101,7 @@ func TestCAThatCannotBeUsedIsReplaced(t *testing.T) {
 			if ca == old {
 				t.Error("the CA is still in use")
 			}
-			trusts(t, ca, d, "localhost")
+			checkTrusted(t, ca, d, "localhost")
 			if info, err := os.Lstat(key); err != nil || info.Mode() != 0o600 {
 				t.Errorf("the key has mode %v: %v", info.Mode(), err)
 			}
@@ -123,7 +123,7 @@ func TestCAThatExpiresSoonIsReplaced(t *testing.T) {
 	})
 }
 
-// Browsers trust a certificate by its hash only if it is good for 14 days at most.
+// Browsers trust a certificate by hash only if it is valid for at most 14 days.
 func TestDevCertificateIsRenewed(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "dev")
 	synctest.Test(t, func(t *testing.T) {
@@ -143,7 +143,7 @@ func TestDevCertificateIsRenewed(t *testing.T) {
 				t.Fatal(err)
 			}
 			if leaf := pair.Leaf; leaf.NotAfter.Sub(leaf.NotBefore) > 14*24*time.Hour || time.Until(leaf.NotAfter) < renewBefore {
-				t.Errorf("at %v it is good from %v to %v", time.Now(), leaf.NotBefore, leaf.NotAfter)
+				t.Errorf("at %v the certificate is valid from %v to %v", time.Now(), leaf.NotBefore, leaf.NotAfter)
 			}
 			time.Sleep(24 * time.Hour)
 		}

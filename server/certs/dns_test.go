@@ -9,7 +9,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// TestNameServersAnswerTheChallengesOfSeveralOrders, as those of a name and its wildcard, and forget the ones of a node that died.
+// A name and its wildcard need two challenge records at once. Records left by a crashed node are ignored.
 func TestNameServersAnswerTheChallengesOfSeveralOrders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := &memoryTable{records: map[string][]byte{}}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// connect does one handshake and reads the byte behind the session ticket.
+// connect performs a handshake and reads one byte, so that the client processes the session ticket.
 func connect(t *testing.T, server, client *tls.Config) (resumed bool) {
 	t.Helper()
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", server)
@@ -49,7 +49,7 @@ func TestSessionTicketsAreGoodAtEveryNodeWithTheKeys(t *testing.T) {
 	node := func(tickets *Tickets) *tls.Config {
 		c := ServerConfig(Files{pair}, nil)
 		tickets.Use(c)
-		return c.Clone() // as packages that change something do
+		return c.Clone() // listeners clone the configuration too
 	}
 	old, next := [32]byte{1}, [32]byte{2}
 	var a, b Tickets
@@ -59,18 +59,18 @@ func TestSessionTicketsAreGoodAtEveryNodeWithTheKeys(t *testing.T) {
 	client := &tls.Config{InsecureSkipVerify: true, ServerName: "localhost", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 
 	if connect(t, first, client) {
-		t.Error("a client without a ticket was recognized")
+		t.Error("resumed without a ticket")
 	}
 	if !connect(t, second, client) {
-		t.Error("the ticket is not good at another node")
+		t.Error("another node rejected the ticket")
 	}
 	b.Set([][32]byte{next, old}) // the keys change while the node runs
 	if !connect(t, second, client) {
-		t.Error("the ticket is not good after a new key")
+		t.Error("the ticket was rejected after a key was added")
 	}
 	b.Set([][32]byte{next})
 	if !connect(t, second, client) {
-		t.Error("the ticket of the new key is not good")
+		t.Error("a ticket for the new key was rejected")
 	}
 	if connect(t, first, client) {
 		t.Error("a node accepts a key that it does not have")

@@ -1,0 +1,22 @@
+package dns
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPeerIsSilentAfterMissedPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Peers
+		p.Report("n2", "https://n2.example")
+		time.Sleep(maxSilence)
+		if p.Silent("n2") || p.Silent("new") {
+			t.Error("a peer is silent too early")
+		}
+		time.Sleep(time.Second)
+		if !p.Silent("n2") {
+			t.Error("an unresponsive peer is not silent")
+		}
+	})
+}
