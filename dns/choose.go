@@ -17,7 +17,7 @@ type Source interface {
 	Nearest(addr netip.Addr) (region string, bits int, why string, ok bool)
 }
 
-// Override leads the clients of a network to a region.
+// Override routes the clients of a network to a region.
 type Override struct {
 	network netip.Prefix
 	region  string
@@ -46,7 +46,7 @@ func (o Overrides) Nearest(addr netip.Addr) (region string, length int, why stri
 			continue
 		}
 		if !p.Contains(addr) { // the scope of the result must exclude p
-			length = max(length, common(p.Addr(), addr)+1)
+			length = max(length, commonPrefixLen(p.Addr(), addr)+1)
 			continue
 		}
 		length = max(length, p.Bits())
@@ -60,8 +60,8 @@ func (o Overrides) Nearest(addr netip.Addr) (region string, length int, why stri
 	return o[best].region, length, o[best].why, true
 }
 
-// common returns the number of leading bits that two addresses of one family share.
-func common(a, b netip.Addr) int {
+// commonPrefixLen returns the number of leading bits that two addresses of one family share.
+func commonPrefixLen(a, b netip.Addr) int {
 	x, y := a.AsSlice(), b.AsSlice()
 	for i := range x {
 		if d := x[i] ^ y[i]; d != 0 {
@@ -80,7 +80,7 @@ type view struct {
 	all     pool            // nodes that may be in an answer
 	ipv4    pool            // the subset with an IPv4 address
 	ready   int
-	places  map[string]place // of regions, by the location database
+	places  map[string]coordinates // of regions, by the location database
 	ns      []NameServer
 }
 
@@ -90,22 +90,22 @@ type pool struct {
 	own     string
 }
 
-// look builds a view from Config.Nodes.
-func (s *Server) look() *view {
+// buildView builds a view from Config.Nodes.
+func (s *Server) buildView() *view {
 	nodes := s.cfg.Nodes()
 	v := &view{
 		at: s.cfg.Now(), names: make(map[string]*Node, len(nodes)), regions: map[string]bool{}, exists: map[string]bool{"": true},
-		places: map[string]place{}, ns: s.nameServers(nodes),
+		places: map[string]coordinates{}, ns: s.nameServers(nodes),
 	}
 	for _, ns := range v.ns {
-		v.know(ns.Name)
+		v.addName(ns.Name)
 	}
 	var ready, live []*Node
 	for i := range nodes {
 		n := &nodes[i]
 		v.names[n.Name], v.regions[n.Region] = n, true
-		v.know(n.Name)
-		v.know(n.Region)
+		v.addName(n.Name)
+		v.addName(n.Region)
 		if !n.IPv4.IsValid() && !n.IPv6.IsValid() {
 			continue
 		}
@@ -158,7 +158,7 @@ func (s *Server) distance(n *Node) time.Duration {
 	return n.RTT
 }
 
-// choice is the region and the nodes that a client may be led to.
+// choice is the region and the candidate nodes for a client.
 type choice struct {
 	region string
 	nodes  []*Node
@@ -211,21 +211,21 @@ func (s *Server) choose(v *view, p pool, addr netip.Addr, explain bool) (c choic
 		}
 	}
 	c.region, c.nodes, c.by = p.own, p.regions[p.own], byAsked
-	say("no other rule has chosen a ready region: region %s is nearest to %s, which was asked", p.own, s.cfg.Node)
+	say("no other rule has chosen a ready region: region %s is nearest to %s, which received the query", p.own, s.cfg.Node)
 	return c
 }
 
-// Route says which nodes an address is led to.
+// Route lists the nodes that an address is routed to.
 type Route struct {
 	Address netip.Addr
-	Network netip.Prefix // its clients are led to the same region
+	Network netip.Prefix // all its clients get the same region
 	Region  string
 	Nodes   []string // an answer has one of them
 	By      string   // override, learned, location or asked
 	Why     []string
 }
 
-// Explain returns where an address is led to, and why.
+// Explain returns the route of an address and the reasons for it.
 func (s *Server) Explain(addr netip.Addr) Route {
 	v := s.view()
 	p := v.all

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// learned is a source for tests: the region of some addresses.
+// learned is a Source with fixed results.
 type learned map[string]string
 
 func (l learned) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {
@@ -32,7 +32,7 @@ func overrides(t *testing.T, texts ...string) (out Overrides) {
 	return out
 }
 
-// TestNearestRegionIsChosen by what is known best, and the scope of each answer is that of the network that shares it.
+// The most reliable source wins, and each answer's scope covers the network that shares it.
 func TestNearestRegionIsChosen(t *testing.T) {
 	cfg := config()
 	cfg.Overrides = overrides(t, "10.0.0.0/8=us", "10.9.0.0/16=eu", "10.8.0.0/16=ap", "2001:db8:a::/48=us")
@@ -45,25 +45,25 @@ func TestNearestRegionIsChosen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := start(t, cfg, three())
+	w := start(t, cfg, threeRegions())
 	const eu, us = "192.0.2.1", "192.0.2.2"
 	for _, c := range []struct {
 		network, want string
 		scope         uint8
 		by            string
 	}{
-		{"10.1.0.0/24", us, 13, "override"}, // 10.8.0.0/16 and 10.9.0.0/16 are led elsewhere
+		{"10.1.0.0/24", us, 13, "override"}, // excludes 10.8.0.0/16 and 10.9.0.0/16
 		{"10.9.1.0/24", eu, 16, "override"},
 		{"10.8.1.0/24", eu, 24, "asked"}, // no node of ap is ready
 		{"198.51.100.0/24", us, 24, "learned"},
 		{"198.18.0.0/24", us, 24, "location"},
 		{"203.0.113.0/24", us, 24, "location"}, // of the two regions that are ready
 		{"100.64.0.0/24", eu, 24, "location"},
-		{"172.16.0.0/16", eu, 24, "asked"}, // longer than what was asked for: the network is not the same everywhere
+		{"172.16.0.0/16", eu, 24, "asked"}, // narrower than the query, because the result varies within its network
 		{"2001:db8:a::/56", us, 48, "override"},
 	} {
 		p := netip.MustParsePrefix(c.network)
-		m := w.ask(t, question("play.example.com.", dns.TypeA, of(c.network)), "udp")
+		m := w.ask(t, question("play.example.com.", dns.TypeA, clientSubnet(c.network)), "udp")
 		if got := values(m.Answer); got != c.want || scope(t, m) != c.scope {
 			t.Errorf("%s is led to %s with scope %d, want %s and %d", c.network, got, scope(t, m), c.want, c.scope)
 		}
@@ -72,13 +72,13 @@ func TestNearestRegionIsChosen(t *testing.T) {
 		}
 	}
 	for name, m := range map[string]*dns.Msg{
-		"a hidden client": question("play.example.com.", dns.TypeA, of("0.0.0.0/0")),
-		"a region":        question("us.play.example.com.", dns.TypeA, of("10.1.0.0/16")),
-		"a node":          question("fra-1.play.example.com.", dns.TypeA, of("10.1.0.0/16")),
-		"name servers":    question("play.example.com.", dns.TypeNS, of("10.1.0.0/16")),
+		"a hidden client": question("play.example.com.", dns.TypeA, clientSubnet("0.0.0.0/0")),
+		"a region":        question("us.play.example.com.", dns.TypeA, clientSubnet("10.1.0.0/16")),
+		"a node":          question("fra-1.play.example.com.", dns.TypeA, clientSubnet("10.1.0.0/16")),
+		"name servers":    question("play.example.com.", dns.TypeNS, clientSubnet("10.1.0.0/16")),
 	} {
 		if got := scope(t, w.ask(t, m, "udp")); got != 0 {
-			t.Errorf("%s: scope %d of an answer for everybody", name, got)
+			t.Errorf("%s: global answer has scope %d", name, got)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func TestDatabasesWithoutCoordinatesAreRefused(t *testing.T) {
 	if _, _, ok := l.find(netip.MustParseAddr("192.0.2.1")); l.Reload() == nil || !ok {
 		t.Error("half a file has replaced the database")
 	}
-	for n := 0; n < len(whole); n += 7 { // a download that has stopped
+	for n := 0; n < len(whole); n += 7 { // a truncated download
 		if err := os.WriteFile(text, whole[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// cookies makes and checks DNS cookies (RFC 7873) in the form of RFC 9018, with a MAC of our own. All nodes have the same key, so
-// that a client of an anycast address can use its cookie everywhere.
+// cookies creates and verifies DNS cookies (RFC 7873) in the layout of RFC 9018. All nodes share the key, so a cookie stays
+// valid under anycast.
 type cookies struct{ key []byte }
 
 const (

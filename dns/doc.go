@@ -1,13 +1,11 @@
-// Package dns is the authoritative name server of a cluster's zone. It leads each client to a ready node near it.
+// Package dns is the authoritative name server of a cluster's zone. It routes each client to a nearby ready node.
 //
-// The zone's own name and REGION.zone resolve to one ready node. NODE.zone resolves to that node. The server chooses a region by the
-// operator's overrides, then by learned round trips, then by a location database. The default is the region nearest to this node.
-// Regions without a ready node are skipped. If no node is ready, the answers have live nodes.
+// The zone apex and REGION.zone resolve to one ready node. NODE.zone resolves to that node. The server chooses a region by
+// the operator's overrides, then by learned round trips, then by a location database. The default is the region nearest to
+// this node. If no node is ready, the answers contain live nodes.
 //
-// The server rejects names outside the zone, transfers, and all operations except queries. It limits the rate of answers to a network
-// that has not proved its address by TCP or a cookie.
+// The server rejects names outside the zone, transfers, and all operations except queries. It rate-limits senders until TCP
+// or a cookie validates their address.
 //
-// The package does not import the cluster. Functions in Config supply the nodes and the ACME challenges.
-//
-// Goroutines: ServePackets and ServeStreams each own those of their socket; all have ended when they return.
+// ServePackets and ServeStreams own the goroutines of their sockets, and wait for them before they return.
 package dns

@@ -59,7 +59,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 		q.answer.Truncate(q.size)
 	}
 	s.counts.codes[q.answer.Rcode].Add(1)
-	_ = w.WriteMsg(q.answer) // the client asks again
+	_ = w.WriteMsg(q.answer) // the client retries
 }
 
 func source(a net.Addr) (from netip.Addr, tcp bool) {

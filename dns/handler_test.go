@@ -12,21 +12,21 @@ import (
 	"github.com/miekg/dns"
 )
 
-// clock is one that stands still.
+// clock is a fake clock.
 type clock struct{ at atomic.Int64 }
 
 func (c *clock) Now() time.Time      { return time.Unix(1_700_000_000, c.at.Load()) }
 func (c *clock) add(d time.Duration) { c.at.Add(int64(d)) }
 
 func TestQueriesThatAreNotAnswered(t *testing.T) {
-	w := start(t, config(), three())
+	w := start(t, config(), threeRegions())
 	change := func(f func(m *dns.Msg)) *dns.Msg {
 		m := question("play.example.com.", dns.TypeA)
 		m.SetEdns0(4096, false)
 		f(m)
 		return m
 	}
-	long := of("10.0.0.0/8")
+	long := clientSubnet("10.0.0.0/8")
 	long.SourceScope = 8
 	for name, c := range map[string]struct {
 		m    *dns.Msg
@@ -50,16 +50,16 @@ func TestQueriesThatAreNotAnswered(t *testing.T) {
 }
 
 func TestClientSubnetsAreChecked(t *testing.T) {
-	v6 := of("2001:db8::/32")
+	v6 := clientSubnet("2001:db8::/32")
 	v6.Family = 1
-	long := of("10.0.0.0/8")
+	long := clientSubnet("10.0.0.0/8")
 	long.SourceNetmask = 33
 	for name, c := range map[string]struct {
 		o    *dns.EDNS0_SUBNET
 		want bool
 	}{
-		"IPv4": {of("10.1.0.0/16"), true}, "IPv6": {of("2001:db8::/32"), true}, "everybody": {of("0.0.0.0/0"), true},
-		"no family": {&dns.EDNS0_SUBNET{}, true}, "bits beyond the length": {of("10.1.2.0/16"), false},
+		"IPv4": {clientSubnet("10.1.0.0/16"), true}, "IPv6": {clientSubnet("2001:db8::/32"), true}, "global": {clientSubnet("0.0.0.0/0"), true},
+		"no family": {&dns.EDNS0_SUBNET{}, true}, "bits beyond the length": {clientSubnet("10.1.2.0/16"), false},
 		"another family": {v6, false}, "too long": {long, false}, "an unknown family": {&dns.EDNS0_SUBNET{Family: 3, SourceNetmask: 8}, false},
 	} {
 		if _, ok := subnet(c.o); ok != c.want {
@@ -68,9 +68,9 @@ func TestClientSubnetsAreChecked(t *testing.T) {
 	}
 }
 
-// TestPacketsThatAreNoQueries get no answer, or one that is not longer, and the server goes on.
+// A malformed packet gets at most a response of its own size, and the server keeps running.
 func TestPacketsThatAreNoQueries(t *testing.T) {
-	w := start(t, config(), three())
+	w := start(t, config(), threeRegions())
 	conn, err := net.Dial("udp", w.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestPacketsThatAreNoQueries(t *testing.T) {
 		"cut":              good[:len(good)-3],
 		"a pointer loop":   append(append([]byte{}, good[:12]...), 0xc0, 12, 0, 1, 0, 1),
 		"a label too long": append(append([]byte{}, good[:12]...), append([]byte{64}, make([]byte, 1000)...)...),
-		"trailing bytes":   append(append([]byte{}, good...), make([]byte, 2000)...), // longer than what the server reads
+		"trailing bytes":   append(append([]byte{}, good...), make([]byte, 2000)...), // exceeds the server's read buffer
 	} {
 		if _, err := conn.Write(b); err != nil {
 			t.Fatal(err)
@@ -126,7 +126,7 @@ func cookieIn(m *dns.Msg) string {
 	return ""
 }
 
-// TestCookieOfOneNodeIsGoodAtAnother: with anycast the next query may reach it.
+// With anycast, the next query may reach another node.
 func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 	now, here, there := time.Now(), newCookies([32]byte{1}), newCookies([32]byte{1})
 	from := netip.MustParseAddr("192.0.2.9")
@@ -154,12 +154,12 @@ func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 	}
 }
 
-// TestServerCannotAmplify: answers to addresses that may be forged are small, and few.
+// Answers to unvalidated addresses are small and rate-limited.
 func TestServerCannotAmplify(t *testing.T) {
 	now := clock{}
 	cfg := config()
 	cfg.Now = now.Now
-	nodes := three()
+	nodes := threeRegions()
 	for _, name := range []string{"node-with-a-long-name-1", "node-with-a-long-name-2"} {
 		nodes = append(nodes, Node{Name: name, Region: "eu", IPv4: nodes[0].IPv4, IPv6: nodes[0].IPv6, Serves: true})
 	}
@@ -216,7 +216,7 @@ func TestServerCannotAmplify(t *testing.T) {
 
 // A cookie in an answer is longer than one in a query, and options are also sent beyond the rate limit.
 func TestManyCookiesAreAnsweredWithOne(t *testing.T) {
-	w := start(t, config(), three())
+	w := start(t, config(), threeRegions())
 	many := slices.Repeat([]dns.EDNS0{cookieOf("0102030405060708")}, 30)
 	if m := w.ask(t, question("play.example.com.", dns.TypeA, many...), "udp"); len(m.IsEdns0().Option) != 1 {
 		t.Errorf("the answer has %d cookies", len(m.IsEdns0().Option))
@@ -239,10 +239,10 @@ func TestNetworksHaveLimitsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// FuzzServeDNS: no packet makes the handler panic, and no answer is longer than a client takes.
+// No packet may cause a panic or an answer above the client's size limit.
 func FuzzServeDNS(f *testing.F) {
 	for _, m := range []*dns.Msg{
-		question("play.example.com.", dns.TypeA, of("198.51.100.0/24"), cookieOf("0102030405060708")),
+		question("play.example.com.", dns.TypeA, clientSubnet("198.51.100.0/24"), cookieOf("0102030405060708")),
 		question("_acme-challenge.play.example.com.", dns.TypeTXT),
 		question("x.play.example.com.", dns.TypeANY, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET}),
 	} {
@@ -255,7 +255,7 @@ func FuzzServeDNS(f *testing.F) {
 	b, _ := hex.DecodeString("0001000000010000000000010000010001000029ffff000000000000")
 	f.Add(b)
 	cfg, now := config(), clock{}
-	cfg.Nodes, cfg.Log, cfg.Now = three, failing(f), now.Now
+	cfg.Nodes, cfg.Log, cfg.Now = threeRegions, failing(f), now.Now
 	s, err := New(cfg)
 	if err != nil {
 		f.Fatal(err)

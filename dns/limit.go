@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// Answers per second to one network that has not proved its address, and how many may come at once.
+	// The rate and burst of answers to one unvalidated network.
 	answersPerSecond = 200
 	answersAtOnce    = 200
-	// limited is the number of hash buckets. Networks in the same bucket share one limit.
-	limited = 1 << 16
+	// limiterBuckets is the number of hash buckets. Networks in the same bucket share one limit.
+	limiterBuckets = 1 << 16
 )
 
 // limiter limits the UDP answers to each IPv4 /24 or IPv6 /56, because a query may have the forged address of a victim.
@@ -23,7 +23,7 @@ type limiter struct {
 	seed sync.Once
 	hash maphash.Seed
 	// due is when all answers so far would have been sent at the rate, in nanoseconds.
-	due [limited]atomic.Int64
+	due [limiterBuckets]atomic.Int64
 }
 
 // allow counts an answer, and reports whether it is within the limit.
@@ -31,7 +31,7 @@ func (l *limiter) allow(from netip.Addr, now time.Time) bool {
 	const each = int64(time.Second / answersPerSecond)
 	l.seed.Do(func() { l.hash = maphash.MakeSeed() })
 	network := ratelimit.Network(from, 24, 56)
-	due, at := &l.due[maphash.Comparable(l.hash, network)%limited], now.UnixNano()
+	due, at := &l.due[maphash.Comparable(l.hash, network)%limiterBuckets], now.UnixNano()
 	for {
 		was := due.Load()
 		next := max(was, at) + each

@@ -17,14 +17,14 @@ type Locations struct {
 	readers atomic.Pointer[[]*maxminddb.Reader]
 }
 
-// place is a position in degrees.
-type place struct{ latitude, longitude float64 }
+// coordinates is a position in degrees.
+type coordinates struct{ latitude, longitude float64 }
 
 // sample is the number of networks in which Reload looks for coordinates.
 const sample = 10_000
 
 // errNoCoordinates is returned for a database without coordinates, such as one of countries.
-var errNoCoordinates = errors.New("it has no coordinates: want a database of cities, such as dbip-city or GeoLite2-City")
+var errNoCoordinates = errors.New("database has no coordinates: use a city database, such as dbip-city or GeoLite2-City")
 
 // OpenLocations reads databases in MaxMind's format. A look-up uses the first database that has the address.
 func OpenLocations(paths []string) (*Locations, error) {
@@ -70,28 +70,28 @@ func hasPlaces(reader *maxminddb.Reader) bool {
 }
 
 // placeOf reads the coordinates of a network. MaxMind's databases have them below "location", those of ip-location-db do not.
-func placeOf(network maxminddb.Result) (place, bool) {
-	type coordinates struct {
+func placeOf(network maxminddb.Result) (coordinates, bool) {
+	type latLong struct {
 		Latitude  *float64 `maxminddb:"latitude"`
 		Longitude *float64 `maxminddb:"longitude"`
 	}
 	var record struct {
-		coordinates
-		Location coordinates `maxminddb:"location"`
+		latLong
+		Location latLong `maxminddb:"location"`
 	}
 	if !network.Found() || network.Decode(&record) != nil {
-		return place{}, false
+		return coordinates{}, false
 	}
-	for _, c := range []coordinates{record.Location, record.coordinates} {
+	for _, c := range []latLong{record.Location, record.latLong} {
 		if c.Latitude != nil && c.Longitude != nil && math.Abs(*c.Latitude) <= 90 && math.Abs(*c.Longitude) <= 180 {
-			return place{*c.Latitude, *c.Longitude}, true
+			return coordinates{*c.Latitude, *c.Longitude}, true
 		}
 	}
-	return place{}, false
+	return coordinates{}, false
 }
 
 // find returns the position of an address, and the prefix length for which the result holds.
-func (l *Locations) find(addr netip.Addr) (at place, bits int, ok bool) {
+func (l *Locations) find(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	for _, reader := range *l.readers.Load() {
 		network := reader.Lookup(addr)
 		if network.Err() != nil { // an IPv6 address in a database of IPv4
@@ -106,7 +106,7 @@ func (l *Locations) find(addr netip.Addr) (at place, bits int, ok bool) {
 }
 
 // nearest returns the region in nodes with the shortest distance to addr.
-func (l *Locations) nearest(addr netip.Addr, places map[string]place, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
+func (l *Locations) nearest(addr netip.Addr, places map[string]coordinates, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
 	at, bits, found := l.find(addr)
 	if !found {
 		return "", 0, bits, false
@@ -123,8 +123,8 @@ func (l *Locations) nearest(addr netip.Addr, places map[string]place, nodes map[
 	return region, km, bits, ok
 }
 
-// distance is the length of the great circle in kilometres.
-func (p place) distance(to place) float64 {
+// distance returns the great-circle distance in kilometres.
+func (p coordinates) distance(to coordinates) float64 {
 	const radius, degree = 6371, math.Pi / 180
 	sin := func(a, b float64) float64 { s := math.Sin((a - b) * degree / 2); return s * s }
 	h := sin(p.latitude, to.latitude) + math.Cos(p.latitude*degree)*math.Cos(to.latitude*degree)*sin(p.longitude, to.longitude)

@@ -14,7 +14,7 @@ type counts struct {
 	choices            [reasons]atomic.Uint64
 }
 
-// Collect emits what the server has counted.
+// Collect emits the server's counters.
 func (s *Server) Collect(emit func(name string, value float64, labels ...string)) {
 	c := &s.counts
 	emit("dns_queries_total", float64(c.udp.Load()), "transport", "udp")

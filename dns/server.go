@@ -31,12 +31,12 @@ const (
 // Node is a node of the cluster as its clients reach it.
 type Node struct {
 	Name, Region string
-	IPv4, IPv6   netip.Addr // invalid: it has none
+	IPv4, IPv6   netip.Addr // zero if the node has no such address
 	// Ready is set if the node is live, answers this node and is not draining. Answers use Live nodes if no node is ready.
 	Ready, Live bool
 	// Serves is set if the node is a name server of the zone.
 	Serves bool
-	RTT    time.Duration // from the node that is asked; 0: unknown
+	RTT    time.Duration // from this node; 0 if unknown
 }
 
 // Config configures a Server.
@@ -48,17 +48,17 @@ type Config struct {
 	// NameServers replaces the nodes as the zone's name servers.
 	NameServers []NameServer
 	Overrides   Overrides
-	Learned     Source     // nil: nothing is learned
-	Locations   *Locations // nil: no database
-	// Challenges returns the TXT records of a name for an ACME server; nil: none.
+	Learned     Source     // optional
+	Locations   *Locations // optional
+	// Challenges returns the ACME TXT records of a name. Optional.
 	Challenges func(name string) []string
-	// Secret is the same on every node. Cookies are made with it.
+	// Secret signs cookies. It must be the same on every node.
 	Secret [32]byte
 	Log    *slog.Logger
 	Now    func() time.Time
 }
 
-// Server answers queries. Its methods may be called by any number of goroutines.
+// Server answers queries. It is safe for concurrent use.
 type Server struct {
 	cfg     Config
 	zone    string // in lower case, with the dot at the end
@@ -148,7 +148,7 @@ func (s *Server) view() *view {
 	if newer := s.seen.Load(); newer != v { // another goroutine has just read them
 		return newer
 	}
-	v = s.look()
+	v = s.buildView()
 	s.seen.Store(v)
 	return v
 }

@@ -10,7 +10,7 @@ import (
 
 // A resolver sends its queries for A and AAAA together. The last query before them may be hours old.
 func TestQueriesThatArriveTogetherSeeThatANodeHasDied(t *testing.T) {
-	cfg, nodes, now := config(), three(), time.Now()
+	cfg, nodes, now := config(), threeRegions(), time.Now()
 	cfg.Now = func() time.Time { return now }
 	cfg.Nodes = func() []Node {
 		for range 1000 {
@@ -24,7 +24,7 @@ func TestQueriesThatArriveTogetherSeeThatANodeHasDied(t *testing.T) {
 	}
 	client := netip.MustParseAddr("198.51.100.1")
 	s.Explain(client)
-	nodes, now = three()[1:], now.Add(time.Hour)
+	nodes, now = threeRegions()[1:], now.Add(time.Hour)
 	var queries sync.WaitGroup
 	for range 8 {
 		queries.Go(func() {

@@ -64,15 +64,15 @@ stub-zone:
 	return addr
 }
 
-// TestResolverSharesAnswersWithinTheirScope: unbound asks again for a client of another network, and not for one of the same.
+// Unbound caches an answer for clients of the same network, and sends a new query for other networks.
 func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 	cfg := config()
 	cfg.Overrides = overrides(t, "10.0.0.0/8=us", "172.16.0.0/12=eu")
-	w := start(t, cfg, three())
+	w := start(t, cfg, threeRegions())
 	resolver := startUnbound(t, w.addr)
 	client := &dns.Client{Timeout: time.Second}
 	ask := func(network string) string {
-		q := question("play.example.com.", dns.TypeA, of(network))
+		q := question("play.example.com.", dns.TypeA, clientSubnet(network))
 		for end := time.Now().Add(30 * time.Second); ; { // until it has started
 			m, _, err := client.Exchange(q, resolver)
 			if err == nil && m.Rcode == dns.RcodeSuccess {

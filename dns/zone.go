@@ -14,7 +14,7 @@ const (
 	ttl     = 30    // of addresses and of negative answers, in seconds
 	longTTL = 3600  // of the name servers
 	maxNS   = 4     // limit of NS records without Config.NameServers
-	expiry  = 86400 // for secondary servers, of which there are none
+	expiry  = 86400 // required by the SOA record, and otherwise unused
 	// challenge is the label below which an ACME server looks for its challenge.
 	challenge = "_acme-challenge"
 )
@@ -97,7 +97,7 @@ func (s *Server) resolve(q *query) {
 	case v.names[label] != nil: // also if it is not ready
 		q.addresses(v.names[label].addrs(), ttl)
 	case v.regions[label]:
-		s.lead(q, v, label)
+		s.answerWithNode(q, v, label)
 	}
 	if len(q.answer.Answer) == 0 {
 		q.answer.Ns = []dns.RR{s.soa(v)}
@@ -113,8 +113,8 @@ func (v *view) server(label string) *NameServer {
 	return nil
 }
 
-// know marks a name below the zone and its parents as existing.
-func (v *view) know(name string) {
+// addName marks a name below the zone and its parents as existing.
+func (v *view) addName(name string) {
 	for more := true; more; _, name, more = strings.Cut(name, ".") {
 		v.exists[name] = true
 	}
@@ -137,13 +137,13 @@ func (s *Server) apex(q *query, v *view) {
 			}
 		}
 	default:
-		s.lead(q, v, "")
+		s.answerWithNode(q, v, "")
 	}
 }
 
-// lead answers with one ready node of region. If region is empty or has no ready node, lead uses the region nearest to the client. The
+// answerWithNode answers with one ready node of region. If region is empty or has no ready node, lead uses the region nearest to the client. The
 // answer has a single address, because resolvers reorder lists.
-func (s *Server) lead(q *query, v *view, region string) {
+func (s *Server) answerWithNode(q *query, v *view, region string) {
 	p := v.all
 	switch q.question.Qtype {
 	case dns.TypeA:
@@ -189,7 +189,7 @@ func (s *Server) soa(v *view) *dns.SOA {
 
 func (q *query) add(rr dns.RR) { q.answer.Answer = append(q.answer.Answer, rr) }
 
-// header repeats the name as it was asked: some resolvers check its case.
+// header preserves the case of the queried name, because some resolvers check it.
 func (q *query) header(kind uint16, ttl uint32) dns.RR_Header {
 	return dns.RR_Header{Name: q.question.Name, Rrtype: kind, Class: dns.ClassINET, Ttl: ttl}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestNamesOfTheZone(t *testing.T) {
-	w := start(t, config(), three())
+	w := start(t, config(), threeRegions())
 	for _, c := range []struct {
 		name string
 		kind uint16
@@ -59,7 +59,7 @@ func TestNamesOfTheZone(t *testing.T) {
 }
 
 func TestNameServersHaveTheirAddressesInTheAnswer(t *testing.T) {
-	w := start(t, config(), three())
+	w := start(t, config(), threeRegions())
 	if m := w.ask(t, question("play.example.com.", dns.TypeNS), "udp"); len(m.Extra) > 0 {
 		t.Errorf("an address that may be forged gets more than it has asked for: %v", m.Extra)
 	}
@@ -75,7 +75,7 @@ func TestNameServersHaveTheirAddressesInTheAnswer(t *testing.T) {
 		}
 		cfg.NameServers = append(cfg.NameServers, ns)
 	}
-	w = start(t, cfg, three())
+	w = start(t, cfg, threeRegions())
 	m = w.ask(t, question("play.example.com.", dns.TypeNS), "tcp")
 	if got := values(m.Answer) + " " + values(m.Extra); got != "ns1.play.example.com. ns2.play.example.com. 2001:db8::53 203.0.113.53 203.0.113.54" {
 		t.Errorf("name servers of the configuration: %s", got)
@@ -90,9 +90,8 @@ func TestNameServersHaveTheirAddressesInTheAnswer(t *testing.T) {
 	}
 }
 
-// TestNameServersAreInDifferentRegions: the loss of one leaves others.
 func TestNameServersAreInDifferentRegions(t *testing.T) {
-	nodes := three()
+	nodes := threeRegions()
 	for _, name := range []string{"fra-4", "fra-3", "fra-2"} {
 		n := nodes[0]
 		n.Name = name
@@ -110,7 +109,7 @@ func TestNameServersAreInDifferentRegions(t *testing.T) {
 func TestNameServersDoNotDependOnTheOrderOfJoining(t *testing.T) {
 	var nodes []Node
 	for _, name := range []string{"b", "c", "d", "e", "a"} {
-		n := three()[0]
+		n := threeRegions()[0]
 		n.Name = name
 		nodes = append(nodes, n)
 	}
@@ -128,12 +127,12 @@ func TestZonesThatAreNoneAreRefused(t *testing.T) {
 	}
 }
 
-// TestNodesThatAreNotReadyLeaveTheAnswers at the next look, and are in them again when no node is ready.
+// If no node is ready, all live nodes return to the answers.
 func TestNodesThatAreNotReadyLeaveTheAnswers(t *testing.T) {
 	now := clock{}
 	cfg := config()
 	cfg.Now = now.Now
-	w := start(t, cfg, three())
+	w := start(t, cfg, threeRegions())
 	set := func(i int, ready bool) {
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -1,6 +1,5 @@
-// Package histogram counts how long things take, in fixed buckets.
-//
-// It knows nothing of Prometheus: it emits the series that package admin makes a histogram of. It has no goroutines.
+// Package histogram counts durations in fixed buckets. It leaves the Prometheus format to its callers, and starts no
+// goroutines.
 package histogram
 
 import (
@@ -20,7 +19,7 @@ var bounds = [...]time.Duration{
 
 // Histogram counts durations. Its zero value is ready, and it is safe for concurrent use.
 type Histogram struct {
-	buckets [len(bounds) + 1]atomic.Uint64 // the last one is for what is longer than all bounds
+	buckets [len(bounds) + 1]atomic.Uint64 // the last bucket is +Inf
 	sum     atomic.Int64                   // nanoseconds
 }
 

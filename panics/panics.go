@@ -1,5 +1,5 @@
-// Package panics describes recovered panics for the log. The value of a panic may hold a message, a token or a secret, so the
-// log never gets it.
+// Package panics describes recovered panics for the log. It omits the panic's value, which may contain a message, token or
+// secret. It starts no goroutines.
 package panics
 
 import (
@@ -18,8 +18,8 @@ func Text(p any) string {
 	return fmt.Sprintf("%T", p)
 }
 
-// Attr returns what a log line says about a recovered panic: its Text as "panic", and the stack. It has to be called by the
-// function that recovers, or below it.
+// Attr returns the Text and the stack of a recovered panic as a log attribute. Call it within the deferred function that
+// recovers.
 func Attr(p any) slog.Attr {
 	return slog.Group("", "panic", Text(p), "stack", string(debug.Stack()))
 }

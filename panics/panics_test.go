@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A log line about a panic says where it was and what the runtime found, but nothing of the panic's value.
+// The log shows the stack and any runtime error, and omits the panic's value.
 func TestPanicValuesAreNotLogged(t *testing.T) {
 	var empty []int
 	for want, f := range map[string]func(){

@@ -12,14 +12,14 @@ const (
 	measurement = 10
 )
 
-var errMessage = errors.New("a malformed message about round trips")
+var errMessage = errors.New("malformed round-trip message")
 
 // Question returns the request for another node: the sequence number of the first measurement that this node lacks.
 func (m *Map) Question(node string) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	var next uint64
-	if c := m.columns[node]; c != nil {
+	if c := m.samples[node]; c != nil {
 		next = c.next
 	}
 	return binary.BigEndian.AppendUint64(nil, next)
@@ -32,11 +32,11 @@ func (m *Map) Answer(question []byte) ([]byte, error) {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	from := max(binary.BigEndian.Uint64(question), m.written-uint64(len(m.news)))
+	from := max(binary.BigEndian.Uint64(question), m.written-uint64(len(m.recent)))
 	to := min(from+maxAnswer, m.written)
 	out := binary.BigEndian.AppendUint64(make([]byte, 0, 8+measurement*maxAnswer), to)
 	for ; from < to; from++ {
-		next := m.news[(from-m.first)%maxNews]
+		next := m.recent[(from-m.first)%maxRecent]
 		out = binary.BigEndian.AppendUint64(out, uint64(next.network))
 		out = binary.BigEndian.AppendUint16(out, next.rtt)
 	}
@@ -56,7 +56,7 @@ func (m *Map) Take(node string, answer []byte) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := m.columns[node]
+	c := m.samples[node]
 	if c == nil || node == m.node {
 		return nil
 	}
@@ -77,10 +77,10 @@ func (m *Map) SetNodes(nodes []Node) {
 	defer m.mu.Unlock()
 	ready := map[string]bool{}
 	for _, n := range nodes {
-		c := m.columns[n.Name]
+		c := m.samples[n.Name]
 		if c == nil {
-			c = &column{networks: map[network]sample{}}
-			m.columns[n.Name] = c
+			c = &nodeSamples{networks: map[network]sample{}}
+			m.samples[n.Name] = c
 		}
 		c.region, c.seen = n.Region, now
 		ready[n.Region] = ready[n.Region] || n.Ready
@@ -88,9 +88,9 @@ func (m *Map) SetNodes(nodes []Node) {
 			m.note(networkOfNode(n.Name), n.RTT)
 		}
 	}
-	for name, c := range m.columns {
+	for name, c := range m.samples {
 		if name != m.node && now.Sub(c.seen) > forgetAfter {
-			delete(m.columns, name)
+			delete(m.samples, name)
 		}
 	}
 	m.setRegions(ready)
@@ -102,7 +102,7 @@ func (m *Map) Collect(emit func(name string, value float64, labels ...string)) {
 	defer m.mu.RUnlock()
 	for _, r := range m.regions {
 		count := 0
-		for _, c := range r.columns {
+		for _, c := range r.samples {
 			count += len(c.networks)
 		}
 		emit("measured_networks", float64(count), "region", r.name)

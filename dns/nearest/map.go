@@ -11,10 +11,10 @@ import (
 const (
 	// MaxNetworks bounds the networks that a Map keeps. Those of different nodes count separately.
 	MaxNetworks = 1 << 20
-	// maxNews is how many of this node's latest measurements other nodes can fetch.
-	maxNews = 1 << 16
-	// After renewal hours, a longer round trip may replace a stored one. After life hours, a stored one is ignored.
-	renewal, life = 24, 14 * 24
+	// maxRecent is how many of this node's latest measurements other nodes can fetch.
+	maxRecent = 1 << 16
+	// A longer round trip may replace a stored one after replaceAfter hours. A stored one expires after expireAfter hours.
+	replaceAfter, expireAfter = 24, 14 * 24
 	// unit is the resolution of a stored round trip.
 	unit = 100 * time.Microsecond
 	// Prefix lengths of a network and of its block. The networks of a block serve as estimates for each other.
@@ -61,11 +61,11 @@ type sample struct {
 	hour uint16 // when it was measured; it may wrap
 }
 
-// column is what one node has measured.
-type column struct {
+// nodeSamples holds the measurements of one node.
+type nodeSamples struct {
 	region   string
 	networks map[network]sample
-	next     uint64 // the number of its next measurement, for the next question to it
+	next     uint64 // sequence number for the next request to the node
 	seen     time.Time
 }
 
@@ -73,7 +73,7 @@ type column struct {
 type Node struct {
 	Name, Region string
 	RTT          time.Duration // from this node; 0: unknown
-	Ready        bool          // clients may be led to it
+	Ready        bool          // the node accepts clients
 }
 
 // Map holds the measurements of all nodes. It is safe for concurrent use.
@@ -82,14 +82,14 @@ type Map struct {
 	now  func() time.Time
 
 	mu      sync.RWMutex
-	columns map[string]*column // by the node's name
+	samples map[string]*nodeSamples // by the node's name
 	regions []region
-	news    []news // this node's measurements, in a ring
-	written uint64 // the number of the next one
-	first   uint64 // the number of the first one ever
+	recent  []networkRTT // this node's measurements, in a ring
+	written uint64        // the number of the next one
+	first   uint64        // the number of the first one ever
 }
 
-type news struct {
+type networkRTT struct {
 	network network
 	rtt     uint16
 }
@@ -98,7 +98,7 @@ type news struct {
 func New(node string, now func() time.Time) *Map {
 	// A later process continues with higher numbers, so that the others do not miss its first measurements.
 	first := uint64(now().UnixNano())
-	return &Map{node: node, now: now, columns: map[string]*column{node: {networks: map[network]sample{}}}, written: first, first: first}
+	return &Map{node: node, now: now, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, written: first, first: first}
 }
 
 // Note records the round trip of a client of this node. It ignores a round trip of 0, and private addresses.
@@ -114,27 +114,27 @@ func (m *Map) Note(client netip.Addr, rtt time.Duration) {
 
 func (m *Map) note(n network, rtt time.Duration) {
 	units := (rtt + unit - 1) / unit
-	if units <= 0 || units >= 1<<16 || !m.keep(m.columns[m.node], n, uint16(units)) {
+	if units <= 0 || units >= 1<<16 || !m.keep(m.samples[m.node], n, uint16(units)) {
 		return
 	}
-	next := news{n, uint16(units)}
-	if len(m.news) < maxNews {
-		m.news = append(m.news, next)
+	next := networkRTT{n, uint16(units)}
+	if len(m.recent) < maxRecent {
+		m.recent = append(m.recent, next)
 	} else {
-		m.news[(m.written-m.first)%maxNews] = next
+		m.recent[(m.written-m.first)%maxRecent] = next
 	}
 	m.written++
 }
 
 // keep stores a round trip unless a recent one is as small, and reports whether it did. If the node's share is full, keep evicts a
 // random network.
-func (m *Map) keep(c *column, n network, rtt uint16) bool {
+func (m *Map) keep(c *nodeSamples, n network, rtt uint16) bool {
 	hour := m.hour()
 	old, known := c.networks[n]
-	if known && old.rtt <= rtt && hour-old.hour < renewal {
+	if known && old.rtt <= rtt && hour-old.hour < replaceAfter {
 		return false
 	}
-	if share := MaxNetworks / len(m.columns); !known {
+	if share := MaxNetworks / len(m.samples); !known {
 		for other := range c.networks {
 			if len(c.networks) < share {
 				break

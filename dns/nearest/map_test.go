@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// world is a cluster whose clock the test moves.
-type world struct {
+// testCluster is a cluster with a fake clock.
+type testCluster struct {
 	testing.TB
 	now  time.Time
 	maps map[string]*Map // by node, each in a region of its own name
@@ -17,24 +17,24 @@ type world struct {
 	down map[string]bool
 }
 
-func newWorld(t testing.TB, nodes ...string) *world {
-	w := &world{TB: t, now: time.Unix(1e9, 0), maps: map[string]*Map{}, away: map[[2]string]time.Duration{}, down: map[string]bool{}}
+func newTestCluster(t testing.TB, nodes ...string) *testCluster {
+	w := &testCluster{TB: t, now: time.Unix(1e9, 0), maps: map[string]*Map{}, away: map[[2]string]time.Duration{}, down: map[string]bool{}}
 	for _, name := range nodes {
 		w.add(name)
 	}
 	return w
 }
 
-func (w *world) add(node string) { w.maps[node] = New(node, func() time.Time { return w.now }) }
+func (w *testCluster) add(node string) { w.maps[node] = New(node, func() time.Time { return w.now }) }
 
-func (w *world) between(a, b string, away time.Duration) {
+func (w *testCluster) between(a, b string, away time.Duration) {
 	w.away[[2]string{a, b}], w.away[[2]string{b, a}] = away, away
 }
 
-// exchange has each node ask each other one, as it happens every few seconds.
-func (w *world) exchange() {
+// exchange copies new measurements between all pairs of nodes.
+func (w *testCluster) exchange() {
 	w.Helper()
-	for range 3 { // distances are used when all nodes have heard of them
+	for range 3 { // distances apply once every node has received them
 		for name, m := range w.maps {
 			var nodes []Node
 			for other := range w.maps {
@@ -57,12 +57,12 @@ func (w *world) exchange() {
 	}
 }
 
-func (w *world) note(node, client string, rtt time.Duration) {
+func (w *testCluster) note(node, client string, rtt time.Duration) {
 	w.maps[node].Note(netip.MustParseAddr(client), rtt)
 }
 
-// expect compares what every node says about a client. No region means that none is known.
-func (w *world) expect(client, region string, bits int) {
+// expect checks every node's result for a client. An empty region means unknown.
+func (w *testCluster) expect(client, region string, bits int) {
 	w.Helper()
 	for name, m := range w.maps {
 		got, length, why, ok := m.Nearest(netip.MustParseAddr(client))
@@ -72,8 +72,8 @@ func (w *world) expect(client, region string, bits int) {
 	}
 }
 
-func europe(t testing.TB) *world {
-	w := newWorld(t, "fra", "hel", "sin")
+func europe(t testing.TB) *testCluster {
+	w := newTestCluster(t, "fra", "hel", "sin")
 	w.between("fra", "hel", 40*time.Millisecond)
 	w.between("fra", "sin", 150*time.Millisecond)
 	w.between("hel", "sin", 185*time.Millisecond)
@@ -130,7 +130,7 @@ func TestTheSmallestRoundTripOfADayCounts(t *testing.T) {
 	}
 	w.exchange()
 	w.expect("8.8.8.8", "fra", 24)
-	w.now = w.now.Add(renewal * time.Hour)
+	w.now = w.now.Add(replaceAfter * time.Hour)
 	w.note("fra", "8.8.8.8", 300*time.Millisecond)
 	w.exchange()
 	w.expect("8.8.8.8", "", 24)
@@ -140,21 +140,21 @@ func TestOldRoundTripsDoNotCount(t *testing.T) {
 	w := europe(t)
 	w.note("fra", "8.8.8.8", 5*time.Millisecond)
 	w.exchange()
-	w.now = w.now.Add((life - 1) * time.Hour)
+	w.now = w.now.Add((expireAfter - 1) * time.Hour)
 	w.expect("8.8.8.8", "fra", 24)
 	w.now = w.now.Add(time.Hour)
 	w.expect("8.8.8.8", "", 20)
 }
 
 func TestAddressesThatAreNotUniqueAreNotNoted(t *testing.T) {
-	w := newWorld(t, "fra")
+	w := newTestCluster(t, "fra")
 	for _, addr := range []string{"10.0.0.1", "192.168.1.1", "127.0.0.1", "169.254.1.1", "fd00::1", "fe80::1", "::ffff:10.0.0.1", "224.0.0.1"} {
 		w.note("fra", addr, time.Millisecond)
 	}
 	w.maps["fra"].Note(netip.Addr{}, time.Millisecond)
 	w.note("fra", "8.8.8.8", 0)
 	w.note("fra", "8.8.8.8", time.Hour)
-	if got := len(w.maps["fra"].news); got > 0 {
+	if got := len(w.maps["fra"].recent); got > 0 {
 		t.Errorf("%d networks are noted", got)
 	}
 }
@@ -201,23 +201,23 @@ func TestOneNodeCannotUseTheShareOfAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := len(m.columns["sin"].networks); got != share {
+	if got := len(m.samples["sin"].networks); got != share {
 		t.Errorf("%d networks of the node are kept, want %d", got, share)
 	}
-	if len(m.columns["hel"].networks) == 0 {
+	if len(m.samples["hel"].networks) == 0 {
 		t.Error("those of another node are gone")
 	}
 }
 
 func TestOnlyTheNewestMeasurementsAreKeptForOthers(t *testing.T) {
-	w := newWorld(t, "fra", "hel")
-	for i := range maxNews + 10 {
+	w := newTestCluster(t, "fra", "hel")
+	for i := range maxRecent + 10 {
 		w.note("fra", fmt.Sprintf("8.%d.%d.1", i/256%256, i%256), time.Second-time.Duration(i/65536)*time.Millisecond)
 	}
 	m := w.maps["fra"]
 	answer, err := m.Answer(make([]byte, 8))
-	if err != nil || len(m.news) != maxNews || len(answer) != 8+measurement*maxAnswer {
-		t.Errorf("%d measurements are kept, the answer has %d bytes: %v", len(m.news), len(answer), err)
+	if err != nil || len(m.recent) != maxRecent || len(answer) != 8+measurement*maxAnswer {
+		t.Errorf("%d measurements are kept, the answer has %d bytes: %v", len(m.recent), len(answer), err)
 	}
 	if first := binary.BigEndian.Uint64(answer[8:]); first != uint64(ipv4<<family|8<<16|10) {
 		t.Errorf("the oldest measurement is %x", first)
@@ -239,11 +239,11 @@ func FuzzMessages(f *testing.F) {
 	m := w.maps["hel"]
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = m.Answer(b)
-		before := len(m.columns["sin"].networks)
-		if m.Take("sin", b) != nil && len(m.columns["sin"].networks) != before {
+		before := len(m.samples["sin"].networks)
+		if m.Take("sin", b) != nil && len(m.samples["sin"].networks) != before {
 			t.Error("part of a malformed answer was taken")
 		}
-		if m.Take("nobody", b) == nil && m.columns["nobody"] != nil {
+		if m.Take("unknown", b) == nil && m.samples["unknown"] != nil {
 			t.Error("an unknown node was heard")
 		}
 		if answer, err := m.Answer(m.Question("sin")); err != nil || len(answer) > 8+measurement*maxAnswer {

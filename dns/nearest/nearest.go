@@ -12,38 +12,38 @@ import (
 const (
 	// unknown stands for a round trip that was not measured.
 	unknown = math.MaxUint16
-	// enough is how many measured networks a block needs for an estimate.
-	enough = 3
+	// minBlockSamples is how many measured networks a block needs for an estimate.
+	minBlockSamples = 3
 )
 
-// region is a region with a node, and what its nodes have measured.
+// region groups the measurements of a region's nodes.
 type region struct {
 	name    string
 	ready   bool
-	columns []*column
-	away    []uint16 // the round trips to all regions, or unknown
+	samples []*nodeSamples
+	rtts    []uint16 // the round trips to all regions, or unknown
 }
 
-// setRegions sorts the columns by region and looks up how far away the regions are from each other.
+// setRegions groups the measurements by region and computes the round trips between regions.
 func (m *Map) setRegions(ready map[string]bool) {
 	var regions []region
 	nodes := map[string][]network{}
-	for name, c := range m.columns {
+	for name, c := range m.samples {
 		i := slices.IndexFunc(regions, func(r region) bool { return r.name == c.region })
 		if i < 0 {
 			i = len(regions)
 			regions = append(regions, region{name: c.region, ready: ready[c.region]})
 		}
-		regions[i].columns = append(regions[i].columns, c)
+		regions[i].samples = append(regions[i].samples, c)
 		nodes[c.region] = append(nodes[c.region], networkOfNode(name))
 	}
 	slices.SortFunc(regions, func(a, b region) int { return strings.Compare(a.name, b.name) })
 	hour := m.hour()
 	for i := range regions {
-		regions[i].away = make([]uint16, len(regions))
+		regions[i].rtts = make([]uint16, len(regions))
 		for k := range regions[:i] {
 			away := min(regions[i].closest(nodes[regions[k].name], hour), regions[k].closest(nodes[regions[i].name], hour))
-			regions[i].away[k], regions[k].away[i] = away, away
+			regions[i].rtts[k], regions[k].rtts[i] = away, away
 		}
 	}
 	m.regions = regions
@@ -61,8 +61,8 @@ func (r *region) closest(list []network, hour uint16) uint16 {
 // measured returns the smallest round trip between a region and a network.
 func (r *region) measured(n network, hour uint16) uint16 {
 	rtt := uint16(unknown)
-	for _, c := range r.columns {
-		if s, ok := c.networks[n]; ok && hour-s.hour < life {
+	for _, c := range r.samples {
+		if s, ok := c.networks[n]; ok && hour-s.hour < expireAfter {
 			rtt = min(rtt, s.rtt)
 		}
 	}
@@ -79,7 +79,7 @@ func (r *region) blockMedian(n network, hour uint16) (rtt uint16, some bool) {
 			list = append(list, rtt)
 		}
 	}
-	if len(list) < enough {
+	if len(list) < minBlockSamples {
 		return unknown, len(list) > 0
 	}
 	slices.Sort(list)
@@ -107,7 +107,7 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 			return "", bits, "", false
 		}
 		if rtts[best] == unknown {
-			how = "estimated from the networks beside it"
+			how = "estimated from adjacent networks"
 		}
 		rtts = all
 	}
@@ -155,7 +155,7 @@ func (m *Map) best(rtts, own []uint16) (best int, sure bool) {
 func (r *region) least(known []uint16) uint16 {
 	least := uint16(0)
 	for i, rtt := range known {
-		if away := r.away[i]; rtt != unknown && away != unknown {
+		if away := r.rtts[i]; rtt != unknown && away != unknown {
 			least = max(least, max(away, rtt)-min(away, rtt))
 		}
 	}

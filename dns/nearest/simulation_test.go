@@ -87,7 +87,7 @@ func simulate(t *testing.T) *simulation {
 			block++
 			for k := range 16 {
 				n := simulated{netip.AddrFrom4([4]byte{11, byte(block >> 4), byte(block<<4 | k), 1}), &s.cities[i], &s.cities[i], 3 + 15*s.random.Float64()}
-				if s.random.Float64() < 0.1 { // it is not where its block is, and databases do not know
+				if s.random.Float64() < 0.1 { // located outside its block, unknown to databases
 					n.at = &s.cities[s.random.IntN(len(s.cities))]
 				}
 				total += math.Pow(1-s.random.Float64(), -1/1.2) // a few networks have many clients
@@ -127,7 +127,7 @@ func (s *simulation) least(of func(region int) float64) (best int) {
 	return best
 }
 
-// connect has one client connect. It returns how much farther than the best region it is led without learning and with it.
+// connect simulates one client. It returns the extra latency over the best region, without and with learning.
 func (s *simulation) connect(database bool, measuring float64) (without, with float64) {
 	i, _ := slices.BinarySearch(s.sums, s.random.Float64()*s.sums[len(s.sums)-1])
 	n := &s.networks[i]
@@ -155,7 +155,7 @@ func (s *simulation) connect(database bool, measuring float64) (without, with fl
 	return n.at.rtts[first] - best, n.at.rtts[to] - best
 }
 
-// tally counts how much farther than the best region clients were led, in milliseconds.
+// tally collects the extra latency of clients, in milliseconds.
 type tally struct{ n, near, far, excess float64 }
 
 func (c *tally) add(excess float64) {
@@ -173,7 +173,7 @@ func (c *tally) String() string {
 	return fmt.Sprintf("%.1f%% within 5 ms of the best region, %.1f%% beyond 50 ms, %.1f ms on average", 100*c.near/c.n, 100*c.far/c.n, c.excess/c.n)
 }
 
-// TestLearningLeadsMoreClientsToTheBestRegion makes the table of docs/performance.md with -v -connections 300000.
+// With -v -connections 300000, this test prints the table in docs/performance.md.
 func TestLearningLeadsMoreClientsToTheBestRegion(t *testing.T) {
 	for name, c := range map[string]struct {
 		database  bool

@@ -1,20 +1,11 @@
-// Package api is the public HTTP of a node for everything that is not an
-// upgrade: logins, create, the look-up of users, lobbies and connection details,
-// key set, health and the JavaScript client.
+// Package api serves a node's public HTTP API: logins, room creation, user lookups, lobbies, JWKS, health checks and the
+// JavaScript client.
 //
-// It refuses:
+// It rejects oversized or slow request bodies, disabled or rate-limited logins, creates without a valid token, and reused
+// idempotency keys. Errors are JSON objects with "code" and "message". Any origin may call the API, because cookies are
+// never credentials. Tokens, secrets and bodies are never logged.
 //
-//   - a body above the limit of its endpoint, before it is read;
-//   - a body that arrives more than 10 s later than at 1 KiB/s;
-//   - logins above the limit per address, and logins that the app has not configured;
-//   - a create without a token of the app;
-//   - an Idempotency-Key that was used with another request.
-//
-// Every refusal is JSON, {"code","message"}: a word for programs and a sentence for
-// people. Any web page may call the API, because no cookie is a credential. Tokens,
-// secrets and bodies are never logged.
-//
-// It starts no goroutine. Requests run in those of the http.Server.
+// The package starts no goroutines. Requests run on those of the http.Server.
 package api
 
 import (
@@ -31,20 +22,19 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-// DefaultLogins is how many logins a second an address may make.
+// DefaultLogins is the default limit of logins per second and address.
 const DefaultLogins = 20
 
 // Config configures the API.
 type Config struct {
-	// Listed makes registerApp refuse (--apps listed).
+	// Listed disables the registerApp endpoint (--apps listed).
 	Listed bool
-	// PublicURL is what connection info hands out, such as
-	// "https://edge.example.com:8443"; "" takes the request's Host.
+	// PublicURL is the URL advertised to clients, such as "https://edge.example.com:8443". The default is the request's
+	// Host.
 	PublicURL string
-	// LoginsPerSecond bounds logins per IPv4 address or IPv6 /64, with twice as
-	// many at once; 0 means DefaultLogins.
+	// LoginsPerSecond limits logins per IPv4 address or IPv6 /64. The burst is twice the rate. The default is DefaultLogins.
 	LoginsPerSecond float64
-	// LiftLoopback takes the limit from loopback addresses (dev, bench).
+	// LiftLoopback exempts loopback addresses from the limit.
 	LiftLoopback bool
 	// Secure reports whether the request came by TLS. Default: r.TLS != nil.
 	Secure func(r *http.Request) bool
@@ -124,7 +114,7 @@ func (a *API) routes() {
 	}
 }
 
-// endpoint counts the answers of one endpoint and writes its refusals.
+// endpoint wraps a handler to count its responses and write its errors.
 func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rec := &recorder{ResponseWriter: w, status: http.StatusOK}
@@ -135,7 +125,7 @@ func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Reque
 			a.counters.add(name, rec.status)
 		}()
 		if err := handle(rec, r); err != nil {
-			a.refuse(rec, name, err)
+			a.writeError(rec, name, err)
 		}
 	})
 }
@@ -152,7 +142,6 @@ func (a *API) panicked(w *recorder, name string, v any) {
 	}
 }
 
-// ServeHTTP answers one request.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Access-Control-Allow-Origin", "*")
@@ -170,7 +159,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mux.ServeHTTP(w, r)
 }
 
-// preflight lets any page send any of its headers.
+// preflight responds to a CORS preflight request, and allows every origin and header.
 func preflight(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Access-Control-Allow-Methods", "GET,HEAD,PUT,PATCH,POST,DELETE")
@@ -183,8 +172,7 @@ func preflight(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// unmatched answers where no pattern fits: ServeMux knows whether the path or
-// only the method is wrong.
+// unmatched responds with 404 or 405 when no pattern matches. ServeMux decides which.
 func (a *API) unmatched(w http.ResponseWriter, r *http.Request, found http.Handler) {
 	probe := &discard{header: http.Header{}}
 	found.ServeHTTP(probe, r)
@@ -204,8 +192,8 @@ type endpoint struct {
 	transport string // "tls" or "tcp": wss or ws
 }
 
-// here returns where clients connect to this node.
-func (a *API) here(r *http.Request) (*endpoint, bool) {
+// publicEndpoint returns the endpoint at which clients reach this node.
+func (a *API) publicEndpoint(r *http.Request) (*endpoint, bool) {
 	if a.public != nil {
 		return a.public, true
 	}
@@ -228,8 +216,7 @@ func parsePublicURL(s string) (*endpoint, error) {
 	return e, nil
 }
 
-// parseHost takes apart a Host header and refuses what is no host: it is handed
-// to other clients.
+// parseHost parses and validates a Host header. The result may be shown to other clients.
 func parseHost(hostport string, secure bool) (*endpoint, bool) {
 	e := &endpoint{host: hostport, port: 80, transport: "tcp"}
 	if secure {

@@ -205,7 +205,7 @@ func readAnswer(t *testing.T, conn net.Conn) (*http.Response, string) {
 func TestLargeBodyIsRefusedUnread(t *testing.T) {
 	r := newRig(t, nil)
 	conn := dial(t, r)
-	// Not one byte of the body is sent; the client asks first.
+	// The client sends only the headers.
 	_, err := fmt.Fprintf(conn, "POST /%s/create HTTP/1.1\r\nHost: x\r\nAuthorization: %s\r\nExpect: 100-continue\r\nContent-Length: 4294967296\r\n\r\n",
 		testApp, r.token(testApp, "ann"))
 	if err != nil {
@@ -241,7 +241,7 @@ func TestChunkedBodyIsCut(t *testing.T) {
 }
 
 func TestBodyProblems(t *testing.T) {
-	// The deadline of a connection that is too slow, as net reports it.
+	// Package net returns this error when a deadline expires.
 	client, server := net.Pipe()
 	defer func() { _, _ = client.Close(), server.Close() }()
 	if err := server.SetReadDeadline(time.Now().Add(-time.Second)); err != nil {
@@ -288,9 +288,9 @@ func TestDeadlineMovesWithTheBody(t *testing.T) {
 		r := newRig(t, nil)
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		q := httptest.NewRequest("POST", "/"+testApp.String()+"/create", &paceOf{
-			{4 * time.Second, 1 << 10}, // 1 s is earned
+			{4 * time.Second, 1 << 10}, // extends the deadline by 1 s
 			{0, 2 << 10},               // 2 s
-			{0, 8 << 10},               // 8 s, of which 7 are too much: no pause may be longer than 10 s
+			{0, 8 << 10},               // 8 s, capped at 10 s from now
 			{9 * time.Second, 1},       // almost nothing
 		})
 		q.Header.Set("Authorization", r.token(testApp, "ann"))

@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	bodyStart = 10 * time.Second // how long the first byte may take, or any pause
-	bodyRate  = 1 << 10          // bytes a second after that
-	bodyPiece = 16 << 10         // memory taken before anything has arrived
+	bodyStart = 10 * time.Second // longest allowed pause
+	bodyRate  = 1 << 10          // minimum average rate, in bytes per second
+	bodyPiece = 16 << 10         // initial buffer size
 )
 
-// readBody reads a body of at most max bytes. A longer one is refused before it
-// is read where its length is known, and its connection closed. Memory grows with
-// what has arrived, within the budget of the node and the app; release gives it
-// back and must be called when the error is nil.
+// readBody reads a body of at most max bytes. It rejects an oversized Content-Length without reading, and closes the
+// connection. The buffer grows as bytes arrive and counts against the memory budget. On success, the caller must call
+// release.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, max int) (body []byte, release func(), err error) {
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close")
@@ -59,8 +58,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 	}
 }
 
-// nextSize doubles, from one piece up to what is announced or allowed. One byte
-// more than that tells the end of a body from one that is too long.
+// nextSize doubles the buffer size, up to the announced or allowed length. One extra byte detects an oversized body.
 func nextSize(size, announced, max int) int {
 	limit := max + 1
 	if announced >= 0 {
@@ -76,9 +74,8 @@ func bodyProblem(err error) error {
 	return problemBody
 }
 
-// paced reads a body under a deadline that moves with each byte, but never further than
-// bodyStart from now. So a client that sent most of the body fast cannot stall the rest.
-// It uses the deadlines of the connection, and therefore not Deps.Clock.
+// paced reads a body under a deadline that each byte extends, up to bodyStart from now. A fast start therefore earns no long
+// stall. Connection deadlines use real time, so paced ignores Deps.Clock.
 type paced struct {
 	body     io.Reader
 	control  *http.ResponseController
@@ -103,8 +100,7 @@ func (p *paced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// done takes the deadline away: the server watches the connection while the
-// request is worked on, and a deadline that passes then would end it.
+// done clears the deadline. The server keeps reading during the handler, so an expired deadline would cancel the request.
 func (p *paced) done() { _ = p.control.SetReadDeadline(time.Time{}) }
 
 func isCanceled(err error) bool {

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	createTimeout  = 30 * time.Second // a create that nobody may be waiting for
+	createTimeout  = 30 * time.Second // bounds a create after its client disconnects
 	maxLobbies     = 1000
 	maxRegion      = 64
-	lobbyOverhead  = 4 << 10 // of a lobby's JSON beside its initialConfig
+	lobbyOverhead  = 4 << 10 // size of a lobby's JSON, excluding initialConfig
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
@@ -36,8 +36,8 @@ func credential(r *http.Request) string {
 	return value
 }
 
-// userOf checks the request's token; the refusal is the same whatever is wrong.
-// A token for one room only is good for connecting to it, and for nothing here.
+// userOf verifies the request's token, and returns the same error for every failure. It rejects tokens that are restricted
+// to one room.
 func (a *API) userOf(r *http.Request, app wire.AppID, otherwise *problem) (string, error) {
 	v, err := a.deps.Tokens.Verify([]byte(credential(r)))
 	if err != nil || v.App != app.String() || v.Room != "" {
@@ -46,7 +46,7 @@ func (a *API) userOf(r *http.Request, app wire.AppID, otherwise *problem) (strin
 	return v.ID, nil
 }
 
-// create makes a room; its body goes to the backend as it is.
+// create creates a room and forwards the request body to its backend.
 func (a *API) create(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {
@@ -61,7 +61,7 @@ func (a *API) create(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
-	made, err := a.makeRoom(r, "create", body, CreateRequest{App: app, User: user, Data: body})
+	made, err := a.createOnce(r, "create", body, CreateRequest{App: app, User: user, Data: body})
 	if err != nil {
 		return err
 	}
@@ -71,9 +71,9 @@ func (a *API) create(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// makeRoom asks for the room, once per Idempotency-Key. A create with a key goes on
-// when its client leaves: another may be waiting for what it makes.
-func (a *API) makeRoom(r *http.Request, kind string, request []byte, q CreateRequest) (created, error) {
+// createOnce creates the room once per Idempotency-Key. A create with a key continues after its client disconnects, because a
+// retry may await the result.
+func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateRequest) (created, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
 		return created{}, problemKeyLength
@@ -167,11 +167,11 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 		in.InitialConfig = json.RawMessage("{}")
 	}
 	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: user, CreatedAt: a.deps.Clock()}
-	listed := l // the one below is handed away
+	listed := l // a copy, because Create keeps the pointer
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
 		listed.InitialConfig = in.InitialConfig
 	}
-	made, err := a.makeRoom(r, "lobby", body, CreateRequest{App: app, User: user, Data: in.InitialConfig, Region: in.Region, Lobby: &listed})
+	made, err := a.createOnce(r, "lobby", body, CreateRequest{App: app, User: user, Data: in.InitialConfig, Region: in.Region, Lobby: &listed})
 	if err != nil {
 		return err
 	}
@@ -214,8 +214,8 @@ func (a *API) lobbyList(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// connectionInfo says where the clients of a room connect. It does not say
-// whether there is such a room: connecting to an unknown one is allowed.
+// connectionInfo returns the endpoint for a room's clients. It succeeds for unknown rooms too, because clients may connect
+// to them.
 func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {
@@ -236,7 +236,7 @@ func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 		writeJSON(w, http.StatusOK, info{Status: "starting", RoomID: room.String()})
 		return nil
 	}
-	at, ok := a.here(r)
+	at, ok := a.publicEndpoint(r)
 	if !ok {
 		return problemHost
 	}
@@ -244,8 +244,8 @@ func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// registerApp makes an app where any secret is taken: nothing is stored, since
-// its id is the hash of its secret.
+// registerApp returns a new app ID and secret under --apps open. It stores nothing, because the ID is the hash of the
+// secret.
 func (a *API) registerApp(w http.ResponseWriter, r *http.Request) error {
 	if a.cfg.Listed {
 		return problemRegister

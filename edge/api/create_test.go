@@ -56,7 +56,7 @@ func TestCreateIsVerbatim(t *testing.T) {
 	}
 }
 
-// oneRoomTokens knows one more token, which an app's server issued for a room.
+// oneRoomTokens also accepts one token that is restricted to a room.
 type oneRoomTokens struct{ Tokens }
 
 func (o oneRoomTokens) Verify(token []byte) (auth.Verified, error) {
@@ -83,7 +83,7 @@ func TestCreateRefuses(t *testing.T) {
 	} {
 		expect(t, name, r.do("POST", path, "x", "Authorization", token), 403, "forbidden")
 	}
-	expect(t, "no such app", r.do("POST", "/"+nobody.String()+"/create", "", "Authorization", r.token(nobody, "ann")), 404, "app_not_found")
+	expect(t, "no such app", r.do("POST", "/"+unlistedApp.String()+"/create", "", "Authorization", r.token(unlistedApp, "ann")), 404, "app_not_found")
 	expect(t, "too large", r.do("POST", path, strings.Repeat("x", 1<<20+1), "Authorization", good), 413, "body_too_large")
 	expect(t, "long key", r.do("POST", path, "", "Authorization", good, "Idempotency-Key", strings.Repeat("k", 65)), 400, "bad_idempotency_key")
 	if n := len(r.rooms.requests()); n != 0 {
@@ -113,7 +113,7 @@ func TestCreateRefuses(t *testing.T) {
 	}
 }
 
-// A browser sends cookies for the page of another site: they open nothing, and no page may ask for answers with them.
+// Browsers attach cookies to cross-site requests, so cookies must grant nothing.
 func TestCookiesDoNotAuthenticate(t *testing.T) {
 	r := newRig(t, nil)
 	token := r.token(testApp, "ann")
@@ -195,7 +195,7 @@ func TestDuplicatesInFlightWait(t *testing.T) {
 	answers := make(chan *httptest.ResponseRecorder, 11)
 	go func() { answers <- request(leaves) }()
 	<-began
-	leave() // whoever asked first is gone; the others still get what it made
+	leave() // the retries still get the result after the first client disconnects
 	var started sync.WaitGroup
 	for range 10 {
 		started.Add(1)
@@ -238,7 +238,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 	if _, replayed, _ := at.do(context.Background(), key(0), key(0), now, made); replayed {
 		t.Error("the oldest was not forgotten")
 	}
-	// One in flight for long holds up nobody but itself, until all are.
+	// A slow create blocks no other until the cache is full of them.
 	full := newAttempts(most)
 	for i := range most {
 		if _, first, err := full.begin(key(i), key(i), now); !first || err != nil {
@@ -478,7 +478,7 @@ func TestBodyBudget(t *testing.T) {
 }
 
 func TestLobbyJSONIsOurs(t *testing.T) {
-	// What the list shows comes from other clients: it must come out as text.
+	// Other clients supply these values, so they must be escaped.
 	r := newRig(t, nil)
 	r.rooms.lobbies = []Lobby{{Region: "a", CreatedBy: `"},{"roomId":"x`}}
 	w := r.do("GET", "/lobby/v2/"+testApp.String()+"/list/public", "")

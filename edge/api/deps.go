@@ -13,29 +13,29 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Errors of [Rooms.Create] that have an answer of their own.
+// Errors of [Rooms.Create] that map to specific responses.
 var (
 	ErrNoBackend    = errors.New("no backend of the app is connected")
 	ErrTooManyRooms = errors.New("the app has reached its limit of rooms")
 	ErrBusy         = errors.New("the node is overloaded or stopping")
-	ErrTooBig       = errors.New("the data of the room is above the message limit of the app's backends")
+	ErrTooBig       = errors.New("room data exceeds the message limit of the app's backends")
 )
 
-// Tokens makes and checks tokens; *auth.Tokens is one.
+// Tokens issues and verifies tokens. *auth.Tokens implements it.
 type Tokens interface {
 	Mint(app string, id auth.Identity) (string, error)
 	Verify(token []byte) (auth.Verified, error)
 }
 
-// Providers checks logins; *auth.Providers is one.
+// Providers authenticates logins. *auth.Providers implements it.
 type Providers interface {
 	Login(ctx context.Context, r auth.LoginRequest) (auth.Identity, error)
 	Anonymous(id, separator string) (auth.Identity, bool)
 }
 
-// Logins remembers the profiles of users; *logins.Store is one. Calls are cheap.
+// Logins stores user profiles. *logins.Store implements it.
 type Logins interface {
-	Put(app string, id auth.Identity) bool // false: not remembered, the queue is full
+	Put(app string, id auth.Identity) bool // false if the queue is full
 	Get(app, id string) (auth.Identity, bool)
 	Find(id string) (auth.Identity, bool) // only if exactly one app knows the id
 }
@@ -44,8 +44,8 @@ type Logins interface {
 type Apps interface {
 	// Allowed reports whether the app may be used: always with --apps open.
 	Allowed(app wire.AppID) bool
-	// Login is the app's login configuration: pinned, or the union over its
-	// live backends, or that of the last one. Zero: none is known.
+	// Login returns the app's pinned login configuration. Without one, it merges those of the live backends, or uses that of
+	// the last backend.
 	Login(app wire.AppID) auth.LoginConfig
 	// MaxMessage is the largest create body in bytes.
 	MaxMessage(app wire.AppID) int
@@ -53,7 +53,7 @@ type Apps interface {
 	HasSecret(app wire.AppID, secret wire.Secret) bool
 }
 
-// Lobby is a room as a list of lobbies shows it.
+// Lobby is a room's entry in the lobby list.
 type Lobby struct {
 	Room                          wire.RoomID
 	Visibility, Region, CreatedBy string
@@ -69,29 +69,28 @@ type CreateRequest struct {
 	App            wire.AppID
 	User           string
 	Data           []byte
-	Region         string // "" where the client named none
+	Region         string // optional
 	Lobby          *Lobby // nil for a plain create; Room is not set yet
-	IdempotencyKey string // already handled; for information
+	IdempotencyKey string // informational; the API has already deduplicated the request
 }
 
 // Rooms creates and lists rooms.
 type Rooms interface {
-	// Create returns when the room exists. Errors: ErrNoBackend,
-	// ErrTooManyRooms, ErrTooBig, ErrBusy, or any other (answered with 500).
+	// Create returns when the room exists. Errors other than ErrNoBackend, ErrTooManyRooms, ErrTooBig and ErrBusy become
+	// status 500.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// Lobbies returns at most limit public lobbies of the app, newest first; a
 	// region of "" means all.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
-	// Status reports whether clients may connect: false only while the room is
-	// known but not accepted by a backend yet. An unknown room is true, since
-	// connecting places it.
+	// Status reports whether clients may connect. It returns false only while a create waits for its backend. Connecting to
+	// an unknown room places it.
 	Status(app wire.AppID, room wire.RoomID) (active bool)
 }
 
-// Region is a region, and the URL of one of its nodes; "" is this node.
+// Region is a region and the URL of one of its nodes. An empty URL means this node.
 type Region struct{ Name, URL string }
 
-// Deps is what the API needs. All but Memory and WebTransport are required.
+// Deps holds the dependencies of the API. Only Memory and WebTransport are optional.
 type Deps struct {
 	Tokens    Tokens
 	Providers Providers
@@ -99,13 +98,14 @@ type Deps struct {
 	Apps      Apps
 	Rooms     Rooms
 	Keys      func() map[string]ed25519.PublicKey // public keys by kid, for JWKS
-	Ready     func() error                        // nil: ready
+	Ready     func() error                        // returns nil when the node is ready
 	Regions   func() []Region                     // with a node that accepts clients
 	Clock     func() time.Time                    // with a monotonic reading
 	Log       *slog.Logger
 	Memory    *pipe.Budget // limits the memory of request bodies; nil: no limit
 
-	// WebTransport returns the hash of the certificate that browsers cannot check otherwise, or "". nil: the node has no WebTransport.
+	// WebTransport returns the certificate hash that browsers must pin, or "" if they need none. It is nil if WebTransport
+	// is off.
 	WebTransport func() (certificateHash string, err error)
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// jwks hands out the public halves of the keys that sign tokens.
+// jwks serves the public keys that verify tokens.
 func (a *API) jwks(w http.ResponseWriter, _ *http.Request) error {
 	w.Header().Set("Cache-Control", "public, max-age=60")
 	writeRaw(w, http.StatusOK, auth.JWKS(a.deps.Keys()))
@@ -17,16 +17,16 @@ type status struct {
 	Status string `json:"status"`
 }
 
-// livez says that the process answers.
+// livez is the liveness probe.
 func (a *API) livez(w http.ResponseWriter, _ *http.Request) error {
 	writeJSON(w, http.StatusOK, status{"ok"})
 	return nil
 }
 
-// readyz says whether clients should be sent here.
+// readyz is the readiness probe.
 func (a *API) readyz(w http.ResponseWriter, _ *http.Request) error {
 	if err := a.deps.Ready(); err != nil {
-		return &problem{problemNotReady.status, problemNotReady.code, "The node does not take clients at the moment: " + capped(err.Error()) + ".", problemNotReady.retry}
+		return &problem{problemNotReady.status, problemNotReady.code, "The node is not ready: " + truncateForLog(err.Error()) + ".", problemNotReady.retry}
 	}
 	writeJSON(w, http.StatusOK, status{"ok"})
 	return nil
@@ -41,14 +41,14 @@ func (a *API) ping(w http.ResponseWriter, r *http.Request) error {
 	}
 	out := []region{}
 	for _, known := range a.deps.Regions() {
-		at, ok := a.here(r)
+		at, ok := a.publicEndpoint(r)
 		if !ok {
 			return problemHost
 		}
 		if known.URL != "" {
 			var err error
 			if at, err = parsePublicURL(known.URL); err != nil {
-				continue // another node has told it
+				continue // another node advertised an invalid URL
 			}
 		}
 		out = append(out, region{known.Name, at.host, at.port})
@@ -57,7 +57,7 @@ func (a *API) ping(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// upgradeOnly answers a plain request where a WebSocket lives.
+// upgradeOnly rejects a plain HTTP request to a WebSocket endpoint.
 func (a *API) upgradeOnly(w http.ResponseWriter, r *http.Request) error {
 	if r.PathValue("segment") == "registerApp" {
 		w.Header().Set("Allow", http.MethodPost)

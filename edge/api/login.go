@@ -18,7 +18,7 @@ const (
 	maxUserID    = 255
 )
 
-// mayLogin takes one login out of the address's bucket.
+// mayLogin applies the login rate limit of the request's address.
 func (a *API) mayLogin(r *http.Request) bool {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the server has already applied the headers of trusted proxies
 	from := remote.Addr()
@@ -29,7 +29,7 @@ func (a *API) mayLogin(r *http.Request) bool {
 	return false
 }
 
-// login answers every way to log in with a token.
+// login authenticates a user and responds with a token.
 func (a *API) login(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {
@@ -81,9 +81,8 @@ type loginBody struct {
 	Nonce    string `json:"nonce"`
 }
 
-// readLogin reads the body of a login whatever its content type says: two SDKs
-// send none, one says that nothing is a form, and one sends {} for everything.
-// Text that is neither JSON nor a form is refused.
+// readLogin parses a login body as JSON or as a form. It ignores Content-Type, because several Hathora SDKs omit it or set
+// it wrongly.
 func readLogin(contentType string, body []byte) (loginBody, error) {
 	var in loginBody
 	body = bytes.TrimSpace(body)
@@ -105,7 +104,7 @@ func readLogin(contentType string, body []byte) (loginBody, error) {
 	return in, nil
 }
 
-// profile is what is told of a user.
+// profile is the public information about a user.
 type profile struct {
 	Type string `json:"type"`
 	ID   string `json:"id"`
@@ -122,14 +121,14 @@ func (a *API) user(w http.ResponseWriter, r *http.Request) error {
 	if id == "" || len(id) > maxUserID {
 		return problemUserID
 	}
-	who, ok := a.deps.Providers.Anonymous(id, auth.Separator)
+	identity, ok := a.deps.Providers.Anonymous(id, auth.Separator)
 	if !ok {
-		who, ok = a.deps.Logins.Find(id)
+		identity, ok = a.deps.Logins.Find(id)
 	}
 	if !ok {
 		return problemUser
 	}
-	writeProfile(w, who)
+	writeProfile(w, identity)
 	return nil
 }
 
@@ -154,13 +153,13 @@ func (a *API) appUser(w http.ResponseWriter, r *http.Request) error {
 		return problemUserID
 	}
 	config := a.deps.Apps.Login(app)
-	who, ok := a.deps.Providers.Anonymous(id, config.NameSeparator())
+	identity, ok := a.deps.Providers.Anonymous(id, config.NameSeparator())
 	if !ok {
-		who, ok = a.deps.Logins.Get(app.String(), id)
+		identity, ok = a.deps.Logins.Get(app.String(), id)
 	}
 	if !ok {
 		return problemUser
 	}
-	writeProfile(w, who)
+	writeProfile(w, identity)
 	return nil
 }

@@ -80,7 +80,7 @@ func TestLoginBodies(t *testing.T) {
 func TestLoginApps(t *testing.T) {
 	r := newRig(t, nil)
 	for name, path := range map[string]string{
-		"not allowed": "/" + nobody.String() + "/login/anonymous",
+		"not allowed": "/" + unlistedApp.String() + "/login/anonymous",
 		"upper case":  "/" + strings.ToUpper(testApp.String()) + "/login/anonymous",
 		"short":       "/abc/login/anonymous",
 		"cloud":       "/auth/v1/abc/login/anonymous",
@@ -89,21 +89,21 @@ func TestLoginApps(t *testing.T) {
 	}
 }
 
-// provided answers google logins.
-type provided struct {
+// fakeGoogle fakes Google logins.
+type fakeGoogle struct {
 	Providers
 	id  auth.Identity
 	err error
 	got auth.LoginRequest
 }
 
-func (p *provided) Login(_ context.Context, q auth.LoginRequest) (auth.Identity, error) {
+func (p *fakeGoogle) Login(_ context.Context, q auth.LoginRequest) (auth.Identity, error) {
 	p.got = q
 	return p.id, p.err
 }
 
 func TestLoginConfigured(t *testing.T) {
-	p := &provided{}
+	p := &fakeGoogle{}
 	r := newRig(t, func(_ *Config, d *Deps) { p.Providers, d.Providers = d.Providers, p })
 	r.apps.login = auth.LoginConfig{Configured: true, Google: []string{"client"}}
 	path := "/" + testApp.String() + "/login/"
@@ -129,10 +129,10 @@ func TestLoginConfigured(t *testing.T) {
 			t.Errorf("%v: asked for %+v", c.err, p.got)
 		}
 	}
-	if who, ok := r.deps.Logins.Get(testApp.String(), "42"); !ok || who.Name != "Ann" || who.Email != "" {
-		t.Errorf("the store has %+v, %v", who, ok)
+	if identity, ok := r.deps.Logins.Get(testApp.String(), "42"); !ok || identity.Name != "Ann" || identity.Email != "" {
+		t.Errorf("the store has %+v, %v", identity, ok)
 	}
-	// An identity that cannot be put into a token is our mistake.
+	// An identity that does not fit into a token is a server error.
 	p.id, p.err = auth.Identity{Type: "google"}, nil
 	expect(t, "no id", r.do("POST", path+"google", `{"idToken":"the-token"}`), 500, "internal")
 	if strings.Contains(r.log.String(), "the-token") || strings.Contains(r.log.String(), "ann@example.org") {
@@ -140,13 +140,13 @@ func TestLoginConfigured(t *testing.T) {
 	}
 }
 
-// full is a login store without room.
-type full struct{ Logins }
+// fullLogins is a login store with a full queue.
+type fullLogins struct{ Logins }
 
-func (full) Put(string, auth.Identity) bool { return false }
+func (fullLogins) Put(string, auth.Identity) bool { return false }
 
 func TestLoginWithoutRoomInTheStore(t *testing.T) {
-	r := newRig(t, func(_ *Config, d *Deps) { d.Logins = full{d.Logins} })
+	r := newRig(t, func(_ *Config, d *Deps) { d.Logins = fullLogins{d.Logins} })
 	expect(t, "login", r.do("POST", "/"+testApp.String()+"/login/nickname", `{"nickname":"a"}`), 200, "")
 	if r.counters.unkept.Load() != 1 {
 		t.Error("not counted")
@@ -244,7 +244,7 @@ func TestUsers(t *testing.T) {
 	for name, value := range map[string]string{
 		"nothing": "", "another secret": "other", "another app's token": r.token(otherApp, "any"), "garbage": "a.b.c", "1 MiB": strings.Repeat("x", 1<<20),
 	} {
-		for _, id := range []string{nick.ID, "nosuch"} { // the same whether the user is there or not
+		for _, id := range []string{nick.ID, "nosuch"} { // the response must not reveal whether the user exists
 			expect(t, name, r.do("GET", perApp+id, "", "Authorization", value), 401, "unauthorized")
 		}
 	}

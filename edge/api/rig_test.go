@@ -24,12 +24,12 @@ import (
 const testSecret = "s3cr3t"
 
 var (
-	testApp  = wire.AppIDOf(testSecret)
-	otherApp = wire.AppIDOf("other")
-	nobody   = wire.AppIDOf("nobody's")
+	testApp     = wire.AppIDOf(testSecret)
+	otherApp    = wire.AppIDOf("other")
+	unlistedApp = wire.AppIDOf("unlisted")
 )
 
-// testRooms makes rooms 1, 2, 3 …, or does what a test says.
+// testRooms creates rooms with consecutive IDs, unless a test overrides it.
 type testRooms struct {
 	mu      sync.Mutex
 	asked   []CreateRequest
@@ -65,13 +65,13 @@ func (r *testRooms) requests() []CreateRequest {
 	return append([]CreateRequest(nil), r.asked...)
 }
 
-// testApps allows every app but nobody.
+// testApps allows every app except unlistedApp.
 type testApps struct {
 	login auth.LoginConfig
 	max   int
 }
 
-func (a *testApps) Allowed(app wire.AppID) bool       { return app != nobody }
+func (a *testApps) Allowed(app wire.AppID) bool       { return app != unlistedApp }
 func (a *testApps) Login(wire.AppID) auth.LoginConfig { return a.login }
 func (a *testApps) MaxMessage(wire.AppID) int         { return a.max }
 func (a *testApps) HasSecret(app wire.AppID, s wire.Secret) bool {
@@ -88,19 +88,19 @@ func (l testLogins) Put(app string, id auth.Identity) bool {
 }
 
 func (l testLogins) Get(app, id string) (auth.Identity, bool) {
-	who, ok := l[[2]string{app, id}]
-	return who, ok
+	identity, ok := l[[2]string{app, id}]
+	return identity, ok
 }
 
-func (l testLogins) Find(id string) (who auth.Identity, ok bool) {
+func (l testLogins) Find(id string) (identity auth.Identity, ok bool) {
 	n := 0
 	for k, v := range l {
 		if k[1] == id {
-			who = v
+			identity = v
 			n++
 		}
 	}
-	return who, n == 1
+	return identity, n == 1
 }
 
 type testClock struct {
@@ -199,8 +199,7 @@ func (r *rig) token(app wire.AppID, user string) string {
 	return token
 }
 
-// expect checks status and code (""": any answer that is no refusal), and that a
-// refusal has a sentence.
+// expect checks the status and the error code of a response. An empty code expects success.
 func expect(t *testing.T, name string, w *httptest.ResponseRecorder, status int, code string) {
 	t.Helper()
 	var got struct{ Code, Message string }

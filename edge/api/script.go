@@ -13,29 +13,28 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/js"
 )
 
-// module is a JavaScript module.
 type module struct {
 	text, zipped []byte
 	tag          string
 }
 
-// modules are those of the JavaScript client, by path.
+// modules maps URL paths to the modules of the JavaScript client.
 var modules = sync.OnceValue(func() map[string]module {
 	return map[string]module{"/trunkline.js": newModule(js.Client()), "/auto.js": newModule(js.Auto)}
 })
 
 func newModule(text []byte) (m module) {
 	m.text = text
-	m.tag = fmt.Sprintf(`W/"%x"`, sha256.Sum256(m.text)) // weak, since it is that of the compressed text too
+	m.tag = fmt.Sprintf(`W/"%x"`, sha256.Sum256(m.text)) // weak, because the compressed form shares it
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	_, _ = w.Write(m.text) // a Buffer takes everything
+	_, _ = w.Write(m.text) // writes to a Buffer never fail
 	_ = w.Close()
 	m.zipped = b.Bytes()
 	return m
 }
 
-// webTransport tells a page how to connect by WebTransport. Without a hash, the address of the node is enough.
+// webTransport serves the URL and the optional certificate hash for a WebTransport connection.
 func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 	if a.deps.WebTransport == nil {
 		return problemNotFound
@@ -62,7 +61,8 @@ func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// script serves a module of the JavaScript client. Browsers ask each time whether it has changed, so pages have the version of the node.
+// script serves a module of the JavaScript client. Browsers revalidate it on each load, so it always matches the node's
+// version.
 func (a *API) script(w http.ResponseWriter, r *http.Request) error {
 	m, h := modules()[r.URL.Path], w.Header()
 	h.Set("Content-Type", "text/javascript; charset=utf-8")

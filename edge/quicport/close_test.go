@@ -11,13 +11,13 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// deaf is a client's socket that loses what comes in while it is set to.
-type deaf struct {
+// droppingSocket is a client socket that can drop incoming packets.
+type droppingSocket struct {
 	net.PacketConn
 	now atomic.Bool
 }
 
-func (d *deaf) ReadFrom(b []byte) (int, net.Addr, error) {
+func (d *droppingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := d.PacketConn.ReadFrom(b)
 		if err != nil || !d.now.Load() {
@@ -26,10 +26,10 @@ func (d *deaf) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// The client has to get the last message, and the reason of the end, also where the first packets with them are lost.
+// The client must receive the last message and the close reason, even if their first transmission is lost.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	const size, linger = 10_000, 20 * time.Millisecond
-	socket := &deaf{PacketConn: udpSocket(t)}
+	socket := &droppingSocket{PacketConn: udpSocket(t)}
 	closed := make(chan struct{})
 	n := serve(t, func(_ *Config, d *Deps) {
 		d.Native = func(_ context.Context, s *Stream) {

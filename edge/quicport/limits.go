@@ -31,8 +31,8 @@ func networks(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
 
-// full reports whether the handshakes of an address plus those of its network reach the number of free places. So neither one address
-// nor one network can take all places.
+// full reports whether the handshakes of an address and its network reach the number of free slots. This keeps one address
+// or network from using all slots.
 func (h *halfOpen) full(from netip.Addr, most int) bool {
 	narrow, wide := networks(from)
 	h.mu.Lock()
@@ -76,8 +76,8 @@ type counters struct {
 	dropped atomic.Uint64 // datagrams to clients
 }
 
-// suspect reports whether a client has to prove its address first.
-func (p *Port) suspect(net.Addr) bool {
+// needsRetry reports whether a client has to prove its address first.
+func (p *Port) needsRetry(net.Addr) bool {
 	if !p.half.full(unproved, p.cfg.MaxHalfOpen) && p.rate.Allow() {
 		return false
 	}
@@ -85,16 +85,18 @@ func (p *Port) suspect(net.Addr) bool {
 	return true
 }
 
-// arrival is a connection before its client has opened a stream. It is a value in the connection's context.
-type arrival struct {
-	settled func()      // ends its handshake for MaxHalfOpen
-	late    *time.Timer // closes it
+// pendingConn is a connection before its client has opened a stream. It is a value in the connection's context.
+type pendingConn struct {
+	release func()      // ends its handshake for MaxHalfOpen
+	timeout *time.Timer // closes it
 	count   *counters
 }
 
 type arrivalKey struct{}
 
-func arrivalOf(conn *quic.Conn) *arrival { return conn.Context().Value(arrivalKey{}).(*arrival) }
+func arrivalOf(conn *quic.Conn) *pendingConn {
+	return conn.Context().Value(arrivalKey{}).(*pendingConn)
+}
 
 // admit counts an unfinished handshake, or refuses the connection if there are too many. ctx ends with the connection.
 func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
@@ -108,29 +110,30 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 	}
 	done := func() { p.half.leave(from) }
 	failed := context.AfterFunc(ctx, done)
-	return context.WithValue(ctx, arrivalKey{}, &arrival{count: &p.count, settled: func() {
+	return context.WithValue(ctx, arrivalKey{}, &pendingConn{count: &p.count, release: func() {
 		if failed() {
 			done()
 		}
 	}}), nil
 }
 
-// await closes the connection unless Opened is called in time.
+// await closes the connection unless Opened is called before the timeout.
 func (p *Port) await(conn *quic.Conn) {
-	arrivalOf(conn).late = time.AfterFunc(p.cfg.Handshake, func() {
+	arrivalOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
 		p.count.silent.Add(1)
 		_ = conn.CloseWithError(codeSilent, "no stream was opened")
 	})
 }
 
-// Opened ends the handshake of a client that has opened its stream. It returns false if that was too late, or if it was called before.
+// Opened marks the handshake as complete when the client opens its stream. It returns false after the timeout or a previous
+// call.
 func Opened(conn *quic.Conn) bool {
 	a := arrivalOf(conn)
-	a.settled()
-	return a.late.Stop()
+	a.release()
+	return a.timeout.Stop()
 }
 
-// Collect reports the counters: names without a prefix, labels as pairs of key and value.
+// Collect emits the port's counters.
 func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
 	emit("quic_half_open", float64(p.half.count()))
 	emit("quic_retries_total", float64(p.count.retries.Load()))

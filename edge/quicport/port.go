@@ -55,7 +55,7 @@ func Default() Config {
 	}
 }
 
-// Deps is what a Port needs.
+// Deps holds the dependencies of a Port.
 type Deps struct {
 	// TLS is cloned. Its protocols are replaced by those of the port.
 	TLS *tls.Config
@@ -79,7 +79,7 @@ type Port struct {
 	count counters
 }
 
-// New checks cfg and d; it starts nothing.
+// New validates cfg and d, and returns a Port.
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
 	case d.TLS == nil || d.Native == nil:
@@ -87,7 +87,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 	case cfg.Handshake <= 0 || cfg.Idle <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Unverified < 0 || cfg.Window <= 0:
 		return nil, errors.New("the limits of the QUIC port must be positive")
 	}
-	// A ClientHello with a post-quantum key fills two packets, and the limiter is asked for each.
+	// A post-quantum ClientHello fills two packets, and the limiter counts both.
 	p := &Port{cfg: cfg, d: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.Unverified), 2*cfg.Unverified)}
 	p.half.from = make(map[netip.Prefix]int)
 	p.tls.MinVersion = tls.VersionTLS13
@@ -112,13 +112,13 @@ func New(cfg Config, d Deps) (*Port, error) {
 	return p, nil
 }
 
-// Serve accepts clients from a UDP socket. When ctx ends, it closes their connections and the socket, and returns when all handlers have.
+// Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	defer func() { _ = socket.Close() }()
 	token, reset := quic.TokenGeneratorKey(p.cfg.TokenKey), p.resetKey(socket.LocalAddr())
 	transport := &quic.Transport{
 		Conn: socket, TokenGeneratorKey: &token, StatelessResetKey: &reset,
-		VerifySourceAddress: p.suspect, ConnContext: p.admit,
+		VerifySourceAddress: p.needsRetry, ConnContext: p.admit,
 	}
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
@@ -129,7 +129,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	for { // the queue of finished handshakes has 32 places, so nothing else happens here
+	for { // keep this loop short: the accept queue holds only 32 connections
 		conn, err := listener.Accept(ctx)
 		if ctx.Err() != nil {
 			return nil

@@ -56,7 +56,7 @@ func TestClientWithoutAStreamIsClosed(t *testing.T) {
 	if n.count.silent.Load() != 1 {
 		t.Error("the end was not counted")
 	}
-	for n.half.count() > 0 { // the node counts it after the client has heard of it
+	for n.half.count() > 0 { // the node may finish after the client
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -118,13 +118,13 @@ func TestUnfinishedHandshakesAreLimited(t *testing.T) {
 	if !errors.As(err, &refused) || refused.ErrorCode != quic.ConnectionRefused {
 		t.Fatalf("the second client got %v", err)
 	}
-	for n.half.count() > 0 { // until the node gives them up
+	for n.half.count() > 0 { // until the handshakes time out
 		time.Sleep(10 * time.Millisecond)
 	}
 	c.connect(n)
 }
 
-// Anybody can send packets that seem to come from a player's address.
+// An attacker can forge a player's source address.
 func TestUnfinishedHandshakesKeepNoClientWithTheSameAddressOut(t *testing.T) {
 	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 4, time.Minute })
 	for range 4 {
@@ -168,7 +168,7 @@ func TestUnfinishedHandshakesOfAHomeKeepNoOtherOut(t *testing.T) {
 	}
 }
 
-// Clients that lose their node come to another one all at once. They should not have to begin from nothing there.
+// The clients of a failed node all reconnect at once, so resumption must work across nodes.
 func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	careful := func(cfg *Config, _ *Deps) { cfg.Unverified = 0 }
 	first, second := serve(t, careful), serve(t, careful)
@@ -186,7 +186,7 @@ func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	}
 }
 
-// Early data could be recorded and sent again by others.
+// An attacker could replay early data.
 func TestNodeAcceptsNoEarlyData(t *testing.T) {
 	n, c := serve(t, nil), newClient(t)
 	c.connect(n) // gets a ticket
@@ -240,7 +240,7 @@ func TestDatagramsGoBothWays(t *testing.T) {
 
 func TestDatagramsToASlowClientAreDropped(t *testing.T) {
 	var dropped atomic.Uint64
-	s := &Stream{sending: true, dropped: &dropped} // as while quic-go blocks the goroutine that sends
+	s := &Stream{sending: true, dropped: &dropped} // simulates a sender blocked in quic-go
 	for i := range byte(maxWaiting + 3) {
 		s.SendDatagram([]byte{i})
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// Stream is the connection of a client that speaks the native protocol: a net.Conn over its one stream, and datagrams beside it.
+// Stream is a native client's connection. It implements net.Conn over one stream, and also carries datagrams.
 type Stream struct {
 	byteStream
 	conn      *quic.Conn
@@ -51,7 +51,7 @@ const maxWaiting = 64
 // LocalAddr returns the node's address.
 func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 
-// RemoteAddr returns the client's present address.
+// RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
 // RTT returns the average round trip.
@@ -105,7 +105,7 @@ func (s *Stream) send() {
 		b := s.waiting[0]
 		s.waiting = slices.Delete(s.waiting, 0, 1)
 		s.mu.Unlock()
-		_ = s.datagrams.SendDatagram(b) // fails only when the connection has ended, or when the path takes smaller packets than QUIC requires
+		_ = s.datagrams.SendDatagram(b) // fails only on a closed connection or a path below QUIC's minimum MTU
 		pipe.ReturnBuffer(b)
 	}
 }

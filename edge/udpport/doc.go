@@ -17,11 +17,11 @@
 // ack is the number of bytes of the other end's stream that have arrived without a hole. offset is the position of the bytes in the
 // sender's own stream. Without bytes the datagram is an acknowledgement.
 //
-// The receiver acknowledges every second datagram at once, and also one that leaves a hole, fills one or brings nothing new. Otherwise the
-// acknowledgement waits 20 ms for bytes to go with. A receiver may drop bytes that come after a hole; this one keeps them.
+// The receiver acknowledges every second datagram immediately, and also any duplicate or out-of-order one. Otherwise it delays
+// the acknowledgement by up to 20 ms. A receiver may drop out-of-order bytes, but this one keeps them.
 //
-// The sender begins again at ack when no acknowledgement comes in time, or after three equal ones without bytes. At most 64 KiB of
-// a client's stream may be on the way, and 128 KiB of the node's, fewer after a loss.
+// The sender retransmits from ack after a timeout or three duplicate acknowledgements. A client may have 64 KiB in flight, and
+// the node 128 KiB. The window shrinks after a loss.
 //
 // # Without DTLS
 //
@@ -29,19 +29,16 @@
 // sends 8 zero bytes. The node returns an id that is valid for the client's address only, and stores nothing. If a client
 // changes its address, it has to connect again.
 //
-// # What it refuses
+// # Limits
 //
-//   - clients that name other protocols only, by a DTLS alert;
-//   - handshakes that take longer than Config.Handshake. Above Config.MaxHalfOpen, a random one ends, so that forged packets cannot keep all
-//     others out;
-//   - datagrams of another kind or above the limit. They are dropped, since they may be forged;
-//   - handshake records that come too late for a handshake, which the library would keep;
-//   - clients that acknowledge nothing for Config.Stall.
+// The port rejects unknown protocols and slow handshakes. Above Config.MaxHalfOpen it evicts a random handshake, so forged
+// packets cannot lock out all clients. It drops malformed datagrams and late handshake records. It disconnects a client after
+// Config.Stall without an acknowledgement.
 //
-// A client with DTLS connection ids (RFC 9146) and return routability checks (RFC 9853) keeps its connection when its address changes. Any
-// other client connects again. Limits per address are those of the handler, which sees proved addresses.
+// A connection survives an address change if the client supports connection IDs (RFC 9146) and return routability checks
+// (RFC 9853). Other clients reconnect.
 //
 // # Goroutines
 //
-// Serve owns one goroutine for each connection, which reads it, and one in which its handler runs. It returns when all have ended.
+// Serve owns two goroutines per connection, a reader and the handler. It waits for them before it returns.
 package udpport

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// packet is a datagram that arrives at a time.
+// packet is a datagram with its arrival time.
 type packet struct {
 	b  []byte
 	at time.Time
@@ -70,8 +70,8 @@ func inFakeTime(t *testing.T, f func(t *testing.T)) {
 	synctest.Test(t, f)
 }
 
-// forgetful makes a receiver drop what comes after a hole. It acknowledges that like something that it has had.
-func forgetful() func([]byte) []byte {
+// dropOutOfOrder makes a receiver drop out-of-order bytes and acknowledge them as duplicates.
+func dropOutOfOrder() func([]byte) []byte {
 	next := uint64(0)
 	return func(b []byte) []byte {
 		offset, size := binary.BigEndian.Uint64(b[9:]), uint64(len(b)-headSize)
@@ -119,7 +119,7 @@ func run(conn net.Conn) *Stream {
 	return s
 }
 
-// client is run for a client, which has less on the way.
+// client runs a stream with a client's smaller window.
 func client(conn net.Conn) *Stream {
 	s := newStream(conn, 10*time.Second, new(atomic.Uint64))
 	s.out.most = 64 << 10
@@ -208,13 +208,13 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 					near, far := path(seed)
 					near.lossy, far.lossy, near.jitter, far.jitter = c.lossy, c.lossy, c.jitter, c.jitter
 					if c.forgets {
-						far.takes = forgetful()
+						far.takes = dropOutOfOrder()
 					}
 					a, b := run(near), client(far)
 					began := time.Now()
 					exchange(t, a, b, 1<<20)
 					took := time.Since(began)
-					t.Logf("seed %d: 1 MiB each way took %v, %d datagrams were sent again", seed, took, a.again.Load()+b.again.Load())
+					t.Logf("seed %d: 1 MiB each way took %v, %d datagrams were sent again", seed, took, a.retransmits.Load()+b.retransmits.Load())
 					if took > c.within {
 						t.Errorf("seed %d: took %v", seed, took)
 					}
@@ -230,7 +230,7 @@ func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		near, far := path(1)
 		s := run(near)
-		go func() { // it is alive, and says so
+		go func() { // the peer keeps sending
 			for {
 				if _, err := far.Write([]byte{kindUnreliable, 1}); err != nil || s.Await() != nil {
 					return
@@ -255,7 +255,7 @@ func TestWriterWaitsForASlowReader(t *testing.T) {
 		defer b.Close()
 		_ = a.SetWriteDeadline(time.Now().Add(5 * time.Second))
 		n, err := a.Write(make([]byte, 1<<20))
-		if err == nil || n < maxUnread || n > maxUnread+mostWindow {
+		if err == nil || n < maxUnread || n > maxUnread+maxWindow {
 			t.Errorf("the writer got rid of %d bytes: %v", n, err)
 		}
 		if held := cap(b.in.buf); held > 2*maxUnread {
@@ -286,7 +286,7 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 	})
 }
 
-// A Conn closes what lies below it when the peer has everything, but has not closed. That must not be too early.
+// A Conn must keep its stream open until the peer has received everything.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		near, far := path(1)

@@ -16,7 +16,7 @@ import (
 // idSize is the size of a connection's id, with and without DTLS.
 const idSize = 8
 
-// plainListener hands out the clients of a socket without DTLS. One goroutine reads the socket until it is closed.
+// plainListener accepts clients without DTLS. One goroutine reads the socket until it is closed.
 type plainListener struct {
 	net.PacketConn
 	key    [32]byte // of the ids
@@ -89,7 +89,7 @@ func (l *plainListener) idFor(addr net.Addr, nonce uint32) uint64 {
 	return uint64(nonce)<<32 | uint64(binary.BigEndian.Uint32(mac.Sum(nil))) | 1
 }
 
-// find returns the connection of a datagram, or nil. The beginning of a stream makes a connection.
+// find returns the connection of a datagram, or nil. The first bytes of a stream create a connection.
 func (l *plainListener) find(id uint64, from net.Addr, datagram []byte) *plainConn {
 	l.mu.Lock()
 	c := l.conns[id]

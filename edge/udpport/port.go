@@ -30,7 +30,7 @@ type Config struct {
 	Handshake time.Duration
 	// MaxHalfOpen limits the unfinished handshakes. Above the limit, one of them ends.
 	MaxHalfOpen int
-	// Stall is how long a client may acknowledge nothing while bytes are on the way to it.
+	// Stall is how long the node waits for an acknowledgement before it closes the connection.
 	Stall time.Duration
 }
 
@@ -39,7 +39,7 @@ func Default() Config {
 	return Config{Handshake: 10 * time.Second, MaxHalfOpen: 1_000, Stall: 10 * time.Second}
 }
 
-// Deps is what a Port needs.
+// Deps holds the dependencies of a Port.
 type Deps struct {
 	// Certificate returns the certificate for a client. Not needed with Config.Plain.
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
@@ -57,7 +57,7 @@ type Port struct {
 	half ratelimit.HalfOpen[*context.CancelFunc]
 }
 
-// New checks cfg and d; it starts nothing.
+// New validates cfg and d, and returns a Port.
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
 	case d.Native == nil || d.Certificate == nil && !cfg.Plain:
@@ -66,17 +66,17 @@ func New(cfg Config, d Deps) (*Port, error) {
 		return nil, errors.New("the limits of the UDP port must be positive")
 	}
 	boundQueues()
-	screenSuites()
+	filterSuites()
 	return &Port{cfg: cfg, d: d}, nil
 }
 
-// boundQueues limits the packets that wait in a connection. The library has no other way to say it, and no limit by default.
+// boundQueues limits each connection's packet queue. The DTLS library has no option for this, and its default is unbounded.
 var boundQueues = sync.OnceFunc(func() { dtlsnet.PacketBufferRingbufferSize = maxWaiting })
 
 // maxWaiting is how many datagrams of a client may wait to be read.
 const maxWaiting = 128
 
-// Serve accepts clients from a UDP socket. When ctx ends, it closes their connections and the socket, and returns when all handlers have.
+// Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	ln, err := p.listen(socket)
 	if err != nil {
@@ -106,7 +106,7 @@ func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 		return listenPlain(socket), nil
 	}
 	return dtls.Listen(
-		screened{socket},
+		filteredSocket{socket},
 		dtls.WithGetCertificate(func(hello *dtls.ClientHelloInfo) (*tls.Certificate, error) {
 			return p.d.Certificate(asTLS(hello, socket))
 		}),
@@ -120,8 +120,8 @@ func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 	)
 }
 
-// asTLS describes a client as crypto/tls does, so that the same code chooses the certificate. The library does not tell which signatures and
-// curves the client has, and checks them itself.
+// asTLS converts a DTLS hello for the certificate selection of crypto/tls. The DTLS library hides the client's signatures
+// and curves, and checks them itself.
 func asTLS(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloInfo {
 	info := &tls.ClientHelloInfo{
 		ServerName: hello.ServerName, SupportedVersions: []uint16{tls.VersionTLS12}, SupportedPoints: []uint8{0},
@@ -150,7 +150,7 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 	var rtt time.Duration
 	if secure, ok := conn.(*dtls.Conn); ok {
 		began := time.Now()
-		if err := p.shakeHands(ctx, secure); err != nil {
+		if err := p.handshake(ctx, secure); err != nil {
 			p.count.failed.Add(1)
 			_ = conn.Close()
 			return
@@ -167,8 +167,8 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 	handler.Wait()
 }
 
-// shakeHands completes the handshake, unless it takes too long or has to make room for others.
-func (p *Port) shakeHands(ctx context.Context, conn *dtls.Conn) error {
+// handshake completes the handshake, unless it times out or is evicted.
+func (p *Port) handshake(ctx context.Context, conn *dtls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Handshake)
 	defer cancel()
 	if evicted, ok := p.half.Add(&cancel, p.cfg.MaxHalfOpen); ok {
@@ -179,7 +179,7 @@ func (p *Port) shakeHands(ctx context.Context, conn *dtls.Conn) error {
 	return conn.HandshakeContext(ctx)
 }
 
-// Collect reports the counters: names without a prefix, labels as pairs of key and value.
+// Collect emits the port's counters.
 func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
 	emit("udp_half_open", float64(p.half.Len()))
 	emit("udp_handshakes_failed_total", float64(p.count.failed.Load()))

@@ -191,7 +191,7 @@ func TestConnectionSurvivesANewAddress(t *testing.T) {
 	}
 }
 
-// relay is a router with address translation between one client and a node.
+// relay is a NAT between one client and a node.
 type relay struct {
 	t      *testing.T
 	in     *net.UDPConn
@@ -257,7 +257,7 @@ func TestPlainClients(t *testing.T) {
 	s := started(t, c)
 	echo(t, s, strings.Repeat("long ", 10_000))
 
-	other := plainDial(t, n) // an id is no use at another address
+	other := plainDial(t, n) // an ID is valid for one address only
 	other.id = c.id
 	_, _ = other.Write(append([]byte{kindStream}, make([]byte, headSize)...))
 	echo(t, started(t, plainDial(t, n)), "hello")
@@ -283,20 +283,20 @@ func TestSettingsWithoutALimitAreRefused(t *testing.T) {
 	}
 }
 
-// One datagram must not make the node take much memory.
+// One datagram must not cause a large allocation.
 func TestByteFarAheadIsDropped(t *testing.T) {
 	var r receiver
-	r.take(maxAhead, []byte("x"))
+	r.store(maxAhead, []byte("x"))
 	if r.buf != nil {
 		t.Errorf("%d bytes are held for one", cap(r.buf))
 	}
-	r.take(maxAhead-1, []byte("x"))
+	r.store(maxAhead-1, []byte("x"))
 	if cap(r.buf) > maxAhead || len(r.later) != 1 {
 		t.Errorf("%d bytes are held for one", cap(r.buf))
 	}
 }
 
-// Whatever a client sends, the node holds little for it, and reads bytes without holes only.
+// For any input, the node's memory stays bounded and it reads only contiguous bytes.
 func FuzzDatagrams(f *testing.F) {
 	part := func(ack, offset byte, data string) []byte {
 		b := make([]byte, headSize)

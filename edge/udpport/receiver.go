@@ -7,27 +7,27 @@ import (
 )
 
 const (
-	// maxUnread is how far after the last byte that was read a client's bytes are kept.
+	// maxUnread limits the buffered bytes after the read position.
 	maxUnread = 128 << 10
-	// maxAhead is how far after the first hole they are kept. A client has no more on the way.
+	// maxAhead limits the buffered bytes after the first hole. It equals a client's maximum window.
 	maxAhead = 64 << 10
-	// maxSpans is how many separate parts after a hole are kept.
+	// maxSpans limits the buffered out-of-order ranges.
 	maxSpans = 32
 )
 
 // span is a part of a stream.
 type span struct{ from, to uint64 }
 
-// receiver puts the peer's stream together.
+// receiver reassembles the peer's stream.
 type receiver struct {
 	read  uint64 // how many bytes the reader has taken
 	next  uint64 // how many bytes have arrived without a hole
 	buf   []byte // bytes from read on, with holes after next; pooled
-	later []span // what has arrived after next, in order and apart
+	later []span // received ranges after next, sorted and disjoint
 }
 
-// take stores the bytes at offset. It returns false if the sender has to know at once how far its stream has arrived.
-func (r *receiver) take(offset uint64, b []byte) (ordered bool) {
+// store stores the bytes at offset. It returns false if the sender needs an immediate acknowledgement.
+func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	end := offset + uint64(len(b))
 	if end < offset || end <= r.next || end-r.next > maxAhead || end-r.read > maxUnread {
 		return false

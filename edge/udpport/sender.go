@@ -7,29 +7,29 @@ import (
 )
 
 const (
-	// maxPart is how many bytes of the stream one datagram has.
+	// maxPart is the maximum number of stream bytes in one datagram.
 	maxPart = 1150
-	// firstWindow and mostWindow bound the bytes that are on the way.
+	// firstWindow and maxWindow bound the bytes in flight.
 	firstWindow = 10 * maxPart
-	mostWindow  = 128 << 10
-	// equalAcks is the number of duplicate acknowledgements after which a datagram counts as lost.
-	equalAcks = 3
+	maxWindow   = 128 << 10
+	// duplicateAcks is the number of duplicate acknowledgements after which a datagram counts as lost.
+	duplicateAcks = 3
 
 	firstTimeout = 300 * time.Millisecond
 	leastTimeout = 50 * time.Millisecond
 	mostTimeout  = time.Second
 )
 
-// sender keeps the bytes of our stream until the peer has them, and decides what to send when.
+// sender buffers outgoing bytes until they are acknowledged, and schedules retransmissions.
 type sender struct {
 	acked uint64 // how many bytes the peer has
 	next  uint64 // where the next datagram begins
-	sent  uint64 // how far datagrams have gone
+	sent  uint64 // highest offset sent
 	buf   []byte // bytes from acked on; pooled
 
 	window, most int
 	threshold    int    // above it, the window grows slowly
-	repair       uint64 // after a loss: normal again when the peer has this many bytes; else 0
+	repair       uint64 // offset that ends loss recovery; 0 outside recovery
 	equal        int    // equal acknowledgements in a row
 
 	timed          uint64 // the acknowledgement of this many bytes measures a round trip
@@ -40,9 +40,9 @@ type sender struct {
 	since          time.Time // when the peer last acknowledged something, or had nothing to acknowledge
 }
 
-func newSender() sender { return sender{window: firstWindow, threshold: mostWindow, most: mostWindow} }
+func newSender() sender { return sender{window: firstWindow, threshold: maxWindow, most: maxWindow} }
 
-// add takes as much of p as may be on the way.
+// add buffers as much of p as the window allows.
 func (s *sender) add(p []byte, now time.Time) int {
 	n := min(len(p), s.window-len(s.buf))
 	if n <= 0 {
@@ -71,14 +71,14 @@ func (s *sender) part(now time.Time) (offset uint64, b []byte) {
 	return offset, b
 }
 
-// ack handles an acknowledgement; bare says that it came without bytes. It reports whether the peer has got something.
+// ack handles an acknowledgement and reports whether it covers new bytes. bare is true if its datagram carried no data.
 func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
 	if n > s.sent || n < s.acked {
 		return false
 	}
 	if n == s.acked {
 		if bare && len(s.buf) > 0 && s.repair == 0 {
-			if s.equal++; s.equal == equalAcks {
+			if s.equal++; s.equal == duplicateAcks {
 				s.lost(now)
 			}
 		}
@@ -106,18 +106,18 @@ func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
 	return true
 }
 
-// lost begins again after the last byte that the peer has, with one datagram.
+// lost restarts sending at the first unacknowledged byte, with one datagram.
 func (s *sender) lost(now time.Time) {
 	if s.repair == 0 {
 		s.threshold = max(s.window/2, 2*maxPart)
 	}
 	s.repair, s.window = s.sent, maxPart
-	s.next, s.equal, s.timedAt = s.acked, 0, time.Time{} // what is sent twice measures nothing
+	s.next, s.equal, s.timedAt = s.acked, 0, time.Time{} // retransmissions give no RTT sample
 	s.due = now.Add(s.timeout())
 }
 
-// late handles a retransmission timeout.
-func (s *sender) late(now time.Time) {
+// onTimeout handles a retransmission timeout.
+func (s *sender) onTimeout(now time.Time) {
 	s.timeouts++
 	s.lost(now)
 }

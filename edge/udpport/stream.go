@@ -23,22 +23,23 @@ const (
 	headSize = 1 + 8 + 8
 	// maxRead is larger than any valid datagram of a client.
 	maxRead = 2048
-	// ackDelay is how long an acknowledgement waits for bytes to go with.
+	// ackDelay is how long an acknowledgement waits to share a datagram with data.
 	ackDelay = 20 * time.Millisecond
 )
 
-var errStalled = errors.New("the client acknowledges nothing")
+var errStalled = errors.New("timed out waiting for an acknowledgement from the client")
 
-// Stream is the connection of a client: a net.Conn over its reliable stream, and datagrams beside it. Its methods are safe for concurrent use.
+// Stream is a client's connection. It implements net.Conn over the reliable stream, and also carries datagrams. It is safe
+// for concurrent use.
 type Stream struct {
-	conn    net.Conn // each Read and Write is a datagram
-	stall   time.Duration
-	rtt     time.Duration
-	again   *atomic.Uint64 // counts datagrams that are sent again
-	receive atomic.Pointer[func(datagram []byte)]
+	conn        net.Conn // each Read and Write is a datagram
+	stall       time.Duration
+	rtt         time.Duration
+	retransmits *atomic.Uint64 // counts datagrams that are sent again
+	receive     atomic.Pointer[func(datagram []byte)]
 
 	mu      sync.Mutex
-	changed sync.Cond // the reader or the writer may go on
+	changed sync.Cond // wakes the reader and the writer
 	in      receiver
 	out     sender
 	owed    int // datagrams with bytes since the last acknowledgement
@@ -52,12 +53,12 @@ type Stream struct {
 }
 
 func newStream(conn net.Conn, stall time.Duration, again *atomic.Uint64) *Stream {
-	s := &Stream{conn: conn, stall: stall, again: again, out: newSender()}
+	s := &Stream{conn: conn, stall: stall, retransmits: again, out: newSender()}
 	s.changed.L = &s.mu
 	return s
 }
 
-// run handles what comes from the client until the connection ends.
+// run handles the client's datagrams until the connection ends.
 func (s *Stream) run() {
 	b := make([]byte, maxRead)
 	for {
@@ -94,7 +95,7 @@ func (s *Stream) part(ack, offset uint64, b []byte) {
 	if len(b) > 0 {
 		s.owed++
 		news = true
-		if !s.in.take(offset, b) || s.owed > 1 {
+		if !s.in.store(offset, b) || s.owed > 1 {
 			s.send(s.out.next, nil)
 		} else if !s.acking {
 			s.acking = true
@@ -112,7 +113,7 @@ func (s *Stream) part(ack, offset uint64, b []byte) {
 	}
 }
 
-// ackLate sends the acknowledgement for which no bytes have come.
+// ackLate sends a delayed acknowledgement.
 func (s *Stream) ackLate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +122,7 @@ func (s *Stream) ackLate() {
 	}
 }
 
-// flush sends what may be sent. The caller holds the lock.
+// flush sends as many bytes as the window allows. The caller holds the lock.
 func (s *Stream) flush(now time.Time) {
 	for {
 		before := s.out.sent
@@ -130,17 +131,17 @@ func (s *Stream) flush(now time.Time) {
 			break
 		}
 		if s.out.sent == before {
-			s.again.Add(1)
+			s.retransmits.Add(1)
 		}
 		s.send(offset, b)
 	}
 	if len(s.out.buf) > 0 && (s.resendAt.IsZero() || s.out.due.Before(s.resendAt)) {
 		s.resendAt = s.out.due
-		s.resend = after(s.resend, s.resendAt.Sub(now), s.late)
+		s.resend = after(s.resend, s.resendAt.Sub(now), s.onResendTimer)
 	}
 }
 
-// send sends a part of the stream. An error is a loss, or the reader sees it too. The caller holds the lock.
+// send sends one segment, and treats an error as packet loss. The caller holds the lock.
 func (s *Stream) send(offset uint64, b []byte) {
 	d := append(pipe.TakeBuffer(headSize+len(b)), kindStream)
 	d = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(d, s.in.next), offset)
@@ -150,8 +151,8 @@ func (s *Stream) send(offset uint64, b []byte) {
 	s.owed = 0
 }
 
-// late runs while the client has something to acknowledge, and sends again when that takes too long.
-func (s *Stream) late() {
+// onResendTimer handles the retransmission timer.
+func (s *Stream) onResendTimer() {
 	now := time.Now()
 	s.mu.Lock()
 	s.resendAt = time.Time{}
@@ -161,7 +162,7 @@ func (s *Stream) late() {
 	}
 	stalled := now.Sub(s.out.since) >= s.stall
 	if !stalled && !now.Before(s.out.due) {
-		s.out.late(now)
+		s.out.onTimeout(now)
 	}
 	if !stalled {
 		s.flush(now)
@@ -172,7 +173,7 @@ func (s *Stream) late() {
 	}
 }
 
-// end closes the connection; err is for the reader and the writer.
+// end closes the connection. Later reads and writes return err.
 func (s *Stream) end(err error) {
 	s.mu.Lock()
 	if s.err == nil {
@@ -223,7 +224,7 @@ func (s *Stream) await() error {
 	}
 }
 
-// Write writes to the stream, and waits while the client's path takes no more.
+// Write writes to the stream. It blocks while the send window is full.
 func (s *Stream) Write(p []byte) (n int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -246,10 +247,10 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 	}
 }
 
-// SendDatagram sends b beside the stream, if the network takes it.
+// SendDatagram sends b unreliably.
 func (s *Stream) SendDatagram(b []byte) {
 	d := append(append(pipe.TakeBuffer(1+len(b)), kindUnreliable), b...)
-	_, _ = s.conn.Write(d) // an error is a loss, or the reader sees it too
+	_, _ = s.conn.Write(d) // an error counts as packet loss
 	pipe.ReturnBuffer(d)
 }
 
@@ -277,7 +278,7 @@ func (s *Stream) Close() error {
 // LocalAddr returns the node's address.
 func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 
-// RemoteAddr returns the client's present address.
+// RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
 // RTT returns the round trip during the DTLS handshake, or 0 if it is unknown.
@@ -318,7 +319,7 @@ func (s *Stream) wake() {
 	s.mu.Unlock()
 }
 
-// after calls f after d, by the timer t if there is one.
+// after calls f after d. It reuses t if t is non-nil.
 func after(t *time.Timer, d time.Duration, f func()) *time.Timer {
 	if t == nil {
 		return time.AfterFunc(d, f)

@@ -9,7 +9,7 @@ import (
 )
 
 // flood calls open until the node allows no more streams. The test fails if the node allows more than its limit of 4.
-func (w *world) flood(open func(ctx context.Context) error) {
+func (w *testPort) flood(open func(ctx context.Context) error) {
 	w.t.Helper()
 	for n := range 5 {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 300*time.Millisecond)

@@ -1,18 +1,11 @@
-// Package webtransport lets browsers speak the native protocol by HTTP/3, on the UDP port of QUIC clients. A session at
-// /connect/APP has one bidirectional stream, which carries the native protocol as TCP does, and datagrams.
+// Package webtransport serves the native protocol to browsers over HTTP/3, on the QUIC port. A session at /connect/APP has
+// one bidirectional stream and datagrams.
 //
-// # What it refuses
+// The server rejects other HTTP requests, a second session on a connection, and further bidirectional streams. Any origin
+// may connect, because cookies are never credentials.
 //
-//   - HTTP requests other than for a session: 404 or 405. The HTTP API is not served by HTTP/3;
-//   - a second session on a connection: 429;
-//   - further bidirectional streams, which are reset. Unidirectional ones are not read, and end with the connection;
-//   - connections without a stream after the time limit: quicport closes them.
-//
-// Pages of any origin may connect, as by WebSocket, because no cookie is a credential.
-//
-// # Goroutines
-//
-// webtransport-go runs most of them: an idle session has about ten. Serve returns when all goroutines of its connection have ended.
+// webtransport-go runs about ten goroutines per idle session. Serve waits for the goroutines of its connection before it
+// returns.
 package webtransport
 
 import (
@@ -30,9 +23,9 @@ import (
 )
 
 const (
-	// ALPN is that of HTTP/3, for quicport.Deps.Others.
+	// ALPN is the protocol name of HTTP/3, for quicport.Deps.Others.
 	ALPN = "h3"
-	// protocol is the native protocol, as a client asks for it.
+	// protocol is the subprotocol that a client requests.
 	protocol = "trunkline.v1"
 	// maxHeaders is the size of the largest request head.
 	maxHeaders = 8 << 10
@@ -87,7 +80,7 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !conn.used.CompareAndSwap(false, true) {
-		http.Error(w, "a connection has one session", http.StatusTooManyRequests)
+		http.Error(w, "only one session per connection is allowed", http.StatusTooManyRequests)
 		return
 	}
 	session, err := s.web.Upgrade(w, r)

@@ -23,17 +23,17 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var testApp = wire.AppIDOf("secret")
 
-// world is a port on loopback that echoes the stream and the datagrams of sessions, and one connection to it.
-type world struct {
+// testPort is a port on loopback that echoes the stream and the datagrams of sessions, and one connection to it.
+type testPort struct {
 	*webtransport.ClientConn
 	t    *testing.T
 	conn *quic.Conn
 	apps chan wire.AppID
 }
 
-func newWorld(t *testing.T, handshake time.Duration) *world {
+func newWorld(t *testing.T, handshake time.Duration) *testPort {
 	t.Helper()
-	w := &world{t: t, apps: make(chan wire.AppID, 1)}
+	w := &testPort{t: t, apps: make(chan wire.AppID, 1)}
 	cfg := quicport.Default()
 	cfg.Handshake = handshake
 	https := httptest.NewTLSServer(nil) // for its certificate
@@ -71,7 +71,7 @@ func newWorld(t *testing.T, handshake time.Duration) *world {
 	return w
 }
 
-func (w *world) echo(ctx context.Context, s *quicport.Stream, app wire.AppID) {
+func (w *testPort) echo(ctx context.Context, s *quicport.Stream, app wire.AppID) {
 	w.apps <- app
 	go func() {
 		_, _ = io.Copy(s, s)
@@ -86,9 +86,9 @@ func (w *world) echo(ctx context.Context, s *quicport.Stream, app wire.AppID) {
 	}
 }
 
-func (w *world) url(path string) string { return "https://edge" + path }
+func (w *testPort) url(path string) string { return "https://edge" + path }
 
-func (w *world) open() (*webtransport.Session, *webtransport.Stream) {
+func (w *testPort) open() (*webtransport.Session, *webtransport.Stream) {
 	w.t.Helper()
 	_, session, err := w.Dial(w.t.Context(), w.url("/connect/"+testApp.String()), nil)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	maxAttempts       = 100_000
 )
 
-// created is what a create made.
+// created is the result of a create.
 type created struct {
 	room wire.RoomID
 	at   time.Time
@@ -26,16 +26,15 @@ type created struct {
 // attempt is one create that named an Idempotency-Key.
 type attempt struct {
 	key     [sha256.Size]byte
-	request [sha256.Size]byte // what was asked for
+	request [sha256.Size]byte // hash of the request
 	at      time.Time
 	done    chan struct{} // closed when the fields below are set
 	made    created
 	err     error
 }
 
-// attempts remembers creates by app, user and Idempotency-Key for ten minutes. Their
-// number is bounded: the oldest finished ones are dropped. A failed create is not
-// remembered, so it can be tried again.
+// attempts caches successful creates by app, user and Idempotency-Key for ten minutes. When full, it evicts the oldest
+// finished one. A failed create can be retried.
 type attempts struct {
 	max int
 
@@ -48,7 +47,7 @@ func newAttempts(max int) *attempts {
 	return &attempts{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
 }
 
-// digest hashes parts so that no two lists of parts give the same text.
+// digest hashes parts with an unambiguous encoding.
 func digest(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var n [8]byte
@@ -116,7 +115,7 @@ func (t *attempts) begin(key, request [sha256.Size]byte, now time.Time) (a *atte
 	return a, true, nil
 }
 
-// expire forgets finished attempts that are old.
+// expire removes old finished attempts.
 func (t *attempts) expire(now time.Time) {
 	for e := t.order.Front(); e != nil; e = t.order.Front() {
 		if a := e.Value.(*attempt); now.Sub(a.at) < keepAttempts || !finished(a) {

@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is a cluster as a server sees it, and the server.
-type world struct {
+// testServer is a running server with a fake list of nodes.
+type testServer struct {
 	*Server
 	addr string // UDP and TCP
 
@@ -30,8 +30,8 @@ type world struct {
 	nodes []Node
 }
 
-// three are nodes in three regions, of which the last is not ready.
-func three() []Node {
+// threeRegions returns nodes in three regions. The last one is not ready.
+func threeRegions() []Node {
 	at := netip.MustParseAddr
 	return []Node{
 		{Name: "fra-1", Region: "eu", IPv4: at("192.0.2.1"), IPv6: at("2001:db8::1"), Ready: true, Serves: true},
@@ -53,9 +53,9 @@ func config() Config {
 }
 
 // start serves on loopback until the test ends.
-func start(t *testing.T, cfg Config, nodes []Node) *world {
+func start(t *testing.T, cfg Config, nodes []Node) *testServer {
 	t.Helper()
-	w := &world{nodes: nodes}
+	w := &testServer{nodes: nodes}
 	cfg.Nodes = func() []Node {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -83,7 +83,7 @@ func start(t *testing.T, cfg Config, nodes []Node) *world {
 	return w
 }
 
-// sockets are two on one port.
+// sockets listens on one port for both UDP and TCP.
 func sockets(t *testing.T) (net.Listener, net.PacketConn) {
 	t.Helper()
 	for {
@@ -98,7 +98,7 @@ func sockets(t *testing.T) (net.Listener, net.PacketConn) {
 	}
 }
 
-// question makes one; options come with EDNS.
+// question builds a query with the given EDNS options.
 func question(name string, kind uint16, options ...dns.EDNS0) *dns.Msg {
 	m := new(dns.Msg)
 	m.SetQuestion(name, kind)
@@ -109,7 +109,7 @@ func question(name string, kind uint16, options ...dns.EDNS0) *dns.Msg {
 	return m
 }
 
-func (w *world) ask(t *testing.T, m *dns.Msg, network string) *dns.Msg {
+func (w *testServer) ask(t *testing.T, m *dns.Msg, network string) *dns.Msg {
 	t.Helper()
 	answer, _, err := (&dns.Client{Net: network, Timeout: 10 * time.Second}).Exchange(m, w.addr)
 	if err != nil {
@@ -118,8 +118,8 @@ func (w *world) ask(t *testing.T, m *dns.Msg, network string) *dns.Msg {
 	return answer
 }
 
-// of is a client subnet.
-func of(network string) *dns.EDNS0_SUBNET {
+// clientSubnet returns an EDNS client subnet option.
+func clientSubnet(network string) *dns.EDNS0_SUBNET {
 	p := netip.MustParsePrefix(network)
 	family := uint16(1)
 	if p.Addr().Is6() {
@@ -142,7 +142,7 @@ func scope(t *testing.T, m *dns.Msg) uint8 {
 	return 0
 }
 
-// values are the data of records, sorted.
+// values returns the sorted data of the records.
 func values(list []dns.RR) string {
 	var out []string
 	for _, rr := range list {
@@ -152,7 +152,7 @@ func values(list []dns.RR) string {
 	return strings.Join(out, " ")
 }
 
-// database writes one with these records, and returns its path.
+// database writes a location database and returns its path.
 func database(t *testing.T, records map[string]mmdbtype.Map) string {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "Test", IncludeReservedNetworks: true})

@@ -11,20 +11,20 @@ import (
 )
 
 const (
-	// recordHead is the size of a record's head: type u8, version u16, epoch u16, number u48, size u16. A connection id stands before the size.
+	// recordHead is the size of a record header: type u8, version u16, epoch u16, number u48, size u16. A connection ID
+	// precedes the size.
 	recordHead = 13
 	// typeHandshake is the type of handshake records, and typeWithID that of records with a connection id. Their real type is encrypted.
 	typeHandshake, typeWithID = 22, 25
-	// maxHandshake is how many records a client may number in an epoch until its handshake is complete. It needs some ten, and more where
-	// packets are lost.
+	// maxHandshake limits the record numbers of a handshake in one epoch. A handshake needs about ten, plus retransmissions.
 	maxHandshake = 64
 )
 
-// screened is a socket with DTLS clients. It drops datagrams with handshake records that come too late to belong to a handshake. For each
-// connection, also an established one, the library would keep up to 2 MB of them, from any sender that forges the client's address.
-type screened struct{ net.PacketConn }
+// filteredSocket is a DTLS socket that drops late handshake records. The library would otherwise buffer up to 2 MB of forged
+// records per connection.
+type filteredSocket struct{ net.PacketConn }
 
-func (s screened) ReadFrom(b []byte) (int, net.Addr, error) {
+func (s filteredSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := s.PacketConn.ReadFrom(b)
 		if err != nil || !lateHandshake(b[:n]) {
@@ -33,7 +33,8 @@ func (s screened) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// lateHandshake reports whether a datagram has a handshake record with a number that no handshake reaches. The library takes each number once.
+// lateHandshake reports whether a datagram has a handshake record numbered above maxHandshake. The library accepts each
+// number only once.
 func lateHandshake(b []byte) bool {
 	for len(b) >= recordHead {
 		if b[0] == typeHandshake && late(binary.BigEndian.Uint64(b[3:])) {
@@ -66,17 +67,17 @@ var offered = []ciphersuite.ID{
 //go:linkname suites github.com/pion/dtls/v4/internal/ciphersuite.builtinCipherSuites
 var suites map[ciphersuite.ID]ciphersuite.Suite
 
-// screenSuites wraps the suites for clients. It panics if a version of the library has them elsewhere.
-var screenSuites = sync.OnceFunc(func() {
+// filterSuites wraps the suites for clients. It panics if a version of the library has them elsewhere.
+var filterSuites = sync.OnceFunc(func() {
 	for _, id := range offered {
-		suites[id] = screenedSuite{suites[id].(ciphersuite.ConnectionSuite)}
+		suites[id] = filteredSuite{suites[id].(ciphersuite.ConnectionSuite)}
 	}
 })
 
-// screenedSuite does for records with a connection id what screened does for others.
-type screenedSuite struct{ ciphersuite.ConnectionSuite }
+// filteredSuite drops late handshake records that have a connection ID, and therefore an encrypted type.
+type filteredSuite struct{ ciphersuite.ConnectionSuite }
 
-func (s screenedSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ciphersuite.Protection, error) {
+func (s filteredSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ciphersuite.Protection, error) {
 	p, err := s.ConnectionSuite.NewConnectionProtection(keys)
 	return screenedRecords{p}, err
 }

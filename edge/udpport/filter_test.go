@@ -10,7 +10,7 @@ import (
 	"github.com/pion/dtls/v4/pkg/crypto/ciphersuite"
 )
 
-// typeCertificate is the type of a handshake message, and no kind of datagram.
+// typeCertificate is a handshake message type that differs from all datagram kinds.
 const typeCertificate = 11
 
 // handshakeMessage returns a whole message. The client would send it later than the last one.
@@ -30,7 +30,7 @@ func handshakeRecord(number uint64, message []byte) []byte {
 
 func heap() int {
 	runtime.GC()
-	runtime.GC() // also what pools held
+	runtime.GC() // empties the pools
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
@@ -90,7 +90,7 @@ func TestLateHandshakeRecordIsFoundBehindOthers(t *testing.T) {
 
 // sealCertificatesAsHandshake makes clients encrypt datagrams that begin with typeCertificate as handshake records.
 func sealCertificatesAsHandshake(t *testing.T) {
-	screenSuites()
+	filterSuites()
 	id := offered[0]
 	suite := suites[id].(ciphersuite.ConnectionSuite)
 	suites[id] = lyingSuite{suite}

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// problem is a refusal: a status, a code for programs, a sentence for people, and
-// after how many seconds to retry (0: not said).
+// problem is an error response. It has an HTTP status, a machine-readable code, a message and an optional Retry-After in
+// seconds.
 type problem struct {
 	status  int
 	code    string
@@ -24,42 +24,40 @@ type problem struct {
 // Error returns the code.
 func (p *problem) Error() string { return p.code }
 
-// The refusals.
 var (
-	problemNotFound    = &problem{404, "not_found", "There is nothing at this address.", 0}
-	problemMethod      = &problem{405, "method_not_allowed", "This address does not take that method; see the Allow header.", 0}
-	problemInternal    = &problem{500, "internal", "Something went wrong here; the node's log says what.", 0}
-	problemApp         = &problem{404, "app_not_found", "There is no such app. An app id is 64 lowercase hexadecimal digits; on this cluster an operator may have to create it with `trunkline apps create`.", 0}
-	problemRegister    = &problem{403, "apps_listed", "This cluster takes only apps that its operator made: ask for one to be made with `trunkline apps create`.", 0}
-	problemDisabled    = &problem{404, "login_disabled", "This login is not configured for the app: the backend names its logins when it registers.", 0}
-	problemRate        = &problem{429, "too_many_requests", "Too many logins from this address: wait and try again.", 1}
-	problemJSON        = &problem{400, "malformed_json", "The body is not the JSON that this endpoint takes.", 0}
-	problemNickname    = &problem{400, "bad_nickname", "A nickname has at most 128 bytes of UTF-8.", 0}
+	problemNotFound    = &problem{404, "not_found", "Unknown endpoint.", 0}
+	problemMethod      = &problem{405, "method_not_allowed", "Method not allowed. See the Allow header.", 0}
+	problemInternal    = &problem{500, "internal", "Internal error. See the node's log for details.", 0}
+	problemApp         = &problem{404, "app_not_found", "Unknown app. An app ID has 64 lowercase hexadecimal digits. An operator may have to run `trunkline apps create` first.", 0}
+	problemRegister    = &problem{403, "apps_listed", "This cluster accepts only listed apps. Ask its operator to run `trunkline apps create`.", 0}
+	problemDisabled    = &problem{404, "login_disabled", "This login method is disabled for the app. Enable it in the backend's login configuration.", 0}
+	problemRate        = &problem{429, "too_many_requests", "Too many logins from this address. Try again later.", 1}
+	problemJSON        = &problem{400, "malformed_json", "The request body is not valid JSON for this endpoint.", 0}
+	problemNickname    = &problem{400, "bad_nickname", "The nickname must be at most 128 bytes of UTF-8.", 0}
 	problemCredential  = &problem{401, "invalid_credential", "The identity token was not accepted: check its issuer, audience and expiry.", 0}
 	problemIssuer      = &problem{503, "issuer_unavailable", "The keys of the identity provider cannot be fetched at the moment.", 10}
 	problemForbidden   = &problem{403, "forbidden", "A token of this app is needed in the Authorization header: log in first.", 0}
 	problemToken       = &problem{401, "unauthorized", "A token of this app is needed in the Authorization header: log in first.", 0}
 	problemSecret      = &problem{401, "unauthorized", "The app's secret, or a token of the app, is needed in the Authorization header.", 0}
-	problemTooLarge    = &problem{413, "body_too_large", "The body is larger than this endpoint or the app takes.", 0}
-	problemSlow        = &problem{408, "body_too_slow", "The body did not arrive fast enough.", 0}
-	problemBody        = &problem{400, "body_cut", "The body ended before its end.", 0}
-	problemKeyLength   = &problem{400, "bad_idempotency_key", "An Idempotency-Key has at most 64 bytes.", 0}
+	problemTooLarge    = &problem{413, "body_too_large", "The request body exceeds the limit of the endpoint or the app.", 0}
+	problemSlow        = &problem{408, "body_too_slow", "The request body arrived too slowly.", 0}
+	problemBody        = &problem{400, "body_cut", "The request body is truncated.", 0}
+	problemKeyLength   = &problem{400, "bad_idempotency_key", "The Idempotency-Key must be at most 64 bytes.", 0}
 	problemKeyReused   = &problem{422, "idempotency_key_reused", "This Idempotency-Key was used with another request.", 0}
 	problemNoBackend   = &problem{503, "no_backend", "No backend of this app is connected.", 2}
-	problemBusy        = &problem{503, "busy", "The node has too much to do at the moment: try again.", 1}
+	problemBusy        = &problem{503, "busy", "The node is overloaded. Try again.", 1}
 	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its limit of rooms.", 10}
 	problemRoom        = &problem{400, "bad_room_id", "A room id is a 64-bit number in base 36 (0-9, a-z).", 0}
-	problemVisibility  = &problem{400, "bad_lobby", "The visibility of a lobby is private, public or local, its region at most 64 printable characters.", 0}
-	problemUser        = &problem{404, "user_not_found", "Nobody with this id has logged in, or more than one app knows it.", 0}
-	problemUserID      = &problem{400, "bad_user_id", "A user id has 1 to 255 bytes.", 0}
-	problemHost        = &problem{400, "bad_host", "The Host header names no host and port that clients could connect to.", 0}
+	problemVisibility  = &problem{400, "bad_lobby", "The visibility must be private, public or local. The region must be at most 64 printable characters.", 0}
+	problemUser        = &problem{404, "user_not_found", "The user ID is unknown, or exists in more than one app.", 0}
+	problemUserID      = &problem{400, "bad_user_id", "The user ID must be 1 to 255 bytes.", 0}
+	problemHost        = &problem{400, "bad_host", "The Host header is invalid.", 0}
 	problemUpgrade     = &problem{426, "upgrade_required", "This address is for WebSocket connections.", 0}
-	problemNotReady    = &problem{503, "not_ready", "The node does not take clients at the moment.", 1}
-	problemUnavailable = &problem{503, "shutting_down", "The request was given up before it was done.", 1}
+	problemNotReady    = &problem{503, "not_ready", "The node is not ready.", 1}
+	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled.", 1}
 )
 
-// writeProblem writes a refusal. Retry-After is randomized, so that clients that were
-// refused at the same time do not retry at the same time.
+// writeProblem writes an error response. It adds jitter to Retry-After, which spreads out the retries.
 func writeProblem(w http.ResponseWriter, p *problem) {
 	if p.retry > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(p.retry+rand.IntN(p.retry+1)))
@@ -74,11 +72,11 @@ func writeProblem(w http.ResponseWriter, p *problem) {
 	}{p.code, p.message})
 }
 
-// writeJSON writes an answer. It must not be cached unless a header says so.
+// writeJSON writes a JSON response. It disables caching unless Cache-Control is already set.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
-		status, body = http.StatusInternalServerError, []byte(`{"code":"internal","message":"The answer could not be written."}`)
+		status, body = http.StatusInternalServerError, []byte(`{"code":"internal","message":"The response could not be encoded."}`)
 	}
 	writeRaw(w, status, body)
 }
@@ -91,11 +89,11 @@ func writeRaw(w http.ResponseWriter, status int, body []byte) {
 		h.Set("Cache-Control", "no-store")
 	}
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // a client that is gone needs no answer
+	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
-// refuse answers with the problem that the error means. Any other error is logged and answered with 500.
-func (a *API) refuse(w http.ResponseWriter, name string, err error) {
+// writeError writes the problem that matches err. It logs any other error and responds with 500.
+func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	var p *problem
 	switch {
 	case errors.As(err, &p):
@@ -117,27 +115,26 @@ func (a *API) refuse(w http.ResponseWriter, name string, err error) {
 		p = problemUnavailable
 	default:
 		p = problemInternal
-		a.deps.Log.Error("a request failed", "endpoint", name, "err", capped(err.Error()))
+		a.deps.Log.Error("a request failed", "endpoint", name, "err", truncateForLog(err.Error()))
 	}
 	writeProblem(w, p)
 }
 
-// capped returns s cut to at most 256 bytes, for logs, whose handler quotes.
-func capped(s string) string {
+// truncateForLog truncates s to 256 bytes for the log.
+func truncateForLog(s string) string {
 	if len(s) > 256 {
 		return s[:256]
 	}
 	return s
 }
 
-// recorder notes the status of an answer.
+// recorder records the status of a response.
 type recorder struct {
 	http.ResponseWriter
 	status int
 	wrote  bool
 }
 
-// WriteHeader notes the status.
 func (r *recorder) WriteHeader(status int) {
 	r.status, r.wrote = status, true
 	r.ResponseWriter.WriteHeader(status)
@@ -146,7 +143,7 @@ func (r *recorder) WriteHeader(status int) {
 // Unwrap gives http.ResponseController the connection's writer.
 func (r *recorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-// discard is a ResponseWriter that drops the answer.
+// discard is a ResponseWriter that drops the response.
 type discard struct {
 	header http.Header
 	status int
@@ -156,32 +153,32 @@ func (d *discard) Header() http.Header         { return d.header }
 func (d *discard) Write(b []byte) (int, error) { return len(b), nil }
 func (d *discard) WriteHeader(status int)      { d.status = status }
 
-// counters counts answers by endpoint and status. Both come from fixed sets.
+// counters counts responses by endpoint and status. Both come from fixed sets.
 type counters struct {
-	answers  sync.Map // answer -> *atomic.Uint64
-	panics   atomic.Uint64
-	limited  atomic.Uint64
-	replayed atomic.Uint64
-	unkept   atomic.Uint64
+	responses sync.Map // responseKey -> *atomic.Uint64
+	panics    atomic.Uint64
+	limited   atomic.Uint64
+	replayed  atomic.Uint64
+	unkept    atomic.Uint64
 }
 
-type answer struct {
+type responseKey struct {
 	endpoint string
 	status   int
 }
 
 func (c *counters) add(endpoint string, status int) {
-	n, ok := c.answers.Load(answer{endpoint, status})
+	n, ok := c.responses.Load(responseKey{endpoint, status})
 	if !ok {
-		n, _ = c.answers.LoadOrStore(answer{endpoint, status}, new(atomic.Uint64))
+		n, _ = c.responses.LoadOrStore(responseKey{endpoint, status}, new(atomic.Uint64))
 	}
 	n.(*atomic.Uint64).Add(1)
 }
 
 // Collect emits the counters of requests.
 func (a *API) Collect(emit func(name string, value float64, labels ...string)) {
-	a.counters.answers.Range(func(key, n any) bool {
-		k := key.(answer)
+	a.counters.responses.Range(func(key, n any) bool {
+		k := key.(responseKey)
 		emit("http_requests_total", float64(n.(*atomic.Uint64).Load()),
 			"endpoint", k.endpoint, "status", strconv.Itoa(k.status))
 		return true

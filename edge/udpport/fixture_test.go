@@ -36,7 +36,7 @@ func serve(t *testing.T, change func(*Config)) *node {
 	var err error
 	n.Port, err = New(cfg, Deps{Native: n.echo, Certificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		pair := &https.TLS.Certificates[0]
-		return pair, hello.SupportsCertificate(pair) // as nodes with several certificates choose
+		return pair, hello.SupportsCertificate(pair) // like a node with several certificates
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func connect(t *testing.T, addr net.Addr, more ...dtls.ClientOption) (*Stream, e
 	return started(t, conn), nil
 }
 
-// dial is connect for the datagrams of a connection.
+// dial is like connect, but returns the raw datagram connection.
 func dial(t *testing.T, socket net.PacketConn, addr net.Addr, more ...dtls.ClientOption) (net.Conn, error) {
 	t.Helper()
 	options := append([]dtls.ClientOption{

@@ -105,7 +105,7 @@ func (c *client) dial(n *node) (*quic.Conn, error) {
 	return c.transport.Dial(ctx, n.addr, c.tls, c.quic)
 }
 
-// connect dials and opens a stream on which an echo has come back.
+// connect dials, opens a stream and waits for one echo.
 func (c *client) connect(n *node) (*quic.Conn, *quic.Stream) {
 	c.t.Helper()
 	conn, err := c.dial(n)
