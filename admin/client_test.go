@@ -8,7 +8,7 @@ import (
 )
 
 // An oversized response must get its own error instead of a JSON syntax error.
-func TestAnswerThatIsTooLongIsNamed(t *testing.T) {
+func TestOversizedResponseIsReported(t *testing.T) {
 	long := []byte(`{"backends":[{"storeId":"` + strings.Repeat("a", maxResponse) + `"}]}`)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(long) }))
 	defer node.Close()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestAnyNodeAnswersForAnyOther(t *testing.T) {
+func TestAdminReadsAreForwarded(t *testing.T) {
 	local, peer := newFakeNode(), newFakeNode()
 	local.status.NodeID, peer.status.NodeID = "n1", "n2"
 	peer.checks = []Check{{Name: "serving", Detail: "stopping"}}
@@ -54,7 +54,7 @@ func TestRequestsBetweenNodesAreBounded(t *testing.T) {
 	}
 }
 
-func TestPanicWhileAnsweringForAnotherNode(t *testing.T) {
+func TestPanicInForwardedRequestIsRecovered(t *testing.T) {
 	if status, _ := newServer(t, newFakeNode(), nil).ServeForwarded(t.Context(), "/v1/panic"); status != http.StatusInternalServerError {
 		t.Errorf("status %d, want 500", status)
 	}

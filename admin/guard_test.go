@@ -27,7 +27,7 @@ func request(s http.Handler, method, target string, headers ...string) *httptest
 	return w
 }
 
-func TestTokenIsAskedForEverywhereButBareHealth(t *testing.T) {
+func TestAdminTokenIsRequiredExceptForHealth(t *testing.T) {
 	s := newServer(t, newFakeNode(), func(c *Config) { c.Token, c.Pprof = goodToken, true })
 	for _, path := range []string{"/metrics", "/readyz?verbose", "/v1/status", "/v1/apps", "/v1/backends", "/v1/rooms", "/debug/pprof/", "/nothing"} {
 		for name, header := range map[string]string{
@@ -52,7 +52,7 @@ func TestTokenIsAskedForEverywhereButBareHealth(t *testing.T) {
 }
 
 // In a DNS rebinding attack, the Host header carries the attacker's domain.
-func TestOnlyLoopbackNamesAreAnsweredWithoutToken(t *testing.T) {
+func TestHostMustBeLoopbackWithoutToken(t *testing.T) {
 	s := newServer(t, newFakeNode(), nil)
 	for host, want := range map[string]int{
 		"127.0.0.1:7180": 200, "127.9.9.9": 200, "localhost": 200, "LOCALHOST:7180": 200, "[::1]:7180": 200, "[::1]": 200, "[::ffff:127.0.0.1]:1": 200,
@@ -67,7 +67,7 @@ func TestOnlyLoopbackNamesAreAnsweredWithoutToken(t *testing.T) {
 }
 
 // A page on another site can send a POST to localhost with a valid Host header.
-func TestBrowsersMayNotChangeAnythingForOtherSites(t *testing.T) {
+func TestCrossOriginAdminWritesAreRejected(t *testing.T) {
 	f := newFakeNode()
 	s := newServer(t, f, nil)
 	for _, headers := range [][]string{
@@ -112,7 +112,7 @@ func TestBeyondLoopbackNeedsToken(t *testing.T) {
 	}
 }
 
-func TestPprofOnlyWhenAsked(t *testing.T) {
+func TestPprofIsOptIn(t *testing.T) {
 	if w := request(newServer(t, newFakeNode(), nil), "GET", "/debug/pprof/heap"); w.Code != http.StatusNotFound {
 		t.Errorf("pprof disabled: %d, want 404", w.Code)
 	}

@@ -19,7 +19,7 @@ func scrape(t *testing.T, emitted func(emit func(string, float64, ...string))) s
 	return w.Body.String()
 }
 
-func TestMetricsAreExposedAsLinted(t *testing.T) {
+func TestMetricsPassPromlint(t *testing.T) {
 	text := scrape(t, func(emit func(string, float64, ...string)) {
 		emit("client_connections", 3, "proto", "ws")
 		emit("client_connections", 1, "proto", "tcp")
@@ -51,7 +51,7 @@ func TestMetricsAreExposedAsLinted(t *testing.T) {
 	}
 }
 
-func TestMetricsThatWouldExplodeAreLeftOut(t *testing.T) {
+func TestHighCardinalityMetricsAreDropped(t *testing.T) {
 	text := scrape(t, func(emit func(string, float64, ...string)) {
 		emit("bad_user", 1, "user", "u1")
 		emit("bad_room", 1, "room_id", "s1")

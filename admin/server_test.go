@@ -32,7 +32,7 @@ func startServer(t *testing.T, f *fakeNode, change func(*Config)) *Client {
 	return c
 }
 
-func TestReadinessTellsWhy(t *testing.T) {
+func TestReadinessListsFailedChecks(t *testing.T) {
 	f := newFakeNode()
 	c := startServer(t, f, nil)
 	if r, err := c.Ready(t.Context()); err != nil || !r.Ready {
@@ -74,7 +74,7 @@ func TestFailuresOfTheNodeAre500(t *testing.T) {
 	}
 }
 
-func TestClientSaysWhatToDoWhenNobodyAnswers(t *testing.T) {
+func TestUnreachableNodeErrorSuggestsFix(t *testing.T) {
 	ln := listenOn(t, "127.0.0.1:0")
 	_ = ln.Close()
 	c, err := NewClient(ln.Addr().String(), "", nil)

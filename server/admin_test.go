@@ -26,7 +26,7 @@ var appA, appB = wire.AppIDOf(secretA), wire.AppIDOf("a secret of the second app
 
 func errOf[T any](_ T, err error) error { return err }
 
-func TestErrorsKeepTheirMeaning(t *testing.T) {
+func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 	_, c := startNode(t)
 	ctx := t.Context()
 	if _, err := c.CreateApp(ctx, admin.CreateApp{Secret: secretA}); err != nil {
@@ -135,7 +135,7 @@ func TestStatusShowsNodesThatAreGone(t *testing.T) {
 }
 
 // An oversized request or response would silently omit the sessions of other nodes.
-func TestQuestionsForSessionsFitInACall(t *testing.T) {
+func TestSessionCountsFitInOneRPC(t *testing.T) {
 	app := strings.Repeat("f", 64)
 	q, a := sessionsRequest{Rooms: map[string][]string{}}, sessionCounts{Rooms: map[string][]int{}}
 	for range maxCountedBackends {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestStagesEndInOppositeOrder(t *testing.T) {
+func TestComponentsStopInReverseOrder(t *testing.T) {
 	s := newComponents()
 	var mu sync.Mutex
 	var ended []string
@@ -30,7 +30,7 @@ func TestStagesEndInOppositeOrder(t *testing.T) {
 	}
 }
 
-func TestPartThatEndsByItselfFailsTheNode(t *testing.T) {
+func TestUnexpectedComponentExitIsAFailure(t *testing.T) {
 	broken := errors.New("disk full")
 	for _, err := range []error{nil, broken} {
 		s := newComponents()
@@ -45,7 +45,7 @@ func TestPartThatEndsByItselfFailsTheNode(t *testing.T) {
 	}
 }
 
-func TestStopGivesUp(t *testing.T) {
+func TestComponentStopTimesOut(t *testing.T) {
 	s := newComponents()
 	release := make(chan struct{})
 	s.start(t.Context(), "stuck", func(context.Context) error { <-release; return nil })

@@ -44,7 +44,7 @@ func TestPlainFrom(t *testing.T) {
 	}
 }
 
-func TestKeyFilesOfOthersAreRefused(t *testing.T) {
+func TestSecretFilesMustBePrivate(t *testing.T) {
 	for _, mode := range []os.FileMode{0o644, 0o640, 0o604, 0o660} {
 		if _, err := ReadSecret("--admin-token-file", writeFile(t, "token", "secret-secret-secret", mode)); err == nil || !strings.Contains(err.Error(), "chmod 600") {
 			t.Errorf("mode %o: %v", mode, err)
@@ -76,7 +76,7 @@ func TestJoinAddressesHaveAPort(t *testing.T) {
 	}
 }
 
-func TestBestAddressOfAMachine(t *testing.T) {
+func TestPreferredAddr(t *testing.T) {
 	for _, tc := range []struct{ have, want string }{
 		{"127.0.0.1 ::1 10.0.0.7 192.168.1.1", "10.0.0.7"},
 		{"127.0.0.1 203.0.113.5 2001:db8::1", "203.0.113.5"},
@@ -122,7 +122,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 	}
 }
 
-func TestShares(t *testing.T) {
+func TestConnLimit(t *testing.T) {
 	for text, want := range map[string]int{"half": 500, "0": 0, "20000": 20000} {
 		var s ConnLimit
 		if err := s.UnmarshalText([]byte(text)); err != nil || s.resolve(1000) != want {
@@ -137,7 +137,7 @@ func TestShares(t *testing.T) {
 	}
 }
 
-func TestSpansAndSizes(t *testing.T) {
+func TestDurationAndSize(t *testing.T) {
 	for text, want := range map[string]time.Duration{"0": 0, "500ms": 500 * time.Millisecond, "30s": 30 * time.Second, "365d": 365 * 24 * time.Hour, "1h30m": 90 * time.Minute} {
 		var s Duration
 		if err := s.UnmarshalText([]byte(text)); err != nil || s.Duration() != want {

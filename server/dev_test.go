@@ -30,7 +30,7 @@ func devConfig(t *testing.T, args string) *DevConfig {
 	return &c
 }
 
-func TestDevWithoutACacheFolderHasATemporaryCA(t *testing.T) {
+func TestDevFallsBackToTemporaryCA(t *testing.T) {
 	for _, cacheDir := range []func() (string, error){
 		func() (string, error) { return "", errors.New("$HOME is not defined") },
 		func() (string, error) { return writeFile(t, "file", "", 0o600), nil },
@@ -50,7 +50,7 @@ func TestDevWithoutACacheFolderHasATemporaryCA(t *testing.T) {
 	}
 }
 
-func TestDevListensWhereHathoraProgramsLook(t *testing.T) {
+func TestDevAlsoListensOnHTTPSPort(t *testing.T) {
 	s := loopbackConfig()
 	s.TLS, s.QUIC, s.ClientAddr = "both", true, ":8080"
 	var d devNode
@@ -72,7 +72,7 @@ func TestDevListensWhereHathoraProgramsLook(t *testing.T) {
 	}
 }
 
-func TestDevCertificateHasTheNamesThatItIsGiven(t *testing.T) {
+func TestDevCertificateCoversConfiguredHosts(t *testing.T) {
 	c := devConfig(t, "--tls-name coordinator.hathora.dev,game.example --public-url https://edge.example:8443")
 	got := strings.Join(c.certificateHosts(), " ")
 	for _, want := range []string{"coordinator.hathora.dev", "game.example", "edge.example"} {

@@ -62,7 +62,7 @@ func TestSecondNodeNamesAllTakenPortsAtOnce(t *testing.T) {
 	}
 }
 
-func TestPortsFileIsWhole(t *testing.T) {
+func TestPortsFileIsComplete(t *testing.T) {
 	s := loopbackConfig()
 	b, err := s.listenAll()
 	if err != nil {
@@ -121,7 +121,7 @@ func TestGossipNeedsTCPAndUDP(t *testing.T) {
 	}
 }
 
-func TestQUICHasThePortOfTheClients(t *testing.T) {
+func TestQUICUsesClientPort(t *testing.T) {
 	s := loopbackConfig()
 	for _, c := range []struct {
 		tls  string

@@ -76,7 +76,7 @@ func TestDrainingNodeIsNotReady(t *testing.T) {
 }
 
 // The listener must accept connections again, even if a silent client was connected when the joining server stopped.
-func TestJoiningServerGivesItsListenersBack(t *testing.T) {
+func TestJoiningServerLeavesListenersOpen(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,7 @@ package server
 
 import "testing"
 
-func TestClientsAreOfferedAURLThatLeadsToTheRegion(t *testing.T) {
+func TestRegionURL(t *testing.T) {
 	for want, s := range map[string]*Config{
 		"https://10.0.0.1:443":             {},
 		"https://[2001:db8::1]:443":        {PublicAddr: []string{"2001:db8::1"}},

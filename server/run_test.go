@@ -15,7 +15,7 @@ import (
 var errExpired = fmt.Errorf("table: %w", cluster.ErrLeaseOver)
 
 // A stop request wins even if the lease expires during the shutdown.
-func TestNodeThatIsStoppedBeginsNoLife(t *testing.T) {
+func TestStoppedNodeDoesNotRestart(t *testing.T) {
 	w, runs := runner{log: discardLog}, 0
 	err := w.restartLoop(t.Context(), func() (bool, error) {
 		runs++
@@ -27,7 +27,7 @@ func TestNodeThatIsStoppedBeginsNoLife(t *testing.T) {
 }
 
 // The first restart is immediate, so that a node returns quickly after a partition.
-func TestShortLivesComeMoreSlowly(t *testing.T) {
+func TestRestartsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := runner{log: discardLog}
 		broken := errors.New("the disk is full")
@@ -53,7 +53,7 @@ func TestShortLivesComeMoreSlowly(t *testing.T) {
 	})
 }
 
-func TestSignalBetweenLivesEndsTheNode(t *testing.T) {
+func TestSignalDuringBackoffStopsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signals := make(chan os.Signal, 1)
 		w, runs := runner{log: discardLog, proc: Process{Stop: signals}}, 0

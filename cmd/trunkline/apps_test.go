@@ -74,7 +74,7 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 }
 
 // An unlisted app can have live backends and clients, so another app must not claim its ID.
-func TestListedAppTakesNoOpenAppOver(t *testing.T) {
+func TestNewAppCannotClaimExistingID(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
 	startEcho(t, a)
@@ -83,7 +83,7 @@ func TestListedAppTakesNoOpenAppOver(t *testing.T) {
 	a.expectEcho(t, "hello\n", "abc")
 }
 
-func TestNameOfAnAppIsGivenOnce(t *testing.T) {
+func TestAppNamesAreUnique(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
 	a.mustRun(t, "", "apps", "create", "--name", "shop")
@@ -95,7 +95,7 @@ func TestNameOfAnAppIsGivenOnce(t *testing.T) {
 }
 
 // A removed secret stays invalid even with --apps open, which accepts any other secret.
-func TestRemovedSecretOpensNothing(t *testing.T) {
+func TestRemovedAppSecretIsRejected(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev", "--apps", "open")
 	var created admin.CreatedApp

@@ -51,7 +51,7 @@ func TestOfflineCommandsPrintTablesAndJSON(t *testing.T) {
 	}
 }
 
-func TestVerbsThatTakeAwayAsk(t *testing.T) {
+func TestDestructiveCommandsRequireConfirmation(t *testing.T) {
 	t.Parallel()
 	address := fakeAdmin(t)
 	dir, snap := stoppedNodeWithSnapshot(t)
@@ -87,7 +87,7 @@ func TestVerbsThatTakeAwayAsk(t *testing.T) {
 	}
 }
 
-func TestSnapshotsReplaceNoFileUnasked(t *testing.T) {
+func TestSnapshotSaveKeepsExistingFile(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "table.snap", "yesterday's", 0o600)
 	term := newTestCLI("", "TRUNKLINE_ADMIN", fakeAdmin(t))
@@ -150,7 +150,7 @@ func TestKeygen(t *testing.T) {
 	}
 }
 
-func TestClusterVerbsSayWhatToDo(t *testing.T) {
+func TestClusterCommandErrorsSuggestFix(t *testing.T) {
 	t.Parallel()
 	address := startNode(t, "dev", "--node-id", "n1", "--key-file", writeKeyFile(t)).admin()
 	line := trust.NewSecret().Reveal()
@@ -184,7 +184,7 @@ func TestClusterVerbsSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestStatusOfANodeWhoseClusterCannotBeAsked(t *testing.T) {
+func TestStatusShowsFailureTolerance(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	clusterRows(&out, &admin.ClusterStatus{AskedAt: "n1", Voters: []string{"n1", "n2", "n3"}, Nodes: []admin.NodeStatus{{NodeID: "n1"}}})
@@ -212,7 +212,7 @@ func TestStatusOfANodeWhoseClusterCannotBeAsked(t *testing.T) {
 	}
 }
 
-func TestForceRemoveSaysThatANodeIsLive(t *testing.T) {
+func TestForceRemoveWarnsAboutLiveNode(t *testing.T) {
 	t.Parallel()
 	for node, live := range map[string]bool{"n2": true, "n3": false} {
 		term := newTestCLI(node+"\n", "TRUNKLINE_ADMIN", fakeAdmin(t))

@@ -32,7 +32,7 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-func TestVerbsPrintTablesAndJSON(t *testing.T) {
+func TestCommandsPrintTablesAndJSON(t *testing.T) {
 	t.Parallel()
 	address := fakeAdmin(t)
 	for name, args := range map[string]string{
@@ -101,7 +101,7 @@ func TestSecretsComeFromFileOrNode(t *testing.T) {
 	}
 }
 
-func TestFailuresSayWhatToDo(t *testing.T) {
+func TestCommandErrorsSuggestFix(t *testing.T) {
 	t.Parallel()
 	address := fakeAdmin(t)
 	for _, tc := range []struct{ args, wantErr string }{
@@ -161,7 +161,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-func TestMessagesCannotSteerTheTerminal(t *testing.T) {
+func TestMessagesAreEscapedForTerminal(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
 		"hello": "hello", "héllo\t1": "héllo\t1", "\x1b[2J": `"\x1b[2J"`, "a\nb": `"a\nb"`, "\xff": `"\xff"`, "": "",
@@ -173,7 +173,7 @@ func TestMessagesCannotSteerTheTerminal(t *testing.T) {
 }
 
 // Backends choose their own names, which operators then see in a terminal.
-func TestNamesCannotSteerTheTerminal(t *testing.T) {
+func TestNamesAreEscapedForTerminal(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	row(&out, "store-1", "a\nfake\trow", "\x1b[2J\x1b]0;owned\a", "\u009b31m", "tab\tbed", "héllo", 7)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestCompletionOffersWhatMayFollow(t *testing.T) {
+func TestBashCompletion(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {

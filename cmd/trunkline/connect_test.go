@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-func TestConnectGoesOnAtAnotherNode(t *testing.T) {
+func TestConnectSkipsUnreachableNodes(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
 	startEcho(t, a)
@@ -43,7 +43,7 @@ func TestConnectKeepsItsUser(t *testing.T) {
 	}
 }
 
-func TestConnectRefusesWhatIsNoAddress(t *testing.T) {
+func TestConnectRejectsInvalidURLs(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"nonsense", "http://127.0.0.1:80", "ws://", "ws://127.0.0.1:0", "ws://127.0.0.1:99999", "ws://127.0.0.1:", "tcp://127.0.0.1", "wss://https://a", "ws://a:x", "ws://a?b"} {
 		term := newTestCLI("")
@@ -58,13 +58,13 @@ func TestConnectRefusesWhatIsNoAddress(t *testing.T) {
 	}
 }
 
-func TestConnectSaysThatThereIsNoDevApp(t *testing.T) {
+func TestConnectReportsMissingDevApp(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir())
 	a.mustFail(t, "has no dev app; select one from `trunkline apps list` with --app", "connect", "abc")
 }
 
-func TestWhatIsNoRoomIsMisuse(t *testing.T) {
+func TestInvalidRoomIsUsageError(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"where", "connect"} {
 		term := newTestCLI("", "TRUNKLINE_ADMIN", "127.0.0.1:1")
@@ -74,7 +74,7 @@ func TestWhatIsNoRoomIsMisuse(t *testing.T) {
 	}
 }
 
-func TestConnectSaysAtOnceThatTheAppHasNoBackend(t *testing.T) {
+func TestConnectReportsMissingBackend(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
 	term := newTestCLI("hello\n")

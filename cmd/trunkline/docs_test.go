@@ -92,7 +92,7 @@ func TestDocsListEveryCommand(t *testing.T) {
 	checkGenerated(t, "operations/commands.md", "commands", b.String())
 }
 
-func TestDocsExampleIsGood(t *testing.T) {
+func TestDocsExampleIsValid(t *testing.T) {
 	text, err := os.ReadFile("../../docs/configuration.md")
 	if err != nil {
 		t.Fatal(err)

@@ -71,7 +71,7 @@ func TestHelpNamesOnlyVariablesThatWork(t *testing.T) {
 	}
 }
 
-func TestFirstThingsPeopleType(t *testing.T) {
+func TestHelpAndVersionAliases(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"--version": "trunkline ", "-v": "trunkline ", "version": "trunkline ",

@@ -27,7 +27,7 @@ func TestJoiningNodeIsLiveButNotReady(t *testing.T) {
 }
 
 // The container's health check must work without flags, even if the admin port uses TLS for remote clients.
-func TestHealthOfANodeWhoseAdminPortSpeaksTLS(t *testing.T) {
+func TestHealthWorksWithTLSAdminPort(t *testing.T) {
 	t.Parallel()
 	token := writeFile(t, "token", "canary-admin-token-of-a-health-check", 0o600)
 	a := startNode(t, "dev", "--allow-remote", "--admin-addr", "0.0.0.0:0", "--admin-token-file", token)
@@ -45,7 +45,7 @@ func TestHealthOfANodeWhoseAdminPortSpeaksTLS(t *testing.T) {
 	}
 }
 
-func TestVerbsTakeSeveralAddresses(t *testing.T) {
+func TestAdminFlagAcceptsSeveralAddresses(t *testing.T) {
 	t.Parallel()
 	term := newTestCLI("", "TRUNKLINE_ADMIN", "127.0.0.1:1,"+fakeAdmin(t))
 	if status := runCLI(t, term, "apps", "list"); status != exitOK {

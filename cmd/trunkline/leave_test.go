@@ -8,7 +8,7 @@ import (
 )
 
 // A node that leaves must exit instead of rejoining, even right after its start.
-func TestNodeThatLeavesEndsWithItsProcess(t *testing.T) {
+func TestNodeExitsAfterLeave(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	key := writeKeyFile(t)

@@ -176,7 +176,7 @@ func startEcho(t *testing.T, a *testNode) {
 	}
 }
 
-func TestDevIsUpInUnderASecondAndPrintsWhatToPaste(t *testing.T) {
+func TestDevStartsWithinASecondAndPrintsBanner(t *testing.T) {
 	begun := time.Now()
 	a := startNode(t, "dev")
 	if took := time.Since(begun); took > time.Second {
@@ -208,7 +208,7 @@ func clientTrusting(t *testing.T, caFile string) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-func TestDevTakesPlainAndTLSOnOnePort(t *testing.T) {
+func TestDevAcceptsPlainAndTLSOnOnePort(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
 	if code, _ := fetch(t, httpClient, "http://"+a.ports.Client[0]+"/livez"); code != http.StatusOK {
@@ -291,7 +291,7 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 	}
 }
 
-func TestListedAppsAreMadeRotatedAndDeleted(t *testing.T) {
+func TestListedAppLifecycle(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	args := []string{"serve", "--tls", "off", "--data-dir", dir, "--node-id", "n1"}

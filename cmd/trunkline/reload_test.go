@@ -60,7 +60,7 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 }
 
 // SIGHUP reloads serve, and gracefully stops other long-running commands.
-func TestHangupIsForServe(t *testing.T) {
+func TestOnlyServeReloadsOnHangup(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	if err != nil {
 		t.Fatal(err)

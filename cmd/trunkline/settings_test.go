@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-func TestSettingsThatMakeNoSenseAreMisuse(t *testing.T) {
+func TestInvalidSettingsAreUsageErrors(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ args, wantErr string }{
 		{"serve", "--tls off"},
@@ -106,7 +106,7 @@ func TestSettingsThatMakeNoSenseAreMisuse(t *testing.T) {
 	}
 }
 
-func TestHelpIsDone(t *testing.T) {
+func TestHelpSucceeds(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"--help"}, {}, {"serve", "--help"}, {"dev", "-h"}} {
 		term := newTestCLI("")
@@ -120,7 +120,7 @@ func TestHelpIsDone(t *testing.T) {
 	}
 }
 
-func TestConfigCheckSaysWhereSettingsComeFrom(t *testing.T) {
+func TestConfigCheckShowsSources(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "c.yaml", "tls: 'off'\ndata-dir: /var/lib/trunkline\n", 0o644)
 	term := newTestCLI("", "TRUNKLINE_REGION", "eu", "TRUNKLINE_CONFIG", file)

@@ -128,7 +128,7 @@ func TestErrorsNameTheSource(t *testing.T) {
 	}
 }
 
-func TestAnyFileIsRefusedOrKnown(t *testing.T) {
+func TestParseConfigReturnsOnlyKnownKeys(t *testing.T) {
 	t.Parallel()
 	known := []string{"hold", "bind-addr", "region"}
 	bits := []string{"hold", "bind-addr", "region", "other", ":", " ", "\n", "- ", "[", "]", "{", "}", ",", "&a", "*a", "!!binary ", "? ", "---\n", "...\n", "#", "'", "\"", "|", ">", "1s", "\t", "\x00", "\xff", "%", "<<"}
@@ -147,7 +147,7 @@ func TestAnyFileIsRefusedOrKnown(t *testing.T) {
 }
 
 // Errors in the file are attributed to --config, not to the flag that kong was resolving.
-func TestConfigIsToBlameForItsFile(t *testing.T) {
+func TestFileErrorsMentionConfigFlag(t *testing.T) {
 	t.Parallel()
 	for file, wantErr := range map[string]string{writeFile(t, "bad.yaml", "nodeid: n1\n", 0o644): "line 1: unknown key", "/nowhere.yaml": "no such file"} {
 		term := newTestCLI("")

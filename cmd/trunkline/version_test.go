@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestRevisionIsReadFromWhatTheGoCommandRecords(t *testing.T) {
+func TestRecordedRevision(t *testing.T) {
 	t.Parallel()
 	clone := []debug.BuildSetting{{Key: "vcs.revision", Value: "998365e4c1aa5b0c"}, {Key: "vcs.modified", Value: "true"}}
 	for _, c := range []struct {

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-func TestUnreadableLoginsAreClosed(t *testing.T) {
+func TestInvalidLoginConfigDisablesLogins(t *testing.T) {
 	for name, raw := range map[string]string{
 		"no object": `["anonymous"]`,
 		"no JSON":   `{"anonymous"`,

@@ -130,7 +130,7 @@ func handshake(t *testing.T, config *tls.Config, name string, protocols ...strin
 }
 
 // A corrupt record triggers a new order, and a temporary certificate keeps health checks working meanwhile.
-func TestServerThatRefusesStopsNothing(t *testing.T) {
+func TestACMEFailureFallsBackToTemporaryCertificate(t *testing.T) {
 	w := startRejectedACME(t, func(server, name string) map[string][]byte {
 		issuer := (&certmagic.ACMEIssuer{CA: server}).IssuerKey()
 		return map[string][]byte{certmagic.StorageKeys.SiteCert(issuer, name): nil}
@@ -210,7 +210,7 @@ func TestCertificateFilesAreChosenByName(t *testing.T) {
 	}
 }
 
-func TestLinesOfCertmagicGoToSlog(t *testing.T) {
+func TestCertmagicLogsGoToSlog(t *testing.T) {
 	var out bytes.Buffer
 	log := zap.New(slogCore{slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	log.With(zap.String("domain", "edge.test")).Error("order failed", zap.Error(errors.New("closed")), zap.Duration("after", time.Second))

@@ -128,7 +128,7 @@ func served(t *testing.T, r *Reloading) []byte {
 	return client.ConnectionState().PeerCertificates[0].Raw
 }
 
-func TestPairsThatDoNotBelongTogetherAreRefused(t *testing.T) {
+func TestMismatchedKeyIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	cert, key, other := filepath.Join(dir, "c"), filepath.Join(dir, "k"), filepath.Join(dir, "o")
 	writePair(t, cert, key)

@@ -10,7 +10,7 @@ import (
 )
 
 // A name and its wildcard need two challenge records at once. Records left by a crashed node are ignored.
-func TestNameServersAnswerTheChallengesOfSeveralOrders(t *testing.T) {
+func TestConcurrentDNSChallenges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := &memoryTable{records: map[string][]byte{}}
 		s := dnsSolver{table}

@@ -38,7 +38,7 @@ func connect(t *testing.T, server, client *tls.Config) (resumed bool) {
 	return c.ConnectionState().DidResume
 }
 
-func TestSessionTicketsAreGoodAtEveryNodeWithTheKeys(t *testing.T) {
+func TestSessionTicketsWorkAcrossNodes(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	writePair(t, certFile, keyFile)
