@@ -29,9 +29,8 @@ func NewBudget(max int64) *Budget {
 	return &Budget{max: max, byOwner: make(map[uint64]int64), conns: make(map[*Conn]struct{})}
 }
 
-// Take reserves n bytes for an owner and reports whether it succeeded. It closes connections to free memory, but only those of
-// owners that use more memory. Closing connections does not free reserved bytes. So one owner can reserve at most a
-// quarter of the Budget, and all owners together half.
+// Take reserves n bytes for an owner and reports whether it succeeded. It may close connections of owners that use more
+// memory. Reservations cannot be evicted, so they are limited to a quarter of the Budget per owner and half in total.
 func (b *Budget) Take(owner uint64, n int) bool {
 	if b == nil {
 		return true

@@ -292,8 +292,8 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	}
 }
 
-// lingerLocked closes the Conn after linger, or later while the peer is still reading. before is how many bytes it had not
-// received at the last check, and idle is how long that number has not changed.
+// lingerLocked closes the Conn after linger, unless the peer is still reading. before is the number of undelivered bytes at
+// the last check, and idle is the time without progress.
 func (c *Conn) lingerLocked(linger time.Duration, before int, idle time.Duration) {
 	c.linger = time.AfterFunc(linger, func() {
 		left := c.Pending() + c.unacked()

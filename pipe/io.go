@@ -196,9 +196,8 @@ func (w *Writer) Flush() error {
 	return w.writeAndUnlock()
 }
 
-// FlushShared is Flush for a Writer that many goroutines append to. Before it writes, it yields once, so that other goroutines
-// can append. On a loaded machine one system call then writes the messages of many readers. If nothing was appended, it skips
-// the yield for a while, each time longer.
+// FlushShared is like Flush but first yields, so that other goroutines can add to the batch. Under load, one system call
+// then carries many messages. If yielding adds nothing, FlushShared skips it with exponential backoff.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
 	if w.flushing || w.empty() {

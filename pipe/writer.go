@@ -8,10 +8,8 @@ import (
 	"time"
 )
 
-// Writer combines the writes of many goroutines to one connection. The first
-// goroutine that calls Flush writes for all, until nothing is left. The connection's
-// Write must not block, so it is a Conn or TLS over one. An empty Writer holds no
-// buffer.
+// Writer batches the writes of many goroutines to one connection. The first goroutine that calls Flush writes until the
+// batch is empty. The connection's Write must not block. An idle Writer holds no buffer.
 type Writer struct {
 	c    io.WriteCloser
 	base *Conn // the Conn underneath c, or nil

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Config configures tunnels. Both ends use it.
+// Config holds the limits and timeouts for either end of a tunnel.
 type Config struct {
 	// Log records panics in handlers.
 	Log *slog.Logger

@@ -22,8 +22,8 @@ const (
 	highWater = 128 << 10
 )
 
-// PipeOptions returns the options for the connection below a tunnel. It has space for TunnelMark and one largest message. A stall
-// of 0 means the default of package pipe.
+// PipeOptions returns connection options with enough buffer space for a tunnel. A stall of 0 selects the default of package
+// pipe.
 func (c *Config) PipeOptions(stall time.Duration) pipe.Options {
 	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: stall}
 }

@@ -3,4 +3,4 @@
 package tunnel
 
 // raceEnabled disables allocation checks, because the race detector makes sync.Pool drop buffers.
-const raced = true
+const raceEnabled = true

@@ -19,7 +19,8 @@ func (r *muxRoom) Admit(n int) <-chan struct{} {
 	return wait
 }
 
-// waitFor returns nil if a message of n bytes is admitted, or the channel that is closed when the caller should ask again.
+// waitFor returns nil if a message of n bytes is admitted. Otherwise it registers the sender and returns the channel to wait
+// on.
 func (r *muxRoom) waitFor(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)

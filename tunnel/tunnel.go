@@ -107,9 +107,8 @@ type Line interface {
 	Data(s *Session, seq uint64, payload []byte, unreliable bool)
 	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the number after its last message.
 	Close(s *Session, seq uint64, code wire.Code)
-	// Admit returns nil if the caller may send n more bytes of payload. Otherwise
-	// it returns a channel that is closed when the caller should ask again, or
-	// when the tunnel ends.
+	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
+	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})
 	// Released confirms to a native backend that the room was released.
 	Released()

@@ -104,7 +104,7 @@ type Router interface {
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
 }
 
-// Verified is the content of a valid token.
+// Verified holds the claims of a valid token.
 type Verified struct {
 	App     wire.AppID
 	User    string
@@ -134,7 +134,7 @@ type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
 // Clock is the time source of a Server. The default is the system clock.
 type Clock interface {
 	Now() time.Time
-	// AfterFunc calls f in a goroutine of its own after d, unless stop is called before.
+	// AfterFunc behaves like time.AfterFunc.
 	AfterFunc(d time.Duration, f func()) (stop func() bool)
 }
 

@@ -139,7 +139,7 @@ func (c *client) teardown() {
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
 		err := discardInput(c.rd)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isStopping() {
-			break // otherwise the Conn closes itself when the client has everything or has stopped reading
+			break // after a timeout, keep waiting until the pipe.Conn closes itself
 		}
 	}
 	label := c.reason()
@@ -208,7 +208,7 @@ type transport interface {
 	release()
 }
 
-// legacy implements the methods that the legacy protocols do not need.
+// legacy provides no-op implementations of the native-only transport methods.
 type legacy struct{}
 
 func (legacy) sendDatagram([]byte) bool                    { return false }

@@ -20,8 +20,8 @@ const (
 	sessionBuffer = 16 << 10 // read buffer size during the session
 )
 
-// handshake is a connection before its client has joined a room. It runs in a goroutine of its own, which ends when the client
-// joins, because its stack has grown by then.
+// handshake holds a connection's state until its client joins a room. Its goroutine then exits, which frees the stack that
+// TLS has grown.
 type handshake struct {
 	srv        *Server
 	pc         *pipe.Conn

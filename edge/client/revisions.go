@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// joinedD is how revision D confirms a join: one empty binary message.
+// joinedD is the empty binary message that confirms a join in revision D.
 var joinedD = appendFrameHead(nil, ws.OpBinary, 0)
 
 // upgrade selects the protocol from the URL, upgrades the connection, and joins the client.

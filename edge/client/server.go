@@ -68,7 +68,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	return s, nil
 }
 
-// Run owns pings, expiry and the HTTP server. When ctx ends it closes every connection and returns when all have ended.
+// Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for them.
 func (s *Server) Run(ctx context.Context) error {
 	served := make(chan error, 1)
 	go func() { served <- s.httpServer.Serve(s.handoff) }()

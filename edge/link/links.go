@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Config configures links.
+// Config holds the limits and timeouts of links.
 type Config struct {
 	// Links is how many links this node opens to each other node.
 	Links int
@@ -134,7 +134,7 @@ func New(cfg Config, deps Deps) (*Links, error) {
 	return l, nil
 }
 
-// Run waits for the end of ctx, then closes all streams and returns when their goroutines have ended.
+// Run blocks until ctx ends. It then closes all streams and waits for their goroutines.
 func (l *Links) Run(ctx context.Context) error {
 	<-ctx.Done()
 	l.mu.Lock()

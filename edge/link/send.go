@@ -20,14 +20,14 @@ func (f *Flow) Send(batch []byte) error {
 		return net.ErrClosed
 	}
 	s, n := f.link.s, int64(len(batch))
-	s.reserved.Add(n) // so that other flows see it in Pending while this one waits for the lock
+	s.reserved.Add(n) // makes the bytes visible to Pending before they are queued
 	err := f.queue(batch)
 	s.reserved.Add(-n)
 	s.flush(false) // also after an error, to wake flows that paused because of s.reserved
 	return err
 }
 
-// queue copies a batch to the link's queue.
+// queue splits a batch into items and copies them to the ring.
 func (f *Flow) queue(batch []byte) error {
 	for len(batch) > 0 {
 		if f.closed.Load() {

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// counts has the counters of the links to and from one node lease.
+// counts holds the traffic counters of one peer.
 type counts struct {
 	bytesOut, bytesIn, framesOut, framesIn, breaks, resumed atomic.Uint64
 }
