@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -26,14 +27,16 @@ const (
 )
 
 // handlePropose commits a batch that another node has forwarded. It never forwards the batch again.
-func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, batch []*proposal) ([]response, error) {
-	if len(batch) > maxForwardBytes/proposalOverhead || slices.Contains(batch, nil) {
+func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
+	batch, ok := decodeBatch(body, codeProposal)
+	if !ok || len(batch) > maxForwardBytes/proposalOverhead {
 		return nil, errBadCall
 	}
 	for _, p := range batch {
 		p.rejection = l.validate(from, p)
 	}
-	return l.propose(ctx, batch...)
+	responses, err := l.propose(ctx, batch...)
+	return encodeBatch(responses, codeResponse), err
 }
 
 // validate decodes and checks a forwarded proposal. An invalid entry in the log would stop every node.
@@ -41,17 +44,17 @@ func (l *Leader) validate(from nodeport.Peer, p *proposal) (err error) {
 	if p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...)); err != nil {
 		return err
 	}
-	forRoom := p.Kind == proposeCreate || p.Kind == proposePlace
 	switch {
 	case p.Kind < proposeCreate || p.Kind > proposeBarrier:
 		return fmt.Errorf("unknown proposal kind %d", p.Kind)
 	case (p.Kind == proposeCommands) != (len(p.decoded) > 0):
 		return fmt.Errorf("proposal of kind %d has %d commands", p.Kind, len(p.decoded))
-	case forRoom && (len(p.App) != len(wire.AppID{}) || len(p.Region) > placement.MaxRegion):
-		return errors.New("invalid app ID or region")
-	}
-	if lease, ok := l.table.Lease(p.Request.Lease); ok && lease.Node != from.NodeID {
-		return fmt.Errorf("lease %d does not belong to node %s", lease.ID, from.NodeID)
+	case len(p.Region) > placement.MaxRegion:
+		return fmt.Errorf("region has %d bytes, limit is %d", len(p.Region), placement.MaxRegion)
+	case p.Request.Counter != 0:
+		if lease, ok := l.table.Lease(p.Request.Lease); ok && lease.Node != from.NodeID {
+			return fmt.Errorf("lease %d does not belong to node %s", lease.ID, from.NodeID)
+		}
 	}
 	for _, cmd := range p.decoded {
 		switch cmd := cmd.(type) {
@@ -112,7 +115,7 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 		case p.Kind == proposeCreate || p.Kind == proposePlace:
 			l.placeRoom(b, p, resp)
 		default:
-			b.add(p, resp)
+			b.add(resp, p.Request, len(p.Commands), p.decoded...)
 		}
 	}
 	if err := l.write(b); err != nil {
@@ -139,9 +142,7 @@ func (l *Leader) checkLimits(p *proposal) error {
 
 // placeRoom chooses a backend for a room and adds the command to the batch. If no command is needed, it sets the status of resp.
 func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
-	app := wire.AppID(p.App)
-	row, known := l.table.Lookup(app, p.Room)
-	info, hasApp := l.table.App(app)
+	row, known := l.table.Lookup(p.App, p.Room)
 	switch {
 	case known && (p.Kind == proposeCreate || !row.Free): // a create finds only the row of its own earlier attempt
 		*resp = response{Status: statusDone, Backend: row.Backend, Epoch: row.Epoch}
@@ -149,21 +150,24 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
 		resp.Status = statusNoBackend
 		return
-	case !known && hasApp && info.Rooms >= info.MaxRooms:
+	case !known && l.table.AtRoomLimit(p.App):
 		resp.Status = statusTooManyRooms
 		return
 	}
-	resp.Backend = l.chooseBackend(b, app, placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint})
+	resp.Backend = l.chooseBackend(b, p.App, placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint})
+	var cmd placement.Command
 	switch {
 	case resp.Backend == 0:
 		resp.Status = statusNoBackend
+		return
 	case known:
-		b.add(newProposal(&placement.Move{App: app, Room: p.Room, Expect: row.Epoch, To: resp.Backend}), resp)
+		cmd = &placement.Move{App: p.App, Room: p.Room, Expect: row.Epoch, To: resp.Backend}
 	case p.Kind == proposeCreate:
-		b.add(newProposal(&placement.Create{App: app, Room: p.Room, Backend: resp.Backend, Mode: placement.PendingRow}), resp)
+		cmd = &placement.Create{App: p.App, Room: p.Room, Backend: resp.Backend, Mode: placement.PendingRow}
 	default:
-		b.add(newProposal(&placement.Create{App: app, Room: p.Room, Backend: resp.Backend, Mode: placement.TentativeRow}), resp)
+		cmd = &placement.Create{App: p.App, Room: p.Room, Backend: resp.Backend, Mode: placement.TentativeRow}
 	}
+	b.add(resp, placement.Request{}, proposalOverhead, cmd)
 }
 
 // chooseBackend returns a backend of app, or 0 if none is available. Earlier choices in the batch count as load.
@@ -260,39 +264,46 @@ type batch struct {
 type batchEntry struct {
 	data      []byte
 	indexUsed bool // a command uses the entry's index as an ID
-	proposals []*proposal
-	responses []*response
+	waiting   []pendingResponse
 }
 
-// add appends all commands of p to one entry.
-func (b *batch) add(p *proposal, resp *response) {
-	usesIndex := slices.ContainsFunc(p.decoded, func(cmd placement.Command) bool {
+// A pendingResponse waits for the results of consecutive commands in an entry.
+type pendingResponse struct {
+	*response
+	commands   int
+	hasRequest bool
+}
+
+// add appends commands to one entry. Their encoding has at most size bytes.
+func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
+	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
 		return cmd.Kind() == placement.KindRegister || cmd.Kind() == placement.KindOpenLease
 	})
 	open := &b.plain
-	if p.Request.Counter != 0 {
+	if request.Counter != 0 {
 		open = &b.withRequests
 	}
 	e := *open
-	if e == nil || usesIndex && e.indexUsed || len(e.data)+len(p.Commands) > maxCommandBytes {
+	if e == nil || usesIndex && e.indexUsed || len(e.data)+size > maxCommandBytes {
 		e = &batchEntry{data: placement.AppendEntry(nil)}
 		*open, b.entries = e, append(b.entries, e)
 	}
-	if p.Request.Counter != 0 {
-		e.data = placement.AppendCommand(e.data, &p.Request)
+	if request.Counter != 0 {
+		e.data = placement.AppendCommand(e.data, new(request))
 	}
-	e.data = append(e.data, p.Commands...)
+	for _, cmd := range cmds {
+		e.data = placement.AppendCommand(e.data, cmd)
+	}
 	e.indexUsed = e.indexUsed || usesIndex
-	e.proposals, e.responses = append(e.proposals, p), append(e.responses, resp)
+	e.waiting = append(e.waiting, pendingResponse{resp, len(cmds), request.Counter != 0})
 }
 
 // respond distributes the results of all entries to the responses.
 func (b *batch) respond(results []placement.Result) {
 	for _, e := range b.entries {
-		for i, p := range e.proposals {
-			resp := e.responses[i]
+		for _, resp := range e.waiting {
 			resp.Status = statusDone
-			if p.Request.Counter != 0 {
+			if resp.hasRequest {
 				if results[0].Outcome != placement.Done {
 					resp.Status = statusExpired
 				}
@@ -300,7 +311,7 @@ func (b *batch) respond(results []placement.Result) {
 			}
 			switch {
 			case resp.Backend == 0: // only placeRoom sets a backend
-				resp.Results = results[:len(p.decoded)]
+				resp.Results = results[:resp.commands]
 			case results[0].Outcome == placement.Done:
 				resp.Epoch = results[0].Epoch
 			case results[0].Outcome == placement.Full:
@@ -308,7 +319,101 @@ func (b *batch) respond(results []placement.Result) {
 			default:
 				resp.Status = statusConflict
 			}
-			results = results[len(p.decoded):]
+			results = results[resp.commands:]
 		}
 	}
+}
+
+// A codec encodes or decodes a forwarded batch, so that one list of fields serves both directions.
+// Integers are varints, and byte strings follow their length. JSON would cost a fifth of the create throughput.
+type codec struct {
+	buf              []byte
+	decoding, failed bool
+}
+
+func codeProposal(c *codec, item **proposal) {
+	if c.decoding {
+		*item = new(proposal)
+	}
+	p := *item
+	codeInt(c, &p.Kind)
+	if c.decoding {
+		copy(p.App[:], c.read(uint64(len(p.App))))
+	} else {
+		c.buf = append(c.buf, p.App[:]...)
+	}
+	codeInt(c, &p.Room)
+	codeBytes(c, &p.Region)
+	codeInt(c, &p.Avoid)
+	codeBytes(c, &p.Commands)
+	codeInt(c, &p.Request.Lease)
+	codeInt(c, &p.Request.Counter)
+}
+
+func codeResponse(c *codec, r *response) {
+	codeInt(c, &r.Status)
+	codeInt(c, &r.Index)
+	codeInt(c, &r.Backend)
+	codeInt(c, &r.Epoch)
+	codeBytes(c, &r.Reason)
+	codeList(c, &r.Results, codeResult)
+}
+
+func codeResult(c *codec, r *placement.Result) {
+	if c.decoding {
+		_, _ = binary.Decode(c.read(uint64(binary.Size(r))), binary.BigEndian, r) // read detects a short input
+	} else {
+		c.buf, _ = binary.Append(c.buf, binary.BigEndian, r) // cannot fail for a fixed-size type
+	}
+}
+
+func encodeBatch[T any](items []T, code func(*codec, *T)) []byte {
+	var c codec
+	codeList(&c, &items, code)
+	return c.buf
+}
+
+func decodeBatch[T any](body []byte, code func(*codec, *T)) (items []T, ok bool) {
+	c := codec{buf: body, decoding: true}
+	codeList(&c, &items, code)
+	return items, !c.failed && len(c.buf) == 0
+}
+
+func codeList[T any](c *codec, items *[]T, code func(*codec, *T)) {
+	n := uint64(len(*items))
+	codeInt(c, &n)
+	for i := uint64(0); i < n && !c.failed; i++ {
+		if c.decoding { // n is untrusted, so the list grows with the input
+			*items = append(*items, *new(T))
+		}
+		code(c, &(*items)[i])
+	}
+}
+
+func codeBytes[T string | []byte](c *codec, v *T) {
+	n := uint64(len(*v))
+	if codeInt(c, &n); !c.decoding {
+		c.buf = append(c.buf, *v...)
+	} else if n > 0 {
+		*v = T(c.read(n))
+	}
+}
+
+func codeInt[T ~uint8 | ~uint64](c *codec, v *T) {
+	if !c.decoding {
+		c.buf = binary.AppendUvarint(c.buf, uint64(*v))
+		return
+	}
+	x, n := binary.Uvarint(c.buf)
+	*v, c.buf = T(x), c.buf[max(n, 0):]
+	c.failed = c.failed || n <= 0 || uint64(*v) != x
+}
+
+func (c *codec) read(n uint64) (b []byte) {
+	if n > uint64(len(c.buf)) {
+		c.failed = true
+		return nil
+	}
+	b, c.buf = c.buf[:n], c.buf[n:]
+	return b
 }

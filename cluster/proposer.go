@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -64,17 +65,17 @@ type proposerNode interface {
 
 // A proposal is one requested change: a room that needs a backend, or a list of commands.
 type proposal struct {
-	Kind proposalKind `json:"kind"`
+	Kind proposalKind
 
 	// Fields of proposeCreate and proposePlace.
-	App    []byte         `json:"app,omitempty"`
-	Room   wire.RoomID    `json:"room,omitempty"`
-	Region string         `json:"region,omitempty"`
-	Avoid  wire.BackendID `json:"avoid,omitempty"`
+	App    wire.AppID
+	Room   wire.RoomID
+	Region string
+	Avoid  wire.BackendID
 
 	// Fields of proposeCommands.
-	Commands []byte            `json:"commands,omitempty"` // encoded by placement.AppendCommand
-	Request  placement.Request `json:"request,omitzero"`   // set if the commands must apply at most once
+	Commands []byte            // encoded by placement.AppendCommand
+	Request  placement.Request // set if the commands must apply at most once
 
 	decoded   []placement.Command
 	term      uint64 // if set, only the leader of this term may commit the proposal
@@ -100,12 +101,12 @@ func newProposal(cmds ...placement.Command) *proposal {
 
 // A response is the leader's decision on one proposal.
 type response struct {
-	Status  responseStatus     `json:"status"`
-	Index   uint64             `json:"index"` // table index that includes the decision
-	Backend wire.BackendID     `json:"backend,omitempty"`
-	Epoch   wire.Epoch         `json:"epoch,omitempty"`
-	Results []placement.Result `json:"results,omitempty"` // one per command
-	Reason  string             `json:"reason,omitempty"`  // set with statusRejected
+	Status  responseStatus
+	Index   uint64 // table index that includes the decision
+	Backend wire.BackendID
+	Epoch   wire.Epoch
+	Results []placement.Result // one per command
+	Reason  string             // set with statusRejected
 }
 
 type responseStatus uint8
@@ -123,7 +124,7 @@ const (
 // It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
 	// All attempts use the same ID, so a retry cannot create a second room.
-	create := &proposal{Kind: proposeCreate, App: r.App[:], Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid}
+	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid}
 	for range maxConflicts {
 		resp, err := p.submit(ctx, create)
 		if err != nil {
@@ -281,11 +282,12 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
 	p.forwarded.Add(1)
-	responses, err := callLeader(ctx, p.node, methodPropose, batch)
+	body, err := callLeader(ctx, p.node, methodPropose, encodeBatch(batch, codeProposal))
 	if err != nil {
 		return nil, err
 	}
-	if !slices.EqualFunc(responses, batch, response.matches) {
+	responses, ok := decodeBatch(body, codeResponse)
+	if !ok || !slices.EqualFunc(responses, batch, response.matches) {
 		return nil, errors.New("the leader's responses do not match the proposals")
 	}
 	return responses, nil
@@ -372,6 +374,7 @@ func (b *batcher) withdraw(call *batchCall) bool {
 
 // flushFrom flushes first together with as many queued calls as fit in a batch.
 func (b *batcher) flushFrom(first *batchCall) {
+	runtime.Gosched() // lets runnable callers join this batch
 	var calls []*batchCall
 	var batch []*proposal
 	b.mu.Lock()

@@ -3,7 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"encoding/json"
+	"encoding/hex"
 	"errors"
 	"reflect"
 	"slices"
@@ -21,36 +21,59 @@ func sampleProposals() []*proposal {
 	once := newProposal(&placement.RemoveKey{ID: "k"}, &placement.Gone{Backend: 6, Gen: 7})
 	once.Request = placement.Request{Lease: 3, Counter: 21}
 	return []*proposal{
-		{Kind: proposeCreate, App: make([]byte, 32), Room: 8, Region: "eu", Avoid: 6},
+		{Kind: proposeCreate, App: app, Room: 8, Region: "eu", Avoid: 6},
 		once,
 		{Kind: proposeBarrier},
 	}
 }
 
-// Nodes of different versions must agree on these encodings.
-func TestLeaderCallsGolden(t *testing.T) {
-	for want, v := range map[string]any{
-		`[{"kind":1,"app":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=","room":8,"region":"eu","avoid":6},` +
-			`{"kind":3,"commands":"BQAAAwABaxEAAAwAAAAAAAAABgAAAAc=","request":{"Lease":3,"Counter":21}},{"kind":4}]`: sampleProposals(),
-		`[{"status":1,"index":9,"backend":6,"epoch":7},{"status":6,"index":9,"reason":"no"},` +
-			`{"status":5,"index":9,"results":[{"Outcome":2,"Epoch":1,"Backend":2,"Gen":3,"Node":4,"Known":true}]}]`: []response{
-			{Status: statusDone, Index: 9, Backend: 6, Epoch: 7},
-			{Status: statusRejected, Index: 9, Reason: "no"},
-			{Status: statusExpired, Index: 9, Results: []placement.Result{{Outcome: placement.Stale, Epoch: 1, Backend: 2, Gen: 3, Node: 4, Known: true}}},
-		},
-		`{"lease":1,"applied":2,"server":"n1.1"}`: renewRequest{Lease: 1, Applied: 2, Server: "n1.1"},
-		`{"mode":3,"node":"n1","lease":1}`:        removeRequest{Mode: removeRevoke, Node: "n1", Lease: 1},
-	} {
-		if got, err := json.Marshal(v); err != nil || string(got) != want {
-			t.Errorf("got %s, %v, want %s", got, err, want)
+func sampleResponses() []response {
+	return []response{
+		{Status: statusDone, Index: 9, Backend: 6, Epoch: 7},
+		{Status: statusRejected, Index: 9, Reason: "no"},
+		{Status: statusExpired, Index: 9, Results: []placement.Result{{Outcome: placement.Stale, Epoch: 1, Backend: 2, Gen: 3, Node: 4, Known: true}}},
+	}
+}
+
+// Nodes of different versions must agree on this encoding.
+func TestBatchGolden(t *testing.T) {
+	proposals, noApp := sampleProposals(), strings.Repeat("00", 32)
+	proposals[1].decoded = nil
+	checkGolden(t, proposals, codeProposal, "03"+
+		"01"+hex.EncodeToString(app[:])+"0802657506000000"+
+		"03"+noApp+"000000170500000300016b1100000c0000000000000006000000070315"+
+		"04"+noApp+"000000000000")
+	checkGolden(t, sampleResponses(), codeResponse, "03"+"010906070000"+"06090000026e6f00"+
+		"050900000001"+"020000000000000001000000000000000200000003000000000000000401")
+}
+
+func checkGolden[T any](t *testing.T, items []T, code func(*codec, *T), want string) {
+	t.Helper()
+	body := encodeBatch(items, code)
+	if got := hex.EncodeToString(body); got != want {
+		t.Errorf("encoded %s, want %s", got, want)
+	}
+	if got, ok := decodeBatch(body, code); !ok || !reflect.DeepEqual(got, items) {
+		t.Errorf("decoded %+v, want %+v", got, items)
+	}
+	for n := range body {
+		if _, ok := decodeBatch(body[:n], code); ok {
+			t.Errorf("accepted the first %d of %d bytes", n, len(body))
 		}
 	}
+}
+
+// forwardTo passes a batch from another node to the leader n.
+func forwardTo(n *running, batch ...*proposal) ([]response, error) {
+	body, err := n.leader.handlePropose(n.t.Context(), other, encodeBatch(batch, codeProposal))
+	responses, _ := decodeBatch(body, codeResponse)
+	return responses, err
 }
 
 // rejection returns the leader's reason to reject a proposal of another node, or "" if it accepts the proposal.
 func rejection(t *testing.T, n *running, p *proposal) string {
 	t.Helper()
-	responses, err := n.leader.handlePropose(t.Context(), other, []*proposal{p})
+	responses, err := forwardTo(n, p)
 	if err != nil || (responses[0].Status == statusRejected) != (responses[0].Reason != "") {
 		t.Fatalf("%+v, %v", responses, err)
 	}
@@ -68,18 +91,15 @@ func TestLeaderRejectsInvalidProposals(t *testing.T) {
 		"no command":             newProposal(),
 		"barrier with a command": {Kind: proposeBarrier, Commands: one},
 		"unknown kind":           {Kind: 9},
-		"short app ID":           {Kind: proposePlace, App: app[:31]},
-		"long region":            {Kind: proposeCreate, App: app[:], Region: strings.Repeat("x", placement.MaxRegion+1)},
+		"long region":            {Kind: proposeCreate, App: app, Region: strings.Repeat("x", placement.MaxRegion+1)},
 		"too long":               {Kind: proposeCommands, Commands: bytes.Repeat(one, maxCommandBytes/len(one)+1)},
 	} {
 		if rejection(t, n, p) == "" {
 			t.Errorf("%s: accepted", name)
 		}
 	}
-	for _, batch := range [][]*proposal{{nil}, slices.Repeat(sampleProposals(), 1000)} {
-		if _, err := n.leader.handlePropose(t.Context(), other, batch); err == nil {
-			t.Errorf("invalid batch of %d proposals: accepted", len(batch))
-		}
+	if _, err := forwardTo(n, slices.Repeat(sampleProposals(), 1000)...); err == nil {
+		t.Error("oversized batch: accepted")
 	}
 }
 
@@ -87,32 +107,34 @@ func TestOthersInABatchAreNotRefused(t *testing.T) {
 	n := start(t, Config{})
 	unknown := &proposal{Kind: proposeCommands, Commands: []byte{200, 0, 0, 0}}
 	valid := newProposal(&placement.RemoveKey{ID: "k"})
-	got, err := n.leader.handlePropose(t.Context(), other, []*proposal{valid, unknown, valid})
+	got, err := forwardTo(n, valid, unknown, valid)
 	if err != nil || got[0].Status != statusDone || got[1].Status != statusRejected || got[2].Status != statusDone {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
 
-// Every proposal that the leader accepts must yield an entry that the table can apply.
+// No input may crash a decoder. Every proposal that the leader accepts must yield an entry that the table can apply.
 func FuzzProposal(f *testing.F) {
-	for _, p := range sampleProposals() {
-		f.Add(uint8(p.Kind), p.App, p.Commands, p.Request.Counter)
-	}
-	f.Fuzz(func(t *testing.T, kind uint8, app, commands []byte, counter uint64) {
+	f.Add(encodeBatch(sampleProposals(), codeProposal))
+	f.Add(encodeBatch(sampleResponses(), codeResponse))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		decodeBatch(body, codeResponse)
+		proposals, _ := decodeBatch(body, codeProposal)
 		l := &Leader{table: placement.New()}
-		p := &proposal{Kind: proposalKind(kind), App: app, Commands: commands, Request: placement.Request{Counter: counter}}
-		if l.validate(other, p) != nil || l.checkLimits(p) != nil {
-			return
-		}
-		var b batch
-		var resp response
-		b.add(p, &resp)
-		results, err := l.table.Apply(1, b.entries[0].data, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b.respond(results); !resp.matches(p) {
-			t.Fatalf("response %+v does not match %+v", resp, p)
+		for _, p := range proposals {
+			if l.validate(other, p) != nil || l.checkLimits(p) != nil {
+				continue
+			}
+			var b batch
+			var resp response
+			b.add(&resp, p.Request, len(p.Commands), p.decoded...)
+			results, err := l.table.Apply(l.table.Index()+1, b.entries[0].data, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if b.respond(results); !resp.matches(p) {
+				t.Fatalf("response %+v does not match %+v", resp, p)
+			}
 		}
 	})
 }
@@ -123,7 +145,7 @@ func TestRequestsHaveEntriesOfTheirOwn(t *testing.T) {
 	responses := make([]response, len(proposals))
 	var b batch
 	for i, p := range proposals {
-		b.add(p, &responses[i])
+		b.add(&responses[i], p.Request, len(p.Commands), p.decoded...)
 	}
 	if len(b.entries) != 3 {
 		t.Fatalf("got %d entries, want one for the request and one per lease", len(b.entries))

@@ -14,7 +14,7 @@ const bulkSize = 1000
 // Place returns the row of a room on a live backend. An unknown room gets a tentative row, and a free row gets a new backend and epoch.
 // It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
-	place := &proposal{Kind: proposePlace, App: r.App[:], Room: r.Room, Region: r.Region, Avoid: r.Avoid}
+	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid}
 	for range maxConflicts {
 		if row, ok := p.table.Lookup(r.App, r.Room); ok && !row.Free {
 			return row, nil

@@ -12,7 +12,7 @@ import (
 var (
 	methodJoin    = rpc.Method[joinRequest, joinResponse]{Name: "join", Join: true}
 	methodKeys    = rpc.Method[keysRequest, []trust.KeyInfo]{Name: "keys"}
-	methodPropose = rpc.Method[[]*proposal, []response]{Name: "propose"}
+	methodPropose = rpc.Raw{Name: "propose"}
 	methodRenew   = rpc.Method[renewRequest, uint64]{Name: "renew"}
 	methodStatus  = rpc.Method[struct{}, NodeStatus]{Name: "status"}
 	methodRemove  = rpc.Method[removeRequest, struct{}]{Name: "remove"}

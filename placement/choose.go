@@ -166,3 +166,11 @@ func (ch *Choice) Explain() string {
 	}
 	return strings.Join(append(parts, pick), "; ")
 }
+
+// AtRoomLimit reports whether an app has reached its maximum number of rooms.
+func (t *Table) AtRoomLimit(app wire.AppID) bool {
+	c, done := t.view()
+	defer done()
+	e := c.dir.find(app)
+	return e != nil && !e.deleting && e.rooms >= e.roomCap()
+}
