@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fill makes n firm rows with random ids over three backends, batched as the writer does, and returns the ids.
-func fill(t testing.TB, w *world, n int) []wire.RoomID {
+// fill creates n firm rows with random IDs on three backends, and returns the IDs.
+func fill(t testing.TB, w *fixture, n int) []wire.RoomID {
 	node := w.lease()
 	var insts []wire.BackendID
 	for _, s := range []string{"a", "b", "c"} {
@@ -54,13 +54,13 @@ func heapInUse() uint64 {
 	return m.HeapAlloc
 }
 
-// TestMemoryPerRoom is P16: at most 100 bytes a room. TRUNKLINE_BIG=1 measures 10 million as well.
+// A room uses at most 100 bytes. TRUNKLINE_BIG=1 also measures 10 million rooms.
 func TestMemoryPerRoom(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector keeps memory of its own")
 	}
 	for _, n := range rowCounts() {
-		w := newWorld(t)
+		w := newFixture(t)
 		before := heapInUse()
 		fill(t, w, n)
 		per := float64(heapInUse()-before) / float64(n)
@@ -72,9 +72,9 @@ func TestMemoryPerRoom(t *testing.T) {
 	}
 }
 
-// stall takes a snapshot and writes it down beside Apply, each time of an entry that removes and one that makes batch
-// rooms, and returns how long the calls of the writer took: Snapshot first, then each Apply, longest first.
-func stall(t testing.TB, w *world, rooms []wire.RoomID, batch int) (frozen time.Duration, applies []time.Duration) {
+// stall applies entries of batch commands while a snapshot is being written. It returns the duration of Snapshot, and those
+// of Apply in descending order.
+func stall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen time.Duration, applies []time.Duration) {
 	began := time.Now()
 	snap := w.table.Snapshot()
 	frozen = time.Since(began)
@@ -122,10 +122,10 @@ func stall(t testing.TB, w *world, rooms []wire.RoomID, batch int) (frozen time.
 	return frozen, applies
 }
 
-// batches are how many commands an entry has: one, what some milliseconds bring under load, and as many as fit.
+// batches lists the commands per entry for an idle, a busy and a saturated cluster.
 var batches = []int{1, 256, 4000}
 
-// rowCounts are the numbers of rooms that are measured.
+// rowCounts returns the table sizes to measure.
 func rowCounts() []int {
 	switch {
 	case raceEnabled:
@@ -138,11 +138,11 @@ func rowCounts() []int {
 	return []int{1_000_000}
 }
 
-// TestSnapshotStall checks that Apply goes on while a snapshot of 1 M rooms is written. A blocked Apply would take as long as all
-// that is written. The target is 20 ms; BenchmarkSnapshotStall measures it, since other programs share the processors here.
+// Apply must continue while a snapshot of a million rooms is written. BenchmarkSnapshotStall measures the target of 20 ms,
+// which a loaded machine could miss.
 func TestSnapshotStall(t *testing.T) {
 	n := rowCounts()[0]
-	w := newWorld(t)
+	w := newFixture(t)
 	rooms := fill(t, w, n)
 	for _, batch := range batches {
 		blocked := true
@@ -162,10 +162,9 @@ func TestSnapshotStall(t *testing.T) {
 	}
 }
 
-// TestRestoreTime restores 1 M rooms.
 func TestRestoreTime(t *testing.T) {
 	n := rowCounts()[0]
-	w := newWorld(t)
+	w := newFixture(t)
 	fill(t, w, n)
 	b := snapshotOf(t, w.table)
 	restored := New()
@@ -183,13 +182,13 @@ func TestRestoreTime(t *testing.T) {
 	}
 }
 
-// BenchmarkMemory is P16's first figure. Its time is that of filling the table.
+// BenchmarkMemory reports the bytes per room. It times the filling of the table.
 func BenchmarkMemory(b *testing.B) {
 	for _, n := range rowCounts() {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
 			var per float64
 			for b.Loop() {
-				w := newWorld(b)
+				w := newFixture(b)
 				before := heapInUse()
 				fill(b, w, n)
 				per = float64(heapInUse()-before) / float64(n)
@@ -200,11 +199,10 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshotStall is P17's first figure: what Apply takes beside a snapshot that is being written down. Its time
-// is that of writing it.
+// BenchmarkSnapshotStall reports the latency of Apply during a snapshot. It times the writing of the snapshot.
 func BenchmarkSnapshotStall(b *testing.B) {
 	for _, n := range rowCounts() {
-		w := newWorld(b)
+		w := newFixture(b)
 		rooms := fill(b, w, n)
 		for _, batch := range batches {
 			b.Run(fmt.Sprintf("rooms=%d/entry=%d", n, batch), func(b *testing.B) {
@@ -223,11 +221,10 @@ func BenchmarkSnapshotStall(b *testing.B) {
 	}
 }
 
-// BenchmarkRestore is P17's second figure.
 func BenchmarkRestore(b *testing.B) {
 	for _, n := range rowCounts() {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
-			w := newWorld(b)
+			w := newFixture(b)
 			fill(b, w, n)
 			snapshot := snapshotOf(b, w.table)
 			w = nil
@@ -241,11 +238,10 @@ func BenchmarkRestore(b *testing.B) {
 	}
 }
 
-// BenchmarkHash is what comparing replicas costs each of them.
 func BenchmarkHash(b *testing.B) {
 	for _, n := range rowCounts() {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
-			w := newWorld(b)
+			w := newFixture(b)
 			fill(b, w, n)
 			for b.Loop() {
 				w.table.Hash()
@@ -257,7 +253,7 @@ func BenchmarkHash(b *testing.B) {
 func BenchmarkLookup(b *testing.B) {
 	for _, n := range append([]int{1_000}, rowCounts()...) {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
-			w := newWorld(b)
+			w := newFixture(b)
 			rooms := fill(b, w, n)
 			rng := rand.New(rand.NewPCG(3, 4))
 			rng.Shuffle(n, func(i, j int) { rooms[i], rooms[j] = rooms[j], rooms[i] })
@@ -273,7 +269,7 @@ func BenchmarkLookup(b *testing.B) {
 }
 
 func BenchmarkApplyCreate(b *testing.B) {
-	w := newWorld(b)
+	w := newFixture(b)
 	fill(b, w, 1000)
 	inst := w.table.Backends(appA)[0].ID
 	rng := rand.New(rand.NewPCG(5, 6))
@@ -292,7 +288,7 @@ func BenchmarkApplyCreate(b *testing.B) {
 }
 
 func BenchmarkChoose(b *testing.B) {
-	w := newWorld(b)
+	w := newFixture(b)
 	fill(b, w, 30)
 	rng := rand.New(rand.NewPCG(5, 6))
 	var cs []Candidate

@@ -6,12 +6,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// check compares everything that the table counts with what there is.
+// check verifies the table's counters and indexes against its contents.
 func (c *content) check() error {
 	rows, rooms, perBackend, taints := 0, map[uint32]int{}, map[uint32]int{}, map[uint32]int{}
 	for i := range c.shards {
 		s, used := &c.shards[i], 0
-		s.block.Load().each(func(r stored) {
+		s.block.Load().each(func(r storedRow) {
 			used++
 			rooms[r.app]++
 			perBackend[r.backend]++
@@ -47,7 +47,7 @@ func (c *content) check() error {
 			return fmt.Errorf("backend %d is gone, has no rows and is remembered", id)
 		case inst.Gone:
 			gone[inst.App]++
-		case c.byName[nameOf(inst)] != slot:
+		case c.byName[keyOf(inst)] != slot:
 			return fmt.Errorf("backend %d is not found by its name", id)
 		default:
 			live[inst.App]++
@@ -60,7 +60,7 @@ func (c *content) check() error {
 		return err
 	}
 	idle, apps := 0, 0
-	for _, e := range c.tenants.values() {
+	for _, e := range c.apps.values() {
 		if e == nil {
 			continue
 		}
@@ -68,15 +68,15 @@ func (c *content) check() error {
 		if e.idleSince != 0 {
 			idle++
 		}
-		if e.rooms != rooms[e.slot] || len(e.live) != live[e.id] || e.gone != gone[e.id] || c.dir.find(e.id) != e {
+		if e.rooms != rooms[e.slot] || len(e.live) != live[e.id] || e.gone != gone[e.id] || c.appIndex.find(e.id) != e {
 			return fmt.Errorf("app %s: %d rooms, %d live, %d gone do not match", e.id, e.rooms, len(e.live), e.gone)
 		}
 		if e.idle() && (e.deleting || e.idleSince == 0) {
 			return fmt.Errorf("app %s: nothing is left of it and it is not forgotten", e.id)
 		}
 	}
-	if idle != c.idle || apps != c.dir.live {
-		return fmt.Errorf("%d idle of %d apps, counted %d of %d", idle, apps, c.idle, c.dir.live)
+	if idle != c.idle || apps != c.appIndex.live {
+		return fmt.Errorf("%d idle of %d apps, counted %d of %d", idle, apps, c.idle, c.appIndex.live)
 	}
 	return nil
 }
@@ -107,9 +107,9 @@ func (c *content) checkRequests() error {
 			if m.counter <= last {
 				return fmt.Errorf("lease %d remembers request %d after %d", lease, m.counter, last)
 			}
-			last, bytes = m.counter, bytes+len(m.answers)
+			last, bytes = m.counter, bytes+len(m.results)
 		}
-		if bytes != q.bytes || bytes > maxAnswers || len(q.list) > MaxRequests {
+		if bytes != q.bytes || bytes > maxResultBytes || len(q.list) > MaxRequests {
 			return fmt.Errorf("lease %d remembers %d requests of %d bytes, counted %d", lease, len(q.list), bytes, q.bytes)
 		}
 	}

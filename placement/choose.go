@@ -7,31 +7,31 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// usualCapacity stands in for the capacity of a backend that named none.
-const usualCapacity = 1000
+// defaultCapacity applies to backends that declare no capacity.
+const defaultCapacity = 1000
 
-// Candidate is what the choice knows of a live backend.
+// Candidate is a live backend that Choose may select.
 type Candidate struct {
 	ID          wire.BackendID
 	BackendName string
 	Region      string
-	Capacity    uint32 // rooms it likes to hold; 0 = not said, taken as 1,000
-	Rows        int    // rows of the table that name it
-	Pending     int    // creates on their way that will name it
-	Reported    uint32 // load it reports, in thousandths of what it can do; a hint, 0 = nothing
+	Capacity    uint32 // preferred number of rooms, or 0 for the default of 1,000
+	Rows        int    // rooms assigned in the table
+	Pending     int    // rooms assigned but not yet committed
+	Reported    uint32 // self-reported load in thousandths of the capacity, or 0
 	Draining    bool
 }
 
-// load is the larger of what the backend reports and what the table says, in thousandths.
+// load returns the larger of the reported load and the load by room count, in thousandths.
 func (c *Candidate) load() uint64 {
 	capacity := uint64(c.Capacity)
 	if capacity == 0 {
-		capacity = usualCapacity
+		capacity = defaultCapacity
 	}
 	return max(uint64(c.Reported), uint64(c.Rows+c.Pending)*1000/capacity)
 }
 
-// less orders by load, and where that is too coarse by rows per capacity; then the older backend.
+// less orders by load, then by the exact ratio of rooms to capacity, then by age.
 func (c *Candidate) less(d *Candidate) bool {
 	if a, b := c.load(), d.load(); a != b {
 		return a < b
@@ -43,16 +43,16 @@ func (c *Candidate) less(d *Candidate) bool {
 	return c.ID < d.ID
 }
 
-// Inputs is everything a choice depends on.
+// Inputs holds the arguments of Choose.
 type Inputs struct {
 	Candidates []Candidate    // reordered by Choose
-	Region     string         // preferred while one there has room; "" = none
-	Taint      string         // name of a backend not to be chosen while there is another
-	Avoid      wire.BackendID // likewise, but rather this one than a tainted one; 0 = none
-	Random     uint64         // decides which two are compared
+	Region     string         // preferred region, if any
+	Taint      string         // name of a backend to use only as a last resort
+	Avoid      wire.BackendID // backend to avoid, although it ranks above a tainted one
+	Random     uint64         // selects the two candidates to compare
 }
 
-// Choice is the backend chosen, and why.
+// Choice is the result of Choose.
 type Choice struct {
 	Backend     wire.BackendID
 	BackendName string
@@ -60,15 +60,13 @@ type Choice struct {
 
 	considered, draining, tainted, avoided, elsewhere, full int
 	region                                                  string
-	other                                                   Candidate // ID 0: there was no other
+	other                                                   Candidate // the losing candidate, if any
 	last                                                    string
 }
 
-// Choose chooses a backend for a room. It is pure: the same inputs give the same choice. In this order: those that
-// drain are left out; the tainted backend and the one to avoid are left out while another one is there; those
-// outside the asking region are left out while one inside has room; of those left the less loaded of two random ones.
-// A backend above its capacity is still chosen when all are: it can refuse for itself. ErrNoBackend when nobody is
-// left.
+// Choose selects a backend for a room deterministically. It excludes draining backends, and returns ErrNoBackend if none
+// remains. It then filters by taint, Avoid, spare capacity and region, skipping any filter that would exclude all
+// candidates. Finally it picks the less loaded of two random candidates.
 func Choose(in Inputs) (Choice, error) {
 	ch := Choice{considered: len(in.Candidates), region: in.Region}
 	left := in.Candidates
@@ -103,7 +101,7 @@ func Choose(in Inputs) (Choice, error) {
 	return ch, nil
 }
 
-// keep moves those wanted to the front and returns them and how many were left out.
+// keep moves the wanted candidates to the front. It returns them and the number of excluded ones.
 func keep(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
 	n := 0
 	for i := range cs {
@@ -115,7 +113,7 @@ func keep(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
 	return cs[:n], len(cs) - n
 }
 
-// prefer is keep unless nobody would be left.
+// prefer is like keep, but returns all candidates if none is wanted.
 func prefer(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
 	if kept, out := keep(cs, want); len(kept) > 0 {
 		return kept, out
@@ -123,7 +121,7 @@ func prefer(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
 	return cs, 0
 }
 
-// twoOf picks two different candidates, one when there is only one.
+// twoOf picks two different candidates. If there is only one, b is nil.
 func twoOf(cs []Candidate, random uint64) (a, b *Candidate) {
 	n := uint64(len(cs))
 	i := (random >> 32) % n
@@ -137,7 +135,7 @@ func twoOf(cs []Candidate, random uint64) (a, b *Candidate) {
 	return &cs[i], &cs[j]
 }
 
-// Explain says in words how the choice came about.
+// Explain describes the reasons for the choice.
 func (ch *Choice) Explain() string {
 	parts := []string{fmt.Sprintf("%d candidates", ch.considered)}
 	for _, p := range []struct {
@@ -155,7 +153,7 @@ func (ch *Choice) Explain() string {
 		}
 	}
 	if ch.Backend == 0 {
-		return strings.Join(append(parts, "nobody left"), "; ")
+		return strings.Join(append(parts, "no backend left"), "; ")
 	}
 	pick := fmt.Sprintf("backend %d (%q, load %d/1000)", ch.Backend, ch.BackendName, ch.Load)
 	if ch.other.ID != 0 {
@@ -171,6 +169,24 @@ func (ch *Choice) Explain() string {
 func (t *Table) AtRoomLimit(app wire.AppID) bool {
 	c, done := t.view()
 	defer done()
-	e := c.dir.find(app)
+	e := c.appIndex.find(app)
 	return e != nil && !e.deleting && e.rooms >= e.roomCap()
+}
+
+// Candidates appends the live backends of an app to dst, oldest first.
+func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
+	c, done := t.view()
+	defer done()
+	e := c.appIndex.find(app)
+	if e == nil {
+		return dst
+	}
+	for _, slot := range e.live {
+		backend := c.backends.get(slot)
+		dst = append(dst, Candidate{
+			ID: backend.ID, BackendName: backend.BackendName, Region: backend.Region, Capacity: backend.Capacity,
+			Rows: c.rowsOf[slot], Draining: backend.Draining,
+		})
+	}
+	return dst
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestBalance: 3,000 creates over three backends leave none above 1.15 times the mean, whatever the numbers drawn.
+// After 3,000 creates on three backends, none has more than 1.15 times the mean.
 func TestBalance(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -36,7 +36,7 @@ func TestBalance(t *testing.T) {
 	}
 }
 
-// TestBalanceByCapacity: a backend of twice the capacity gets about twice the rooms.
+// A backend with twice the capacity gets about twice the rooms.
 func TestBalanceByCapacity(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	rows := map[wire.BackendID]int{}
@@ -57,10 +57,10 @@ func TestChoose(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   Inputs
-		want wire.BackendID // 0: nobody
+		want wire.BackendID // 0 for ErrNoBackend
 		why  string
 	}{
-		{"nobody", Inputs{}, 0, "nobody left"},
+		{"no candidates", Inputs{}, 0, "no backend left"},
 		{"all drain", Inputs{Candidates: []Candidate{{ID: 1, Draining: true}}}, 0, "1 left out: draining"},
 		{"the only one", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}}, 1, `backend 1 ("a", load 0/1000)`},
 		{"less loaded", Inputs{Candidates: []Candidate{{ID: 1, Rows: 10}, {ID: 2, Rows: 9}}}, 2, "over backend 1"},
@@ -72,7 +72,7 @@ func TestChoose(t *testing.T) {
 		{"region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 900}}, Region: "eu"}, 2, "outside region eu"},
 		{"region full", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 1000}}, Region: "eu"}, 1, "above capacity"},
 		{"all full", Inputs{Candidates: []Candidate{{ID: 1, Region: "us", Rows: 2000}, {ID: 2, Region: "eu", Rows: 3000}}, Region: "eu"}, 2, ""},
-		{"nobody there", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}}, Region: "eu"}, 1, ""},
+		{"none in the region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}}, Region: "eu"}, 1, ""},
 		{"taint", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}, {ID: 2, BackendName: "b", Rows: 5000}}, Taint: "a"}, 2, "may hold an old copy"},
 		{"taint alone", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}, Taint: "a"}, 1, "there is no other"},
 		{"avoid", Inputs{Candidates: []Candidate{{ID: 1}, {ID: 2, Rows: 5000}}, Avoid: 1}, 2, "to be avoided"},
@@ -92,7 +92,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestChooseIsPure: the same inputs in, the same choice out, always one of those allowed.
+// The same inputs yield the same choice, which is always an eligible backend.
 func TestChooseIsPure(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 8).Draw(rt, "n")

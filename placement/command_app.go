@@ -6,10 +6,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// SetApp makes an app or replaces its secrets and settings as a whole.
+// SetApp lists an app, or replaces all its secrets and settings.
 type SetApp struct {
 	App      wire.AppID
-	Expect   uint64   // App.Version; 0: the app is not listed yet
+	Expect   uint64   // App.Version, or 0 if the app is not listed yet
 	Secrets  []Secret // at least one, at most MaxSecrets
 	Settings AppSettings
 }
@@ -31,24 +31,23 @@ func (s *SetApp) apply(c *content, index uint64) Result {
 	if len(s.Secrets) == 0 {
 		return Result{Outcome: Refused}
 	}
-	e := c.dir.find(s.App)
+	e := c.appIndex.find(s.App)
 	switch {
 	case e == nil && s.Expect != 0, e != nil && e.version != s.Expect:
 		return Result{Outcome: Stale}
 	case e != nil && e.deleting:
 		return Result{Outcome: NoApp}
 	case e == nil:
-		e = c.addTenant(s.App)
+		e = c.addApp(s.App)
 	}
-	c.wake(e)
+	c.clearIdle(e)
 	e.listed, e.version = true, index
 	e.secrets, e.settings = s.Secrets, s.Settings
-	c.note(Change{Kind: AppChanged, App: s.App})
+	c.recordChange(Change{Kind: AppChanged, App: s.App})
 	return Result{Outcome: Done}
 }
 
-// DeleteApp begins to delete an app: its backends are gone, nothing new is taken. When its last row has been removed
-// the app is no longer known.
+// DeleteApp marks an app's backends as gone and rejects new ones. The app leaves the table with its last row.
 type DeleteApp struct {
 	App    wire.AppID
 	Expect uint64 // App.Version
@@ -64,22 +63,22 @@ func (d *DeleteApp) append(dst []byte) []byte {
 func (d *DeleteApp) decode(r *reader) { d.App, d.Expect = r.app(), r.u64() }
 
 func (d *DeleteApp) apply(c *content, _ uint64) Result {
-	e := c.dir.find(d.App)
+	e := c.appIndex.find(d.App)
 	switch {
 	case e == nil || e.deleting:
 		return Result{Outcome: NoApp}
 	case e.version != d.Expect:
 		return Result{Outcome: Stale}
 	}
-	c.wake(e)
+	c.clearIdle(e)
 	e.deleting, e.listed, e.secrets, e.settings = true, false, nil, AppSettings{}
-	c.note(Change{Kind: AppRemoved, App: d.App})
+	c.recordChange(Change{Kind: AppRemoved, App: d.App})
 	live := slices.Clone(e.live)
 	for _, slot := range live {
-		c.leave(slot)
+		c.markGone(slot)
 	}
 	if len(live) == 0 {
-		c.settle(e)
+		c.retireIfUnused(e)
 	}
 	return Result{Outcome: Done}
 }

@@ -7,18 +7,17 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Register attaches a backend to a node. The live backend of the same name, for native ones with the same
-// incarnation, is attached again: gen one higher, its rows untouched. Otherwise it is a new backend, one per index.
-// It makes an app that is not listed known, with its first secret.
+// Register attaches a backend to a node. A live backend with the same name and incarnation keeps its rows and gets the next
+// gen. Otherwise Register adds a backend, whose ID is the entry's index. An unknown app is added as unlisted.
 type Register struct {
 	App         wire.AppID
-	Key         [32]byte // Secret.Key of the app's first secret; for an app that is not listed
+	Key         [32]byte // Secret.Key for a new unlisted app
 	BackendName string
 	Native      bool
-	Incarnation [16]byte // zero exactly when legacy
+	Incarnation [16]byte // zero for legacy backends only
 	Region      string
 	Capacity    uint32
-	Login       json.RawMessage // not looked into
+	Login       json.RawMessage // stored without validation
 	Node        wire.LeaseID
 	// Replace and ReplaceGen are the attachment that a legacy registration takes over.
 	Replace    wire.BackendID
@@ -40,8 +39,8 @@ func (g *Register) decode(r *reader) {
 	g.App, g.Key, g.BackendName = r.app(), r.hash(), r.text(MaxBackendName)
 	g.Native, g.Incarnation = r.bool(), r.id128()
 	g.Region, g.Capacity = r.text(MaxRegion), r.u32()
-	g.Login, g.Node = r.bytes(MaxLogin), r.node()
-	g.Replace, g.ReplaceGen = r.inst(), wire.Gen(r.u32())
+	g.Login, g.Node = r.bytes(MaxLogin), r.lease()
+	g.Replace, g.ReplaceGen = r.backend(), wire.Gen(r.u32())
 }
 
 func (g *Register) apply(c *content, index uint64) Result {
@@ -53,9 +52,9 @@ func (g *Register) apply(c *content, index uint64) Result {
 	}
 	name := backendKey{app: g.App, backendName: g.BackendName, native: g.Native, incarnation: g.Incarnation}
 	if slot, ok := c.byName[name]; ok {
-		return g.again(c, slot)
+		return g.reattach(c, slot)
 	}
-	e := c.dir.find(g.App)
+	e := c.appIndex.find(g.App)
 	switch {
 	case e != nil && e.deleting:
 		return Result{Outcome: NoApp}
@@ -65,41 +64,40 @@ func (g *Register) apply(c *content, index uint64) Result {
 		return Result{Outcome: Again}
 	}
 	if e == nil {
-		e = c.addTenant(g.App)
+		e = c.addApp(g.App)
 		e.secrets = []Secret{{Hash: g.App, Key: g.Key}}
 	}
 	c.registerAt = index
-	c.wake(e)
-	inst := &Backend{
+	c.clearIdle(e)
+	backend := &Backend{
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
 		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: 1, Login: g.Login,
 	}
-	e.live = append(e.live, c.addBackend(inst))
-	c.note(Change{Kind: BackendChanged, App: g.App, Backend: inst.ID})
-	return Result{Outcome: Done, Backend: inst.ID, Gen: 1, Node: g.Node}
+	e.live = append(e.live, c.addBackend(backend))
+	c.recordChange(Change{Kind: BackendChanged, App: g.App, Backend: backend.ID})
+	return Result{Outcome: Done, Backend: backend.ID, Gen: 1, Node: g.Node}
 }
 
-// again attaches the backend in slot once more.
-func (g *Register) again(c *content, slot uint32) Result {
-	inst := *c.backends.get(slot)
-	held := Result{Outcome: Held, Backend: inst.ID, Gen: inst.Gen, Node: inst.Node}
-	if !g.Native && (g.Replace != inst.ID || g.ReplaceGen != inst.Gen) {
+func (g *Register) reattach(c *content, slot uint32) Result {
+	backend := *c.backends.get(slot)
+	held := Result{Outcome: Held, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node}
+	if !g.Native && (g.Replace != backend.ID || g.ReplaceGen != backend.Gen) {
 		return held
 	}
-	if inst.Gen == ^wire.Gen(0) {
+	if backend.Gen == ^wire.Gen(0) {
 		return Result{Outcome: Full}
 	}
-	inst.Gen++
-	inst.Node, inst.Region, inst.Capacity, inst.Login = g.Node, g.Region, g.Capacity, g.Login
-	c.backends.set(slot, &inst)
-	c.note(Change{Kind: BackendChanged, App: inst.App, Backend: inst.ID})
-	return Result{Outcome: Done, Backend: inst.ID, Gen: inst.Gen, Node: inst.Node, Known: true}
+	backend.Gen++
+	backend.Node, backend.Region, backend.Capacity, backend.Login = g.Node, g.Region, g.Capacity, g.Login
+	c.backends.set(slot, &backend)
+	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
+	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node, Known: true}
 }
 
-// Gone says that a backend is over: its rows are free by definition, however many they are.
+// Gone marks a backend as ended, which frees all its rows in constant time.
 type Gone struct {
 	Backend wire.BackendID
-	Gen     wire.Gen // the attachment that ended; a newer one keeps the backend
+	Gen     wire.Gen // the attachment that ended, which must be the current one
 }
 
 // Kind returns KindGone.
@@ -107,54 +105,54 @@ func (*Gone) Kind() Kind { return KindGone }
 
 func (g *Gone) append(dst []byte) []byte { return appendU32(appendU64(dst, g.Backend), g.Gen) }
 
-func (g *Gone) decode(r *reader) { g.Backend, g.Gen = r.inst(), wire.Gen(r.u32()) }
+func (g *Gone) decode(r *reader) { g.Backend, g.Gen = r.backend(), wire.Gen(r.u32()) }
 
 func (g *Gone) apply(c *content, _ uint64) Result {
 	slot, ok := c.byID[g.Backend]
 	if !ok {
 		return Result{Outcome: NoBackend}
 	}
-	switch inst := c.backends.get(slot); {
-	case inst.Gone:
+	switch backend := c.backends.get(slot); {
+	case backend.Gone:
 		return Result{Outcome: NoBackend}
-	case inst.Gen != g.Gen:
+	case backend.Gen != g.Gen:
 		return Result{Outcome: Stale}
 	}
-	c.leave(slot)
+	c.markGone(slot)
 	return Result{Outcome: Done}
 }
 
-// leave marks the live backend in slot gone. It stays known while rows name it.
-func (c *content) leave(slot uint32) {
-	inst := *c.backends.get(slot)
-	inst.Gone = true
-	c.backends.set(slot, &inst)
-	delete(c.byName, nameOf(&inst))
-	e := c.dir.find(inst.App)
+// markGone marks the backend in slot as gone. The backend stays in the table while it has rows.
+func (c *content) markGone(slot uint32) {
+	backend := *c.backends.get(slot)
+	backend.Gone = true
+	c.backends.set(slot, &backend)
+	delete(c.byName, keyOf(&backend))
+	e := c.appIndex.find(backend.App)
 	i := slices.Index(e.live, slot)
 	e.live = slices.Delete(e.live, i, i+1)
 	e.gone++
 	if len(e.live) == 0 {
-		e.lastLogin = inst.Login
+		e.lastLogin = backend.Login
 	}
-	c.note(Change{Kind: BackendLeft, App: inst.App, Backend: inst.ID})
-	c.forget(slot)
+	c.recordChange(Change{Kind: BackendLeft, App: backend.App, Backend: backend.ID})
+	c.dropIfUnused(slot)
 }
 
-// forget drops a backend that is gone and that no row names, and the app if that was all that kept it.
-func (c *content) forget(slot uint32) {
-	inst := c.backends.get(slot)
-	if !inst.Gone || c.rowsOf[slot] > 0 {
+// dropIfUnused removes a gone backend that has no rows, and its app if that is now unused.
+func (c *content) dropIfUnused(slot uint32) {
+	backend := c.backends.get(slot)
+	if !backend.Gone || c.rowsOf[slot] > 0 {
 		return
 	}
-	delete(c.byID, inst.ID)
+	delete(c.byID, backend.ID)
 	c.backends.drop(slot)
-	e := c.dir.find(inst.App)
+	e := c.appIndex.find(backend.App)
 	e.gone--
-	c.settle(e)
+	c.retireIfUnused(e)
 }
 
-// Drain says whether a backend gets no new rooms. It keeps those it has.
+// Drain sets whether a backend is excluded from new rooms. The backend keeps its current rooms.
 type Drain struct {
 	Backend  wire.BackendID
 	Draining bool
@@ -167,16 +165,16 @@ func (d *Drain) append(dst []byte) []byte {
 	return appendBool(appendU64(dst, d.Backend), d.Draining)
 }
 
-func (d *Drain) decode(r *reader) { d.Backend, d.Draining = r.inst(), r.bool() }
+func (d *Drain) decode(r *reader) { d.Backend, d.Draining = r.backend(), r.bool() }
 
 func (d *Drain) apply(c *content, _ uint64) Result {
 	slot, ok := c.liveSlot(d.Backend)
 	if !ok {
 		return Result{Outcome: NoBackend}
 	}
-	inst := *c.backends.get(slot)
-	inst.Draining = d.Draining
-	c.backends.set(slot, &inst)
-	c.note(Change{Kind: BackendChanged, App: inst.App, Backend: inst.ID})
+	backend := *c.backends.get(slot)
+	backend.Draining = d.Draining
+	c.backends.set(slot, &backend)
+	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
 	return Result{Outcome: Done}
 }

@@ -2,8 +2,7 @@ package placement
 
 import "slices"
 
-// admit returns the record of a node that comes with a key, zero when it has none, as it is to be kept. Outcomes beside
-// Done: Denied, Full.
+// admit returns a node's record bound to key, without storing it. The outcome is Done, Denied or Full.
 func (c *content) admit(id string, key [32]byte) (nodeRecord, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
@@ -23,11 +22,11 @@ func (c *content) endNode(id string, at int64) {
 	c.endLeases(at, func(s *Lease) bool { return s.Node == id })
 }
 
-// BindNode binds a node to its key before it gets a certificate. If the node has no open lease it is dead, and the new key replaces
-// its old one. Denied: the node has a lease and another key, or it is revoked.
+// BindNode pins a node's public key. A new key replaces the old one if the node has no open lease. The outcome is Denied if
+// the node is revoked, or has a lease with another key.
 type BindNode struct {
 	NodeID string
-	Key    [32]byte // SHA-256 of the node's public key; not zero
+	Key    [32]byte // SHA-256 of the node's public key, never zero
 }
 
 // Kind returns KindBindNode.
@@ -47,16 +46,16 @@ func (b *BindNode) apply(c *content, _ uint64) Result {
 	}
 	if outcome == Done && rec != c.nodes[b.NodeID] {
 		c.nodes[b.NodeID] = rec
-		c.note(Change{Kind: NodesChanged})
+		c.recordChange(Change{Kind: NodesChanged})
 	}
 	return Result{Outcome: outcome}
 }
 
-// Revoke shuts a node out: its leases end, and it gets no other until it is unbound. It stays bound to its key.
-// Stale: nobody knows the node.
+// Revoke ends a node's leases and denies it new ones until Unbind. The node keeps its pinned key. The outcome is Stale for
+// an unknown node.
 type Revoke struct {
 	NodeID string
-	At     int64 // wall time in Unix seconds, an input
+	At     int64 // the proposer's Unix time
 }
 
 // Kind returns KindRevoke.
@@ -77,11 +76,11 @@ func (v *Revoke) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Unbind removes a node by force: its leases end, and it is neither bound to a key nor revoked any more. Its number
-// and its count of lives stay, since they name keys and connections. Stale: nobody knows the node.
+// Unbind ends a node's leases and clears its key and revocation. Its number and boot count stay, because key IDs and session
+// IDs contain them. The outcome is Stale for an unknown node.
 type Unbind struct {
 	NodeID string
-	At     int64 // wall time in Unix seconds, an input
+	At     int64 // the proposer's Unix time
 }
 
 // Kind returns KindUnbind.
@@ -102,13 +101,12 @@ func (u *Unbind) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Recover begins a new generation of a cluster whose log may have lost its end: all leases end, so all rows are free,
-// epochs given from here on are above all older ones, and nodes of the old incarnation are strangers. Stale: the
-// generation is not higher than the present one.
+// Recover starts a new generation of a cluster that may have lost recent entries. It ends all leases, which frees all rows.
+// New epochs exceed all earlier ones. The outcome is Stale unless the generation increases.
 type Recover struct {
 	Generation  uint32
-	Incarnation [16]byte // random; neither zero nor the present one
-	At          int64    // wall time in Unix seconds, an input
+	Incarnation [16]byte // new, random and nonzero
+	At          int64    // the proposer's Unix time
 }
 
 // Kind returns KindRecover.

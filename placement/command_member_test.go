@@ -10,7 +10,7 @@ import (
 
 var keyA, keyB = [32]byte{0xa}, [32]byte{0xb}
 
-func (w *world) node(id string) NodeInfo {
+func (w *fixture) node(id string) NodeInfo {
 	w.t.Helper()
 	info, ok := w.table.NodeInfo(id)
 	if !ok {
@@ -19,8 +19,8 @@ func (w *world) node(id string) NodeInfo {
 	return info
 }
 
-func TestClusterIsWhatItWasFormedAs(t *testing.T) {
-	w := &world{t: t, table: New()}
+func TestFormSetsClusterInfo(t *testing.T) {
+	w := &fixture{t: t, table: New()}
 	if got := w.table.Cluster(); got != (ClusterInfo{}) {
 		t.Errorf("before Form: %+v", got)
 	}
@@ -31,8 +31,8 @@ func TestClusterIsWhatItWasFormedAs(t *testing.T) {
 	}
 }
 
-func TestLeaseCarriesWhereItsNodeIs(t *testing.T) {
-	w := newWorld(t)
+func TestLeaseStoresAddresses(t *testing.T) {
+	w := newFixture(t)
 	open := OpenLease{
 		NodeID: "n1", Region: "eu", NodeAddr: "10.0.0.1:7947", GossipAddr: "10.0.0.1:7946", Key: keyA, Level: 4,
 	}
@@ -47,7 +47,7 @@ func TestLeaseCarriesWhereItsNodeIs(t *testing.T) {
 }
 
 func TestNodeIsBoundToItsFirstKey(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.want(Refused, &BindNode{NodeID: "n1"})
 	w.want(Refused, &BindNode{Key: keyA})
 	w.must(&BindNode{NodeID: "n1", Key: keyA})
@@ -59,7 +59,7 @@ func TestNodeIsBoundToItsFirstKey(t *testing.T) {
 	w.want(Denied, &OpenLease{NodeID: "n1"})
 	w.must(&OpenLease{NodeID: "n1", Key: keyA})
 
-	w.must(&OpenLease{NodeID: "n2"}) // it has no key yet
+	w.must(&OpenLease{NodeID: "n2"}) // the node has no key yet
 	w.must(&OpenLease{NodeID: "n2", Key: keyB})
 	w.want(Denied, &OpenLease{NodeID: "n2", Key: keyA})
 	w.want(Denied, &BindNode{NodeID: "n2", Key: keyA})
@@ -68,12 +68,12 @@ func TestNodeIsBoundToItsFirstKey(t *testing.T) {
 		t.Errorf("nodes %+v, want %+v", got, want)
 	}
 	if info, ok := w.table.NodeInfo("n3"); ok {
-		t.Errorf("nobody is known as %+v", info)
+		t.Errorf("an unknown node is reported as %+v", info)
 	}
 }
 
 func TestNameOfADeadNodeIsTakenOver(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	first := w.must(&OpenLease{NodeID: "n1", Key: keyA}).Node
 	second := w.must(&OpenLease{NodeID: "n1", Key: keyA}).Node
 	w.must(&EndLease{Lease: first})
@@ -91,8 +91,8 @@ func TestNameOfADeadNodeIsTakenOver(t *testing.T) {
 	w.want(Denied, &BindNode{NodeID: "n1", Key: keyB})
 }
 
-func TestBindingSaysSoOnce(t *testing.T) {
-	w := newWorld(t)
+func TestRepeatedBindRecordsNoChange(t *testing.T) {
+	w := newFixture(t)
 	w.must(&OpenLease{NodeID: "n1", Key: keyA})
 	since := w.index
 	w.must(&BindNode{NodeID: "n1", Key: keyA})
@@ -105,8 +105,8 @@ func TestBindingSaysSoOnce(t *testing.T) {
 	}
 }
 
-// attach opens a lease that has a backend with a room, and a key.
-func (w *world) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseID, Backend) {
+// attach opens a lease with a key, a backend and a room.
+func (w *fixture) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseID, Backend) {
 	w.t.Helper()
 	n := w.must(&OpenLease{NodeID: id, Key: key}).Node
 	inst := w.legacy(appA, fmt.Sprint("of-", n), n)
@@ -116,8 +116,8 @@ func (w *world) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseID,
 	return n, inst
 }
 
-// over checks that a lease and all that hung on it is over.
-func (w *world) over(id wire.LeaseID, room wire.RoomID, at int64) {
+// wantEnded checks that a lease has ended, along with its backend and key.
+func (w *fixture) wantEnded(id wire.LeaseID, room wire.RoomID, at int64) {
 	w.t.Helper()
 	if _, ok := w.table.Lease(id); ok {
 		w.t.Errorf("lease %d is open", id)
@@ -134,14 +134,14 @@ func (w *world) over(id wire.LeaseID, room wire.RoomID, at int64) {
 }
 
 func TestRevokedNodeIsOut(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.want(Stale, &Revoke{NodeID: "n1", At: 1})
 	first, _ := w.attach("n1", keyA, 1)
 	second, _ := w.attach("n1", keyA, 2)
 	other, inst := w.attach("n2", keyB, 3)
 	w.must(&Revoke{NodeID: "n1", At: 1234})
-	w.over(first, 1, 1234)
-	w.over(second, 2, 1234)
+	w.wantEnded(first, 1, 1234)
+	w.wantEnded(second, 2, 1234)
 	if got := w.node("n1"); !got.Revoked || got.Key != keyA || got.Boot != 2 {
 		t.Errorf("node %+v", got)
 	}
@@ -153,16 +153,16 @@ func TestRevokedNodeIsOut(t *testing.T) {
 	w.want(Denied, &BindNode{NodeID: "n1", Key: keyA})
 	w.want(Stale, &Gone{Backend: inst.ID, Gen: 9})
 	w.must(&Revoke{NodeID: "n1", At: 5678})
-	w.over(first, 1, 1234) // as it was
+	w.wantEnded(first, 1, 1234) // unchanged
 }
 
-func TestUnboundNodeBeginsAnewUnderItsNumber(t *testing.T) {
-	w := newWorld(t)
+func TestUnboundNodeKeepsItsNumber(t *testing.T) {
+	w := newFixture(t)
 	w.want(Stale, &Unbind{NodeID: "n1", At: 1})
 	first, _ := w.attach("n1", keyA, 1)
 	w.attach("n2", keyB, 2)
 	w.must(&Unbind{NodeID: "n1", At: 77})
-	w.over(first, 1, 77)
+	w.wantEnded(first, 1, 77)
 	if got := w.node("n1"); got != (NodeInfo{Node: "n1", Number: 1, Boot: 1, Ended: 77}) {
 		t.Errorf("unbound: %+v", got)
 	}
@@ -174,9 +174,9 @@ func TestUnboundNodeBeginsAnewUnderItsNumber(t *testing.T) {
 	}
 }
 
-// TestRecoverBeginsAnew: no lease, request or owner of the old generation is left, and epochs go on above.
-func TestRecoverBeginsAnew(t *testing.T) {
-	w := newWorld(t)
+// Recover ends all leases, requests and assignments. Later epochs exceed the earlier ones.
+func TestRecoverStartsANewGeneration(t *testing.T) {
+	w := newFixture(t)
 	first, inst := w.attach("n1", keyA, 1)
 	second, _ := w.attach("n2", keyB, 2)
 	was := w.row(appA, 1).Epoch
@@ -187,8 +187,8 @@ func TestRecoverBeginsAnew(t *testing.T) {
 	w.want(Refused, &Recover{Generation: testGeneration + 1})
 	w.want(Refused, &Recover{Generation: testGeneration + 1, Incarnation: [16]byte{1}})
 	w.must(&Recover{Generation: testGeneration + 1, Incarnation: [16]byte{2}, At: 55})
-	w.over(first, 1, 55)
-	w.over(second, 2, 55)
+	w.wantEnded(first, 1, 55)
+	w.wantEnded(second, 2, 55)
 	if c := w.table.Cluster(); c.Generation != testGeneration+1 || c.Incarnation != [16]byte{2} {
 		t.Errorf("cluster %+v", c)
 	}
@@ -205,7 +205,7 @@ func TestRecoverBeginsAnew(t *testing.T) {
 }
 
 func TestEntryWithoutCommandIsATick(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.lease()
 	hash, changed := w.table.Hash(), w.table.Changed()
 	if rs := w.do(); len(rs) != 0 {
@@ -235,9 +235,9 @@ func TestHashIsThatOfTheSnapshot(t *testing.T) {
 	}
 }
 
-// TestNodeKeepsWhenItsLeaseEnded, also when it is unbound, and its region.
-func TestNodeKeepsWhenItsLeaseEnded(t *testing.T) {
-	w := newWorld(t)
+// The end of a node's last lease and its region survive Unbind.
+func TestNodeRecordsLeaseEnd(t *testing.T) {
+	w := newFixture(t)
 	first := w.must(&OpenLease{NodeID: "n1", Region: "eu"}).Node
 	if got := w.node("n1"); got.Region != "eu" || got.Ended != 0 {
 		t.Errorf("with its first lease: %+v", got)

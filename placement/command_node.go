@@ -8,14 +8,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Form makes the table of a new cluster. It is the first command of every log and refused later.
+// Form initializes the table of a new cluster. It is valid only as the first command of a log.
 type Form struct {
-	Generation  uint32   // upper 24 bits of every epoch; not 0
-	Incarnation [16]byte // random: tells this cluster from every other
-	MACKey      [32]byte // random: signs anonymous ids, keys hashes; secret
-	Name        string   // of the cluster, for people and for gossip's label; at most MaxName bytes
+	Generation  uint32   // upper 24 bits of every epoch, never 0
+	Incarnation [16]byte // random ID of the cluster
+	MACKey      [32]byte // random secret that signs anonymous IDs and seeds the row hash
+	Name        string   // cluster name, at most MaxName bytes
 	Profile     uint8    // OneRegion or MultiRegion
-	Region      string   // of the node that forms the cluster: its nodes are voters first
+	Region      string   // region of the first node, preferred for voters
 }
 
 // Kind returns KindForm.
@@ -37,11 +37,11 @@ func (f *Form) apply(c *content, _ uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	c.form(ClusterInfo{f.Name, f.Profile, f.Region, f.Generation, f.Incarnation}, f.MACKey)
-	c.note(Change{Kind: NodesChanged})
+	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done}
 }
 
-// form sets what only Recover changes again, and keys the hash of rows.
+// form sets the cluster's identity and seeds the row hash.
 func (c *content) form(cluster ClusterInfo, macKey [32]byte) {
 	c.cluster, c.macKey = cluster, macKey
 	c.seed = seed{
@@ -50,16 +50,15 @@ func (c *content) form(cluster ClusterInfo, macKey [32]byte) {
 	}
 }
 
-// OpenLease begins a life of a node. It never ends an older one of the same node: that has its own end. One index
-// opens one lease. The first OpenLease or BindNode with a key binds the node to it. Denied: the node comes with another key or
-// none, or it is revoked.
+// OpenLease opens a node lease, whose ID is the entry's index. Older leases of the node stay open. It pins Key if the node
+// has no key yet. The outcome is Denied if the node is revoked or has another key.
 type OpenLease struct {
 	NodeID string
 	Region string
-	// NodeAddr and GossipAddr are where other nodes reach it: host:port, at most MaxAddr bytes.
+	// NodeAddr and GossipAddr are the node's advertised addresses, each at most MaxAddr bytes.
 	NodeAddr, GossipAddr string
-	Key                  [32]byte // SHA-256 of the node's public key; zero when it has none
-	Level                uint16   // the highest feature level that its program knows
+	Key                  [32]byte // SHA-256 of the node's public key, or zero
+	Level                uint16   // highest feature level that the node supports
 }
 
 // Kind returns KindOpenLease.
@@ -99,15 +98,15 @@ func (o *OpenLease) apply(c *content, index uint64) Result {
 		ID: id, Node: o.NodeID, Number: rec.number, Boot: rec.boot, Region: o.Region,
 		NodeAddr: o.NodeAddr, GossipAddr: o.GossipAddr, Key: o.Key, Level: o.Level,
 	})
-	c.note(Change{Kind: NodesChanged})
+	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done, Node: id}
 }
 
-// EndLease ends a life of a node: backends still attached to it are gone, its keys are retired, its locks are free, and its
-// requests are forgotten.
+// EndLease ends a node lease. It marks the lease's backends as gone, retires its keys, releases its locks and drops its
+// requests.
 type EndLease struct {
 	Lease wire.LeaseID
-	At    int64 // wall time in Unix seconds, an input
+	At    int64 // the proposer's Unix time
 }
 
 // Kind returns KindEndLease.
@@ -115,7 +114,7 @@ func (*EndLease) Kind() Kind { return KindEndLease }
 
 func (e *EndLease) append(dst []byte) []byte { return appendU64(appendU64(dst, e.Lease), e.At) }
 
-func (e *EndLease) decode(r *reader) { e.Lease, e.At = r.node(), int64(r.u64()) }
+func (e *EndLease) decode(r *reader) { e.Lease, e.At = r.lease(), int64(r.u64()) }
 
 func (e *EndLease) apply(c *content, _ uint64) Result {
 	if c.leaseIndex(e.Lease) < 0 {
@@ -125,7 +124,7 @@ func (e *EndLease) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// endLeases ends the leases that are to end, as EndLease does.
+// endLeases ends all leases for which over returns true.
 func (c *content) endLeases(at int64, over func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
 	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool {
@@ -139,7 +138,7 @@ func (c *content) endLeases(at int64, over func(*Lease) bool) {
 		return true
 	})
 	for _, id := range c.attachedTo(ended) {
-		c.leave(c.byID[id])
+		c.markGone(c.byID[id])
 	}
 	retired := false
 	for kid, k := range c.keys {
@@ -152,13 +151,13 @@ func (c *content) endLeases(at int64, over func(*Lease) bool) {
 		delete(c.requests, id)
 	}
 	maps.DeleteFunc(c.locks, func(_ string, id wire.LeaseID) bool { return ended[id] })
-	c.note(Change{Kind: NodesChanged})
+	c.recordChange(Change{Kind: NodesChanged})
 	if retired {
-		c.note(Change{Kind: KeysChanged})
+		c.recordChange(Change{Kind: KeysChanged})
 	}
 }
 
-// PutKey publishes the public half of a key that a node signs tokens with. A kid is bound to its first key.
+// PutKey publishes the public key for the tokens that a node signs. The key of an existing ID cannot change.
 type PutKey struct {
 	ID     string
 	Public [32]byte
@@ -174,7 +173,7 @@ func (p *PutKey) append(dst []byte) []byte {
 }
 
 func (p *PutKey) decode(r *reader) {
-	p.ID, p.Public, p.Lease = r.text(MaxKeyID), r.hash(), r.node()
+	p.ID, p.Public, p.Lease = r.text(MaxKeyID), r.hash(), r.lease()
 }
 
 func (p *PutKey) apply(c *content, _ uint64) Result {
@@ -188,11 +187,11 @@ func (p *PutKey) apply(c *content, _ uint64) Result {
 		return Result{Outcome: Full}
 	}
 	c.keys[p.ID] = Key{ID: p.ID, Public: p.Public, Lease: p.Lease}
-	c.note(Change{Kind: KeysChanged})
+	c.recordChange(Change{Kind: KeysChanged})
 	return Result{Outcome: Done}
 }
 
-// RemoveKey removes a key that is retired.
+// RemoveKey removes a retired key.
 type RemoveKey struct{ ID string }
 
 // Kind returns KindRemoveKey.
@@ -207,6 +206,6 @@ func (k *RemoveKey) apply(c *content, _ uint64) Result {
 		return Result{Outcome: Stale}
 	}
 	delete(c.keys, k.ID)
-	c.note(Change{Kind: KeysChanged})
+	c.recordChange(Change{Kind: KeysChanged})
 	return Result{Outcome: Done}
 }

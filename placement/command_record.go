@@ -6,20 +6,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Record is a named value that the nodes share, such as a certificate. The node that puts it encrypts Data, so the
-// table, its log and its snapshots do not reveal it. Data is shared and must not be changed.
+// Record is a named value that the nodes share, such as a certificate. The proposer encrypts Data, so logs and snapshots do
+// not reveal it. Data is shared and must not be changed.
 type Record struct {
 	Name    string // parts are separated by '/'
-	Version uint64 // index of the entry that put it
+	Version uint64 // index of the entry that wrote the record
 	Data    []byte
 }
 
 func (r *Record) size() int { return len(r.Name) + len(r.Data) }
 
-// PutRecord makes or replaces a record. Full: with it, there would be more than MaxRecords or MaxRecordBytes.
+// PutRecord creates or replaces a record. The outcome is Full if it would exceed MaxRecords or MaxRecordBytes.
 type PutRecord struct {
 	Name   string
-	Expect uint64 // Record.Version; 0: replace any
+	Expect uint64 // Record.Version, or 0 to replace any version
 	Data   []byte // at most MaxRecord bytes
 }
 
@@ -81,8 +81,8 @@ func below(name, root string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// TakeLock gives a lock to a node lease. It ends with DropLock or with the lease. Held: a lease has it already, perhaps the
-// same one. Stale: the lease is over.
+// TakeLock acquires a lock for a lease, until DropLock or the end of the lease. The outcome is Held if any lease has the
+// lock, and Stale if the lease has ended.
 type TakeLock struct {
 	Name  string
 	Lease wire.LeaseID
@@ -93,7 +93,7 @@ func (*TakeLock) Kind() Kind { return KindTakeLock }
 
 func (l *TakeLock) append(dst []byte) []byte { return appendU64(appendText(dst, l.Name), l.Lease) }
 
-func (l *TakeLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.node() }
+func (l *TakeLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.lease() }
 
 func (l *TakeLock) apply(c *content, _ uint64) Result {
 	holder, held := c.locks[l.Name]
@@ -111,7 +111,7 @@ func (l *TakeLock) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DropLock releases a lock. Stale: the lease does not have it.
+// DropLock releases a lock. The outcome is Stale if the lease does not hold it.
 type DropLock struct {
 	Name  string
 	Lease wire.LeaseID
@@ -122,7 +122,7 @@ func (*DropLock) Kind() Kind { return KindDropLock }
 
 func (l *DropLock) append(dst []byte) []byte { return appendU64(appendText(dst, l.Name), l.Lease) }
 
-func (l *DropLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.node() }
+func (l *DropLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.lease() }
 
 func (l *DropLock) apply(c *content, _ uint64) Result {
 	if holder, held := c.locks[l.Name]; !held || holder != l.Lease {

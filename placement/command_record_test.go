@@ -8,7 +8,7 @@ import (
 )
 
 func TestRecordsArePutReplacedAndDeletedWithThoseBelow(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.must(&PutRecord{Name: "a/b", Data: []byte("1")})
 	w.must(&PutRecord{Name: "a/c", Data: []byte("2")})
 	w.must(&PutRecord{Name: "ab", Data: []byte("3")})
@@ -31,7 +31,7 @@ func TestRecordsArePutReplacedAndDeletedWithThoseBelow(t *testing.T) {
 }
 
 func TestRecordsHaveLimits(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	large := make([]byte, MaxRecord)
 	n := 0
 	for ; w.do(&PutRecord{Name: fmt.Sprintf("%04d", n), Data: large})[0].Outcome == Done; n++ {
@@ -39,7 +39,7 @@ func TestRecordsHaveLimits(t *testing.T) {
 	if most := MaxRecordBytes / (MaxRecord + 4); n != most {
 		t.Errorf("%d large records, want %d", n, most)
 	}
-	w.must(&PutRecord{Name: "0000", Data: large}) // it replaces one
+	w.must(&PutRecord{Name: "0000", Data: large}) // replaces an existing record
 	w.must(&DeleteRecords{Name: "0000"})
 	w.must(&PutRecord{Name: "0000", Data: large})
 	for _, cmd := range []Command{
@@ -53,11 +53,11 @@ func TestRecordsHaveLimits(t *testing.T) {
 }
 
 func TestLockEndsWithItsLease(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	one := w.lease()
 	two := w.must(&OpenLease{NodeID: "n2"}).Node
 	w.must(&TakeLock{Name: "issue", Lease: one})
-	for _, lease := range w.table.Leases() { // the holder too: its goroutines exclude each other
+	for _, lease := range w.table.Leases() { // includes the holder, because locks are not reentrant
 		if r := w.want(Held, &TakeLock{Name: "issue", Lease: lease.ID}); r.Node != one {
 			t.Errorf("lease %d has the lock, want %d", r.Node, one)
 		}

@@ -9,27 +9,26 @@ import (
 )
 
 const (
-	// MaxRequests is how many requests of a node lease are remembered. Who has more on their way at once may find one
-	// of them Stale without knowing whether it was applied.
+	// MaxRequests is the number of requests that the table remembers per lease. An older request is Stale, even if it was
+	// applied.
 	MaxRequests = 128
 
-	// maxAnswers bounds the bytes of the results remembered for one lease: of fewer requests, if they are large.
-	maxAnswers = 128 << 10
+	// maxResultBytes limits the size of the results remembered per lease. Large results reduce the number of remembered
+	// requests.
+	maxResultBytes = 128 << 10
 )
 
-// Request makes the commands that follow it in the entry, up to the next Request or the end, happen at most once. The
-// table remembers their results while the lease is open, for its last MaxRequests counters: asked again, it answers
-// with the same results and applies nothing. That is for who proposed and lost the answer.
+// Request applies the commands after it at most once, so that a proposer can retry after a lost response. It covers the
+// commands up to the next Request or the end of the entry. A duplicate returns the remembered results, and its own result
+// has Known set.
 //
-// It has a result of its own. Refused: a counter of 0. Done: what follows was applied, or, with Known, was before. Stale:
-// the lease is over or the counter so low that it may have been forgotten; what follows is then Stale too, and was
-// perhaps applied before.
+// The outcome is Stale if the lease has ended or the counter is too old. The covered commands are then Stale too, although
+// they may have been applied earlier.
 //
-// The counter alone says what is the same. A repeat with other commands gets the results of the first in their order,
-// Stale for those beyond. Who proposes anew because of an outcome (Again, say) takes a new counter.
+// Only the counter identifies a duplicate. A proposer must use a new counter to retry after an outcome such as Again.
 type Request struct {
 	Lease   wire.LeaseID
-	Counter uint64 // from 1; each new request has a new one, as a rule one higher
+	Counter uint64 // starts at 1 and increases with each request
 }
 
 // Kind returns KindRequest.
@@ -37,46 +36,26 @@ func (*Request) Kind() Kind { return KindRequest }
 
 func (q *Request) append(dst []byte) []byte { return appendU64(appendU64(dst, q.Lease), q.Counter) }
 
-func (q *Request) decode(r *reader) { q.Lease, q.Counter = r.node(), r.u64() }
+func (q *Request) decode(r *reader) { q.Lease, q.Counter = r.lease(), r.u64() }
 
-// group is what becomes of the commands that follow a Request.
-type group struct {
+// requestGroup is the state of a Request while the table applies its commands.
+type requestGroup struct {
 	mode    groupMode
 	request Request
-	epoch   wire.Epoch // what commands of the request's index give
-	left    []byte     // answered: the answers still to be given
+	epoch   wire.Epoch // epoch of the entry that first applied the request
+	left    []byte     // remembered results that remain to be replayed
 }
 
 type groupMode uint8
 
 const (
 	ungrouped groupMode = iota
-	applied             // commands are applied and their results remembered
-	answered            // commands are answered from memory, or Stale
+	recording           // commands are applied and their results remembered
+	replaying           // commands return remembered results, or Stale
 )
 
-// step applies one command of an entry, or answers it as the request it belongs to has it.
-func (c *content) step(cmd Command, index uint64) Result {
-	switch {
-	case cmd.Kind() == KindRequest:
-		c.endGroup()
-		return cmd.apply(c, index)
-	case c.group.mode == answered:
-		return c.group.next()
-	}
-	r := Result{Outcome: Refused}
-	if c.cluster.Generation != 0 || cmd.Kind() == KindForm {
-		r = cmd.apply(c, index)
-	}
-	if c.group.mode == applied {
-		c.answers = appendAnswer(c.answers, r)
-	}
-	return r
-}
-
-// apply begins a group.
 func (q *Request) apply(c *content, index uint64) Result {
-	c.group = group{mode: answered, request: *q}
+	c.group = requestGroup{mode: replaying, request: *q}
 	switch {
 	case q.Counter == 0:
 		return Result{Outcome: Refused}
@@ -87,120 +66,105 @@ func (q *Request) apply(c *content, index uint64) Result {
 		at, found := known.find(q.Counter)
 		switch {
 		case found:
-			c.group.epoch, c.group.left = known.list[at].epoch, known.list[at].answers
+			c.group.epoch, c.group.left = known.list[at].epoch, known.list[at].results
 			return Result{Outcome: Done, Known: true}
 		case q.Counter <= known.forgotten, at == 0 && len(known.list) >= MaxRequests:
 			return Result{Outcome: Stale}
 		}
 	}
-	c.group.mode, c.group.epoch = applied, wire.MakeEpoch(c.cluster.Generation, index)
-	c.answers = c.answers[:0]
+	c.group.mode, c.group.epoch = recording, wire.MakeEpoch(c.cluster.Generation, index)
+	c.results = c.results[:0]
 	return Result{Outcome: Done}
 }
 
-// endGroup remembers the results of the group that ends here.
-func (c *content) endGroup() {
-	g := c.group
-	c.group = group{}
-	if g.mode != applied || c.leaseIndex(g.request.Lease) < 0 { // it may have ended its own lease
-		return
-	}
-	known := c.requests[g.request.Lease]
-	if known == nil {
-		known = &requests{}
-		c.requests[g.request.Lease] = known
-	}
-	known.add(remembered{counter: g.request.Counter, epoch: g.epoch, answers: slices.Clone(c.answers)})
-}
-
-// next takes the result of the next command off the answers.
-func (g *group) next() Result {
+// next returns the next remembered result.
+func (g *requestGroup) next() Result {
 	r := reader{b: g.left}
 	if len(r.b) == 0 {
 		return Result{Outcome: Stale}
 	}
-	result := r.answer(g.epoch)
+	result := r.result(g.epoch)
 	g.left = r.b
 	return result
 }
 
 // requests are the remembered requests of one lease.
 type requests struct {
-	list      []remembered // by counter
-	bytes     int          // of their answers
-	forgotten uint64       // the highest counter that was, 0 = none
+	list      []appliedRequest // sorted by counter
+	bytes     int              // total size of the results
+	forgotten uint64           // highest evicted counter, or 0
 }
 
-// remembered is one of them. Nothing of it is ever changed.
-type remembered struct {
+// appliedRequest is the immutable record of an applied request.
+type appliedRequest struct {
 	counter uint64
 	epoch   wire.Epoch
-	answers []byte
+	results []byte
 }
 
 func (q *requests) find(counter uint64) (int, bool) {
-	return slices.BinarySearchFunc(q.list, counter, func(m remembered, c uint64) int { return cmp.Compare(m.counter, c) })
+	return slices.BinarySearchFunc(q.list, counter, func(m appliedRequest, c uint64) int { return cmp.Compare(m.counter, c) })
 }
 
-// add remembers one more, and forgets the lowest while there are too many.
-func (q *requests) add(m remembered) {
+// add stores a request, and evicts the lowest counters to stay within the limits.
+func (q *requests) add(m appliedRequest) {
 	at, _ := q.find(m.counter)
 	q.list = slices.Insert(q.list, at, m)
-	q.bytes += len(m.answers)
+	q.bytes += len(m.results)
 	over := 0
-	for len(q.list)-over > MaxRequests || q.bytes > maxAnswers {
-		q.bytes -= len(q.list[over].answers)
+	for len(q.list)-over > MaxRequests || q.bytes > maxResultBytes {
+		q.bytes -= len(q.list[over].results)
 		q.forgotten = q.list[over].counter
 		over++
 	}
 	q.list = slices.Delete(q.list, 0, over)
 }
 
-// An answer is a result in as few bytes as it takes: u8 outcome and marks | u64 backend | u32 gen | u64 node, those that
-// the marks name. The epoch is the request's.
+// A remembered result starts with one byte for the outcome and these flags. The flagged fields follow as u64 backend, u32
+// gen and u64 node. The epoch comes from the request.
 const (
-	answerOutcome = 0x0f
-	answerEpoch   = 0x10
-	answerBackend = 0x20 // and gen
-	answerNode    = 0x40
-	answerKnown   = 0x80
+	resultOutcome = 0x0f
+	resultEpoch   = 0x10
+	resultBackend = 0x20 // includes gen
+	resultNode    = 0x40
+	resultKnown   = 0x80
 )
 
-func appendAnswer(dst []byte, r Result) []byte {
+func appendResult(dst []byte, r Result) []byte {
 	at := len(dst)
 	dst = append(dst, byte(r.Outcome))
 	if r.Epoch != 0 {
-		dst[at] |= answerEpoch
+		dst[at] |= resultEpoch
 	}
 	if r.Backend != 0 || r.Gen != 0 {
-		dst[at] |= answerBackend
+		dst[at] |= resultBackend
 		dst = binary.BigEndian.AppendUint32(appendU64(dst, r.Backend), uint32(r.Gen))
 	}
 	if r.Node != 0 {
-		dst[at] |= answerNode
+		dst[at] |= resultNode
 		dst = appendU64(dst, r.Node)
 	}
 	if r.Known {
-		dst[at] |= answerKnown
+		dst[at] |= resultKnown
 	}
 	return dst
 }
 
-func (r *reader) answer(epoch wire.Epoch) Result {
+func (r *reader) result(epoch wire.Epoch) Result {
 	marks := r.u8()
-	out := Result{Outcome: Outcome(marks & answerOutcome), Known: marks&answerKnown != 0}
+	out := Result{Outcome: Outcome(marks & resultOutcome), Known: marks&resultKnown != 0}
 	if out.Outcome < Done || out.Outcome > Denied {
 		r.fail()
 		return Result{}
 	}
-	if marks&answerEpoch != 0 {
+	if marks&resultEpoch != 0 {
 		out.Epoch = epoch
 	}
-	if marks&answerBackend != 0 {
-		out.Backend, out.Gen = r.inst(), wire.Gen(r.u32())
+	if marks&resultBackend != 0 {
+		out.Backend, out.Gen = r.backend(), wire.Gen(r.u32())
 	}
-	if marks&answerNode != 0 {
-		out.Node = r.node()
+	if marks&resultNode != 0 {
+		out.Node = r.lease()
 	}
 	return out
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// known removes from results of a repeat the mark that they are those of then.
+// known clears the duplicate flag in the results of a repeated request.
 func known(t testing.TB, rs []Result) []Result {
 	t.Helper()
 	if rs[0] != (Result{Outcome: Done, Known: true}) {
@@ -22,10 +22,9 @@ func known(t testing.TB, rs []Result) []Result {
 	return rs
 }
 
-// TestRequestIsAppliedOnce: a repeat gets every field of the results of then and changes nothing, also from another
-// replica and after a restore.
+// A duplicate returns the original results and changes nothing, even on another replica or after a restore.
 func TestRequestIsAppliedOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	old := w.native(appA, "c", 3, n)
 	cmds := []Command{
@@ -71,10 +70,9 @@ func TestRequestIsAppliedOnce(t *testing.T) {
 	}
 }
 
-// TestRequestsShareAnEntry: each groups what follows it, what comes before the first belongs to none, and a repeat in
-// the same entry is one.
+// A request covers only the commands after it. The table also detects a duplicate within one entry.
 func TestRequestsShareAnEntry(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a := w.legacy(appA, "a", n)
 	create := func(s wire.RoomID) *Create { return &Create{App: appA, Room: s, Backend: a.ID} }
@@ -100,9 +98,9 @@ func TestRequestsShareAnEntry(t *testing.T) {
 	}
 }
 
-// TestCounterSaysWhatIsTheSame: whoever computes anew for a repeat may come to other commands.
-func TestCounterSaysWhatIsTheSame(t *testing.T) {
-	w := newWorld(t)
+// A retry counts as a duplicate even if it carries different commands.
+func TestCounterIdentifiesDuplicates(t *testing.T) {
+	w := newFixture(t)
 	n := w.lease()
 	a, b := w.legacy(appA, "a", n), w.legacy(appA, "b", n)
 	first := w.do(&Request{Lease: n, Counter: 7}, &Create{App: appA, Room: 1, Backend: a.ID}, &Firm{App: appA, Room: 9})
@@ -119,8 +117,8 @@ func TestCounterSaysWhatIsTheSame(t *testing.T) {
 	w.noRow(appA, 2)
 }
 
-func TestRequestOfNobodyIsStale(t *testing.T) {
-	w := &world{t: t, table: New()}
+func TestRequestWithoutALeaseIsStale(t *testing.T) {
+	w := &fixture{t: t, table: New()}
 	form := &Form{Generation: 1, Incarnation: [16]byte{1}}
 	if rs := w.do(&Request{Lease: 1, Counter: 1}, form); rs[0].Outcome != Stale || rs[1].Outcome != Stale {
 		t.Errorf("before Form: %+v", rs)
@@ -136,7 +134,7 @@ func TestRequestOfNobodyIsStale(t *testing.T) {
 	if rs := w.do(&Request{Lease: n}, bind); rs[0].Outcome != Refused || rs[1].Outcome != Stale {
 		t.Errorf("counter 0: %+v", rs)
 	}
-	// A request may end its own lease: it is over for the repeat.
+	// If a request ends its own lease, its duplicate is stale.
 	end := []Command{&Request{Lease: n, Counter: 1}, &EndLease{Lease: n}, bind}
 	if rs := w.do(end...); rs[1].Outcome != Done || rs[2].Outcome != Done {
 		t.Errorf("%+v", rs)
@@ -149,9 +147,9 @@ func TestRequestOfNobodyIsStale(t *testing.T) {
 	}
 }
 
-// TestLastRequestsAreRemembered: in whatever order they come, none below the last 128 is applied.
+// The table rejects counters below the highest 128, regardless of their order of arrival.
 func TestLastRequestsAreRemembered(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	bind := func(counter uint64) []Result {
 		id := fmt.Sprint("node-", counter)
@@ -166,7 +164,7 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 		counter uint64
 		want    Result
 	}{
-		{1, Result{Outcome: Stale}}, // below all, and there is no room
+		{1, Result{Outcome: Stale}}, // below all counters of a full list
 		{2, Result{Outcome: Done, Known: true}},
 		{3, Result{Outcome: Done}}, // forgets 2
 		{2, Result{Outcome: Stale}},
@@ -184,7 +182,7 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 	}
 }
 
-// TestRequestsLikeAMap: what is remembered against a map, and its bytes against their bound.
+// The remembered requests match a model, and stay within their size limit.
 func TestRequestsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		q, want := &requests{}, map[uint64]int{}
@@ -195,15 +193,15 @@ func TestRequestsLikeAMap(t *testing.T) {
 				continue
 			}
 			n := rapid.IntRange(0, largest).Draw(rt, "bytes")
-			q.add(remembered{counter: counter, answers: make([]byte, n)})
+			q.add(appliedRequest{counter: counter, results: make([]byte, n)})
 			want[counter] = n
 		}
 		bytes, last := 0, q.forgotten
 		for _, m := range q.list {
-			if m.counter <= last || len(m.answers) != want[m.counter] {
-				rt.Fatalf("counter %d after %d, %d bytes, want %d", m.counter, last, len(m.answers), want[m.counter])
+			if m.counter <= last || len(m.results) != want[m.counter] {
+				rt.Fatalf("counter %d after %d, %d bytes, want %d", m.counter, last, len(m.results), want[m.counter])
 			}
-			last, bytes = m.counter, bytes+len(m.answers)
+			last, bytes = m.counter, bytes+len(m.results)
 			delete(want, m.counter)
 		}
 		for counter := range want {
@@ -211,16 +209,15 @@ func TestRequestsLikeAMap(t *testing.T) {
 				rt.Fatalf("counter %d is lost", counter)
 			}
 		}
-		if bytes != q.bytes || bytes > maxAnswers || len(q.list) > MaxRequests {
+		if bytes != q.bytes || bytes > maxResultBytes || len(q.list) > MaxRequests {
 			rt.Fatalf("%d requests of %d bytes, counted %d", len(q.list), bytes, q.bytes)
 		}
 	})
 }
 
-// TestLargestAnswersAreBounded: the entry with the most results for its bytes, and the one with the longest, are
-// remembered and leave room for no more than the bound says.
-func TestLargestAnswersAreBounded(t *testing.T) {
-	w := newWorld(t)
+// The size limit holds for the entries with the most results and with the longest results.
+func TestRememberedResultsAreBounded(t *testing.T) {
+	w := newFixture(t)
 	n := w.lease()
 	w.native(appA, "a", 1, n)
 	for counter, cmd := range []Command{
@@ -239,11 +236,11 @@ func TestLargestAnswersAreBounded(t *testing.T) {
 		}
 	}
 	q := w.table.content.Load().requests[n]
-	if len(q.list) != 2 || q.bytes > maxAnswers || q.bytes < maxAnswers/2 {
+	if len(q.list) != 2 || q.bytes > maxResultBytes || q.bytes < maxResultBytes/2 {
 		t.Errorf("%d requests of %d bytes", len(q.list), q.bytes)
 	}
 	w.do(&Request{Lease: n, Counter: 9}, &RemoveKey{})
-	if q.bytes > maxAnswers {
+	if q.bytes > maxResultBytes {
 		t.Errorf("%d bytes", q.bytes)
 	}
 	back := New()

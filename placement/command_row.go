@@ -2,17 +2,17 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// Mode says what is known of a new row's room.
+// Mode is the initial state of a row.
 type Mode uint8
 
 // The modes of a new row.
 const (
-	FirmRow      Mode = iota // its backend has it
-	PendingRow               // created; its backend has not been told yet
-	TentativeRow             // somebody connected to it; nobody knows whether it exists
+	FirmRow      Mode = iota // the backend has the room
+	PendingRow               // the room was created, but its backend has not accepted it yet
+	TentativeRow             // a client has asked for the room, which may not exist
 )
 
-// Create makes the row of a room that has none.
+// Create adds a row for an unknown room.
 type Create struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -29,7 +29,7 @@ func (n *Create) append(dst []byte) []byte {
 }
 
 func (n *Create) decode(r *reader) {
-	n.App, n.Room, n.Backend, n.Mode = r.app(), r.room(), r.inst(), Mode(r.upTo(uint8(TentativeRow)))
+	n.App, n.Room, n.Backend, n.Mode = r.app(), r.room(), r.backend(), Mode(r.upTo(uint8(TentativeRow)))
 }
 
 func (n *Create) apply(c *content, index uint64) Result {
@@ -52,12 +52,12 @@ func (n *Create) apply(c *content, index uint64) Result {
 		flags = flagTentative
 	}
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
-	c.addRow(e, stored{room: n.Room, epoch: epoch, app: e.slot, backend: slot, flags: flags})
+	c.addRow(e, storedRow{room: n.Room, epoch: epoch, app: e.slot, backend: slot, flags: flags})
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
-// Move gives the row of a backend that is gone to another one. It stays pending or tentative if it was. The name of
-// the old backend becomes its taint, unless the new one has the same name.
+// Move assigns a free row to another backend. A pending or tentative row keeps that state. The old backend's name becomes
+// the row's taint, unless the new backend has the same name.
 type Move struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -74,7 +74,7 @@ func (m *Move) append(dst []byte) []byte {
 }
 
 func (m *Move) decode(r *reader) {
-	m.App, m.Room, m.Expect, m.To = r.app(), r.room(), r.epoch(), r.inst()
+	m.App, m.Room, m.Expect, m.To = r.app(), r.room(), r.epoch(), r.backend()
 }
 
 func (m *Move) apply(c *content, index uint64) Result {
@@ -92,8 +92,8 @@ func (m *Move) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done, Epoch: c.moveRow(m.App, row, slot, index)}
 }
 
-// moveRow gives row to the backend in slot under a new epoch.
-func (c *content) moveRow(app wire.AppID, row stored, slot uint32, index uint64) wire.Epoch {
+// moveRow assigns row to the backend in slot and returns the new epoch.
+func (c *content) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
 	from, was := row.backend, row.taint
 	if left := c.backends.get(from).BackendName; left != c.backends.get(slot).BackendName {
 		row.taint = c.taint(left)
@@ -104,13 +104,13 @@ func (c *content) moveRow(app wire.AppID, row stored, slot uint32, index uint64)
 	if row.taint != was {
 		c.untaint(was)
 	}
-	c.note(Change{Kind: RowChanged, App: app, Room: row.room, Backend: c.backends.get(slot).ID})
+	c.recordChange(Change{Kind: RowChanged, App: app, Room: row.room, Backend: c.backends.get(slot).ID})
 	c.rowsOf[from]--
-	c.forget(from)
+	c.dropIfUnused(from)
 	return row.epoch
 }
 
-// Firm says that the backend has the room: its row is neither pending nor tentative any more.
+// Firm records that the backend has the room. It clears the row's pending or tentative state.
 type Firm struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -132,12 +132,12 @@ func (f *Firm) apply(c *content, _ uint64) Result {
 	if row.flags != 0 {
 		row.flags = 0
 		c.putRow(row)
-		c.note(Change{Kind: RowChanged, App: f.App, Room: f.Room, Backend: c.backends.get(row.backend).ID})
+		c.recordChange(Change{Kind: RowChanged, App: f.App, Room: f.Room, Backend: c.backends.get(row.backend).ID})
 	}
 	return Result{Outcome: Done}
 }
 
-// Remove removes a row that nobody counts on: pending, tentative or free. A row that is not there is removed already.
+// Remove deletes a pending, tentative or free row. It succeeds if the row does not exist.
 type Remove struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -159,7 +159,7 @@ func (m *Remove) apply(c *content, index uint64) Result {
 	return c.removeRow(m.App, row, known, m.Epoch, index)
 }
 
-// Release removes a row, firm or not: its own backend has said that it let go of the room.
+// Release deletes a row in any state, after its backend has released the room.
 type Release struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -178,9 +178,9 @@ func (l *Release) apply(c *content, index uint64) Result {
 	return c.removeRow(l.App, row, known, l.Epoch, index)
 }
 
-// removeRow removes a row of the epoch expected. Not in the index that made it: made again there, its epoch would not
-// be its own.
-func (c *content) removeRow(app wire.AppID, row stored, known bool, expect wire.Epoch, index uint64) Result {
+// removeRow deletes a row that has the expected epoch. It keeps a row assigned in the same entry, because recreating that
+// row would reuse its epoch.
+func (c *content) removeRow(app wire.AppID, row storedRow, known bool, expect wire.Epoch, index uint64) Result {
 	switch {
 	case !known:
 		return Result{Outcome: Done}
@@ -190,12 +190,11 @@ func (c *content) removeRow(app wire.AppID, row stored, known bool, expect wire.
 		return Result{Outcome: Again}
 	}
 	c.dropRow(row)
-	c.note(Change{Kind: RowRemoved, App: app, Room: row.room})
+	c.recordChange(Change{Kind: RowRemoved, App: app, Room: row.room})
 	return Result{Outcome: Done}
 }
 
-// Untaint says that the process named no longer holds an old copy of a room. Nothing happens if the row says nothing
-// of the kind.
+// Untaint records that the named backend has dropped its stale copy of a room. It has no effect on a row with another taint.
 type Untaint struct {
 	App         wire.AppID
 	Room        wire.RoomID
@@ -222,13 +221,12 @@ func (u *Untaint) apply(c *content, _ uint64) Result {
 	row.taint = 0
 	c.putRow(row)
 	c.untaint(was)
-	c.note(Change{Kind: RowChanged, App: u.App, Room: u.Room, Backend: c.backends.get(row.backend).ID})
+	c.recordChange(Change{Kind: RowChanged, App: u.App, Room: u.Room, Backend: c.backends.get(row.backend).ID})
 	return Result{Outcome: Done}
 }
 
-// Claim is what a native backend that registers says: it has this room in memory, as of epoch Held. It gets the row
-// if that is the latest anybody knows: the row is free and of that epoch, or there is none and Held is of an older
-// cluster generation, whose table is lost.
+// Claim returns a room to a native backend that still holds it in memory. It succeeds if the row is free and has the epoch
+// Held. It also succeeds if the row is missing and Held belongs to an earlier cluster generation.
 type Claim struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -244,7 +242,7 @@ func (k *Claim) append(dst []byte) []byte {
 }
 
 func (k *Claim) decode(r *reader) {
-	k.App, k.Room, k.Held, k.Backend = r.app(), r.room(), r.epoch(), r.inst()
+	k.App, k.Room, k.Held, k.Backend = r.app(), r.room(), r.epoch(), r.backend()
 }
 
 func (k *Claim) apply(c *content, index uint64) Result {
@@ -266,10 +264,57 @@ func (k *Claim) apply(c *content, index uint64) Result {
 		return Result{Outcome: Full}
 	}
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
-	c.addRow(e, stored{room: k.Room, epoch: epoch, app: e.slot, backend: slot})
+	c.addRow(e, storedRow{room: k.Room, epoch: epoch, app: e.slot, backend: slot})
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
 func appendKey(dst []byte, app wire.AppID, room wire.RoomID, epoch wire.Epoch) []byte {
 	return appendU64(appendU64(append(dst, app[:]...), room), epoch)
+}
+
+// row returns an app and the row of one of its rooms. The app is nil if it is unknown.
+func (c *content) row(app wire.AppID, room wire.RoomID) (*appEntry, storedRow, bool) {
+	e := c.appIndex.find(app)
+	if e == nil {
+		return nil, storedRow{}, false
+	}
+	hash := c.seed.hash(e.key, room)
+	row, ok := c.shards[shardOf(hash)].get(hash, e.slot, room)
+	return e, row, ok
+}
+
+func (c *content) putRow(r storedRow) { c.shards[shardOf(c.hashOf(r))].put(c, r) }
+
+func (c *content) addRow(e *appEntry, r storedRow) {
+	c.putRow(r)
+	c.rows++
+	e.rooms++
+	c.rowsOf[r.backend]++
+	c.recordChange(Change{Kind: RowChanged, App: e.id, Room: r.room, Backend: c.backends.get(r.backend).ID})
+}
+
+func (c *content) dropRow(r storedRow) {
+	c.shards[shardOf(c.hashOf(r))].remove(c, r)
+	c.rows--
+	c.untaint(r.taint)
+	e := c.apps.get(r.app)
+	e.rooms--
+	c.rowsOf[r.backend]--
+	c.dropIfUnused(r.backend)
+}
+
+// liveSlot returns the slot of a backend that is not gone.
+func (c *content) liveSlot(id wire.BackendID) (uint32, bool) {
+	slot, ok := c.byID[id]
+	if !ok || c.backends.get(slot).Gone {
+		return 0, false
+	}
+	return slot, true
+}
+
+func (e *appEntry) roomCap() int {
+	if e.settings.MaxRooms == 0 {
+		return DefaultMaxRooms
+	}
+	return int(min(e.settings.MaxRooms, maxRooms))
 }

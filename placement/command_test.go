@@ -11,7 +11,7 @@ import (
 )
 
 func TestNothingBeforeForm(t *testing.T) {
-	w := &world{t: t, table: New()}
+	w := &fixture{t: t, table: New()}
 	w.want(Refused, &OpenLease{NodeID: "n1"})
 	w.want(Refused, &Form{})
 	w.want(Refused, &Form{Generation: 1 << 24})
@@ -23,7 +23,7 @@ func TestNothingBeforeForm(t *testing.T) {
 }
 
 func TestIndexFollows(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	entry := AppendEntry(nil, &OpenLease{NodeID: "n1"})
 	for _, index := range []uint64{0, w.index, 1 << 40} {
 		if _, err := w.table.Apply(index, entry, nil); !errors.Is(err, ErrIndex) {
@@ -38,15 +38,15 @@ func TestIndexFollows(t *testing.T) {
 	}
 }
 
-// TestEntriesNotUnderstoodStopTheLog: nothing of them is applied, not even what comes before the part not understood.
+// An invalid entry changes nothing, even if it starts with valid commands.
 func TestEntriesNotUnderstoodStopTheLog(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	good := AppendEntry(nil, &OpenLease{NodeID: "n1"})
 	for name, entry := range map[string][]byte{
 		"empty":            {},
 		"other version":    {entryVersion + 1},
 		"unknown kind":     append(append([]byte(nil), good...), 200, 0, 0, 0),
-		"cut off":          good[:len(good)-1],
+		"truncated":        good[:len(good)-1],
 		"cut in a head":    append(append([]byte(nil), good...), 2, 0),
 		"longer body":      {entryVersion, byte(KindGone), 0, 0, 13, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0},
 		"shorter body":     {entryVersion, byte(KindGone), 0, 0, 11, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0},
@@ -68,7 +68,7 @@ func TestEntriesNotUnderstoodStopTheLog(t *testing.T) {
 }
 
 func TestLeases(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.want(Refused, &OpenLease{})
 	rs := w.do(&OpenLease{NodeID: "n1", Region: "eu"}, &OpenLease{NodeID: "n2"})
 	if rs[0].Outcome != Done || rs[1].Outcome != Again {
@@ -114,13 +114,13 @@ func TestLeases(t *testing.T) {
 }
 
 func TestKeys(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	w.want(Refused, &PutKey{Lease: n})
 	w.must(&PutKey{ID: "k", Public: [32]byte{1}, Lease: n})
 	w.must(&PutKey{ID: "k", Public: [32]byte{1}, Lease: n})
 	w.want(Stale, &PutKey{ID: "k", Public: [32]byte{2}, Lease: n})
-	w.want(Stale, &RemoveKey{ID: "k"}) // its lease lives
+	w.want(Stale, &RemoveKey{ID: "k"}) // the key's lease is open
 	w.want(Stale, &RemoveKey{ID: "x"})
 	w.must(&EndLease{Lease: n})
 	if k, _ := w.table.Key("k"); k.Retired == 0 {
@@ -133,7 +133,7 @@ func TestKeys(t *testing.T) {
 }
 
 func TestRegister(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	w.want(Refused, &Register{App: appA, Node: n})
 	w.want(Refused, &Register{App: appA, BackendName: "a", Native: true, Node: n})
@@ -155,7 +155,7 @@ func TestRegister(t *testing.T) {
 	if inst, _ := w.table.Backend(a); inst.Region != "us" || inst.Capacity != 5 || string(inst.Login) != "{}" {
 		t.Fatalf("backend %+v", inst)
 	}
-	// The same name under another app, or spoken natively, is somebody else.
+	// The same name with another app or protocol is a different backend.
 	b := w.legacy(appB, "a", n)
 	c := w.native(appA, "a", 1, n)
 	if b.ID == a || c.ID == a || c.ID == b.ID {
@@ -165,7 +165,7 @@ func TestRegister(t *testing.T) {
 		t.Fatalf("named %+v", got)
 	}
 	if _, ok := w.table.Named(appA, "a", true, [16]byte{2}); ok {
-		t.Fatal("an incarnation nobody has")
+		t.Fatal("found an unknown incarnation")
 	}
 	if ids := w.table.Backends(appA); len(ids) != 2 || ids[0].ID != a || ids[1].ID != c.ID {
 		t.Fatalf("backends %+v", ids)
@@ -176,7 +176,7 @@ func TestRegister(t *testing.T) {
 }
 
 func TestGenRunsOut(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a := w.native(appA, "a", 1, n)
 	c := w.table.content.Load()
@@ -187,7 +187,7 @@ func TestGenRunsOut(t *testing.T) {
 }
 
 func TestGoneAndDrain(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a := w.legacy(appA, "a", n)
 	w.must(&Drain{Backend: a.ID, Draining: true})
@@ -218,7 +218,7 @@ func TestGoneAndDrain(t *testing.T) {
 }
 
 func TestRows(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a, b := w.legacy(appA, "a", n), w.legacy(appA, "b", n)
 	foreign := w.legacy(appB, "f", n)
@@ -250,7 +250,7 @@ func TestRows(t *testing.T) {
 	w.must(&Remove{App: appA, Room: 1, Epoch: r.Epoch})
 	w.noRow(appA, 1)
 
-	r = w.must(&Create{App: appA, Room: 0, Backend: a.ID, Mode: TentativeRow}) // 0 is an id like any other
+	r = w.must(&Create{App: appA, Room: 0, Backend: a.ID, Mode: TentativeRow}) // 0 is a valid ID
 	if !w.row(appA, 0).Tentative {
 		t.Fatal("not tentative")
 	}
@@ -260,14 +260,14 @@ func TestRows(t *testing.T) {
 }
 
 func TestMoveTaintsAndKeepsFlags(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a, b := w.legacy(appA, "a", n), w.legacy(appA, "b", n)
 	first := w.must(&Create{App: appA, Room: 1, Backend: a.ID, Mode: TentativeRow}).Epoch
 	move := func(expect wire.Epoch, to wire.BackendID) *Move {
 		return &Move{App: appA, Room: 1, Expect: expect, To: to}
 	}
-	w.want(Stale, move(first, b.ID)) // its backend lives
+	w.want(Stale, move(first, b.ID)) // the row's backend is live
 	w.must(&Gone{Backend: a.ID, Gen: 1})
 	w.want(Stale, move(first+1, b.ID))
 	w.want(Stale, &Move{App: appA, Room: 2, Expect: first, To: b.ID})
@@ -280,7 +280,7 @@ func TestMoveTaintsAndKeepsFlags(t *testing.T) {
 	if _, ok := w.table.Backend(a.ID); ok {
 		t.Fatal("a backend whose last row moved is remembered")
 	}
-	// Back to the same name: the taint of before stays, for nobody else had the room in between.
+	// A move to a backend of the same name keeps the earlier taint.
 	w.must(&Gone{Backend: b.ID, Gen: 1})
 	b2 := w.legacy(appA, "b", n)
 	third := w.must(move(second, b2.ID)).Epoch
@@ -297,13 +297,13 @@ func TestMoveTaintsAndKeepsFlags(t *testing.T) {
 	}
 	w.must(&Untaint{App: appA, Room: 9, BackendName: "a"})
 	if c := w.table.content.Load(); len(c.taintOf) != 0 {
-		t.Fatalf("taints nobody has: %v", c.taintOf)
+		t.Fatalf("unused taints: %v", c.taintOf)
 	}
 }
 
-// TestOneOwnerChangePerRoomAndIndex: within one entry a room gets an owner at most once, or an epoch would name two.
+// One entry assigns a room at most once. Otherwise two backends would share an epoch.
 func TestOneOwnerChangePerRoomAndIndex(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a, b := w.legacy(appA, "a", n), w.legacy(appA, "b", n)
 	epoch := wire.MakeEpoch(testGeneration, w.index+1)
@@ -328,14 +328,14 @@ func TestOneOwnerChangePerRoomAndIndex(t *testing.T) {
 }
 
 func TestClaim(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a := w.native(appA, "a", 1, n)
 	held := w.must(&Create{App: appA, Room: 1, Backend: a.ID, Mode: PendingRow}).Epoch
 	claim := func(room wire.RoomID, held wire.Epoch, by wire.BackendID) *Claim {
 		return &Claim{App: appA, Room: room, Held: held, Backend: by}
 	}
-	w.want(Stale, claim(1, held, a.ID)) // has an owner
+	w.want(Stale, claim(1, held, a.ID)) // the row has a live backend
 	w.must(&Gone{Backend: a.ID, Gen: 1})
 	a2 := w.native(appA, "a", 2, n)
 	w.want(NoBackend, claim(1, held, a.ID))
@@ -354,7 +354,7 @@ func TestClaim(t *testing.T) {
 }
 
 func TestApps(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	secret := []Secret{{Hash: [32]byte{1}}}
 	w.want(Refused, &SetApp{App: appA})
@@ -372,7 +372,7 @@ func TestApps(t *testing.T) {
 		t.Fatalf("app %+v", got)
 	}
 	if _, ok := w.table.App(appB); ok {
-		t.Fatal("an app nobody made")
+		t.Fatal("found an unknown app")
 	}
 	a := w.legacy(appA, "a", n)
 	w.must(&Create{App: appA, Room: 1, Backend: a.ID})
@@ -411,10 +411,10 @@ func TestApps(t *testing.T) {
 }
 
 func TestOwnerOfASecret(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	w.must(&SetApp{App: appA, Secrets: []Secret{{Hash: [32]byte{1}}, {Hash: [32]byte{2}}}})
-	w.legacy(appB, "a", n) // known, but nobody listed it
+	w.legacy(appB, "a", n) // an unlisted app
 	for secret, want := range map[[32]byte]wire.AppID{{1}: appA, {2}: appA, {3}: {}, appB: {}} {
 		if got, ok := w.table.Owner(secret); got != want || ok != (want != wire.AppID{}) {
 			t.Errorf("%x belongs to %v, %v", secret[:2], got, ok)
@@ -432,10 +432,9 @@ func TestOwnerOfASecret(t *testing.T) {
 	}
 }
 
-// TestRegistrationMakesTheKeyOfAnAppKnown: the first backend of an app that nobody listed brings the key for its tokens, and an
-// operator's secrets take its place.
+// The first backend of an unlisted app supplies the token key. An operator's secrets replace it.
 func TestRegistrationMakesTheKeyOfAnAppKnown(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	first, second := SecretOf("first"), SecretOf("second")
 	app := wire.AppID(first.Hash)
 	secrets := func(want ...Secret) {
@@ -452,9 +451,9 @@ func TestRegistrationMakesTheKeyOfAnAppKnown(t *testing.T) {
 	secrets(second)
 }
 
-// TestIdleAppIsDeletedAtOnce: one that is only remembered for its logins has no last backend whose end would do it.
+// An idle app has no backend whose removal could finish the deletion later.
 func TestIdleAppIsDeletedAtOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.must(&Register{App: appA, BackendName: "a", Node: w.lease(), Login: []byte(`{}`)})
 	w.must(&Gone{Backend: r.Backend, Gen: 1})
 	w.must(&DeleteApp{App: appA})
@@ -463,9 +462,9 @@ func TestIdleAppIsDeletedAtOnce(t *testing.T) {
 	}
 }
 
-// TestLoginUnion: pin, else the union over live backends, the younger winning, else the last one that lived.
+// Login prefers the pinned configuration, then the union of the live backends, then the last backend.
 func TestLoginUnion(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	login := func(want string) {
 		t.Helper()
@@ -494,9 +493,9 @@ func TestLoginUnion(t *testing.T) {
 	login(`{"pinned":{}}`)
 }
 
-// TestLoginOfManyBackendsIsBounded: the configuration is read at each login, and one app could keep a node busy with that.
+// Each login reads the configuration, so an unbounded one would let an app overload a node.
 func TestLoginOfManyBackendsIsBounded(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	for i := range 100 {
 		conf := fmt.Sprintf(`{"l%d":%q}`, i, strings.Repeat("x", MaxLogin-16))
@@ -504,13 +503,12 @@ func TestLoginOfManyBackendsIsBounded(t *testing.T) {
 	}
 	got := w.table.Login(appA)
 	if len(got) > maxLogins || !strings.Contains(string(got), `"l99":`) || strings.Contains(string(got), `"l0":`) {
-		t.Fatalf("%d bytes, at most %d of the youngest backends", len(got), maxLogins)
+		t.Fatalf("%d bytes, limit is %d of the youngest backends", len(got), maxLogins)
 	}
 }
 
-// TestIdleAppsAreBounded: apps that nobody listed are remembered for their logins only, and not without end.
 func TestIdleAppsAreBounded(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	id := func(i int) wire.AppID { return wire.AppID{byte(i), byte(i >> 8), byte(i >> 16), 1} }
 	for i := range maxIdle + 10 {
@@ -519,19 +517,19 @@ func TestIdleAppsAreBounded(t *testing.T) {
 	}
 	apps := w.table.Stats().Apps
 	if apps > maxIdle || apps < maxIdle-sweepIdle {
-		t.Fatalf("%d idle apps, at most %d", apps, maxIdle)
+		t.Fatalf("%d idle apps, limit is %d", apps, maxIdle)
 	}
 	if w.table.Login(id(0)) != nil || w.table.Login(id(maxIdle+9)) == nil {
 		t.Fatal("not the longest idle were forgotten")
 	}
-	w.must(&Register{App: id(maxIdle), BackendName: "a", Node: n}) // one of them wakes
+	w.must(&Register{App: id(maxIdle), BackendName: "a", Node: n}) // one app becomes active again
 	if c := w.table.content.Load(); c.idle != apps-1 {
 		t.Fatalf("%d idle of %d", c.idle, apps)
 	}
 }
 
 func TestBackendsPerAppAreBounded(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	for i := range MaxBackends {
 		w.legacy(appA, fmt.Sprint(i), n)
@@ -542,7 +540,7 @@ func TestBackendsPerAppAreBounded(t *testing.T) {
 }
 
 func TestNodesAndKeysAreBounded(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	first := w.lease()
 	for i := range MaxKeys {
 		w.must(&PutKey{ID: fmt.Sprint(i), Lease: first})

@@ -9,17 +9,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestLookupBesideApply: readers without a lock see rows of one moment only: never a row with another row's epoch, an
-// backend of another app, or a taint that was another's. The writer moves, removes, makes and snapshots all the time.
+// Lock-free readers never see a torn row while the writer creates, moves, removes and snapshots rows.
 func TestLookupBesideApply(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	const rooms = 500
 	rounds := 60
 	if testing.Short() {
 		rounds = 15
 	}
-	// Every epoch is known to belong to one backend only, written down before it can be seen.
+	// The writer records each epoch's backend before readers can see the epoch.
 	var owners sync.Map // epoch -> backend
 	var stop atomic.Bool
 	var wg sync.WaitGroup
@@ -108,9 +107,9 @@ func TestLookupBesideApply(t *testing.T) {
 	}
 }
 
-// TestRestoreBesideLookup: a table is replaced in one step.
+// Readers see Restore as one atomic step.
 func TestRestoreBesideLookup(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a := w.legacy(appA, "a", n)
 	w.must(&Create{App: appA, Room: 1, Backend: a.ID})
@@ -144,9 +143,8 @@ func TestRestoreBesideLookup(t *testing.T) {
 	}
 }
 
-// TestLookupAllocatesNothing is the part of P16 that no clock can blur.
 func TestLookupAllocatesNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	rooms := fill(t, w, 1000)
 	i := 0
 	if n := testing.AllocsPerRun(1000, func() {

@@ -6,23 +6,23 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
-	// MaxBackends bounds the backends of an app, those that are gone and still have rows included.
+	// MaxBackends limits the backends of an app, including gone backends that still have rows.
 	MaxBackends = 10_000
 
 	maxLeases = 4096
 	maxNodes  = 1 << 16
-	// Unlisted apps of which nothing but a login configuration is left: beyond maxIdle the longest idle are forgotten,
-	// sweepIdle more at once than needed so that not every newcomer has to look for one.
+	// Above maxIdle idle apps, the table evicts the oldest ones. It evicts sweepIdle extra apps to amortize the search.
 	maxIdle   = 4096
 	sweepIdle = 256
 )
 
-// backendKey is what a registration finds its backend by. Legacy backends have no incarnation.
+// backendKey identifies a backend across registrations. Legacy backends have a zero incarnation.
 type backendKey struct {
 	app         wire.AppID
 	backendName string
@@ -30,16 +30,16 @@ type backendKey struct {
 	incarnation [16]byte
 }
 
-func nameOf(i *Backend) backendKey {
+func keyOf(i *Backend) backendKey {
 	return backendKey{app: i.App, backendName: i.BackendName, native: i.Native, incarnation: i.Incarnation}
 }
 
 type nodeRecord struct {
 	number, boot uint32
-	key          [32]byte // zero: not bound yet
+	key          [32]byte // zero until the node is bound
 	revoked      bool
-	region       string // of its last lease
-	ended        int64  // wall time in Unix seconds at which a lease of it ended last; 0: none has
+	region       string // region of the node's last lease
+	ended        int64  // see NodeInfo.Ended
 }
 
 type taintRef struct {
@@ -47,39 +47,39 @@ type taintRef struct {
 	rows int
 }
 
-// content is everything a table says. Readers without a lock go through dir, shards, backends and taints; all else is
-// guarded by the Table's lock. A restored table is another content.
+// content is the state of a Table. The fields appIndex, shards, backends and taints allow lock-free reads. The Table's lock
+// guards the rest.
 type content struct {
-	shards   [shardCount]shard // first, so that none lies across two cache lines
+	shards   [shardCount]shard // comes first, so that no shard spans two cache lines
 	seed     seed
-	dir      directory
-	tenants  slots[tenant]
+	appIndex appIndex
+	apps     slots[appEntry]
 	backends slots[Backend] // values are never changed, only replaced
 	taints   slots[string]
 
-	cluster  ClusterInfo // generation 0: not formed
+	cluster  ClusterInfo // zero until the cluster is formed
 	level    uint16
 	macKey   [32]byte
 	index    uint64
 	byID     map[wire.BackendID]uint32
 	byName   map[backendKey]uint32
-	rowsOf   []int // rows by backend slot
+	rowsOf   []int // row counts by backend slot
 	taintOf  map[string]*taintRef
 	leases   []Lease // oldest first
 	nodes    map[string]nodeRecord
 	keys     map[string]Key
-	requests map[wire.LeaseID]*requests // of open leases that made any
+	requests map[wire.LeaseID]*requests
 	records  map[string]Record
-	locks    map[string]wire.LeaseID // names to the open leases that have them
-	idle     int                     // tenants with idleSince != 0
+	locks    map[string]wire.LeaseID // holders by lock name
+	idle     int                     // number of idle apps
 	rows     int
 
-	recordBytes int // names and data of all records
+	recordBytes int // total size of all record names and data
 
-	leaseAt, registerAt uint64 // the last index that opened a lease, that registered a new backend
-	noted               []Change
-	group               group  // of the entry being applied
-	answers             []byte // room for its results
+	leaseAt, registerAt uint64 // last indexes used as a lease ID and as a backend ID
+	changes             []Change
+	group               requestGroup // the current Request of the entry being applied
+	results             []byte       // encoded results of that request
 }
 
 func newContent() *content {
@@ -96,110 +96,28 @@ func newContent() *content {
 	}
 }
 
-func (c *content) note(ch Change) {
-	ch.Index = c.index
-	c.noted = append(c.noted, ch)
-}
-
-// lookup is Table.Lookup: no lock, no allocation.
-func (c *content) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
-	e := c.dir.find(app)
-	if e == nil {
-		return Row{}, false
-	}
-	hash := c.seed.hash(e.key, room)
-	s := &c.shards[shardOf(hash)]
-	for try := 0; ; try++ {
-		row, found, version := s.peek(hash, e.slot, room)
-		if found {
-			c.join(&row, &out)
-		}
-		if s.settled(version) {
-			break
-		}
-		yield(try)
-		out.Epoch = 0
-	}
-	if out.Epoch == 0 || e.dead.Load() {
-		return Row{}, false
-	}
-	return out, true
-}
-
-// join fills out with a row and its backend. The caller checks afterwards that the row still stood; if it did not,
-// out may be anything.
-func (c *content) join(r *stored, out *Row) {
-	inst := c.backends.get(r.backend)
-	if inst == nil {
-		return
-	}
-	*out = Row{
-		Backend: inst.ID, Node: inst.Node, Epoch: r.epoch, Gen: inst.Gen, Native: inst.Native,
-		Pending: r.flags&flagPending != 0, Tentative: r.flags&flagTentative != 0, Free: inst.Gone,
-	}
-	if r.taint != 0 {
-		if t := c.taints.get(r.taint); t != nil {
-			out.Taint = *t
-		}
-	}
-}
-
-// row returns the app's tenant, nil when there is none, and the row of a room.
-func (c *content) row(app wire.AppID, room wire.RoomID) (*tenant, stored, bool) {
-	e := c.dir.find(app)
-	if e == nil {
-		return nil, stored{}, false
-	}
-	hash := c.seed.hash(e.key, room)
-	row, ok := c.shards[shardOf(hash)].get(hash, e.slot, room)
-	return e, row, ok
-}
-
-// hashOf is the writer's.
-func (c *content) hashOf(r stored) uint64 { return c.seed.hash(c.tenants.get(r.app).key, r.room) }
-
-func (c *content) putRow(r stored) { c.shards[shardOf(c.hashOf(r))].put(c, r) }
-
-func (c *content) addRow(e *tenant, r stored) {
-	c.putRow(r)
-	c.rows++
-	e.rooms++
-	c.rowsOf[r.backend]++
-	c.note(Change{Kind: RowChanged, App: e.id, Room: r.room, Backend: c.backends.get(r.backend).ID})
-}
-
-func (c *content) dropRow(r stored) {
-	c.shards[shardOf(c.hashOf(r))].remove(c, r)
-	c.rows--
-	c.untaint(r.taint)
-	e := c.tenants.get(r.app)
-	e.rooms--
-	c.rowsOf[r.backend]--
-	c.forget(r.backend)
-}
-
-func (c *content) addTenant(id wire.AppID) *tenant {
-	e := &tenant{id: id, key: binary.LittleEndian.Uint64(id[:])}
-	e.slot = c.tenants.add(e)
-	c.dir.add(e)
+func (c *content) addApp(id wire.AppID) *appEntry {
+	e := &appEntry{id: id, key: binary.LittleEndian.Uint64(id[:])}
+	e.slot = c.apps.add(e)
+	c.appIndex.add(e)
 	return e
 }
 
-func (c *content) dropTenant(e *tenant) {
-	c.dir.remove(e)
-	c.tenants.drop(e.slot)
+func (c *content) dropApp(e *appEntry) {
+	c.appIndex.remove(e)
+	c.apps.drop(e.slot)
 }
 
-// settle is called when an app lost a backend for good. It drops a deleted app that nothing is left of, and starts
-// the memory of an unlisted one.
-func (c *content) settle(e *tenant) {
+// retireIfUnused handles an unlisted app that has lost its last backend and row. It keeps the app as idle only if there is a login
+// configuration to remember.
+func (c *content) retireIfUnused(e *appEntry) {
 	switch {
 	case !e.idle() || e.idleSince != 0:
 	case e.deleting:
-		c.dropTenant(e)
+		c.dropApp(e)
 	case len(e.lastLogin) == 0:
-		c.dropTenant(e)
-		c.note(Change{Kind: AppRemoved, App: e.id})
+		c.dropApp(e)
+		c.recordChange(Change{Kind: AppRemoved, App: e.id})
 	default:
 		e.idleSince = c.index
 		if c.idle++; c.idle > maxIdle {
@@ -208,59 +126,49 @@ func (c *content) settle(e *tenant) {
 	}
 }
 
-// wake ends the idleness of an app.
-func (c *content) wake(e *tenant) {
+func (c *content) clearIdle(e *appEntry) {
 	if e.idleSince != 0 {
 		e.idleSince = 0
 		c.idle--
 	}
 }
 
-// trimIdle forgets the longest idle of more than maxIdle idle apps.
+// trimIdle evicts the apps that have been idle longest.
 func (c *content) trimIdle() {
-	var idle []*tenant
-	for _, e := range c.tenants.values() {
+	var idle []*appEntry
+	for _, e := range c.apps.values() {
 		if e != nil && e.idleSince != 0 {
 			idle = append(idle, e)
 		}
 	}
-	slices.SortFunc(idle, func(a, b *tenant) int {
+	slices.SortFunc(idle, func(a, b *appEntry) int {
 		return cmp.Or(cmp.Compare(a.idleSince, b.idleSince), bytes.Compare(a.id[:], b.id[:]))
 	})
 	for _, e := range idle[:len(idle)-maxIdle+sweepIdle] {
-		c.wake(e)
-		c.dropTenant(e)
-		c.note(Change{Kind: AppRemoved, App: e.id})
+		c.clearIdle(e)
+		c.dropApp(e)
+		c.recordChange(Change{Kind: AppRemoved, App: e.id})
 	}
 }
 
-func (c *content) addBackend(inst *Backend) uint32 {
-	slot := c.backends.add(inst)
+func (c *content) addBackend(backend *Backend) uint32 {
+	slot := c.backends.add(backend)
 	for int(slot) >= len(c.rowsOf) {
 		c.rowsOf = append(c.rowsOf, 0)
 	}
-	c.byID[inst.ID] = slot
-	if !inst.Gone {
-		c.byName[nameOf(inst)] = slot
+	c.byID[backend.ID] = slot
+	if !backend.Gone {
+		c.byName[keyOf(backend)] = slot
 	}
 	return slot
 }
 
-// liveSlot returns the slot of a backend that is not gone.
-func (c *content) liveSlot(id wire.BackendID) (uint32, bool) {
-	slot, ok := c.byID[id]
-	if !ok || c.backends.get(slot).Gone {
-		return 0, false
-	}
-	return slot, true
-}
-
-// attachedTo returns the live backends of the node leases named, oldest first.
+// attachedTo returns the live backends of the given leases, oldest first.
 func (c *content) attachedTo(leases map[wire.LeaseID]bool) []wire.BackendID {
 	var ids []wire.BackendID
 	for _, slot := range c.byName {
-		if inst := c.backends.get(slot); leases[inst.Node] {
-			ids = append(ids, inst.ID)
+		if backend := c.backends.get(slot); leases[backend.Node] {
+			ids = append(ids, backend.ID)
 		}
 	}
 	slices.Sort(ids)
@@ -271,7 +179,7 @@ func (c *content) leaseIndex(id wire.LeaseID) int {
 	return slices.IndexFunc(c.leases, func(s Lease) bool { return s.ID == id })
 }
 
-// taint returns a slot for the name of a backend and counts one more row that uses it.
+// taint returns the slot for a backend name and increments its reference count.
 func (c *content) taint(backendName string) uint32 {
 	ref := c.taintOf[backendName]
 	if ref == nil {
@@ -283,7 +191,7 @@ func (c *content) taint(backendName string) uint32 {
 	return ref.slot
 }
 
-// untaint gives one use of a taint back.
+// untaint releases one reference to a taint.
 func (c *content) untaint(slot uint32) {
 	if slot == 0 {
 		return
@@ -293,5 +201,39 @@ func (c *content) untaint(slot uint32) {
 	if ref.rows--; ref.rows == 0 {
 		delete(c.taintOf, backendName)
 		c.taints.drop(slot)
+	}
+}
+
+// appEntry is the table's entry for an app. A recreated app gets a new entry. The Table's lock guards the fields after dead.
+type appEntry struct {
+	id   wire.AppID
+	key  uint64 // first bytes of id, for hashing
+	slot uint32
+	dead atomic.Bool // the app was removed, and its slot may be reused
+
+	appData
+	rooms int
+	live  []uint32 // slots of its live backends, oldest first
+	gone  int      // backends that are gone and still have rows
+}
+
+// appData is the part of an appEntry that snapshots store.
+type appData struct {
+	listed    bool
+	deleting  bool
+	version   uint64
+	secrets   []Secret
+	settings  AppSettings
+	lastLogin []byte
+	idleSince uint64 // index at which the app became idle, or 0
+}
+
+// idle reports whether the app is unlisted and has neither backends nor rows.
+func (e *appEntry) idle() bool { return !e.listed && e.rooms == 0 && len(e.live) == 0 && e.gone == 0 }
+
+func (e *appEntry) app() App {
+	return App{
+		ID: e.id, Listed: e.listed, Version: e.version, Secrets: e.secrets, Settings: e.settings,
+		MaxRooms: e.roomCap(), Rooms: e.rooms, Live: len(e.live),
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// FuzzApply: any bytes are taken or refused equally by two tables that came about differently, one of them by a
-// restore; what is refused changes nothing; what is taken keeps every count right and is written back as it was.
+// A table and its restored copy treat any input alike. A rejected entry changes nothing. An accepted entry keeps the
+// invariants and encodes to the same bytes.
 func FuzzApply(f *testing.F) {
 	for _, cmd := range samples() {
 		f.Add(AppendEntry(nil, cmd))
@@ -76,8 +76,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// sections makes a snapshot whose checksums are right of any bytes: u8 tag | u16 length | payload, repeated. The last
-// section is made up.
+// sections builds a snapshot with valid checksums from repeated u8 tag, u16 length and payload. It adds the final section.
 func sections(raw []byte) []byte {
 	b := append([]byte(snapshotMagic), oldestVersion+MaxLevel)
 	add := func(tag byte, payload []byte) {
@@ -100,7 +99,7 @@ func sections(raw []byte) []byte {
 	return b
 }
 
-// unwrap is the reverse of sections for a good snapshot.
+// unwrap is the inverse of sections for a valid snapshot.
 func unwrap(snapshot []byte) (raw []byte) {
 	for b := snapshot[len(snapshotMagic)+1:]; len(b) > 0; {
 		n := int(binary.BigEndian.Uint32(b[1:]))
@@ -113,8 +112,7 @@ func unwrap(snapshot []byte) (raw []byte) {
 	return raw
 }
 
-// FuzzRestore: any bytes, as they are and with checksums made right, are refused without a change, or make a table
-// whose counts are right and whose snapshot makes the same table again.
+// Restore either rejects an input without a change, or yields a consistent table that survives another snapshot and restore.
 func FuzzRestore(f *testing.F) {
 	good := snapshotOf(f, sampleTable(f).table)
 	f.Add(good)
@@ -143,7 +141,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// exercise does a few things to a table that must not panic whatever it was restored from.
+// exercise runs some operations that must not panic on any restored table.
 func exercise(t *testing.T, table *Table) {
 	rooms := table.Rooms(appA, 0, 10)
 	cmds := []Command{&OpenLease{NodeID: "n9"}, &DeleteApp{App: appA}}
@@ -186,7 +184,7 @@ func exercise(t *testing.T, table *Table) {
 	}
 }
 
-// do applies the commands as one entry, if an entry can have them and the table another index.
+// do applies the commands as one entry, unless the entry or its index would exceed a limit.
 func do(t *testing.T, table *Table, cmds []Command) bool {
 	entry := AppendEntry(nil, cmds...)
 	if len(entry) > MaxEntry || table.Index() == maxIndex {

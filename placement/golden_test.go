@@ -14,9 +14,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var update = flag.Bool("update", false, "write testdata/*.golden anew")
+var update = flag.Bool("update", false, "rewrite testdata/*.golden")
 
-// samples has one command of every kind with every field set.
+// samples returns one command of every kind with every field set.
 func samples() []Command {
 	app := wire.AppID(bytes.Repeat([]byte{0xaa}, 32))
 	return []Command{
@@ -98,9 +98,9 @@ func TestEntryGolden(t *testing.T) {
 	golden(t, "entries", text.String())
 }
 
-// sampleTable has something of everything a snapshot carries.
-func sampleTable(t testing.TB) *world {
-	w := newWorld(t)
+// sampleTable returns a table that fills every section of a snapshot.
+func sampleTable(t testing.TB) *fixture {
+	w := newFixture(t)
 	n := w.lease()
 	w.must(&OpenLease{NodeID: "n2", Region: "us"})
 	w.must(&PutKey{ID: "n1.1", Public: [32]byte{4}, Lease: n})
@@ -140,7 +140,7 @@ func snapshotOf(t testing.TB, table *Table) []byte {
 	return b.Bytes()
 }
 
-// TestSnapshotGolden pins the bytes of a snapshot, and that those committed can be read.
+// TestSnapshotGolden pins the bytes of a snapshot, and restores the golden file.
 func TestSnapshotGolden(t *testing.T) {
 	w := sampleTable(t)
 	golden(t, "snapshot", hex.EncodeToString(snapshotOf(t, w.table))+"\n")
@@ -174,7 +174,7 @@ func restored(t *testing.T, name string) *Table {
 	return table
 }
 
-// TestSnapshotOfVersionThreeIsRead: it has no region and no end of lease for a node.
+// Version 3 lacks the region of a node and the end of its last lease.
 func TestSnapshotOfVersionThreeIsRead(t *testing.T) {
 	table := restored(t, "snapshot-3")
 	if info, ok := table.NodeInfo("n3"); !ok || info != (NodeInfo{Node: "n3", Number: 3, Boot: 1, Key: keyA}) {
@@ -185,7 +185,7 @@ func TestSnapshotOfVersionThreeIsRead(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotIsRefused: every bit matters, every length, and a table that refuses is what it was.
+// Restore rejects every bit flip and truncation, and leaves the table unchanged.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	w := sampleTable(t)
 	good := snapshotOf(t, w.table)

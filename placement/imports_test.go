@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// TestImportsNothingThatDiffersBetweenNodes: what the table does depends on its entries alone.
+// The table's state must depend only on its entries.
 func TestImportsNothingThatDiffersBetweenNodes(t *testing.T) {
 	forbidden := map[string]string{
 		"time":         "no two clocks agree; times come in as fields of commands",
 		"math/rand":    "random numbers are inputs of Choose",
 		"math/rand/v2": "random numbers are inputs of Choose",
-		"crypto/rand":  "secrets are made by whoever proposes Form",
+		"crypto/rand":  "the proposer of Form generates the secrets",
 		"hash/maphash": "its seed differs in every process",
 		"os":           "a table has no files and no environment",
 		"net":          "a table knows no network",

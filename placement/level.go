@@ -5,50 +5,33 @@ import (
 	"fmt"
 )
 
-// MaxLevel is the highest feature level that this program knows. The level of a table says which commands its log may have, and which
-// form its snapshots have. CONTRIBUTING.md describes how to add one.
+// MaxLevel is the highest feature level that this version supports. A table's level determines its allowed commands and its
+// snapshot format. CONTRIBUTING.md describes how to add a level.
 //
 //	1: version 0.1.0
 const MaxLevel = 1
 
-// ErrLevel is wrapped by the error for a log or snapshot with a feature level that this program does not know. The data is not damaged.
+// ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of trunkline is too old")
 
-// CheckLevel returns ErrLevel if a program that knows the levels up to known cannot use a table of the given level.
+// CheckLevel returns ErrLevel if level exceeds known, the highest supported level.
 func CheckLevel(level, known uint16) error {
 	if level <= known {
 		return nil
 	}
-	return fmt.Errorf("%w: the cluster has feature level %d, and this version knows level %d; "+
+	return fmt.Errorf("%w: the cluster has feature level %d, and this version supports level %d; "+
 		"install a newer one, or see docs/operations/upgrade.md", ErrLevel, level, known)
 }
 
-// LevelOf returns the feature level that a table must have before cmd may be in its log. Commands above level 1 have a method NeedsLevel.
-func LevelOf(cmd Command) uint16 {
-	if c, ok := cmd.(interface{ NeedsLevel() uint16 }); ok {
-		return c.NeedsLevel()
-	}
-	return 1
-}
-
-// Level returns the feature level of the table. It begins at 1, and no command lowers it.
+// Level returns the feature level of the table. It starts at 1 and never decreases.
 func (t *Table) Level() uint16 {
 	c, done := t.view()
 	defer done()
 	return c.level
 }
 
-// checkLevels returns ErrLevel if one of the commands would raise the level beyond what this program knows.
-func (t *Table) checkLevels(commands []Command) error {
-	for _, cmd := range commands {
-		if r, ok := cmd.(*RaiseLevel); ok && r.Level > t.known {
-			return fmt.Errorf("%w: %w", ErrEntry, CheckLevel(r.Level, t.known))
-		}
-	}
-	return nil
-}
-
-// RaiseLevel raises the feature level. A program that does not know the level rejects the entry. Stale: the table has that level already.
+// RaiseLevel raises the feature level. Versions without support for the level reject the entry. The outcome is Stale unless
+// the level increases.
 type RaiseLevel struct{ Level uint16 }
 
 // Kind returns KindRaiseLevel.

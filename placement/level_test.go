@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestNewCommandsNeedANewLevel: a command that version 0.1.0 does not know would stop its nodes during an upgrade.
+// A command that is unknown to version 0.1.0 would stop nodes of that version during an upgrade.
 func TestNewCommandsNeedANewLevel(t *testing.T) {
 	first := []Kind{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 16, 17, 18, 32, 33, 34, 35, 36, 37, 38, 48, 49, 64, 65, 66, 67} // never add to it
 	for _, cmd := range samples() {
@@ -16,7 +16,7 @@ func TestNewCommandsNeedANewLevel(t *testing.T) {
 }
 
 func TestLevelNeverFalls(t *testing.T) {
-	w := &world{t: t, table: NewUpTo(3)}
+	w := &fixture{t: t, table: NewUpTo(3)}
 	w.must(&Form{Generation: 1})
 	w.must(&RaiseLevel{Level: 3})
 	w.want(Stale, &RaiseLevel{Level: 2})

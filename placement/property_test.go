@@ -16,16 +16,16 @@ type roomKey struct {
 	room wire.RoomID
 }
 
-// machine applies random commands to two tables and keeps what must stay true of every row over time.
+// machine applies random commands to two tables and tracks the history of every row.
 type machine struct {
 	one, two *Table
 	index    uint64
-	highest  map[roomKey]wire.Epoch                    // of any row the room ever had
-	owner    map[roomKey]map[wire.Epoch]wire.BackendID // who had it in an epoch
+	highest  map[roomKey]wire.Epoch                    // highest epoch that each room has had
+	owner    map[roomKey]map[wire.Epoch]wire.BackendID // backend of each epoch
 	nodes    []wire.LeaseID
 	insts    []wire.BackendID
 	versions []uint64
-	asked    map[Request][]Result // what requests of open leases were answered
+	asked    map[Request][]Result // first results of the requests of open leases
 }
 
 func newMachine(rt *rapid.T) *machine {
@@ -48,7 +48,7 @@ func (m *machine) apply(rt *rapid.T, cmds ...Command) {
 		rt.Fatalf("two tables answer %v, %v and %v, %v", r1, err1, r2, err2)
 	}
 	removed := map[roomKey]bool{}
-	answered := false // what follows a request that was answered from memory changes nothing
+	answered := false // the commands of a duplicate request change nothing
 	for i, r := range r1 {
 		if _, asks := cmds[i].(*Request); asks {
 			answered = r.Known || r.Outcome != Done
@@ -69,18 +69,17 @@ func (m *machine) apply(rt *rapid.T, cmds ...Command) {
 			m.versions = append(m.versions, m.index)
 		}
 	}
-	m.once(rt, cmds, r1)
-	for key, done := range removed { // made anew in the same entry, it has no owner to move away from
+	m.checkRequests(rt, cmds, r1)
+	for key, done := range removed { // a row recreated in the same entry has no previous backend
 		if done {
 			delete(before, key)
 		}
 	}
-	m.follow(rt, before)
+	m.checkMoves(rt, before)
 }
 
-// once compares the results of requests with those that the same request had before: as long as its lease is open and
-// it is not forgotten it is answered with the same ones, and it is applied once at most.
-func (m *machine) once(rt *rapid.T, cmds []Command, rs []Result) {
+// checkRequests checks that a remembered request returns its first results, and that no request is applied twice.
+func (m *machine) checkRequests(rt *rapid.T, cmds []Command, rs []Result) {
 	for i, cmd := range cmds {
 		q, ok := cmd.(*Request)
 		if !ok {
@@ -120,8 +119,8 @@ func (m *machine) rows() map[roomKey]Row {
 	return rows
 }
 
-// follow checks what the last entry did to rows: an owner changes with a new epoch of that index, and in no other way.
-func (m *machine) follow(rt *rapid.T, before map[roomKey]Row) {
+// checkMoves checks that a row changes its backend only together with an epoch of the last index.
+func (m *machine) checkMoves(rt *rapid.T, before map[roomKey]Row) {
 	for key, row := range m.rows() {
 		was, known := before[key]
 		if known && was.Epoch == row.Epoch {
@@ -137,7 +136,7 @@ func (m *machine) follow(rt *rapid.T, before map[roomKey]Row) {
 			rt.Fatalf("%v: epoch %x after %x", key, row.Epoch, m.highest[key])
 		}
 		if known && !was.Free {
-			// It must have become free in this very entry: then its backend is gone now.
+			// The row must have become free in this entry, so its old backend is gone now.
 			if inst, ok := m.one.Backend(was.Backend); ok && !inst.Gone {
 				rt.Fatalf("%v moved away from backend %d, which lives", key, was.Backend)
 			}
@@ -160,7 +159,7 @@ func pick[T any](rt *rapid.T, name string, from []T, or T) T {
 	return rapid.SampledFrom(from).Draw(rt, name)
 }
 
-// command draws a command that has a good chance to be right, and some to be stale.
+// command draws a command that is usually valid and sometimes stale.
 func (m *machine) command(rt *rapid.T) Command {
 	app := rapid.SampledFrom([]wire.AppID{appA, appB}).Draw(rt, "app")
 	room := wire.RoomID(rapid.Uint64Range(0, 5).Draw(rt, "room"))
@@ -221,7 +220,7 @@ func (m *machine) command(rt *rapid.T) Command {
 	}
 }
 
-// nodeCommand draws one that ends leases or decides who may open them.
+// nodeCommand draws a command that changes nodes or ends leases.
 func (m *machine) nodeCommand(rt *rapid.T, node string) Command {
 	key := [32]byte{rapid.Uint8Range(0, 2).Draw(rt, "key")}
 	switch rapid.IntRange(0, 7).Draw(rt, "node command") {
@@ -239,7 +238,7 @@ func (m *machine) nodeCommand(rt *rapid.T, node string) Command {
 	}
 }
 
-// recordCommand draws one about records and locks.
+// recordCommand draws a command that changes records or locks.
 func (m *machine) recordCommand(rt *rapid.T, name string, lease wire.LeaseID) Command {
 	switch rapid.IntRange(0, 3).Draw(rt, "record command") {
 	case 0:
@@ -253,9 +252,8 @@ func (m *machine) recordCommand(rt *rapid.T, name string, lease wire.LeaseID) Co
 	}
 }
 
-// TestInvariants: whatever is proposed, in whatever order and batches, two tables agree, counts match rows, epochs of a
-// room only rise, an owner changes at most once per index and never away from a living backend, a request is applied
-// once, and a table restored from a snapshot is the same table.
+// For any sequence of entries, replicas agree and their counters match their rows. Epochs only increase, and a live backend
+// keeps its rooms. Requests apply once, and a restored table equals the original.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		m := newMachine(rt)
@@ -276,7 +274,7 @@ func TestInvariants(t *testing.T) {
 	})
 }
 
-// restore replaces the second table by one restored from the first, which has to go on like it.
+// restore replaces the second table with a restored snapshot of the first.
 func (m *machine) restore(rt *rapid.T) {
 	var b bytes.Buffer
 	if _, err := m.one.Snapshot().WriteTo(&b); err != nil {
@@ -307,11 +305,11 @@ func (m *machine) restore(rt *rapid.T) {
 	m.two = fresh
 }
 
-// TestRowsLikeAMap: one shard's table against a map, with snapshots in between that must not change.
+// A shard behaves like a map, and its snapshots are immutable.
 func TestRowsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := newContent()
-		e := c.addTenant(appA)
+		e := c.addApp(appA)
 		c.seed = seed{1, 2}
 		s, want := &shard{}, map[wire.RoomID]wire.Epoch{}
 		var frozen *block
@@ -321,7 +319,7 @@ func TestRowsLikeAMap(t *testing.T) {
 			switch rapid.IntRange(0, 9).Draw(rt, "op") {
 			case 0, 1, 2, 3, 4, 5:
 				epoch := wire.Epoch(rapid.Uint64Range(1, 1000).Draw(rt, "epoch"))
-				s.put(c, stored{room: room, epoch: epoch, app: e.slot})
+				s.put(c, storedRow{room: room, epoch: epoch, app: e.slot})
 				want[room] = epoch
 			case 9:
 				frozen, s.shared = s.block.Load(), true
@@ -330,7 +328,7 @@ func TestRowsLikeAMap(t *testing.T) {
 					then[k] = v
 				}
 			default:
-				s.remove(c, stored{room: room, app: e.slot})
+				s.remove(c, storedRow{room: room, app: e.slot})
 				delete(want, room)
 			}
 			if s.used != len(want) {
@@ -344,7 +342,7 @@ func TestRowsLikeAMap(t *testing.T) {
 			}
 		}
 		if frozen != nil {
-			frozen.each(func(r stored) {
+			frozen.each(func(r storedRow) {
 				if then[r.room] != r.epoch {
 					rt.Fatalf("frozen row %+v, was %d", r, then[r.room])
 				}

@@ -8,23 +8,22 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// What a node asks of whoever gets commands committed (package cluster). The types stand here because those who ask
-// may see the table but not how it is agreed on.
+// This file has the arguments and errors of cluster.Proposer, so that its callers need not import package cluster.
 
-// Errors a caller branches on.
+// Errors of table changes.
 var (
-	ErrNoBackend    = errors.New("no live backend of the app takes new rooms")
-	ErrTooManyRooms = errors.New("the app has as many rooms as it may")
-	ErrStale        = errors.New("the row or backend has changed since")
+	ErrNoBackend    = errors.New("no backend of the app accepts new rooms")
+	ErrTooManyRooms = errors.New("the app has reached its room limit")
+	ErrStale        = errors.New("the row or backend has changed")
 	ErrHeld         = errors.New("another attachment holds the backend")
 	ErrNoApp        = errors.New("no such app")
-	ErrAppExists    = errors.New("the app exists already")
-	ErrFull         = errors.New("a limit of the table is reached")
-	ErrUnknown      = errors.New("what was asked may or may not have been done")
-	ErrStopped      = errors.New("the table is not being written any more")
+	ErrAppExists    = errors.New("the app already exists")
+	ErrFull         = errors.New("table limit reached")
+	ErrUnknown      = errors.New("the change may or may not have been committed")
+	ErrStopped      = errors.New("the node has stopped")
 )
 
-// HeldError says who holds the backend that a registration wanted. errors.Is(err, ErrHeld) holds.
+// HeldError identifies the attachment that blocks a registration. It wraps ErrHeld.
 type HeldError struct {
 	Backend wire.BackendID
 	Gen     wire.Gen
@@ -41,18 +40,18 @@ func (e *HeldError) Unwrap() error { return ErrHeld }
 // CreateRequest asks for a new room.
 type CreateRequest struct {
 	App    wire.AppID
-	Region string         // the asking node's; preferred while it has room
-	Avoid  wire.BackendID // not this one while there is another; 0 = any
+	Region string         // preferred region
+	Avoid  wire.BackendID // backend to use only as a last resort, or 0
 }
 
-// Placed is a new room; its row is pending.
+// Placed is a new room with a pending row.
 type Placed struct {
 	Room    wire.RoomID // never 0
 	Backend wire.BackendID
 	Epoch   wire.Epoch
 }
 
-// PlaceRequest asks for an owner of a room.
+// PlaceRequest asks for a live backend for a room.
 type PlaceRequest struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -60,19 +59,19 @@ type PlaceRequest struct {
 	Avoid  wire.BackendID
 }
 
-// RegisterRequest is a registration that came in on a tunnel.
+// RegisterRequest is a backend's registration on a tunnel.
 type RegisterRequest struct {
 	App         wire.AppID
-	Key         [32]byte // Secret.Key of the secret that it came with, if the app is not listed
+	Key         [32]byte // Secret.Key of the backend's secret, used for unlisted apps
 	BackendName string   // 1 to MaxBackendName bytes
 	Native      bool
-	Incarnation [16]byte // native: random, not zero; legacy: zero
+	Incarnation [16]byte // random for native backends, zero for legacy ones
 	Region      string
-	Capacity    uint32          // rooms it likes to hold; 0 = not said
-	Login       json.RawMessage // at most MaxLogin bytes; nil = none
-	Holds       []wire.Held     // rooms that a native backend says it has in memory
-	// Replace and ReplaceGen name the attachment that the caller knows to be over. Zero: nobody is expected under
-	// that name. A native registration needs none: the same incarnation is the same process.
+	Capacity    uint32          // preferred number of rooms, or 0
+	Login       json.RawMessage // optional, at most MaxLogin bytes
+	Holds       []wire.Held     // rooms that a native backend has in memory
+	// Replace and ReplaceGen name a dead attachment that this registration replaces. Native backends omit them, because the
+	// incarnation identifies the process.
 	Replace    wire.BackendID
 	ReplaceGen wire.Gen
 }
@@ -81,5 +80,5 @@ type RegisterRequest struct {
 type Attached struct {
 	Backend wire.BackendID
 	Gen     wire.Gen
-	Again   bool // it was known before: the same backend, gen one higher
+	Again   bool // an existing backend has reattached
 }

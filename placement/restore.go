@@ -9,16 +9,16 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ErrSnapshot is wrapped by what Restore answers for bytes that are not a whole, undamaged snapshot of a version that
-// this program reads.
-var ErrSnapshot = errors.New("snapshot refused")
+// ErrSnapshot is returned by Restore for a truncated, corrupt or unsupported snapshot.
+var ErrSnapshot = errors.New("invalid snapshot")
 
-// Restore replaces the table by the one that a snapshot describes, in one step and only after every checksum has been
-// compared. On an error the table is what it was. Those who follow Changes have to look at everything again.
+// Restore verifies a snapshot and then replaces the table with it atomically. After an error the table is unchanged. Restore
+// discards the history of Changes.
 func (t *Table) Restore(r io.Reader) error {
 	c, err := readSnapshot(r, t.known)
 	if err != nil {
@@ -35,18 +35,19 @@ func (t *Table) Restore(r io.Reader) error {
 	return nil
 }
 
-func damaged(format string, args ...any) error {
+func snapshotError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrSnapshot, fmt.Sprintf(format, args...))
 }
 
-// restorer builds a content from sections. Apps, backends and taints are named by their place in the snapshot.
+// restorer builds a table's content from a snapshot. Sections refer to apps, backends and taints by their position in the
+// snapshot.
 type restorer struct {
 	r        io.Reader
 	sum      hash.Hash
-	before   []byte // the sum before the section being read
+	before   []byte // checksum of all bytes before the current section
 	buf      bytes.Buffer
 	c        *content
-	apps     []*tenant
+	apps     []*appEntry
 	backends []uint32
 	taints   []string
 	last     byte // tag of the last section
@@ -58,11 +59,11 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 	magic := make([]byte, len(snapshotMagic)+1)
 	switch _, err := io.ReadFull(r, magic); {
 	case err != nil:
-		return nil, damaged("no header: %v", err)
+		return nil, snapshotError("no header: %v", err)
 	case string(magic[:7]) != snapshotMagic:
-		return nil, damaged("not a table snapshot")
+		return nil, snapshotError("not a table snapshot")
 	case magic[7] < oldestVersion:
-		return nil, damaged("version %d, this program reads %d and later ones", magic[7], oldestVersion)
+		return nil, snapshotError("version %d, this program reads %d and later ones", magic[7], oldestVersion)
 	}
 	s.version, s.c.level = magic[7], max(1, uint16(magic[7]-oldestVersion))
 	if err := CheckLevel(s.c.level, known); err != nil {
@@ -75,72 +76,72 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 			return nil, err
 		}
 		in := reader{b: payload}
-		if err := s.take(tag, &in); err != nil {
+		if err := s.readSection(tag, &in); err != nil {
 			return nil, err
 		}
 		if in.bad || len(in.b) > 0 {
-			return nil, damaged("section %d has the wrong form", tag)
+			return nil, snapshotError("section %d is malformed", tag)
 		}
 		s.last = tag
 	}
 	if n, _ := io.ReadFull(r, magic[:1]); n > 0 {
-		return nil, damaged("bytes after its end")
+		return nil, snapshotError("trailing bytes")
 	}
 	return s.c, nil
 }
 
-// next reads one section. The payload is valid until the next call; memory is taken as bytes arrive.
+// next reads one section, and allocates only for bytes that it has received. The payload is valid until the next call.
 func (s *restorer) next() (byte, []byte, error) {
 	s.before = s.sum.Sum(s.before[:0])
 	var head [5]byte
 	if _, err := io.ReadFull(s.r, head[:]); err != nil {
-		return 0, nil, damaged("cut off after section %d: %v", s.last, err)
+		return 0, nil, snapshotError("truncated after section %d: %v", s.last, err)
 	}
 	n := binary.BigEndian.Uint32(head[1:])
 	if n > maxSection {
-		return 0, nil, damaged("section %d of %d bytes, at most %d", head[0], n, maxSection)
+		return 0, nil, snapshotError("section %d of %d bytes, limit is %d", head[0], n, maxSection)
 	}
 	s.buf.Reset()
 	if m, err := io.CopyN(&s.buf, s.r, int64(n)+4); err != nil {
-		return 0, nil, damaged("section %d cut off after %d of %d bytes: %v", head[0], m, n, err)
+		return 0, nil, snapshotError("section %d truncated after %d of %d bytes: %v", head[0], m, n, err)
 	}
 	payload, tail := s.buf.Bytes()[:n], s.buf.Bytes()[n:]
 	crc := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, payload)
 	if crc != binary.BigEndian.Uint32(tail) {
-		return 0, nil, damaged("section %d does not match its checksum", head[0])
+		return 0, nil, snapshotError("section %d does not match its checksum", head[0])
 	}
 	s.sum.Write(head[:])
 	s.sum.Write(s.buf.Bytes())
 	return head[0], payload, nil
 }
 
-// take takes one section. They come in the order of their tags, lists in as many sections as they need.
-func (s *restorer) take(tag byte, in *reader) error {
+// readSection decodes one section. Sections are ordered by tag, and a list may span several of them.
+func (s *restorer) readSection(tag byte, in *reader) error {
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.last || tag == s.last && !list || tag > sectionEnd || s.last == 0 && tag != sectionHead {
-		return damaged("section %d after section %d", tag, s.last)
+		return snapshotError("section %d after section %d", tag, s.last)
 	}
 	switch tag {
 	case sectionHead:
-		return s.takeHead(in)
+		return s.readHead(in)
 	case sectionNodes:
-		return s.takeNodes(in)
+		return s.readNodes(in)
 	case sectionKeys:
-		return s.takeKeys(in)
+		return s.readKeys(in)
 	case sectionApps:
-		return s.each(in, s.takeApp)
+		return s.each(in, s.readApp)
 	case sectionBackends:
-		return s.each(in, s.takeBackend)
+		return s.each(in, s.readBackend)
 	case sectionTaints:
-		return s.each(in, s.takeTaint)
+		return s.each(in, s.readTaint)
 	case sectionRows:
-		return s.each(in, s.takeRow)
+		return s.each(in, s.readRow)
 	case sectionRequests:
-		return s.each(in, s.takeRequests)
+		return s.each(in, s.readRequests)
 	case sectionRecords:
-		return s.takeRecords(in)
+		return s.readRecords(in)
 	default:
-		return s.takeEnd(in)
+		return s.readEnd(in)
 	}
 }
 
@@ -153,63 +154,63 @@ func (s *restorer) each(in *reader, take func(*reader) error) error {
 	return nil
 }
 
-func (s *restorer) takeHead(in *reader) error {
+func (s *restorer) readHead(in *reader) error {
 	index, generation := in.u64(), in.u32()
 	incarnation, macKey := in.id128(), in.hash()
 	name, profile, region := in.text(MaxName), in.upTo(MultiRegion), in.text(MaxRegion)
 	if in.bad || index > maxIndex || generation >= 1<<24 {
-		return damaged("index %d, generation %d", index, generation)
+		return snapshotError("malformed index %d, generation %d", index, generation)
 	}
 	s.c.index = index
 	s.c.form(ClusterInfo{name, profile, region, generation, incarnation}, macKey)
 	return nil
 }
 
-func (s *restorer) takeNodes(in *reader) error {
+func (s *restorer) readNodes(in *reader) error {
 	for range in.u32() {
 		id, rec := in.text(MaxNodeID), nodeRecord{number: in.u32(), boot: in.u32(), key: in.hash(), revoked: in.bool()}
 		if s.version > 3 {
 			rec.region, rec.ended = in.text(MaxRegion), int64(in.u64())
 		}
 		if _, twice := s.c.nodes[id]; twice || in.bad || len(s.c.nodes) >= maxNodes {
-			return damaged("node %q", id)
+			return snapshotError("malformed node %q", id)
 		}
 		s.c.nodes[id] = rec
 	}
 	for range in.u32() {
 		o := Lease{
-			ID: in.node(), Node: in.text(MaxNodeID), Number: in.u32(), Boot: in.u32(), Region: in.text(MaxRegion),
+			ID: in.lease(), Node: in.text(MaxNodeID), Number: in.u32(), Boot: in.u32(), Region: in.text(MaxRegion),
 			NodeAddr: in.text(MaxAddr), GossipAddr: in.text(MaxAddr), Key: in.hash(), Level: in.u16(),
 		}
 		n := len(s.c.leases)
 		if in.bad || n >= maxLeases || uint64(o.ID) > s.c.index || n > 0 && s.c.leases[n-1].ID >= o.ID {
-			return damaged("node lease %d", o.ID)
+			return snapshotError("malformed node lease %d", o.ID)
 		}
 		s.c.leases = append(s.c.leases, o)
 	}
 	return nil
 }
 
-func (s *restorer) takeKeys(in *reader) error {
+func (s *restorer) readKeys(in *reader) error {
 	for range in.u32() {
-		k := Key{ID: in.text(MaxKeyID), Public: in.hash(), Lease: in.node(), Retired: int64(in.u64())}
+		k := Key{ID: in.text(MaxKeyID), Public: in.hash(), Lease: in.lease(), Retired: int64(in.u64())}
 		if _, twice := s.c.keys[k.ID]; twice || in.bad || len(s.c.keys) >= MaxKeys {
-			return damaged("key %q", k.ID)
+			return snapshotError("malformed key %q", k.ID)
 		}
 		s.c.keys[k.ID] = k
 	}
 	return nil
 }
 
-func (s *restorer) takeApp(in *reader) error {
+func (s *restorer) readApp(in *reader) error {
 	id := in.app()
-	st := tenantData{listed: in.bool(), deleting: in.bool(), version: in.u64(), secrets: in.secrets(), settings: in.settings()}
+	st := appData{listed: in.bool(), deleting: in.bool(), version: in.u64(), secrets: in.secrets(), settings: in.settings()}
 	st.lastLogin, st.idleSince = in.bytes(MaxLogin), in.u64()
-	if in.bad || s.c.dir.find(id) != nil {
-		return damaged("app %s", id)
+	if in.bad || s.c.appIndex.find(id) != nil {
+		return snapshotError("malformed app %s", id)
 	}
-	e := s.c.addTenant(id)
-	e.tenantData = st
+	e := s.c.addApp(id)
+	e.appData = st
 	if st.idleSince != 0 {
 		s.c.idle++
 	}
@@ -217,22 +218,22 @@ func (s *restorer) takeApp(in *reader) error {
 	return nil
 }
 
-func (s *restorer) takeBackend(in *reader) error {
-	i := &Backend{ID: in.inst()}
+func (s *restorer) readBackend(in *reader) error {
+	i := &Backend{ID: in.backend()}
 	app := in.u32()
 	i.BackendName, i.Native, i.Incarnation = in.text(MaxBackendName), in.bool(), in.id128()
 	i.Region, i.Capacity = in.text(MaxRegion), in.u32()
-	i.Node, i.Gen = in.node(), wire.Gen(in.u32())
+	i.Node, i.Gen = in.lease(), wire.Gen(in.u32())
 	i.Draining, i.Gone, i.Login = in.bool(), in.bool(), in.bytes(MaxLogin)
 	if in.bad || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
-		return damaged("backend %d", i.ID)
+		return snapshotError("malformed backend %d", i.ID)
 	}
 	e := s.apps[app]
 	i.App = e.id
 	_, twice := s.c.byID[i.ID]
-	_, taken := s.c.byName[nameOf(i)]
+	_, taken := s.c.byName[keyOf(i)]
 	if twice || taken && !i.Gone || len(e.live)+e.gone >= MaxBackends {
-		return damaged("backend %d is there twice", i.ID)
+		return snapshotError("duplicate backend %d", i.ID)
 	}
 	slot := s.c.addBackend(i)
 	if i.Gone {
@@ -244,32 +245,32 @@ func (s *restorer) takeBackend(in *reader) error {
 	return nil
 }
 
-func (s *restorer) takeTaint(in *reader) error {
+func (s *restorer) readTaint(in *reader) error {
 	backendName := in.text(MaxBackendName)
 	if in.bad || backendName == "" {
-		return damaged("taint %d", len(s.taints))
+		return snapshotError("malformed taint %d", len(s.taints))
 	}
 	s.taints = append(s.taints, backendName)
 	return nil
 }
 
-func (s *restorer) takeRow(in *reader) error {
+func (s *restorer) readRow(in *reader) error {
 	app := in.u32()
-	r := stored{room: in.room(), epoch: in.epoch()}
+	r := storedRow{room: in.room(), epoch: in.epoch()}
 	backend, flags, taint := in.u32(), rowFlags(in.upTo(uint8(allFlags))), in.u32()
 	if in.bad || int(app) >= len(s.apps) || int(backend) >= len(s.backends) || int(taint) > len(s.taints) {
-		return damaged("row of room %s", r.room)
+		return snapshotError("malformed row of room %s", r.room)
 	}
 	e := s.apps[app]
 	r.app, r.backend, r.flags = e.slot, s.backends[backend], flags
 	hash := s.c.hashOf(r)
 	shard := &s.c.shards[shardOf(hash)]
 	if _, twice := shard.get(hash, r.app, r.room); twice {
-		return damaged("room %s is there twice", r.room)
+		return snapshotError("duplicate room %s", r.room)
 	}
-	inst := s.c.backends.get(r.backend)
-	if inst.App != e.id || r.epoch == 0 || r.epoch.Index() > s.c.index || r.epoch.Generation() > s.c.cluster.Generation {
-		return damaged("row of room %s contradicts its app, backend or epoch", r.room)
+	b := s.c.backends.get(r.backend)
+	if b.App != e.id || r.epoch == 0 || r.epoch.Index() > s.c.index || r.epoch.Generation() > s.c.cluster.Generation {
+		return snapshotError("row of room %s contradicts its app, backend or epoch", r.room)
 	}
 	if taint > 0 {
 		r.taint = s.c.taint(s.taints[taint-1])
@@ -281,18 +282,69 @@ func (s *restorer) takeRow(in *reader) error {
 	return nil
 }
 
-func (s *restorer) takeEnd(in *reader) error {
+func (s *restorer) readEnd(in *reader) error {
 	rows, sum := in.u64(), in.hash()
 	switch {
 	case in.bad || !bytes.Equal(sum[:], s.before):
-		return damaged("it does not match its checksum")
+		return snapshotError("checksum mismatch")
 	case rows != uint64(s.c.rows):
-		return damaged("%d rows where it says %d", s.c.rows, rows)
+		return snapshotError("found %d rows, want %d", s.c.rows, rows)
 	}
 	for slot, n := range s.c.rowsOf {
-		if inst := s.c.backends.get(uint32(slot)); inst != nil && inst.Gone && n == 0 {
-			return damaged("backend %d is gone and has no rows", inst.ID)
+		if b := s.c.backends.get(uint32(slot)); b != nil && b.Gone && n == 0 {
+			return snapshotError("backend %d is gone and has no rows", b.ID)
 		}
 	}
+	return nil
+}
+
+func (s *restorer) readRecords(in *reader) error {
+	for range in.u32() {
+		r := Record{Name: in.text(MaxRecordName), Version: in.u64(), Data: in.bytes(MaxRecord)}
+		_, twice := s.c.records[r.Name]
+		s.c.recordBytes += r.size()
+		if twice || in.bad || r.Name == "" || r.Version > s.c.index || len(s.c.records) >= MaxRecords || s.c.recordBytes > MaxRecordBytes {
+			return snapshotError("malformed record %q", r.Name)
+		}
+		s.c.records[r.Name] = r
+	}
+	for range in.u32() {
+		name, lease := in.text(MaxRecordName), wire.LeaseID(in.u64())
+		_, twice := s.c.locks[name]
+		if twice || in.bad || name == "" || s.c.leaseIndex(lease) < 0 || len(s.c.locks) >= MaxLocks {
+			return snapshotError("malformed lock %q", name)
+		}
+		s.c.locks[name] = lease
+	}
+	return nil
+}
+
+func (s *restorer) readRequests(in *reader) error {
+	lease, q := in.lease(), &requests{forgotten: in.u64()}
+	n := int(in.u16())
+	if _, twice := s.c.requests[lease]; twice || in.bad || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
+		return snapshotError("malformed requests of node lease %d", lease)
+	}
+	above := q.forgotten
+	for range n {
+		m := appliedRequest{counter: in.u64(), epoch: in.epoch()}
+		size := in.u32()
+		if in.bad || size > maxResultBytes || m.counter <= above || m.epoch.Index() > s.c.index {
+			return snapshotError("malformed request %d of node lease %d", m.counter, lease)
+		}
+		m.results = slices.Clone(in.next(int(size)))
+		for r := (reader{b: m.results}); len(r.b) > 0; {
+			if r.result(m.epoch); r.bad {
+				return snapshotError("malformed results of request %d of node lease %d", m.counter, lease)
+			}
+		}
+		above = m.counter
+		q.list = append(q.list, m)
+		q.bytes += len(m.results)
+	}
+	if in.bad || q.bytes > maxResultBytes {
+		return snapshotError("malformed requests of node lease %d", lease)
+	}
+	s.c.requests[lease] = q
 	return nil
 }

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"encoding/binary"
 	"math/bits"
 	"runtime"
 	"sync/atomic"
@@ -11,7 +12,7 @@ import (
 const (
 	shardBits  = 10
 	shardCount = 1 << shardBits
-	rowWords   = 4 // 32 bytes: two rows to a cache line
+	rowWords   = 4 // 32 bytes, so two rows fit in a cache line
 	groupRows  = 8 // rows that share one word of marks
 )
 
@@ -32,8 +33,8 @@ const (
 	allFlags = flagPending | flagTentative
 )
 
-// stored is a row as the shards keep it.
-type stored struct {
+// storedRow is the compact form of a row, with slots in place of pointers.
+type storedRow struct {
 	room    wire.RoomID
 	epoch   wire.Epoch
 	app     uint32
@@ -42,35 +43,33 @@ type stored struct {
 	flags   rowFlags
 }
 
-// block is an open-addressing table without pointers. Each group of 8 places has a word of 8 marks, one byte each: 0
-// for an empty place, else 8 bits of the hash. A row lies in its home group or, if that is full, in the next one that
-// has room. A search runs through the marks, which are few enough to stay in the processor's caches, and as a rule
-// touches one row only: the right one. Who looks up many rooms in a row then waits for memory once, not in turn.
+// block is an open-addressing hash table without pointers. Each group of 8 rows has a word of 8 marks. A mark is one byte of
+// the row's hash, or 0 for an empty position. A row is stored in its start group, or in the next group with space. The marks
+// fit in the CPU cache, so a search usually loads only the matching row from memory.
 type block struct {
 	marks []uint64
 	rows  []uint64
 }
 
 func newBlock(groups int) *block {
-	words := make([]uint64, groups*(groupRows*rowWords+1)) // rows first: none lies across two cache lines
+	words := make([]uint64, groups*(groupRows*rowWords+1)) // rows come first, so that none spans two cache lines
 	n := groups * groupRows * rowWords
 	return &block{rows: words[:n:n], marks: words[n:]}
 }
 
-// shard is one of the 1,024 parts of the rows. There is one writer. Readers take no lock: version is odd while the
-// block is being changed, and who saw it change reads again. A block that was replaced (grown, or copied because a
-// snapshot reads it) is never written again, so whoever still reads it sees the rows of a moment ago.
+// shard holds a part of the rows behind a sequence lock. The single writer keeps version odd during a change, and readers
+// retry if version has changed. A replaced block is never written again, so late readers still see consistent rows.
 type shard struct {
 	version atomic.Uint64
 	block   atomic.Pointer[block]
-	used    int  // the writer's
-	shared  bool // the writer's: a snapshot reads the block, so copy before changing
+	used    int  // number of rows, used only by the writer
+	shared  bool // a snapshot references the block, so the writer must copy it first
 }
 
-// seed keys the hash of rows: rooms are chosen by clients, and whoever could aim at one shard could slow it down.
+// seed keys the row hash. Clients choose room IDs, and could otherwise overload one shard.
 type seed struct{ a, b uint64 }
 
-// hash mixes a room with the first bytes of its app's id. It is the same on every node, so that snapshots are.
+// hash mixes a room ID with a prefix of the app ID. All nodes compute the same hash, which keeps their snapshots identical.
 func (s seed) hash(app uint64, room wire.RoomID) uint64 {
 	hi, lo := bits.Mul64(uint64(room)^s.a, app^s.b|1)
 	hi, lo = bits.Mul64(hi^lo^s.b, 0x9e3779b97f4a7c15)
@@ -79,13 +78,13 @@ func (s seed) hash(app uint64, room wire.RoomID) uint64 {
 
 func shardOf(hash uint64) int { return int(hash >> (64 - shardBits)) }
 
-// home returns the group among n where a row with this hash belongs.
-func home(hash uint64, n int) int {
+// startGroup returns the first of n groups to search for a hash.
+func startGroup(hash uint64, n int) int {
 	hi, _ := bits.Mul64(hash<<shardBits, uint64(n))
 	return int(hi)
 }
 
-// mark is what the marks keep of a hash: bits that neither shardOf nor home depend on much, never 0.
+// mark returns a nonzero byte of the hash that is nearly independent of the shard and the group.
 func mark(hash uint64) uint64 { return max(hash&0xff, 1) }
 
 const (
@@ -93,15 +92,15 @@ const (
 	highBits = 0x8080808080808080
 )
 
-// zeroBytes has the high bit set of every byte of w that is 0. Above the lowest such byte it may be wrong.
+// zeroBytes sets the high bit of every zero byte of w. Bytes above the lowest zero byte may be false positives.
 func zeroBytes(w uint64) uint64 { return (w - lowBits) &^ w & highBits }
 
-// load reads the row at a place. Its fields may belong to different moments unless the version stood still.
-func (b *block) load(place int) stored {
+// load reads the row at a position. The row may be torn if the shard's version has changed.
+func (b *block) load(place int) storedRow {
 	w := b.rows[place*rowWords : place*rowWords+rowWords : place*rowWords+rowWords]
 	refs := atomic.LoadUint64(&w[wordRefs])
 	more := atomic.LoadUint64(&w[wordMore])
-	return stored{
+	return storedRow{
 		room:    wire.RoomID(atomic.LoadUint64(&w[wordRoom])),
 		epoch:   wire.Epoch(atomic.LoadUint64(&w[wordEpoch])),
 		app:     uint32(refs >> 32),
@@ -111,7 +110,7 @@ func (b *block) load(place int) stored {
 	}
 }
 
-func (b *block) store(place int, m uint64, r stored) {
+func (b *block) store(place int, m uint64, r storedRow) {
 	w := b.rows[place*rowWords : place*rowWords+rowWords : place*rowWords+rowWords]
 	atomic.StoreUint64(&w[wordRoom], uint64(r.room))
 	atomic.StoreUint64(&w[wordEpoch], uint64(r.epoch))
@@ -121,10 +120,9 @@ func (b *block) store(place int, m uint64, r stored) {
 	atomic.StoreUint64(at, *at&^(0xff<<shift)|m<<shift)
 }
 
-// search finds the row of (app, room).
-func (b *block) search(hash uint64, app uint32, room wire.RoomID) (place int, row stored, ok bool) {
+func (b *block) search(hash uint64, app uint32, room wire.RoomID) (place int, row storedRow, ok bool) {
 	n := len(b.marks)
-	g := home(hash, n)
+	g := startGroup(hash, n)
 	for range n {
 		marks := atomic.LoadUint64(&b.marks[g])
 		for found := zeroBytes(marks ^ mark(hash)*lowBits); found != 0; found &= found - 1 {
@@ -140,13 +138,13 @@ func (b *block) search(hash uint64, app uint32, room wire.RoomID) (place int, ro
 			g = 0
 		}
 	}
-	return 0, stored{}, false
+	return 0, storedRow{}, false
 }
 
-// vacant returns the first empty place from the home group on. There must be one.
+// vacant returns the first empty position for a hash. The block must have space.
 func (b *block) vacant(hash uint64) int {
 	n := len(b.marks)
-	for g := home(hash, n); ; g = (g + 1) % n {
+	for g := startGroup(hash, n); ; g = (g + 1) % n {
 		if empty := zeroBytes(b.marks[g]); empty != 0 {
 			return g*groupRows + bits.TrailingZeros64(empty)/8
 		}
@@ -154,7 +152,7 @@ func (b *block) vacant(hash uint64) int {
 }
 
 // each calls f for every row of a block that is not being written.
-func (b *block) each(f func(stored)) {
+func (b *block) each(f func(storedRow)) {
 	if b == nil {
 		return
 	}
@@ -165,8 +163,8 @@ func (b *block) each(f func(stored)) {
 	}
 }
 
-// peek returns the row of (app, room) and the version it was read at; it stands if settled(version) afterwards.
-func (s *shard) peek(hash uint64, app uint32, room wire.RoomID) (row stored, ok bool, version uint64) {
+// peek reads a row without a lock. The result is valid only if unchangedSince(version) holds afterwards.
+func (s *shard) peek(hash uint64, app uint32, room wire.RoomID) (row storedRow, ok bool, version uint64) {
 	version = s.version.Load()
 	if b := s.block.Load(); b != nil && version&1 == 0 {
 		_, row, ok = b.search(hash, app, room)
@@ -174,30 +172,32 @@ func (s *shard) peek(hash uint64, app uint32, room wire.RoomID) (row stored, ok 
 	return row, ok, version
 }
 
-// settled reports whether nothing has been changed since version, nor was being changed then.
-func (s *shard) settled(version uint64) bool { return version&1 == 0 && s.version.Load() == version }
+// unchangedSince reports whether no write has overlapped a read that started at version.
+func (s *shard) unchangedSince(version uint64) bool {
+	return version&1 == 0 && s.version.Load() == version
+}
 
-// yield is called between tries of a reader: the writer may have been interrupted in the middle of a change.
+// yield lets a preempted writer finish after a reader has retried several times.
 func yield(try int) {
 	if try >= 16 {
 		runtime.Gosched()
 	}
 }
 
-// get returns the row of (app, room). The writer's, as all below.
-func (s *shard) get(hash uint64, app uint32, room wire.RoomID) (stored, bool) {
+// get returns a row. Only the writer may call it.
+func (s *shard) get(hash uint64, app uint32, room wire.RoomID) (storedRow, bool) {
 	b := s.block.Load()
 	if b == nil {
-		return stored{}, false
+		return storedRow{}, false
 	}
 	_, row, ok := b.search(hash, app, room)
 	return row, ok
 }
 
 // put adds or replaces a row.
-func (s *shard) put(c *content, r stored) {
+func (s *shard) put(c *content, r storedRow) {
 	hash := c.hashOf(r)
-	b := s.own()
+	b := s.writableBlock()
 	place, _, found := b.search(hash, r.app, r.room)
 	if !found {
 		if groups := len(b.marks); 8*(s.used+1) > 7*groups*groupRows {
@@ -211,9 +211,9 @@ func (s *shard) put(c *content, r stored) {
 	s.version.Add(1)
 }
 
-// remove takes a row out. If its group was full, a row further on that had to pass it takes the place, and so on.
-func (s *shard) remove(c *content, gone stored) {
-	b := s.own()
+// remove deletes a row. If its group was full, overflowed rows move back to keep them reachable.
+func (s *shard) remove(c *content, gone storedRow) {
+	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
 	if !ok {
 		return
@@ -221,7 +221,7 @@ func (s *shard) remove(c *content, gone stored) {
 	n := len(b.marks)
 	s.version.Add(1)
 	for full := zeroBytes(b.marks[hole/groupRows]) == 0; full; {
-		place, ok := b.follower(c, hole/groupRows)
+		place, ok := b.findOverflowed(c, hole/groupRows)
 		if !ok {
 			break
 		}
@@ -230,22 +230,22 @@ func (s *shard) remove(c *content, gone stored) {
 		b.store(hole, mark(c.hashOf(r)), r)
 		hole = place
 	}
-	b.store(hole, 0, stored{})
+	b.store(hole, 0, storedRow{})
 	s.version.Add(1)
 	if s.used--; n > 4 && 3*s.used < n*groupRows {
 		s.resize(c, n/2)
 	}
 }
 
-// follower finds a row beyond a full group that a search reaches through that group only.
-func (b *block) follower(c *content, group int) (place int, ok bool) {
+// findOverflowed finds a row that has overflowed past the given group.
+func (b *block) findOverflowed(c *content, group int) (place int, ok bool) {
 	n := len(b.marks)
 	for g := (group + 1) % n; g != group; g = (g + 1) % n {
 		for i := range groupRows {
 			if b.marks[g]>>(i*8)&0xff == 0 {
 				continue
 			}
-			at := home(c.hashOf(b.load(g*groupRows+i)), n)
+			at := startGroup(c.hashOf(b.load(g*groupRows+i)), n)
 			if (g-at+n)%n >= (g-group+n)%n {
 				return g*groupRows + i, true
 			}
@@ -257,8 +257,8 @@ func (b *block) follower(c *content, group int) (place int, ok bool) {
 	return 0, false
 }
 
-// own returns the block for changing it in place.
-func (s *shard) own() *block {
+// writableBlock returns a block that the writer may change in place.
+func (s *shard) writableBlock() *block {
 	b := s.block.Load()
 	switch {
 	case b == nil:
@@ -279,11 +279,198 @@ func (s *shard) own() *block {
 // resize moves the rows to a new block.
 func (s *shard) resize(c *content, groups int) *block {
 	b := newBlock(groups)
-	s.block.Load().each(func(r stored) {
+	s.block.Load().each(func(r storedRow) {
 		hash := c.hashOf(r)
 		b.store(b.vacant(hash), mark(hash), r)
 	})
 	s.block.Store(b)
 	s.shared = false
 	return b
+}
+
+// lookup reads a row without a lock, and retries if the shard changes meanwhile.
+func (c *content) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
+	e := c.appIndex.find(app)
+	if e == nil {
+		return Row{}, false
+	}
+	hash := c.seed.hash(e.key, room)
+	s := &c.shards[shardOf(hash)]
+	for try := 0; ; try++ {
+		row, found, version := s.peek(hash, e.slot, room)
+		if found {
+			c.join(&row, &out)
+		}
+		if s.unchangedSince(version) {
+			break
+		}
+		yield(try)
+		out.Epoch = 0
+	}
+	if out.Epoch == 0 || e.dead.Load() {
+		return Row{}, false
+	}
+	return out, true
+}
+
+// join fills out from a row and its backend. A lock-free caller must discard out if the shard has changed.
+func (c *content) join(r *storedRow, out *Row) {
+	backend := c.backends.get(r.backend)
+	if backend == nil {
+		return
+	}
+	*out = Row{
+		Backend: backend.ID, Node: backend.Node, Epoch: r.epoch, Gen: backend.Gen, Native: backend.Native,
+		Pending: r.flags&flagPending != 0, Tentative: r.flags&flagTentative != 0, Free: backend.Gone,
+	}
+	if r.taint != 0 {
+		if t := c.taints.get(r.taint); t != nil {
+			out.Taint = *t
+		}
+	}
+}
+
+func (c *content) hashOf(r storedRow) uint64 { return c.seed.hash(c.apps.get(r.app).key, r.room) }
+
+// appIndex is a hash table of apps with one writer and lock-free readers. Removed apps stay as tombstones until the next
+// rebuild.
+type appIndex struct {
+	places atomic.Pointer[[]atomic.Pointer[appEntry]]
+	used   int // occupied positions, including tombstones
+	live   int
+}
+
+func (d *appIndex) hash(id wire.AppID) uint64 {
+	return binary.LittleEndian.Uint64(id[:]) * 0x9e3779b97f4a7c15
+}
+
+// find returns the entry of an app, or nil.
+func (d *appIndex) find(id wire.AppID) *appEntry {
+	p := d.places.Load()
+	if p == nil {
+		return nil
+	}
+	places := *p
+	mask := uint64(len(places) - 1)
+	for i := d.hash(id) >> 32; ; i++ {
+		e := places[i&mask].Load()
+		if e == nil {
+			return nil
+		}
+		if e.hasID(&id) && !e.dead.Load() {
+			return e
+		}
+	}
+}
+
+// hasID compares the ID word by word, which is measurably faster in Lookup than comparing arrays.
+func (e *appEntry) hasID(id *wire.AppID) bool {
+	le := binary.LittleEndian
+	return e.key == le.Uint64(id[:8]) && le.Uint64(e.id[8:16]) == le.Uint64(id[8:16]) &&
+		le.Uint64(e.id[16:24]) == le.Uint64(id[16:24]) && le.Uint64(e.id[24:]) == le.Uint64(id[24:])
+}
+
+func (d *appIndex) add(e *appEntry) {
+	p := d.places.Load()
+	if p == nil || 2*(d.used+1) > len(*p) {
+		d.rebuild()
+		p = d.places.Load()
+	}
+	d.insert(*p, e)
+	d.used++
+	d.live++
+}
+
+func (d *appIndex) insert(places []atomic.Pointer[appEntry], e *appEntry) {
+	mask := uint64(len(places) - 1)
+	i := d.hash(e.id) >> 32
+	for places[i&mask].Load() != nil {
+		i++
+	}
+	places[i&mask].Store(e)
+}
+
+// rebuild drops the tombstones and leaves space for twice as many apps.
+func (d *appIndex) rebuild() {
+	size := 16
+	for size < 4*(d.live+1) {
+		size *= 2
+	}
+	places := make([]atomic.Pointer[appEntry], size)
+	if p := d.places.Load(); p != nil {
+		for i := range *p {
+			if e := (*p)[i].Load(); e != nil && !e.dead.Load() {
+				d.insert(places, e)
+			}
+		}
+	}
+	d.used = d.live
+	d.places.Store(&places)
+}
+
+// remove marks an app as dead. Concurrent readers then discard the rows that they found under its slot.
+func (d *appIndex) remove(e *appEntry) {
+	e.dead.Store(true)
+	d.live--
+}
+
+// slots assigns small nonzero numbers to values, so that a row needs only 32 bits per reference. One goroutine writes, and
+// get is lock-free. Numbers are reused, and may differ between replicas.
+type slots[T any] struct {
+	list atomic.Pointer[[]atomic.Pointer[T]]
+	free []uint32
+	next uint32
+}
+
+// get returns the value in slot i, or nil.
+func (s *slots[T]) get(i uint32) *T {
+	list := s.list.Load()
+	if list == nil || int(i) >= len(*list) {
+		return nil
+	}
+	return (*list)[i].Load()
+}
+
+func (s *slots[T]) add(v *T) uint32 {
+	if n := len(s.free); n > 0 {
+		i := s.free[n-1]
+		s.free = s.free[:n-1]
+		s.set(i, v)
+		return i
+	}
+	s.next++
+	if list := s.list.Load(); list == nil || int(s.next) >= len(*list) {
+		s.grow()
+	}
+	s.set(s.next, v)
+	return s.next
+}
+
+// grow publishes a list of twice the size. Concurrent readers may finish with the old list.
+func (s *slots[T]) grow() {
+	var old []atomic.Pointer[T]
+	if list := s.list.Load(); list != nil {
+		old = *list
+	}
+	grown := make([]atomic.Pointer[T], max(16, 2*len(old)))
+	for i := range old {
+		grown[i].Store(old[i].Load())
+	}
+	s.list.Store(&grown)
+}
+
+func (s *slots[T]) set(i uint32, v *T) { (*s.list.Load())[i].Store(v) }
+
+func (s *slots[T]) drop(i uint32) {
+	s.set(i, nil)
+	s.free = append(s.free, i)
+}
+
+// values returns all values by slot number, with nil for empty slots.
+func (s *slots[T]) values() []*T {
+	out := make([]*T, s.next+1)
+	for i := range out {
+		out[i] = s.get(uint32(i))
+	}
+	return out
 }

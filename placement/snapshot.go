@@ -16,17 +16,17 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A snapshot begins with snapshotMagic and a byte with its version, and goes on in sections, each
+// A snapshot starts with snapshotMagic and a version byte, followed by sections of this form:
 //
 //	u8 tag | u32 length | payload | u32 CRC-32C of tag, length and payload
 //
-// of which the last, sectionEnd, carries the number of rows and the SHA-256 of all bytes before it. Equal tables have
-// equal snapshots: everything is written in the order of its ids, rows in that of their shards.
+// The last section has the row count and the SHA-256 of all earlier bytes. All lists are sorted, so equal tables have
+// identical snapshots.
 //
 // The version is oldestVersion plus the feature level of the table. So an older program can read snapshots until the level is raised.
 const (
 	snapshotMagic = "TRKTBL\x00"
-	oldestVersion = 3 // has neither region nor end of lease of a node
+	oldestVersion = 3 // lacks NodeInfo.Region and NodeInfo.Ended
 	maxSection    = 64 << 20
 )
 
@@ -45,7 +45,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot is the table as of one index. Writing it down needs no lock and stops nobody.
+// Snapshot is an immutable view of the table at one index. Writing it does not block the table.
 type Snapshot struct {
 	Index uint64
 
@@ -54,9 +54,9 @@ type Snapshot struct {
 	leases   []Lease
 	nodes    map[string]nodeRecord
 	keys     []Key
-	tenants  []frozenTenant // by slot, id zero where there is none
-	backends []*Backend     // by slot
-	taints   []*string      // by slot
+	apps     []frozenApp // by slot
+	backends []*Backend  // by slot
+	taints   []*string   // by slot
 	blocks   [shardCount]*block
 	rows     int
 	requests []frozenRequests // oldest lease first
@@ -64,36 +64,30 @@ type Snapshot struct {
 	locks    map[string]wire.LeaseID
 }
 
-type frozenTenant struct {
-	tenantData
+type frozenApp struct {
+	appData
 	id wire.AppID
 	ok bool
 }
 
-// Snapshot freezes the table for writing it down, for any goroutine. It takes time in the order of the number of shards, apps and
-// backends, not of rows: a part of the rows is copied when it is next changed.
+// Snapshot returns the current state of the table. Shards are copied on write, so its cost is independent of the number of
+// rows.
 func (t *Table) Snapshot() *Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.content.Load()
 	s := &Snapshot{
 		Index: c.index, level: c.level, head: c.appendHead(nil), leases: slices.Clone(c.leases),
-		nodes: make(map[string]nodeRecord, len(c.nodes)), keys: make([]Key, 0, len(c.keys)),
+		nodes: maps.Clone(c.nodes), keys: slices.Collect(maps.Values(c.keys)),
 		backends: c.backends.values(), taints: c.taints.values(), rows: c.rows,
 	}
-	for id, n := range c.nodes {
-		s.nodes[id] = n
-	}
-	for _, k := range c.keys {
-		s.keys = append(s.keys, k)
-	}
 	slices.SortFunc(s.keys, func(a, b Key) int { return strings.Compare(a.ID, b.ID) })
-	for _, e := range c.tenants.values() {
-		var f frozenTenant
+	for _, e := range c.apps.values() {
+		var f frozenApp
 		if e != nil {
-			f = frozenTenant{tenantData: e.tenantData, id: e.id, ok: true}
+			f = frozenApp{appData: e.appData, id: e.id, ok: true}
 		}
-		s.tenants = append(s.tenants, f)
+		s.apps = append(s.apps, f)
 	}
 	s.requests = c.freezeRequests()
 	s.records, s.locks = maps.Clone(c.records), maps.Clone(c.locks)
@@ -110,7 +104,7 @@ func (c *content) appendHead(dst []byte) []byte {
 	return appendText(append(appendText(dst, c.cluster.Name), c.cluster.Profile), c.cluster.Region)
 }
 
-// WriteTo writes the snapshot down. It may be called again, with the same bytes as a result.
+// WriteTo encodes the snapshot to w. Repeated calls write the same bytes.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	o := &sectionWriter{w: w, sum: sha256.New()}
 	o.write(append([]byte(snapshotMagic), oldestVersion+byte(s.level)))
@@ -131,23 +125,18 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return o.n, nil
 }
 
-// Hash returns the SHA-256 of the bytes that a snapshot has now: equal for equal tables, so for replicas of one log that
-// have applied the same of it. It reads every row, beside whoever changes them, for any goroutine.
+// Hash returns the SHA-256 of a snapshot of the table. Replicas at the same index have the same hash.
 func (t *Table) Hash() [32]byte { return t.Snapshot().Sum() }
 
-// Sum returns the SHA-256 of the snapshot's bytes: equal for equal tables.
+// Sum returns the SHA-256 of the encoded snapshot.
 func (s *Snapshot) Sum() [32]byte {
 	h := sha256.New()
-	_, _ = s.WriteTo(h) // a hash takes everything
+	_, _ = s.WriteTo(h) // writing to a hash never fails
 	return [32]byte(h.Sum(nil))
 }
 
 func (s *Snapshot) appendNodes(dst []byte) []byte {
-	ids := make([]string, 0, len(s.nodes))
-	for id := range s.nodes {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
+	ids := slices.Sorted(maps.Keys(s.nodes))
 	dst = appendU32(dst, uint32(len(ids)))
 	for _, id := range ids {
 		n := s.nodes[id]
@@ -174,8 +163,7 @@ func (s *Snapshot) appendKeys(dst []byte) []byte {
 	return dst
 }
 
-// order sorts the slots that are in use and returns them with the place of each, so that the rest of the snapshot can
-// name them.
+// order returns the used slots in sorted order, and the position of each slot in that order.
 func order(n int, used func(int) bool, compare func(a, b int) int) (slots []int, place []uint32) {
 	for i := range n {
 		if used(i) {
@@ -190,19 +178,19 @@ func order(n int, used func(int) bool, compare func(a, b int) int) (slots []int,
 	return slots, place
 }
 
-// perSection bounds what one section of a list carries, so that the bytes taken at once are bounded.
+// perSection limits the items per section, and thus the size of the buffer.
 const perSection = 1024
 
 func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 	slots, place := order(
-		len(s.tenants),
-		func(i int) bool { return s.tenants[i].ok },
-		func(a, b int) int { return bytes.Compare(s.tenants[a].id[:], s.tenants[b].id[:]) },
+		len(s.apps),
+		func(i int) bool { return s.apps[i].ok },
+		func(a, b int) int { return bytes.Compare(s.apps[a].id[:], s.apps[b].id[:]) },
 	)
 	for part := range slices.Chunk(slots, perSection) {
 		b := o.buffer()
 		for _, slot := range part {
-			e := &s.tenants[slot]
+			e := &s.apps[slot]
 			b = appendBool(appendBool(append(b, e.id[:]...), e.listed), e.deleting)
 			b = appendSettings(appendSecrets(appendU64(b, e.version), e.secrets), &e.settings)
 			b = appendU64(appendText(b, e.lastLogin), e.idleSince)
@@ -214,9 +202,9 @@ func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 
 func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 	app := map[wire.AppID]uint32{}
-	for slot := range s.tenants {
-		if s.tenants[slot].ok {
-			app[s.tenants[slot].id] = apps[slot]
+	for slot := range s.apps {
+		if s.apps[slot].ok {
+			app[s.apps[slot].id] = apps[slot]
 		}
 	}
 	slots, place := order(
@@ -255,18 +243,18 @@ func (s *Snapshot) writeTaints(o *sectionWriter) []uint32 {
 	return place
 }
 
-// writeRows writes a section per shard that has rows. A row is
+// writeRows writes one section per nonempty shard. A row has this form:
 //
-//	u32 app | u64 room | u64 epoch | u32 backend | u8 flags | u32 taint, 0 none, else place + 1
+//	u32 app | u64 room | u64 epoch | u32 backend | u8 flags | u32 taint position + 1, or 0
 func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) {
-	var rows []stored
+	var rows []storedRow
 	for _, b := range s.blocks {
 		rows = rows[:0]
-		b.each(func(r stored) { rows = append(rows, r) })
+		b.each(func(r storedRow) { rows = append(rows, r) })
 		if len(rows) == 0 {
 			continue
 		}
-		slices.SortFunc(rows, func(a, b stored) int {
+		slices.SortFunc(rows, func(a, b storedRow) int {
 			return cmp.Or(cmp.Compare(apps[a.app], apps[b.app]), cmp.Compare(a.room, b.room))
 		})
 		out := o.buffer()
@@ -292,7 +280,7 @@ type sectionWriter struct {
 	buf []byte
 }
 
-// buffer returns room for one payload, to be given to section before the next call.
+// buffer returns a reusable buffer for the next section's payload.
 func (o *sectionWriter) buffer() []byte { return o.buf[:0] }
 
 func (o *sectionWriter) section(tag byte, payload []byte) {
@@ -312,4 +300,52 @@ func (o *sectionWriter) write(p []byte) {
 	n, err := o.w.Write(p)
 	o.n += int64(n)
 	o.err = err
+}
+
+// appendRecords appends the records and the locks, both sorted by name:
+//
+//	u32 n | n times: name, u64 version, data | u32 n | n times: name, u64 lease
+func (s *Snapshot) appendRecords(dst []byte) []byte {
+	dst = appendU32(dst, uint32(len(s.records)))
+	for _, name := range slices.Sorted(maps.Keys(s.records)) {
+		r := s.records[name]
+		dst = appendText(appendU64(appendText(dst, r.Name), r.Version), r.Data)
+	}
+	dst = appendU32(dst, uint32(len(s.locks)))
+	for _, name := range slices.Sorted(maps.Keys(s.locks)) {
+		dst = appendU64(appendText(dst, name), s.locks[name])
+	}
+	return dst
+}
+
+// frozenRequests is a snapshot's copy of the requests of one lease.
+type frozenRequests struct {
+	lease     wire.LeaseID
+	forgotten uint64
+	list      []appliedRequest
+}
+
+func (c *content) freezeRequests() []frozenRequests {
+	out := make([]frozenRequests, 0, len(c.requests))
+	for i := range c.leases {
+		if q := c.requests[c.leases[i].ID]; q != nil {
+			out = append(out, frozenRequests{c.leases[i].ID, q.forgotten, slices.Clone(q.list)})
+		}
+	}
+	return out
+}
+
+// writeRequests writes one section for each lease that has requests:
+//
+//	u64 lease | u64 highest forgotten counter | u16 n | n times: u64 counter, u64 epoch, u32 length, results
+func (s *Snapshot) writeRequests(o *sectionWriter) {
+	for _, q := range s.requests {
+		b := appendU64(appendU64(o.buffer(), q.lease), q.forgotten)
+		b = appendU16(b, len(q.list))
+		for _, m := range q.list {
+			b = appendU64(appendU64(b, m.counter), m.epoch)
+			b = append(appendU32(b, uint32(len(m.results))), m.results...)
+		}
+		o.section(sectionRequests, b)
+	}
 }

@@ -2,45 +2,47 @@ package placement
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ErrIndex is wrapped by what Apply answers for an index that does not follow the last one.
-var ErrIndex = errors.New("index does not follow")
+// ErrIndex is returned by Apply for an index that is not above the last one.
+var ErrIndex = errors.New("index out of order")
 
 // maxIndex is the highest index an epoch can carry.
 const maxIndex = 1<<40 - 1
 
-// Table is the table. Apply and Restore are for the one goroutine that writes; everything else is safe for any number of
-// readers beside it.
+// Table is one replica of the cluster's state. Only one goroutine may call Apply and Restore. All other methods are safe for
+// concurrent use.
 type Table struct {
-	content atomic.Pointer[content] // replaced by Restore alone
+	content atomic.Pointer[content] // only Restore replaces it
 	index   atomic.Uint64
-	known   uint16 // the highest feature level that it accepts
+	known   uint16 // highest supported feature level
 
 	mu      sync.RWMutex
 	history history
-	changed chan struct{} // nil while nobody waits
+	changed chan struct{} // nil while there are no waiters
 }
 
 // New returns an empty table at index 0. Its first command must be Form.
 func New() *Table { return NewUpTo(MaxLevel) }
 
-// NewUpTo is New for a program that knows the feature levels up to known.
+// NewUpTo is like New, but supports feature levels only up to known.
 func NewUpTo(known uint16) *Table {
 	t := &Table{known: known}
 	t.content.Store(newContent())
 	return t
 }
 
-// Apply applies the commands of one entry in order, appends a result for each to dst, and tells those who wait. The
-// index must be higher than any before; gaps are fine. An error (ErrEntry, ErrIndex) means that nothing was changed
-// and that whoever replays a log must not go on.
+// Apply applies the commands of one entry in order and appends their results to dst. Indexes must increase, but may have
+// gaps. After ErrEntry or ErrIndex the table is unchanged, and the caller must stop applying the log.
 func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error) {
 	if last := t.Index(); index <= last || index > maxIndex {
 		return dst, fmt.Errorf("apply entry %d after %d: %w", index, last, ErrIndex)
@@ -56,11 +58,11 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	t.mu.Lock()
 	c.index = index
 	for _, cmd := range commands {
-		dst = append(dst, c.step(cmd, index))
+		dst = append(dst, c.applyCommand(cmd, index))
 	}
 	c.endGroup()
-	t.history.add(c.noted)
-	c.noted = c.noted[:0]
+	t.history.add(c.changes)
+	c.changes = c.changes[:0]
 	woken := t.advance(index)
 	t.mu.Unlock()
 	if woken != nil {
@@ -69,7 +71,7 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	return dst, nil
 }
 
-// advance makes index visible and returns the channel to close after unlock.
+// advance publishes index. It returns the channel that the caller must close after unlocking.
 func (t *Table) advance(index uint64) chan struct{} {
 	t.index.Store(index)
 	woken := t.changed
@@ -77,17 +79,16 @@ func (t *Table) advance(index uint64) chan struct{} {
 	return woken
 }
 
-// Lookup returns the row of a room, joined with its backend. It takes no lock, allocates nothing, and does not slow
-// down with the number of readers.
+// Lookup returns the row of a room, joined with its backend. It is lock-free and does not allocate.
 func (t *Table) Lookup(app wire.AppID, room wire.RoomID) (Row, bool) {
 	return t.content.Load().lookup(app, room)
 }
 
-// Index returns the index of the last entry applied. What it changed is visible.
+// Index returns the index of the last applied entry.
 func (t *Table) Index() uint64 { return t.index.Load() }
 
-// Changed returns a channel that is closed when the next entry has been applied. Take it before looking at what may
-// change.
+// Changed returns a channel that is closed when the next entry has been applied. Call it before reading the table, to avoid
+// missing a change.
 func (t *Table) Changed() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -97,7 +98,7 @@ func (t *Table) Changed() <-chan struct{} {
 	return t.changed
 }
 
-// WaitIndex returns when index has been applied, or ctx's error.
+// WaitIndex waits until the table has applied index or ctx ends.
 func (t *Table) WaitIndex(ctx context.Context, index uint64) error {
 	for t.Index() < index {
 		changed := t.Changed()
@@ -113,10 +114,339 @@ func (t *Table) WaitIndex(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// Changes appends to dst what entries after index since have changed, in order. !ok: that is longer ago than the table
-// remembers (the last 65,536 changes, and nothing from before a Restore); look at everything again.
+// Changes appends the changes after index since to dst, in order. The table keeps the last 65,536 changes, and Restore
+// discards them. If ok is false, some changes are missing and the caller must rescan the table.
 func (t *Table) Changes(since uint64, dst []Change) (changes []Change, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.history.after(since, dst)
+}
+
+// view acquires the read lock. It returns the content and the unlock function.
+func (t *Table) view() (*content, func()) {
+	t.mu.RLock()
+	return t.content.Load(), t.mu.RUnlock
+}
+
+// applyCommand applies one command, or replays its result if the command belongs to a duplicate request.
+func (c *content) applyCommand(cmd Command, index uint64) Result {
+	switch {
+	case cmd.Kind() == KindRequest:
+		c.endGroup()
+		return cmd.apply(c, index)
+	case c.group.mode == replaying:
+		return c.group.next()
+	}
+	r := Result{Outcome: Refused}
+	if c.cluster.Generation != 0 || cmd.Kind() == KindForm {
+		r = cmd.apply(c, index)
+	}
+	if c.group.mode == recording {
+		c.results = appendResult(c.results, r)
+	}
+	return r
+}
+
+// endGroup ends the current request and remembers its results.
+func (c *content) endGroup() {
+	g := c.group
+	c.group = requestGroup{}
+	if g.mode != recording || c.leaseIndex(g.request.Lease) < 0 { // the request may have ended its own lease
+		return
+	}
+	known := c.requests[g.request.Lease]
+	if known == nil {
+		known = &requests{}
+		c.requests[g.request.Lease] = known
+	}
+	known.add(appliedRequest{counter: g.request.Counter, epoch: g.epoch, results: slices.Clone(c.results)})
+}
+
+// LevelOf returns the feature level that cmd requires. Commands above level 1 have a NeedsLevel method.
+func LevelOf(cmd Command) uint16 {
+	if c, ok := cmd.(interface{ NeedsLevel() uint16 }); ok {
+		return c.NeedsLevel()
+	}
+	return 1
+}
+
+// checkLevels returns ErrLevel if a command would raise the table to an unsupported level.
+func (t *Table) checkLevels(commands []Command) error {
+	for _, cmd := range commands {
+		if r, ok := cmd.(*RaiseLevel); ok && r.Level > t.known {
+			return fmt.Errorf("%w: %w", ErrEntry, CheckLevel(r.Level, t.known))
+		}
+	}
+	return nil
+}
+
+func (c *content) recordChange(ch Change) {
+	ch.Index = c.index
+	c.changes = append(c.changes, ch)
+}
+
+// maxChanges limits the history that Changes can return.
+const maxChanges = 1 << 16
+
+// history is a ring buffer of recent changes, ordered by index.
+type history struct {
+	ring  []Change
+	next  int    // next position to overwrite once the ring is full
+	since uint64 // the ring has all changes after this index
+}
+
+func (h *history) add(changes []Change) {
+	for _, ch := range changes {
+		if len(h.ring) < maxChanges {
+			h.ring = append(h.ring, ch)
+			continue
+		}
+		h.since = h.ring[h.next].Index
+		h.ring[h.next] = ch
+		h.next = (h.next + 1) % maxChanges
+	}
+}
+
+// reset discards the history up to index.
+func (h *history) reset(index uint64) { *h = history{since: index} }
+
+func (h *history) at(i int) *Change { return &h.ring[(h.next+i)%len(h.ring)] }
+
+func (h *history) after(since uint64, dst []Change) ([]Change, bool) {
+	if since < h.since {
+		return dst, false
+	}
+	n := len(h.ring)
+	for i := sort.Search(n, func(i int) bool { return h.at(i).Index > since }); i < n; i++ {
+		dst = append(dst, *h.at(i))
+	}
+	return dst, true
+}
+
+// A log entry is one version byte followed by commands of this form:
+//
+//	u8 kind | u24 length | body
+//
+// Integers are big-endian, and strings follow a u16 length. An entry without commands only advances the index. One malformed
+// command invalidates the whole entry.
+const entryVersion = 2
+
+// ErrEntry is returned by Apply for an entry that this version cannot decode. The caller must stop, because skipping the
+// entry would make replicas diverge.
+var ErrEntry = errors.New("invalid log entry")
+
+// newCommand returns an empty command of kind k, or nil if the kind is unknown.
+func newCommand(k Kind) Command {
+	switch k {
+	case KindRegister:
+		return new(Register)
+	case KindGone:
+		return new(Gone)
+	case KindDrain:
+		return new(Drain)
+	case KindCreate:
+		return new(Create)
+	case KindMove:
+		return new(Move)
+	case KindFirm:
+		return new(Firm)
+	case KindRemove:
+		return new(Remove)
+	case KindRelease:
+		return new(Release)
+	case KindUntaint:
+		return new(Untaint)
+	case KindClaim:
+		return new(Claim)
+	case KindSetApp:
+		return new(SetApp)
+	case KindDeleteApp:
+		return new(DeleteApp)
+	case KindForm:
+		return new(Form)
+	case KindOpenLease:
+		return new(OpenLease)
+	case KindEndLease:
+		return new(EndLease)
+	case KindPutKey:
+		return new(PutKey)
+	case KindRemoveKey:
+		return new(RemoveKey)
+	case KindBindNode:
+		return new(BindNode)
+	case KindRevoke:
+		return new(Revoke)
+	case KindUnbind:
+		return new(Unbind)
+	case KindRecover:
+		return new(Recover)
+	case KindRequest:
+		return new(Request)
+	case KindRaiseLevel:
+		return new(RaiseLevel)
+	case KindPutRecord:
+		return new(PutRecord)
+	case KindDeleteRecords:
+		return new(DeleteRecords)
+	case KindTakeLock:
+		return new(TakeLock)
+	case KindDropLock:
+		return new(DropLock)
+	}
+	return nil
+}
+
+// AppendEntry appends an encoded entry to dst. The caller must check this package's limits first, including MaxEntry. Apply
+// rejects an entry that exceeds them.
+func AppendEntry(dst []byte, commands ...Command) []byte {
+	dst = append(dst, entryVersion)
+	for _, c := range commands {
+		dst = AppendCommand(dst, c)
+	}
+	return dst
+}
+
+// AppendCommand appends a command to an entry started by AppendEntry.
+func AppendCommand(dst []byte, c Command) []byte {
+	start := len(dst)
+	dst = append(dst, byte(c.Kind()), 0, 0, 0)
+	dst = c.append(dst)
+	n := len(dst) - start - 4
+	dst[start+1], dst[start+2], dst[start+3] = byte(n>>16), byte(n>>8), byte(n)
+	return dst
+}
+
+// DecodeEntry returns the commands of an entry, which share no memory with it. Errors wrap ErrEntry.
+func DecodeEntry(entry []byte) ([]Command, error) {
+	switch {
+	case len(entry) > MaxEntry:
+		return nil, fmt.Errorf("%w: %d bytes, limit is %d", ErrEntry, len(entry), MaxEntry)
+	case len(entry) == 0:
+		return nil, fmt.Errorf("%w: empty", ErrEntry)
+	case entry[0] != entryVersion:
+		return nil, fmt.Errorf("%w: another build wrote the data directory (its entries have version %d, this program reads %d)", ErrEntry, entry[0], entryVersion)
+	}
+	var commands []Command
+	for b := entry[1:]; len(b) > 0; {
+		if len(b) < 4 {
+			return nil, fmt.Errorf("%w: truncated after %d commands", ErrEntry, len(commands))
+		}
+		kind, n := Kind(b[0]), int(b[1])<<16|int(b[2])<<8|int(b[3])
+		c := newCommand(kind)
+		if c == nil {
+			return nil, fmt.Errorf("%w: unknown command kind %d", ErrEntry, kind)
+		}
+		if n > len(b)-4 {
+			return nil, fmt.Errorf("%w: command kind %d truncated", ErrEntry, kind)
+		}
+		r := reader{b: b[4 : 4+n]}
+		c.decode(&r)
+		if r.bad || len(r.b) > 0 {
+			return nil, fmt.Errorf("%w: malformed body of command kind %d", ErrEntry, kind)
+		}
+		commands = append(commands, c)
+		b = b[4+n:]
+	}
+	return commands, nil
+}
+
+// reader decodes fields from b. After a missing or invalid field it sets bad and returns zero values.
+type reader struct {
+	b   []byte
+	bad bool
+}
+
+func (r *reader) next(n int) []byte {
+	if r.bad || n > len(r.b) {
+		r.fail()
+		return nil
+	}
+	p := r.b[:n]
+	r.b = r.b[n:]
+	return p
+}
+
+func (r *reader) fail() { r.bad, r.b = true, nil }
+
+func (r *reader) u8() uint8 {
+	if p := r.next(1); p != nil {
+		return p[0]
+	}
+	return 0
+}
+
+func (r *reader) u16() uint16 {
+	if p := r.next(2); p != nil {
+		return binary.BigEndian.Uint16(p)
+	}
+	return 0
+}
+
+func (r *reader) u32() uint32 {
+	if p := r.next(4); p != nil {
+		return binary.BigEndian.Uint32(p)
+	}
+	return 0
+}
+
+func (r *reader) u64() uint64 {
+	if p := r.next(8); p != nil {
+		return binary.BigEndian.Uint64(p)
+	}
+	return 0
+}
+
+// upTo reads a byte whose value must not exceed limit.
+func (r *reader) upTo(limit uint8) uint8 {
+	v := r.u8()
+	if v > limit {
+		r.fail()
+		return 0
+	}
+	return v
+}
+
+func (r *reader) bool() bool { return r.upTo(1) == 1 }
+
+// bytes returns a copy of a field of at most limit bytes, or nil if the field is empty.
+func (r *reader) bytes(limit int) []byte {
+	n := int(r.u16())
+	if n > limit {
+		r.fail()
+		return nil
+	}
+	if n == 0 {
+		return nil
+	}
+	return append([]byte(nil), r.next(n)...)
+}
+
+func (r *reader) text(limit int) string { return string(r.bytes(limit)) }
+
+func (r *reader) app() (id wire.AppID)    { copy(id[:], r.next(32)); return id }
+func (r *reader) hash() (h [32]byte)      { copy(h[:], r.next(32)); return h }
+func (r *reader) id128() (v [16]byte)     { copy(v[:], r.next(16)); return v }
+func (r *reader) room() wire.RoomID       { return wire.RoomID(r.u64()) }
+func (r *reader) epoch() wire.Epoch       { return wire.Epoch(r.u64()) }
+func (r *reader) backend() wire.BackendID { return wire.BackendID(r.u64()) }
+func (r *reader) lease() wire.LeaseID     { return wire.LeaseID(r.u64()) }
+
+func appendU16(dst []byte, v int) []byte { return binary.BigEndian.AppendUint16(dst, uint16(v)) }
+func appendU32[T ~uint32](dst []byte, v T) []byte {
+	return binary.BigEndian.AppendUint32(dst, uint32(v))
+}
+
+func appendU64[T ~uint64 | ~int64](dst []byte, v T) []byte {
+	return binary.BigEndian.AppendUint64(dst, uint64(v))
+}
+
+func appendBool(dst []byte, v bool) []byte {
+	if v {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
+
+func appendText[T ~string | ~[]byte](dst []byte, v T) []byte {
+	return append(appendU16(dst, len(v)), v...)
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// world is a table under test with a log of its own.
-type world struct {
+// fixture is a table under test together with its log.
+type fixture struct {
 	t     testing.TB
 	table *Table
 	index uint64
@@ -21,14 +21,14 @@ var (
 
 const testGeneration = 7
 
-func newWorld(t testing.TB) *world {
-	w := &world{t: t, table: New()}
+func newFixture(t testing.TB) *fixture {
+	w := &fixture{t: t, table: New()}
 	w.must(&Form{Generation: testGeneration, Incarnation: [16]byte{1}, MACKey: [32]byte{1, 2, 3}, Name: "games"})
 	return w
 }
 
 // do applies the commands as one entry.
-func (w *world) do(cmds ...Command) []Result {
+func (w *fixture) do(cmds ...Command) []Result {
 	w.t.Helper()
 	w.index++
 	entry := AppendEntry(nil, cmds...)
@@ -43,7 +43,7 @@ func (w *world) do(cmds ...Command) []Result {
 	return rs
 }
 
-func (w *world) must(cmd Command) Result {
+func (w *fixture) must(cmd Command) Result {
 	w.t.Helper()
 	r := w.do(cmd)[0]
 	if r.Outcome != Done {
@@ -52,7 +52,7 @@ func (w *world) must(cmd Command) Result {
 	return r
 }
 
-func (w *world) want(o Outcome, cmd Command) Result {
+func (w *fixture) want(o Outcome, cmd Command) Result {
 	w.t.Helper()
 	r := w.do(cmd)[0]
 	if r.Outcome != o {
@@ -61,12 +61,12 @@ func (w *world) want(o Outcome, cmd Command) Result {
 	return r
 }
 
-func (w *world) lease() wire.LeaseID {
+func (w *fixture) lease() wire.LeaseID {
 	w.t.Helper()
 	return w.must(&OpenLease{NodeID: "n1", Region: "eu"}).Node
 }
 
-func (w *world) legacy(app wire.AppID, backendName string, node wire.LeaseID) Backend {
+func (w *fixture) legacy(app wire.AppID, backendName string, node wire.LeaseID) Backend {
 	w.t.Helper()
 	r := w.must(&Register{App: app, BackendName: backendName, Region: "eu", Node: node})
 	inst, ok := w.table.Backend(r.Backend)
@@ -76,14 +76,14 @@ func (w *world) legacy(app wire.AppID, backendName string, node wire.LeaseID) Ba
 	return inst
 }
 
-func (w *world) native(app wire.AppID, backendName string, incarnation byte, node wire.LeaseID) Backend {
+func (w *fixture) native(app wire.AppID, backendName string, incarnation byte, node wire.LeaseID) Backend {
 	w.t.Helper()
 	r := w.must(&Register{App: app, BackendName: backendName, Native: true, Incarnation: [16]byte{incarnation}, Node: node})
 	inst, _ := w.table.Backend(r.Backend)
 	return inst
 }
 
-func (w *world) row(app wire.AppID, room wire.RoomID) Row {
+func (w *fixture) row(app wire.AppID, room wire.RoomID) Row {
 	w.t.Helper()
 	row, ok := w.table.Lookup(app, room)
 	if !ok {
@@ -92,7 +92,7 @@ func (w *world) row(app wire.AppID, room wire.RoomID) Row {
 	return row
 }
 
-func (w *world) noRow(app wire.AppID, room wire.RoomID) {
+func (w *fixture) noRow(app wire.AppID, room wire.RoomID) {
 	w.t.Helper()
 	if row, ok := w.table.Lookup(app, room); ok {
 		w.t.Fatalf("room %s has a row: %+v", room, row)

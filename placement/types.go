@@ -8,24 +8,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Row says where a room lives, joined with what the table knows of its backend, so that a
-// router can compare (epoch, gen) with one look-up. It is a plain value.
+// Row is a room's assignment, joined with its backend. A router can thus check both epoch and gen with one lookup.
 type Row struct {
 	Backend wire.BackendID
 	Node    wire.LeaseID // the node that holds the backend's tunnel
 	Epoch   wire.Epoch
 	Gen     wire.Gen // the backend's attachment
 	Native  bool     // the backend speaks the native protocol
-	Pending bool     // created, NEW_STATE not yet written or accepted
-	// Tentative: placed because somebody connected to it; its backend has not spoken for it yet.
+	Pending bool     // the room was created, but its backend has not accepted it yet
+	// Tentative means that a client has asked for the room, and the backend has not confirmed that it exists.
 	Tentative bool
-	// Free: its backend is gone, so anybody may place it anew. Backend and Epoch name the last owner.
+	// Free means that the backend is gone and the room can be placed again. Backend and Epoch describe the last assignment.
 	Free bool
-	// Taint is the name of the backend that the room last moved away from, "" when none: it may have an old copy.
+	// Taint names the room's previous backend, if that one may hold a stale copy.
 	Taint string
 }
 
-// Backend is one life of a backend process. Login is shared and must not be changed.
+// Backend is one run of a backend process. Login is shared and must not be changed.
 type Backend struct {
 	ID          wire.BackendID
 	App         wire.AppID
@@ -33,93 +32,93 @@ type Backend struct {
 	Native      bool
 	Incarnation [16]byte // zero for legacy backends
 	Region      string   // at most MaxRegion bytes
-	Capacity    uint32   // rooms it likes to hold; 0 = not said
+	Capacity    uint32   // preferred number of rooms, or 0 if undeclared
 	Node        wire.LeaseID
 	Gen         wire.Gen // counts attachments, from 1
 	Draining    bool     // gets no new rooms
-	Gone        bool     // its rows are free; it stays known while it has rows
-	Rows        int      // rows that name it
+	Gone        bool     // the backend has ended, and its rows are free
+	Rows        int      // number of assigned rooms
 	Login       json.RawMessage
 }
 
-// Lease is one life of a node in the cluster.
+// Lease is a node lease. A node opens a new one at each start.
 type Lease struct {
 	ID     wire.LeaseID
 	Node   string // NodeID, at most MaxNodeID bytes
-	Number uint32 // small number of the node, from 1, kept over restarts
-	Boot   uint32 // lives of this node so far, from 1
+	Number uint32 // short node number that starts at 1 and survives restarts
+	Boot   uint32 // number of leases that the node has opened, including this one
 	Region string
-	// NodeAddr and GossipAddr are where other nodes reach it: host:port, at most MaxAddr bytes, "" when nobody does.
+	// NodeAddr and GossipAddr are the node's advertised addresses, each at most MaxAddr bytes.
 	NodeAddr, GossipAddr string
-	Key                  [32]byte // SHA-256 of its public key; zero when it has none
-	Level                uint16   // the highest feature level that its program knows
+	Key                  [32]byte // SHA-256 of the node's public key, or zero
+	Level                uint16   // highest feature level that the node supports
 }
 
-// NodeInfo is what the table knows of a node, with or without an open lease.
+// NodeInfo describes a node, with or without an open lease.
 type NodeInfo struct {
 	Node    string // NodeID
 	Number  uint32 // see Lease
-	Boot    uint32 // 0: it never had a lease
+	Boot    uint32 // 0 if the node never had a lease
 	Key     [32]byte
-	Revoked bool // it gets no lease and no certificate until it is unbound
+	Revoked bool // the node is banned until Unbind
 	Region  string
-	// Ended is the wall time in Unix seconds at which a lease of the node ended last, 0 if none has. Another one may be open.
+	// Ended is the Unix time at which the node last lost a lease, or 0. Another lease may be open.
 	Ended int64
 }
 
-// ClusterInfo is what a cluster was formed as. Recover changes Generation and Incarnation, nothing the rest.
+// ClusterInfo identifies a cluster. Recover changes Generation and Incarnation, and the other fields are fixed.
 type ClusterInfo struct {
 	Name        string // at most MaxName bytes
 	Profile     uint8  // OneRegion or MultiRegion
-	Region      string // of the node that formed it, at most MaxRegion bytes
-	Generation  uint32 // upper 24 bits of every epoch; 0 before the table is formed
+	Region      string // region of the first node, at most MaxRegion bytes
+	Generation  uint32 // upper 24 bits of every epoch, or 0 before Form
 	Incarnation [16]byte
 }
 
-// The profiles of a cluster: which delays its time limits allow for.
+// A profile selects timeouts that suit the cluster's network latency.
 const (
 	OneRegion uint8 = iota
 	MultiRegion
 )
 
-// Key is the public half of a key that a node signs tokens with.
+// Key is the public key for the tokens that a node signs.
 type Key struct {
 	ID     string // kid, at most MaxKeyID bytes
 	Public [32]byte
-	// Lease is the node lease that put it.
+	// Lease is the node lease that published the key.
 	Lease wire.LeaseID
-	// Retired is the wall time in Unix seconds at which that lease ended, 0 while it lives.
+	// Retired is the Unix time at which the lease ended, or 0 while it is open.
 	Retired int64
 }
 
-// Switch is a setting with a default that the node decides.
+// Switch is a boolean setting that can defer to the node's default.
 type Switch uint8
 
-// The positions of a Switch.
+// The values of a Switch.
 const (
 	Default Switch = iota
 	On
 	Off
 )
 
-// AppSettings is what an operator sets for an app. Zero values mean the node's default.
+// AppSettings holds an operator's settings for an app. Zero values select the node's default.
 type AppSettings struct {
-	Name        string // at most MaxName bytes, for people
-	MaxRooms    uint64 // rows of the app, default DefaultMaxRooms
-	MaxMessage  uint32 // bytes of one client message; the node bounds it
+	Name        string // display name, at most MaxName bytes
+	MaxRooms    uint64 // defaults to DefaultMaxRooms
+	MaxMessage  uint32 // maximum size of a client message, capped by the node's limit
 	MaxConns    uint32 // client connections per node
 	Greeting    bool   // legacy tunnels are greeted with a type 4 frame
-	URLTokens   Switch // revision E, the token in the URL
+	URLTokens   Switch // allows tokens in the URL (protocol revision E)
 	PinnedLogin json.RawMessage
 }
 
-// Secret is what the table knows of a secret of an app.
+// Secret holds the public values derived from an app secret.
 type Secret struct {
 	Hash [32]byte // SHA-256 of the secret
-	Key  [32]byte // public half of the key that wire.TokenKeyOf derives from the secret; zero: not known
+	Key  [32]byte // public key from wire.TokenKeyOf, or zero if unknown
 }
 
-// SecretOf returns what the table keeps of a secret.
+// SecretOf derives the hash and the public key of an app secret.
 func SecretOf(secret string) Secret {
 	public := wire.TokenKeyOf(secret).Public().(ed25519.PublicKey)
 	return Secret{Hash: wire.AppIDOf(secret), Key: [32]byte(public)}
@@ -128,16 +127,16 @@ func SecretOf(secret string) Secret {
 // App is a tenant. Secrets and Settings.PinnedLogin are shared and must not be changed.
 type App struct {
 	ID       wire.AppID
-	Listed   bool     // an operator made it; otherwise it is known because a backend registered it
+	Listed   bool     // created by an operator, rather than by a backend's registration
 	Version  uint64   // index of the entry that last changed its secrets or settings
-	Secrets  []Secret // of an app that is not listed: the one that its id is the hash of
+	Secrets  []Secret // an unlisted app has one secret, whose hash is the app ID
 	Settings AppSettings
-	MaxRooms int // rows it may have: Settings.MaxRooms or the default
-	Rooms    int // rows
-	Live     int // backends that are not gone
+	MaxRooms int // Settings.MaxRooms or the default
+	Rooms    int
+	Live     int // number of live backends
 }
 
-// HasSecret reports whether hash, the SHA-256 of a secret, is one of the app's. It takes the same time for any hash.
+// HasSecret reports in constant time whether the app has a secret with the given SHA-256 hash.
 func (a *App) HasSecret(hash [32]byte) bool {
 	found := 0
 	for i := range a.Secrets {
@@ -153,22 +152,22 @@ type Room struct {
 	Row
 }
 
-// ChangeKind says what a Change is about.
+// ChangeKind is the type of a Change.
 type ChangeKind uint8
 
 // The kinds of changes.
 const (
-	RowChanged     ChangeKind = iota + 1 // App, Room: made, moved, became firm
+	RowChanged     ChangeKind = iota + 1 // App, Room: created, moved or confirmed
 	RowRemoved                           // App, Room
 	BackendChanged                       // App, Backend: registered, attached, draining
 	BackendLeft                          // App, Backend: gone, its rows are free
-	AppChanged                           // App: made, set, secrets changed
+	AppChanged                           // App: created or updated
 	AppRemoved                           // App
-	NodesChanged                         // a node lease opened or ended, a node was bound, unbound or revoked
-	KeysChanged                          // a public key came or went
+	NodesChanged                         // a lease opened or ended, or a node was bound, unbound or revoked
+	KeysChanged                          // a token key was added, retired or removed
 )
 
-// Change is one thing that the entry at Index changed.
+// Change describes one effect of the entry at Index.
 type Change struct {
 	Index   uint64
 	App     wire.AppID
@@ -177,7 +176,7 @@ type Change struct {
 	Kind    ChangeKind
 }
 
-// Limits of what an entry may carry. An entry beyond them is refused whole.
+// Limits of entries and of the table. Apply rejects a whole entry if one of its fields is too long.
 const (
 	MaxEntry        = 256 << 10 // bytes of one entry
 	MaxBackendName  = 256

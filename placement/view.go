@@ -12,19 +12,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// view returns the content under the read lock and what gives the lock back.
-func (t *Table) view() (*content, func()) {
-	t.mu.RLock()
-	return t.content.Load(), t.mu.RUnlock
-}
-
 func (c *content) backend(slot uint32) Backend {
-	inst := *c.backends.get(slot)
-	inst.Rows = c.rowsOf[slot]
-	return inst
+	backend := *c.backends.get(slot)
+	backend.Rows = c.rowsOf[slot]
+	return backend
 }
 
-// Backend returns a backend; one that is gone stays known while it has rows.
+// Backend returns a backend by ID. A gone backend stays in the table while it has rows.
 func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	c, done := t.view()
 	defer done()
@@ -35,7 +29,7 @@ func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	return c.backend(slot), true
 }
 
-// Named returns the live backend that a registration of this name belongs to. Legacy ones have no incarnation.
+// Named returns the live backend that matches a registration. Legacy backends have a zero incarnation.
 func (t *Table) Named(app wire.AppID, backendName string, native bool, incarnation [16]byte) (Backend, bool) {
 	c, done := t.view()
 	defer done()
@@ -50,7 +44,7 @@ func (t *Table) Named(app wire.AppID, backendName string, native bool, incarnati
 func (t *Table) Backends(app wire.AppID) []Backend {
 	c, done := t.view()
 	defer done()
-	e := c.dir.find(app)
+	e := c.appIndex.find(app)
 	if e == nil {
 		return nil
 	}
@@ -66,7 +60,7 @@ func (t *Table) AllBackends() []Backend {
 	return t.backends(func(i *Backend) bool { return !i.Gone })
 }
 
-// BackendsAt returns the ids of the live backends that are attached to a node, in no order.
+// BackendsAt returns the IDs of the live backends attached to a node, in unspecified order.
 func (t *Table) BackendsAt(node wire.LeaseID) []wire.BackendID {
 	c, done := t.view()
 	defer done()
@@ -97,52 +91,33 @@ func (t *Table) backends(want func(*Backend) bool) []Backend {
 	return out
 }
 
-// Candidates appends to dst what Choose needs to know of the live backends of an app, oldest first.
-func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
-	c, done := t.view()
-	defer done()
-	e := c.dir.find(app)
-	if e == nil {
-		return dst
-	}
-	for _, slot := range e.live {
-		inst := c.backends.get(slot)
-		dst = append(dst, Candidate{
-			ID: inst.ID, BackendName: inst.BackendName, Region: inst.Region, Capacity: inst.Capacity,
-			Rows: c.rowsOf[slot], Draining: inst.Draining,
-		})
-	}
-	return dst
-}
-
-// App returns an app: listed by an operator, or known because a backend registered it. One that is being deleted is
-// not returned.
+// App returns a listed or unlisted app, unless it is being deleted.
 func (t *Table) App(id wire.AppID) (App, bool) {
 	c, done := t.view()
 	defer done()
-	e := c.dir.find(id)
+	e := c.appIndex.find(id)
 	if e == nil || e.deleting {
 		return App{}, false
 	}
 	return e.app(), true
 }
 
-// Apps returns all apps in the order of their ids.
+// Apps returns all apps, sorted by ID.
 func (t *Table) Apps() []App {
-	return t.apps(func(e *tenant) bool { return !e.deleting })
+	return t.apps(func(e *appEntry) bool { return !e.deleting })
 }
 
 // Deleting returns the apps that are being deleted and still have rows.
 func (t *Table) Deleting() []App {
-	return t.apps(func(e *tenant) bool { return e.deleting })
+	return t.apps(func(e *appEntry) bool { return e.deleting })
 }
 
-// Owner returns the listed app that has a secret with this SHA-256. It looks at every secret and copies no app: anybody
-// may make a node ask.
+// Owner returns the listed app that has a secret with the given SHA-256 hash. Unauthenticated peers can trigger it, so it
+// compares all secrets in constant time.
 func (t *Table) Owner(hash [32]byte) (app wire.AppID, ok bool) {
 	c, done := t.view()
 	defer done()
-	for _, e := range c.tenants.values() {
+	for _, e := range c.apps.values() {
 		if e == nil || !e.listed || e.deleting {
 			continue
 		}
@@ -155,11 +130,11 @@ func (t *Table) Owner(hash [32]byte) (app wire.AppID, ok bool) {
 	return app, ok
 }
 
-func (t *Table) apps(want func(*tenant) bool) []App {
+func (t *Table) apps(want func(*appEntry) bool) []App {
 	c, done := t.view()
 	defer done()
 	var out []App
-	for _, e := range c.tenants.values() {
+	for _, e := range c.apps.values() {
 		if e != nil && want(e) {
 			out = append(out, e.app())
 		}
@@ -171,12 +146,12 @@ func (t *Table) apps(want func(*tenant) bool) []App {
 // maxLogins bounds the bytes that Login reads.
 const maxLogins = 4 * MaxLogin
 
-// Login returns the login configuration of an app, a JSON object: the pinned one; or the union over its live
-// backends, where the younger backend wins a name that two of them have; or that of the last one that lived.
-// nil: none. A configuration that is not a JSON object counts as none. Of many backends only the youngest count, up to maxLogins.
+// Login returns the login configuration of an app as a JSON object, or nil. A pinned configuration takes precedence.
+// Otherwise Login merges those of the newest live backends, and the newer backend wins a conflict. Without live backends it
+// uses the configuration of the last one.
 func (t *Table) Login(app wire.AppID) json.RawMessage {
 	c, done := t.view()
-	e := c.dir.find(app)
+	e := c.appIndex.find(app)
 	if e == nil || e.deleting {
 		done()
 		return nil
@@ -218,28 +193,28 @@ func union(parts []json.RawMessage) json.RawMessage {
 	}
 	out, err := json.Marshal(all)
 	if err != nil {
-		return nil // the parts were JSON a moment ago
+		return nil // unreachable, because every part is valid JSON
 	}
 	return out
 }
 
-// lowest is a heap whose top is the highest room kept so far.
-type lowest []Room
+// roomHeap is a max-heap by room ID.
+type roomHeap []Room
 
-func (h lowest) Len() int           { return len(h) }
-func (h lowest) Less(i, j int) bool { return h[i].Room > h[j].Room }
-func (h lowest) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *lowest) Push(x any)        { *h = append(*h, x.(Room)) }
-func (h *lowest) Pop() any {
+func (h roomHeap) Len() int           { return len(h) }
+func (h roomHeap) Less(i, j int) bool { return h[i].Room > h[j].Room }
+func (h roomHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *roomHeap) Push(x any)        { *h = append(*h, x.(Room)) }
+func (h *roomHeap) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return last
 }
 
-// Rooms returns the first limit rows of an app in the order of their ids, from the one given on. It looks at every
-// row of the table: for listings, not for the data path.
+// Rooms returns up to limit rows of an app, sorted by room ID and starting at from. It scans the whole table, so it is too
+// slow for the data path.
 func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
-	var kept lowest
+	var kept roomHeap
 	for s := range t.All() {
 		if s.App != app || s.Room < from || limit <= 0 || len(kept) == limit && s.Room > kept[0].Room {
 			continue
@@ -253,13 +228,13 @@ func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	return kept
 }
 
-// All yields every row, in no order, those of apps being deleted included. Each of 1,024 parts is seen as of one
-// moment and yielded without a lock, so the table may be changed meanwhile.
+// All yields every row in unspecified order, including those of apps being deleted. It holds no lock while it yields, so
+// only the rows of one shard are consistent with each other.
 func (t *Table) All() iter.Seq[Room] {
 	return func(yield func(Room) bool) {
 		var part []Room
 		for i := range shardCount {
-			part = t.part(i, part[:0])
+			part = t.shardRows(i, part[:0])
 			for _, s := range part {
 				if !yield(s) {
 					return
@@ -269,27 +244,27 @@ func (t *Table) All() iter.Seq[Room] {
 	}
 }
 
-func (t *Table) part(i int, dst []Room) []Room {
+func (t *Table) shardRows(i int, dst []Room) []Room {
 	c, done := t.view()
 	defer done()
-	c.shards[i].block.Load().each(func(r stored) {
-		dst = append(dst, Room{App: c.tenants.get(r.app).id, Room: r.room})
+	c.shards[i].block.Load().each(func(r storedRow) {
+		dst = append(dst, Room{App: c.apps.get(r.app).id, Room: r.room})
 		c.join(&r, &dst[len(dst)-1].Row)
 	})
 	return dst
 }
 
-// Stats counts what is in the table.
+// Stats counts the objects in the table.
 type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
 }
 
-// Stats returns the counts of one moment. Gone backends are those that still have rows.
+// Stats returns consistent counts. Gone backends count while they have rows.
 func (t *Table) Stats() Stats {
 	c, done := t.view()
 	defer done()
 	return Stats{
-		Rows: c.rows, Apps: c.dir.live, Backends: len(c.byName), Gone: len(c.byID) - len(c.byName),
+		Rows: c.rows, Apps: c.appIndex.live, Backends: len(c.byName), Gone: len(c.byID) - len(c.byName),
 		Leases: len(c.leases), Keys: len(c.keys),
 	}
 }

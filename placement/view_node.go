@@ -25,7 +25,7 @@ func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 	return Lease{}, false
 }
 
-// NodeInfo returns what is known of a node that had a lease or was bound to a key.
+// NodeInfo returns a node that has had a lease or a pinned key.
 func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 	c, done := t.view()
 	defer done()
@@ -36,7 +36,7 @@ func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 	return rec.info(id), true
 }
 
-// NodeInfos returns what is known of all nodes, in the order of their numbers.
+// NodeInfos returns all nodes, sorted by number.
 func (t *Table) NodeInfos() []NodeInfo {
 	c, done := t.view()
 	defer done()
@@ -54,14 +54,14 @@ func (n nodeRecord) info(id string) NodeInfo {
 	return NodeInfo{Node: id, Number: n.number, Boot: n.boot, Key: n.key, Revoked: n.revoked, Region: n.region, Ended: n.ended}
 }
 
-// Cluster returns what the cluster was formed as, and recovered as since.
+// Cluster returns the cluster's current identity.
 func (t *Table) Cluster() ClusterInfo {
 	c, done := t.view()
 	defer done()
 	return c.cluster
 }
 
-// Key returns a public key.
+// Key returns the public token key with the given ID.
 func (t *Table) Key(kid string) (Key, bool) {
 	c, done := t.view()
 	defer done()
@@ -69,7 +69,7 @@ func (t *Table) Key(kid string) (Key, bool) {
 	return k, ok
 }
 
-// Keys returns all public keys in the order of their ids.
+// Keys returns all public token keys, sorted by ID.
 func (t *Table) Keys() []Key {
 	c, done := t.view()
 	defer done()
@@ -81,23 +81,53 @@ func (t *Table) Keys() []Key {
 	return out
 }
 
-// MACKey returns the secret made with the table; zero before it is formed.
+// MACKey returns the secret from Form, or zero before Form.
 func (t *Table) MACKey() [32]byte {
 	c, done := t.view()
 	defer done()
 	return c.macKey
 }
 
-// Generation returns the cluster generation; 0 before the table is formed.
+// Generation returns the cluster generation, or 0 before Form.
 func (t *Table) Generation() uint32 {
 	c, done := t.view()
 	defer done()
 	return c.cluster.Generation
 }
 
-// Incarnation returns the random name of the cluster; zero before the table is formed.
+// Incarnation returns the cluster's random ID, or zero before Form.
 func (t *Table) Incarnation() [16]byte {
 	c, done := t.view()
 	defer done()
 	return c.cluster.Incarnation
+}
+
+// Record returns the record with the given name.
+func (t *Table) Record(name string) (Record, bool) {
+	c, done := t.view()
+	defer done()
+	r, ok := c.records[name]
+	return r, ok
+}
+
+// Records returns the sorted names of the records at or below root. An empty root matches all records.
+func (t *Table) Records(root string) []string {
+	c, done := t.view()
+	defer done()
+	var names []string
+	for name := range c.records {
+		if root == "" || below(name, root) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Lock returns the node lease that holds a lock.
+func (t *Table) Lock(name string) (holder wire.LeaseID, held bool) {
+	c, done := t.view()
+	defer done()
+	holder, held = c.locks[name]
+	return holder, held
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestListings(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.lease()
 	a, b := w.legacy(appA, "a", n), w.legacy(appB, "b", n)
 	for i := range 100 {
@@ -63,12 +63,12 @@ func TestListings(t *testing.T) {
 		t.Fatalf("candidates %+v", cs)
 	}
 	if cs := w.table.Candidates(wire.AppID{}, cs[:0]); len(cs) != 0 {
-		t.Fatal("candidates of nobody")
+		t.Fatal("an unknown app has candidates")
 	}
 }
 
-func TestChangesTell(t *testing.T) {
-	w := newWorld(t)
+func TestChangesAreReported(t *testing.T) {
+	w := newFixture(t)
 	from := w.index
 	changed := w.table.Changed()
 	if changed != w.table.Changed() {
@@ -78,7 +78,7 @@ func TestChangesTell(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Fatal("nobody was told")
+		t.Fatal("Changed did not fire")
 	}
 	a := w.legacy(appA, "a", n)
 	e := w.must(&Create{App: appA, Room: 5, Backend: a.ID, Mode: PendingRow}).Epoch
@@ -106,8 +106,8 @@ func TestChangesTell(t *testing.T) {
 	}
 }
 
-// TestChangesForget: what is no longer remembered is said to be so, never silently left out.
-func TestChangesForget(t *testing.T) {
+// Changes reports when its history is incomplete.
+func TestChangesReportGaps(t *testing.T) {
 	var h history
 	for i := range maxChanges + 10 {
 		h.add([]Change{{Index: uint64(i/2 + 1)}})
@@ -139,7 +139,7 @@ func TestChangesForget(t *testing.T) {
 }
 
 func TestWaitIndex(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	target := w.index + 3
 	done := make(chan error, 1)
 	go func() { done <- w.table.WaitIndex(t.Context(), target) }()

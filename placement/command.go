@@ -1,0 +1,73 @@
+package placement
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// Command is one conditional change of the table. Its result depends only on the table, the command and the entry's index.
+type Command interface {
+	Kind() Kind
+	append(dst []byte) []byte
+	decode(r *reader)
+	apply(c *content, index uint64) Result
+}
+
+// Kind identifies the type of a command in an entry. Numbers are never reused.
+type Kind uint8
+
+// The kinds of commands.
+const (
+	KindForm       Kind = 1
+	KindOpenLease  Kind = 2
+	KindEndLease   Kind = 3
+	KindPutKey     Kind = 4
+	KindRemoveKey  Kind = 5
+	KindBindNode   Kind = 6
+	KindRevoke     Kind = 7
+	KindUnbind     Kind = 8
+	KindRecover    Kind = 9
+	KindRequest    Kind = 10
+	KindRaiseLevel Kind = 11
+	KindRegister   Kind = 16
+	KindGone       Kind = 17
+	KindDrain      Kind = 18
+	KindCreate     Kind = 32
+	KindMove       Kind = 33
+	KindFirm       Kind = 34
+	KindRemove     Kind = 35
+	KindRelease    Kind = 36
+	KindUntaint    Kind = 37
+	KindClaim      Kind = 38
+	KindSetApp     Kind = 48
+	KindDeleteApp  Kind = 49
+
+	KindPutRecord     Kind = 64
+	KindDeleteRecords Kind = 65
+	KindTakeLock      Kind = 66
+	KindDropLock      Kind = 67
+)
+
+// Outcome is the status of an applied command.
+type Outcome uint8
+
+// The outcomes of commands.
+const (
+	Done      Outcome = iota + 1
+	Stale             // the command's precondition does not hold
+	Held              // the backend name or the lock is in use, and Result names the holder
+	NoBackend         // the backend is gone or belongs to another app
+	NoApp             // the app is unknown or being deleted
+	Full              // a limit is reached
+	Again             // the command collides with another one in the same entry, and can be retried
+	Refused           // the command is invalid, or the cluster is not formed
+	Denied            // the node is revoked, or bound to another key
+)
+
+// Result is the result of a command. Each field after Outcome is set only by the commands in its comment.
+type Result struct {
+	Outcome Outcome
+	Epoch   wire.Epoch     // Create, Move, Claim: the new epoch
+	Backend wire.BackendID // Register: the backend, or the one that holds the name
+	Gen     wire.Gen       // Register: the attachment of Backend
+	Node    wire.LeaseID   // OpenLease: the new lease. Register, TakeLock: the holder's lease
+	// Known is set by a Register that reattaches an existing backend, and by a Request that is a duplicate.
+	Known bool
+}
