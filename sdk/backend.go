@@ -81,7 +81,7 @@ type BackendConfig struct {
 	Log *slog.Logger
 }
 
-// Secret is an app's secret; it prints as ***.
+// Secret is an app's secret. It prints as ***.
 type Secret = wire.Secret
 
 // Login is the login configuration of an app.
