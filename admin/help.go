@@ -16,8 +16,7 @@ var help = map[string]string{
 	"node_port_accepted_total":      "Connections accepted at the node port.",
 	"node_port_dialled_total":       "Connections opened to other nodes.",
 	"node_port_dial_failures_total": "Connections to other nodes that could not be opened.",
-	"node_port_cut_total":           "Connections closed because their node was revoked.",
-	"node_port_aged_total":          "Connections between nodes closed after one hour to force reauthentication.",
+	"node_port_cut_total":           "Connections closed because their node was revoked or removed.",
 	"node_port_refused_total":       "Connections that the node port rejected, by reason.",
 	"raft_apply_longest_seconds":    "Longest time to apply one entry since the node started.",
 

@@ -65,8 +65,8 @@ func logged(c *clustertest.Cluster, node string, texts ...string) bool {
 	return false
 }
 
-// waits checks that a node logs what it waits for, and is not a member.
-func waits(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, what string) {
+// expectWaiting checks that a node is not a member and logs the given reason.
+func expectWaiting(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, what string) {
 	t.Helper()
 	c.Until(n.Name+" waits for "+what, func() bool { return logged(c, n.Name, "this node waits", what) })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
@@ -76,120 +76,108 @@ func waits(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, what strin
 	}
 }
 
-// TestFirstNodesFormOneCluster, and any of them joins it again after its disk was lost.
+// TestFirstNodesFormOneCluster also checks that a node rejoins after losing its disk.
 func TestFirstNodesFormOneCluster(t *testing.T) {
-	clustertest.Bubble(t, firstNodesFormOneCluster)
-}
-
-func firstNodesFormOneCluster(t *testing.T) {
-	c := startFirstNodes(t, 3)
-	incarnation := c.Node("n1").Get().Table().Incarnation()
-	for _, n := range []*clustertest.Node{c.Node("n1"), c.Leader()} {
-		n.Kill()
-		if got := rebuild(t, n).Joined().Table().Incarnation(); got != incarnation {
-			t.Errorf("%s is in cluster %x after it was rebuilt, was in %x", n.Name, got, incarnation)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startFirstNodes(t, 3)
+		incarnation := c.Node("n1").Get().Table().Incarnation()
+		for _, n := range []*clustertest.Node{c.Node("n1"), c.Leader()} {
+			n.Kill()
+			if got := rebuild(t, n).Joined().Table().Incarnation(); got != incarnation {
+				t.Errorf("%s is in cluster %x after it was rebuilt, was in %x", n.Name, got, incarnation)
+			}
+			c.Voters(3)
 		}
-		c.Voters(3)
-	}
+	})
 }
 
-// TestFirstNodesWaitForEachOther, since a node that is missing or unreachable may have the cluster's data.
+// TestFirstNodesWaitForEachOther matters because an unreachable node may have the cluster's data.
 func TestFirstNodesWaitForEachOther(t *testing.T) {
-	clustertest.Bubble(t, firstNodesWaitForEachOther)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := firstNodes(t, 3)
+		c.Node("n1").Start()
+		c.Node("n2").Start()
+		expectWaiting(t, c, c.Node("n1"), "10.0.0.3:7947")
+		expectWaiting(t, c, c.Node("n2"), "10.0.0.3:7947")
+		c.Net.Partition([]string{"n1"})
+		c.Node("n3").Start()
+		expectWaiting(t, c, c.Node("n3"), "10.0.0.1:7947")
+		c.Heal()
+		oneCluster(t, c)
+	})
 }
 
-func firstNodesWaitForEachOther(t *testing.T) {
-	c := firstNodes(t, 3)
-	c.Node("n1").Start()
-	c.Node("n2").Start()
-	waits(t, c, c.Node("n1"), "10.0.0.3:7947")
-	waits(t, c, c.Node("n2"), "10.0.0.3:7947")
-	c.Net.Partition([]string{"n1"})
-	c.Node("n3").Start()
-	waits(t, c, c.Node("n3"), "10.0.0.1:7947")
-	c.Heal()
-	oneCluster(t, c)
-}
-
-// TestLaterNodesStartedWithTheFirstOnesJoinThem: the later nodes know the first ones, but not the other way round. Their names sort
-// before those of the first nodes.
+// TestLaterNodesStartedWithTheFirstOnesJoinThem uses later nodes that the first nodes do not know. Their names sort before those of
+// the first nodes.
 func TestLaterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
-	clustertest.Bubble(t, laterNodesStartedWithTheFirstOnesJoinThem)
-}
-
-func laterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
-	c := firstNodes(t, 3)
-	for i, name := range []string{"a1", "a2"} {
-		c.Add(name, "eu").Join = c.Node("n1").Join[i:]
-	}
-	for _, n := range c.All() {
-		n.Start()
-	}
-	oneCluster(t, c)
-}
-
-// TestRebuiltNodeWaitsForItsCluster while all others are down.
-func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
-	clustertest.Bubble(t, rebuiltNodeWaitsForItsCluster)
-}
-
-func rebuiltNodeWaitsForItsCluster(t *testing.T) {
-	c := startFirstNodes(t, 3)
-	for _, n := range c.All() {
-		n.Crash()
-	}
-	waits(t, c, rebuild(t, c.Node("n1")), "10.0.0.2:7947")
-	c.Node("n2").Start()
-	c.Node("n3").Start()
-	oneCluster(t, c)
-}
-
-// TestMembersOutliveASecondCluster: a node that is rebuilt without an address to join forms its own cluster. The members of the old one
-// reach it at the address of a member, and stay in their cluster. That happens once without a leader and once after a restart.
-func TestMembersOutliveASecondCluster(t *testing.T) {
-	clustertest.Bubble(t, membersOutliveASecondCluster)
-}
-
-func membersOutliveASecondCluster(t *testing.T) {
-	c := startFirstNodes(t, 3)
-	old, others := c.Node("n1"), []*clustertest.Node{c.Node("n2"), c.Node("n3")}
-	incarnation := old.Get().Table().Incarnation()
-	others[0].Kill()
-	old.Kill()
-	c.Change, old.Join = nil, nil
-	if rebuild(t, old).Joined().Table().Incarnation() == incarnation {
-		t.Fatal("it has joined the old cluster")
-	}
-	c.Until("a member has met the second cluster", func() bool { return strings.Contains(c.Log(), "belongs to another cluster") })
-	others[0].Start()
-	for _, n := range others {
-		if got := n.Joined().Table().Incarnation(); got != incarnation {
-			t.Errorf("%s is in cluster %x, was in %x", n.Name, got, incarnation)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := firstNodes(t, 3)
+		for i, name := range []string{"a1", "a2"} {
+			c.Add(name, "eu").Join = c.Node("n1").Join[i:]
 		}
-		register(t, n, n.Name)
-	}
-	old.Kill() // the check at the end compares the tables of all running nodes
+		for _, n := range c.All() {
+			n.Start()
+		}
+		oneCluster(t, c)
+	})
 }
 
-// TestFirstNodeThatLosesItsDiskFormsTheClusterAgain, if no other node had joined it yet, though the others knew of the lost cluster.
+// TestRebuiltNodeWaitsForItsCluster rebuilds a node while all others are down.
+func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startFirstNodes(t, 3)
+		for _, n := range c.All() {
+			n.Crash()
+		}
+		expectWaiting(t, c, rebuild(t, c.Node("n1")), "10.0.0.2:7947")
+		c.Node("n2").Start()
+		c.Node("n3").Start()
+		oneCluster(t, c)
+	})
+}
+
+// TestMembersOutliveASecondCluster rebuilds a node without --join, so it forms its own cluster. The old members reach it at its old
+// address and must stay in their cluster.
+func TestMembersOutliveASecondCluster(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startFirstNodes(t, 3)
+		old, others := c.Node("n1"), []*clustertest.Node{c.Node("n2"), c.Node("n3")}
+		incarnation := old.Get().Table().Incarnation()
+		others[0].Kill()
+		old.Kill()
+		c.Change, old.Join = nil, nil
+		if rebuild(t, old).Joined().Table().Incarnation() == incarnation {
+			t.Fatal("it has joined the old cluster")
+		}
+		c.Until("a member has met the second cluster", func() bool { return strings.Contains(c.Log(), "belongs to another cluster") })
+		others[0].Start()
+		for _, n := range others {
+			if got := n.Joined().Table().Incarnation(); got != incarnation {
+				t.Errorf("%s is in cluster %x, was in %x", n.Name, got, incarnation)
+			}
+			register(t, n, n.Name)
+		}
+		old.Kill() // the check at the end compares the tables of all running nodes
+	})
+}
+
+// TestFirstNodeThatLosesItsDiskFormsTheClusterAgain covers a cluster that the other nodes have seen but not joined.
 func TestFirstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
-	clustertest.Bubble(t, firstNodeThatLosesItsDiskFormsTheClusterAgain)
-}
-
-func firstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
-	c := firstNodes(t, 3)
-	first := c.Node("n1")
-	first.Disk.Hang() // so it cannot let the others in
-	for _, n := range c.All() {
-		n.Start()
-	}
-	for _, name := range []string{"n2", "n3"} {
-		c.Until(name+" has seen the cluster", func() bool { return logged(c, name, "has not joined the cluster yet") })
-	}
-	c.Net.Partition([]string{"n1"})
-	first.Disk.Heal()
-	first.Kill()
-	c.Heal()
-	rebuild(t, first)
-	oneCluster(t, c)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := firstNodes(t, 3)
+		first := c.Node("n1")
+		first.Disk.Hang() // blocks all joins
+		for _, n := range c.All() {
+			n.Start()
+		}
+		for _, name := range []string{"n2", "n3"} {
+			c.Until(name+" has seen the cluster", func() bool { return logged(c, name, "has not joined the cluster yet") })
+		}
+		c.Net.Partition([]string{"n1"})
+		first.Disk.Heal()
+		first.Kill()
+		c.Heal()
+		rebuild(t, first)
+		oneCluster(t, c)
+	})
 }

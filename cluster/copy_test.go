@@ -10,13 +10,13 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// TestCopyOfANodeDoesNotVote: two of three voters are lost, and a copy of one of them, made earlier, runs. With the third it would
-// be a majority that has not all that was answered.
+// TestCopyOfANodeDoesNotVote loses two of three voters while an older copy of one exists. The copy and the third voter would form a
+// majority that lacks committed entries.
 func TestCopyOfANodeDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n2", "n1") })
 }
 
-// TestCopyOfTheLeaderDoesNotVote: only the leader itself can reject it.
+// TestCopyOfTheLeaderDoesNotVote needs the leader to reject a caller with its own ID.
 func TestCopyOfTheLeaderDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n1", "n2") })
 }
@@ -42,7 +42,7 @@ func copyDoesNotVote(t *testing.T, original, other string) {
 	c.Until("the third node waits", func() bool { return behind.Get().WaitingFor() != "" })
 	n.Start().Joined()
 	if _, ok := behind.Joined().Table().Lookup(app, p.Room); !ok {
-		t.Error("a room that was answered is lost")
+		t.Error("a committed room is lost")
 	}
 }
 
@@ -69,11 +69,11 @@ func copyData(t *testing.T, n *clustertest.Node) string {
 	return dir
 }
 
-// TestCopyOfTheOnlyNodeFormsNoSecondCluster: the only voter needs no other node to lead, so its copy would lead as well.
+// TestCopyOfTheOnlyNodeFormsNoSecondCluster matters because a copy of the only voter could elect itself.
 func TestCopyOfTheOnlyNodeFormsNoSecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
-		twin := copyOf(t, c, c.Node("n1")) // it is told to join the original
+		twin := copyOf(t, c, c.Node("n1")) // its join address is the original
 		if err := twin.Ended(); err == nil || !strings.Contains(err.Error(), "still runs at") {
 			t.Fatalf("the copy ended with %v", err)
 		}

@@ -26,152 +26,140 @@ func recoverTable(t *testing.T, n *clustertest.Node) {
 	}
 }
 
-// TestDamagedTableIsKeptUntilTheNodeIsAMember: it may be the last copy, if the other voters are damaged or lost too.
+// TestDamagedTableIsKeptUntilTheNodeIsAMember matters because the damaged table may be the last copy.
 func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
-	clustertest.Bubble(t, damagedTableIsKeptUntilTheNodeIsAMember)
-}
-
-func damagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	p := create(t, c.Leader())
-	c.Same()
-	for _, n := range c.All() {
-		n.Crash()
-	}
-	kept, other := c.Node("n2"), c.Node("n3") // n1 is gone for good
-	for _, n := range []*clustertest.Node{kept, other} {
-		n.FlipBit("log-*", 200)
-		for range 2 { // a restart changes nothing
-			n.Start()
-			c.Until("its table is set aside", func() bool { return n.Has("aside/log-*") && !n.Has("log-*") })
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		p := create(t, c.Leader())
+		c.Same()
+		for _, n := range c.All() {
 			n.Crash()
 		}
-	}
-	kept.FlipBit("aside/log-*", 200) // an operator has repaired it
-	recoverTable(t, kept)
-	kept.Join, other.Join = nil, []string{kept.Host.Addr(clustertest.NodePort)}
-	kept.Start().Joined()
-	other.Start().Joined()
-	if _, ok := other.Get().Table().Lookup(app, p.Room); !ok {
-		t.Error("a room is lost")
-	}
-	c.Until("the old tables are removed", func() bool { return !kept.Has("aside") && !other.Has("aside") })
-}
-
-// TestRecoverRestoresATableThatWasNotReplaced: the other nodes were lost after this one had got a new place, and before it had fetched
-// their table.
-func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
-	clustertest.Bubble(t, recoverRestoresATableThatWasNotReplaced)
-}
-
-func recoverRestoresATableThatWasNotReplaced(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	create(t, c.Leader())
-	c.Same()
-	n := c.Follower()
-	n.Crash()
-	n.FlipBit("log-*", 200)
-	n.Disk.Full(true) // so it gets a place and cannot begin a log there
-	n.Start()
-	c.Until("it has ended", func() bool { return n.Err() != nil })
-	n.FlipBit("aside/log-*", 200) // an operator has repaired it
-	recoverTable(t, n)
-}
-
-// TestNodeFetchesTheNewTableAfterADryRun: a node that was lost in a recovery has a place in the new generation, and has not fetched its
-// table. A dry run of recover reads the old table, which must not run in that place.
-func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
-	clustertest.Bubble(t, nodeFetchesTheNewTableAfterADryRun)
-}
-
-func nodeFetchesTheNewTableAfterADryRun(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	kept, lost := c.Node("n1"), c.Node("n2")
-	c.Same()
-	kept.Crash()
-	register(t, lost, "a") // kept does not have this
-	for range 20 {
-		create(t, lost)
-	}
-	for _, n := range c.Running() {
-		n.Crash()
-	}
-	recoverTable(t, kept)
-	kept.Start().Joined()
-	lost.Disk.Full(true) // so it gets a place and cannot begin a log there
-	lost.Start()
-	c.Until("it has ended", func() bool { return lost.Err() != nil })
-	lost.Disk.Full(false)
-	if report, err := cluster.Recover(cluster.RecoverConfig{DataDir: lost.Dir}); err != nil || report.Index == 0 {
-		t.Fatalf("%+v, %v", report, err)
-	}
-	lost.Start().Joined()
-	register(t, kept, "b")
-	c.Same()
-}
-
-// TestNodeThatWaitsForItsClusterSavesNoSnapshot: its table is empty or old, and would replace a good backup. Nor does it
-// change the cluster's secrets, since it does not know the members.
-func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
-	clustertest.Bubble(t, nodeThatWaitsForItsClusterSavesNoSnapshot)
-}
-
-func nodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	for _, n := range c.All() {
-		n.Crash()
-	}
-	n := c.Node("n1").Start().Get()
-	c.Until("it waits", func() bool { return n.WaitingFor() != "" })
-	if _, err := n.SnapshotSave(io.Discard); !errors.Is(err, cluster.ErrNotMember) {
-		t.Errorf("save a snapshot: %v", err)
-	}
-	if _, err := n.KeyAdd(t.Context(), nil); !errors.Is(err, cluster.ErrNotMember) {
-		t.Errorf("add a secret: %v", err)
-	}
-	if _, err := n.KeyStatus(t.Context()); !errors.Is(err, cluster.ErrNotMember) {
-		t.Errorf("list the secrets: %v", err)
-	}
-}
-
-// TestSnapshotReplacesADamagedTable, and one that is gone.
-func TestSnapshotReplacesADamagedTable(t *testing.T) {
-	clustertest.Bubble(t, snapshotReplacesADamagedTable)
-}
-
-func snapshotReplacesADamagedTable(t *testing.T) {
-	c := clustertest.Form(t, 1)
-	n := c.Node("n1")
-	register(t, n, "a")
-	p := create(t, n)
-	var saved bytes.Buffer
-	if _, err := n.Get().SnapshotSave(&saved); err != nil {
-		t.Fatal(err)
-	}
-	n.Crash()
-	n.FlipBit("log-*", 200)
-	for _, damage := range []string{"damaged", "gone"} {
-		if damage == "gone" {
-			n.Crash()
-			if err := consensus.Wipe(filepath.Join(n.Dir, "raft")); err != nil {
-				t.Fatal(err)
+		kept, other := c.Node("n2"), c.Node("n3") // n1 is gone for good
+		for _, n := range []*clustertest.Node{kept, other} {
+			n.FlipBit("log-*", 200)
+			for range 2 { // a restart changes nothing
+				n.Start()
+				c.Until("its table is set aside", func() bool { return n.Has("aside/log-*") && !n.Has("log-*") })
+				n.Crash()
 			}
 		}
-		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "snapshot restore") {
-			t.Fatalf("with a table that is %s: %v", damage, err)
-		}
-		if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes())); err != nil {
-			t.Fatalf("with a table that is %s: %v", damage, err)
-		}
-		n.Start().Joined()
-		if _, ok := n.Get().Table().Lookup(app, p.Room); !ok {
+		kept.FlipBit("aside/log-*", 200) // an operator has repaired it
+		recoverTable(t, kept)
+		kept.Join, other.Join = nil, []string{kept.Host.Addr(clustertest.NodePort)}
+		kept.Start().Joined()
+		other.Start().Joined()
+		if _, ok := other.Get().Table().Lookup(app, p.Room); !ok {
 			t.Error("a room is lost")
 		}
-	}
+		c.Until("the old tables are removed", func() bool { return !kept.Has("aside") && !other.Has("aside") })
+	})
+}
+
+// TestRecoverRestoresATableThatWasNotReplaced recovers a node that has a new replica but has not fetched the table yet.
+func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		create(t, c.Leader())
+		c.Same()
+		n := c.Follower()
+		n.Crash()
+		n.FlipBit("log-*", 200)
+		n.Disk.Full(true) // the node is admitted but cannot create its log
+		n.Start()
+		c.Until("it has ended", func() bool { return n.Err() != nil })
+		n.FlipBit("aside/log-*", 200) // an operator has repaired it
+		recoverTable(t, n)
+	})
+}
+
+// TestNodeFetchesTheNewTableAfterADryRun checks that the old table, which the dry run moves back, never runs under the new server ID.
+func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		kept, lost := c.Node("n1"), c.Node("n2")
+		c.Same()
+		kept.Crash()
+		register(t, lost, "a") // kept does not have this
+		for range 20 {
+			create(t, lost)
+		}
+		for _, n := range c.Running() {
+			n.Crash()
+		}
+		recoverTable(t, kept)
+		kept.Start().Joined()
+		lost.Disk.Full(true) // the node is admitted but cannot create its log
+		lost.Start()
+		c.Until("it has ended", func() bool { return lost.Err() != nil })
+		lost.Disk.Full(false)
+		if report, err := cluster.Recover(cluster.RecoverConfig{DataDir: lost.Dir}); err != nil || report.Index == 0 {
+			t.Fatalf("%+v, %v", report, err)
+		}
+		lost.Start().Joined()
+		register(t, kept, "b")
+		c.Same()
+	})
+}
+
+// TestNodeThatWaitsForItsClusterSavesNoSnapshot matters because a stale table could replace a good backup. The node must not change
+// secrets either.
+func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		for _, n := range c.All() {
+			n.Crash()
+		}
+		n := c.Node("n1").Start().Get()
+		c.Until("it waits", func() bool { return n.WaitingFor() != "" })
+		if _, err := n.SnapshotSave(io.Discard); !errors.Is(err, cluster.ErrNotMember) {
+			t.Errorf("save a snapshot: %v", err)
+		}
+		if _, err := n.KeyAdd(t.Context(), nil); !errors.Is(err, cluster.ErrNotMember) {
+			t.Errorf("add a secret: %v", err)
+		}
+		if _, err := n.KeyStatus(t.Context()); !errors.Is(err, cluster.ErrNotMember) {
+			t.Errorf("list the secrets: %v", err)
+		}
+	})
+}
+
+// TestSnapshotReplacesADamagedTable also covers a deleted table.
+func TestSnapshotReplacesADamagedTable(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		n := c.Node("n1")
+		register(t, n, "a")
+		p := create(t, n)
+		var saved bytes.Buffer
+		if _, err := n.Get().SnapshotSave(&saved); err != nil {
+			t.Fatal(err)
+		}
+		n.Crash()
+		n.FlipBit("log-*", 200)
+		for _, damage := range []string{"damaged", "gone"} {
+			if damage == "gone" {
+				n.Crash()
+				if err := consensus.Wipe(filepath.Join(n.Dir, "raft")); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "snapshot restore") {
+				t.Fatalf("with a table that is %s: %v", damage, err)
+			}
+			if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes())); err != nil {
+				t.Fatalf("with a table that is %s: %v", damage, err)
+			}
+			n.Start().Joined()
+			if _, ok := n.Get().Table().Lookup(app, p.Room); !ok {
+				t.Error("a room is lost")
+			}
+		}
+	})
 }

@@ -26,8 +26,8 @@ func invite(t *testing.T, n *clustertest.Node, ttl time.Duration) *trust.Invite 
 	return i
 }
 
-// give has a node join by an invite. The others have the key file.
-func give(c *clustertest.Cluster, invites map[string]*trust.Invite) {
+// useInvites configures the named nodes to join with an invite instead of the key file.
+func useInvites(c *clustertest.Cluster, invites map[string]*trust.Invite) {
 	c.Change = func(node string, cfg *cluster.Config) {
 		if i := invites[node]; i != nil {
 			cfg.Keys, cfg.Invite, cfg.Join = nil, i, i.Addrs
@@ -35,80 +35,78 @@ func give(c *clustertest.Cluster, invites map[string]*trust.Invite) {
 	}
 }
 
-// TestInviteLetsOneNodeJoin: that node gets the key file, and continues with it after a restart. A second node is refused.
-func TestInviteLetsOneNodeJoin(t *testing.T) { clustertest.Bubble(t, inviteLetsOneNodeJoin) }
-
-func inviteLetsOneNodeJoin(t *testing.T) {
-	c := clustertest.Form(t, 2)
-	i := invite(t, c.Follower(), time.Hour)
-	first, second := c.Add("n3", "eu"), c.Add("n4", "eu")
-	give(c, map[string]*trust.Invite{"n3": i, "n4": i})
-	first.Start().Joined()
-	file := filepath.Join(first.Dir, "node", "cluster.key")
-	if text, err := os.ReadFile(file); err != nil || string(text) != string(c.Keys.File()) {
-		t.Errorf("the node's key file differs from the cluster's, %v", err)
-	}
-	if err := second.Start().Ended(); err == nil || !strings.Contains(err.Error(), `node "n3" has already used it`) {
-		t.Errorf("a second node: %v", err)
-	}
-	first.Restart().Joined()
-	first.Crash()
-	if err := os.Remove(file); err != nil { // as if it had never got the answer
-		t.Fatal(err)
-	}
-	first.Start().Joined()
-	c.Until("the nodes gossip with the same keys", func() bool { return len(first.Get().Members()) == 3 })
-	for _, secret := range []trust.Secret{i.Secret, c.Keys.Primary()} {
-		if strings.Contains(c.Log(), secret.Reveal()) {
-			t.Error("the log has a secret")
+// TestInviteLetsOneNodeJoin also checks that the node keeps the key file across a restart.
+func TestInviteLetsOneNodeJoin(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		i := invite(t, c.Follower(), time.Hour)
+		first, second := c.Add("n3", "eu"), c.Add("n4", "eu")
+		useInvites(c, map[string]*trust.Invite{"n3": i, "n4": i})
+		first.Start().Joined()
+		file := filepath.Join(first.Dir, "node", "cluster.key")
+		if text, err := os.ReadFile(file); err != nil || string(text) != string(c.Keys.File()) {
+			t.Errorf("the node's key file differs from the cluster's, %v", err)
 		}
-	}
+		if err := second.Start().Ended(); err == nil || !strings.Contains(err.Error(), `node "n3" has already used it`) {
+			t.Errorf("a second node: %v", err)
+		}
+		first.Restart().Joined()
+		first.Crash()
+		if err := os.Remove(file); err != nil { // simulates a lost response
+			t.Fatal(err)
+		}
+		first.Start().Joined()
+		c.Until("the nodes gossip with the same keys", func() bool { return len(first.Get().Members()) == 3 })
+		for _, secret := range []trust.Secret{i.Secret, c.Keys.Primary()} {
+			if strings.Contains(c.Log(), secret.Reveal()) {
+				t.Error("the log has a secret")
+			}
+		}
+	})
 }
 
-// TestNodesThatShareAnInviteDoNotBothJoin, also if they ask different members at the same time.
+// TestNodesThatShareAnInviteDoNotBothJoin starts both nodes at the same time.
 func TestNodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
-	clustertest.Bubble(t, nodesThatShareAnInviteDoNotBothJoin)
-}
-
-func nodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
-	c := clustertest.Form(t, 2)
-	i := invite(t, c.Leader(), time.Hour)
-	other := *i
-	other.Addrs = []string{i.Addrs[1], i.Addrs[0]}
-	both := []*clustertest.Node{c.Add("n3", "eu"), c.Add("n4", "eu")}
-	give(c, map[string]*trust.Invite{"n3": i, "n4": &other})
-	for _, n := range both {
-		n.Start()
-	}
-	c.Until("one of them is refused", func() bool { return both[0].Err() != nil || both[1].Err() != nil })
-	if both[0].Err() != nil {
-		both[0], both[1] = both[1], both[0]
-	}
-	both[0].Joined()
-	if err := both[1].Ended(); !strings.Contains(err.Error(), "already used") {
-		t.Error(err)
-	}
-}
-
-func TestInviteExpires(t *testing.T) { clustertest.Bubble(t, inviteExpires) }
-
-func inviteExpires(t *testing.T) {
-	c := clustertest.Form(t, 1)
-	i := invite(t, c.Leader(), cluster.MinInvite)
-	late := c.Add("n2", "eu")
-	give(c, map[string]*trust.Invite{"n2": i})
-	time.Sleep(cluster.MinInvite + time.Second) // of the test's clock
-	if err := late.Start().Ended(); err == nil || !strings.Contains(err.Error(), "it expired at ") {
-		t.Errorf("a late node: %v", err)
-	}
-	for _, ttl := range []time.Duration{-1, 0, cluster.MinInvite - 1, cluster.MaxInvite + 1} {
-		if _, _, err := c.Leader().Get().Invite(t.Context(), ttl); !errors.Is(err, cluster.ErrInvite) {
-			t.Errorf("an invite for %v: %v", ttl, err)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		i := invite(t, c.Leader(), time.Hour)
+		other := *i
+		other.Addrs = []string{i.Addrs[1], i.Addrs[0]}
+		both := []*clustertest.Node{c.Add("n3", "eu"), c.Add("n4", "eu")}
+		useInvites(c, map[string]*trust.Invite{"n3": i, "n4": &other})
+		for _, n := range both {
+			n.Start()
 		}
-	}
+		c.Until("one of them is refused", func() bool { return both[0].Err() != nil || both[1].Err() != nil })
+		if both[0].Err() != nil {
+			both[0], both[1] = both[1], both[0]
+		}
+		both[0].Joined()
+		if err := both[1].Ended(); !strings.Contains(err.Error(), "already used") {
+			t.Error(err)
+		}
+	})
 }
 
-// TestRevokeCancelsInvites: the node that was shut out may have read them.
+func TestInviteExpires(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		i := invite(t, c.Leader(), cluster.MinInvite)
+		late := c.Add("n2", "eu")
+		useInvites(c, map[string]*trust.Invite{"n2": i})
+		time.Sleep(cluster.MinInvite + time.Second)
+		if err := late.Start().Ended(); err == nil || !strings.Contains(err.Error(), "it expired at ") {
+			t.Errorf("a late node: %v", err)
+		}
+		for _, ttl := range []time.Duration{-1, 0, cluster.MinInvite - 1, cluster.MaxInvite + 1} {
+			if _, _, err := c.Leader().Get().Invite(t.Context(), ttl); !errors.Is(err, cluster.ErrInvite) {
+				t.Errorf("an invite for %v: %v", ttl, err)
+			}
+		}
+	})
+}
+
+// TestRevokeCancelsInvites matters because the revoked node may have read the invites.
 func TestRevokeCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -121,39 +119,37 @@ func TestRevokeCancelsInvites(t *testing.T) {
 	})
 }
 
-// TestDroppedSecretCancelsInvites, since a person who has that secret may have read them. A later invite brings the present key file.
+// TestDroppedSecretCancelsInvites also checks that a later invite yields the new key file.
 func TestDroppedSecretCancelsInvites(t *testing.T) {
-	clustertest.Bubble(t, droppedSecretCancelsInvites)
-}
-
-func droppedSecretCancelsInvites(t *testing.T) {
-	c := clustertest.Form(t, 2)
-	n, old := c.Leader().Get(), c.Keys.Primary().ID()
-	i := invite(t, c.Leader(), time.Hour)
-	id, err := n.KeyAdd(t.Context(), nil)
-	if err == nil {
-		err = n.KeyUse(t.Context(), id)
-	}
-	if err == nil {
-		err = n.KeyDrop(t.Context(), old)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	cannotJoin(t, c, i)
-	later := c.Add("later", "eu")
-	give(c, map[string]*trust.Invite{"later": invite(t, c.Leader(), time.Hour)})
-	later.Start().Joined()
-	if text, err := os.ReadFile(filepath.Join(later.Dir, "node", "cluster.key")); err != nil || string(text) != string(c.Keys.File()) {
-		t.Errorf("the node's key file differs from the cluster's, %v", err)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		n, old := c.Leader().Get(), c.Keys.Primary().ID()
+		i := invite(t, c.Leader(), time.Hour)
+		id, err := n.KeyAdd(t.Context(), nil)
+		if err == nil {
+			err = n.KeyUse(t.Context(), id)
+		}
+		if err == nil {
+			err = n.KeyDrop(t.Context(), old)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		cannotJoin(t, c, i)
+		later := c.Add("later", "eu")
+		useInvites(c, map[string]*trust.Invite{"later": invite(t, c.Leader(), time.Hour)})
+		later.Start().Joined()
+		if text, err := os.ReadFile(filepath.Join(later.Dir, "node", "cluster.key")); err != nil || string(text) != string(c.Keys.File()) {
+			t.Errorf("the node's key file differs from the cluster's, %v", err)
+		}
+	})
 }
 
 // cannotJoin checks that an invite is unknown to the cluster.
 func cannotJoin(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
 	t.Helper()
 	n := c.Add("uninvited", "eu")
-	give(c, map[string]*trust.Invite{"uninvited": i})
+	useInvites(c, map[string]*trust.Invite{"uninvited": i})
 	if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "it was cancelled") {
 		t.Errorf("the node stopped with %v", err)
 	}
@@ -162,29 +158,27 @@ func cannotJoin(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
 	}
 }
 
-// TestNodeOfAnotherClusterDoesNotUseAnInvite: it says so before it changes anything, also if both clusters have the same name.
+// TestNodeOfAnotherClusterDoesNotUseAnInvite includes two clusters with the same name.
 func TestNodeOfAnotherClusterDoesNotUseAnInvite(t *testing.T) {
-	clustertest.Bubble(t, nodeOfAnotherClusterDoesNotUseAnInvite)
-}
-
-func nodeOfAnotherClusterDoesNotUseAnInvite(t *testing.T) {
-	c := clustertest.Form(t, 1)
-	i := invite(t, c.Leader(), time.Hour)
-	n := c.Add("alone", "eu")
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, nil }
-	own := n.Start().Joined().Table().Cluster().Name
-	n.Crash()
-	same := *i
-	same.Cluster = own
-	for _, i := range []*trust.Invite{i, &same} {
-		give(c, map[string]*trust.Invite{"alone": i})
-		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "start with an empty data directory") {
-			t.Errorf("an invite for cluster %s: %v", i.Cluster, err)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		i := invite(t, c.Leader(), time.Hour)
+		n := c.Add("alone", "eu")
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, nil }
+		own := n.Start().Joined().Table().Cluster().Name
+		n.Crash()
+		same := *i
+		same.Cluster = own
+		for _, i := range []*trust.Invite{i, &same} {
+			useInvites(c, map[string]*trust.Invite{"alone": i})
+			if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "start with an empty data directory") {
+				t.Errorf("an invite for cluster %s: %v", i.Cluster, err)
+			}
 		}
-	}
+	})
 }
 
-// TestInvitedNodeFormsNoCluster, also with BootstrapExpect and the address of the only node. The invite would be that cluster's key.
+// TestInvitedNodeFormsNoCluster sets BootstrapExpect. The invite's secret must never become the secret of a cluster.
 func TestInvitedNodeFormsNoCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
@@ -196,7 +190,7 @@ func TestInvitedNodeFormsNoCluster(t *testing.T) {
 			cfg.Keys, cfg.Invite, cfg.Join, cfg.BootstrapExpect = nil, i, i.Addrs, 1
 		}
 		n.Start()
-		time.Sleep(time.Second) // of the test's clock
+		time.Sleep(time.Second)
 		if _, err := os.Lstat(filepath.Join(n.Dir, "node", "member")); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("the node has formed a cluster: %v", err)
 		}

@@ -18,7 +18,7 @@ import (
 // linkHeaderTimeout limits the time to read a link's header and to find its lease in the table.
 const linkHeaderTimeout = 5 * time.Second
 
-// Call asks the node with a lease for something.
+// Call calls a method on the node with the given lease.
 func (n *Node) Call(ctx context.Context, to wire.LeaseID, verb rpc.Raw, body []byte) ([]byte, error) {
 	s, err := n.leaseOf(to)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestCallsAndLinksKnowWhoCalls: what other packages send through a Node arrives with who has sent it.
 func TestCallsAndLinksKnowWhoCalls(t *testing.T) {
 	clustertest.Bubble(t, callsAndLinksKnowWhoCalls)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// TestNodesComeBackWithEachOthersAddresses, as containers do that get their addresses from a pool. Each keeps its replica.
+// TestNodesComeBackWithEachOthersAddresses simulates containers with addresses from a pool. Each node keeps its replica.
 func TestNodesComeBackWithEachOthersAddresses(t *testing.T) {
 	for name, moved := range map[string]int{"all": 3, "all but the leader": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -53,131 +53,120 @@ func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 	c.Voters(3)
 }
 
-// TestNodeOnAnotherAddress keeps its replica.
+// TestNodeOnAnotherAddress checks that a moved node keeps its replica.
 func TestNodeOnAnotherAddress(t *testing.T) {
-	clustertest.Bubble(t, nodeOnAnotherAddress)
-}
-
-func nodeOnAnotherAddress(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Follower()
-	before := n.Get().OwnStatus()
-	n.Kill()
-	n.Move("10.0.9.9")
-	n.Start().Joined()
-	c.Same()
-	if now := n.Get().OwnStatus(); now.Server != before.Server {
-		t.Errorf("replica %s, was %s", now.Server, before.Server)
-	}
-	c.Until("the leader has its address", func() bool {
-		for _, p := range c.Leader().Get().Peers() {
-			if p.Node == n.Name {
-				return p.Addr == n.Host.Addr(clustertest.NodePort)
-			}
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		before := n.Get().OwnStatus()
+		n.Kill()
+		n.Move("10.0.9.9")
+		n.Start().Joined()
+		c.Same()
+		if now := n.Get().OwnStatus(); now.Server != before.Server {
+			t.Errorf("replica %s, was %s", now.Server, before.Server)
 		}
-		return false
+		c.Until("the leader has its address", func() bool {
+			for _, p := range c.Leader().Get().Peers() {
+				if p.Node == n.Name {
+					return p.Addr == n.Host.Addr(clustertest.NodePort)
+				}
+			}
+			return false
+		})
+		create(t, registered(t, c, n))
 	})
-	create(t, registered(t, c, n))
 }
 
-// TestVoterOnAnotherAddressCompletesTheMajority soon, though two of the other voters are dead and the rest has its old address.
+// TestVoterOnAnotherAddressCompletesTheMajority moves one of five voters while two others are dead.
 func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
-	clustertest.Bubble(t, voterOnAnotherAddressCompletesTheMajority)
-}
-
-func voterOnAnotherAddressCompletesTheMajority(t *testing.T) {
-	c := clustertest.Form(t, 5)
-	c.Voters(5)
-	for _, n := range c.All()[:2] {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 5)
+		c.Voters(5)
+		for _, n := range c.All()[:2] {
+			n.Kill()
+		}
+		c.Leader()
+		n := c.Node("n5")
 		n.Kill()
-	}
-	c.Leader()
-	n := c.Node("n5")
-	n.Kill()
-	n.Move("10.0.9.9")
-	began := time.Now()
-	n.Start().Joined()
-	if took := time.Since(began); took > 15*time.Second {
-		t.Errorf("it was a member after %v", took)
-	}
-}
-
-// TestAllNodesOnOtherAddresses: they find each other through the address to join, though all addresses that they have stored are wrong.
-func TestAllNodesOnOtherAddresses(t *testing.T) {
-	clustertest.Bubble(t, allNodesOnOtherAddresses)
-}
-
-func allNodesOnOtherAddresses(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	create(t, c.Leader())
-	c.Same()
-	for _, n := range c.All() {
-		n.Kill()
-	}
-	for i, n := range c.All() {
-		n.Move(fmt.Sprintf("10.0.8.%d", i+1))
-	}
-	for _, n := range c.All() {
-		n.Join = []string{c.Node("n1").Host.Addr(clustertest.NodePort)}
-		n.Start()
-	}
-	for _, n := range c.All() {
-		n.Joined()
-	}
-	register(t, c.Leader(), "b")
-	create(t, c.Follower())
-}
-
-// TestTwoLivingNodesWithOneAddress: the second one logs the conflict, and joins once it has its own address.
-func TestTwoLivingNodesWithOneAddress(t *testing.T) {
-	clustertest.Bubble(t, twoLivingNodesWithOneAddress)
-}
-
-func twoLivingNodesWithOneAddress(t *testing.T) {
-	c := clustertest.Form(t, 2)
-	n := c.Add("n3", "eu")
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.AdvertiseNode = c.Node("n2").Host.Addr(clustertest.NodePort) }
-	n.Start()
-	c.Until("it says which node has its address", func() bool {
-		return strings.Contains(c.Log(), "10.0.0.2:7947 is already the address of node n2: give one of them another address")
+		n.Move("10.0.9.9")
+		began := time.Now()
+		n.Start().Joined()
+		if took := time.Since(began); took > 15*time.Second {
+			t.Errorf("it was a member after %v", took)
+		}
 	})
-	n.Crash()
-	c.Change = nil
-	n.Start().Joined()
 }
 
-// TestNodeLostInARecoveryFindsNodesThatHaveMoved, though the addresses that it has stored are from later entries than the recovered
-// table has.
-func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
-	clustertest.Bubble(t, nodeLostInARecoveryFindsNodesThatHaveMoved)
-}
-
-func nodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	kept, moved, lost := c.Node("n1"), c.Node("n2"), c.Node("n3")
-	kept.Kill()
-	register(t, c.Leader(), "a")
-	for range 100 {
+// TestAllNodesOnOtherAddresses invalidates all stored addresses, so the nodes depend on the join address.
+func TestAllNodesOnOtherAddresses(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
 		create(t, c.Leader())
-	}
-	moved.Crash()
-	moved.Move("10.0.9.8")
-	moved.Start().Joined()
-	c.Same()
-	lost.Crash()
-	moved.Crash()
-	if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil {
-		t.Fatal(err)
-	}
-	kept.Start().Joined()
-	moved.Move("10.0.9.9")
-	moved.Start().Joined()
-	lost.Start().Joined()
-	c.Until("it knows the present address", func() bool {
-		return slices.ContainsFunc(lost.Get().Peers(), func(p cluster.Peer) bool { return p.Addr == moved.Host.Addr(clustertest.NodePort) })
+		c.Same()
+		for _, n := range c.All() {
+			n.Kill()
+		}
+		for i, n := range c.All() {
+			n.Move(fmt.Sprintf("10.0.8.%d", i+1))
+		}
+		for _, n := range c.All() {
+			n.Join = []string{c.Node("n1").Host.Addr(clustertest.NodePort)}
+			n.Start()
+		}
+		for _, n := range c.All() {
+			n.Joined()
+		}
+		register(t, c.Leader(), "b")
+		create(t, c.Follower())
+	})
+}
+
+// TestTwoLiveNodesWithOneAddress checks that the second node logs the conflict and joins once it has its own address.
+func TestTwoLiveNodesWithOneAddress(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		n := c.Add("n3", "eu")
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.AdvertiseNode = c.Node("n2").Host.Addr(clustertest.NodePort) }
+		n.Start()
+		c.Until("it logs which node has its address", func() bool {
+			return strings.Contains(c.Log(), "10.0.0.2:7947 is already the address of node n2: give one of them another address")
+		})
+		n.Crash()
+		c.Change = nil
+		n.Start().Joined()
+	})
+}
+
+// TestNodeLostInARecoveryFindsNodesThatHaveMoved uses stored addresses with higher indexes than the recovered log has.
+func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		kept, moved, lost := c.Node("n1"), c.Node("n2"), c.Node("n3")
+		kept.Kill()
+		register(t, c.Leader(), "a")
+		for range 100 {
+			create(t, c.Leader())
+		}
+		moved.Crash()
+		moved.Move("10.0.9.8")
+		moved.Start().Joined()
+		c.Same()
+		lost.Crash()
+		moved.Crash()
+		if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil {
+			t.Fatal(err)
+		}
+		kept.Start().Joined()
+		moved.Move("10.0.9.9")
+		moved.Start().Joined()
+		lost.Start().Joined()
+		c.Until("it knows the present address", func() bool {
+			return slices.ContainsFunc(lost.Get().Peers(), func(p cluster.Peer) bool { return p.Addr == moved.Host.Addr(clustertest.NodePort) })
+		})
 	})
 }

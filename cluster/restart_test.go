@@ -20,8 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestRestartKeepsTheTable: apps, keys, rows and backends survive; a new node lease is open; the old one's backends
-// wait to attach again under it.
+// TestRestartKeepsTheTable checks apps, keys, rows and backends. The backends of the old lease can attach to the new one.
 func TestRestartKeepsTheTable(t *testing.T) {
 	dir := t.TempDir()
 	l := start(t, Config{DataDir: dir})
@@ -65,11 +64,11 @@ func TestRestartKeepsTheTable(t *testing.T) {
 		t.Errorf("row after its backend is back: %+v", row)
 	}
 	if l.Table().Snapshot().Sum() == sum {
-		t.Error("the sum says nothing")
+		t.Error("the checksum has not changed")
 	}
 }
 
-// TestRestartWithoutANameServer: the node knows all that it needs, so names to join that cannot be looked up must not keep it from serving.
+// TestRestartWithoutANameServer checks that unresolvable join addresses do not block a restart.
 func TestRestartWithoutANameServer(t *testing.T) {
 	cfg := Config{DataDir: t.TempDir(), Keys: trust.NewKeys("test")}
 	start(t, cfg).halt()
@@ -102,11 +101,11 @@ func TestMemoryOnlyForgets(t *testing.T) {
 		t.Errorf("%d backends in a new table", n)
 	}
 	if l.Table().Generation() <= generation {
-		t.Error("a table made anew gives epochs below the old one's")
+		t.Error("a table that was recreated gives epochs below the old one's")
 	}
 }
 
-// TestSnapshotsShortenTheLog: with snapshots all the time the table on disk is the one in memory.
+// TestSnapshotsShortenTheLog checks that frequent snapshots lose no rows.
 func TestSnapshotsShortenTheLog(t *testing.T) {
 	dir := t.TempDir()
 	l := start(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
@@ -147,7 +146,7 @@ func rowsOf(table *placement.Table) map[wire.RoomID]placement.Row {
 	return rows
 }
 
-// kept makes a data directory with some commands, and returns the file of the log.
+// kept creates a data directory with some entries, and returns it with the path of its log.
 func kept(t *testing.T) (dir, path string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -164,7 +163,6 @@ func kept(t *testing.T) (dir, path string) {
 	return dir, files[0]
 }
 
-// TestFlippedBitIsRefused: damage is never served; the error says what to do.
 func TestFlippedBitIsRefused(t *testing.T) {
 	dir, path := kept(t)
 	whole, err := os.ReadFile(path)
@@ -207,7 +205,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 			return os.Mkdir(filepath.Join(filepath.Dir(folder), obsoleteDir), 0o700)
 		},
 		"another format": func(folder string) error {
-			return errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, formatFile), []byte("trunkline cluster 1\n"), 0o600))
+			return errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, formatFile), []byte("trunkline replica of the table, version 2\n"), 0o600))
 		},
 		"a file": func(folder string) error { return os.WriteFile(folder, nil, 0o600) },
 		"a link": func(folder string) error { return os.Symlink("/tmp", folder) },

@@ -11,68 +11,61 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestNodeIsWatchedWhileItJoins: what an operator's port asks for is there while a node learns its cluster's profile.
+// TestNodeIsWatchedWhileItJoins reads the gossip address while the node reopens gossip with its cluster's profile.
 func TestNodeIsWatchedWhileItJoins(t *testing.T) {
-	clustertest.Bubble(t, nodeIsWatchedWhileItJoins)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		c.Change = func(node string, cfg *cluster.Config) {
+			if node == "n1" {
+				cfg.Profile = placement.MultiRegion
+			}
+		}
+		c.Add("n1", "us").Start().Joined()
+		n := c.Add("n2", "us").Start()
+		node := n.Get()
+		var wg sync.WaitGroup
+		joined := make(chan struct{})
+		wg.Go(func() {
+			for {
+				node.GossipAddr()
+				select {
+				case <-joined:
+					return
+				case <-time.After(time.Microsecond):
+				}
+			}
+		})
+		n.Joined()
+		close(joined)
+		wg.Wait()
+	})
 }
 
-func nodeIsWatchedWhileItJoins(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	c.Change = func(node string, cfg *cluster.Config) {
-		if node == "n1" {
-			cfg.Profile = placement.MultiRegion
-		}
-	}
-	c.Add("n1", "us").Start().Joined()
-	n := c.Add("n2", "us").Start()
-	node := n.Get()
-	var wg sync.WaitGroup
-	joined := make(chan struct{})
-	wg.Go(func() {
-		for {
-			node.GossipAddr()
-			select {
-			case <-joined:
-				return
-			case <-time.After(time.Microsecond):
+// TestMemberHoldsItsLease checks that a node is ready as soon as Joined returns.
+func TestMemberHoldsItsLease(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		for _, name := range []string{"n1", "n2"} {
+			if _, held := c.Add(name, "eu").Start().Joined().LeaseUntil(); !held {
+				t.Errorf("%s has joined without a lease", name)
 			}
 		}
 	})
-	n.Joined()
-	close(joined)
-	wg.Wait()
 }
 
-// TestMemberHoldsItsLease from the beginning: who asks it whether it is ready is not sent elsewhere.
-func TestMemberHoldsItsLease(t *testing.T) {
-	clustertest.Bubble(t, memberHoldsItsLease)
-}
-
-func memberHoldsItsLease(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	for _, name := range []string{"n1", "n2"} {
-		if _, held := c.Add(name, "eu").Start().Joined().LeaseUntil(); !held {
-			t.Errorf("%s has joined without a lease", name)
+func TestJoiningNodeAdoptsTheGossipProfile(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		c.Add("n1", "us").Start().Joined()
+		second := c.Add("n2", "eu").Start().Joined()
+		c.Until("n1 is live", func() bool { return second.Members()[0].Status == "live" })
+		began := time.Now()
+		c.Node("n1").Crash()
+		c.Until("n1 is not live", func() bool { return second.Members()[0].Status != "live" })
+		times := gossip.MultiRegion.Timing()
+		if took, least := time.Since(began), time.Duration(times.Suspicion)*times.Probe; took < least {
+			t.Errorf("gossip gave up n1 after %s, want at least %s", took, least)
 		}
-	}
-}
-
-// TestJoiningNodeGossipsInTheTimesOfItsCluster, also if its own configuration names the same profile.
-func TestJoiningNodeGossipsInTheTimesOfItsCluster(t *testing.T) {
-	clustertest.Bubble(t, joiningNodeGossipsInTheTimesOfItsCluster)
-}
-
-func joiningNodeGossipsInTheTimesOfItsCluster(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
-	c.Add("n1", "us").Start().Joined()
-	second := c.Add("n2", "eu").Start().Joined()
-	c.Until("n1 is live", func() bool { return second.Members()[0].Status == "live" })
-	began := time.Now()
-	c.Node("n1").Crash()
-	c.Until("n1 is not live", func() bool { return second.Members()[0].Status != "live" })
-	times := gossip.MultiRegion.Timing()
-	if took, least := time.Since(began), time.Duration(times.Suspicion)*times.Probe; took < least {
-		t.Errorf("gossip gave up n1 after %s, want at least %s", took, least)
-	}
+	})
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestDataFromBeforeTheOthersJoinedIsNotUsed: an operator has restored a backup of the first node's machine. In that data the node is the
-// only voter. It would lead at once, with a table of its own beside that of the cluster.
+// TestDataFromBeforeTheOthersJoinedIsNotUsed restores a backup in which the first node is the only voter. That node must not become a
+// second leader.
 func TestDataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T) {
 	for _, join := range []bool{true, false} {
 		t.Run(fmt.Sprintf("join=%v", join), func(t *testing.T) {
@@ -46,11 +46,11 @@ func dataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T, join bool) {
 	c.Same()
 }
 
-// TestOldDataOfOneNodeDoesNotReplaceTheClusters: a node is started with data from when it was the only voter. By that data it may lead
-// alone, and the others would lose what was agreed on since.
+// TestOldDataOfOneNodeDoesNotReplaceTheClusters starts a node with data from when it was the only voter. The other nodes must keep all
+// later entries.
 func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 	for name, story := range map[string]struct {
-		nodes  int // that the old data knows; the others join later
+		nodes  int // nodes in the backup; the others join later
 		before func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node)
 		start  func(c *clustertest.Cluster, n *clustertest.Node)
 	}{
@@ -80,7 +80,7 @@ func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 				}
 				register(t, c.Leader(), "a")
 				p := create(t, c.Leader())
-				time.Sleep(time.Second) // the others have it too
+				time.Sleep(time.Second) // wait for replication
 				n.Dir = old
 				story.start(c, n)
 				hasRoom(t, c, p)
@@ -97,7 +97,7 @@ func removeNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	c.Net.SetAll(clustertest.Path{Delay: 20 * time.Millisecond})
 }
 
-// rebuildNode starts the node with an empty directory. Its name is then bound to another key, so the others refuse its old certificate.
+// rebuildNode starts the node with an empty directory, which pins its name to a new key.
 func rebuildNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	n.Dir = t.TempDir()
 	n.Start().Joined()
@@ -117,7 +117,7 @@ func startTogether(c *clustertest.Cluster, _ *clustertest.Node) {
 	}
 }
 
-// startFirst starts the node while the others are down: it leads alone until they are back.
+// startFirst starts the node while the others are down, so it leads alone at first.
 func startFirst(c *clustertest.Cluster, n *clustertest.Node) {
 	others := c.Running()
 	for _, other := range others {
@@ -129,7 +129,7 @@ func startFirst(c *clustertest.Cluster, n *clustertest.Node) {
 	}
 }
 
-// restartFirst lets the node lead alone several times. Its last life begins with entries of a newer term than those of the others.
+// restartFirst lets the node lead alone several times, so its log ends in a later term than those of the others.
 func restartFirst(c *clustertest.Cluster, n *clustertest.Node) {
 	others := c.Running()
 	for _, other := range others {
@@ -149,18 +149,18 @@ func startCutOff(c *clustertest.Cluster, n *clustertest.Node) {
 	c.Heal()
 }
 
-// TestOldDataFromAfterARestore: the cluster had shrunk to one voter in a late term, and its table was replaced. The terms of the new log begin
-// with 1. Entries of the other nodes from early terms are newer than the old data.
+// TestOldDataFromAfterARestore restores a snapshot on a node that became the only voter in a late term. The new log restarts at term
+// 1, so entries from early terms can be newer.
 func TestOldDataFromAfterARestore(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n, other := c.Node("n1"), c.Node("n2")
 		for range 5 {
-			n.Restart().Joined() // in a later term
+			n.Restart().Joined() // each restart starts a new term
 		}
 		c.Until("the other one is the only voter", func() bool { return n.Get().Leave(t.Context()) == nil })
 		n.Crash()
-		time.Sleep(2 * time.Second) // it has noted that
+		time.Sleep(2 * time.Second) // wait for the state file
 		restoreDamaged(t, other)
 		old := dataOfOnlyVoter(t, other)
 		n.Join = []string{other.Host.Addr(clustertest.NodePort)}
@@ -170,7 +170,7 @@ func TestOldDataFromAfterARestore(t *testing.T) {
 		other.Crash()
 		register(t, c.Leader(), "a")
 		p := create(t, c.Leader())
-		time.Sleep(time.Second) // both have it
+		time.Sleep(time.Second) // wait for replication
 		other.Dir, other.Join = old, []string{n.Host.Addr(clustertest.NodePort)}
 		restartFirst(c, other)
 		hasRoom(t, c, p)
@@ -192,7 +192,7 @@ func restoreDamaged(t *testing.T, n *clustertest.Node) {
 	n.Start().Joined()
 }
 
-// TestOldDataOfTheOnlyVoter: the other node has newer data, but no vote. It is recovered, and nothing is lost.
+// TestOldDataOfTheOnlyVoter recovers the non-voter that has the newer data.
 func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -215,16 +215,16 @@ func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	})
 }
 
-// TestOnlyVoterStartsWithoutTheOthers after it has waited for their answers. They may never come back.
+// TestOnlyVoterStartsWithoutTheOthers matters because the other nodes may never return.
 func TestOnlyVoterStartsWithoutTheOthers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		c.Voters(1)
-		time.Sleep(2 * time.Second) // it has noted that it is the only voter
+		time.Sleep(2 * time.Second) // wait for the state file
 		c.Node("n2").Crash()
 		restartsWithin(t, c.Node("n1"), 7*time.Second)
 		c.Node("n2").Start().Joined()
-		restartsWithin(t, c.Node("n1"), 3*time.Second) // the other one answers
+		restartsWithin(t, c.Node("n1"), 3*time.Second) // faster, because n2 responds
 	})
 }
 
@@ -238,7 +238,7 @@ func restartsWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
 	}
 }
 
-// TestOldDataOfANodeThatHasLeft is from when the other node had no vote. That one is the only voter now, and starts later.
+// TestOldDataOfANodeThatHasLeft uses a backup of the former only voter. The current only voter starts later.
 func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -249,7 +249,7 @@ func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 		n.Crash()
 		register(t, other, "a")
 		p := create(t, other)
-		time.Sleep(5 * time.Second) // the other node has noted that it is the only voter
+		time.Sleep(5 * time.Second) // wait for the state file
 		other.Crash()
 		n.Dir = old
 		n.Start().Joined()
@@ -258,8 +258,8 @@ func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	})
 }
 
-// TestFormerLeaderComesBackToTheOnlyVoter: a leader was cut off with entries that no other node has. The cluster has shrunk to one voter
-// since, and that has restarted.
+// TestFormerLeaderComesBackToTheOnlyVoter partitions a leader with uncommitted entries. The cluster then shrinks to one voter, which
+// restarts.
 func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 	for name, shrink := range map[string]func(t *testing.T, c *clustertest.Cluster, former string){
 		"it was removed": func(t *testing.T, c *clustertest.Cluster, former string) {
@@ -287,7 +287,7 @@ func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 				c.Heal()
 				shrink(t, c, former.Name)
 				c.Voters(1)
-				time.Sleep(2 * time.Second) // the only voter has noted that it is
+				time.Sleep(2 * time.Second) // wait for the state file
 				n := c.Leader()
 				n.Restart().Joined()
 				former.Join = []string{n.Host.Addr(clustertest.NodePort)}
@@ -297,7 +297,7 @@ func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 	}
 }
 
-// dataOfOnlyVoter copies the data of a node that has noted that it is the only voter.
+// dataOfOnlyVoter copies the data of a node that has recorded that it is the only voter.
 func dataOfOnlyVoter(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	time.Sleep(5 * time.Second)
@@ -319,45 +319,43 @@ func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	c.Same()
 }
 
-// TestNodesRecoveredApartKeepWhatTheyHave: two generations that came about apart are nobody's to throw away.
-func TestNodesRecoveredApartKeepWhatTheyHave(t *testing.T) {
-	clustertest.Bubble(t, nodesRecoveredApartKeepWhatTheyHave)
-}
-
-func nodesRecoveredApartKeepWhatTheyHave(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	for range 5 {
-		create(t, c.Leader())
-	}
-	c.Same()
-	for _, n := range c.All() {
-		n.Kill()
-	}
-	now := time.Now()
-	apart := []*clustertest.Node{c.Node("n1"), c.Node("n2")}
-	for i, n := range apart {
-		cfg := cluster.RecoverConfig{DataDir: n.Dir, Apply: true, Now: func() time.Time { return now }}
-		if _, err := cluster.Recover(cfg); err != nil {
-			t.Fatal(err)
+// TestSeparatelyRecoveredNodesKeepTheirData matters because only an operator can choose between the two tables.
+func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		for range 5 {
+			create(t, c.Leader())
 		}
-		n.Join = []string{apart[1-i].Host.Addr(clustertest.NodePort)}
-	}
-	first := map[string]*cluster.Node{}
-	for _, n := range apart {
-		n.Start()
-	}
-	for _, n := range apart {
-		first[n.Name] = n.Joined()
-	}
-	c.Until("they have met", func() bool { return strings.Contains(c.Log(), "recovered separately") })
-	for _, n := range apart {
-		if n.Err() != nil || n.Get() != first[n.Name] || n.Get().Table().Stats().Rows != 5 {
-			t.Errorf("%s: %v, %d rows", n.Name, n.Err(), n.Get().Table().Stats().Rows)
+		c.Same()
+		for _, n := range c.All() {
+			n.Kill()
 		}
-	}
-	for _, n := range apart {
-		n.Kill() // their tables are not one
-	}
+		now := time.Now()
+		apart := []*clustertest.Node{c.Node("n1"), c.Node("n2")}
+		for i, n := range apart {
+			cfg := cluster.RecoverConfig{DataDir: n.Dir, Apply: true, Now: func() time.Time { return now }}
+			if _, err := cluster.Recover(cfg); err != nil {
+				t.Fatal(err)
+			}
+			n.Join = []string{apart[1-i].Host.Addr(clustertest.NodePort)}
+		}
+		first := map[string]*cluster.Node{}
+		for _, n := range apart {
+			n.Start()
+		}
+		for _, n := range apart {
+			first[n.Name] = n.Joined()
+		}
+		c.Until("they have met", func() bool { return strings.Contains(c.Log(), "recovered separately") })
+		for _, n := range apart {
+			if n.Err() != nil || n.Get() != first[n.Name] || n.Get().Table().Stats().Rows != 5 {
+				t.Errorf("%s: %v, %d rows", n.Name, n.Err(), n.Get().Table().Stats().Rows)
+			}
+		}
+		for _, n := range apart {
+			n.Kill() // the final check would find different tables
+		}
+	})
 }

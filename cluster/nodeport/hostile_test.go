@@ -27,7 +27,7 @@ func clientTLS(t testing.TB, raw net.Conn, conf *tls.Config) *tls.Conn {
 	return c
 }
 
-func TestBytesThatAreNoTLSAreClosed(t *testing.T) {
+func TestNonTLSConnectionsAreClosed(t *testing.T) {
 	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
 		b := run(t, config(there, "b"))
 		noise := make([]byte, 4096)
@@ -43,7 +43,7 @@ func TestBytesThatAreNoTLSAreClosed(t *testing.T) {
 	})
 }
 
-func TestBytesThatAreNoTLSCostNoMemory(t *testing.T) {
+func TestNonTLSConnectionsUseLittleMemory(t *testing.T) {
 	b := run(t, config(nodeport.OS(), "b"))
 	record := []byte("\x80\xff\xff\xff\xff\xff\xff\xff\xff")
 	const rounds = 200
@@ -136,7 +136,7 @@ func TestStalledConnectionsAreCut(t *testing.T) {
 	}
 }
 
-func TestAnonymousConnectionsDoNotLast(t *testing.T) {
+func TestJoinConnectionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
@@ -155,7 +155,7 @@ func TestAnonymousConnectionsDoNotLast(t *testing.T) {
 }
 
 // The flood comes from the node's own address.
-func TestAFloodOfStrangersLocksNoNodeOut(t *testing.T) {
+func TestNodeConnectsDuringAFlood(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
 	var log logBuffer
 	cfg.Log = log.logger()
@@ -211,7 +211,7 @@ func TestAFloodOfStrangersLocksNoNodeOut(t *testing.T) {
 	}
 }
 
-func TestTheCrowdOfOneAddressPushesOutItsOwn(t *testing.T) {
+func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-func TestKindsReachWhoServesThem(t *testing.T) {
+func TestConnectionsAreRoutedByKind(t *testing.T) {
 	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
 		cfg := config(there, "b")
 		b := run(t, cfg)
@@ -70,7 +70,7 @@ func TestKindsReachWhoServesThem(t *testing.T) {
 	})
 }
 
-func TestDialMeetsTheNodeItMeansOrFails(t *testing.T) {
+func TestDialRejectsAnUnexpectedNode(t *testing.T) {
 	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
 		b := run(t, config(there, "b"))
 		from := run(t, config(here, "a"))
@@ -83,7 +83,7 @@ func TestDialMeetsTheNodeItMeansOrFails(t *testing.T) {
 	})
 }
 
-func TestDialEndsWithItsContextAndItsLimit(t *testing.T) {
+func TestDialTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		here, there := n.Host("a", "10.0.0.1"), n.Host("b", "10.0.0.2")
@@ -107,7 +107,7 @@ func TestDialEndsWithItsContextAndItsLimit(t *testing.T) {
 	})
 }
 
-func TestCutEndsAllConnectionsOfANode(t *testing.T) {
+func TestReauthorizeClosesAllConnectionsOfANode(t *testing.T) {
 	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
 		cfg := config(there, "b")
 		var revoked atomic.Bool
@@ -202,7 +202,7 @@ func TestAPanicEndsOneConnection(t *testing.T) {
 	}
 }
 
-func TestTheEndOfRunClosesEverything(t *testing.T) {
+func TestRunClosesAllConnections(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
 	b := nodeport.New(cfg)
 	raft := b.Listener(nodeport.Raft)
@@ -249,7 +249,7 @@ func (b *failingListener) Accept() (net.Conn, error) {
 	return b.Listener.Accept()
 }
 
-func TestAcceptOutlivesAShortageAndReportsADeadListener(t *testing.T) {
+func TestAcceptRetriesTemporaryErrorsOnly(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
 	errs := make(chan error, 2)
 	cfg.Listener = &failingListener{cfg.Listener, errs}
@@ -268,7 +268,7 @@ func TestAcceptOutlivesAShortageAndReportsADeadListener(t *testing.T) {
 	}
 }
 
-func TestConnectionsThatNobodyAcceptsAreClosed(t *testing.T) {
+func TestListenerBacklogIsLimited(t *testing.T) {
 	b := run(t, config(nodeport.OS(), "b"))
 	raft := b.Listener(nodeport.Raft)
 	from := run(t, config(nodeport.OS(), "a"))

@@ -40,7 +40,7 @@ func stalledBody() io.Reader {
 	return r
 }
 
-func TestAnonymousPeersAreRestricted(t *testing.T) {
+func TestJoinConnectionsAreRestricted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		expect(t, f.call(join, make([]byte, maxJoinBody)))

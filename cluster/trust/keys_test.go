@@ -46,7 +46,7 @@ func TestKeyFilesThatOthersMayUseAreRefused(t *testing.T) {
 	}
 }
 
-func TestKeyFilesThatAreNoFilesAreRefused(t *testing.T) {
+func TestKeyFileMustBeARegularFile(t *testing.T) {
 	path := keyFile(t)
 	link, pipe := filepath.Join(t.TempDir(), "link.key"), filepath.Join(t.TempDir(), "pipe.key")
 	if err := os.Symlink(path, link); err != nil {
@@ -258,7 +258,7 @@ func TestKeysAreBounded(t *testing.T) {
 	}
 }
 
-func TestKeysChangeFromManySides(t *testing.T) {
+func TestConcurrentKeyChanges(t *testing.T) {
 	k := load(t, keyFile(t))
 	var all sync.WaitGroup
 	for i := range MaxSecrets - 1 {

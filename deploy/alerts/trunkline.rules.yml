@@ -61,7 +61,7 @@ groups:
         expr: increase(trunkline_node_joins_rejected_total[15m]) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} rejects requests for a node certificate."
+          summary: "{{ $labels.instance }} rejects nodes that try to join."
           runbook: docs/operations/alarms/joins-rejected.md
   - name: trunkline-disk
     rules:
