@@ -37,7 +37,7 @@ func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 		for _, n := range c.All() {
 			n.Crash()
 		}
-		kept, other := c.Node("n2"), c.Node("n3") // n1 is gone for good
+		kept, other := c.Node("n2"), c.Node("n3") // n1 never returns
 		for _, n := range []*clustertest.Node{kept, other} {
 			n.FlipBit("log-*", 200)
 			for range 2 { // a restart changes nothing

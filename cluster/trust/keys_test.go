@@ -88,7 +88,7 @@ func TestRotationAddUseDrop(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Error("nobody was told of the new key")
+		t.Error("Changed did not signal the new key")
 	}
 	check := func(step string, want ...KeyInfo) {
 		t.Helper()
