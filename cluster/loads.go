@@ -66,7 +66,7 @@ func (n *Node) ownLoads() []gossip.Load {
 }
 
 // takeLoads takes what another node tells.
-func (n *Node) takeLoads(_ gossip.Member, told []gossip.Load) {
+func (n *Node) takeLoads(told []gossip.Load) {
 	now := n.cfg.Now()
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()

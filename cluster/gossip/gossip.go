@@ -1,3 +1,13 @@
+// Package gossip spreads members, their addresses and the load of their backends, using hashicorp/memberlist.
+// All of it may be stale or wrong, so gossip never moves a room or removes a voter.
+//
+// Traffic is encrypted with the cluster's keys and labeled with its name. The package drops anything else, and bounds packets
+// and streams before it decrypts them. It rejects nodes with invalid metadata or with another cluster incarnation.
+//
+// A node keeps joining any seed that is missing from the member list, so a partition heals by itself.
+//
+// New only binds the sockets. Run owns the package's goroutines and waits for them. The goroutines of memberlist stop within
+// one probe interval after Run returns.
 package gossip
 
 import (
@@ -6,205 +16,231 @@ import (
 	"fmt"
 	"log"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 )
 
-// Gossip is this node among the others.
-type Gossip struct {
-	cfg       Config
-	timing    Timing
-	transport *transport
-	ring      *memberlist.Keyring
-	list      *memberlist.Memberlist // from Run on, for what Run starts
-	listing   listing
-	counts    counts
-	logs      *lines
-	refused   limiter // lines about metadata
-	strangers limiter // lines about other clusters
-	lonely    limiter // lines about joins that reach nobody
+const (
+	loadInterval   = time.Second
+	rejoinInterval = 10 * time.Second // a node without peers retries ten times as often
+	parallelJoins  = 8
+	reclaimDelay   = 10 * time.Second // before a dead node's name is accepted at a new address
+)
 
-	started     atomic.Bool
-	joining     atomic.Int32  // joins of ours on their way
-	left        atomic.Bool   // this node has said goodbye
-	leave       chan farewell // wishes to leave
-	over        chan struct{} // Run has returned
-	unpublished chan struct{} // meta has changed
+var (
+	// ErrIncarnation is returned for an attempt to change the cluster incarnation without a restart.
+	ErrIncarnation = errors.New("node belongs to another cluster incarnation")
+	// ErrNotRunning is returned before Run starts and after it ends.
+	ErrNotRunning = errors.New("gossip is not running")
+)
+
+// Gossip is this node's membership in the gossip pool.
+type Gossip struct {
+	cfg        Config
+	log        *loglimit.Logger
+	foreignLog *loglimit.Logger // for nodes of other clusters
+	transport  *transport
+	ring       memberlist.Keyring
+	members    memberTable
+
+	wg          sync.WaitGroup
+	left        atomic.Bool
+	metaChanged chan struct{}
 
 	mu   sync.Mutex
 	meta Meta
+	list *memberlist.Memberlist // nil unless running
 }
 
-// Errors that a caller branches on.
-var (
-	// ErrIncarnation: this node is of another incarnation already, and changes that only by starting anew.
-	ErrIncarnation = errors.New("the node is of another incarnation")
-	// ErrNotRunning: Run has not started or has returned.
-	ErrNotRunning = errors.New("gossip does not run")
-)
-
-// New checks the configuration and binds the sockets. It starts nothing.
-func New(cfg Config) (*Gossip, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("gossip: %w", err)
-	}
+// New validates the configuration and binds the sockets.
+func New(cfg Config) (_ *Gossip, err error) {
 	g := &Gossip{
-		cfg: cfg, timing: cfg.timing(), meta: cfg.Meta,
-		leave: make(chan farewell), over: make(chan struct{}), unpublished: make(chan struct{}, 1),
-		listing: listing{members: make(map[string]*listed)},
-		refused: limiter{every: quiet}, strangers: limiter{every: time.Hour}, lonely: limiter{every: time.Minute},
-		ring: &memberlist.Keyring{},
+		cfg:         cfg,
+		log:         loglimit.New(cfg.Log, loglimit.Interval),
+		foreignLog:  loglimit.New(cfg.Log, time.Hour),
+		members:     memberTable{byName: make(map[string]Member)},
+		metaChanged: make(chan struct{}, 1),
+		meta:        cfg.Meta,
 	}
-	g.logs = &lines{g: g, limit: limiter{every: quiet}}
-	primary, all := cfg.Keys()
-	if err := install(g.ring, primary, all); err != nil {
+	if err := errors.Join(cfg.validate(), g.loadKeys()); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	var err error
-	if g.transport, err = bind(&g.cfg, &g.counts); err != nil {
+	if g.transport, err = newTransport(&cfg, g.log); err != nil {
 		return nil, err
 	}
 	return g, nil
 }
 
-// Addr is where it listens, for tcp and udp.
+// Addr returns the listen address.
 func (g *Gossip) Addr() netip.AddrPort { return g.transport.bound }
 
-// AdvertiseAddr is what others are told.
+// AdvertiseAddr returns the address at which peers reach this node.
 func (g *Gossip) AdvertiseAddr() netip.AddrPort { return g.transport.advertise }
 
-// Close frees the sockets of a Gossip that is not going to Run.
-func (g *Gossip) Close() {
-	if g.started.CompareAndSwap(false, true) {
-		g.transport.close()
-		close(g.over)
-	}
-}
+// Close releases the sockets. It is needed only if Run is never called.
+func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 
-// Run is a member until ctx ends. To others the node is then dead, unless it said goodbye before (Leave).
+// Run gossips until ctx ends. Peers then consider the node dead, unless it called Leave.
 func (g *Gossip) Run(ctx context.Context) error {
-	if !g.started.CompareAndSwap(false, true) {
-		return errors.New("gossip: run twice or closed")
+	if g.transport.closed() {
+		return errors.New("gossip: already closed")
 	}
-	defer close(g.over)
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(g.transport.accept)
-	group.Go(g.transport.read)
-	list, err := memberlist.Create(g.config())
+	list, err := memberlist.Create(g.memberlistConfig())
 	if err != nil {
-		g.logs.muted.Store(true)
-		g.transport.close()
-		return errors.Join(fmt.Errorf("gossip: %w", err), group.Wait())
+		g.Close()
+		return fmt.Errorf("gossip: %w", err)
 	}
-	g.list = list
-	group.Go(func() error { return g.rejoin(ctx) })
-	group.Go(func() error { return g.publish(ctx) })
-	group.Go(func() error { return g.rotate(ctx) })
-	group.Go(func() error { return g.hint(ctx) })
-	group.Go(func() error { return g.depart(ctx) })
-	group.Go(func() error {
-		<-ctx.Done()
-		g.logs.muted.Store(true)
-		g.transport.close() // joins that wait for an answer end here
-		return nil
-	})
-	return errors.Join(group.Wait(), list.Shutdown())
+	g.wg.Go(func() { g.transport.repeat(g.transport.acceptStream) })
+	g.wg.Go(func() { g.transport.repeat(g.transport.readPacket) })
+	g.wg.Go(func() { g.rejoin(ctx, list) })
+	g.wg.Go(func() { g.watchKeys(ctx) })
+	g.setList(list)
+	g.publish(ctx, list)
+	g.setList(nil)
+	g.Close() // interrupts pending joins
+	g.wg.Wait()
+	return list.Shutdown()
 }
 
-func (g *Gossip) config() *memberlist.Config {
+func (g *Gossip) setList(list *memberlist.Memberlist) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.list = list
+}
+
+func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Label = g.cfg.Name, g.cfg.Cluster
-	c.Transport, c.Keyring = g.transport, g.ring
-	c.BindPort = int(g.transport.bound.Port())
+	c.Transport, c.Keyring = g.transport, &g.ring
+	c.BindPort = int(g.Addr().Port())
 	c.ProtocolVersion = memberlist.ProtocolVersionMax
 	c.EnableCompression = false
-	t := g.timing
+	t := g.cfg.Profile.Timing()
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = t.Probe, t.ProbeTimeout, t.Suspicion
-	c.GossipInterval, c.PushPullInterval, c.TCPTimeout = t.Gossip, t.PushPull, t.Stream
-	c.GossipToTheDeadTime, c.DeadNodeReclaimTime = t.Forget, t.Reclaim
-	h := hooks{g}
-	c.Delegate, c.Events, c.Alive, c.Merge, c.Ping = h, h, h, h, h
-	c.Logger = log.New(g.logs, "", 0)
+	c.PushPullInterval, c.TCPTimeout, c.DeadNodeReclaimTime = t.PushPull, t.Stream, reclaimDelay
+	d := delegate{g}
+	c.Delegate, c.Events, c.Alive, c.Merge, c.Ping = d, d, d, d, d
+	c.Logger = log.New(d, "", 0)
 	return c
 }
 
-// Incarnation is that of the cluster this node is in, zero while it is in none.
-func (g *Gossip) Incarnation() [16]byte {
+func (g *Gossip) localMeta() Meta {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.meta.Incarnation
+	return g.meta
 }
 
-// UpdateMeta changes what this node says of itself; others hear of it within a second or so. A zero incarnation keeps
-// the one there is.
+// UpdateMeta changes this node's metadata. Peers usually see it within a second.
+// The incarnation can be set only once, and must be set before Run.
 func (g *Gossip) UpdateMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	present := g.meta.Incarnation
-	if m.Incarnation == [16]byte{} {
-		m.Incarnation = present
-	}
-	if present != [16]byte{} && m.Incarnation != present {
+	if g.meta.Incarnation != [16]byte{} && m.Incarnation != g.meta.Incarnation {
 		return fmt.Errorf("gossip: %w", ErrIncarnation)
 	}
 	g.meta = m
-	poke(g.unpublished)
+	select {
+	case g.metaChanged <- struct{}{}:
+	default:
+	}
 	return nil
 }
 
-// publish tells others what this node says of itself.
-func (g *Gossip) publish(ctx context.Context) error {
-	for {
+// publish sends metadata changes and loads until ctx ends.
+func (g *Gossip) publish(ctx context.Context, list *memberlist.Memberlist) {
+	tick := time.Tick(loadInterval)
+	for !g.left.Load() {
 		select {
-		case <-g.unpublished:
-			// It is queued to be gossiped, and nothing is gained by waiting for that: its error says that we did not.
-			_ = g.list.UpdateNode(time.Nanosecond)
+		case <-g.metaChanged:
+			_ = list.UpdateNode(time.Nanosecond) // the update stays queued after the timeout
+		case <-tick:
+			g.sendLoads(list)
 		case <-ctx.Done():
-			return nil
+			return
+		}
+	}
+	<-ctx.Done()
+}
+
+func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
+	loads, peers := g.cfg.Loads(), g.livePeers()
+	for len(loads) > 0 && len(peers) > 0 {
+		var packet []byte
+		packet, loads = appendLoads(nil, g.cfg.Name, loads)
+		for _, peer := range peers {
+			_ = list.SendBestEffort(peer.node(), packet) // the next round replaces a lost packet
 		}
 	}
 }
 
-// hint sends the loads of this node's backends to every member.
-func (g *Gossip) hint(ctx context.Context) error {
-	if g.cfg.Loads == nil {
-		return nil
-	}
-	tick := time.NewTicker(g.timing.Loads)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-		if g.left.Load() {
-			continue
-		}
-		loads, others := g.cfg.Loads(), g.others()
-		for len(loads) > 0 && len(others) > 0 {
-			var b []byte
-			b, loads = appendLoads(nil, g.cfg.Name, loads)
-			for _, m := range others {
-				if g.list.SendBestEffort(m.node(), b) == nil {
-					g.counts.loadsSent.Add(1)
-				}
+// rejoin periodically joins missing seeds and prunes the member list.
+func (g *Gossip) rejoin(ctx context.Context, list *memberlist.Memberlist) {
+	log := loglimit.New(g.cfg.Log, time.Minute)
+	for !g.left.Load() {
+		g.members.prune()
+		err := g.joinMissingSeeds(list)
+		pause := rejoinInterval
+		if len(g.livePeers()) == 0 {
+			pause /= 10
+			if err != nil && ctx.Err() == nil {
+				log.Warn("gossip: cannot join any peer; retrying", "error", err)
 			}
 		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
-// poke leaves a note for a goroutine that has at most one.
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
+	skip := map[netip.AddrPort]bool{g.Addr(): true, g.AdvertiseAddr(): true}
+	for _, peer := range g.livePeers() {
+		skip[peer.Addr] = true
 	}
+	seeds := g.cfg.Seeds()
+	errs := make([]error, len(seeds))
+	var joins errgroup.Group
+	joins.SetLimit(parallelJoins)
+	for i, seed := range seeds {
+		addr, err := netip.ParseAddrPort(seed)
+		if err != nil || skip[addr] {
+			errs[i] = err
+			continue
+		}
+		skip[addr] = true
+		joins.Go(func() error {
+			errs[i] = join(list, seed)
+			return nil
+		})
+	}
+	_ = joins.Wait()
+	return errors.Join(errs...)
+}
+
+// join exchanges state with one node. It adds the likely cause to memberlist's error.
+func join(list *memberlist.Memberlist, addr string) error {
+	_, err := list.Join([]string{addr})
+	if err == nil {
+		return nil
+	}
+	text := strings.Join(strings.Fields(err.Error()), " ") // memberlist returns a multi-line list
+	if _, reason, ok := strings.Cut(text, addr+": "); ok {
+		text = reason
+	}
+	if strings.Contains(text, "no installed keys") || strings.Contains(text, "encryption is") || strings.HasSuffix(text, "EOF") {
+		text += " (check that both nodes use the same key file)"
+	}
+	return fmt.Errorf("join %s: %s", addr, text)
 }

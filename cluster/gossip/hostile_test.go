@@ -8,23 +8,22 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/memberlist"
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 )
 
-// The bytes of memberlist's protocol, as a hostile holder of a key would write them.
+// These helpers forge memberlist's protocol, as an attacker with the key would.
 
-// sealed is a packet as memberlist encrypts it.
+// sealed returns an encrypted packet.
 func sealed(label string, key, plain []byte) []byte {
 	return append(append([]byte{244, byte(len(label))}, label...), seal(key, plain, []byte(label))...)
 }
@@ -42,7 +41,7 @@ func seal(key, plain, associated []byte) []byte {
 	return gcm.Seal(append([]byte{1}, nonce...), nonce, plain, associated)
 }
 
-// sealedStream is what a stream begins with.
+// sealedStream returns the start of an encrypted stream.
 func sealedStream(label string, key, plain []byte) []byte {
 	head := binary.BigEndian.AppendUint32([]byte{10}, uint32(1+12+len(plain)+16))
 	b := append([]byte{244, byte(len(label))}, label...)
@@ -51,7 +50,7 @@ func sealedStream(label string, key, plain []byte) []byte {
 
 func text(s string) []byte { return append([]byte{0xd9, byte(len(s))}, s...) }
 
-// dead says that a node is dead.
+// dead returns a message that declares a node dead.
 func dead(node, from string, incarnation uint32) []byte {
 	b := []byte{5, 0x83}
 	b = append(append(b, text("Incarnation")...), 0xce)
@@ -60,19 +59,18 @@ func dead(node, from string, incarnation uint32) []byte {
 	return append(append(b, text("From")...), text(from)...)
 }
 
-// alive says that a node is there.
+// alive returns a message that announces a node.
 func alive(node string, meta []byte) []byte {
 	b := []byte{4, 0x86}
 	b = append(append(b, text("Incarnation")...), 1)
 	b = append(append(b, text("Node")...), text(node)...)
 	b = append(append(b, text("Addr")...), 0xc4, 4, 10, 0, 0, 99)
 	b = append(append(b, text("Port")...), 0xcd, 0x1f, 0x0a)
-	b = append(append(b, text("Meta")...), 0xc4, byte(len(meta)))
+	b = binary.BigEndian.AppendUint16(append(append(b, text("Meta")...), 0xc5), uint16(len(meta)))
 	b = append(append(b, meta...), text("Vsn")...)
 	return append(b, 0xc4, 6, 1, 5, 5, 0, 0, 0)
 }
 
-// send sends packets from a host.
 func send(t *testing.T, from *clustertest.Host, to *node, packets ...[]byte) {
 	t.Helper()
 	c, err := from.ListenPacket(":0")
@@ -88,23 +86,24 @@ func send(t *testing.T, from *clustertest.Host, to *node, packets ...[]byte) {
 }
 
 func TestPacketsWithoutTheKeyAreDroppedWithoutAnswerAndWithoutAFlood(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
+	bubble(t, func(t *testing.T, w *testNet) {
 		a := w.start(w.config("a", w.host("a", "10.0.0.1")))
-		stranger := w.host("x", "10.0.0.9")
+		attacker := w.host("x", "10.0.0.9")
 		const rounds = 60
 		for range rounds {
-			send(t, stranger, a,
+			send(t, attacker, a,
 				[]byte("hello"), []byte{244}, []byte{244, 0}, []byte{244, 200, 1},
 				sealed("north", keyB, []byte{0}), sealed("south", keyA, []byte{0}),
 				append([]byte{244, 5}, "northplain"...), bytes.Repeat([]byte{1}, gossip.MaxPacket+1))
-			pass(time.Second)
+			time.Sleep(time.Second)
 		}
 		if n := w.net.Traffic("a", "x").Packets; n != 0 {
 			t.Errorf("a answered with %d packets", n)
 		}
-		s := a.Stats()
-		if s.WrongKey != 2*rounds || s.WrongLabel != 2*rounds || s.LongPackets != rounds {
-			t.Errorf("counted %+v", s)
+		for _, reason := range []string{"Decrypt packet failed", "unacceptable label", "invalid packet"} {
+			if lines := a.logs.warnings(reason); len(lines) < 2 || !strings.Contains(lines[1], "suppressed=") {
+				t.Errorf("drops for %q were not counted: %q", reason, lines)
+			}
 		}
 		if n := len(a.logs.warnings("")); n > 7*5 {
 			t.Errorf("%d lines in a minute:\n%s", n, a.logs)
@@ -121,20 +120,20 @@ func TestAnotherKeyOrNameFindsNobodyAndSaysWhy(t *testing.T) {
 		"name": func(c *gossip.Config) { c.Cluster = "south" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *world) {
+			bubble(t, func(t *testing.T, w *testNet) {
 				a := w.start(w.config("a", w.host("a", "10.0.0.1")))
 				cfg := w.config("b", w.host("b", "10.0.0.2"), "10.0.0.1:7946")
 				change(&cfg)
 				b := w.start(cfg)
-				pass(time.Minute)
+				time.Sleep(time.Minute)
 				if !lists("a")(a.byName()) || !lists("b")(b.byName()) {
 					t.Errorf("a lists %+v, b %+v", a.Members(), b.Members())
 				}
-				if s := a.Stats(); s.WrongKey+s.WrongLabel == 0 {
-					t.Errorf("counted %+v", s)
+				if len(a.logs.warnings("")) == 0 {
+					t.Error("a logged no warning")
 				}
-				if said := b.logs.warnings("none of the addresses"); len(said) == 0 || !strings.Contains(said[0], "key file") {
-					t.Errorf("b says %q", said)
+				if lines := b.logs.warnings("cannot join any peer"); len(lines) == 0 || !strings.Contains(lines[0], "key file") {
+					t.Errorf("b logged %q", lines)
 				}
 			})
 		})
@@ -142,24 +141,13 @@ func TestAnotherKeyOrNameFindsNobodyAndSaysWhy(t *testing.T) {
 }
 
 func TestALivingNodeRefutesItsDeath(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
-		nodes, names := w.crowd(3)
+	bubble(t, func(t *testing.T, w *testNet) {
+		nodes, names := w.startNodes(3)
 		for i, lie := range [][]byte{dead("b", "a", 1000), dead("b", "b", 2000)} {
-			seen := make(chan gossip.Member, 8)
-			go func() {
-				for {
-					changed := nodes[0].Changed()
-					if m := nodes[0].byName()["b"]; m.State != gossip.Live {
-						seen <- m
-						return
-					}
-					<-changed
-				}
-			}()
+			time.Sleep(time.Second + time.Millisecond) // between two gossip rounds, so the refutation comes later
 			send(t, w.host(fmt.Sprint("x", i), fmt.Sprint("10.0.9.", i+1)), nodes[0], sealed("north", keyA, lie))
-			if m := <-seen; m.State != gossip.Dead {
-				t.Errorf("who was only said to be gone is %s", m.State)
-			}
+			time.Sleep(time.Millisecond)
+			nodes[0].until(0, "the forged death", hasState("b", gossip.Dead))
 			for _, n := range nodes {
 				took := n.until(10*time.Second, "b again", lists(names...))
 				t.Logf("%s: refuted within %s", n.cfg.Name, took)
@@ -169,22 +157,24 @@ func TestALivingNodeRefutesItsDeath(t *testing.T) {
 }
 
 func TestNewsOfANodeOfAnotherClusterAreRefused(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
+	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
-		foreign := gossip.AppendMeta(nil, gossip.Meta{Incarnation: blue})
+		foreign := gossip.EncodeMeta(gossip.Meta{Incarnation: blue})
 		send(t, x, a, sealed("north", keyA, alive("f", foreign)), sealed("north", keyA, alive("a", foreign)))
-		pass(time.Second)
-		if len(a.Members()) != 1 || a.Stats().Foreign != 2 || a.byName()["a"].Meta != a.cfg.Meta {
-			t.Errorf("lists %+v, counted %+v", a.Members(), a.Stats())
+		time.Sleep(time.Second)
+		if len(a.Members()) != 1 || len(a.logs.warnings("another cluster")) != 1 || a.byName()["a"].Meta != a.cfg.Meta {
+			t.Errorf("members: %+v; log: %s", a.Members(), a.logs)
 		}
-		send(t, x, a, sealed("north", keyA, alive("f", gossip.AppendMeta(nil, gossip.Meta{Incarnation: red}))))
+		send(t, x, a, sealed("north", keyA, alive("f", gossip.EncodeMeta(gossip.Meta{Incarnation: red}))))
 		a.until(time.Second, "one of its own", lists("a", "f"))
 	})
 }
 
 func TestStreamsAreBounded(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
-		nodes, names := w.crowd(2)
+	synctest.Test(t, func(t *testing.T) { // not parallel, because it measures allocations
+		t.Cleanup(func() { time.Sleep(10 * time.Second) })
+		w := &testNet{t, clustertest.New(7)}
+		nodes, names := w.startNodes(2)
 		a, x := nodes[0], w.host("x", "10.0.0.9")
 		dial := func() net.Conn {
 			c, err := x.Dial(t.Context(), a.Addr().String())
@@ -194,7 +184,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			return c
 		}
 
-		// 19 MiB are announced by somebody without a key.
+		// A peer without the key announces 19 MiB.
 		c := dial()
 		head := binary.BigEndian.AppendUint32(append([]byte{244, 5}, "north\x0a"...), 19<<20)
 		_, _ = c.Write(head)
@@ -205,28 +195,30 @@ func TestStreamsAreBounded(t *testing.T) {
 				break
 			}
 		}
-		if sent > 2*gossip.MaxStream || a.Stats().LongStreams != 1 {
-			t.Errorf("%d bytes were taken, %+v", sent, a.Stats())
+		if sent > 2*gossip.MaxStream || len(a.logs.warnings("stream exceeds")) != 1 {
+			t.Errorf("the node read %d bytes; log: %s", sent, a.logs)
 		}
 
-		// Many that say nothing: each is cut, and those beyond 64 at once.
+		// Idle streams above the limit are closed at once, and the rest time out.
 		silent := make([]net.Conn, 2*gossip.MaxStreams)
 		for i := range silent {
 			silent[i] = dial()
+		}
+		time.Sleep(time.Second)
+		if open := a.InboundStreams(); open > gossip.MaxStreams {
+			t.Errorf("%d streams are open", open)
 		}
 		for _, c := range silent {
 			if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 				t.Errorf("a silent stream ends with %v", err)
 			}
 		}
-		if n := a.Stats().Evicted; n < gossip.MaxStreams {
-			t.Errorf("%d streams were evicted", n)
-		}
-		if open := a.OpenStreams(); open > 0 {
-			t.Errorf("%d streams are open still", open)
+		synctest.Wait()
+		if open := a.InboundStreams(); open > 0 {
+			t.Errorf("%d streams are still open", open)
 		}
 
-		// A bomb of a holder of the key.
+		// A key holder sends a compression bomb.
 		var bomb bytes.Buffer
 		packer := lzw.NewWriter(&bomb, lzw.LSB, 8)
 		if _, err := packer.Write(make([]byte, 100<<20)); err != nil {
@@ -253,11 +245,11 @@ func TestStreamsAreBounded(t *testing.T) {
 	})
 }
 
-// Each of these would end the process in memberlist.
+// Each of these inputs would make memberlist panic.
 func TestSealedNonsenseOfAHolderOfTheKeyEndsNothing(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
+	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
-		old := func(plain ...byte) []byte { // the way that pads
+		old := func(plain ...byte) []byte { // legacy encryption
 			p := sealed("north", keyA, plain)
 			p[2+len("north")] = 0
 			return p
@@ -276,13 +268,13 @@ func TestSealedNonsenseOfAHolderOfTheKeyEndsNothing(t *testing.T) {
 					if _, err := c.Write(part); err != nil {
 						break
 					}
-					pass(time.Millisecond)
+					time.Sleep(time.Millisecond)
 				}
 				_, _ = io.Copy(io.Discard, c)
 			}
 		}
-		if s := a.Stats(); s.WrongKey != 4+4 {
-			t.Errorf("counted %+v", s)
+		if len(a.logs.warnings("invalid packet")) == 0 || len(a.logs.warnings("legacy encryption")) == 0 {
+			t.Errorf("drops are missing from the log: %s", a.logs)
 		}
 		if !lists("a")(a.byName()) {
 			t.Errorf("lists %+v", a.Members())
@@ -290,87 +282,57 @@ func TestSealedNonsenseOfAHolderOfTheKeyEndsNothing(t *testing.T) {
 	})
 }
 
-// impostor speaks memberlist as a node does, with metadata of its own.
-type impostor struct{ meta []byte }
-
-func (i impostor) NodeMeta(int) []byte                { return i.meta }
-func (impostor) NotifyMsg([]byte)                     {}
-func (impostor) GetBroadcasts(int, int) [][]byte      { return nil }
-func (impostor) LocalState(bool) []byte               { return nil }
-func (impostor) MergeRemoteState(buf []byte, is bool) {}
-
-// impersonate joins a node with metadata of its own.
-func (w *world) impersonate(name string, host *clustertest.Host, meta []byte, to *node) *memberlist.Memberlist {
-	w.t.Helper()
-	cfg := w.config(name, host)
-	transport, err := gossip.Transport(cfg)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label, c.Transport, c.SecretKey = name, cfg.Cluster, transport, keyA
-	c.Delegate, c.Logger = impostor{meta}, log.New(io.Discard, "", 0)
-	list, err := memberlist.Create(c)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(func() { _ = list.Shutdown() })
-	if _, err := list.Join([]string{to.Addr().String()}); err != nil {
-		w.t.Fatal(err)
-	}
-	return list
-}
-
 func TestNodesWithBadMetadataAreNotListed(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
-		nodes, names := w.crowd(2)
-		good := gossip.AppendMeta(nil, nodes[0].cfg.Meta)
+	bubble(t, func(t *testing.T, w *testNet) {
+		nodes, names := w.startNodes(2)
+		good, x := gossip.EncodeMeta(nodes[0].cfg.Meta), w.host("x", "10.0.0.9")
 		for i, meta := range [][]byte{
-			nil, []byte("garbage"), bytes.Repeat([]byte{1}, 512), append(slices.Clone(good), make([]byte, gossip.MaxMeta)...),
-			good[:len(good)-2], gossip.AppendMeta(nil, gossip.Meta{Region: "a\xff", Incarnation: red}), gossip.AppendMeta(nil, gossip.Meta{NodeAddr: "nowhere", Incarnation: red}),
+			nil,
+			[]byte("garbage"),
+			bytes.Repeat([]byte{1}, 512),
+			slices.Concat(good, bytes.Repeat([]byte(" "), 512)),
+			good[:len(good)-2],
+			bytes.Replace(good, []byte("v1"), []byte{0xff}, 1),
+			gossip.EncodeMeta(gossip.Meta{NodeAddr: "nowhere", Incarnation: red}),
 		} {
-			host := w.host(fmt.Sprint("x", i), fmt.Sprint("10.0.9.", i+1))
-			before := nodes[0].Stats().BadMeta
-			w.impersonate(fmt.Sprint("x", i), host, meta, nodes[0])
-			pass(5 * time.Second)
+			packet := sealed("north", keyA, alive("x", meta))
+			send(t, x, nodes[0], packet, packet)
+			time.Sleep(11 * time.Second)
 			for _, n := range nodes {
 				if !lists(names...)(n.byName()) || len(n.Members()) != len(names) {
 					t.Errorf("with metadata %d, %s lists %+v", i, n.cfg.Name, n.Members())
 				}
 			}
-			if nodes[0].Stats().BadMeta == before {
-				t.Errorf("metadata %d was not counted", i)
+			if n := len(nodes[0].logs.warnings("invalid metadata")); n != i+1 {
+				t.Errorf("%d warnings after metadata %d", n, i)
 			}
 		}
-		if n := len(nodes[0].logs.warnings("cannot be read")); n == 0 || n > 5 {
-			t.Errorf("%d lines about it", n)
-		}
-		// An honest one by the same way is.
-		w.impersonate("y", w.host("y", "10.0.9.100"), good, nodes[0])
+		send(t, x, nodes[0], sealed("north", keyA, alive("y", good)))
 		nodes[1].until(5*time.Second, "y", lists("a", "b", "y"))
 	})
 }
 
 func TestMessagesOfStrangersAndGarbageAreDropped(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
+	bubble(t, func(t *testing.T, w *testNet) {
 		cfg := w.config("a", w.host("a", "10.0.0.1"))
-		cfg.OnLoad = func(from gossip.Member, loads []gossip.Load) { t.Errorf("took %+v of %+v", loads, from) }
+		cfg.OnLoad = func(loads []gossip.Load) { t.Errorf("accepted %+v", loads) }
 		a := w.start(cfg)
 		x := w.host("x", "10.0.0.9")
-		loads, _ := gossip.AppendLoads([]byte{8}, "nobody", []gossip.Load{{1, 2, 3}})
+		loads, _ := gossip.AppendLoads([]byte{8}, "unknown", []gossip.Load{{1, 2, 3}})
 		own, _ := gossip.AppendLoads([]byte{8}, "a", []gossip.Load{{1, 2, 3}})
 		send(t, x, a, sealed("north", keyA, loads), sealed("north", keyA, own),
 			sealed("north", keyA, []byte{8}), sealed("north", keyA, []byte{8, 1, 9, 1, 'a'}))
-		pass(time.Second)
-		if s := a.Stats(); s.Unknown != 2 || s.BadMessage != 2 || s.LoadsTaken != 0 {
-			t.Errorf("counted %+v", s)
+		time.Sleep(time.Second)
+		if len(a.logs.warnings("invalid message")) != 1 {
+			t.Errorf("want one warning, got %s", a.logs)
 		}
 	})
 }
 
 func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
-	bubble(t, func(t *testing.T, w *world) {
-		names, addrs := crowd(3)
+	bubble(t, func(t *testing.T, w *testNet) {
+		names, addrs := namesAndAddrs(3)
+		var received atomic.Int32
 		rings := make([]*keys, len(names))
 		nodes := make([]*node, len(names))
 		for i, name := range names {
@@ -378,8 +340,7 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 			cfg := w.config(name, w.host(name, fmt.Sprintf("10.0.0.%d", i+1)), addrs...)
 			cfg.Keys, cfg.KeysChanged = rings[i].get, rings[i].watch
 			cfg.Loads = func() []gossip.Load { return []gossip.Load{{1, 2, 3}} }
-			cfg.Timing = new(gossip.OneRegion.Timing())
-			cfg.Timing.Loads, cfg.Timing.PushPull = 10*time.Millisecond, 100*time.Millisecond
+			cfg.OnLoad = func([]gossip.Load) { received.Add(1) }
 			nodes[i] = w.start(cfg)
 		}
 		for _, n := range nodes {
@@ -391,30 +352,32 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 			func(k *keys) { k.set(keyB) },
 		} {
 			for _, ring := range rings {
-				before := nodes[1].Stats().LoadsTaken
+				synctest.Wait()
+				received.Store(0)
 				step(ring)
-				pass(2 * time.Second) // one after the other, with traffic between them
-				if after := nodes[1].Stats().LoadsTaken; after < before+300 {
-					t.Errorf("%d loads came in 2 s", after-before)
+				time.Sleep(20 * time.Second) // includes a full state exchange
+				synctest.Wait()
+				if got := received.Load(); got != 20*3*2 {
+					t.Errorf("%d of 120 load messages arrived", got)
 				}
 			}
 		}
 		for _, n := range nodes {
-			if s := n.Stats(); s.WrongKey > 0 || !lists(names...)(n.byName()) {
-				t.Errorf("%s counted %+v and lists %+v", n.cfg.Name, s, n.Members())
+			if len(n.logs.warnings("keys")) > 0 || !lists(names...)(n.byName()) {
+				t.Errorf("%s lists %+v; log: %s", n.cfg.Name, n.Members(), n.logs)
 			}
-			if keys := n.Keys(); len(keys) != 1 || !bytes.Equal(keys[0], keyB) {
+			if keys := n.MemberlistConfig().Keyring.GetKeys(); len(keys) != 1 || !bytes.Equal(keys[0], keyB) {
 				t.Errorf("%s has %d keys", n.cfg.Name, len(keys))
 			}
 		}
-		rings[0].set(keyB[:5]) // not a key: what was stays
-		pass(5 * time.Second)
-		if !lists(names...)(nodes[1].byName()) || len(nodes[0].logs.warnings("keys it had")) != 1 {
+		rings[0].set(keyB[:5]) // an invalid key is ignored
+		time.Sleep(5 * time.Second)
+		if !lists(names...)(nodes[1].byName()) || len(nodes[0].logs.warnings("previous keys")) != 1 {
 			t.Errorf("after a bad key %+v\n%s", nodes[1].Members(), nodes[0].logs)
 		}
-		// Who was away for all of it is a stranger now.
+		// A node that missed the whole rotation is locked out.
 		late := w.start(w.config("d", w.host("d", "10.0.0.4"), addrs...))
-		pass(30 * time.Second)
+		time.Sleep(30 * time.Second)
 		if !lists("d")(late.byName()) {
 			t.Errorf("with the old key: %+v", late.Members())
 		}

@@ -3,75 +3,66 @@ package gossip
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// install makes a ring have exactly these keys. New ones are there before the first packet uses one, old ones go last.
-func install(ring *memberlist.Keyring, primary []byte, all [][]byte) error {
-	if err := checkKeys(primary, all); err != nil {
-		return err
-	}
-	wanted := append([][]byte{primary}, all...)
-	for _, k := range wanted {
-		if err := ring.AddKey(bytes.Clone(k)); err != nil {
-			return fmt.Errorf("add a gossip key: %w", err)
-		}
-	}
-	if err := ring.UseKey(primary); err != nil {
-		return fmt.Errorf("use a gossip key: %w", err)
-	}
-	for _, k := range slices.Clone(ring.GetKeys()) {
-		if !holds(wanted, k) {
-			if err := drop(ring, k); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
+const keySize = 32
 
-// drop removes a key that is not the primary one. RemoveKey shifts the keys behind it in the very slice that readers may be
-// going through; so the key is made the last one first, which UseKey does in a new slice: it puts a key before all others.
-func drop(ring *memberlist.Keyring, key []byte) error {
-	keys := ring.GetKeys()
-	if !bytes.Equal(keys[len(keys)-1], key) {
-		for _, k := range slices.Backward(keys) { // so that the order of the others, and the primary key, stay
-			if bytes.Equal(k, key) {
-				continue
-			}
-			if err := ring.UseKey(k); err != nil {
-				return fmt.Errorf("order gossip keys: %w", err)
-			}
-		}
-	}
-	if err := ring.RemoveKey(key); err != nil {
-		return fmt.Errorf("drop a gossip key: %w", err)
-	}
-	return nil
-}
-
-func holds(keys [][]byte, key []byte) bool {
-	return slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })
-}
-
-// rotate follows the keys.
-func (g *Gossip) rotate(ctx context.Context) error {
+// watchKeys applies key rotations until ctx ends.
+func (g *Gossip) watchKeys(ctx context.Context) {
 	for {
-		var changed <-chan struct{}
-		if g.cfg.KeysChanged != nil {
-			changed = g.cfg.KeysChanged()
-		}
-		primary, all := g.cfg.Keys()
-		if err := install(g.ring, primary, all); err != nil {
-			g.cfg.Log.Warn("gossip goes on with the keys it had", "error", err)
+		changed := g.cfg.KeysChanged()
+		if err := g.loadKeys(); err != nil {
+			g.log.Warn("gossip: keeping the previous keys", "error", err)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil
+			return
 		}
 	}
+}
+
+func (g *Gossip) loadKeys() error {
+	primary, all := g.cfg.Keys()
+	return installKeys(&g.ring, primary, all)
+}
+
+// installKeys replaces the keys of a ring. It adds new keys first and removes old ones last.
+func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err error) {
+	wanted := append([][]byte{primary}, all...)
+	if slices.ContainsFunc(wanted, func(key []byte) bool { return len(key) != keySize }) {
+		return fmt.Errorf("invalid gossip key: must be %d bytes", keySize)
+	}
+	for _, key := range wanted {
+		err = errors.Join(err, ring.AddKey(bytes.Clone(key)))
+	}
+	err = errors.Join(err, ring.UseKey(primary))
+	for _, key := range slices.Clone(ring.GetKeys()) {
+		if !containsKey(wanted, key) {
+			err = errors.Join(err, removeKey(ring, key))
+		}
+	}
+	return err
+}
+
+// removeKey removes a secondary key. RemoveKey shifts later keys within a slice that readers share, which is a data race.
+// So the key is first moved to the end with UseKey, which copies the slice.
+func removeKey(ring *memberlist.Keyring, key []byte) (err error) {
+	if keys := ring.GetKeys(); !bytes.Equal(keys[len(keys)-1], key) {
+		for _, other := range slices.Backward(keys) {
+			if !bytes.Equal(other, key) {
+				err = errors.Join(err, ring.UseKey(other))
+			}
+		}
+	}
+	return errors.Join(err, ring.RemoveKey(key))
+}
+
+func containsKey(keys [][]byte, key []byte) bool {
+	return slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })
 }

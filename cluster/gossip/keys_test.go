@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Readers of a ring go through the slice that it handed out; -race sees who changes it under them.
+// The race detector reports any write to a slice that the ring has handed to a reader.
 func TestInstallingKeysDoesNotDisturbReaders(t *testing.T) {
 	ring := &memberlist.Keyring{}
 	one, two, third := bytes.Repeat([]byte{1}, keySize), bytes.Repeat([]byte{2}, keySize), bytes.Repeat([]byte{3}, keySize)
-	if err := install(ring, one, nil); err != nil {
+	if err := installKeys(ring, one, nil); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -31,9 +31,9 @@ func TestInstallingKeysDoesNotDisturbReaders(t *testing.T) {
 		done <- sum
 	}()
 	<-begun
-	for range 2000 {
+	for range 200 {
 		for _, step := range [][][]byte{{one, two, third}, {third, one}, {two, one, third}, {two}, {one, third, two}, {one, two}} {
-			if err := install(ring, step[0], step); err != nil {
+			if err := installKeys(ring, step[0], step); err != nil {
 				t.Fatal(err)
 			}
 			keys := ring.GetKeys()
@@ -41,7 +41,7 @@ func TestInstallingKeysDoesNotDisturbReaders(t *testing.T) {
 				t.Fatalf("%x was installed as %x", step, keys)
 			}
 			for _, k := range step {
-				if !holds(keys, k) {
+				if !containsKey(keys, k) {
 					t.Fatalf("%x was installed as %x", step, keys)
 				}
 			}

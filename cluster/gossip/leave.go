@@ -2,128 +2,76 @@ package gossip
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/hashicorp/memberlist"
 )
 
 const (
-	// goodbye is how long members that do not take the goodbye are waited for.
-	goodbye = time.Second
-	// spread is how long the news that this node left may take to go out.
-	spread  = 5 * time.Second
-	tellers = 16
+	announceTimeout = time.Second
+	leaveTimeout    = 5 * time.Second
+	// reliablePeers is the number of peers that get the announcement over TCP. The others get a packet.
+	reliablePeers = 16
 )
 
-// farewell is a wish to leave; its answer comes through done, which has room for it.
-type farewell struct {
-	ctx  context.Context
-	stay bool // the others are told, and the node leaves later
-	done chan error
-}
-
-// AnnounceLeave tells the others that this node leaves soon. They list it as draining from then on.
+// AnnounceLeave notifies the peers that this node will leave soon. They list it as draining from then on.
 func (g *Gossip) AnnounceLeave(ctx context.Context) error {
-	return g.wish(farewell{ctx: ctx, stay: true})
-}
-
-// Leave tells the others that this node goes, so that they list it as left and not as dead. Run goes on, answers probes
-// and joins nobody any more; end it afterwards. A second Leave does nothing.
-func (g *Gossip) Leave(ctx context.Context) error { return g.wish(farewell{ctx: ctx}) }
-
-func (g *Gossip) wish(wish farewell) error {
-	ctx := wish.ctx
-	wish.done = make(chan error, 1)
-	if !g.started.Load() {
-		return fmt.Errorf("leave gossip: %w", ErrNotRunning)
-	}
-	select {
-	case g.leave <- wish:
-	case <-g.over:
-		return fmt.Errorf("leave gossip: %w", ErrNotRunning)
-	case <-ctx.Done():
-		return fmt.Errorf("leave gossip: %w", context.Cause(ctx))
-	}
-	select {
-	case err := <-wish.done:
-		return err
-	case <-g.over:
-		return fmt.Errorf("leave gossip: %w", ErrNotRunning)
-	case <-ctx.Done():
-		return fmt.Errorf("leave gossip: %w", context.Cause(ctx))
-	}
-}
-
-// depart says goodbye when it is asked to. What it starts ends before it does.
-func (g *Gossip) depart(ctx context.Context) error {
-	var telling errgroup.Group
-	telling.SetLimit(tellers)
-	for {
-		select {
-		case wish := <-g.leave:
-			if wish.stay {
-				g.tell(ctx, wish.ctx, &telling)
-				wish.done <- nil
-				continue
+	limited, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	err := g.withList(limited, func(list *memberlist.Memberlist) error {
+		msg := appendHeader(nil, kindLeaving, g.cfg.Name)
+		var sends sync.WaitGroup
+		for i, peer := range g.livePeers() {
+			send := list.SendReliable
+			if i >= reliablePeers {
+				send = list.SendBestEffort
 			}
-			if g.left.CompareAndSwap(false, true) {
-				g.listing.leaving(g.cfg.Name)
-				g.tell(ctx, wish.ctx, &telling)
-				wish.done <- g.quit(wish.ctx)
-			} else {
-				wish.done <- nil
-			}
-		case <-ctx.Done():
-			return telling.Wait()
+			sends.Go(func() { _ = send(peer.node(), msg) })
 		}
+		sends.Wait()
+		return nil
+	})
+	if limited.Err() != nil && ctx.Err() == nil {
+		return nil // an unreachable peer will list this node as dead instead
 	}
+	return err
 }
 
-// tell sends the goodbye to every member. memberlist's own news of a leave looks to our hooks like a death.
-func (g *Gossip) tell(run, wish context.Context, telling *errgroup.Group) {
-	others := g.others()
-	told := make(chan struct{}, len(others))
-	enough := time.NewTimer(goodbye)
-	defer enough.Stop()
-	b := appendHead(nil, kindLeaving, g.cfg.Name)
-	waiting := 0
-	for _, m := range others {
-		if telling.TryGo(func() error {
-			_ = g.list.SendReliable(m.node(), b) // who cannot be told finds out by itself
-			told <- struct{}{}
+// Leave makes the peers list this node as left. Run keeps responding to probes until it is stopped. A second call has no effect.
+func (g *Gossip) Leave(ctx context.Context) error {
+	return g.withList(ctx, func(list *memberlist.Memberlist) error {
+		if g.left.Swap(true) {
 			return nil
-		}) {
-			waiting++
-			continue
 		}
-		_ = g.list.SendBestEffort(m.node(), b)
-	}
-	for ; waiting > 0; waiting-- {
-		select {
-		case <-told:
-		case <-enough.C:
-			return
-		case <-run.Done():
-			return
-		case <-wish.Done():
-			return
+		// The delegate cannot distinguish memberlist's own leave message from a death.
+		g.members.markLeaving(g.cfg.Name)
+		if err := g.AnnounceLeave(ctx); err != nil {
+			return err
 		}
-	}
+		timeout := leaveTimeout
+		if deadline, ok := ctx.Deadline(); ok {
+			timeout = min(timeout, max(time.Until(deadline), 1)) // 0 would wait forever
+		}
+		return list.Leave(timeout)
+	})
 }
 
-// quit has memberlist spread the news.
-func (g *Gossip) quit(wish context.Context) error {
-	limit := spread
-	if until, ok := wish.Deadline(); ok {
-		limit = min(limit, time.Until(until))
+// withList runs f and waits for its result or for ctx. Run waits for f too, because memberlist panics on Leave after Shutdown.
+func (g *Gossip) withList(ctx context.Context, f func(*memberlist.Memberlist) error) error {
+	done := make(chan error, 1)
+	g.mu.Lock()
+	if list := g.list; list != nil {
+		g.wg.Go(func() { done <- f(list) })
+	} else {
+		done <- ErrNotRunning
 	}
-	if limit <= 0 {
-		return fmt.Errorf("leave gossip: %w", context.Cause(wish))
+	g.mu.Unlock()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("leave gossip: %w", context.Cause(ctx))
 	}
-	if err := g.list.Leave(limit); err != nil {
-		return errors.Join(errors.New("leave gossip"), err)
-	}
-	return nil
 }

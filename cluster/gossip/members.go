@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -10,200 +11,112 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// State is the status of a member. A silent one is Live until the others have agreed that it is dead.
-type State uint8
+// State is the status of a member.
+type State string
 
+// A suspect stays Live until memberlist declares it dead.
 const (
-	Live State = iota
-	Left       // it said goodbye
-	Dead       // it does not answer
+	Live State = "live"
+	Left State = "left"
+	Dead State = "dead"
 )
 
-// String returns the state as listings show it.
-func (s State) String() string {
-	switch s {
-	case Live:
-		return "live"
-	case Left:
-		return "left"
-	case Dead:
-		return "dead"
-	}
-	return "unknown"
-}
-
-// Member is a node as the listing has it.
+// Member is a node as gossip knows it.
 type Member struct {
 	Name  string
-	Addr  netip.AddrPort // where gossip reaches it
+	Addr  netip.AddrPort // gossip address
 	Meta  Meta
 	State State
-	Since time.Time     // since when it has that state
-	RTT   time.Duration // of the last probe that it answered to this node; 0: none yet
-	Self  bool
+	RTT   time.Duration // of this node's last successful probe, or 0
+
+	leaving bool
+	goneAt  time.Time
 }
 
-const (
-	// remembered is how long those who left or died stay in the listing, and how many of them at most.
-	remembered    = 10 * time.Minute
-	maxRemembered = 256
-)
-
-// listing is the members, kept from memberlist's events, since what memberlist hands out changes while it is read.
-type listing struct {
-	mu      sync.Mutex
-	members map[string]*listed
-	changed chan struct{} // closed at the next change; nil while nobody waits
+// node returns the fields that memberlist needs to send a message.
+func (m Member) node() *memberlist.Node {
+	return &memberlist.Node{Name: m.Name, Addr: m.Addr.Addr().AsSlice(), Port: m.Addr.Port()}
 }
 
-type listed struct {
-	Member
-	leaving bool // it has said that it leaves
+// Members returns all members, sorted by name. It includes this node and nodes that left or died in the last 10 minutes.
+func (g *Gossip) Members() []Member {
+	g.members.mu.Lock()
+	defer g.members.mu.Unlock()
+	return slices.SortedFunc(maps.Values(g.members.byName), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// update changes the listing by f, which says whether anybody has to be told.
-func (l *listing) update(f func(members map[string]*listed) bool) {
-	l.mu.Lock()
-	var woken chan struct{}
-	if f(l.members) {
-		woken, l.changed = l.changed, nil
+// Member looks up a member by name.
+func (g *Gossip) Member(name string) (Member, bool) {
+	g.members.mu.Lock()
+	defer g.members.mu.Unlock()
+	m, ok := g.members.byName[name]
+	return m, ok
+}
+
+func (g *Gossip) livePeers() []Member {
+	return slices.DeleteFunc(g.Members(), func(m Member) bool { return m.Name == g.cfg.Name || m.State != Live })
+}
+
+// memberTable mirrors memberlist's events, because the nodes that memberlist returns change while they are read.
+type memberTable struct {
+	mu     sync.Mutex
+	byName map[string]Member
+}
+
+func (t *memberTable) markLive(m Member) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old := t.byName[m.Name]; old.State == Live {
+		m.RTT = old.RTT
+		m.leaving = old.leaving && old.Meta.Lease == m.Meta.Lease // a new lease means that the node has restarted
 	}
-	l.mu.Unlock()
-	if woken != nil {
-		close(woken)
+	m.State = Live
+	m.Meta.Draining = m.Meta.Draining || m.leaving
+	t.byName[m.Name] = m
+}
+
+// update modifies a member if it exists.
+func (t *memberTable) update(name string, modify func(*Member)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m, ok := t.byName[name]; ok {
+		modify(&m)
+		t.byName[name] = m
 	}
 }
 
-// put lists a node as live.
-func (l *listing) put(m Member) {
-	l.update(func(members map[string]*listed) bool {
-		next := &listed{Member: m}
-		if old := members[m.Name]; old != nil && old.State == Live {
-			next.Since, next.RTT = old.Since, old.RTT
-			next.leaving = old.leaving && old.Meta.Lease == m.Meta.Lease // another lease is another life
-		}
-		next.Meta.Draining = next.Meta.Draining || next.leaving
-		members[m.Name] = next
-		return true
-	})
-}
-
-// gone notes that a node is not there any more.
-func (l *listing) gone(name string, now time.Time) {
-	l.update(func(members map[string]*listed) bool {
-		m := members[name]
-		if m == nil || m.State != Live {
-			return false
-		}
-		m.State, m.Since = Dead, now
+func (t *memberTable) markGone(name string) {
+	t.update(name, func(m *Member) {
+		m.State, m.goneAt = Dead, time.Now()
 		if m.leaving {
 			m.State = Left
 		}
-		return true
 	})
 }
 
-// leaving notes that a node has said that it leaves. It is told by a message of its own, since what a node gossips of itself may
-// take until the next PushPull.
-func (l *listing) leaving(name string) (known bool) {
-	l.update(func(members map[string]*listed) bool {
-		m := members[name]
-		if known = m != nil; known {
-			m.leaving, m.Meta.Draining = true, true
+// markLeaving records a leave announcement, which may arrive before or after memberlist reports the node gone.
+func (t *memberTable) markLeaving(name string) {
+	t.update(name, func(m *Member) {
+		m.leaving, m.Meta.Draining = true, true
+		if m.State == Dead {
+			m.State = Left
 		}
-		if !known || m.State != Dead {
-			return false
-		}
-		m.State = Left // the news came first
-		return true
-	})
-	return known
-}
-
-// forget takes a node out of the listing.
-func (l *listing) forget(name string) {
-	l.update(func(members map[string]*listed) bool {
-		_, known := members[name]
-		delete(members, name)
-		return known
 	})
 }
 
-// prune forgets those who have been gone for long.
-func (l *listing) prune(now time.Time) {
-	l.update(func(members map[string]*listed) bool {
-		var gone []*listed
-		for _, m := range members {
-			if m.State != Live {
-				gone = append(gone, m)
-			}
+// Limits for members that left or died.
+const (
+	goneRetention = 10 * time.Minute
+	maxGone       = 256
+)
+
+func (t *memberTable) prune() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	newestFirst := slices.SortedFunc(maps.Values(t.byName), func(a, b Member) int { return b.goneAt.Compare(a.goneAt) })
+	for i, m := range newestFirst {
+		if m.State != Live && (i >= maxGone || time.Since(m.goneAt) > goneRetention) {
+			delete(t.byName, m.Name)
 		}
-		slices.SortFunc(gone, func(a, b *listed) int { return b.Since.Compare(a.Since) })
-		before := len(members)
-		for i, m := range gone {
-			if i >= maxRemembered || now.Sub(m.Since) > remembered {
-				delete(members, m.Name)
-			}
-		}
-		return len(members) != before
-	})
-}
-
-// heard notes how long a probe took; nobody waits for that.
-func (l *listing) heard(name string, rtt time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if m := l.members[name]; m != nil {
-		m.RTT = rtt
 	}
-}
-
-func (l *listing) get(name string) (Member, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if m := l.members[name]; m != nil {
-		return m.Member, true
-	}
-	return Member{}, false
-}
-
-func (l *listing) all() []Member {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	all := make([]Member, 0, len(l.members))
-	for _, m := range l.members {
-		all = append(all, m.Member)
-	}
-	return all
-}
-
-// Members returns the listing by name: this node, those that live, and for 10 minutes those that left or died.
-func (g *Gossip) Members() []Member {
-	all := g.listing.all()
-	slices.SortFunc(all, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-	return all
-}
-
-// Member returns what the listing has of a node.
-func (g *Gossip) Member(name string) (Member, bool) { return g.listing.get(name) }
-
-// Changed returns a channel that is closed at the next change of the listing. Take it before reading Members.
-func (g *Gossip) Changed() <-chan struct{} {
-	l := &g.listing
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.changed == nil {
-		l.changed = make(chan struct{})
-	}
-	return l.changed
-}
-
-// others are the members that live, without this node.
-func (g *Gossip) others() []Member {
-	return slices.DeleteFunc(g.listing.all(), func(m Member) bool { return m.Self || m.State != Live })
-}
-
-// node is a member as memberlist's sending methods want it: they look at name and address only.
-func (m Member) node() *memberlist.Node {
-	return &memberlist.Node{Name: m.Name, Addr: m.Addr.Addr().AsSlice(), Port: m.Addr.Port()}
 }

@@ -7,22 +7,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Load is how loaded a backend is, as it said to the node that holds its tunnel.
+// Load is the load that a backend reported to its owner node.
 type Load struct {
 	Backend  wire.BackendID
-	Permille uint32 // 1000 when it is full
+	Permille uint32 // 1000 means full
 	Sessions uint64
 }
 
-// A message goes from one node to another, beside what memberlist says for itself. Its bytes:
+// message is sent directly from one node to another. Loads go to every peer each second, so the format is compact:
 //
-//	u8 1, the version
-//	u8 kind
-//	u8 n, [n] name of the node that sends it
-//	kind 1, loads: to the end of the message, each uvarint backend, uvarint permille, uvarint sessions
-//	kind 2, leaving: nothing
-//
-// A message of a later version or of an unknown kind is dropped and counted.
+//	u8 version | u8 kind | u8 length | sender's name | loads, each as three uvarints
 type message struct {
 	kind  byte
 	name  string
@@ -34,23 +28,20 @@ const (
 	kindLoads      = 1
 	kindLeaving    = 2
 
-	// maxMessage keeps a message within one packet on any path.
-	maxMessage = 1200
-	maxName    = 128
-	minLoad    = 3
-	maxLoad    = 10 + 5 + 10
+	maxMessage  = 1200 // fits in one packet on any path
+	maxLoadSize = 2*binary.MaxVarintLen64 + binary.MaxVarintLen32
 )
 
-var errMessage = errors.New("message is not valid")
+var errMessage = errors.New("invalid message")
 
-func appendHead(dst []byte, kind byte, name string) []byte {
-	return appendText(append(dst, messageVersion, kind), name, maxName)
+func appendHeader(dst []byte, kind byte, name string) []byte {
+	return append(append(dst, messageVersion, kind, byte(len(name))), name...)
 }
 
 // appendLoads writes as many loads as fit into one message and returns the rest.
 func appendLoads(dst []byte, name string, loads []Load) ([]byte, []Load) {
-	dst = appendHead(dst, kindLoads, name)
-	for len(loads) > 0 && len(dst)+maxLoad <= maxMessage {
+	dst = appendHeader(dst, kindLoads, name)
+	for len(loads) > 0 && len(dst)+maxLoadSize <= maxMessage {
 		l := loads[0]
 		dst = binary.AppendUvarint(dst, uint64(l.Backend))
 		dst = binary.AppendUvarint(dst, uint64(l.Permille))
@@ -60,33 +51,24 @@ func appendLoads(dst []byte, name string, loads []Load) ([]byte, []Load) {
 	return dst, loads
 }
 
-// parseMessage reads a message. Nothing of what it returns aliases b.
 func parseMessage(b []byte) (message, error) {
 	if len(b) < 3 || len(b) > maxMessage || b[0] != messageVersion {
 		return message{}, errMessage
 	}
-	m := message{kind: b[1]}
-	name, rest, ok := cutText(b[2:])
-	if !ok || name == "" || len(name) > maxName {
+	kind, nameLen, b := b[1], int(b[2]), b[3:]
+	if nameLen == 0 || nameLen > min(len(b), maxName) {
 		return message{}, errMessage
 	}
-	m.name = name
-	switch m.kind {
-	case kindLeaving:
-		if len(rest) > 0 {
+	m, b := message{kind: kind, name: string(b[:nameLen])}, b[nameLen:]
+	if kind != kindLoads && (kind != kindLeaving || len(b) > 0) {
+		return message{}, errMessage
+	}
+	for len(b) > 0 {
+		load, rest, ok := cutLoad(b)
+		if !ok {
 			return message{}, errMessage
 		}
-	case kindLoads:
-		m.loads = make([]Load, 0, len(rest)/minLoad)
-		for len(rest) > 0 {
-			var l Load
-			if l, rest, ok = cutLoad(rest); !ok {
-				return message{}, errMessage
-			}
-			m.loads = append(m.loads, l)
-		}
-	default:
-		return message{}, errMessage
+		m.loads, b = append(m.loads, load), rest
 	}
 	return m, nil
 }
@@ -95,7 +77,7 @@ func cutLoad(b []byte) (l Load, rest []byte, ok bool) {
 	var values [3]uint64
 	for i := range values {
 		v, n := binary.Uvarint(b)
-		if n <= 0 || n > 1 && b[n-1] == 0 { // a shorter form says the same
+		if n <= 0 || n > 1 && b[n-1] == 0 { // only the shortest encoding is valid
 			return Load{}, nil, false
 		}
 		values[i], b = v, b[n:]

@@ -7,46 +7,39 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// The one test with real sockets and real time: whether they work, and that nothing of it stays.
 func TestRealSocketsWorkAndNothingIsLeft(t *testing.T) {
-	defer goleak.VerifyNone(t)
-	w := &world{t: t}
-	short := &gossip.Timing{
-		Probe: 100 * time.Millisecond, ProbeTimeout: 80 * time.Millisecond, Suspicion: 3, Gossip: 20 * time.Millisecond,
-		PushPull: time.Second, Stream: time.Second, Forget: time.Second, Reclaim: time.Second, Rejoin: time.Second,
-		Loads: 20 * time.Millisecond,
-	}
-	got := make(chan gossip.Member, 1)
+	before := goleak.IgnoreCurrent()
+	w := &testNet{t: t}
+	got := make(chan []gossip.Load, 1)
 	cfg := w.config("a", nil)
-	cfg.Network, cfg.Bind, cfg.Timing = gossip.Machine{}, "127.0.0.1:0", short
-	cfg.OnLoad = func(from gossip.Member, _ []gossip.Load) {
+	cfg.Network, cfg.Bind = nodeport.OS(), "127.0.0.1:0"
+	cfg.OnLoad = func(loads []gossip.Load) {
 		select {
-		case got <- from:
+		case got <- loads:
 		default:
 		}
 	}
 	a := w.start(cfg)
 	cfg = w.config("b", nil, a.Addr().String())
-	cfg.Network, cfg.Bind, cfg.Timing = gossip.Machine{}, "127.0.0.1:0", short
+	cfg.Network, cfg.Bind = nodeport.OS(), "127.0.0.1:0"
 	cfg.Loads = func() []gossip.Load { return []gossip.Load{{1, 2, 3}} }
 	b := w.start(cfg)
 	for _, n := range []*node{a, b} {
 		n.until(20*time.Second, "both", lists("a", "b"))
 	}
 	select {
-	case from := <-got:
-		if from.Name != "b" || from.Addr != b.Addr() {
-			t.Errorf("hints of %+v", from)
-		}
+	case <-got:
 	case <-time.After(20 * time.Second):
-		t.Error("no hint came")
+		t.Error("no loads arrived")
 	}
 	if err := b.Leave(t.Context()); err != nil {
 		t.Error(err)
 	}
-	a.until(20*time.Second, "that b left", in("b", gossip.Left))
+	a.until(20*time.Second, "that b left", hasState("b", gossip.Left))
 	b.end()
 	a.end()
+	a.until(20*time.Second, "all goroutines to end", func(map[string]gossip.Member) bool { return goleak.Find(before) == nil })
 }

@@ -1,7 +1,10 @@
 package gossip
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -12,303 +15,194 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/trunkline-edge/trunkline/cluster/loglimit"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
 const (
-	// maxPacket is above what memberlist sends (1400 bytes) and our messages.
-	maxPacket = 2 << 10
-	// maxStream bounds what is read from one stream, before anybody knows who sends it. All that is known of 3,000 nodes
-	// fits.
-	maxStream = 1 << 20
-	// maxStreams bounds those that others opened.
-	maxStreams = 64
-	// receiveBuffer is asked of the kernel for packets.
+	maxPacket     = 2 << 10 // memberlist sends at most 1,400 bytes
+	maxStream     = 1 << 20 // holds the state of about 3,000 nodes
+	maxStreams    = 64      // concurrent inbound streams
 	receiveBuffer = 1 << 20
 	bindAttempts  = 10
-	slowest       = time.Second // between two attempts after errors of a socket
 )
 
-var errStreamLong = fmt.Errorf("a stream has more than %d bytes", maxStream)
-
-// transport carries memberlist's packets and streams over a Network, on one port of tcp and udp.
+// transport is a memberlist.Transport. Unlike memberlist's own, it runs on any Network and bounds unauthenticated input.
 type transport struct {
-	network   Network
-	label     string
-	listener  net.Listener
-	packets   net.PacketConn
-	bound     netip.AddrPort
-	advertise netip.AddrPort
-	counts    *counts
-	now       func() time.Time
+	network          nodeport.Network
+	log              *loglimit.Logger
+	label            []byte
+	tcp              net.Listener
+	udp              net.PacketConn
+	bound, advertise netip.AddrPort
+	buf              [maxPacket + 1]byte
 
-	taken    chan *memberlist.Packet
-	accepted chan net.Conn
-	life     context.Context // ends when the transport closes
-	end      context.CancelFunc
+	packets chan *memberlist.Packet
+	streams chan net.Conn
+	ctx     context.Context // ends at Shutdown
+	cancel  context.CancelFunc
 
 	mu      sync.Mutex
-	open    map[*stream]struct{}
-	inbound []*stream // the oldest first
+	inbound []*stream // oldest first
 }
 
-// bind opens the sockets. Which of tcp's free ports is free for udp as well is found by trying.
-func bind(cfg *Config, counts *counts) (*transport, error) {
+func newTransport(cfg *Config, log *loglimit.Logger) (*transport, error) {
 	t := &transport{
-		network: cfg.Network, label: labelOf(cfg.Cluster), counts: counts, now: cfg.Now,
-		taken: make(chan *memberlist.Packet), accepted: make(chan net.Conn), open: make(map[*stream]struct{}),
+		network: cfg.Network, log: log, label: labelHeader(cfg.Cluster),
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 	}
 	host, port, err := net.SplitHostPort(cfg.Bind)
 	if err != nil {
-		return nil, fmt.Errorf("gossip address %q is not host:port: %w", cfg.Bind, err)
+		return nil, fmt.Errorf("invalid gossip address: %w", err)
 	}
-	for attempt := 1; ; attempt++ {
-		err = t.listen(host, port)
-		if err == nil {
+	for range bindAttempts { // a free TCP port may be in use for UDP
+		if err = t.listen(host, port); err == nil || port != "0" {
 			break
 		}
-		if port != "0" || attempt == bindAttempts {
-			return nil, err
-		}
 	}
-	if t.advertise, err = advertised(cfg.Advertise, t.bound); err != nil {
-		return nil, errors.Join(err, t.listener.Close(), t.packets.Close())
+	if err != nil {
+		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}
-	if c, ok := t.packets.(interface{ SetReadBuffer(int) error }); ok {
-		_ = c.SetReadBuffer(receiveBuffer) // the kernel gives what it may
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	text := cmp.Or(cfg.Advertise, t.bound.String())
+	addr, err := netip.ParseAddrPort(text)
+	if err != nil || addr.Addr().IsUnspecified() {
+		_ = t.Shutdown()
+		return nil, fmt.Errorf("cannot advertise %q for gossip: use an ip:port that other nodes can reach", text)
 	}
-	t.life, t.end = context.WithCancel(context.Background())
+	t.advertise = netip.AddrPortFrom(addr.Addr().Unmap().WithZone(""), cmp.Or(addr.Port(), t.bound.Port()))
 	return t, nil
 }
 
-func (t *transport) listen(host, port string) error {
-	listener, err := t.network.Listen(net.JoinHostPort(host, port))
-	if err != nil {
-		return fmt.Errorf("listen for gossip: %w", err)
+func (t *transport) listen(host, port string) (err error) {
+	if t.tcp, err = t.network.Listen(net.JoinHostPort(host, port)); err != nil {
+		return err
 	}
-	bound, err := netip.ParseAddrPort(listener.Addr().String())
-	if err != nil {
-		return errors.Join(fmt.Errorf("listen for gossip: %w", err), listener.Close())
+	addr, err := netip.ParseAddrPort(t.tcp.Addr().String())
+	if err == nil {
+		t.udp, err = t.network.ListenPacket(net.JoinHostPort(host, strconv.Itoa(int(addr.Port()))))
 	}
-	packets, err := t.network.ListenPacket(net.JoinHostPort(host, strconv.Itoa(int(bound.Port()))))
 	if err != nil {
-		return errors.Join(fmt.Errorf("listen for packets of gossip: %w", err), listener.Close())
+		return errors.Join(err, t.tcp.Close())
 	}
-	t.listener, t.packets = listener, packets
-	t.bound = netip.AddrPortFrom(bound.Addr().Unmap().WithZone(""), bound.Port())
+	if c, ok := t.udp.(interface{ SetReadBuffer(int) error }); ok {
+		_ = c.SetReadBuffer(receiveBuffer) // best effort
+	}
+	t.bound = netip.AddrPortFrom(addr.Addr().Unmap().WithZone(""), addr.Port())
 	return nil
 }
 
-// advertised is where others reach what is bound.
-func advertised(text string, bound netip.AddrPort) (netip.AddrPort, error) {
-	if text == "" {
-		if bound.Addr().IsUnspecified() {
-			return netip.AddrPort{}, fmt.Errorf("gossip listens on all addresses (%s): one to advertise must be said", bound)
-		}
-		return bound, nil
-	}
-	a, err := netip.ParseAddrPort(text)
-	if err != nil || a.Addr().IsUnspecified() {
-		return netip.AddrPort{}, fmt.Errorf("address %q cannot be advertised for gossip: it must be ip:port of this node", text)
-	}
-	port := a.Port()
-	if port == 0 {
-		port = bound.Port()
-	}
-	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), port), nil
-}
-
-// FinalAdvertiseAddr is what this node tells others.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
 
-// WriteTo sends a packet.
+func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
+func (t *transport) StreamCh() <-chan net.Conn           { return t.streams }
+
+// WriteTo sends a packet. It returns the socket's error unwrapped, because memberlist inspects its type.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
+	to, err := netip.ParseAddrPort(addr)
+	if err == nil {
+		_, err = t.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
+	}
+	return time.Now(), err
 }
 
-// WriteToAddress sends a packet. Its error is what the socket says: memberlist looks at its type.
-func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
-	a, err := netip.ParseAddrPort(to.Addr)
-	if err != nil {
-		return time.Time{}, err
-	}
-	if t.life.Err() != nil {
-		return time.Time{}, net.ErrClosed
-	}
-	_, err = t.packets.WriteTo(b, net.UDPAddrFromAddrPort(netip.AddrPortFrom(a.Addr().Unmap(), a.Port())))
-	return t.now(), err
-}
-
-// PacketCh has the packets that came.
-func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.taken }
-
-// StreamCh has the streams that others opened.
-func (t *transport) StreamCh() <-chan net.Conn { return t.accepted }
-
-// DialTimeout opens a stream.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
-}
-
-// DialAddressTimeout opens a stream. It has its deadline from the start, since memberlist writes to it before it sets one.
-func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(t.life, timeout)
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	conn, err := t.network.Dial(ctx, to.Addr)
+	conn, err := t.network.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := conn.SetDeadline(t.now().Add(timeout)); err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return t.admit(conn, false)
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // memberlist writes before it sets a deadline
+	return t.newStream(conn, nil), nil
 }
 
-// Shutdown is close, for memberlist.
+// Shutdown closes the sockets and all streams. It is idempotent.
 func (t *transport) Shutdown() error {
-	t.close()
+	t.cancel()
+	_ = t.tcp.Close()
+	_ = t.udp.Close()
 	return nil
 }
 
-// close ends the sockets and every stream.
-func (t *transport) close() {
-	t.end()
-	_ = t.listener.Close()
-	_ = t.packets.Close()
-	t.mu.Lock()
-	open := t.open
-	t.open, t.inbound = nil, nil
-	t.mu.Unlock()
-	for s := range open {
-		_ = s.Conn.Close()
-	}
-}
+func (t *transport) closed() bool { return t.ctx.Err() != nil }
 
-// accept hands streams to memberlist until the transport closes.
-func (t *transport) accept() error {
-	pause := pause{}
-	for {
-		conn, err := t.listener.Accept()
-		if err != nil {
-			if !pause.wait(t.life) {
-				return nil
-			}
+// repeat calls receive until Shutdown, with exponential backoff after errors.
+func (t *transport) repeat(receive func() error) {
+	var backoff time.Duration
+	for !t.closed() {
+		if receive() == nil {
+			backoff = 0
 			continue
 		}
-		pause.reset()
-		s, err := t.admit(conn, true)
-		if err != nil {
-			return nil
-		}
+		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
 		select {
-		case t.accepted <- s:
-		case <-t.life.Done():
-			_ = s.Close()
-			return nil
+		case <-time.After(backoff):
+		case <-t.ctx.Done():
 		}
 	}
 }
 
-// read hands packets to memberlist until the transport closes.
-func (t *transport) read() error {
-	pause := pause{}
-	buf := make([]byte, maxPacket+1)
-	for {
-		n, from, err := t.packets.ReadFrom(buf)
-		if err != nil {
-			if !pause.wait(t.life) {
-				return nil
-			}
-			continue
-		}
-		pause.reset()
-		if n > maxPacket {
-			t.counts.longPackets.Add(1)
-			continue
-		}
-		if n == 0 {
-			continue
-		}
-		if !passes(buf[:n], t.label) {
-			t.counts.wrongKey.Add(1)
-			continue
-		}
-		p := &memberlist.Packet{Buf: slices.Clone(buf[:n]), From: from, Timestamp: t.now()}
-		select {
-		case t.taken <- p:
-		case <-t.life.Done():
-			return nil
-		}
+func (t *transport) readPacket() error {
+	n, from, err := t.udp.ReadFrom(t.buf[:])
+	if err != nil || n == 0 {
+		return err
 	}
-}
-
-// pause waits longer after each error of a socket.
-type pause struct{ last time.Duration }
-
-func (p *pause) reset() { p.last = 0 }
-
-// wait is false when the transport has closed.
-func (p *pause) wait(life context.Context) bool {
-	p.last = min(max(2*p.last, 5*time.Millisecond), slowest)
-	timer := time.NewTimer(p.last)
-	defer timer.Stop()
+	if n > maxPacket || unsafePacket(t.buf[:n], t.label) {
+		t.log.Warn("gossip: dropped an invalid packet", "from", from)
+		return nil
+	}
 	select {
-	case <-timer.C:
-		return life.Err() == nil
-	case <-life.Done():
-		return false
+	case t.packets <- &memberlist.Packet{Buf: slices.Clone(t.buf[:n]), From: from, Timestamp: time.Now()}:
+	case <-t.ctx.Done():
 	}
+	return nil
 }
 
-// stream is a connection that is closed with the transport, at the first error of a write, and when it brings too much.
-type stream struct {
-	net.Conn
-	transport *transport
-	left      int // bytes that may still be read
-	guard     guard
-}
-
-// admit makes a connection a stream; of too many that others opened the oldest is closed.
-func (t *transport) admit(conn net.Conn, inbound bool) (*stream, error) {
-	s := &stream{Conn: conn, transport: t, left: maxStream}
-	if inbound {
-		s.guard.label = t.label
+// acceptStream passes one stream to memberlist. At the limit it closes the oldest stream, so idle ones cannot lock peers out.
+func (t *transport) acceptStream() error {
+	conn, err := t.tcp.Accept()
+	if err != nil {
+		return err
 	}
-	var oldest *stream
+	s := t.newStream(conn, t.label)
 	t.mu.Lock()
-	if t.open == nil {
-		t.mu.Unlock()
-		_ = conn.Close()
-		return nil, net.ErrClosed
-	}
-	t.open[s] = struct{}{}
-	if inbound {
-		if t.inbound = append(t.inbound, s); len(t.inbound) > maxStreams {
-			oldest = t.inbound[0]
-		}
-	}
+	t.inbound = append(t.inbound, s)
+	oldest, full := t.inbound[0], len(t.inbound) > maxStreams
 	t.mu.Unlock()
-	if oldest != nil {
-		t.counts.evicted.Add(1)
+	if full {
 		_ = oldest.Close()
 	}
-	return s, nil
+	select {
+	case t.streams <- s:
+	case <-t.ctx.Done():
+	}
+	return nil
+}
+
+// stream is a TCP connection whose input is checked before memberlist sees it.
+type stream struct {
+	net.Conn
+	transport  *transport
+	unregister func() bool
+	label      []byte // expected prefix, which only the dialing side sends
+	header     []byte // first bytes received
+	received   int
+}
+
+func (t *transport) newStream(conn net.Conn, label []byte) *stream {
+	unregister := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
+	return &stream{Conn: conn, transport: t, unregister: unregister, label: label}
 }
 
 func (s *stream) Read(b []byte) (int, error) {
-	if s.left == 0 {
-		s.transport.counts.longStreams.Add(1)
+	n, err := s.Conn.Read(b)
+	if err := s.check(b[:n]); err != nil {
 		_ = s.Close()
-		return 0, errStreamLong
-	}
-	n, err := s.Conn.Read(b[:min(len(b), s.left)])
-	s.left -= n
-	if sealed := s.guard.see(b[:n]); sealed != nil {
-		s.transport.counts.wrongKey.Add(1)
-		_ = s.Close()
-		return 0, sealed
+		return 0, err
 	}
 	return n, err
 }
@@ -316,19 +210,61 @@ func (s *stream) Read(b []byte) (int, error) {
 func (s *stream) Write(b []byte) (int, error) {
 	n, err := s.Conn.Write(b)
 	if err != nil {
-		_ = s.Close()
+		_ = s.Close() // memberlist leaks the connection if it cannot write the label
 	}
 	return n, err
 }
 
-// Close may be called often.
 func (s *stream) Close() error {
+	s.unregister()
 	t := s.transport
 	t.mu.Lock()
-	delete(t.open, s)
-	if i := slices.Index(t.inbound, s); i >= 0 {
-		t.inbound = slices.Delete(t.inbound, i, i+1)
-	}
+	t.inbound = slices.DeleteFunc(t.inbound, func(other *stream) bool { return other == s })
 	t.mu.Unlock()
 	return s.Conn.Close()
+}
+
+// memberlist panics on an empty plaintext, and on bad padding in its legacy encryption version 0. A key holder could crash a node
+// with one packet, so the transport rejects both. memberlist itself rejects plaintext and other labels.
+//
+//	label   u8 244 | u8 length | cluster name
+//	packet  label | ciphertext
+//	stream  label | u8 10 | u32 length | ciphertext
+const (
+	labelMarker       = 244
+	encryptedMarker   = 10
+	encryptionVersion = 1
+	minCiphertext     = 1 + 12 + 1 + 16 // version, nonce, one byte, tag
+	streamHeaderSize  = 1 + 4 + 1       // marker, length, version
+)
+
+var (
+	errUnsafeStream = errors.New("stream is empty or uses legacy encryption")
+	errLongStream   = fmt.Errorf("stream exceeds %d bytes", maxStream)
+)
+
+func labelHeader(cluster string) []byte {
+	return append([]byte{labelMarker, byte(len(cluster))}, cluster...)
+}
+
+func unsafePacket(packet, label []byte) bool {
+	ciphertext, labeled := bytes.CutPrefix(packet, label)
+	return labeled && (len(ciphertext) < minCiphertext || ciphertext[0] != encryptionVersion)
+}
+
+// check inspects the next bytes of the stream.
+func (s *stream) check(b []byte) error {
+	if s.received += len(b); s.received > maxStream {
+		return errLongStream
+	}
+	missing := len(s.label) + streamHeaderSize - len(s.header)
+	s.header = append(s.header, b[:min(len(b), missing)]...)
+	header, labeled := bytes.CutPrefix(s.header, s.label)
+	if !labeled || len(header) < streamHeaderSize || header[0] != encryptedMarker {
+		return nil
+	}
+	if binary.BigEndian.Uint32(header[1:]) < minCiphertext || header[5] != encryptionVersion {
+		return errUnsafeStream
+	}
+	return nil
 }

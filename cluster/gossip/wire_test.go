@@ -10,40 +10,15 @@ import (
 	"testing"
 )
 
-var metas = []struct {
-	meta Meta
-	hex  string
-}{
-	{
-		Meta{},
-		"01 00 00000000000000000000000000000000 00000000 0000000000000000 00 00 00 00",
-	},
-	{
-		Meta{
-			Incarnation: [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, Number: 3, Lease: 0x123456789a,
-			Role: Voter, Draining: true, Region: "eu-west", NodeAddr: "192.0.2.7:7947", Version: "1.2.3",
-			DNS: true, IPv4: netip.MustParseAddr("203.0.113.7"), IPv6: netip.MustParseAddr("2001:db8::7"),
-		},
-		"01 0e 0102030405060708090a0b0c0d0e0f10 00000003 000000123456789a " +
-			"07 65752d77657374 0e 3139322e302e322e373a37393437 05 312e322e33 14 cb007107 20010db8000000000000000000000007",
-	},
-	{
-		Meta{Incarnation: [16]byte{0xff}, Role: NonVoter, NodeAddr: "[2001:db8::1]:1", Region: "österreich"},
-		"01 01 ff000000000000000000000000000000 00000000 0000000000000000 " +
-			"0b c3b6737465727265696368 0f 5b323030313a6462383a3a315d3a31 00 00",
-	},
-}
-
-// withoutAddresses ends before the field with the addresses for clients.
-const withoutAddresses = "01 06 0102030405060708090a0b0c0d0e0f10 00000003 000000123456789a " +
-	"07 65752d77657374 0e 3139322e302e322e373a37393437 05 312e322e33"
+const goldenMeta = `{"inc":[1,2,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"lease":9,"addr":"192.0.2.7:7947","version":"1.2.3",` +
+	`"draining":true,"dns":true,"ipv4":"203.0.113.7","ipv6":"2001:db8::7"}`
 
 var messages = []struct {
 	message message
 	hex     string
 }{
 	{message{kind: kindLeaving, name: "node-1"}, "01 02 06 6e6f64652d31"},
-	{message{kind: kindLoads, name: "n", loads: []Load{}}, "01 01 01 6e"},
+	{message{kind: kindLoads, name: "n"}, "01 01 01 6e"},
 	{
 		message{kind: kindLoads, name: "n", loads: []Load{{1, 1000, 12}, {1 << 40, 1<<32 - 1, 1<<64 - 1}}},
 		"01 01 01 6e 01 e807 0c 808080808020 ffffffff0f ffffffffffffffffff01",
@@ -51,38 +26,28 @@ var messages = []struct {
 }
 
 func TestMetaBytes(t *testing.T) {
-	for _, g := range metas {
-		if got := AppendMeta(nil, g.meta); !bytes.Equal(got, unhex(g.hex)) {
-			t.Errorf("%+v is written as %x", g.meta, got)
+	meta := Meta{
+		Incarnation: [16]byte{1, 2}, Lease: 9, NodeAddr: "192.0.2.7:7947", Version: "1.2.3", Draining: true,
+		DNS: true, IPv4: netip.MustParseAddr("203.0.113.7"), IPv6: netip.MustParseAddr("2001:db8::7"),
+	}
+	if got := string(meta.encode()); got != goldenMeta {
+		t.Errorf("encoded as %s", got)
+	}
+	for _, text := range []string{goldenMeta, `{"future":1,` + goldenMeta[1:]} {
+		if got, err := parseMeta([]byte(text)); err != nil || got != meta {
+			t.Errorf("%s is read as %+v, %v", text, got, err)
 		}
-		if got, err := ParseMeta(unhex(g.hex)); err != nil || got != g.meta {
-			t.Errorf("%s is read as %+v, %v", g.hex, got, err)
+	}
+	for _, text := range []string{`{"ipv4":"::1"}`, `{"ipv6":"192.0.2.1"}`, `{"ipv6":"fe80::1%eth0"}`, `{"version":"\n"}`} {
+		if _, err := parseMeta([]byte(text)); err == nil {
+			t.Errorf("accepted %s", text)
 		}
-		later := append(unhex(g.hex), "a field of a later version"...)
-		if got, err := ParseMeta(later); err != nil || got != g.meta {
-			t.Errorf("with a later field: %+v, %v", got, err)
-		}
-	}
-	if got, err := ParseMeta(unhex(withoutAddresses)); err == nil {
-		t.Errorf("truncated metadata is read as %+v", got)
-	}
-	if got, err := ParseMeta(append(unhex(withoutAddresses), 5, 1, 2, 3, 4, 5)); err == nil {
-		t.Errorf("an address of five bytes is read as %+v", got)
-	}
-	longest := Meta{Region: strings.Repeat("r", maxRegion), Version: strings.Repeat("v", maxVersion)}
-	longest.NodeAddr = strings.Repeat("a", MaxMeta-metaFixed-4-maxRegion-maxVersion-2) + ":1"
-	if err := longest.Validate(); err != nil || len(AppendMeta(nil, longest)) != MaxMeta {
-		t.Errorf("the longest has %d bytes: %v", len(AppendMeta(nil, longest)), err)
-	}
-	longest.NodeAddr = "a" + longest.NodeAddr
-	if longest.Validate() == nil {
-		t.Error("one byte more is valid")
 	}
 }
 
 func TestMessageBytes(t *testing.T) {
 	for _, g := range messages {
-		got := appendHead(nil, g.message.kind, g.message.name)
+		got := appendHeader(nil, g.message.kind, g.message.name)
 		if g.message.kind == kindLoads {
 			got, _ = appendLoads(nil, g.message.name, g.message.loads)
 		}
@@ -128,24 +93,14 @@ func withinMemory(t *testing.T, input int, f func()) {
 }
 
 func FuzzMeta(f *testing.F) {
-	for _, g := range metas {
-		f.Add(unhex(g.hex))
-	}
+	f.Add([]byte(goldenMeta))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		withinMemory(t, len(data), func() { _, _ = ParseMeta(data) })
-		m, err := ParseMeta(data)
+		withinMemory(t, len(data), func() { _, _ = parseMeta(data) })
+		m, err := parseMeta(data)
 		if err != nil {
 			return
 		}
-		if err := m.Validate(); err != nil {
-			t.Fatalf("%x was read as %+v, which is not valid: %v", data, m, err)
-		}
-		again := AppendMeta(nil, m)
-		// A reader ignores some flags and what comes behind the fields it knows.
-		if len(again) > len(data) || again[0] != data[0] || !bytes.Equal(again[2:], data[2:len(again)]) {
-			t.Fatalf("%x was read as %+v, which is written as %x", data, m, again)
-		}
-		if back, err := ParseMeta(again); err != nil || back != m {
+		if back, err := parseMeta(m.encode()); err != nil || back != m {
 			t.Fatalf("%+v came back as %+v, %v", m, back, err)
 		}
 	})
@@ -161,7 +116,7 @@ func FuzzMessage(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again := appendHead(nil, m.kind, m.name)
+		again := appendHeader(nil, m.kind, m.name)
 		for rest := m.loads; len(rest) > 0; {
 			var b []byte
 			b, rest = appendLoads(nil, m.name, rest)
@@ -177,28 +132,29 @@ func FuzzMessage(f *testing.F) {
 }
 
 func FuzzGuard(f *testing.F) {
-	label := labelOf("north")
+	label := string(labelHeader("north"))
 	f.Add([]byte(label+"\x0a\x00\x00\x00\x1e\x01 and more"), 3)
 	f.Add([]byte(label+"\x0a\x00\x00\x00\x1d\x01"), 100)
 	f.Add([]byte(label+"\x0a\x00\x00\x01\x00\x00"), 1)
 	f.Add([]byte("\xf4\x05south\x0a\x00\x00\x00\x00\x00"), 2)
 	f.Fuzz(func(t *testing.T, data []byte, step int) {
-		// What is said of a stream does not depend on how it is cut.
-		whole, cut := guard{label: label}, guard{label: label}
-		want := whole.see(data)
+		// The result must not depend on how the stream is split into reads.
+		data = data[:min(len(data), maxStream)]
+		whole, cut := stream{label: []byte(label)}, stream{label: []byte(label)}
+		want := whole.check(data)
 		var got error
 		for rest := data; len(rest) > 0 && got == nil; {
 			n := min(max(step, 1), len(rest))
-			got, rest = cut.see(rest[:n]), rest[n:]
+			got, rest = cut.check(rest[:n]), rest[n:]
 		}
 		if got != want {
 			t.Fatalf("%x is %v at once and %v in pieces of %d", data, want, got, step)
 		}
 		rest, ours := bytes.CutPrefix(data, []byte(label))
-		bad := ours && len(rest) >= 6 && rest[0] == encrypted && (rest[5] != 1 || string(rest[1:5]) < "\x00\x00\x00\x1e")
+		bad := ours && len(rest) >= 6 && rest[0] == encryptedMarker && (rest[5] != 1 || string(rest[1:5]) < "\x00\x00\x00\x1e")
 		if bad != (want != nil) {
 			t.Fatalf("%x is %v", data, want)
 		}
-		_ = passes(data, label)
+		_ = unsafePacket(data, []byte(label))
 	})
 }

@@ -4,20 +4,15 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
-	"net"
-	"net/netip"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// All but one of these tests run in a synctest bubble: the profiles' own times, and no time passes while they wait.
 
 var (
 	keyA = bytes.Repeat([]byte{0xa}, gossip.KeySize)
@@ -27,21 +22,18 @@ var (
 	blue = [16]byte{4, 5, 6}
 )
 
-// world is some nodes on one network.
-type world struct {
+// testNet starts nodes on one simulated network.
+type testNet struct {
 	t   *testing.T
 	net *clustertest.Network
 }
 
-// bubble runs a test in a world in which time passes only while everybody waits.
-func bubble(t *testing.T, test func(t *testing.T, w *world)) {
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { pass(10 * time.Second) }) // the last one: memberlist's probes end, or the bubble says what hangs
-		test(t, &world{t, clustertest.New(7)})
-	})
+// bubble runs a test on a simulated network with a fake clock.
+func bubble(t *testing.T, test func(t *testing.T, w *testNet)) {
+	clustertest.Bubble(t, func(t *testing.T) { test(t, &testNet{t, clustertest.New(7)}) })
 }
 
-// keys is a key ring as a node has it.
+// keys is a key ring that a test can rotate.
 type keys struct {
 	mu      sync.Mutex
 	primary []byte
@@ -73,37 +65,37 @@ func (k *keys) set(primary []byte, more ...[]byte) {
 	k.changed = make(chan struct{})
 }
 
-// node is a Gossip that runs.
+// node is a running Gossip.
 type node struct {
 	*gossip.Gossip
 	cfg  gossip.Config
 	t    *testing.T
 	host *clustertest.Host
-	logs *journal
+	logs *logBuffer
 	stop context.CancelFunc
 	done chan error
 }
 
-// host adds a host at 10.0.0.last.
-func (w *world) host(name, ip string) *clustertest.Host { return w.net.Host(name, ip) }
+func (w *testNet) host(name, ip string) *clustertest.Host { return w.net.Host(name, ip) }
 
-// config is that of a node at a host, of the red cluster, with these seeds.
-func (w *world) config(name string, host *clustertest.Host, seeds ...string) gossip.Config {
+// config returns the configuration of a node in the red cluster.
+func (w *testNet) config(name string, host *clustertest.Host, seeds ...string) gossip.Config {
 	ring, bind := newKeys(keyA), ""
 	if host != nil {
 		bind = host.Addr(7946)
 	}
 	return gossip.Config{
 		Name: name, Cluster: "north", Keys: ring.get, KeysChanged: ring.watch,
-		Meta:    gossip.Meta{Incarnation: red, Role: gossip.Voter, Region: "us", Lease: wire.LeaseID(len(name)), Version: "v1"},
-		Network: host, Bind: bind, Seeds: func() []string { return seeds }, Now: time.Now,
+		Meta:    gossip.Meta{Incarnation: red, Lease: wire.LeaseID(len(name)), Version: "v1"},
+		Network: host, Bind: bind, Seeds: func() []string { return seeds },
+		Loads: func() []gossip.Load { return nil }, OnLoad: func([]gossip.Load) {},
 	}
 }
 
 // start runs a node until the test ends.
-func (w *world) start(cfg gossip.Config) *node {
+func (w *testNet) start(cfg gossip.Config) *node {
 	w.t.Helper()
-	n := &node{t: w.t, logs: &journal{}, done: make(chan error, 1)}
+	n := &node{t: w.t, logs: &logBuffer{}, done: make(chan error, 1)}
 	n.host, _ = cfg.Network.(*clustertest.Host)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.NewTextHandler(n.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -120,7 +112,7 @@ func (w *world) start(cfg gossip.Config) *node {
 	return n
 }
 
-// end stops a node and waits until Run has returned. It may be called often.
+// end stops the node and waits for Run. It is idempotent.
 func (n *node) end() {
 	n.stop()
 	if err := <-n.done; err != nil {
@@ -129,29 +121,23 @@ func (n *node) end() {
 	n.done <- nil
 }
 
-// kill takes a node's power.
+// kill simulates a power failure.
 func (n *node) kill() {
 	n.host.Kill()
 	n.end()
 }
 
-// until waits until the listing of a node is as it should be, and fails the test when that takes longer than a limit.
+// until polls the node's member list until it matches, and returns the time taken.
 func (n *node) until(limit time.Duration, what string, is func(map[string]gossip.Member) bool) time.Duration {
 	n.t.Helper()
 	start := time.Now()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for {
-		changed := n.Changed()
-		if is(n.byName()) {
-			return time.Since(start)
+	for !is(n.byName()) {
+		if time.Since(start) > limit {
+			n.t.Fatalf("%s timed out waiting for %s; members: %+v; log: %s", n.cfg.Name, what, n.Members(), n.logs)
 		}
-		select {
-		case <-changed:
-		case <-timer.C:
-			n.t.Fatalf("after %s, %s does not see: %s; it has %+v\n%s", limit, n.cfg.Name, what, n.Members(), n.logs)
-		}
+		time.Sleep(10 * time.Millisecond)
 	}
+	return time.Since(start)
 }
 
 func (n *node) byName() map[string]gossip.Member {
@@ -162,7 +148,7 @@ func (n *node) byName() map[string]gossip.Member {
 	return members
 }
 
-// lists says whether exactly these names are live.
+// lists matches a member list in which exactly these nodes are live.
 func lists(names ...string) func(map[string]gossip.Member) bool {
 	return func(members map[string]gossip.Member) bool {
 		live := 0
@@ -181,36 +167,32 @@ func lists(names ...string) func(map[string]gossip.Member) bool {
 	}
 }
 
-func in(name string, s gossip.State) func(map[string]gossip.Member) bool {
+func hasState(name string, s gossip.State) func(map[string]gossip.Member) bool {
 	return func(members map[string]gossip.Member) bool {
 		m, ok := members[name]
 		return ok && m.State == s
 	}
 }
 
-// pass lets time pass in which nothing is expected.
-func pass(d time.Duration) { <-time.After(d) }
-
-// journal keeps what is logged.
-type journal struct {
+type logBuffer struct {
 	mu sync.Mutex
 	b  strings.Builder
 }
 
-func (j *journal) Write(b []byte) (int, error) {
+func (j *logBuffer) Write(b []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.b.Write(b)
 }
 
-func (j *journal) String() string {
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.b.String()
 }
 
-// warnings are the lines at the level warn that contain a text.
-func (j *journal) warnings(text string) []string {
+// warnings returns the logged warnings that contain text.
+func (j *logBuffer) warnings(text string) []string {
 	var found []string
 	for line := range strings.Lines(j.String()) {
 		if strings.Contains(line, "level=WARN") && strings.Contains(line, text) {
@@ -221,14 +203,3 @@ func (j *journal) warnings(text string) []string {
 }
 
 var discard = slog.New(slog.DiscardHandler)
-
-// resolver knows host names.
-type resolver map[string]string
-
-func (r resolver) look(_ context.Context, host string) ([]netip.Addr, error) {
-	ip, ok := r[host]
-	if !ok {
-		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
-	}
-	return []netip.Addr{netip.MustParseAddr(ip)}, nil
-}
