@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"time"
 
@@ -17,10 +16,9 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// A backup is a table in a file:
+// A backup file has this layout:
 //
-//	magic, whose last byte is its version | u32 length of head | head, JSON | u64 length of table | table as package
-//	placement writes it | SHA-256 of all that precedes
+//	magic and version | u32 header length | JSON header | u64 table length | table snapshot | SHA-256 of all preceding bytes
 //
 // Integers are big endian.
 const (
@@ -28,28 +26,27 @@ const (
 	maxBackupHead = 4096
 )
 
-// ErrBackup is wrapped where bytes are no whole, undamaged backup of a version that this program reads.
+// ErrBackup means that a backup is truncated, damaged or of an unsupported version.
 var ErrBackup = errors.New("backup refused")
 
-// BackupInfo is what a backup says of itself.
+// BackupInfo describes a backup.
 type BackupInfo struct {
-	// SavedAt and SavedBy say when and where it was made.
+	// SavedAt and SavedBy are the time of the backup and the ID of the replica that wrote it.
 	SavedAt time.Time `json:"saved_at"`
 	SavedBy string    `json:"saved_by"`
-	// Index and Term of the last entry that is in it.
+	// Index and Term identify the last entry in the backup.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	// Bytes is the length of the table in it.
+	// Bytes is the size of the table snapshot.
 	Bytes int64 `json:"bytes"`
 
-	Cluster placement.ClusterInfo `json:"-"` // of the table
+	Cluster placement.ClusterInfo `json:"-"`
 	Stats   placement.Stats       `json:"-"`
 }
 
-// Save writes down the table of this replica as it is now. A caller that wants everything committed asks a leader, after
-// a Barrier.
+// Save writes a backup of this replica's table. To include every committed entry, call it on the leader after Barrier.
 func (r *Replica) Save(w io.Writer) (BackupInfo, error) {
-	snap := r.machine.table.Snapshot()
+	snap := r.fsm.table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)
 	if err != nil {
 		return BackupInfo{}, fmt.Errorf("save the table: %w", err)
@@ -82,7 +79,7 @@ func writeBackup(w io.Writer, info BackupInfo, table io.WriterTo) error {
 	return err
 }
 
-// Inspect reads a whole backup, compares its checksums, and says what is in it.
+// Inspect verifies a backup and returns its description.
 func Inspect(r io.Reader) (BackupInfo, error) {
 	info, _, err := readBackup(r)
 	return info, err
@@ -93,57 +90,45 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 		return info, nil, fmt.Errorf("%w: %s: %w", ErrBackup, what, err)
 	}
 	sum := sha256.New()
-	in := summed{bufio.NewReaderSize(src, 1<<18), sum}
+	file := bufio.NewReaderSize(src, 1<<18)
+	in := io.TeeReader(file, sum)
 	start := make([]byte, len(backupMagic)+4)
 	if _, err := io.ReadFull(in, start); err != nil {
-		return refuse("no header", err)
+		return refuse("read header", err)
 	}
 	n := binary.BigEndian.Uint32(start[len(backupMagic):])
 	if magic := string(start[:len(backupMagic)]); magic != backupMagic || n > maxBackupHead {
-		return refuse("not a backup that this program reads", fmt.Errorf("it begins with %q", magic))
+		return refuse("unsupported format", fmt.Errorf("file starts with %q", magic))
 	}
 	head := make([]byte, n+8)
 	if _, err := io.ReadFull(in, head); err != nil {
-		return refuse("cut off in its head", err)
+		return refuse("read header", err)
 	}
 	if err := json.Unmarshal(head[:n], &info); err != nil {
-		return refuse("its head", err)
+		return refuse("parse header", err)
 	}
 	table = placement.New()
 	body := &io.LimitedReader{R: in, N: int64(binary.BigEndian.Uint64(head[n:]))}
 	if err := table.Restore(body); err != nil {
-		return refuse("its table", err)
+		return refuse("read table", err)
 	}
 	want := sum.Sum(nil)
 	got := make([]byte, len(want)+1)
-	if n, err := io.ReadFull(in.r, got); n != len(want) || string(got[:n]) != string(want) || body.N != 0 {
-		return refuse("its checksum", errors.Join(ErrCorrupt, err))
+	if n, err := io.ReadFull(file, got); string(got[:n]) != string(want) || body.N != 0 {
+		return refuse("verify file", errors.Join(ErrCorrupt, err))
 	}
 	info.Cluster, info.Stats = table.Cluster(), table.Stats()
 	return info, table, nil
 }
 
-// summed sums what is read.
-type summed struct {
-	r   *bufio.Reader
-	sum hash.Hash
-}
-
-func (s summed) Read(p []byte) (int, error) {
-	n, err := s.r.Read(p)
-	s.sum.Write(p[:n])
-	return n, err
-}
-
-// Restore puts the table of a backup in the place of this cluster's, on the leader; the others get it from there. begin
-// says what the new generation is, given that of the backup and that of the present: all leases of both end. What was
-// not in the backup is lost. The indices go on above both.
+// Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader. begin
+// returns the new generation, given the saved and the current one.
 func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover) (BackupInfo, error) {
 	info, table, err := readBackup(src)
 	if err != nil {
 		return info, err
 	}
-	if err := anew(table, table.Index()+1, begin(info.Cluster, r.machine.table.Cluster())); err != nil {
+	if err := startGeneration(table, table.Index()+1, begin(info.Cluster, r.fsm.table.Cluster())); err != nil {
 		return info, fmt.Errorf("restore the table: %w", err)
 	}
 	snap := table.Snapshot()
@@ -158,7 +143,7 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 	}()
 	defer reader.Close()
 	err = r.ask(ctx, func(rf *raft.Raft) error {
-		r.restoring.Add(1) // raft panics when it is stopped in between
+		r.restoring.Add(1) // raft panics if it is stopped during a restore
 		defer r.restoring.Add(-1)
 		return rf.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: snap.Index, Size: length}, reader, 0)
 	})
@@ -168,8 +153,8 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 	return info, nil
 }
 
-// anew applies a Recover to a table.
-func anew(table *placement.Table, index uint64, begin placement.Recover) error {
+// startGeneration starts a new generation of the table.
+func startGeneration(table *placement.Table, index uint64, begin placement.Recover) error {
 	results, err := table.Apply(index, placement.AppendEntry(nil, &begin), nil)
 	if err == nil && results[0].Outcome != placement.Done {
 		err = fmt.Errorf("generation %d cannot follow %d (outcome %d)", begin.Generation, table.Generation(), results[0].Outcome)

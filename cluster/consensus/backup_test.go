@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// next is a generation after another.
-func next(last placement.ClusterInfo) placement.Recover {
+// nextGeneration returns the generation after last.
+func nextGeneration(last placement.ClusterInfo) placement.Recover {
 	return placement.Recover{Generation: last.Generation + 1, Incarnation: [16]byte{byte(last.Generation) + 100}, At: 1}
 }
 
@@ -22,62 +22,60 @@ func nextOf(saved, present placement.ClusterInfo) placement.Recover {
 	if saved.Generation < present.Generation {
 		saved.Generation = present.Generation
 	}
-	return next(saved)
+	return nextGeneration(saved)
 }
 
 func TestBackupIsRestoredOnAllReplicas(t *testing.T) {
-	bubble(t, backupIsRestoredOnAllReplicas)
-}
-
-func backupIsRestoredOnAllReplicas(t *testing.T) {
-	g := newGroup(t, 3, nil)
-	lead := g.leader()
-	lead.fill(t, 300)
-	var file bytes.Buffer
-	saved, err := lead.Save(&file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	info, err := Inspect(bytes.NewReader(file.Bytes()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if info.Stats.Rows != 300 || info.Cluster.Generation != 1 || info.Index != saved.Index || info.SavedBy != lead.cfg.ID || !info.SavedAt.Equal(saved.SavedAt) {
-		t.Errorf("the backup says %+v", info)
-	}
-	lead.commit(t, &placement.OpenLease{NodeID: "later"})
-	index := lead.table.Index()
-	if _, err := g.peers[g.follower()].Restore(t.Context(), bytes.NewReader(file.Bytes()), nextOf); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("a follower restores: %v", err)
-	}
-	if _, err := lead.Restore(t.Context(), bytes.NewReader(file.Bytes()), nextOf); err != nil {
-		t.Fatal(err)
-	}
-	if got := lead.table.Generation(); got != 2 {
-		t.Errorf("generation %d after a restore", got)
-	}
-	st := lead.table.Stats()
-	if st.Rows != 300 || st.Leases != 0 {
-		t.Errorf("%d rows, %d leases after a restore", st.Rows, st.Leases)
-	}
-	if n := lead.commit(t, &placement.OpenLease{NodeID: "n"})[0].Node; uint64(n) <= index {
-		t.Errorf("index %d after a restore, %d before", n, index)
-	}
-	g.same()
-	for i := range g.peers {
-		g.down(i)
-	}
-	for i := range g.peers {
-		g.up(i)
-	}
-	g.same()
-	if got := g.leader().table.Generation(); got != 2 {
-		t.Errorf("generation %d after all were restarted", got)
-	}
+	bubble(t, func(t *testing.T) {
+		g := newGroup(t, 3, nil)
+		lead := g.leader()
+		lead.fill(t, 300)
+		var file bytes.Buffer
+		saved, err := lead.Save(&file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		info, err := Inspect(bytes.NewReader(file.Bytes()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if info.Stats.Rows != 300 || info.Cluster.Generation != 1 || info.Index != saved.Index || info.SavedBy != lead.cfg.ID || !info.SavedAt.Equal(saved.SavedAt) {
+			t.Errorf("the backup has %+v", info)
+		}
+		lead.commit(t, &placement.OpenLease{NodeID: "later"})
+		index := lead.table.Index()
+		if _, err := g.peers[g.follower()].Restore(t.Context(), bytes.NewReader(file.Bytes()), nextOf); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("a follower restores: %v", err)
+		}
+		if _, err := lead.Restore(t.Context(), bytes.NewReader(file.Bytes()), nextOf); err != nil {
+			t.Fatal(err)
+		}
+		if got := lead.table.Generation(); got != 2 {
+			t.Errorf("generation %d after a restore", got)
+		}
+		st := lead.table.Stats()
+		if st.Rows != 300 || st.Leases != 0 {
+			t.Errorf("%d rows, %d leases after a restore", st.Rows, st.Leases)
+		}
+		if n := lead.commit(t, &placement.OpenLease{NodeID: "n"})[0].Node; uint64(n) <= index {
+			t.Errorf("index %d after a restore, %d before", n, index)
+		}
+		g.waitConverged()
+		for i := range g.peers {
+			g.down(i)
+		}
+		for i := range g.peers {
+			g.up(i)
+		}
+		g.waitConverged()
+		if got := g.leader().table.Generation(); got != 2 {
+			t.Errorf("generation %d after all were restarted", got)
+		}
+	})
 }
 
 func TestDamagedBackupIsRefused(t *testing.T) {
-	p := alone(t, testConfig(t, ""))
+	p := startOnlyVoter(t, testConfig(""))
 	p.fill(t, 20)
 	var file bytes.Buffer
 	if _, err := p.Save(&file); err != nil {
@@ -105,7 +103,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	if _, err := p.Restore(t.Context(), bytes.NewReader(whole), func(_, present placement.ClusterInfo) placement.Recover {
 		return placement.Recover{Generation: present.Generation, Incarnation: [16]byte{1}}
 	}); err == nil {
-		t.Error("a generation that is not higher was taken")
+		t.Error("a generation that is not higher was accepted")
 	}
 	if sum(p.table) != before {
 		t.Error("the table changed")
@@ -114,7 +112,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 
 const goldenBackup = "testdata/backup.golden"
 
-// TestGoldenBackup: files of operators stay readable.
+// Existing backup files must stay readable.
 func TestGoldenBackup(t *testing.T) {
 	table := placement.New()
 	for i, c := range []placement.Command{form(), &placement.OpenLease{NodeID: "n"}, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: 2}, &placement.Create{App: wire.AppID{1}, Room: 5, Backend: 3}} {
@@ -162,75 +160,72 @@ func FuzzInspect(f *testing.F) {
 	})
 }
 
-// Two of three voters are lost for good: what the third has is the beginning of a new generation, and replicas join it.
+// After the loss of two voters, the third starts a new generation that other replicas can join.
 func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
-	bubble(t, recoverAfterTwoOfThreeAreLost)
-}
-
-func recoverAfterTwoOfThreeAreLost(t *testing.T) {
-	g := newGroup(t, 3, nil)
-	lead := g.leader()
-	lead.fill(t, 500)
-	lead.snapshot()
-	lead.commit(t, &placement.OpenLease{NodeID: "behind the snapshot"})
-	g.same()
-	index := lead.table.Index()
-	for i := range g.peers {
-		g.down(i)
-	}
-	// Which of them knows most? Here all know the same entries of the table.
-	p := open(t, g.config(0))
-	term, last, err := p.Position()
-	if err != nil || last < index || term == 0 {
-		t.Errorf("the log ends at %d of term %d, %v", last, term, err)
-	}
-	if err := p.Close(); err != nil {
-		t.Fatal(err)
-	}
-	cfg := g.config(0)
-	if _, err := Recover(cfg, []string{cfg.ID}, func(last placement.ClusterInfo) placement.Recover {
-		return placement.Recover{Generation: last.Generation}
-	}); err == nil {
-		t.Error("a generation that is not higher was taken")
-	}
-	time.Sleep(time.Millisecond)                    // snapshots are named after it
-	at, err := Recover(cfg, []string{cfg.ID}, next) // after an attempt that was cut off
-	if err != nil || at <= last {
-		t.Fatalf("the generation begins at %d after %d, %v", at, last, err)
-	}
-	began := time.Now()
-	p = g.up(0)
-	if err := p.Lead(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(began); took > time.Second && !raceEnabled {
-		t.Errorf("it led after %v", took)
-	}
-	st := p.table.Stats()
-	if p.table.Generation() != 2 || st.Rows != 500 || st.Leases != 0 {
-		t.Errorf("generation %d, %d rows, %d leases", p.table.Generation(), st.Rows, st.Leases)
-	}
-	// One of the others comes back with what it has, and is not heard: nobody answers for its vote.
-	g.up(1)
-	time.Sleep(4 * quick().Election) // what must not happen has no event to wait for
-	if !p.Leading() || g.peers[1].Leading() {
-		t.Error("a lost voter disturbed the new generation")
-	}
-	g.down(1)
-	if err := Wipe(g.dirs[1]); err != nil {
-		t.Fatal(err)
-	}
-	g.ids[1] = "n1.99"
-	if err := p.AddNonvoter(t.Context(), g.ids[1]); err != nil {
-		t.Fatal(err)
-	}
-	g.up(1)
-	g.same()
+	bubble(t, func(t *testing.T) {
+		g := newGroup(t, 3, nil)
+		lead := g.leader()
+		lead.fill(t, 500)
+		lead.snapshot()
+		lead.commit(t, &placement.OpenLease{NodeID: "behind the snapshot"})
+		g.waitConverged()
+		index := lead.table.Index()
+		for i := range g.peers {
+			g.down(i)
+		}
+		p := open(t, g.config(0))
+		term, last, err := p.Position()
+		if err != nil || last < index || term == 0 {
+			t.Errorf("the log ends at %d of term %d, %v", last, term, err)
+		}
+		if err := p.Close(); err != nil {
+			t.Fatal(err)
+		}
+		cfg := g.config(0)
+		if _, err := Recover(cfg, []string{cfg.ID}, func(last placement.ClusterInfo) placement.Recover {
+			return placement.Recover{Generation: last.Generation}
+		}); err == nil {
+			t.Error("a generation that is not higher was accepted")
+		}
+		time.Sleep(time.Millisecond)                              // snapshot names contain the time
+		at, err := Recover(cfg, []string{cfg.ID}, nextGeneration) // repeats the failed attempt
+		if err != nil || at <= last {
+			t.Fatalf("the generation begins at %d after %d, %v", at, last, err)
+		}
+		began := time.Now()
+		p = g.up(0)
+		if err := p.Lead(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("it led after %v", took)
+		}
+		st := p.table.Stats()
+		if p.table.Generation() != 2 || st.Rows != 500 || st.Leases != 0 {
+			t.Errorf("generation %d, %d rows, %d leases", p.table.Generation(), st.Rows, st.Leases)
+		}
+		// A lost voter that returns with its old data cannot win an election.
+		g.up(1)
+		time.Sleep(4 * fastTiming().Election) // time for a disruptive election
+		if !p.Leading() || g.peers[1].Leading() {
+			t.Error("a lost voter disturbed the new generation")
+		}
+		g.down(1)
+		if err := Wipe(g.dirs[1]); err != nil {
+			t.Fatal(err)
+		}
+		g.ids[1] = "n1.99"
+		if err := p.AddNonvoter(t.Context(), g.ids[1]); err != nil {
+			t.Fatal(err)
+		}
+		g.up(1)
+		g.waitConverged()
+	})
 }
 
 func TestRecoverNeedsSomethingToRecover(t *testing.T) {
-	cfg := testConfig(t, t.TempDir())
-	if _, err := Recover(cfg, []string{cfg.ID}, next); err == nil {
+	cfg := testConfig(t.TempDir())
+	if _, err := Recover(cfg, []string{cfg.ID}, nextGeneration); err == nil {
 		t.Error("an empty folder was recovered")
 	}
 }

@@ -10,21 +10,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// rows is how many rooms P17 asks for.
 const rows = 1_000_000
 
 // filled starts the only voter of a cluster with n rooms on a disk.
 func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 	b.Helper()
-	p := alone(b, cfg)
+	p := startOnlyVoter(b, cfg)
 	node := p.commit(b, &placement.OpenLease{NodeID: "n1"})[0].Node
-	inst := p.commit(b, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
+	backend := p.commit(b, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
 	var entry []byte
 	for i := range n {
 		if entry == nil {
 			entry = placement.AppendEntry(nil)
 		}
-		entry = placement.AppendCommand(entry, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(i + 1), Backend: inst})
+		entry = placement.AppendCommand(entry, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(i + 1), Backend: backend})
 		if len(entry) > 200_000 || i == n-1 {
 			if _, err := p.Propose([][]byte{entry}); err != nil {
 				b.Fatal(err)
@@ -32,16 +31,14 @@ func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 			entry = nil
 		}
 	}
-	return p, inst
+	return p, backend
 }
 
-// BenchmarkSnapshotStall is P17's first figure through raft: the longest that a proposal of 256 commands takes to be
-// committed and applied, syncs and all, and the longest that applying one takes, while a snapshot of 1 M rooms is taken,
-// written down and synced. Its time is that of the snapshot.
+// BenchmarkSnapshotStall measures how much a snapshot of a million rooms delays proposals of 256 commands.
 func BenchmarkSnapshotStall(b *testing.B) {
-	cfg := testConfig(b, b.TempDir())
-	cfg.SnapshotBytes = 1 << 40 // when this benchmark says so
-	p, inst := filled(b, cfg, rows)
+	cfg := testConfig(b.TempDir())
+	cfg.SnapshotBytes = 1 << 40 // only explicit snapshots
+	p, backend := filled(b, cfg, rows)
 	propose := func(first int) time.Duration {
 		entry := placement.AppendEntry(nil)
 		for i := range 128 {
@@ -52,7 +49,7 @@ func BenchmarkSnapshotStall(b *testing.B) {
 			entry = placement.AppendCommand(entry, &placement.Release{App: wire.AppID{1}, Room: wire.RoomID(first + i), Epoch: row.Epoch})
 		}
 		for i := range 128 {
-			entry = placement.AppendCommand(entry, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(rows + first + i), Backend: inst})
+			entry = placement.AppendCommand(entry, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(rows + first + i), Backend: backend})
 		}
 		began := time.Now()
 		if _, err := p.Propose([][]byte{entry}); err != nil {
@@ -64,12 +61,12 @@ func BenchmarkSnapshotStall(b *testing.B) {
 	best, alone := time.Hour, time.Duration(0)
 	first := 1
 	for b.Loop() {
-		p.machine.longest.Store(0)
+		p.fsm.longestApply.Store(0)
 		for range 300 {
 			quiet = max(quiet, propose(first))
 			first += 128
 		}
-		alone = max(alone, time.Duration(p.machine.longest.Swap(0)))
+		alone = max(alone, time.Duration(p.fsm.longestApply.Swap(0)))
 		done := make(chan struct{})
 		go func() {
 			p.snapshot()
@@ -85,7 +82,7 @@ func BenchmarkSnapshotStall(b *testing.B) {
 			}
 		}
 		<-done
-		took := time.Duration(p.machine.longest.Load())
+		took := time.Duration(p.fsm.longestApply.Load())
 		apply, best = max(apply, took), min(best, took)
 	}
 	b.ReportMetric(float64(apply.Microseconds())/1000, "ms-longest-apply")
@@ -95,10 +92,9 @@ func BenchmarkSnapshotStall(b *testing.B) {
 	b.ReportMetric(float64(quiet.Microseconds())/1000, "ms-longest-proposal-without")
 }
 
-// BenchmarkRestart is P17's second figure through raft: from opening the folder of a replica, whose snapshot has 1 M
-// rooms, until it leads and has its table: the log and the snapshot's checksum are read, and the snapshot is restored.
+// BenchmarkRestart measures the time from opening a replica with a million rooms until it leads.
 func BenchmarkRestart(b *testing.B) {
-	cfg := testConfig(b, b.TempDir())
+	cfg := testConfig(b.TempDir())
 	p, _ := filled(b, cfg, rows)
 	p.snapshot()
 	if err := p.stop(); err != nil {
@@ -125,16 +121,16 @@ func BenchmarkRestart(b *testing.B) {
 	b.ReportMetric(float64(opening.Milliseconds())/float64(b.N), "ms-opening")
 }
 
-// BenchmarkPropose measures entries of one command, as many in a proposal as a writer has found waiting.
+// BenchmarkPropose measures proposals of several entries with one command each.
 func BenchmarkPropose(b *testing.B) {
 	for _, n := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("entries=%d", n), func(b *testing.B) {
-			p, inst := filled(b, testConfig(b, b.TempDir()), 1)
+			p, backend := filled(b, testConfig(b.TempDir()), 1)
 			next := 10
 			for b.Loop() {
 				entries := make([][]byte, n)
 				for i := range entries {
-					entries[i] = placement.AppendEntry(nil, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(next), Backend: inst})
+					entries[i] = placement.AppendEntry(nil, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(next), Backend: backend})
 					next++
 				}
 				if _, err := p.Propose(entries); err != nil {

@@ -3,11 +3,11 @@ package consensus
 import (
 	"context"
 	"errors"
+	"flag"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,18 +18,24 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() == "" {
+		segmentSize = 3 << 19 // opening a log reads every segment in full
+	}
+	goleak.VerifyTestMain(m)
+}
 
-// peer is a replica with its table, which a test runs and stops.
+// peer is a replica under test, with its table.
 type peer struct {
 	*Replica
 	table *placement.Table
 	stop  func() error
 	ended chan struct{}
-	err   error // once ended is closed
+	err   error // set before ended is closed
 }
 
-// open makes a replica that does not run yet.
+// open creates a replica without running it.
 func open(t testing.TB, cfg Config) *peer {
 	t.Helper()
 	table := placement.New()
@@ -40,7 +46,7 @@ func open(t testing.TB, cfg Config) *peer {
 	return &peer{Replica: r, table: table}
 }
 
-// start makes a replica and runs it until the test stops it.
+// start creates a replica and runs it until the test ends.
 func start(t testing.TB, cfg Config) *peer {
 	t.Helper()
 	return open(t, cfg).run(t)
@@ -62,51 +68,31 @@ func (p *peer) run(t testing.TB) *peer {
 	return p
 }
 
-func testConfig(t testing.TB, dir string) Config {
-	return Config{
-		Dir: dir, ID: "n1", Timing: OneRegion(), SnapshotBytes: 64 << 20,
-		Log: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelWarn})),
-	}
-}
-
-// testWriter has what is logged, for who asks for it.
-type testWriter struct{ t testing.TB }
-
-func (w testWriter) Write(b []byte) (int, error) {
+func testConfig(dir string) Config {
+	log := slog.DiscardHandler
 	if testing.Verbose() {
-		return os.Stderr.Write(b)
+		log = slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})
 	}
-	return len(b), nil
+	return Config{Dir: dir, ID: "n1", Timing: OneRegion(), SnapshotBytes: 64 << 20, Log: slog.New(log)}
 }
 
-// until waits for what changes of the leadership or the table bring about.
-func until(t testing.TB, what string, done func() bool, changed func() <-chan struct{}) {
+// until polls until done returns true.
+func until(t testing.TB, what string, done func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(20 * time.Second)
-	defer deadline.Stop()
-	again := time.NewTicker(10 * time.Millisecond) // raft tells of some changes a moment before they are to be seen
-	defer again.Stop()
-	for {
-		ch := changed()
-		if done() {
-			return
-		}
-		select {
-		case <-ch:
-		case <-again.C:
-		case <-deadline.C:
-			t.Fatal("waited in vain for ", what)
+	for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Since(start) > 20*time.Second {
+			t.Fatal("timed out waiting for", what)
 		}
 	}
 }
 
 func (p *peer) lead(t testing.TB) {
 	t.Helper()
-	until(t, "leadership", p.Leading, p.Changed)
+	until(t, "leadership", p.Leading)
 }
 
-// alone starts the only voter of a new cluster, with a formed table.
-func alone(t testing.TB, cfg Config) *peer {
+// startOnlyVoter starts the only voter of a new cluster, with a formed table.
+func startOnlyVoter(t testing.TB, cfg Config) *peer {
 	t.Helper()
 	p := open(t, cfg)
 	fresh, err := p.Fresh()
@@ -140,14 +126,14 @@ func (p *peer) commit(t testing.TB, cmds ...placement.Command) []placement.Resul
 	return results
 }
 
-// fill makes n rooms, some in each entry.
+// fill creates n rooms, one per entry.
 func (p *peer) fill(t testing.TB, n int) {
 	t.Helper()
 	node := p.commit(t, &placement.OpenLease{NodeID: "n1"})[0].Node
-	inst := p.commit(t, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
+	backend := p.commit(t, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
 	var batch [][]byte
 	for i := range n {
-		batch = append(batch, placement.AppendEntry(nil, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(i + 1), Backend: inst}))
+		batch = append(batch, placement.AppendEntry(nil, &placement.Create{App: wire.AppID{1}, Room: wire.RoomID(i + 1), Backend: backend}))
 		if len(batch) == 500 || i == n-1 {
 			if _, err := p.Propose(batch); err != nil {
 				t.Fatal(err)
@@ -160,41 +146,33 @@ func (p *peer) fill(t testing.TB, n int) {
 func sum(t *placement.Table) [32]byte { return t.Snapshot().Sum() }
 
 func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {
-	dir := t.TempDir()
-	p := alone(t, testConfig(t, dir))
-	p.fill(t, 2000)
-	want := sum(p.table)
-	if err := p.stop(); err != nil {
-		t.Fatal(err)
-	}
-	// Of some tries one has to show it: other programs share the processors.
-	var again *peer
-	best := time.Hour
-	for try := 0; try < 5 && best > 200*time.Millisecond; try++ {
-		if again != nil {
-			_ = again.stop()
+	bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		p := startOnlyVoter(t, testConfig(dir))
+		p.fill(t, 2000)
+		want := sum(p.table)
+		if err := p.stop(); err != nil {
+			t.Fatal(err)
 		}
 		began := time.Now()
-		again = start(t, testConfig(t, dir))
+		again := start(t, testConfig(dir))
 		if err := again.Lead(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		best = min(best, time.Since(began))
-	}
-	t.Logf("it led after %v", best)
-	if best > 200*time.Millisecond && !raceEnabled { // an election would take a second at least
-		t.Errorf("the only voter led after %v", best)
-	}
-	if sum(again.table) != want {
-		t.Error("the table is another one after a restart")
-	}
-	if fresh, err := again.Fresh(); fresh || err != nil {
-		t.Errorf("fresh after a restart: %v, %v", fresh, err)
-	}
+		if took := time.Since(began); took > 200*time.Millisecond { // an election timeout is at least a second
+			t.Errorf("the only voter led after %v", took)
+		}
+		if sum(again.table) != want {
+			t.Error("the table differs after a restart")
+		}
+		if fresh, err := again.Fresh(); fresh || err != nil {
+			t.Errorf("fresh after a restart: %v, %v", fresh, err)
+		}
+	})
 }
 
 func TestReplicaInMemoryNeedsNoFolder(t *testing.T) {
-	p := alone(t, testConfig(t, ""))
+	p := startOnlyVoter(t, testConfig(""))
 	p.fill(t, 10)
 	if n := p.table.Stats().Rows; n != 10 {
 		t.Errorf("%d rows", n)
@@ -204,15 +182,15 @@ func TestReplicaInMemoryNeedsNoFolder(t *testing.T) {
 // A long log is replaced by a snapshot, and a replica that starts from it has the same table.
 func TestSnapshotTakesThePlaceOfTheLog(t *testing.T) {
 	dir := t.TempDir()
-	cfg := testConfig(t, dir)
+	cfg := testConfig(dir)
 	cfg.SnapshotBytes = 4 << 10
-	p := alone(t, cfg)
+	p := startOnlyVoter(t, cfg)
 	p.fill(t, 3000)
 	snapshots := func() bool { return p.counts.snapshots.Load() > 0 }
-	until(t, "a snapshot", snapshots, p.table.Changed)
-	p.snapshot() // of everything, so that the log is short
+	until(t, "a snapshot", snapshots)
+	p.snapshot() // covers the whole log
 	if first, _ := p.log.FirstIndex(); p.LastIndex()-first > 200 {
-		t.Errorf("the log has entries %d to %d behind a snapshot, and 4 KiB are to stay", first, p.LastIndex())
+		t.Errorf("the log keeps entries %d to %d after a snapshot, want about 4 KiB", first, p.LastIndex())
 	}
 	want := sum(p.table)
 	if err := p.stop(); err != nil {
@@ -224,11 +202,11 @@ func TestSnapshotTakesThePlaceOfTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if sum(again.table) != want {
-		t.Error("the table is another one after a restart from a snapshot")
+		t.Error("the table differs after a restart from a snapshot")
 	}
 	_ = again.stop()
 
-	// One flipped bit, and it is not served.
+	// A snapshot with a flipped bit is rejected.
 	files, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*", "state.bin"))
 	if len(files) == 0 {
 		t.Fatal("no snapshot on the disk")
@@ -237,32 +215,32 @@ func TestSnapshotTakesThePlaceOfTheLog(t *testing.T) {
 		overwrite(t, f, 100, func(b []byte) { b[0] ^= 4 }, 1)
 	}
 	if _, err := New(cfg, placement.New()); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("a replica with a damaged snapshot says %v", err)
+		t.Errorf("a replica with a damaged snapshot returned %v", err)
 	}
 }
 
 func TestFlippedBitInTheLogStopsTheReplica(t *testing.T) {
 	dir := t.TempDir()
-	p := alone(t, testConfig(t, dir))
+	p := startOnlyVoter(t, testConfig(dir))
 	p.fill(t, 100)
 	if err := p.stop(); err != nil {
 		t.Fatal(err)
 	}
 	overwrite(t, onlySegment(t, dir), 300, func(b []byte) { b[0] ^= 1 }, 1)
-	if _, err := New(testConfig(t, dir), placement.New()); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("a replica with a damaged log says %v", err)
+	if _, err := New(testConfig(dir), placement.New()); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a replica with a damaged log returned %v", err)
 	}
 }
 
-// An entry of a later version of the program is never skipped: the replica stops and says where.
+// An entry from a later version is never skipped. The replica stops and reports its index.
 func TestEntryNotUnderstoodStopsTheReplica(t *testing.T) {
-	p := alone(t, testConfig(t, t.TempDir()))
+	p := startOnlyVoter(t, testConfig(t.TempDir()))
 	index := p.table.Index()
 	if _, err := p.Propose([][]byte{{99}}); !errors.Is(err, placement.ErrEntry) {
 		t.Fatalf("an entry of version 99: %v", err)
 	}
 	if _, err := p.Propose([][]byte{placement.AppendEntry(nil)}); err == nil {
-		t.Error("an entry behind it was applied")
+		t.Error("a later entry was applied")
 	}
 	<-p.ended
 	if err := p.err; !errors.Is(err, placement.ErrEntry) || !strings.Contains(err.Error(), "log entry") {
@@ -274,40 +252,34 @@ func TestEntryNotUnderstoodStopsTheReplica(t *testing.T) {
 }
 
 func TestEntryAboveTheLimitIsRefusedBeforeRaftSeesIt(t *testing.T) {
-	p := alone(t, testConfig(t, ""))
+	p := startOnlyVoter(t, testConfig(""))
 	last := p.LastIndex()
-	if _, err := p.Propose([][]byte{make([]byte, 100<<20)}); !errors.Is(err, placement.ErrEntry) {
-		t.Errorf("100 MiB: %v", err)
+	if _, err := p.Propose([][]byte{make([]byte, placement.MaxEntry+1)}); !errors.Is(err, placement.ErrEntry) {
+		t.Errorf("oversized entry: %v", err)
 	}
 	if p.LastIndex() != last {
-		t.Error("it is in the log")
+		t.Error("the entry reached the log")
 	}
 }
 
-// A sync that fails ends the replica; what was answered before is there after a restart.
+// A failed sync stops the replica. Acknowledged entries survive the restart.
 func TestFailedSyncEndsTheReplica(t *testing.T) {
 	dir := t.TempDir()
-	var write, fault error
-	var mu sync.Mutex
-	cfg := testConfig(t, dir)
-	cfg.Open = func(path string, size int64) (File, error) {
-		f, err := openDisk(path, size)
-		return locked{faulty{f, &write, &fault}, &mu}, err
-	}
-	p := alone(t, cfg)
+	var d disk
+	cfg := testConfig(dir)
+	cfg.Open = d.open
+	p := startOnlyVoter(t, cfg)
 	p.fill(t, 10)
 	want := sum(p.table)
-	mu.Lock()
-	fault = syscall.EIO
-	mu.Unlock()
+	d.set(func(d *disk) { d.fails = syscall.EIO })
 	if _, err := p.Propose([][]byte{placement.AppendEntry(nil, &placement.OpenLease{NodeID: "n2"})}); !errors.Is(err, ErrUnknown) {
-		t.Errorf("a proposal whose sync failed was answered with %v", err)
+		t.Errorf("a proposal whose sync failed returned %v", err)
 	}
 	<-p.ended
 	if err := p.err; !errors.Is(err, syscall.EIO) {
 		t.Errorf("Run ended with %v", err)
 	}
-	again := start(t, testConfig(t, dir))
+	again := start(t, testConfig(dir))
 	again.lead(t)
 	if err := again.Barrier(t.Context()); err != nil {
 		t.Fatal(err)
@@ -315,16 +287,4 @@ func TestFailedSyncEndsTheReplica(t *testing.T) {
 	if again.table.Stats().Rows != 10 || sum(again.table) != want && again.table.Stats().Leases != 2 {
 		t.Errorf("the table lost something: %+v", again.table.Stats())
 	}
-}
-
-// locked lets a test change the faults while the log is written.
-type locked struct {
-	faulty
-	mu *sync.Mutex
-}
-
-func (l locked) Sync() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.faulty.Sync()
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// disk is what the logs of one replica lie on, with its faults.
+// disk injects faults into the files of one replica.
 type disk struct {
 	mu    sync.Mutex
-	full  bool          // no new file can be made
-	fails error         // of every sync
-	hangs chan struct{} // until it is closed no sync ends
+	full  bool          // creating a file fails
+	fails error         // returned by every sync
+	hangs chan struct{} // blocks every sync until it is closed
 }
 
 func (d *disk) open(path string, size int64) (File, error) {
@@ -62,225 +62,205 @@ func onDisks(t *testing.T, timing func() Timing) (*group, *[3]disk) {
 	return g, disks
 }
 
-// A leader whose disk hangs goes on sending heartbeats, so nobody else would ever lead: it gives up by itself.
+// A leader with a hung disk still sends heartbeats, so it has to stop by itself.
 func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
-	bubble(t, leaderWithAHangingDiskGivesUp)
+	bubble(t, func(t *testing.T) {
+		g, disks := onDisks(t, OneRegion)
+		lead := g.leader()
+		lead.fill(t, 10)
+		i := g.index(lead)
+		release := make(chan struct{})
+		free := sync.OnceFunc(func() { close(release) })
+		t.Cleanup(free)
+		began := time.Now()
+		disks[i].set(func(d *disk) { d.hangs = release })
+		<-lead.ended
+		gaveUp := time.Since(began)
+		next := g.leader(lead)
+		took := time.Since(began)
+		t.Logf("it gave up after %v, another led after %v", gaveUp, took)
+		if !errors.Is(lead.err, ErrStuck) {
+			t.Errorf("Run ended with %v", lead.err)
+		}
+		next.commit(t, &placement.OpenLease{NodeID: "after"})
+		if _, err := lead.Propose([][]byte{placement.AppendEntry(nil)}); !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknown) {
+			t.Errorf("it failed a proposal with %v", err)
+		}
+		// The disk recovers and the replica restarts.
+		disks[i].set(func(d *disk) { d.hangs = nil })
+		free()
+		until(t, "its log to be closed", func() bool {
+			lead.log.mu.Lock()
+			defer lead.log.mu.Unlock()
+			return lead.log.segments == nil
+		})
+		g.up(i)
+		g.waitConverged()
+	})
 }
 
-func leaderWithAHangingDiskGivesUp(t *testing.T) {
-	g, disks := onDisks(t, OneRegion)
-	lead := g.leader()
-	lead.fill(t, 10)
-	i := g.index(lead)
-	release := make(chan struct{})
-	free := sync.OnceFunc(func() { close(release) })
-	t.Cleanup(free)
-	began := time.Now()
-	disks[i].set(func(d *disk) { d.hangs = release })
-	<-lead.ended
-	gaveUp := time.Since(began)
-	next := g.leader(lead)
-	took := time.Since(began)
-	t.Logf("it gave up after %v, another led after %v", gaveUp, took)
-	if !errors.Is(lead.err, ErrStuck) {
-		t.Errorf("Run ended with %v", lead.err)
-	}
-	next.commit(t, &placement.OpenLease{NodeID: "after"})
-	if _, err := lead.Propose([][]byte{placement.AppendEntry(nil)}); !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknown) {
-		t.Errorf("it answers a proposal with %v", err)
-	}
-	// The disk is there again, what hung ends, and the replica is started anew.
-	disks[i].set(func(d *disk) { d.hangs = nil })
-	free()
-	until(t, "its log to be closed", func() bool {
-		lead.log.mu.Lock()
-		defer lead.log.mu.Unlock()
-		return lead.log.segments == nil
-	}, func() <-chan struct{} { return nil })
-	g.up(i)
-	g.same()
-}
-
-// A follower whose disk hangs ends; nobody else is disturbed.
+// A follower with a hung disk stops without disturbing the leader.
 func TestFollowerWithAHangingDiskEnds(t *testing.T) {
-	bubble(t, followerWithAHangingDiskEnds)
+	bubble(t, func(t *testing.T) {
+		g, disks := onDisks(t, OneRegion)
+		lead, i := g.leader(), g.follower()
+		term, follower := lead.Term(), g.peers[i]
+		release := make(chan struct{})
+		t.Cleanup(func() { close(release) })
+		disks[i].set(func(d *disk) { d.hangs = release })
+		lead.commit(t, &placement.OpenLease{NodeID: "n"})
+		<-follower.ended
+		if !errors.Is(follower.err, ErrStuck) {
+			t.Errorf("Run ended with %v", follower.err)
+		}
+		lead.commit(t, &placement.OpenLease{NodeID: "n"})
+		if !lead.Leading() || lead.Term() != term {
+			t.Error("the leader changed")
+		}
+	})
 }
 
-func followerWithAHangingDiskEnds(t *testing.T) {
-	g, disks := onDisks(t, OneRegion)
-	lead, i := g.leader(), g.follower()
-	term, follower := lead.Term(), g.peers[i]
-	release := make(chan struct{})
-	t.Cleanup(func() { close(release) })
-	disks[i].set(func(d *disk) { d.hangs = release })
-	lead.commit(t, &placement.OpenLease{NodeID: "n"})
-	<-follower.ended
-	if !errors.Is(follower.err, ErrStuck) {
-		t.Errorf("Run ended with %v", follower.err)
-	}
-	lead.commit(t, &placement.OpenLease{NodeID: "n"})
-	if !lead.Leading() || lead.Term() != term {
-		t.Error("the leader changed")
-	}
-}
-
-// Where the disks of the followers hang, the leader tries to hand over and cannot. It is not the one to end: they do.
+// If the followers' disks hang, the leadership transfer fails. The followers stop and the leader keeps running.
 func TestLeaderOfHangingFollowersGoesOn(t *testing.T) {
-	bubble(t, leaderOfHangingFollowersGoesOn)
+	bubble(t, func(t *testing.T) {
+		g, disks := onDisks(t, OneRegion)
+		lead := g.leader()
+		release := make(chan struct{})
+		t.Cleanup(func() { close(release) })
+		var followers []*peer
+		for i, p := range g.peers {
+			if p != lead {
+				disks[i].set(func(d *disk) { d.hangs = release })
+				followers = append(followers, p)
+			}
+		}
+		for _, p := range followers {
+			<-p.ended
+			if !errors.Is(p.err, ErrStuck) {
+				t.Errorf("a follower ended with %v", p.err)
+			}
+		}
+		if lead.counts.transfers.Load() == 0 {
+			t.Error("the leader did not try to hand over")
+		}
+		until(t, "the leader to miss them", func() bool { return !lead.Leading() })
+		select {
+		case <-lead.ended:
+			t.Errorf("the leader ended with %v", lead.err)
+		default:
+		}
+	})
 }
 
-func leaderOfHangingFollowersGoesOn(t *testing.T) {
-	g, disks := onDisks(t, OneRegion)
-	lead := g.leader()
-	release := make(chan struct{})
-	t.Cleanup(func() { close(release) })
-	var followers []*peer
-	for i, p := range g.peers {
-		if p != lead {
-			disks[i].set(func(d *disk) { d.hangs = release })
-			followers = append(followers, p)
-		}
-	}
-	for _, p := range followers {
-		<-p.ended
-		if !errors.Is(p.err, ErrStuck) {
-			t.Errorf("a follower ended with %v", p.err)
-		}
-	}
-	if lead.counts.transfers.Load() == 0 {
-		t.Error("the leader did not try to hand over")
-	}
-	until(t, "the leader to miss them", func() bool { return !lead.Leading() }, lead.Changed)
-	select {
-	case <-lead.ended:
-		t.Errorf("the leader ended with %v", lead.err)
-	default:
-	}
-}
-
-// Nobody would take over from the only voter: it waits for its disk.
+// No replica can take over from the only voter, so it waits for its disk.
 func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
-	var d disk
-	now := time.Now()
-	var mu sync.Mutex
-	cfg := testConfig(t, t.TempDir())
-	cfg.Open = d.open
-	cfg.Now = func() time.Time {
-		mu.Lock()
-		defer mu.Unlock()
-		return now
-	}
-	p := alone(t, cfg)
-	release := make(chan struct{})
-	d.set(func(d *disk) { d.hangs = release })
-	ticked := make(chan error)
-	go func() {
-		_, err := p.Tick(t.Context())
-		ticked <- err
-	}()
-	until(t, "the write", func() bool { return !p.disk.began().IsZero() }, p.Changed)
-	mu.Lock()
-	now = now.Add(time.Minute)
-	mu.Unlock()
-	w := watchdog{replica: p.Replica}
-	if err := w.look(t.Context()); err != nil {
-		t.Errorf("after a minute: %v", err)
-	}
-	d.set(func(d *disk) { d.hangs = nil })
-	close(release)
-	if err := <-ticked; err != nil {
-		t.Error(err)
-	}
-}
-
-// A leader whose sync fails ends, and another leads with everything that was answered.
-func TestFailedSyncOfALeaderLosesNothing(t *testing.T) {
-	bubble(t, failedSyncOfALeaderLosesNothing)
-}
-
-func failedSyncOfALeaderLosesNothing(t *testing.T) {
-	g, disks := onDisks(t, quick)
-	lead := g.leader()
-	lead.fill(t, 20)
-	i := g.index(lead)
-	disks[i].set(func(d *disk) { d.fails = syscall.EIO })
-	<-lead.ended
-	if !errors.Is(lead.err, syscall.EIO) {
-		t.Errorf("Run ended with %v", lead.err)
-	}
-	if n := g.leader(lead).table.Stats().Rows; n != 20 {
-		t.Errorf("%d rows of 20", n)
-	}
-	disks[i].set(func(d *disk) { d.fails = nil })
-	g.up(i)
-	g.same()
-}
-
-// A vote that cannot be written ends the replica and not the process.
-func TestVoteThatFailsEndsTheReplica(t *testing.T) {
-	bubble(t, voteThatFailsEndsTheReplica)
-}
-
-func voteThatFailsEndsTheReplica(t *testing.T) {
-	g, disks := onDisks(t, quick)
-	lead, i := g.leader(), g.follower()
-	follower := g.peers[i]
-	disks[i].set(func(d *disk) { d.fails = syscall.EIO })
-	if err := lead.TransferLeadership(t.Context(), g.ids[i]); err != nil {
-		t.Log(err)
-	}
-	<-follower.ended
-	if !errors.Is(follower.err, syscall.EIO) {
-		t.Errorf("Run ended with %v", follower.err)
-	}
-	g.peers[i] = nil
-	g.leader()
-}
-
-// The leader's disk is full: another leads, nothing is lost, and when there is room again it has everything.
-func TestFullDiskOfALeader(t *testing.T) {
-	bubble(t, fullDiskOfALeader)
-}
-
-func fullDiskOfALeader(t *testing.T) {
-	g, disks := onDisks(t, quick)
-	first := g.leader()
-	i := g.index(first)
-	disks[i].set(func(d *disk) { d.full = true })
-	// Entries that are refused fill segments: an app needs a secret.
-	refused := &placement.SetApp{Settings: placement.AppSettings{PinnedLogin: make([]byte, placement.MaxLogin)}}
-	entry := placement.AppendEntry(nil)
-	for len(entry) < placement.MaxEntry-placement.MaxLogin-1000 {
-		entry = placement.AppendCommand(entry, refused)
-	}
-	committed := 0
-	until(t, "two segments of entries", func() bool {
-		if _, err := g.leader().Propose([][]byte{entry}); err == nil {
-			committed += len(entry)
+	bubble(t, func(t *testing.T) {
+		var d disk
+		cfg := testConfig(t.TempDir())
+		cfg.Open = d.open
+		p := startOnlyVoter(t, cfg)
+		release := make(chan struct{})
+		d.set(func(d *disk) { d.hangs = release })
+		ticked := make(chan error)
+		go func() {
+			_, err := p.Tick(t.Context())
+			ticked <- err
+		}()
+		select {
+		case <-p.ended:
+			t.Errorf("Run ended with %v", p.err)
+		case <-time.After(time.Minute):
 		}
-		return committed > 2*segmentSize
-	}, func() <-chan struct{} { return nil })
-	lead := g.leader()
-	if lead == first {
-		t.Error("it leads with a full disk")
-	}
-	index := lead.table.Index()
-	if first.table.Index() >= index {
-		t.Error("it has more than its disk takes")
-	}
-	select {
-	case <-first.ended:
-		t.Errorf("it ended with %v", first.err)
-	default:
-	}
-	disks[i].set(func(d *disk) { d.full = false })
-	if err := first.table.WaitIndex(t.Context(), index); err != nil {
-		t.Fatal(err)
-	}
-	g.same()
+		d.set(func(d *disk) { d.hangs = nil })
+		close(release)
+		if err := <-ticked; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
-// resync starts a damaged replica, which refuses, wipes it, and has it come back under another id.
+// A leader stops after a failed sync. Its successor has every acknowledged entry.
+func TestFailedSyncOfALeaderLosesNothing(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g, disks := onDisks(t, fastTiming)
+		lead := g.leader()
+		lead.fill(t, 20)
+		i := g.index(lead)
+		disks[i].set(func(d *disk) { d.fails = syscall.EIO })
+		<-lead.ended
+		if !errors.Is(lead.err, syscall.EIO) {
+			t.Errorf("Run ended with %v", lead.err)
+		}
+		if n := g.leader(lead).table.Stats().Rows; n != 20 {
+			t.Errorf("%d rows of 20", n)
+		}
+		disks[i].set(func(d *disk) { d.fails = nil })
+		g.up(i)
+		g.waitConverged()
+	})
+}
+
+// A failed write of the vote stops the replica without crashing the process.
+func TestVoteThatFailsEndsTheReplica(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g, disks := onDisks(t, fastTiming)
+		lead, i := g.leader(), g.follower()
+		follower := g.peers[i]
+		disks[i].set(func(d *disk) { d.fails = syscall.EIO })
+		if err := lead.TransferLeadership(t.Context(), g.ids[i]); err != nil {
+			t.Log(err)
+		}
+		<-follower.ended
+		if !errors.Is(follower.err, syscall.EIO) {
+			t.Errorf("Run ended with %v", follower.err)
+		}
+		g.peers[i] = nil
+		g.leader()
+	})
+}
+
+// A leader with a full disk is replaced. It catches up once space is freed.
+func TestFullDiskOfALeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g, disks := onDisks(t, fastTiming)
+		first := g.leader()
+		i := g.index(first)
+		disks[i].set(func(d *disk) { d.full = true })
+		// These commands fill the log but leave the table unchanged, because the app has no secret.
+		refused := &placement.SetApp{Settings: placement.AppSettings{PinnedLogin: make([]byte, placement.MaxLogin)}}
+		entry := placement.AppendEntry(nil)
+		for len(entry) < placement.MaxEntry-placement.MaxLogin-1000 {
+			entry = placement.AppendCommand(entry, refused)
+		}
+		committed := 0
+		until(t, "two segments of entries", func() bool {
+			if _, err := g.leader().Propose([][]byte{entry}); err == nil {
+				committed += len(entry)
+			}
+			return int64(committed) > 2*segmentSize
+		})
+		lead := g.leader()
+		if lead == first {
+			t.Error("it leads with a full disk")
+		}
+		index := lead.table.Index()
+		if first.table.Index() >= index {
+			t.Error("the replica applied more entries than its disk holds")
+		}
+		select {
+		case <-first.ended:
+			t.Errorf("it ended with %v", first.err)
+		default:
+		}
+		disks[i].set(func(d *disk) { d.full = false })
+		if err := first.table.WaitIndex(t.Context(), index); err != nil {
+			t.Fatal(err)
+		}
+		g.waitConverged()
+	})
+}
+
+// resync checks that a damaged replica fails to open, wipes it and adds it under a new ID.
 func (g *group) resync(i int) {
 	g.t.Helper()
 	if _, err := New(g.config(i), placement.New()); !errors.Is(err, ErrCorrupt) {
@@ -300,7 +280,7 @@ func (g *group) resync(i int) {
 		g.t.Fatal(err)
 	}
 	g.peers[i] = p.run(g.t)
-	g.same()
+	g.waitConverged()
 	if err := lead.Promote(g.t.Context(), g.ids[i]); err != nil {
 		g.t.Fatal(err)
 	}
@@ -309,43 +289,43 @@ func (g *group) resync(i int) {
 func TestFlippedBitIsRefusedAndSyncedAgain(t *testing.T) {
 	t.Parallel()
 	flip := func(b []byte) { b[0] ^= 4 }
-	tell := func(name string, story func(t *testing.T, g *group)) {
+	run := func(name string, test func(t *testing.T, g *group)) {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) { story(t, newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = calm() })) })
+			bubble(t, func(t *testing.T) { test(t, newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })) })
 		})
 	}
-	tell("log", func(t *testing.T, g *group) {
+	run("log", func(t *testing.T, g *group) {
 		g.leader().fill(t, 100)
 		i := g.follower()
-		g.same()
+		g.waitConverged()
 		g.down(i)
 		overwrite(t, onlySegment(t, g.dirs[i]), 300, flip, 1)
 		g.resync(i)
 	})
-	tell("snapshot", func(t *testing.T, g *group) {
+	run("snapshot", func(t *testing.T, g *group) {
 		g.leader().fill(t, 5000)
-		g.same()
+		g.waitConverged()
 		i := g.follower()
 		g.peers[i].snapshot()
 		g.down(i)
-		files, _ := filepath.Glob(filepath.Join(g.dirs[i], snapshotFolder, "*", "state.bin"))
+		files, _ := filepath.Glob(filepath.Join(g.dirs[i], snapshotDir, "*", "state.bin"))
 		if len(files) != 1 {
 			t.Fatalf("snapshots: %v", files)
 		}
 		overwrite(t, files[0], 1000, flip, 1)
 		g.resync(i)
 	})
-	tell("description of a snapshot", func(t *testing.T, g *group) {
+	run("description of a snapshot", func(t *testing.T, g *group) {
 		g.leader().fill(t, 100)
-		g.same()
+		g.waitConverged()
 		i := g.follower()
 		g.peers[i].snapshot()
 		g.down(i)
-		files, _ := filepath.Glob(filepath.Join(g.dirs[i], snapshotFolder, "*", "meta.json"))
+		files, _ := filepath.Glob(filepath.Join(g.dirs[i], snapshotDir, "*", "meta.json"))
 		overwrite(t, files[0], 0, flip, 1)
 		g.resync(i)
 	})
-	tell("vote", func(t *testing.T, g *group) {
+	run("vote", func(t *testing.T, g *group) {
 		i := g.follower()
 		g.down(i)
 		for _, at := range []int64{0, voteBlock} {
@@ -355,41 +335,39 @@ func TestFlippedBitIsRefusedAndSyncedAgain(t *testing.T) {
 	})
 }
 
-// A bit that flips below a running replica is found when the entry is read, by a leader for a follower that was away.
-// The replica ends, not the process.
+// A leader detects a flipped bit when it reads the entry for a lagging follower. The replica stops without crashing the
+// process.
 func TestFlippedBitBelowARunningReplica(t *testing.T) {
-	bubble(t, flippedBitBelowARunningReplica)
-}
-
-func flippedBitBelowARunningReplica(t *testing.T) {
-	g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = calm() })
-	away := g.follower()
-	g.down(away)
-	lead := g.leader()
-	lead.fill(t, 2000)
-	i := g.index(lead)
-	path := onlySegment(t, g.dirs[i])
-	var spot ref
-	lead.log.mu.Lock()
-	spot = lead.log.refs[len(lead.log.refs)/2]
-	lead.log.mu.Unlock()
-	overwrite(t, path, int64(spot.at)+entryHead+2, func(b []byte) { b[0] ^= 1 }, 1)
-	g.up(away)
-	<-lead.ended
-	if !errors.Is(lead.err, ErrCorrupt) {
-		t.Errorf("Run ended with %v", lead.err)
-	}
-	g.leader(lead)
-	g.peers[i] = nil
-	g.resync(i)
-	if n := g.leader().table.Stats().Rows; n != 2000 {
-		t.Errorf("%d rows of 2000", n)
-	}
+	bubble(t, func(t *testing.T) {
+		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
+		away := g.follower()
+		g.down(away)
+		lead := g.leader()
+		lead.fill(t, 2000)
+		i := g.index(lead)
+		path := onlySegment(t, g.dirs[i])
+		var spot entryRef
+		lead.log.mu.Lock()
+		spot = lead.log.refs[len(lead.log.refs)/2]
+		lead.log.mu.Unlock()
+		overwrite(t, path, int64(spot.at)+entryHead+2, func(b []byte) { b[0] ^= 1 }, 1)
+		g.up(away)
+		<-lead.ended
+		if !errors.Is(lead.err, ErrCorrupt) {
+			t.Errorf("Run ended with %v", lead.err)
+		}
+		g.leader(lead)
+		g.peers[i] = nil
+		g.resync(i)
+		if n := g.leader().table.Stats().Rows; n != 2000 {
+			t.Errorf("%d rows of 2000", n)
+		}
+	})
 }
 
 func TestWipeThatWasCutOffIsFinished(t *testing.T) {
 	dir := t.TempDir()
-	p := alone(t, testConfig(t, dir))
+	p := startOnlyVoter(t, testConfig(dir))
 	p.fill(t, 10)
 	p.snapshot()
 	if err := p.stop(); err != nil {
@@ -399,12 +377,12 @@ func TestWipeThatWasCutOffIsFinished(t *testing.T) {
 	if err := errors.Join(os.WriteFile(keep, nil, 0o600), os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), os.Remove(filepath.Join(dir, voteFile))); err != nil {
 		t.Fatal(err)
 	}
-	p = open(t, testConfig(t, dir))
+	p = open(t, testConfig(dir))
 	defer p.Close()
 	if fresh, err := p.Fresh(); err != nil || !fresh {
 		t.Errorf("fresh: %v, %v", fresh, err)
 	}
 	if _, err := os.Stat(keep); err != nil {
-		t.Errorf("what is not the replica's: %v", err)
+		t.Errorf("an unrelated file was removed: %v", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A batch for a follower that is far away is filled up to a size in bytes, and only with what this leader has written.
 func TestFullBatchIsFilled(t *testing.T) {
 	const term = 7
 	for name, c := range map[string]struct {
@@ -15,14 +14,14 @@ func TestFullBatchIsFilled(t *testing.T) {
 		want              int
 	}{
 		"small entries":            {data: 1000, batch: minAppend, now: term, want: fillAppend/(1000+entryCost) + 1},
-		"great entries":            {data: 200 << 10, batch: minAppend, now: term, want: minAppend},
+		"large entries":            {data: 200 << 10, batch: minAppend, now: term, want: minAppend},
 		"the end of the log":       {data: 1000, from: 1900, batch: minAppend, now: term, want: 100},
 		"a batch that is not full": {data: 1000, batch: minAppend - 1, now: term, want: minAppend - 1},
 		"another leader since":     {data: 1000, batch: minAppend, now: term + 1, want: minAppend},
 	} {
-		store := raft.NewInmemStore()
+		store, data := raft.NewInmemStore(), make([]byte, c.data)
 		for i := range uint64(2000) {
-			if err := store.StoreLog(&raft.Log{Index: i + 1, Term: term, Data: make([]byte, c.data)}); err != nil {
+			if err := store.StoreLog(&raft.Log{Index: i + 1, Term: term, Data: data}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -14,69 +14,71 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// machine applies committed entries to the table. raft calls it from one goroutine.
-type machine struct {
-	table   *placement.Table
-	grown   func(bytes int64) // told of the bytes applied since the last snapshot
-	written atomic.Int64
-	longest atomic.Int64 // nanoseconds that applying an entry took
+// fsm is the raft.FSM that applies committed entries to the table. Raft calls it from one goroutine.
+type fsm struct {
+	table        *placement.Table
+	longestApply atomic.Int64 // longest time to apply an entry, in nanoseconds
+
+	snapshotBytes int64
+	appliedBytes  int64 // since the last snapshot was requested
+	snapshotDue   chan struct{}
 
 	once   sync.Once
-	failed chan struct{} // closed at the first entry that cannot be applied
-	err    error         // why, once failed is closed
+	failed chan struct{} // closed when the replica fails
+	err    error         // set before failed is closed
 }
 
-// answer is what became of an entry.
-type answer struct {
+// applyResult is the result of applying one entry.
+type applyResult struct {
 	results []placement.Result
 	err     error
 }
 
-func newMachine(table *placement.Table, grown func(int64)) *machine {
-	return &machine{table: table, grown: grown, failed: make(chan struct{})}
+func newFSM(table *placement.Table, snapshotBytes int64) *fsm {
+	return &fsm{table: table, snapshotBytes: snapshotBytes, snapshotDue: make(chan struct{}, 1), failed: make(chan struct{})}
 }
 
-// Apply applies one entry.
-func (m *machine) Apply(l *raft.Log) any { return m.apply(l) }
+// Apply applies one entry. After a failure it rejects all later entries, so the table never skips one.
+func (m *fsm) Apply(l *raft.Log) any {
+	if err := m.failure(); err != nil {
+		return applyResult{err: err}
+	}
+	began := time.Now()
+	results, err := m.table.Apply(l.Index, l.Data, nil)
+	m.longestApply.Store(max(m.longestApply.Load(), int64(time.Since(began))))
+	if err != nil {
+		m.fail(fmt.Errorf("apply log entry %d: %w", l.Index, err))
+	}
+	if m.appliedBytes += int64(len(l.Data)); m.appliedBytes >= m.snapshotBytes {
+		m.appliedBytes = 0
+		select {
+		case m.snapshotDue <- struct{}{}:
+		default:
+		}
+	}
+	return applyResult{results, err}
+}
 
-// ApplyBatch applies entries in order; those of raft itself are none of the table's.
-func (m *machine) ApplyBatch(logs []*raft.Log) []any {
+// ApplyBatch applies the commands among logs. Only a batching FSM lets raft count configuration entries as applied, which it requires for a snapshot.
+func (m *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for i, l := range logs {
 		if l.Type == raft.LogCommand {
-			out[i] = m.apply(l)
+			out[i] = m.Apply(l)
 		}
 	}
 	return out
 }
 
-func (m *machine) apply(l *raft.Log) answer {
-	select {
-	case <-m.failed:
-		return answer{err: m.err}
-	default:
-	}
-	began := time.Now()
-	results, err := m.table.Apply(l.Index, l.Data, nil)
-	if took := int64(time.Since(began)); took > m.longest.Load() {
-		m.longest.Store(took)
-	}
-	if err != nil {
-		m.fail(fmt.Errorf("apply log entry %d: %w", l.Index, err))
-	}
-	m.grown(m.written.Add(int64(len(l.Data))))
-	return answer{results, err}
-}
-
-func (m *machine) fail(err error) {
+func (m *fsm) fail(err error) {
 	m.once.Do(func() {
 		m.err = err
 		close(m.failed)
 	})
 }
 
-// broken returns why the machine has failed, nil while it has not.
-func (m *machine) broken() error {
+// failure returns the error that stopped the replica, or nil.
+func (m *fsm) failure() error {
 	select {
 	case <-m.failed:
 		return m.err
@@ -85,17 +87,16 @@ func (m *machine) broken() error {
 	}
 }
 
-// Snapshot freezes the table. It fails after an entry was not applied, since raft would drop that entry and all later ones from the log.
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
-	if err := m.broken(); err != nil {
+// Snapshot captures the table. It fails on a failed replica, because raft would drop the unapplied entries from the log.
+func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if err := m.failure(); err != nil {
 		return nil, err
 	}
-	return frozen{m.table.Snapshot()}, nil
+	return fsmSnapshot{m.table.Snapshot()}, nil
 }
 
-// Restore takes the table of a snapshot in place of what is here, once all of it is read and its checksums are right. One
-// that is damaged is on the disk already when raft calls this: the replica must not start from it again.
-func (m *machine) Restore(r io.ReadCloser) error {
+// Restore replaces the table with a snapshot. A damaged snapshot fails the replica, because raft has already stored it.
+func (m *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	if err := m.table.Restore(bufio.NewReaderSize(r, 1<<20)); err != nil {
 		if !errors.Is(err, placement.ErrLevel) {
@@ -107,11 +108,9 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// frozen is a snapshot to be written down.
-type frozen struct{ snap *placement.Snapshot }
+type fsmSnapshot struct{ snap *placement.Snapshot }
 
-// Persist writes it.
-func (f frozen) Persist(sink raft.SnapshotSink) error {
+func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	b := bufio.NewWriterSize(sink, 1<<20)
 	_, err := f.snap.WriteTo(b)
 	if err == nil {
@@ -119,10 +118,9 @@ func (f frozen) Persist(sink raft.SnapshotSink) error {
 	}
 	if err != nil {
 		_ = sink.Cancel()
-		return fmt.Errorf("write a snapshot: %w", err)
+		return fmt.Errorf("write snapshot: %w", err)
 	}
 	return sink.Close()
 }
 
-// Release has nothing to give back.
-func (frozen) Release() {}
+func (fsmSnapshot) Release() {}

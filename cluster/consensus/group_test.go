@@ -2,30 +2,29 @@ package consensus
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// bubble runs a test in a synctest bubble, beside other tests. Its clock advances only while every goroutine waits, so no
-// election is lost because the machine is busy.
+// bubble runs a parallel test on a fake clock, so a busy machine cannot cause an election.
 func bubble(t *testing.T, test func(t *testing.T)) {
 	t.Parallel()
 	synctest.Test(t, test)
 }
 
-// quick is short, and long enough for a machine that has other things to do.
-func quick() Timing {
+func fastTiming() Timing {
 	return Timing{400 * time.Millisecond, 400 * time.Millisecond, 400 * time.Millisecond}
 }
 
-// calm is for tests in which nobody may lose the leadership by accident.
-func calm() Timing { return Timing{time.Second, time.Second, time.Second} }
+// stableTiming returns a timing for tests that need a stable leader.
+func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second} }
 
 // newGroup starts voters of a new cluster with a formed table.
 func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group {
 	t.Helper()
-	g := &group{t: t, net: newFabric(), change: change}
+	g := &group{t: t, net: newPipeNetwork(), change: change}
 	for range voters {
 		g.add()
 	}
@@ -42,7 +41,7 @@ func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group 
 	return g
 }
 
-// add makes up another replica, which up starts.
+// add reserves a directory, an ID and an address for another replica.
 func (g *group) add() int {
 	i := len(g.peers)
 	g.dirs = append(g.dirs, g.t.TempDir())
@@ -53,8 +52,8 @@ func (g *group) add() int {
 }
 
 func (g *group) config(i int) Config {
-	cfg := testConfig(g.t, g.dirs[i])
-	cfg.ID, cfg.Timing = g.ids[i], quick()
+	cfg := testConfig(g.dirs[i])
+	cfg.ID, cfg.Timing = g.ids[i], fastTiming()
 	h := g.net.listen(g.addrs[i], cfg.ID)
 	cfg.Listener, cfg.Dial = h, h.dial
 	if g.change != nil {
@@ -69,7 +68,6 @@ func (g *group) up(i int) *peer {
 	return g.peers[i]
 }
 
-// down stops a replica.
 func (g *group) down(i int) {
 	g.t.Helper()
 	if err := g.peers[i].stop(); err != nil {
@@ -78,8 +76,8 @@ func (g *group) down(i int) {
 	g.peers[i] = nil
 }
 
-// joined adds a replica to the cluster, without a vote, and starts it.
-func (g *group) joined() int {
+// addNonvoter adds a non-voter to the cluster and starts it.
+func (g *group) addNonvoter() int {
 	g.t.Helper()
 	i := g.add()
 	p := open(g.t, g.config(i))
@@ -90,35 +88,21 @@ func (g *group) joined() int {
 	return i
 }
 
-func (g *group) index(p *peer) int {
-	for i := range g.peers {
-		if g.peers[i] == p {
-			return i
-		}
-	}
-	g.t.Fatal("no such replica")
-	return -1
-}
+func (g *group) index(p *peer) int { return slices.Index(g.peers, p) }
 
-// leader waits for a replica that leads, but for those named.
+// leader waits for a leader other than the given replicas.
 func (g *group) leader(but ...*peer) *peer {
 	g.t.Helper()
 	var found *peer
 	until(g.t, "a leader", func() bool {
-	peers:
 		for _, p := range g.peers {
-			for _, b := range but {
-				if p == b {
-					continue peers
-				}
-			}
-			if p != nil && p.Leading() && p.Barrier(g.t.Context()) == nil {
+			if p != nil && !slices.Contains(but, p) && p.Leading() && p.Barrier(g.t.Context()) == nil {
 				found = p
 				return true
 			}
 		}
 		return false
-	}, func() <-chan struct{} { return nil })
+	})
 	return found
 }
 
@@ -135,8 +119,8 @@ func (g *group) follower() int {
 	return -1
 }
 
-// same waits until all tables are at one index, and compares them.
-func (g *group) same() {
+// waitConverged waits until every running replica has the leader's table.
+func (g *group) waitConverged() {
 	g.t.Helper()
 	lead := g.leader()
 	for i, p := range g.peers {
@@ -146,14 +130,13 @@ func (g *group) same() {
 		if err := p.table.WaitIndex(g.t.Context(), lead.table.Index()); err != nil {
 			g.t.Fatal(err)
 		}
-		// The tables may go on while they are looked at.
 		until(g.t, fmt.Sprintf("the table of replica %d to be the leader's", i), func() bool {
 			return sum(p.table) == sum(lead.table)
-		}, p.table.Changed)
+		})
 	}
 }
 
-// voters returns the ids of the voters, as the leader has them.
+// voters returns the voter IDs in the leader's configuration.
 func (g *group) voters() (ids []string) {
 	for _, s := range g.leader().Servers() {
 		if s.Voter {

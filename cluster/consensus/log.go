@@ -1,53 +1,45 @@
 package consensus
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// segmentSize is the length of a segment, in bytes.
-const segmentSize = 16 << 20
+// segmentSize is the size of a segment file in bytes. Tests lower it.
+var segmentSize int64 = 16 << 20
 
-func unixTime(ns int64) time.Time { return time.Unix(0, ns) }
-
-// logStore keeps raft's log. It implements raft.LogStore and raft.MonotonicLogStore.
+// logStore is a raft.MonotonicLogStore on segment files.
 //
-// After a write or a sync that failed nobody knows what the disk has, so every later write answers that error; a disk
-// that has no room for another segment is tried again.
+// After a failed write or sync the disk's content is unknown, so all later writes return that error. A failure to create a
+// segment, such as on a full disk, can be retried.
 type logStore struct {
 	dir  string
 	open func(path string, size int64) (File, error)
 
-	mu       sync.Mutex // held while the log is changed, including the sync
+	mu       sync.Mutex // held for a whole change, including its sync
 	segments []*segment // oldest first
 	broken   error
 	buf      []byte
-	spots    []spot
-	sync     func(took time.Duration) // told of every sync
-	probe    *probe
+	disk     *diskMonitor
 
-	// refs and first have their own lock, so that entries can be read during a sync. A change holds both.
+	// lookup guards refs and first, so entries can be read during a sync. A change holds both locks.
 	lookup sync.RWMutex
-	refs   []ref  // of the entries from first on
-	first  uint64 // of the oldest entry; meaningless without refs
+	refs   []entryRef // one per entry, starting at first
+	first  uint64     // index of the oldest entry, if there is one
 }
 
-// spot is where an entry of the batch under way will lie, from the begin of what is written.
-type spot struct {
-	at, size int
-}
-
-// openLog opens or makes the log of a folder.
-func openLog(dir string, open func(string, int64) (File, error), synced func(time.Duration), p *probe) (*logStore, error) {
-	s := &logStore{dir: dir, open: open, sync: synced, probe: p}
-	if err := s.recover(); err != nil {
+// openLog opens or creates the log in dir.
+func openLog(dir string, open func(string, int64) (File, error), disk *diskMonitor) (*logStore, error) {
+	s := &logStore{dir: dir, open: open, disk: disk}
+	if err := s.load(); err != nil {
 		s.close()
 		return nil, err
 	}
@@ -66,10 +58,17 @@ func (s *logStore) close() {
 	}
 }
 
-// IsMonotonic says that there are no gaps.
+// failure returns the write error that disabled the log. It returns nil during a write, so a hung disk cannot block the caller.
+func (s *logStore) failure() error {
+	if s == nil || !s.mu.TryLock() {
+		return nil
+	}
+	defer s.mu.Unlock()
+	return s.broken
+}
+
 func (s *logStore) IsMonotonic() bool { return true }
 
-// FirstIndex returns the index of the oldest entry, 0 when there is none.
 func (s *logStore) FirstIndex() (uint64, error) {
 	s.lookup.RLock()
 	defer s.lookup.RUnlock()
@@ -79,7 +78,6 @@ func (s *logStore) FirstIndex() (uint64, error) {
 	return s.first, nil
 }
 
-// LastIndex returns the index of the newest entry, 0 when there is none.
 func (s *logStore) LastIndex() (uint64, error) {
 	s.lookup.RLock()
 	defer s.lookup.RUnlock()
@@ -93,8 +91,8 @@ func (s *logStore) last() uint64 {
 	return s.first + uint64(len(s.refs)) - 1
 }
 
-// newest returns how many of the newest entries have no more bytes than given, between minTrailing and maxTrailing.
-func (s *logStore) newest(bytes int64) uint64 {
+// trailingEntries returns how many of the newest entries fit in the given size, clamped to minTrailing and maxTrailing.
+func (s *logStore) trailingEntries(bytes int64) uint64 {
 	s.lookup.RLock()
 	defer s.lookup.RUnlock()
 	n := 0
@@ -107,7 +105,7 @@ func (s *logStore) newest(bytes int64) uint64 {
 	return maxTrailing
 }
 
-// GetLog reads an entry and compares its checksum: ErrCorrupt.
+// GetLog reads an entry. It returns ErrCorrupt if the checksum is wrong.
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	s.lookup.RLock()
 	if len(s.refs) == 0 || index < s.first || index > s.last() {
@@ -125,11 +123,9 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	return readEntry(b, index, l)
 }
 
-// StoreLog stores one entry.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries and returns when they are on the disk. A first index above the last one means that a
-// snapshot has taken the place of all that is here.
+// StoreLogs appends entries and syncs them. A gap before the first entry means that a snapshot has replaced the whole log.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -151,45 +147,32 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// write writes one batch of the first n of logs; the lock is held.
+// write writes the first n of logs as one batch. The caller holds s.mu.
 func (s *logStore) write(logs []*raft.Log) (n int, err error) {
 	first := logs[0].Index
-	s.buf, s.spots = beginBatch(s.buf[:0]), s.spots[:0]
-	for n < len(logs) && (n == 0 || len(s.buf) < maxBatch) {
+	s.buf = beginBatch(s.buf[:0])
+	var sizes []int
+	for n < len(logs) && int64(len(s.buf)) < segmentSize/4 {
 		l := logs[n]
 		if l.Index != first+uint64(n) {
 			return 0, fmt.Errorf("entry %d follows entry %d", l.Index, first+uint64(n)-1)
 		}
-		if len(l.Data)+len(l.Extensions) > maxOneEntry {
-			return 0, fmt.Errorf("entry %d has %d bytes, at most %d", l.Index, len(l.Data), maxOneEntry)
+		if len(l.Data)+len(l.Extensions) > maxEntrySize {
+			return 0, fmt.Errorf("entry %d has %d bytes, the limit is %d", l.Index, len(l.Data), maxEntrySize)
 		}
 		at := len(s.buf)
 		s.buf = appendEntry(s.buf, l)
-		s.spots = append(s.spots, spot{at, len(s.buf) - at})
+		sizes = append(sizes, len(s.buf)-at)
 		n++
 	}
 	s.buf = endBatch(s.buf, first, n)
-	seg, err := s.put(first)
-	if err != nil {
-		return 0, err
-	}
-	base := seg.used - int64(len(s.buf))
-	s.lookup.Lock()
-	defer s.lookup.Unlock()
-	s.cut(first)
-	if len(s.refs) == 0 {
-		s.first = first
-	}
-	for _, p := range s.spots {
-		s.refs = append(s.refs, ref{seg, uint32(base) + uint32(p.at), uint32(p.size)})
-	}
-	return n, nil
+	return n, s.flush(first, sizes)
 }
 
-// put writes s.buf at the end of the log, in a new segment where the last one has no room, and syncs it.
-func (s *logStore) put(first uint64) (*segment, error) {
+// flush appends the batch in s.buf to the log, syncs it and indexes its entries. The caller holds s.mu.
+func (s *logStore) flush(first uint64, sizes []int) error {
 	if s.broken != nil {
-		return nil, s.broken
+		return s.broken
 	}
 	var seg *segment
 	if n := len(s.segments); n > 0 {
@@ -197,29 +180,21 @@ func (s *logStore) put(first uint64) (*segment, error) {
 	}
 	if seg == nil || seg.used+int64(len(s.buf)) > segmentSize {
 		var err error
-		if seg, err = s.begin(first); err != nil {
-			return nil, err
-		}
-	}
-	err := s.probe.during(func() error {
-		if _, err := seg.file.WriteAt(s.buf, seg.used); err != nil {
+		if seg, err = s.createSegment(first); err != nil {
 			return err
 		}
-		began := time.Now()
-		err := seg.file.Sync()
-		s.sync(time.Since(began))
-		return err
-	})
-	if err != nil {
-		s.broken = fmt.Errorf("%s can no longer be trusted: %w", seg.path, err)
-		return nil, s.broken
 	}
+	if err := s.disk.writeAndSync(seg.file, s.buf, seg.used); err != nil {
+		s.broken = fmt.Errorf("write and sync %s: %w", seg.path, err)
+		return s.broken
+	}
+	s.index(seg, int(seg.used), first, sizes)
 	seg.used += int64(len(s.buf))
-	return seg, nil
+	return nil
 }
 
-// begin makes a segment. Names rise even where entries are cut and written anew.
-func (s *logStore) begin(first uint64) (*segment, error) {
+// createSegment creates a segment. Segment names increase even if entries were truncated and rewritten.
+func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
 	}
@@ -233,21 +208,31 @@ func (s *logStore) begin(first uint64) (*segment, error) {
 			f.Close()
 		}
 		os.Remove(path)
-		return nil, fmt.Errorf("make a segment of the log: %w", err)
+		return nil, fmt.Errorf("create log segment: %w", err)
 	}
 	seg := &segment{path: path, file: f, first: first}
 	s.segments = append(s.segments, seg)
 	return seg, nil
 }
 
-// cut forgets entries from index on; lookup is held.
-func (s *logStore) cut(index uint64) {
-	if len(s.refs) > 0 && index <= s.last() {
-		s.refs = s.refs[:max(index, s.first)-s.first]
+// index records the entries of the batch at offset in seg. They replace all entries from first on.
+func (s *logStore) index(seg *segment, offset int, first uint64, sizes []int) {
+	s.lookup.Lock()
+	defer s.lookup.Unlock()
+	if len(s.refs) > 0 && first <= s.last() {
+		s.refs = s.refs[:max(first, s.first)-s.first]
+	}
+	if len(s.refs) == 0 {
+		s.first = first
+	}
+	offset += batchHead
+	for _, size := range sizes {
+		s.refs = append(s.refs, entryRef{seg, uint32(offset), uint32(size)})
+		offset += size
 	}
 }
 
-// DeleteRange removes entries at the beginning, at the end, or all of them.
+// DeleteRange removes a prefix or a suffix of the log.
 func (s *logStore) DeleteRange(from, to uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,24 +244,18 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	case from <= s.first:
 		return s.dropUntil(to)
 	case to < s.last():
-		return fmt.Errorf("delete entries %d to %d of %d to %d: neither the oldest nor the newest", from, to, s.first, s.last())
+		return fmt.Errorf("cannot delete entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.last())
 	}
 	s.buf = endBatch(beginBatch(s.buf[:0]), from, 0)
-	if _, err := s.put(from); err != nil {
-		return fmt.Errorf("cut the log: %w", err)
-	}
-	s.lookup.Lock()
-	defer s.lookup.Unlock()
-	s.cut(from)
-	return nil
+	return s.flush(from, nil)
 }
 
-// dropUntil forgets the oldest entries and removes the segments in which no other lies. What of them stays on the disk
-// is there again after a restart, which does no harm.
+// dropUntil drops the entries up to and including to, and removes the unused segments. Dropped entries in a remaining
+// segment reappear after a restart, which is harmless.
 func (s *logStore) dropUntil(to uint64) error {
 	if to >= s.first {
 		s.lookup.Lock()
-		s.refs = append([]ref(nil), s.refs[to-s.first+1:]...)
+		s.refs = append([]entryRef(nil), s.refs[to-s.first+1:]...)
 		s.first = to + 1
 		s.lookup.Unlock()
 	}
@@ -288,7 +267,7 @@ func (s *logStore) dropUntil(to uint64) error {
 	return nil
 }
 
-// removeAll removes every segment, oldest first, so that what a crash leaves has no gap.
+// removeAll removes every segment, oldest first, so a crash leaves no gap.
 func (s *logStore) removeAll() error {
 	s.lookup.Lock()
 	s.refs = nil
@@ -307,8 +286,70 @@ func (s *logStore) removeOldest() error {
 	seg.readers.Wait()
 	seg.file.Close()
 	if err := os.Remove(seg.path); err != nil {
-		return fmt.Errorf("remove a segment of the log: %w", err)
+		return fmt.Errorf("remove log segment: %w", err)
 	}
 	s.segments = s.segments[1:]
 	return osfile.SyncFolder(s.dir)
+}
+
+// guardedLog wraps a log store and stops the replica in the cases that raft handles badly.
+type guardedLog struct {
+	raft.LogStore
+	abort        func(error) error
+	lastSnapshot func() (term, index uint64, err error)
+	truncated    atomic.Bool // a suffix was deleted and has not been replaced yet
+}
+
+func (g *guardedLog) IsMonotonic() bool {
+	m, ok := g.LogStore.(raft.MonotonicLogStore)
+	return ok && m.IsMonotonic()
+}
+
+// GetLog aborts if an entry is unreadable, because raft would panic.
+func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
+	err := g.LogStore.GetLog(index, l)
+	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+		return g.abort(fmt.Errorf("read the log: %w", err))
+	}
+	return err
+}
+
+func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs aborts if it cannot replace a deleted suffix. Raft would keep the old last index and reject every leader.
+func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
+	err := g.LogStore.StoreLogs(logs)
+	if g.truncated.Swap(false) && err != nil {
+		return g.abort(fmt.Errorf("replace truncated log entries: %w", err))
+	}
+	return err
+}
+
+// DeleteRange keeps the entries that follow a newly installed snapshot. Raft asks to delete the whole log, but still expects them.
+// If they conflict with the snapshot, DeleteRange deletes them and aborts, so raft restarts with the right last index.
+func (g *guardedLog) DeleteRange(from, to uint64) error {
+	first, firstErr := g.FirstIndex()
+	last, lastErr := g.LastIndex()
+	if err := errors.Join(firstErr, lastErr); err != nil {
+		return err
+	}
+	if to < last {
+		return g.LogStore.DeleteRange(from, to)
+	}
+	g.truncated.Store(true)
+	term, index, err := g.lastSnapshot()
+	if err != nil || from > first || index < first || index >= last {
+		return g.LogStore.DeleteRange(from, to)
+	}
+	var l raft.Log
+	if err := g.GetLog(index, &l); err != nil {
+		return err
+	}
+	if l.Term == term {
+		return g.LogStore.DeleteRange(from, index)
+	}
+	if err := g.LogStore.DeleteRange(from, to); err != nil {
+		return err
+	}
+	return g.abort(fmt.Errorf("discarded the log up to index %d, which conflicts with the leader's snapshot at %d", last, index))
 }

@@ -11,46 +11,46 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heldFile is a file of the log that calls back before each read and each sync.
-type heldFile struct {
+// hookedFile runs a hook before each read and each sync.
+type hookedFile struct {
 	File
 	read, sync *func()
 }
 
-func (f heldFile) ReadAt(b []byte, at int64) (int, error) {
+func (f hookedFile) ReadAt(b []byte, at int64) (int, error) {
 	(*f.read)()
 	return f.File.ReadAt(b, at)
 }
 
-func (f heldFile) Sync() error {
+func (f hookedFile) Sync() error {
 	(*f.sync)()
 	return f.File.Sync()
 }
 
-// heldLog is a log of 60 MB in 300 entries.
-func heldLog(t *testing.T) (s *logStore, read, sync *func()) {
+// hookedLog returns a log with 300 entries in four segments.
+func hookedLog(t *testing.T) (s *logStore, read, sync *func()) {
 	t.Helper()
 	pass := func() {}
 	read, sync = &pass, new(func())
 	*sync = pass
 	s, err := openLog(t.TempDir(), func(path string, size int64) (File, error) {
 		f, err := openDisk(path, size)
-		return heldFile{f, read, sync}, err
-	}, func(time.Duration) {}, &probe{now: time.Now})
+		return hookedFile{f, read, sync}, err
+	}, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := uint64(1); i <= 300; i++ {
-		store(t, s, &raft.Log{Index: i, Term: 1, Data: make([]byte, 200<<10)})
+		store(t, s, &raft.Log{Index: i, Term: 1, Data: make([]byte, segmentSize/82)})
 	}
 	return s, read, sync
 }
 
-// A leader reads old entries for a follower that is behind, while a snapshot makes them needless.
+// A leader reads old entries for a lagging follower while a snapshot truncates the log.
 func TestEntryIsReadWhileOldOnesAreRemoved(t *testing.T) {
 	for _, to := range []uint64{290, 300} {
 		synctest.Test(t, func(t *testing.T) {
-			s, read, _ := heldLog(t)
+			s, read, _ := hookedLog(t)
 			defer s.close()
 			release := make(chan struct{})
 			*read = func() { <-release }
@@ -67,9 +67,9 @@ func TestEntryIsReadWhileOldOnesAreRemoved(t *testing.T) {
 	}
 }
 
-// Followers are sent what is committed while the disk syncs what follows.
+// A leader can replicate earlier entries while it syncs a new one.
 func TestEntryIsReadWhileAnotherIsSynced(t *testing.T) {
-	s, _, sync := heldLog(t)
+	s, _, sync := hookedLog(t)
 	defer s.close()
 	syncing, release := make(chan struct{}), make(chan struct{})
 	*sync = func() {
@@ -94,18 +94,18 @@ func TestEntryIsReadWhileAnotherIsSynced(t *testing.T) {
 	}
 }
 
-// A crash between the two writes of a vote leaves the one before it in the second block. It must not come back when the
-// first block is damaged later.
+// A crash between the two writes leaves the previous vote in the second block. Later damage to the first block must not
+// revive it.
 func TestNewestVoteIsKeptInBothBlocks(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, voteFile)
-	vote := func(who string) (file []byte) {
+	vote := func(candidate string) (file []byte) {
 		s, err := reopenStable(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.close()
-		if err := s.Set([]byte("LastVoteCand"), []byte(who)); err != nil {
+		if err := s.Set([]byte("LastVoteCand"), []byte(candidate)); err != nil {
 			t.Fatal(err)
 		}
 		file, err = os.ReadFile(path)
@@ -123,8 +123,8 @@ func TestNewestVoteIsKeptInBothBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if who, err := s.Get([]byte("LastVoteCand")); string(who) != "b.2" {
-			t.Errorf("it voted for %q, %v, want b.2", who, err)
+		if candidate, err := s.Get([]byte("LastVoteCand")); string(candidate) != "b.2" {
+			t.Errorf("it voted for %q, %v, want b.2", candidate, err)
 		}
 		s.close()
 		overwrite(t, path, 9, func(b []byte) { b[0] ^= 1 }, 1)

@@ -16,7 +16,7 @@ import (
 
 func reopen(t *testing.T, dir string) *logStore {
 	t.Helper()
-	s, err := openLog(dir, openDisk, func(time.Duration) {}, &probe{now: time.Now})
+	s, err := openLog(dir, openDisk, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func reopen(t *testing.T, dir string) *logStore {
 	return s
 }
 
-// entries makes entries whose data names index and term.
+// entries returns entries whose data contains their index and term.
 func entries(from, to, term uint64) (logs []*raft.Log) {
 	for i := from; i <= to; i++ {
 		logs = append(logs, &raft.Log{Index: i, Term: term, Type: raft.LogCommand, Data: fmt.Appendf(nil, "%d of term %d", i, term)})
@@ -39,8 +39,8 @@ func store(t *testing.T, s *logStore, logs ...*raft.Log) {
 	}
 }
 
-// holds fails unless s has the entries from and to, and each of the term that termOf says.
-func holds(t *testing.T, s *logStore, from, to uint64, termOf func(uint64) uint64) {
+// expectEntries checks that s contains exactly the given range of entries, with the terms from termOf.
+func expectEntries(t *testing.T, s *logStore, from, to uint64, termOf func(uint64) uint64) {
 	t.Helper()
 	first, _ := s.FirstIndex()
 	last, _ := s.LastIndex()
@@ -68,7 +68,7 @@ func TestLogIsThereAfterARestart(t *testing.T) {
 	store(t, s, &raft.Log{Index: 11, Term: 1, Type: raft.LogConfiguration, Data: []byte("11 of term 1"), Extensions: []byte("x"), AppendedAt: now})
 	s.close()
 	s = reopen(t, dir)
-	holds(t, s, 1, 11, one)
+	expectEntries(t, s, 1, 11, one)
 	var l raft.Log
 	if err := s.GetLog(11, &l); err != nil || l.Type != raft.LogConfiguration || string(l.Extensions) != "x" || !l.AppendedAt.Equal(now) {
 		t.Errorf("entry 11 is %+v, %v", l, err)
@@ -80,7 +80,7 @@ func TestLogIsThereAfterARestart(t *testing.T) {
 	}
 }
 
-// A follower cuts what its new leader does not have and writes on from there, before a restart and after it.
+// A follower replaces entries that conflict with a new leader's, and the change survives a restart.
 func TestNewLeadersEntriesTakeThePlaceOfOthers(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
@@ -88,12 +88,12 @@ func TestNewLeadersEntriesTakeThePlaceOfOthers(t *testing.T) {
 	if err := s.DeleteRange(11, 20); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, s, 1, 10, one)
+	expectEntries(t, s, 1, 10, one)
 	s.close()
 	s = reopen(t, dir)
-	holds(t, s, 1, 10, one)
+	expectEntries(t, s, 1, 10, one)
 	store(t, s, entries(11, 15, 2)...)
-	store(t, s, entries(13, 18, 3)...) // without being told to delete
+	store(t, s, entries(13, 18, 3)...) // overwrites without DeleteRange
 	term := func(i uint64) uint64 {
 		switch {
 		case i <= 10:
@@ -103,22 +103,22 @@ func TestNewLeadersEntriesTakeThePlaceOfOthers(t *testing.T) {
 		}
 		return 3
 	}
-	holds(t, s, 1, 18, term)
+	expectEntries(t, s, 1, 18, term)
 	s.close()
-	holds(t, reopen(t, dir), 1, 18, term)
+	expectEntries(t, reopen(t, dir), 1, 18, term)
 }
 
-// Segments go once nothing in them counts, and a snapshot may take the place of the whole log.
+// Unused segments are removed, and a snapshot can replace the whole log.
 func TestOldSegmentsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
-	big := bytes.Repeat([]byte("x"), 200<<10)
+	big := bytes.Repeat([]byte("x"), int(segmentSize/82))
 	for i := uint64(1); i <= 300; i++ {
 		store(t, s, &raft.Log{Index: i, Term: 1, Data: big})
 	}
 	before := len(s.segments)
 	if before < 3 {
-		t.Fatalf("%d segments hold 60 MB", before)
+		t.Fatalf("got %d segments, want at least 3", before)
 	}
 	if err := s.DeleteRange(1, 290); err != nil {
 		t.Fatal(err)
@@ -131,14 +131,14 @@ func TestOldSegmentsAreRemoved(t *testing.T) {
 		t.Errorf("entry 291: %v", err)
 	}
 	store(t, s, entries(1000, 1003, 1)...)
-	holds(t, s, 1000, 1003, one)
+	expectEntries(t, s, 1000, 1003, one)
 	s.close()
 	s = reopen(t, dir)
-	holds(t, s, 1000, 1003, one)
+	expectEntries(t, s, 1000, 1003, one)
 	if err := s.DeleteRange(1000, 1003); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, s, 0, 0, one)
+	expectEntries(t, s, 0, 0, one)
 	if left, _ := filepath.Glob(filepath.Join(dir, segmentPrefix+"*")); len(left) != 0 {
 		t.Errorf("files are left: %v", left)
 	}
@@ -174,7 +174,7 @@ func overwrite(t *testing.T, path string, at int64, change func(b []byte), n int
 	}
 }
 
-// A write that a crash cut off, at any byte, is dropped: what was synced before it is all there, and the log goes on.
+// A torn write is dropped. Earlier entries survive and the log accepts new ones.
 func TestWriteCutOffIsDropped(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
@@ -194,28 +194,28 @@ func TestWriteCutOffIsDropped(t *testing.T) {
 			clear(b[cut:])
 		}, int(end))
 		s := reopen(t, dir)
-		holds(t, s, 1, 3, one)
+		expectEntries(t, s, 1, 3, one)
 		store(t, s, entries(4, 4, 1)...)
 		s.close()
 		s = reopen(t, dir)
-		holds(t, s, 1, 4, one)
+		expectEntries(t, s, 1, 4, one)
 		s.close()
 	}
 }
 
-// A bit that flips in what was synced is found, at the start or when the entry is read, and never served.
+// A flipped bit in synced data is detected at startup or when the entry is read.
 func TestFlippedBitIsNeverServed(t *testing.T) {
-	dice := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(1, 2))
 	for range 40 {
 		dir := t.TempDir()
 		s := reopen(t, dir)
 		store(t, s, entries(1, 50, 1)...)
 		synced := s.segments[0].used
 		store(t, s, entries(51, 60, 1)...)
-		at := dice.Int64N(synced)
-		flip := func(b []byte) { b[0] ^= 1 << dice.IntN(8) }
+		at := rng.Int64N(synced)
+		flip := func(b []byte) { b[0] ^= 1 << rng.IntN(8) }
 		overwrite(t, onlySegment(t, dir), at, flip, 1)
-		for i := uint64(1); i <= 60; i++ { // a living replica reads it
+		for i := uint64(1); i <= 60; i++ { // as a running replica would
 			var l raft.Log
 			switch err := s.GetLog(i, &l); {
 			case err == nil && string(l.Data) != fmt.Sprintf("%d of term 1", i):
@@ -225,13 +225,13 @@ func TestFlippedBitIsNeverServed(t *testing.T) {
 			}
 		}
 		s.close()
-		if _, err := openLog(dir, openDisk, func(time.Duration) {}, &probe{now: time.Now}); !errors.Is(err, ErrCorrupt) {
-			t.Fatalf("byte %d of %d: a replica that starts says %v", at, synced, err)
+		if _, err := openLog(dir, openDisk, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
+			t.Fatalf("byte %d of %d: a replica that starts returned %v", at, synced, err)
 		}
 	}
 }
 
-// Also in the very last batch, whichever bit of it: it is not taken for a write that a crash cut off.
+// A flipped bit in the last batch is never mistaken for a torn write.
 func TestFlippedBitInTheLastBatchIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
@@ -250,21 +250,21 @@ func TestFlippedBitInTheLastBatchIsFound(t *testing.T) {
 			b := bytes.Clone(image)
 			b[at] ^= 1 << bit
 			_, ok := readBatch(b[from:])
-			if !ok && !flipped(b[from:]) {
-				t.Fatalf("byte %d, bit %d, of a batch of %d bytes: taken for a write cut off", at-from, bit, end-from)
+			if !ok && !hasFlippedBit(b[from:]) {
+				t.Fatalf("byte %d, bit %d of a %d-byte batch was mistaken for a torn write", at-from, bit, end-from)
 			}
 			if !ok && b[at] != image[at]^1<<bit {
-				t.Fatal("looking changed it")
+				t.Fatal("the check modified the batch")
 			}
 		}
 	}
 	overwrite(t, onlySegment(t, dir), end-20, func(b []byte) { b[0] ^= 2 }, 1)
-	if _, err := openLog(dir, openDisk, func(time.Duration) {}, &probe{now: time.Now}); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("a replica that starts says %v", err)
+	if _, err := openLog(dir, openDisk, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a replica that starts returned %v", err)
 	}
 }
 
-// Also between two batches, where no checksum tells.
+// The padding between batches has no checksum, but is verified too.
 func TestFlippedBitBehindABatchIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
@@ -282,74 +282,46 @@ func TestFlippedBitBehindABatchIsFound(t *testing.T) {
 			}
 			s.close()
 			overwrite(t, onlySegment(t, dir), int64(at-next.padding), func(b []byte) { b[0] ^= 4 }, 1)
-			if _, err := openLog(dir, openDisk, func(time.Duration) {}, &probe{now: time.Now}); !errors.Is(err, ErrCorrupt) {
-				t.Errorf("a replica that starts says %v", err)
+			if _, err := openLog(dir, openDisk, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("a replica that starts returned %v", err)
 			}
 			return
 		}
 	}
 }
 
-// faulty is a disk that a test can fill and break.
-type faulty struct {
-	File
-	write, sync *error
-}
-
-func (f faulty) WriteAt(b []byte, at int64) (int, error) {
-	if *f.write != nil {
-		return 0, *f.write
-	}
-	return f.File.WriteAt(b, at)
-}
-
-func (f faulty) Sync() error {
-	if *f.sync != nil {
-		return *f.sync
-	}
-	return f.File.Sync()
-}
-
-// After a sync that failed the store answers nothing but that error, even when the disk is well again.
+// A failed sync disables the log, even if the disk recovers.
 func TestNothingIsWrittenAfterAFailedSync(t *testing.T) {
 	dir := t.TempDir()
-	var write, sync error
-	s, err := openLog(dir, func(path string, size int64) (File, error) {
-		f, err := openDisk(path, size)
-		return faulty{f, &write, &sync}, err
-	}, func(time.Duration) {}, &probe{now: time.Now})
+	var d disk
+	s, err := openLog(dir, d.open, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.close)
 	store(t, s, entries(1, 3, 1)...)
-	sync = syscall.EIO
+	d.fails = syscall.EIO
 	if err := s.StoreLogs(entries(4, 4, 1)); !errors.Is(err, syscall.EIO) {
-		t.Errorf("a failed sync was answered with %v", err)
+		t.Errorf("a failed sync returned %v", err)
 	}
-	sync = nil
+	d.fails = nil
 	if err := s.StoreLogs(entries(4, 4, 1)); !errors.Is(err, syscall.EIO) {
-		t.Errorf("after a failed sync the log was written on: %v", err)
+		t.Errorf("write after a failed sync: %v", err)
 	}
-	holds(t, s, 1, 3, one)
+	expectEntries(t, s, 1, 3, one)
 }
 
-// A disk without room for another segment is no end: what is there can be read, and the next write tries again.
+// A full disk leaves the log readable, and the next write retries.
 func TestFullDiskIsTriedAgain(t *testing.T) {
 	dir := t.TempDir()
-	full := false
-	s, err := openLog(dir, func(path string, size int64) (File, error) {
-		if full {
-			return nil, syscall.ENOSPC
-		}
-		return openDisk(path, size)
-	}, func(time.Duration) {}, &probe{now: time.Now})
+	var d disk
+	s, err := openLog(dir, d.open, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.close)
 	big := bytes.Repeat([]byte("x"), 1<<20)
-	full, index := false, uint64(0)
+	index := uint64(0)
 	write := func() error {
 		err := s.StoreLogs([]*raft.Log{{Index: index + 1, Term: 1, Data: big}})
 		if err == nil {
@@ -360,15 +332,15 @@ func TestFullDiskIsTriedAgain(t *testing.T) {
 	if err := write(); err != nil {
 		t.Fatal(err)
 	}
-	full = true
+	d.full = true
 	for err = write(); err == nil; err = write() {
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	full = false
+	d.full = false
 	if err := write(); err != nil {
-		t.Errorf("the disk has room again, and the log says %v", err)
+		t.Errorf("write after space was freed: %v", err)
 	}
 	var l raft.Log
 	for i := uint64(1); i <= index; i++ {
@@ -380,17 +352,17 @@ func TestFullDiskIsTriedAgain(t *testing.T) {
 
 func TestEntriesBeyondTheLimitAreRefused(t *testing.T) {
 	s := reopen(t, t.TempDir())
-	if err := s.StoreLog(&raft.Log{Index: 1, Data: make([]byte, maxOneEntry+1)}); err == nil {
+	if err := s.StoreLog(&raft.Log{Index: 1, Data: make([]byte, maxEntrySize+1)}); err == nil {
 		t.Error("an entry above the limit was stored")
 	}
 	if err := s.StoreLogs([]*raft.Log{{Index: 1}, {Index: 3}}); err == nil {
 		t.Error("a gap within a batch was stored")
 	}
-	holds(t, s, 0, 0, one)
+	expectEntries(t, s, 0, 0, one)
 }
 
 func reopenStable(dir string) (*stableStore, error) {
-	return openStable(dir, openDisk, &probe{now: time.Now})
+	return openStable(dir, openDisk, new(diskMonitor), func(err error) error { return err })
 }
 
 func TestVoteIsThereAfterARestart(t *testing.T) {
@@ -400,7 +372,7 @@ func TestVoteIsThereAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.GetUint64([]byte("CurrentTerm")); err == nil || err.Error() != "not found" {
-		t.Errorf("a key never set answers %v", err)
+		t.Errorf("a key never set returned %v", err)
 	}
 	if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), 7), s.Set([]byte("LastVoteCand"), []byte("n1"))); err != nil {
 		t.Fatal(err)
@@ -410,20 +382,20 @@ func TestVoteIsThereAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	term, err := s.GetUint64([]byte("CurrentTerm"))
-	who, err2 := s.Get([]byte("LastVoteCand"))
-	if term != 7 || string(who) != "n1" || err != nil || err2 != nil {
-		t.Errorf("term %d for %q, %v, %v", term, who, err, err2)
+	candidate, err2 := s.Get([]byte("LastVoteCand"))
+	if term != 7 || string(candidate) != "n1" || err != nil || err2 != nil {
+		t.Errorf("term %d for %q, %v, %v", term, candidate, err, err2)
 	}
 	if _, err := s.GetUint64([]byte("LastVoteCand")); err == nil {
-		t.Error("two bytes were taken for a number")
+		t.Error("two bytes were read as a uint64")
 	}
 	s.close()
 	if err := s.SetUint64([]byte("CurrentTerm"), 8); err == nil {
-		t.Error("a store that is closed took a term")
+		t.Error("a closed store accepted a term")
 	}
 }
 
-// The vote is there twice: what a crash cut off and one damaged block are of no consequence, two damaged ones are.
+// The vote survives one damaged block. Two damaged blocks are reported as corruption.
 func TestVoteSurvivesOneDamagedBlock(t *testing.T) {
 	flip := func(b []byte) { b[0] ^= 1 }
 	for _, at := range []int64{0, 5, 9, voteBlock, voteBlock + 5, voteBlock + 9} {
@@ -440,7 +412,7 @@ func TestVoteSurvivesOneDamagedBlock(t *testing.T) {
 		}
 		path := filepath.Join(dir, voteFile)
 		overwrite(t, path, at, flip, 1)
-		for range 2 { // the second time both are whole
+		for range 2 { // the first open repairs the block
 			s, err := reopenStable(dir)
 			if err != nil {
 				t.Fatalf("byte %d: %v", at, err)
@@ -458,7 +430,7 @@ func TestVoteSurvivesOneDamagedBlock(t *testing.T) {
 	}
 }
 
-// A vote needs no room: what a full disk refuses is room.
+// The vote file never grows, so a replica can vote on a full disk.
 func TestVoteIsWrittenInPlace(t *testing.T) {
 	dir := t.TempDir()
 	s, err := reopenStable(dir)
@@ -483,7 +455,7 @@ func TestVoteIsWrittenInPlace(t *testing.T) {
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, n := range []int{1, 16, 256} {
 		b.Run(fmt.Sprintf("batch=%d", n), func(b *testing.B) {
-			s, err := openLog(b.TempDir(), openDisk, func(time.Duration) {}, &probe{now: time.Now})
+			s, err := openLog(b.TempDir(), openDisk, new(diskMonitor))
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -506,7 +478,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 
 const goldenLog = "testdata/log.golden"
 
-// TestGoldenLog: logs and votes on disks stay readable.
+// The on-disk formats of the log and the vote must stay readable.
 func TestGoldenLog(t *testing.T) {
 	b := beginBatch(nil)
 	b = appendEntry(b, &raft.Log{Index: 7, Term: 2, Type: raft.LogCommand, Data: []byte("data"), AppendedAt: time.Unix(1_700_000_000, 5)})
@@ -526,7 +498,7 @@ func TestGoldenLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprintf("%x\n%x\n", b, vote[:tornUntil(vote[:voteBlock], 0)])
+	got := fmt.Sprintf("%x\n%x\n", b, vote[:nonzeroEnd(vote[:voteBlock], 0)])
 	want, err := os.ReadFile(goldenLog)
 	if os.Getenv("TRUNKLINE_GOLDEN") != "" {
 		err = os.WriteFile(goldenLog, []byte(got), 0o600)
@@ -541,7 +513,7 @@ func TestGoldenLog(t *testing.T) {
 	}
 }
 
-// FuzzReadBatch: any bytes are a batch or are not, and one that is takes no more than there is.
+// readBatch never returns a batch that is longer than its input.
 func FuzzReadBatch(f *testing.F) {
 	b := appendEntry(beginBatch(nil), &raft.Log{Index: 7, Term: 2, Data: []byte("data")})
 	f.Add(endBatch(b, 7, 1))
@@ -556,6 +528,6 @@ func FuzzReadBatch(f *testing.F) {
 				t.Errorf("a batch of %d bytes in %d", total, len(b))
 			}
 		}
-		flipped(b)
+		hasFlippedBit(b)
 	})
 }

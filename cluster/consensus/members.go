@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Server is a replica as the configuration that all of them agree on has it.
+// Server is a replica in the raft configuration.
 //
-// The address that raft has of a server is the server's ID, and Config.Dial looks up the real one. Nodes may restart with each
-// other's addresses, but raft rejects two servers with one address and stores its vote by address.
+// A server's raft address is its ID, and Config.Dial looks up the network address. Nodes may restart with each other's
+// addresses, but raft rejects duplicate addresses and records votes by address.
 type Server struct {
 	ID    string
 	Voter bool
@@ -26,7 +26,7 @@ func configuration(voters []string) (conf raft.Configuration) {
 	return conf
 }
 
-// Servers returns the newest configuration this replica has, which need not be committed yet; nil before Run.
+// Servers returns the latest configuration, which may be uncommitted. It returns nil before Run.
 func (r *Replica) Servers() []Server {
 	rf := r.raft.Load()
 	if rf == nil {
@@ -39,20 +39,12 @@ func (r *Replica) Servers() []Server {
 	return out
 }
 
-// HasServer reports whether there is a server with an ID.
+// HasServer reports whether the configuration contains a server.
 func (r *Replica) HasServer(id string) bool {
 	return slices.ContainsFunc(r.Servers(), func(s Server) bool { return s.ID == id })
 }
 
-// has returns an error if there is no server with an ID.
-func (r *Replica) has(id string) error {
-	if !r.HasServer(id) {
-		return fmt.Errorf("%w: no server %q", errKnown, id)
-	}
-	return nil
-}
-
-// Leader returns the replica that leads, as far as this one knows.
+// Leader returns the ID of the current leader, if known.
 func (r *Replica) Leader() (id string, ok bool) {
 	rf := r.raft.Load()
 	if rf == nil {
@@ -62,8 +54,7 @@ func (r *Replica) Leader() (id string, ok bool) {
 	return string(leader), leader != ""
 }
 
-// change has the configuration changed and waits until the change is committed. Changes come one at a time; raft refuses
-// one that leaves no voter.
+// change changes the configuration and waits for the commit. Its error may wrap ErrNotLeader or ErrUnknown.
 func (r *Replica) change(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
 	err := r.ask(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
 	if err != nil {
@@ -72,41 +63,38 @@ func (r *Replica) change(ctx context.Context, what string, id string, do func(rf
 	return nil
 }
 
-// AddNonvoter adds a replica that has the whole log and no vote. It returns ErrNotLeader or ErrUnknown, like all methods below.
+// AddNonvoter adds a replica that receives the log but does not vote.
 func (r *Replica) AddNonvoter(ctx context.Context, id string) error {
 	return r.change(ctx, "add", id, func(rf *raft.Raft) raft.IndexFuture {
 		return rf.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)
 	})
 }
 
-// Promote gives a non-voter a vote. It should have caught up: nothing is committed that a majority does not have.
+// Promote turns a non-voter into a voter. The replica should have caught up, or it may delay commits.
 func (r *Replica) Promote(ctx context.Context, id string) error {
-	if err := r.has(id); err != nil {
-		return fmt.Errorf("promote: %w", err)
+	if !r.HasServer(id) {
+		return fmt.Errorf("promote: unknown server %q", id)
 	}
 	return r.change(ctx, "promote", id, func(rf *raft.Raft) raft.IndexFuture {
 		return rf.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)
 	})
 }
 
-// Demote takes a vote away. A leader should hand over first.
+// Demote turns a voter into a non-voter. A leader should transfer leadership before demoting itself.
 func (r *Replica) Demote(ctx context.Context, id string) error {
 	return r.change(ctx, "demote", id, func(rf *raft.Raft) raft.IndexFuture { return rf.DemoteVoter(raft.ServerID(id), 0, 0) })
 }
 
-// Remove removes a replica. A leader should hand over first. Nobody tells it: it hears nothing more, and its pre-votes
-// are refused.
+// Remove removes a replica without notifying it. A leader should transfer leadership before removing itself.
 func (r *Replica) Remove(ctx context.Context, id string) error {
 	return r.change(ctx, "remove", id, func(rf *raft.Raft) raft.IndexFuture { return rf.RemoveServer(raft.ServerID(id), 0, 0) })
 }
 
-// TransferLeadership hands over to a voter; "" is the one that has most of the log. When it returns nil this replica
-// does not lead any more. Proposals answer ErrNotLeader meanwhile.
+// TransferLeadership transfers leadership to a voter, or to the most up-to-date one if to is empty. Proposals fail with
+// ErrNotLeader during the transfer.
 func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
-	if to != "" {
-		if err := r.has(to); err != nil {
-			return fmt.Errorf("hand over the leadership: %w", err)
-		}
+	if to != "" && !r.HasServer(to) {
+		return fmt.Errorf("transfer leadership: unknown server %q", to)
 	}
 	err := r.ask(ctx, func(rf *raft.Raft) error {
 		if to == "" {
@@ -115,13 +103,13 @@ func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 		return rf.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to)).Error()
 	})
 	if err != nil {
-		return fmt.Errorf("hand over the leadership: %w", err)
+		return fmt.Errorf("transfer leadership: %w", err)
 	}
 	return nil
 }
 
-// Contact returns when the leader sent the newest request that a replica has answered. Before the first answer, it returns when this replica
-// began to lead. It returns zero where this replica does not lead.
+// Contact returns the send time of the latest request that a replica has acknowledged. Before the first one, it returns the
+// time of this leader's election. On a follower it returns the zero time.
 func (r *Replica) Contact(id string) time.Time {
 	switch {
 	case !r.Leading():
@@ -129,46 +117,42 @@ func (r *Replica) Contact(id string) time.Time {
 	case id == r.cfg.ID:
 		return r.cfg.Now()
 	}
-	return r.peers.last(id)
+	return r.contacts.last(id)
 }
 
-// Answered reports whether a replica has answered a request that this one sent after a time. So it was live after that.
+// Answered reports whether a replica has acknowledged a request sent after the given time, which proves that it was alive
+// then.
 func (r *Replica) Answered(id string, after time.Time) bool {
-	r.peers.mu.Lock()
-	defer r.peers.mu.Unlock()
-	return r.peers.heard[raft.ServerID(id)].After(after)
+	r.contacts.mu.Lock()
+	defer r.contacts.mu.Unlock()
+	return r.contacts.acked[raft.ServerID(id)].After(after)
 }
 
-// contacts records the newest request that each other replica has answered. They answer a leader several times a second.
+// contacts tracks when each follower last responded.
 type contacts struct {
-	now func() time.Time
-
 	mu    sync.Mutex
-	since time.Time                   // when this replica began to lead
-	heard map[raft.ServerID]time.Time // when that request was sent
+	since time.Time                   // start of this replica's leadership
+	acked map[raft.ServerID]time.Time // send time of the latest acknowledged request
 }
 
-// observe takes what raft tells, in raft's own goroutines.
-func (c *contacts) observe(data any) {
-	if _, ok := data.(raft.RaftState); ok {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.since, c.heard = c.now(), map[raft.ServerID]time.Time{}
-	}
-}
-
-func (c *contacts) answered(id raft.ServerID, sent time.Time) {
+func (c *contacts) reset(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.heard != nil && sent.After(c.heard[id]) {
-		c.heard[id] = sent
+	c.since, c.acked = now, map[raft.ServerID]time.Time{}
+}
+
+func (c *contacts) record(id raft.ServerID, sent time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.acked != nil && sent.After(c.acked[id]) {
+		c.acked[id] = sent
 	}
 }
 
 func (c *contacts) last(id string) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t := c.heard[raft.ServerID(id)]; t.After(c.since) {
+	if t := c.acked[raft.ServerID(id)]; t.After(c.since) {
 		return t
 	}
 	return c.since

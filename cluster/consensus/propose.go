@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,11 +20,11 @@ func (r *Replica) ask(ctx context.Context, do func(rf *raft.Raft) error) error {
 		r.mu.Unlock()
 		return ErrNotLeader
 	}
-	r.asked.Add(1)
+	r.requests.Add(1)
 	r.mu.Unlock()
 	done := make(chan error, 1)
 	go func() { // shutting down waits for it
-		defer r.asked.Done()
+		defer r.requests.Done()
 		done <- told(do(rf))
 	}()
 	select {
@@ -66,9 +67,9 @@ func (r *Replica) Lead(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-r.ended:
-			return errors.Join(ErrNotLeader, r.machine.broken())
-		case <-r.machine.failed:
-			return r.machine.err
+			return errors.Join(ErrNotLeader, r.fsm.failure())
+		case <-r.fsm.failed:
+			return r.fsm.err
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -150,7 +151,7 @@ func collect(rf *raft.Raft, entries [][]byte) (out outcome, err error) {
 			}
 			continue
 		}
-		a := f.Response().(answer)
+		a := f.Response().(applyResult)
 		if a.err != nil {
 			return out, fmt.Errorf("%w: %w", errKnown, a.err)
 		}
@@ -192,4 +193,51 @@ func (r *Replica) LastContact() time.Time {
 		return r.cfg.Now()
 	}
 	return rf.LastContact()
+}
+
+// stallTimer measures how long pending operations have gone without one finishing.
+type stallTimer struct {
+	mu        sync.Mutex
+	pending   int
+	since     time.Time // start of the current stall
+	lastBegin time.Time
+}
+
+func (p *stallTimer) restart() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.since = time.Now()
+}
+
+func (p *stallTimer) begin() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lastBegin = time.Now()
+	if p.pending == 0 {
+		p.since = p.lastBegin
+	}
+	p.pending++
+}
+
+func (p *stallTimer) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.since = time.Now()
+	p.pending--
+}
+
+func (p *stallTimer) stalled() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pending == 0 {
+		return 0
+	}
+	return time.Since(p.since)
+}
+
+// idle returns the time since the last operation began.
+func (p *stallTimer) idle() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.lastBegin)
 }

@@ -16,20 +16,24 @@ import (
 )
 
 const (
-	snapshotFolder = "snapshots"
-	wipeFile       = "wiping" // stands in a folder that is being wiped
-	asideFolder    = "aside"  // the files that SetAside has moved; "aside.new" until all are there
+	snapshotDir = "snapshots"
+	wipeFile    = "wiping" // marks a wipe in progress
+	asideDir    = "aside"  // named "aside.new" until SetAside has finished
 )
 
-// Position says how far the log of a replica reaches, committed or not: of several, the one with the highest term, and of
-// those with the highest index, knows most.
-func (r *Replica) Position() (term, index uint64, err error) {
+// lastSnapshot returns the position of the newest snapshot, or zeros if there is none.
+func (r *Replica) lastSnapshot() (term, index uint64, err error) {
 	list, err := r.snaps.List()
-	if err != nil {
-		return 0, 0, fmt.Errorf("list snapshots: %w", err)
+	if err != nil || len(list) == 0 {
+		return 0, 0, err
 	}
-	if len(list) > 0 {
-		term, index = list[0].Term, list[0].Index
+	return list[0].Term, list[0].Index, nil
+}
+
+// Position returns the term and index of the last entry, committed or not. Positions compare by term first.
+func (r *Replica) Position() (term, index uint64, err error) {
+	if term, index, err = r.lastSnapshot(); err != nil {
+		return 0, 0, fmt.Errorf("list snapshots: %w", err)
 	}
 	last, err := r.logs.LastIndex()
 	if err != nil || last <= index {
@@ -42,7 +46,7 @@ func (r *Replica) Position() (term, index uint64, err error) {
 	return l.Term, last, nil
 }
 
-// Has reports whether the log has the entry with a term and an index. It counts all entries as there that a snapshot has replaced.
+// Has reports whether the log contains an entry. Entries that a snapshot has replaced count as present.
 func (r *Replica) Has(term, index uint64) bool {
 	if first, err := r.logs.FirstIndex(); err == nil && (first == 0 || index < first) {
 		return true
@@ -51,14 +55,11 @@ func (r *Replica) Has(term, index uint64) bool {
 	return r.logs.GetLog(index, &l) == nil && l.Term == term
 }
 
-// Fail ends the replica: Run returns err.
-func (r *Replica) Fail(err error) { r.machine.fail(err) }
-
-// Recover makes what one stopped replica has the beginning of a new generation of its cluster, when a majority of the
-// voters is lost for good. Everything in its log counts as committed; what only the lost had is gone, and they must not
-// come back with what they have. voters are the IDs of the new generation's voters, including this one. begin returns what the new
-// generation is, given the last. Recover may be repeated when it was cut off. It returns the index of the entry that begins the
-// generation.
+// Recover starts a new cluster generation from one stopped replica, after the permanent loss of a majority of voters. Every
+// entry in its log counts as committed. The lost voters must not return with their old data.
+//
+// voters lists the new voters, including this replica, and begin returns the new generation. Recover returns the index of
+// that generation's first entry. It can be repeated after an interruption.
 func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo) placement.Recover) (index uint64, err error) {
 	table := placement.New()
 	r, err := New(cfg, table)
@@ -66,9 +67,9 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 		return 0, fmt.Errorf("recover: %w", err)
 	}
 	defer r.Close()
-	_, nobody := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // asked only to write down addresses
-	err = raft.RecoverCluster(r.config(), r.machine, r.logs, r.stable, r.snaps, nobody, configuration(voters))
-	if err := cmp.Or(r.machine.broken(), err); err != nil {
+	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // only encodes addresses
+	err = raft.RecoverCluster(r.config(), r.fsm, r.logs, r.stable, r.snaps, trans, configuration(voters))
+	if err := cmp.Or(r.fsm.failure(), err); err != nil {
 		return 0, fmt.Errorf("recover: %w", err)
 	}
 	term, last, err := r.Position()
@@ -80,7 +81,7 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	}
 	index = last + 1
 	first := begin(table.Cluster())
-	if err := anew(table, index, first); err != nil {
+	if err := startGeneration(table, index, first); err != nil {
 		return 0, fmt.Errorf("recover: %w", err)
 	}
 	entry := raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: placement.AppendEntry(nil, &first), AppendedAt: r.cfg.Now()}
@@ -90,38 +91,27 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	return index, nil
 }
 
-// Wipe removes log, vote and snapshots from a folder that no Replica has open. Whoever goes on with it must do so under
-// another id: what it had voted for is forgotten. A wipe that was cut off is finished by New.
+// Wipe removes the log, the vote and the snapshots of a closed replica. The next replica in dir needs a new ID.
+// New completes an interrupted wipe.
 func Wipe(dir string) error {
-	mark, err := os.OpenFile(filepath.Join(dir, wipeFile), os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return fmt.Errorf("wipe the replica: %w", err)
-	}
-	mark.Close()
-	if err := osfile.SyncFolder(dir); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), osfile.SyncFolder(dir)); err != nil {
 		return fmt.Errorf("wipe the replica: %w", err)
 	}
 	return finishWipe(dir)
 }
 
-// finishWipe wipes a folder that is marked.
+// finishWipe wipes dir if it contains the marker file.
 func finishWipe(dir string) error {
 	_, err := os.Lstat(filepath.Join(dir, wipeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	list, err2 := os.ReadDir(dir)
-	if err := errors.Join(err, err2); err != nil {
-		return fmt.Errorf("wipe the replica: %w", err)
+	if err == nil {
+		err = eachReplicaFile(dir, os.RemoveAll)
 	}
-	for _, e := range list {
-		if isReplicaFile(e.Name()) {
-			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
-				return fmt.Errorf("wipe the replica: %w", err)
-			}
-		}
+	if err == nil {
+		err = osfile.SyncFolder(dir)
 	}
-	err = osfile.SyncFolder(dir)
 	if err == nil {
 		err = os.Remove(filepath.Join(dir, wipeFile))
 	}
@@ -134,15 +124,21 @@ func finishWipe(dir string) error {
 	return nil
 }
 
-// isReplicaFile reports whether a file or folder belongs to a replica.
-func isReplicaFile(name string) bool {
-	return name == voteFile || name == snapshotFolder || strings.HasPrefix(name, segmentPrefix)
+// eachReplicaFile calls f with the path of the vote file, the snapshot directory and each log segment in dir.
+func eachReplicaFile(dir string, f func(path string) error) error {
+	list, err := os.ReadDir(dir)
+	for _, e := range list {
+		if name := e.Name(); name == voteFile || name == snapshotDir || strings.HasPrefix(name, segmentPrefix) {
+			err = errors.Join(err, f(filepath.Join(dir, name)))
+		}
+	}
+	return err
 }
 
-// SetAside moves the replica's files to the folder aside, where they stay until DropAside: they may be the last copy of the table.
-// If there are files from an earlier call, it keeps those and removes the present ones. After a crash, call it again to complete it.
+// SetAside moves a replica's files to a subdirectory, because they may be the last copy of the table. If an earlier copy is
+// there, SetAside keeps it and wipes the current files. After a crash, call it again.
 func SetAside(dir string) error {
-	aside := filepath.Join(dir, asideFolder)
+	aside := filepath.Join(dir, asideDir)
 	if _, err := os.Lstat(aside); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(err, Wipe(dir))
 	}
@@ -159,10 +155,10 @@ func SetAside(dir string) error {
 	return nil
 }
 
-// RestoreAside moves the files back that SetAside has moved.
+// RestoreAside undoes SetAside.
 func RestoreAside(dir string) error {
 	err := SetAside(dir)
-	aside := filepath.Join(dir, asideFolder)
+	aside := filepath.Join(dir, asideDir)
 	if err == nil { // after a crash, SetAside completes a move under this name
 		err = os.Rename(aside, aside+".new")
 	}
@@ -179,23 +175,13 @@ func RestoreAside(dir string) error {
 }
 
 // DropAside removes the files that SetAside has moved.
-func DropAside(dir string) error { return os.RemoveAll(filepath.Join(dir, asideFolder)) }
+func DropAside(dir string) error { return os.RemoveAll(filepath.Join(dir, asideDir)) }
 
-// move moves the files of a replica from one folder to another.
+// move moves a replica's files to another directory.
 func move(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	list, err := os.ReadDir(from)
-	if err != nil {
-		return err
-	}
-	for _, e := range list {
-		if isReplicaFile(e.Name()) {
-			if err := os.Rename(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
-				return err
-			}
-		}
-	}
-	return errors.Join(osfile.SyncFolder(to), osfile.SyncFolder(from))
+	err := eachReplicaFile(from, func(path string) error { return os.Rename(path, filepath.Join(to, filepath.Base(path))) })
+	return errors.Join(err, osfile.SyncFolder(to), osfile.SyncFolder(from))
 }

@@ -1,54 +1,45 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"runtime"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// endTime bounds how long Run waits for raft to end.
-const endTime = 5 * time.Second
+const shutdownTimeout = 5 * time.Second
 
-// Run starts raft, keeps the replica until ctx ends, and takes snapshots. It returns early with an error when the replica
-// must not go on: an entry that the table does not understand, bytes without their checksum (ErrCorrupt), a disk that can
-// no longer be trusted, or one that does not answer (ErrStuck). With ErrStuck nothing more is sent or heard from then on,
-// and what hangs is left behind until the disk lets go of it.
+// Run runs raft and takes snapshots until ctx ends. It returns early with an error if the replica cannot safely continue.
 func (r *Replica) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r.stream = newStream(&r.cfg)
 	if err := r.start(); err != nil {
-		r.stream.cut()
 		return errors.Join(err, r.Close())
 	}
-	r.tell()
-	// Others than raft's own, so that shutting down can wait for them; they end with ctx, or once raft answers them.
+	r.notifyChanged()
 	var helpers sync.WaitGroup
-	helpers.Go(func() { r.snapshots(ctx) })
-	helpers.Go(func() { r.pulse(ctx) })
+	helpers.Go(func() { r.snapshotLoop(ctx) })
+	helpers.Go(func() { r.proposeWhenIdle(ctx) })
 	err := r.watch(ctx)
 	cancel()
-	if errors.Is(err, ErrStuck) {
-		if r.Leading() {
-			r.summon()
-		}
-		_ = r.trans.Close()
+	if errors.Is(err, ErrStuck) && r.Leading() {
+		r.promptSuccessor()
 	}
 	return errors.Join(err, r.shutdown(&helpers, err))
 }
 
-// start makes a transport and starts raft.
 func (r *Replica) start() (err error) {
 	conf := r.config()
-	r.trans = newTransport(r.stream, r, conf.Logger)
-	logs, stable := &guardedLog{LogStore: r.logs, fail: r.machine.fail, newest: r.newestSnapshot}, &guardedStable{StableStore: r.stable, fail: r.machine.fail}
+	r.trans = newTransport(r, conf.Logger)
+	logs := &guardedLog{LogStore: r.logs, abort: r.abort, lastSnapshot: r.lastSnapshot}
 	defer func() {
-		if p := recover(); p != nil { // raft panics where it cannot read its log
+		if p := recover(); p != nil { // raft panics if it cannot read its log
 			err = fmt.Errorf("start raft: %v", p)
 			if cause, ok := p.(error); ok {
 				err = fmt.Errorf("start raft: %w", cause)
@@ -58,97 +49,77 @@ func (r *Replica) start() (err error) {
 			r.trans.Close()
 		}
 	}()
-	rf, err := raft.NewRaft(conf, r.machine, logs, stable, r.snaps, r.trans)
-	switch {
-	case r.machine.broken() != nil:
-		err = r.machine.broken()
-	case err != nil:
-		err = fmt.Errorf("start raft: %w", err)
-	}
-	if err != nil {
+	rf, err := raft.NewRaft(conf, r.fsm, logs, r.stable, r.snaps, r.trans)
+	if err := cmp.Or(r.fsm.failure(), err); err != nil {
 		if rf != nil {
 			rf.Shutdown()
 		}
-		return err
+		return fmt.Errorf("start raft: %w", err)
 	}
-	logs.running.Store(true)
-	stable.running.Store(true)
-	// What the filter sees is never lost; what goes through a channel may be.
-	rf.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
-		r.peers.observe(o.Data)
-		switch o := o.Data.(type) {
-		case raft.RaftState:
-			r.tell()
-		case raft.LeaderObservation:
-			if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.onlyVoter() {
-				r.machine.fail(ErrOld)
-			}
-			r.tell()
-		}
-		return false
-	}))
+	r.running.Store(true)
+	rf.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	r.raft.Store(rf)
-	r.leadAlone()
+	if r.OnlyVoter() { // skip the election timeout
+		if err := r.trans.timeoutNow(r.cfg.ID); err != nil {
+			r.cfg.Log.Warn("cannot start an election early; waiting for the election timeout", "err", err)
+		}
+	}
 	return nil
 }
 
-// newestSnapshot says how far the newest snapshot reaches.
-func (r *Replica) newestSnapshot() (index, term uint64) {
-	list, err := r.snaps.List()
-	if err != nil || len(list) == 0 {
-		return 0, 0
-	}
-	return list[0].Index, list[0].Term
-}
-
-// leadAlone makes the only voter lead at once: it has nobody to wait for, so it is told that its time has come, as a
-// leader that hands over tells its successor.
-func (r *Replica) leadAlone() {
-	if !r.onlyVoter() {
-		return
-	}
-	if err := r.trans.timeoutNow(r.cfg.ID); err != nil { // it leads after the usual time
-		r.cfg.Log.Warn("the only voter could not tell itself to lead", "err", err)
-	}
-}
-
-// onlyVoter says that this replica is a voter and there is no other.
-func (r *Replica) onlyVoter() bool {
-	others, self := 0, false
-	for _, s := range r.Servers() {
-		switch {
-		case !s.Voter:
-		case s.ID == r.cfg.ID:
-			self = true
-		default:
-			others++
+// observe handles raft's events. It is installed as a filter, because an observer's channel can drop events.
+func (r *Replica) observe(o *raft.Observation) bool {
+	switch o := o.Data.(type) {
+	case raft.RaftState:
+		r.contacts.reset(r.cfg.Now())
+		r.notifyChanged()
+	case raft.LeaderObservation:
+		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.OnlyVoter() {
+			r.Fail(ErrOld)
 		}
+		r.notifyChanged()
 	}
-	return self && others == 0
+	return false
 }
 
-// shutdown ends raft: first calls that are under way are answered, then connections are closed, then raft stops.
+// Fail stops the replica and makes Run return err.
+func (r *Replica) Fail(err error) { r.fsm.fail(err) }
+
+// abort handles a storage error on which raft would panic and kill the process. It fails the replica and exits the calling
+// raft goroutine. Before raft runs, it returns err instead.
+func (r *Replica) abort(err error) error {
+	if r.running.Load() {
+		r.Fail(err)
+		runtime.Goexit()
+	}
+	return err
+}
+
+// OnlyVoter reports whether this replica is the cluster's only voter.
+func (r *Replica) OnlyVoter() bool {
+	voters := slices.DeleteFunc(r.Servers(), func(s Server) bool { return !s.Voter })
+	return len(voters) == 1 && voters[0].ID == r.cfg.ID
+}
+
+// shutdown waits for pending requests, closes the connections and stops raft. If the replica is stuck, it closes the
+// connections first and finishes in the background.
 func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 	r.mu.Lock()
 	r.closing = true
 	r.mu.Unlock()
 	stuck := errors.Is(cause, ErrStuck)
-	if stuck {
-		r.end()
-	}
+	defer r.end()
+	defer r.trans.Close()
 	done := make(chan error, 1)
-	go func() { // ends when the disk has let go of raft
-		r.settle(stuck)
-		_ = r.trans.Close() // cuts the stream
+	go func() {
+		r.drainRequests(stuck)
+		_ = r.trans.Close()
 		err := r.raft.Load().Shutdown().Error()
 		r.trans.CloseStreams()
-		r.stream.wait()
+		r.trans.stream.accepting.Wait()
 		r.end()
 		helpers.Wait()
 		r.closeStores()
-		if err != nil {
-			err = fmt.Errorf("stop raft: %w", err)
-		}
 		done <- err
 	}()
 	if stuck {
@@ -157,28 +128,21 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(endTime):
-		_ = r.trans.Close()
-		r.end()
-		return fmt.Errorf("%w: raft has not ended after %v", ErrStuck, endTime)
+	case <-time.After(shutdownTimeout):
+		return fmt.Errorf("%w: raft did not stop within %v", ErrStuck, shutdownTimeout)
 	}
 }
 
-// settle waits for the answers to what raft was asked: raft forgets some of it when it is stopped in between. Where it
-// cannot answer any more, because its main goroutine was ended, a moment is enough; where it hangs, or
-// restores a backup, its end is awaited.
-func (r *Replica) settle(stuck bool) {
+// drainRequests waits for pending requests, because raft leaves some of them unresolved if it stops first. The wait has a
+// timeout in case abort has ended raft's main goroutine. A stuck disk or a restore disables that timeout.
+func (r *Replica) drainRequests(stuck bool) {
 	answered := make(chan struct{})
 	go func() {
-		r.asked.Wait()
+		r.requests.Wait()
 		close(answered)
 	}()
-	if stuck {
-		<-answered
-		return
-	}
-	limit := time.After(min(r.cfg.Timing.LeaderLease+500*time.Millisecond, endTime/2))
-	if r.restoring.Load() > 0 {
+	limit := time.After(min(r.cfg.Timing.LeaderLease+500*time.Millisecond, shutdownTimeout/2))
+	if stuck || r.restoring.Load() > 0 {
 		limit = nil
 	}
 	select {
@@ -189,14 +153,13 @@ func (r *Replica) settle(stuck bool) {
 
 func (r *Replica) end() {
 	r.shutOnce.Do(func() { close(r.ended) })
-	r.tell()
+	r.notifyChanged()
 }
 
-// snapshots takes a snapshot whenever it is poked.
-func (r *Replica) snapshots(ctx context.Context) {
+func (r *Replica) snapshotLoop(ctx context.Context) {
 	for {
 		select {
-		case <-r.poke:
+		case <-r.fsm.snapshotDue:
 			r.snapshot()
 		case <-ctx.Done():
 			return
@@ -204,26 +167,14 @@ func (r *Replica) snapshots(ctx context.Context) {
 	}
 }
 
-// grown counts what was applied, and has a snapshot taken when it is enough.
-func (r *Replica) grown(bytes int64) {
-	if bytes < r.cfg.SnapshotBytes {
-		return
-	}
-	r.machine.written.Store(0)
-	select {
-	case r.poke <- struct{}{}:
-	default:
-	}
-}
-
-// snapshot takes a snapshot, after which raft drops the log that it makes needless. What fails is tried again.
+// snapshot writes a snapshot, after which raft truncates the log.
 func (r *Replica) snapshot() {
 	began, rf := r.cfg.Now(), r.raft.Load()
 	if r.log != nil {
 		conf := rf.ReloadableConfig()
-		conf.TrailingLogs = r.log.newest(r.cfg.SnapshotBytes)
+		conf.TrailingLogs = r.log.trailingEntries(r.cfg.SnapshotBytes)
 		if err := rf.ReloadConfig(conf); err != nil {
-			r.cfg.Log.Error("the length of the log could not be set", "err", err)
+			r.cfg.Log.Error("cannot set the number of trailing log entries", "err", err)
 		}
 	}
 	switch err := rf.Snapshot().Error(); {
@@ -233,21 +184,6 @@ func (r *Replica) snapshot() {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 	default:
 		r.counts.snapshotFailures.Add(1)
-		r.cfg.Log.Error("the table's snapshot could not be written; the log is kept", "err", err)
+		r.cfg.Log.Error("cannot write the table snapshot; keeping the log", "err", err)
 	}
-}
-
-// broken says why the log can no longer be written.
-func (r *Replica) broken() error {
-	if r.log == nil {
-		return nil
-	}
-	if !r.log.mu.TryLock() { // a write is under way
-		return nil
-	}
-	defer r.log.mu.Unlock()
-	if errors.Is(r.log.broken, os.ErrClosed) {
-		return nil
-	}
-	return r.log.broken
 }

@@ -8,42 +8,42 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// The log lies in segments, files of segmentSize that are laid out in advance, so that a sync has no metadata to write.
-// A segment is a row of batches, each what one call of StoreLogs or DeleteRange wrote:
+// The log is stored in segment files. They are preallocated, so a sync writes no metadata. A segment is a sequence of
+// batches:
 //
 //	u32 magic | u32 length of the body | u32 CRC-32C of all that follows it | u64 index of the first entry |
 //	u32 number of entries | body | zeros to a multiple of 8
 //
-// and the body a row of entries:
+// The body is a sequence of entries:
 //
 //	u32 CRC-32C of all that follows it | u64 term | u8 type | u64 Unix nanoseconds | u32 length of extensions |
 //	u32 length of data | extensions | data
 //
-// Integers are big endian. A batch that begins at or below the last index takes the place of everything from there on;
-// one without entries only cuts. Nothing is ever written twice in a place.
+// Integers are big endian. A batch replaces all entries from its first index on, so an empty batch truncates the log. Synced
+// bytes are never overwritten.
 const (
-	batchMagic  = 0x544c4231 // TLB1
-	batchHead   = 24
-	batchSummed = 12 // where the checksum of a batch begins to cover it
-	batchAlign  = 8
-	entryHead   = 29
-	maxBatch    = 4 << 20 // bytes of a body, but for one entry alone
-	maxOneEntry = 1 << 20 // data and extensions of an entry; the table allows less
+	batchMagic   = 0x544c4231 // TLB1
+	batchHead    = 24
+	batchSummed  = 12 // offset of the first byte that the checksum covers
+	batchAlign   = 8
+	entryHead    = 29
+	maxEntrySize = 1 << 20 // limit for the data and extensions of an entry
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrCorrupt is wrapped where bytes that had been synced do not have their checksum: the replica must not serve what it
-// has, and fetch everything anew.
+// ErrCorrupt means that synced data is damaged. The replica must discard its files and fetch the table from the others.
 var ErrCorrupt = errors.New("checksum mismatch")
 
-// File is what the log needs of a file; tests put a failing or a slow one in its place.
+// File is a log segment or the vote file. Tests substitute slow or failing files.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
@@ -55,20 +55,19 @@ type File interface {
 type segment struct {
 	path  string
 	file  File
-	first uint64 // its name; no entry in it that counts is below
+	first uint64 // the index in the file name
 	used  int64
 
-	readers sync.WaitGroup // calls that read an entry now; the file stays open until they return
+	readers sync.WaitGroup // keeps the file open during reads
 }
 
-// ref is where an entry lies.
-type ref struct {
+// entryRef is the location of an entry.
+type entryRef struct {
 	seg  *segment
 	at   uint32
 	size uint32
 }
 
-// appendEntry appends one entry to a body.
 func appendEntry(dst []byte, l *raft.Log) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
@@ -86,19 +85,19 @@ func appendEntry(dst []byte, l *raft.Log) []byte {
 	return dst
 }
 
-// entrySize returns the length of the entry that b begins with, 0 when there is none of an allowed size.
+// entrySize returns the length of the entry at the start of b, or 0 if its lengths are invalid.
 func entrySize(b []byte) int {
 	if len(b) < entryHead {
 		return 0
 	}
 	ext, data := binary.BigEndian.Uint32(b[21:]), binary.BigEndian.Uint32(b[25:])
-	if ext > maxOneEntry || data > maxOneEntry || int(ext+data) > len(b)-entryHead {
+	if ext > maxEntrySize || data > maxEntrySize || int(ext+data) > len(b)-entryHead {
 		return 0
 	}
 	return entryHead + int(ext+data)
 }
 
-// readEntry fills l from the bytes of a whole entry, which it keeps.
+// readEntry decodes one entry into l, which then aliases b.
 func readEntry(b []byte, index uint64, l *raft.Log) error {
 	if entrySize(b) != len(b) || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return fmt.Errorf("log entry %d: %w", index, ErrCorrupt)
@@ -109,15 +108,15 @@ func readEntry(b []byte, index uint64, l *raft.Log) error {
 		l.Extensions = b[entryHead : entryHead+ext]
 	}
 	if at := int64(binary.BigEndian.Uint64(b[13:])); at != 0 {
-		l.AppendedAt = unixTime(at)
+		l.AppendedAt = time.Unix(0, at)
 	}
 	return nil
 }
 
-// beginBatch appends a head whose fields endBatch fills in.
+// beginBatch reserves space for the header that endBatch fills in.
 func beginBatch(dst []byte) []byte { return append(dst, make([]byte, batchHead)...) }
 
-// endBatch completes the batch that dst is: count entries from index first on.
+// endBatch fills in the header of the batch in dst and pads it.
 func endBatch(dst []byte, first uint64, count int) []byte {
 	b := dst
 	binary.BigEndian.PutUint32(b, batchMagic)
@@ -131,16 +130,15 @@ func endBatch(dst []byte, first uint64, count int) []byte {
 	return dst
 }
 
-// batch is one batch as read back.
+// batch describes a decoded batch.
 type batch struct {
-	first uint64
-	sizes []int // of its entries, in order
-	size  int   // of the whole, padding included
-
+	first   uint64
+	sizes   []int // of each entry
+	size    int   // of the batch, including padding
 	padding int
 }
 
-// readBatch reads the batch that b begins with; ok is false where there is none, or one whose checksum is wrong.
+// readBatch decodes the batch at the start of b and reports whether it is valid.
 func readBatch(b []byte) (out batch, ok bool) {
 	if len(b) < batchHead || binary.BigEndian.Uint32(b) != batchMagic {
 		return out, false
@@ -165,7 +163,7 @@ func readBatch(b []byte) (out batch, ok bool) {
 	return out, len(body) == 0
 }
 
-// openDisk opens a file of the log and, when it is new, lays it out.
+// openDisk opens or creates a file and preallocates it to size.
 func openDisk(path string, size int64) (File, error) {
 	f, err := osfile.OpenPrivate(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
@@ -173,7 +171,7 @@ func openDisk(path string, size int64) (File, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && info.Size() < size {
-		err = allocate(f, size)
+		err = osfile.Allocate(f, size)
 	}
 	if err != nil {
 		f.Close()
@@ -182,8 +180,28 @@ func openDisk(path string, size int64) (File, error) {
 	return diskFile{f}, nil
 }
 
-// diskFile is a File on a disk.
 type diskFile struct{ *os.File }
 
-// Sync writes what was written, without the times of the file: its length never changes.
-func (f diskFile) Sync() error { return datasync(f.File) }
+// Sync skips the file's metadata, because its length never changes.
+func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
+
+// diskMonitor times writes for the watchdog and the metrics.
+type diskMonitor struct {
+	stallTimer
+	syncs, syncNanos, longestSync atomic.Int64
+}
+
+func (d *diskMonitor) writeAndSync(f File, b []byte, offset int64) error {
+	d.begin()
+	defer d.end()
+	if _, err := f.WriteAt(b, offset); err != nil {
+		return err
+	}
+	start := time.Now()
+	err := f.Sync()
+	took := int64(time.Since(start))
+	d.syncs.Add(1)
+	d.syncNanos.Add(took)
+	d.longestSync.Store(max(d.longestSync.Load(), took))
+	return err
+}

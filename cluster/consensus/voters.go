@@ -5,42 +5,41 @@ import (
 	"slices"
 )
 
-// Peer is a replica as whoever plans the voters sees it.
+// Peer describes a replica for PlanVoters.
 type Peer struct {
 	ID    string
 	Voter bool
-	// Live: the leader has heard of it within the time after which it is to be replaced, by Contact and nothing else.
+	// Live means that the leader has had recent raft contact with the replica.
 	Live bool
-	// CaughtUp: it is near the end of the log, and has been live for long enough to be relied on.
+	// CaughtUp means that the replica is near the end of the log and has been stable for a while.
 	CaughtUp bool
-	// Region of its node, "" before the node's first lease.
+	// Region is empty until the node's first lease.
 	Region string
-	// Leaving: it has said that it goes.
+	// Leaving means that the node has asked to leave the cluster.
 	Leaving bool
 }
 
-// Change is one step.
+// Change promotes or demotes one replica.
 type Change struct {
 	ID      string
-	Promote bool // else demote
+	Promote bool
 }
 
-// PlanVoters returns the steps, in order, from the voters there are to those there should be: the largest odd number of
-// live replicas up to maxVoters. A voter that is dead is demoted once another was promoted in its place. The leader keeps its
-// vote: one that leaves hands over first.
+// PlanVoters returns the ordered steps toward the largest odd number of live voters, up to maxVoters. A dead voter is
+// demoted after its replacement is promoted. The leader always keeps its vote.
 //
-// With live replicas in one or two regions, those at home vote first, and the set shrinks only where one is leaving. With three
-// regions or more, the voters of each region are a minority, so that a majority survives the loss of any region. There are fewer
-// voters then if the regions have too few replicas.
+// With one or two regions, replicas in the preferred region are promoted first, and the set shrinks only if a replica
+// leaves. With more regions, each gets a minority of the votes, so the cluster survives the loss of any region. That can
+// mean fewer voters.
 //
-// Each step is safe when those before it are committed: at no time is a majority of the voters dead that was not before.
-func PlanVoters(peers []Peer, leader, home string, maxVoters int) []Change {
-	p := plan{leader: leader, home: home, peers: slices.Clone(peers)}
-	// In the order in which they are promoted, and against it demoted. Ids decide last, so that equal inputs give one plan.
+// Every step keeps a live majority, provided that the previous steps are committed.
+func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change {
+	p := plan{leader: leader, preferred: preferred, peers: slices.Clone(peers)}
+	// Sort by preference for a vote. IDs break ties, so the plan is deterministic.
 	slices.SortFunc(p.peers, func(a, b Peer) int {
-		return cmp.Or(-compareBool(a.ID == leader, b.ID == leader), -compareBool(a.Region == home, b.Region == home), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(-compareBool(a.ID == leader, b.ID == leader), -compareBool(a.Region == preferred, b.Region == preferred), cmp.Compare(a.ID, b.ID))
 	})
-	target := oddBelow(min(max(maxVoters, 1), p.count(func(q *Peer) bool { return q.Live && !q.Leaving })))
+	target := roundDownToOdd(min(max(maxVoters, 1), p.count(func(q *Peer) bool { return q.Live && !q.Leaving })))
 	if most := p.spreadable(target); most >= 3 {
 		p.spread, target = true, most
 	}
@@ -52,19 +51,20 @@ func PlanVoters(peers []Peer, leader, home string, maxVoters int) []Change {
 		p.balance()
 		p.shrink(target)
 	} else {
-		p.bringHome(target)
+		p.preferRegion(target)
 	}
 	return p.steps
 }
 
 type plan struct {
-	leader, home string
-	spread       bool // each region is to have a minority of the voters
-	peers        []Peer
-	steps        []Change
+	leader, preferred string
+	spread            bool // each region must hold a minority of the votes
+	peers             []Peer
+	steps             []Change
 }
 
-// spreadable returns the largest odd number of voters, up to most, with which each region can have a minority. 1: there is none.
+// spreadable returns the largest odd number of voters, up to most, that leaves each region a minority. It returns 1 if there
+// is none.
 func (p *plan) spreadable(most int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
@@ -84,20 +84,20 @@ func (p *plan) spreadable(most int) int {
 	return most
 }
 
-// inRegion counts the live voters that a region has and keeps.
+// inRegion counts a region's live voters, except those that are leaving.
 func (p *plan) inRegion(region string) int {
 	return p.count(func(q *Peer) bool { return q.Voter && q.Live && !q.Leaving && q.Region == region })
 }
 
-// crowd returns how many voters the region of a replica has, 0 if that does not matter.
-func (p *plan) crowd(q *Peer) int {
+// regionVotes returns the number of voters in q's region, or 0 if the plan ignores regions.
+func (p *plan) regionVotes(q *Peer) int {
 	if !p.spread {
 		return 0
 	}
 	return p.inRegion(q.Region)
 }
 
-func oddBelow(n int) int { return max(n-1+n%2, 1) }
+func roundDownToOdd(n int) int { return max(n-1+n%2, 1) }
 
 func compareBool(a, b bool) int {
 	switch {
@@ -118,14 +118,15 @@ func (p *plan) count(want func(*Peer) bool) (n int) {
 	return n
 }
 
-// voters counts those that stay.
+// voters counts the voters that are not leaving.
 func (p *plan) voters() int { return p.count(func(q *Peer) bool { return q.Voter && !q.Leaving }) }
 
 func candidate(q *Peer) bool { return !q.Voter && q.Live && q.CaughtUp && !q.Leaving }
 
 func dead(q *Peer) bool { return q.Voter && !q.Live && !q.Leaving }
 
-// promote promotes the first that may be, in the region with the fewest voters, if one more vote leaves a majority of live voters.
+// promote promotes the best matching candidate from the region with the fewest voters, provided that a live majority
+// remains.
 func (p *plan) promote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) + 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live }) + 1
@@ -134,14 +135,14 @@ func (p *plan) promote(want func(*Peer) bool) bool {
 	}
 	var first *Peer
 	for i := range p.peers {
-		if q := &p.peers[i]; candidate(q) && want(q) && (first == nil || p.crowd(q) < p.crowd(first)) {
+		if q := &p.peers[i]; candidate(q) && want(q) && (first == nil || p.regionVotes(q) < p.regionVotes(first)) {
 			first = q
 		}
 	}
 	return p.change(first, true)
 }
 
-// change takes the step if there is a replica for it.
+// change records a step for q. It returns false if q is nil.
 func (p *plan) change(q *Peer, promote bool) bool {
 	if q == nil {
 		return false
@@ -151,8 +152,8 @@ func (p *plan) change(q *Peer, promote bool) bool {
 	return true
 }
 
-// demote demotes the last that may be, in the region with the most voters and never the leader, if those that stay have a majority
-// of live voters.
+// demote demotes the least preferred matching voter from the region with the most voters, provided that a live majority
+// remains. It never demotes the leader.
 func (p *plan) demote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) - 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live })
@@ -165,73 +166,72 @@ func (p *plan) demote(want func(*Peer) bool) bool {
 		if q.Live && live-1 < all/2+1 || live < all/2+1 {
 			continue
 		}
-		if last == nil || p.crowd(q) > p.crowd(last) {
+		if last == nil || p.regionVotes(q) > p.regionVotes(last) {
 			last = q
 		}
 	}
 	return p.change(last, false)
 }
 
-func anyone(*Peer) bool { return true }
+func anyPeer(*Peer) bool { return true }
 
 func (p *plan) replaceDead() {
-	for p.count(dead) > 0 && p.promote(anyone) {
+	for p.count(dead) > 0 && p.promote(anyPeer) {
 		if !p.demote(dead) {
 			return
 		}
 	}
 }
 
-// grow adds voters so that their number becomes odd again, or stays so.
+// grow adds voters up to target, in steps that each end at an odd number.
 func (p *plan) grow(target int) {
 	for n := p.voters(); n < target; n = p.voters() {
-		need := 1 + n%2 // an even number is one short
+		need := 1 + n%2
 		if p.count(candidate) < need {
 			return
 		}
 		for range need {
-			if !p.promote(anyone) {
+			if !p.promote(anyPeer) {
 				return
 			}
 		}
 	}
 }
 
-// replaceLeaving takes the votes of those that leave, for each in turn another's first if there is one, and does not leave
-// an even number.
+// replaceLeaving demotes the voters that are leaving, and one more if an even number would remain.
 func (p *plan) replaceLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
-	// An earlier leader may have taken the vote already.
+	// A previous leader may have demoted the leaving replica already.
 	left := p.count(func(q *Peer) bool { return q.Leaving && !q.Voter }) > 0
 	for p.demote(leaving) || p.count(func(q *Peer) bool { return q.Voter && q.Leaving && q.ID != p.leader }) > 0 && p.demote(dead) {
 		left = true
 	}
 	if n := p.voters(); left && n%2 == 0 && n > target {
-		_ = p.demote(dead) || p.demote(anyone)
+		_ = p.demote(dead) || p.demote(anyPeer)
 	}
 }
 
-// bringHome lets voters at home take the place of others.
-func (p *plan) bringHome(target int) {
-	home := func(q *Peer) bool { return q.Region == p.home }
-	away := func(q *Peer) bool { return !home(q) && q.Live && q.ID != p.leader }
+// preferRegion moves votes to the preferred region.
+func (p *plan) preferRegion(target int) {
+	inPreferred := func(q *Peer) bool { return q.Region == p.preferred }
+	elsewhere := func(q *Peer) bool { return !inPreferred(q) && q.Live && q.ID != p.leader }
 	if p.voters() < target {
 		return
 	}
-	for p.count(func(q *Peer) bool { return q.Voter && away(q) }) > 0 && p.promote(home) && p.demote(away) {
+	for p.count(func(q *Peer) bool { return q.Voter && elsewhere(q) }) > 0 && p.promote(inPreferred) && p.demote(elsewhere) {
 	}
 }
 
-// balance lets voters of other regions take the place of some where a region has too many.
+// balance moves votes out of regions that hold half of them or more.
 func (p *plan) balance() {
 	most := (p.voters() - 1) / 2
-	crowded := func(q *Peer) bool { return q.Live && p.inRegion(q.Region) > most }
-	roomy := func(q *Peer) bool { return p.inRegion(q.Region) < most }
-	for p.count(func(q *Peer) bool { return q.Voter && crowded(q) }) > 0 && p.promote(roomy) && p.demote(crowded) {
+	overLimit := func(q *Peer) bool { return q.Live && p.inRegion(q.Region) > most }
+	underLimit := func(q *Peer) bool { return p.inRegion(q.Region) < most }
+	for p.count(func(q *Peer) bool { return q.Voter && overLimit(q) }) > 0 && p.promote(underLimit) && p.demote(overLimit) {
 	}
 }
 
-// shrink takes the votes that cannot be spread, once three regions have voters.
+// shrink demotes the voters above target, once three regions have voters.
 func (p *plan) shrink(target int) {
 	regions := map[string]bool{}
 	for _, q := range p.peers {
@@ -239,6 +239,6 @@ func (p *plan) shrink(target int) {
 			regions[q.Region] = true
 		}
 	}
-	for p.spread && len(regions) >= 3 && p.voters() > target && (p.demote(dead) || p.demote(anyone)) {
+	for p.spread && len(regions) >= 3 && p.voters() > target && (p.demote(dead) || p.demote(anyPeer)) {
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// peersOf reads "a:V b:v c:d x:-": the letter is the id; V a live voter at home, v one elsewhere, D and d a dead voter, C and
-// c a live one without a vote that has caught up, N and n one that has not, X and x a dead one without a vote. A trailing
-// ! is one that leaves. The first is the leader. An id of several letters begins with its region: us2:V. Home is eu.
+// peersOf parses a list of id:kind pairs, such as "a:V b:c!". The first peer is the leader. The kinds are V (live voter), D
+// (dead voter), C (caught-up non-voter), N (lagging non-voter) and X (dead non-voter). Upper case means the preferred region
+// "eu", and "!" means leaving. A longer ID such as "us2" starts with its region.
 func peersOf(text string) (peers []Peer, leader string) {
 	for _, f := range strings.Fields(text) {
 		id, kind, _ := strings.Cut(f, ":")
@@ -56,8 +56,8 @@ func TestPlannedVoters(t *testing.T) {
 		{"no more than five", "a:V b:V c:V d:V e:V f:C g:C", 5, ""},
 		{"seven where seven may be", "a:V b:V c:V d:V e:V f:C g:C", 7, "+f +g"},
 		{"a fourth waits", "a:V b:V c:V d:C", 5, ""},
-		{"home first", "a:V b:c c:C d:C", 3, "+c +d"},
-		{"elsewhere when home has not enough", "a:V b:c c:C d:c", 3, "+c +b"},
+		{"preferred region first", "a:V b:c c:C d:C", 3, "+c +d"},
+		{"elsewhere if the preferred region has too few", "a:V b:c c:C d:c", 3, "+c +b"},
 		{"equal ones by id", "a:V d:c c:c b:c", 3, "+b +c"},
 		{"a dead voter is replaced", "a:V b:D c:V d:C", 3, "+d -b"},
 		{"from elsewhere too", "a:V b:D c:V d:c", 3, "+d -b"},
@@ -67,7 +67,7 @@ func TestPlannedVoters(t *testing.T) {
 		{"two dead of five, one after the other", "a:V b:D c:D d:V e:V f:C g:C", 5, "+f -c +g -b"},
 		{"two dead of five, one to replace them", "a:V b:D c:D d:V e:V f:C", 5, "+f -c"},
 		{"replaced first, then more", "a:V b:D c:V d:C e:C f:C", 5, "+d -b +e +f"},
-		{"dead ones without a vote are nobody", "a:V b:X c:x", 5, ""},
+		{"dead ones without a vote are ignored", "a:V b:X c:x", 5, ""},
 		{"an even set is completed", "a:V b:V c:C", 3, "+c"},
 		{"an even set does not shrink by itself", "a:V b:V", 3, ""},
 		{"no majority: nothing can be done", "a:V b:D c:D d:C e:C", 3, ""},
@@ -80,11 +80,11 @@ func TestPlannedVoters(t *testing.T) {
 		{"one without a vote leaves", "a:V b:V c:V d:C!", 3, ""},
 		{"a leave goes on after its first step", "a:V b:V c:C!", 3, "-b"},
 		{"a leader that leaves keeps its vote until it has handed over", "a:V! b:V c:V d:C", 3, "+d"},
-		{"who leaves gets no vote", "a:V b:C! c:C d:C", 3, "+c +d"},
-		{"one comes home", "a:V b:v c:V d:C", 3, "+d -b"},
-		{"two come home", "a:V b:v c:v d:C e:C", 3, "+d -c +e -b"},
+		{"a leaving replica gets no vote", "a:V b:C! c:C d:C", 3, "+c +d"},
+		{"one vote moves to the preferred region", "a:V b:v c:V d:C", 3, "+d -b"},
+		{"two votes move to the preferred region", "a:V b:v c:v d:C e:C", 3, "+d -c +e -b"},
 		{"the leader stays though it is elsewhere", "a:v b:V c:V d:C", 3, ""},
-		{"nobody moves away", "a:V b:V c:V d:c", 3, ""},
+		{"votes stay in the preferred region", "a:V b:V c:V d:c", 3, ""},
 		{"three regions", "eu1:V eu2:C us1:C ap1:C", 5, "+ap1 +us1"},
 		{"five voters in three regions", "eu1:V eu2:C eu3:C us1:C us2:C ap1:C ap2:C", 5, "+ap1 +us1 +eu2 +ap2"},
 		{"a third region comes", "eu1:V eu2:V eu3:V us1:C ap1:C", 3, "+ap1 -eu3 +us1 -eu2"},
@@ -133,8 +133,8 @@ func steps(changes []Change) string {
 	return strings.Join(out, " ")
 }
 
-// Whatever there is: no step takes a majority away or the leader's vote, the plan is done when it was followed, its order
-// of peers does not matter, and no set shrinks unless one leaves or the voters are spread over regions.
+// For random inputs, every step keeps a live majority and the leader's vote. The plan is complete and independent of the
+// input order. The set shrinks only if a voter leaves or the votes are spread over regions.
 func TestPlanIsSafeStepByStep(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
@@ -168,7 +168,7 @@ func TestPlanIsSafeStepByStep(t *testing.T) {
 				t.Fatalf("%q: step %d of %s", text, k, steps(changes))
 			}
 			if c.Promote && (!peers[i].Live || !peers[i].CaughtUp || peers[i].Leaving) {
-				t.Fatalf("%q: step %d of %s promotes a stranger", text, k, steps(changes))
+				t.Fatalf("%q: step %d of %s promotes an ineligible replica", text, k, steps(changes))
 			}
 			peers[i].Voter = c.Promote
 			all, live := 0, 0

@@ -3,33 +3,28 @@ package consensus
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 )
 
-// raft's leader sends heartbeats for as long as its process lives, also while its disk hangs and nothing is committed. So
-// a leader proposes something at least every pulseEvery, and what becomes of it is watched: two pulses that are not
-// committed within pulseLimit, and it hands over; it gives up where it cannot even do that.
+// A raft leader keeps sending heartbeats while its disk hangs, so it would lead forever without committing. An idle leader
+// therefore proposes empty entries. If they stall, the watchdog transfers leadership or stops the replica.
 const (
-	pulseEvery = 250 * time.Millisecond
-	pulseLimit = 2 * time.Second
-	// stallLimit is how long nothing may be committed, two pulses.
-	stallLimit = pulseLimit + pulseEvery
-	// handOver is how long handing over may take, and handOverAgain how long after a failure it is tried again.
-	handOver      = 2 * time.Second
-	handOverAgain = 5 * time.Second
-	// diskLimit is how long any replica waits for its disk.
-	diskLimit  = 5 * time.Second
-	watchEvery = 100 * time.Millisecond
-	// stoodStill is how late a look means that this process did not run.
-	stoodStill = time.Second
-	// slowDisk is how long a sync may take without a line in the log.
-	slowDisk = 500 * time.Millisecond
+	idleInterval  = 250 * time.Millisecond
+	checkInterval = 100 * time.Millisecond
+
+	slowDisk        = 500 * time.Millisecond         // a longer write is logged
+	leaderDiskLimit = 2 * time.Second                // a longer write stops a stalled leader
+	diskLimit       = 5 * time.Second                // a longer write stops any replica
+	stallLimit      = leaderDiskLimit + idleInterval // a longer time without a commit triggers a transfer
+
+	transferTimeout = 2 * time.Second
+	transferBackoff = 5 * time.Second
+	pauseThreshold  = time.Second // a longer gap between checks means that the process was paused
 )
 
-// pulse proposes an entry that says nothing whenever this replica leads others and nobody proposes.
-func (r *Replica) pulse(ctx context.Context) {
-	tick := time.NewTicker(pulseEvery)
+// proposeWhenIdle proposes empty entries while this replica is an idle leader of other voters.
+func (r *Replica) proposeWhenIdle(ctx context.Context) {
+	tick := time.NewTicker(idleInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -37,110 +32,106 @@ func (r *Replica) pulse(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if r.Leading() && r.progress.idle() >= pulseEvery && !r.onlyVoter() {
-			limit, cancel := context.WithTimeout(ctx, pulseEvery)
-			_, _ = r.Tick(limit) // watch sees what becomes of it
+		if r.Leading() && r.progress.idle() >= idleInterval && !r.OnlyVoter() {
+			limit, cancel := context.WithTimeout(ctx, idleInterval)
+			_, _ = r.Tick(limit) // the watchdog notices a stall
 			cancel()
 		}
 	}
 }
 
-// watch returns an error when the replica must not go on, nil when ctx ends.
+// watch runs the watchdog. It returns an error if the replica must stop, and nil when ctx ends.
 func (r *Replica) watch(ctx context.Context) error {
-	tick := time.NewTicker(watchEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	w := watchdog{replica: r, last: r.cfg.Now()}
+	w := watchdog{replica: r, last: time.Now()}
 	for {
 		select {
-		case <-r.machine.failed:
-			return r.machine.err
+		case <-r.fsm.failed:
+			return r.fsm.err
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			w.wake()
-			if err := r.broken(); err != nil {
+			w.detectPause()
+			if err := r.log.failure(); err != nil {
 				return err
 			}
-			if err := w.look(ctx); err != nil {
+			if err := w.check(ctx); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// watchdog is what the watching goroutine remembers.
 type watchdog struct {
 	replica  *Replica
-	transfer chan error // the hand-over under way
-	began    time.Time  // of it, or of the one that failed
-	said     bool       // that the disk is slow
-	last     time.Time  // when it last looked
+	transfer chan error // result of the pending leadership transfer
+	began    time.Time  // start of the latest transfer
+	warned   bool       // the current slow write has been logged
+	last     time.Time  // time of the previous check
 }
 
-// wake notes that it looks again. Where it could not for a while, the process stood still, or the whole machine did, and
-// so did whatever it waits for: that gets its time from now on.
-func (w *watchdog) wake() {
-	now := w.replica.cfg.Now()
-	if now.Sub(w.last) > stoodStill {
-		w.replica.disk.again(now)
-		w.replica.progress.again(now)
+// detectPause restarts the stall timers after a pause of the process, so the pause does not count as a stall.
+func (w *watchdog) detectPause() {
+	if time.Since(w.last) > pauseThreshold {
+		w.replica.disk.restart()
+		w.replica.progress.restart()
 	}
-	w.last = now
+	w.last = time.Now()
 }
 
-func (w *watchdog) look(ctx context.Context) error {
+func (w *watchdog) check(ctx context.Context) error {
 	r := w.replica
-	disk := r.disk.waiting()
-	if said := disk > slowDisk; said != w.said {
-		if w.said = said; said {
-			r.cfg.Log.Warn("the disk with the log is slow", "waiting", disk)
-		}
+	disk := r.disk.stalled()
+	if disk > slowDisk && !w.warned {
+		r.cfg.Log.Warn("slow write to the raft log", "waiting", disk)
 	}
-	if r.onlyVoter() { // nobody would take over
+	w.warned = disk > slowDisk
+	if r.OnlyVoter() { // no other replica could take over
 		return nil
 	}
 	if disk > diskLimit {
-		return fmt.Errorf("%w: a write to the log has not ended after %v", ErrStuck, disk)
+		return fmt.Errorf("%w: log write blocked for %v", ErrStuck, disk)
 	}
 	if !r.Leading() {
 		w.transfer = nil
 		return nil
 	}
-	stall, now := r.progress.stalled(), r.cfg.Now()
+	stall, now := r.progress.stalled(), time.Now()
 	select {
 	case err := <-w.transfer:
 		w.transfer = nil
-		r.cfg.Log.Warn("the leadership could not be handed over", "err", err)
+		r.cfg.Log.Warn("leadership transfer failed", "err", err)
 	default:
 	}
 	switch {
 	case stall < stallLimit:
 		return nil
-	case disk >= pulseLimit: // raft's own goroutine is in that write and can hand over nothing
-		return fmt.Errorf("%w: nothing was committed for %v, and a write to the log has not ended after %v", ErrStuck, stall, disk)
-	case w.transfer != nil && now.Sub(w.began) > handOver:
-		return fmt.Errorf("%w: nothing was committed for %v, and handing over the leadership has not ended after %v", ErrStuck, stall, handOver)
-	case w.transfer == nil && now.Sub(w.began) > handOverAgain:
-		r.cfg.Log.Warn("nothing is committed; handing over the leadership", "for", stall)
+	case disk >= leaderDiskLimit: // the write blocks raft's main goroutine, so a transfer cannot start
+		return fmt.Errorf("%w: no commit for %v, log write blocked for %v", ErrStuck, stall, disk)
+	case w.transfer != nil && now.Sub(w.began) > transferTimeout:
+		return fmt.Errorf("%w: no commit for %v, leadership transfer timed out after %v", ErrStuck, stall, transferTimeout)
+	case w.transfer == nil && now.Sub(w.began) > transferBackoff:
+		r.cfg.Log.Warn("commits are stalled; transferring leadership", "for", stall)
 		r.counts.transfers.Add(1)
 		done := make(chan error, 1)
-		go func() { done <- r.TransferLeadership(ctx, "") }() // ends with ctx at the latest
+		go func() { done <- r.TransferLeadership(ctx, "") }()
 		w.transfer, w.began = done, now
 	}
 	return nil
 }
 
-// summon tells another voter that its time has come, when raft's own goroutine hangs and cannot: that saves the others the
-// time until they miss this leader. Whether it wins is for the voters to say.
-func (r *Replica) summon() {
+// promptSuccessor asks a reachable voter to start an election now, bypassing raft's blocked main goroutine. This saves the cluster an
+// election timeout.
+func (r *Replica) promptSuccessor() {
 	const within = 500 * time.Millisecond
 	limit := time.After(within)
 	for _, s := range r.Servers() {
-		if !s.Voter || s.ID == r.cfg.ID || r.cfg.Now().Sub(r.peers.last(s.ID)) > within {
+		if !s.Voter || s.ID == r.cfg.ID || r.cfg.Now().Sub(r.contacts.last(s.ID)) > within {
 			continue
 		}
 		done := make(chan error, 1)
-		go func() { done <- r.trans.timeoutNow(s.ID) }() // ends when connections are cut
+		go func() { done <- r.trans.timeoutNow(s.ID) }() // returns when the transport closes
 		select {
 		case err := <-done:
 			if err == nil {
@@ -150,97 +141,4 @@ func (r *Replica) summon() {
 			return
 		}
 	}
-}
-
-// progress knows since when proposals have been waiting without one being answered.
-type progress struct {
-	now func() time.Time
-
-	mu      sync.Mutex
-	waiting int
-	since   time.Time // of the last answer, or of the first proposal after none was waiting
-	last    time.Time // of the last proposal
-}
-
-// again lets what is waiting wait from now on.
-func (p *progress) again(now time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.since = now
-}
-
-func (p *progress) begin() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.last = p.now()
-	if p.waiting == 0 {
-		p.since = p.last
-	}
-	p.waiting++
-}
-
-func (p *progress) end() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.since = p.now()
-	p.waiting--
-}
-
-func (p *progress) stalled() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.waiting == 0 {
-		return 0
-	}
-	return p.now().Sub(p.since)
-}
-
-// idle returns how long ago the last proposal was made.
-func (p *progress) idle() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.now().Sub(p.last)
-}
-
-// probe knows since when a write has been under way.
-type probe struct {
-	now func() time.Time
-
-	mu    sync.Mutex
-	since time.Time // zero: none is
-}
-
-// during runs a write.
-func (p *probe) during(write func() error) error {
-	p.set(p.now())
-	defer p.set(time.Time{})
-	return write()
-}
-
-func (p *probe) set(t time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.since = t
-}
-
-// again lets a write that is under way begin now.
-func (p *probe) again(now time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.since.IsZero() {
-		p.since = now
-	}
-}
-
-func (p *probe) began() time.Time {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.since
-}
-
-func (p *probe) waiting() time.Duration {
-	if since := p.began(); !since.IsZero() {
-		return p.now().Sub(since)
-	}
-	return 0
 }

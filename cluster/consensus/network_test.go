@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// fabric carries connections between replicas of one test, and cuts them.
-type fabric struct {
+// pipeNetwork connects the replicas of a test through pipes and can partition them.
+type pipeNetwork struct {
 	mu    sync.Mutex
 	hosts map[string]*host // by address
-	of    map[string]*host // by the replica that was there last
+	of    map[string]*host // by replica ID
 }
 
 type host struct {
-	f        *fabric
+	f        *pipeNetwork
 	addr     string
 	incoming chan net.Conn
 	closed   chan struct{}
@@ -27,10 +27,12 @@ type host struct {
 
 var errUnreachable = errors.New("unreachable")
 
-func newFabric() *fabric { return &fabric{hosts: map[string]*host{}, of: map[string]*host{}} }
+func newPipeNetwork() *pipeNetwork {
+	return &pipeNetwork{hosts: map[string]*host{}, of: map[string]*host{}}
+}
 
-// listen makes addr answer for id.
-func (f *fabric) listen(addr, id string) *host {
+// listen registers a replica at addr.
+func (f *pipeNetwork) listen(addr, id string) *host {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h := &host{f: f, addr: addr, incoming: make(chan net.Conn), closed: make(chan struct{}), conns: map[net.Conn]bool{}}
@@ -57,7 +59,7 @@ func (h *host) Close() error {
 
 func (h *host) Addr() net.Addr { return address(h.addr) }
 
-// dial connects h with a replica, if that is still at its address.
+// dial connects to a replica, unless another one has taken its address.
 func (h *host) dial(ctx context.Context, id string) (net.Conn, error) {
 	h.f.mu.Lock()
 	to := h.f.of[id]
@@ -79,8 +81,8 @@ func (h *host) dial(ctx context.Context, id string) (net.Conn, error) {
 	return nil, errUnreachable
 }
 
-// cut separates an address from all others, or joins it again.
-func (f *fabric) cut(addr string, cut bool) {
+// cut isolates an address or reconnects it.
+func (f *pipeNetwork) cut(addr string, cut bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h := f.hosts[addr]
@@ -93,10 +95,10 @@ func (f *fabric) cut(addr string, cut bool) {
 	}
 }
 
-// group are replicas of one cluster, 0 to n-1, of which the first few begin as its voters.
+// group is a cluster of replicas under test.
 type group struct {
 	t      *testing.T
-	net    *fabric
+	net    *pipeNetwork
 	dirs   []string
 	ids    []string
 	addrs  []string

@@ -16,23 +16,24 @@ import (
 
 const segmentPrefix = "log-"
 
-// recover reads all segments. A batch that is not whole at the very end of the newest one is a write that a crash cut
-// off: nobody was told of it, and the next batch takes its place. Anywhere else it is ErrCorrupt, and so it is where a
-// whole batch follows it, or where one bit makes it whole. (What is damaged worse in the very last batch cannot be told
-// from a write cut off.)
-func (s *logStore) recover() error {
+// load reads all segments and builds the index.
+//
+// An invalid batch at the end of the log is a torn write. It was never acknowledged, so it is discarded. An invalid batch is
+// ErrCorrupt if a valid one follows it or if it differs from a valid one by a single bit. Heavier damage to the last batch
+// is indistinguishable from a torn write.
+func (s *logStore) load() error {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {
 		return fmt.Errorf("list the log: %w", err)
 	}
-	for _, e := range list { // sorted, and every name has as many digits
+	for _, e := range list { // sorted by index, because the names have a fixed width
 		digits, found := strings.CutPrefix(e.Name(), segmentPrefix)
 		if !found {
 			continue
 		}
 		first, err := strconv.ParseUint(digits, 16, 64)
 		if err != nil {
-			return fmt.Errorf("%s is no segment of the log: %w", e.Name(), err)
+			return fmt.Errorf("invalid log segment name %q: %w", e.Name(), err)
 		}
 		path := filepath.Join(s.dir, e.Name())
 		f, err := s.open(path, segmentSize)
@@ -51,59 +52,43 @@ func (s *logStore) recover() error {
 
 func (s *logStore) readSegment(seg *segment, newest bool) error {
 	b := make([]byte, segmentSize)
-	if n, err := seg.file.ReadAt(b, 0); err != nil && err != io.EOF {
+	n, err := seg.file.ReadAt(b, 0)
+	if err != nil && err != io.EOF {
 		return err
-	} else {
-		b = b[:n]
 	}
+	b = b[:n]
 	at := 0
 	for {
 		next, ok := readBatch(b[at:])
 		if !ok {
 			break
 		}
-		if err := s.replay(seg, at, &next); err != nil {
-			return err
+		if len(s.refs) > 0 && next.first > s.last()+1 {
+			return fmt.Errorf("%w: entry %d follows entry %d", ErrCorrupt, next.first, s.last())
 		}
+		s.index(seg, at, next.first, next.sizes)
 		at += next.size
-		if end := at - next.padding; tornUntil(b[:min(at, len(b))], end) != end { // no checksum covers it
+		if end := at - next.padding; nonzeroEnd(b[:min(at, len(b))], end) != end { // no checksum covers the padding
 			return fmt.Errorf("%w at byte %d", ErrCorrupt, end)
 		}
 	}
 	seg.used = int64(at)
-	torn := tornUntil(b, at)
+	torn := nonzeroEnd(b, at)
 	if torn == at {
 		return nil
 	}
-	if !newest || followed(b[at:]) || flipped(b[at:]) {
+	if !newest || hasLaterBatch(b[at:]) || hasFlippedBit(b[at:]) {
 		return fmt.Errorf("%w at byte %d", ErrCorrupt, at)
 	}
-	// What is left of the write is wiped, so that it is never taken for a batch behind the next one.
+	// Zero the torn write, or its remains would follow the next batch.
 	if _, err := seg.file.WriteAt(make([]byte, torn-at), int64(at)); err != nil {
 		return err
 	}
 	return seg.file.Sync()
 }
 
-// replay adds a batch to the index of entries.
-func (s *logStore) replay(seg *segment, at int, b *batch) error {
-	if len(s.refs) > 0 && b.first > s.last()+1 {
-		return fmt.Errorf("%w: entry %d follows entry %d", ErrCorrupt, b.first, s.last())
-	}
-	s.cut(b.first)
-	if len(s.refs) == 0 {
-		s.first = b.first
-	}
-	at += batchHead
-	for _, size := range b.sizes {
-		s.refs = append(s.refs, ref{seg, uint32(at), uint32(size)})
-		at += size
-	}
-	return nil
-}
-
-// tornUntil returns the end of what is not zero behind at, or at.
-func tornUntil(b []byte, at int) int {
+// nonzeroEnd returns the offset after the last nonzero byte of b, but no less than at.
+func nonzeroEnd(b []byte, at int) int {
 	var zeros [4096]byte // most of a segment is unused, and comparing blocks is much faster
 	for len(b)-at > len(zeros) && bytes.Equal(b[len(b)-len(zeros):], zeros[:]) {
 		b = b[:len(b)-len(zeros)]
@@ -116,8 +101,8 @@ func tornUntil(b []byte, at int) int {
 	return at
 }
 
-// followed says whether a whole batch lies somewhere in b: then what b begins with was synced before it.
-func followed(b []byte) bool {
+// hasLaterBatch reports whether b contains a valid batch after its start. If so, the start of b had been synced.
+func hasLaterBatch(b []byte) bool {
 	for at := batchAlign; at < len(b); at += batchAlign {
 		if _, ok := readBatch(b[at:]); ok {
 			return true
@@ -126,17 +111,17 @@ func followed(b []byte) bool {
 	return false
 }
 
-// flipped says whether b begins with a batch that is whole but for one bit. It leaves b as it was.
-func flipped(b []byte) bool {
+// hasFlippedBit reports whether b starts with a batch that is valid except for one bit. It restores b before it returns.
+func hasFlippedBit(b []byte) bool {
 	if len(b) < batchHead {
 		return false
 	}
 	without := func(at int, bit byte) bool {
 		b[at] ^= bit
 		defer func() { b[at] ^= bit }()
-		return whole(b)
+		return isIntact(b)
 	}
-	for i := range 8 * batchSummed { // what the checksum does not cover, and itself
+	for i := range 8 * batchSummed { // magic, length and checksum
 		if without(i/8, 1<<(i%8)) {
 			return true
 		}
@@ -150,8 +135,8 @@ func flipped(b []byte) bool {
 	return ok && without(batchSummed+at, bit)
 }
 
-// whole says whether b begins with a batch all of whose checksums are right.
-func whole(b []byte) bool {
+// isIntact reports whether b starts with a batch in which all checksums match.
+func isIntact(b []byte) bool {
 	next, ok := readBatch(b)
 	at := batchHead
 	for _, size := range next.sizes {
@@ -162,11 +147,11 @@ func whole(b []byte) bool {
 	return ok
 }
 
-// flippedBit finds the bit of b without which its CRC-32C would be sum. Flipping a bit changes the checksum by a value that
-// depends on its distance from the end alone, and is another one for each.
+// flippedBit finds the bit to flip in b so that its CRC-32C becomes sum. Each bit changes the checksum by a unique value
+// that depends only on its distance from the end.
 func flippedBit(b []byte, sum uint32) (at int, bit byte, ok bool) {
 	change := crc32.Checksum(b, castagnoli) ^ sum
-	const byLast = crc32.Castagnoli // the change by the very last bit
+	const byLast = crc32.Castagnoli // the effect of flipping the last bit
 	for i, d := 0, uint32(byLast); i < 8*len(b); i++ {
 		if d == change {
 			return len(b) - 1 - i/8, 0x80 >> (i % 8), true

@@ -10,18 +10,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestConnectionForAnotherReplicaIsClosed: one that was meant for the replica that was there before, on the same node.
+// A connection for an earlier replica on the same node is rejected.
 func TestConnectionForAnotherReplicaIsClosed(t *testing.T) {
-	f := newFabric()
+	f := newPipeNetwork()
 	h := f.listen("here", "n.7")
 	near := newStream(&Config{ID: "l.1", Dial: func(ctx context.Context, _ string) (net.Conn, error) {
-		return f.listen("there", "l.1").dial(ctx, "n.7") // whoever answers is the right node
+		return f.listen("there", "l.1").dial(ctx, "n.7")
 	}})
 	far := newStream(&Config{ID: "n.7", Listener: h})
-	defer far.wait()
-	defer far.cut()
-	defer near.cut()
-	for id, want := range map[string]error{"n.7": nil, "n.5": errOther, "": errOther} {
+	defer far.Close()
+	defer near.Close()
+	for id, want := range map[string]error{"n.7": nil, "n.5": errWrongReplica, "": errWrongReplica} {
 		got := make(chan error, 1)
 		go func() {
 			conn, err := far.Accept()
@@ -33,7 +32,7 @@ func TestConnectionForAnotherReplicaIsClosed(t *testing.T) {
 			}
 			got <- err
 		}()
-		conn, err := near.Dial(raft.ServerAddress(id), callTime(OneRegion()))
+		conn, err := near.Dial(raft.ServerAddress(id), requestTimeout(OneRegion()))
 		if err != nil {
 			t.Fatal(err)
 		}

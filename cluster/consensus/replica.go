@@ -1,0 +1,283 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// Timing holds the timeouts for detecting a lost leader. Raft requires LeaderLease <= Heartbeat <= Election. Election should
+// span about ten round trips between voters, and at least four.
+type Timing struct {
+	Heartbeat, Election, LeaderLease time.Duration
+}
+
+// OneRegion returns the timing for voters a few milliseconds apart.
+func OneRegion() Timing { return Timing{time.Second, time.Second, 500 * time.Millisecond} }
+
+// MultiRegion returns the timing for voters up to 250 ms apart.
+func MultiRegion() Timing {
+	return Timing{2500 * time.Millisecond, 2500 * time.Millisecond, 1500 * time.Millisecond}
+}
+
+// Config configures a Replica.
+type Config struct {
+	// Dir is an existing private directory for the log, the vote and snapshots. If empty, they are kept in memory.
+	Dir string
+	// ID is the replica's server ID. A replica that has lost its data needs a new ID, because it has forgotten its votes.
+	ID string
+	// Listener accepts connections from other replicas. It is optional, and Run closes it.
+	Listener net.Listener
+	// Dial connects to the current address of a replica. It is optional, and must return when ctx ends.
+	Dial   func(ctx context.Context, id string) (net.Conn, error)
+	Timing Timing
+	// SnapshotBytes is the amount of applied log data that triggers a snapshot.
+	SnapshotBytes int64
+	Log           *slog.Logger
+	// Now is the clock for contact times and backups. It defaults to time.Now.
+	Now func() time.Time
+	// Open opens a file of at least size bytes. Tests set it to inject disk faults.
+	Open func(path string, size int64) (File, error)
+}
+
+var (
+	// ErrNotLeader means that the request had no effect, because this replica is not the leader.
+	ErrNotLeader = errors.New("replica is not the leader")
+	// ErrUnknown means that the replica stopped or lost leadership, so a proposal may or may not be committed.
+	ErrUnknown = errors.New("proposal outcome unknown")
+	// ErrStuck means that the disk or raft is unresponsive.
+	ErrStuck = errors.New("the replica is stuck")
+	// ErrOld means that the log lists this replica as the only voter, although another replica leads or has newer entries.
+	// Such a log is a stale copy and may contain entries that the cluster never committed.
+	ErrOld = errors.New("the log is an old copy")
+)
+
+// Replica is one raft server with its copy of the table.
+type Replica struct {
+	cfg    Config
+	fsm    *fsm
+	log    *logStore // nil in memory
+	stable raft.StableStore
+	snaps  raft.SnapshotStore
+	logs   raft.LogStore
+
+	raft     atomic.Pointer[raft.Raft] // nil before Run
+	trans    *transport
+	ended    chan struct{} // closed when raft stops responding to requests
+	running  atomic.Bool   // raft has started its goroutines
+	disk     diskMonitor
+	progress stallTimer
+	contacts contacts
+	counts   counts
+	// restoring counts the backup restores in progress.
+	restoring atomic.Int32
+
+	mu       sync.Mutex
+	closing  bool
+	requests sync.WaitGroup // pending requests to raft
+	changed  chan struct{}  // created on demand, closed at the next leadership change
+	shutOnce sync.Once
+}
+
+type counts struct {
+	proposed, transfers, snapshots, snapshotFailures atomic.Uint64
+}
+
+// New opens or creates a replica's files and verifies their checksums. Raft starts in Run, so the caller can first call
+// Fresh, Bootstrap or Close.
+func New(cfg Config, table *placement.Table) (*Replica, error) {
+	if cfg.ID == "" {
+		return nil, errors.New("replica ID is required")
+	}
+	if cfg.Open == nil {
+		cfg.Open = openDisk
+	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	r := &Replica{cfg: cfg, fsm: newFSM(table, cfg.SnapshotBytes), ended: make(chan struct{})}
+	if err := r.openStores(); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *Replica) config() *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(r.cfg.ID)
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = r.cfg.Timing.Heartbeat, r.cfg.Timing.Election, r.cfg.Timing.LeaderLease
+	c.CommitTimeout = min(c.CommitTimeout, r.cfg.Timing.Heartbeat)
+	c.MaxAppendEntries = minAppend
+	c.BatchApplyCh = true
+	c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs = time.Minute, 16_384, maxTrailing
+	c.ShutdownOnRemove = false // the caller stops a removed replica
+	c.NoLegacyTelemetry = true
+	c.Logger = newRaftLogger(r.cfg.Log)
+	return c
+}
+
+// The log keeps up to SnapshotBytes of entries before a snapshot, so a follower can catch up after a short outage. These
+// constants bound the number of those entries.
+const (
+	maxTrailing = 4096
+	minTrailing = 64
+)
+
+func (r *Replica) openStores() (err error) {
+	if r.cfg.Dir == "" {
+		mem := raft.NewInmemStore()
+		r.logs, r.stable, r.snaps = mem, mem, raft.NewInmemSnapshotStore()
+		return nil
+	}
+	if err := finishWipe(r.cfg.Dir); err != nil {
+		return err
+	}
+	if r.log, err = openLog(r.cfg.Dir, r.cfg.Open, &r.disk); err != nil {
+		return err
+	}
+	stable, err := openStable(r.cfg.Dir, r.cfg.Open, &r.disk, r.abort)
+	if err == nil {
+		r.stable = stable
+		err = r.openSnapshots()
+	}
+	if err != nil {
+		r.closeStores()
+		return err
+	}
+	r.logs, err = raft.NewLogCache(minAppend, r.log) // enough for followers that are up to date
+	return err
+}
+
+// openSnapshots opens the snapshot store and verifies the newest snapshot. Raft would skip an unreadable snapshot and build
+// a wrong table from the truncated log.
+func (r *Replica) openSnapshots() error {
+	found, err := filepath.Glob(filepath.Join(r.cfg.Dir, snapshotDir, "*-*-*"))
+	if err != nil {
+		return fmt.Errorf("list snapshots: %w", err)
+	}
+	whole := 0
+	for _, path := range found {
+		if !strings.HasSuffix(path, ".tmp") {
+			whole++
+		} else if err := os.RemoveAll(path); err != nil { // left by a crash
+			return fmt.Errorf("remove incomplete snapshot: %w", err)
+		}
+	}
+	if r.snaps, err = raft.NewFileSnapshotStoreWithLogger(r.cfg.Dir, 2, newRaftLogger(r.cfg.Log)); err != nil {
+		return fmt.Errorf("open snapshots: %w", err)
+	}
+	list, err := r.snaps.List()
+	if err != nil {
+		return fmt.Errorf("list snapshots: %w", err)
+	}
+	if len(list) < min(whole, 2) { // List skips snapshots with unreadable metadata
+		return fmt.Errorf("read the snapshots in %s: %w", filepath.Join(r.cfg.Dir, snapshotDir), ErrCorrupt)
+	}
+	for _, meta := range list[:min(1, len(list))] {
+		_, body, err := r.snaps.Open(meta.ID)
+		if err != nil {
+			return fmt.Errorf("read snapshot %s: %w: %w", meta.ID, ErrCorrupt, err)
+		}
+		body.Close()
+	}
+	return nil
+}
+
+func (r *Replica) closeStores() {
+	if r.log != nil {
+		r.log.close()
+	}
+	if s, ok := r.stable.(*stableStore); ok {
+		s.close()
+	}
+}
+
+// Fresh reports whether the replica has no log, vote or snapshot.
+func (r *Replica) Fresh() (bool, error) {
+	has, err := raft.HasExistingState(r.logs, r.stable, r.snaps)
+	return !has, err
+}
+
+// Bootstrap creates a cluster with the given voters. Call it before Run, on exactly one fresh replica.
+func (r *Replica) Bootstrap(voters ...string) error {
+	if err := raft.BootstrapCluster(r.config(), r.logs, r.stable, r.snaps, nil, configuration(voters)); err != nil {
+		return fmt.Errorf("bootstrap cluster: %w", err)
+	}
+	return nil
+}
+
+// Close releases the files and the listener of a replica that was never run.
+func (r *Replica) Close() error {
+	r.mu.Lock()
+	r.closing = true
+	r.mu.Unlock()
+	r.shutOnce.Do(func() {
+		close(r.ended)
+		r.closeStores()
+		if r.cfg.Listener != nil {
+			r.cfg.Listener.Close()
+		}
+	})
+	return nil
+}
+
+func (r *Replica) notifyChanged() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.changed != nil {
+		close(r.changed)
+		r.changed = nil
+	}
+}
+
+// Changed returns a channel that is closed at the next leadership change. Call it before checking the state.
+func (r *Replica) Changed() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.changed == nil {
+		r.changed = make(chan struct{})
+	}
+	return r.changed
+}
+
+// Collect emits the replica's metrics.
+func (r *Replica) Collect(emit func(name string, value float64, labels ...string)) {
+	rf := r.raft.Load()
+	if rf == nil {
+		return
+	}
+	leading := 0.0
+	if r.Leading() {
+		leading = 1
+	}
+	emit("raft_leading", leading)
+	emit("raft_term", float64(rf.CurrentTerm()))
+	emit("raft_last_index", float64(rf.LastIndex()))
+	emit("raft_commit_index", float64(rf.CommitIndex()))
+	emit("raft_applied_index", float64(rf.AppliedIndex()))
+	emit("raft_entries_proposed_total", float64(r.counts.proposed.Load()))
+	emit("raft_watchdog_transfers_total", float64(r.counts.transfers.Load()))
+	emit("raft_apply_longest_seconds", time.Duration(r.fsm.longestApply.Load()).Seconds())
+	emit("raft_proposal_waiting_seconds", r.progress.stalled().Seconds())
+	if r.log == nil {
+		return
+	}
+	emit("raft_syncs_total", float64(r.disk.syncs.Load()))
+	emit("raft_sync_seconds_total", time.Duration(r.disk.syncNanos.Load()).Seconds())
+	emit("raft_sync_longest_seconds", time.Duration(r.disk.longestSync.Load()).Seconds())
+	emit("raft_sync_waiting_seconds", r.disk.stalled().Seconds())
+	emit("raft_snapshots_total", float64(r.counts.snapshots.Load()))
+	emit("raft_snapshot_failures_total", float64(r.counts.snapshotFailures.Load()))
+}

@@ -1,0 +1,270 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// transport extends raft's network transport with larger batches and faster retries.
+type transport struct {
+	*raft.NetworkTransport
+	stream   *stream
+	logs     raft.LogStore
+	term     func() uint64
+	contacts *contacts
+
+	mu         sync.Mutex
+	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
+}
+
+// requestTimeout returns the timeout of a raft request. It allows for a slow disk on the follower.
+func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Second) }
+
+func newTransport(r *Replica, log hclog.Logger) *transport {
+	s := newStream(&r.cfg)
+	t := &transport{stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, heartbeats: map[raft.ServerID]chan struct{}{}}
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
+		MaxRPCsInFlight: 1, // pipelining can deadlock behind a slow follower
+	})
+	return t
+}
+
+// AppendEntries delays a failure until the follower responds to a heartbeat again. Otherwise raft would back off for up to
+// 10 s and be slow to update a follower that returns.
+func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	reached := t.nextHeartbeat(id)
+	t.fill(args)
+	sent := t.stream.cfg.Now()
+	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	if err == nil {
+		t.contacts.record(id, sent)
+	}
+	switch heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0; {
+	case heartbeat && err == nil:
+		t.heartbeatSucceeded(id)
+	case !heartbeat && err != nil:
+		select {
+		case <-reached:
+		case <-time.After(maxFailureDelay): // the follower may have been removed
+		case <-t.stream.ctx.Done():
+		}
+	}
+	return err
+}
+
+const (
+	// minAppend is the number of entries in raft's own batches, which limits them to 16 MiB.
+	minAppend = 64
+	// fillAppend is the size in bytes up to which fill adds entries.
+	fillAppend = 1 << 20
+	// entryCost is the approximate size of an entry without its data.
+	entryCost = 128
+)
+
+// fill extends a full batch. Raft sends one batch per round trip, so a follower 200 ms away would get only 320 entries per
+// second. Raft continues after the last entry sent.
+func (t *transport) fill(args *raft.AppendEntriesRequest) {
+	full := args.Entries
+	if len(full) < minAppend {
+		return
+	}
+	size := 0
+	for _, l := range full {
+		size += entryCost + len(l.Data)
+	}
+	for next := full[len(full)-1].Index + 1; size < fillAppend; next++ {
+		l := new(raft.Log)
+		if err := t.logs.GetLog(next, l); err != nil { // the end of the log, or an error that raft will see in its next batch
+			break
+		}
+		args.Entries = append(args.Entries, l)
+		size += entryCost + len(l.Data)
+	}
+	if t.term() != args.Term { // another leader may have replaced the entries
+		args.Entries = full
+	}
+}
+
+// maxFailureDelay is the longest time for which AppendEntries delays a failure.
+const maxFailureDelay = time.Minute
+
+// nextHeartbeat returns a channel that is closed at a follower's next successful heartbeat.
+func (t *transport) nextHeartbeat(id raft.ServerID) <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.heartbeats[id] == nil {
+		t.heartbeats[id] = make(chan struct{})
+	}
+	return t.heartbeats[id]
+}
+
+func (t *transport) heartbeatSucceeded(id raft.ServerID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if ch := t.heartbeats[id]; ch != nil {
+		delete(t.heartbeats, id)
+		close(ch)
+	}
+}
+
+// timeoutNow asks a voter to start an election immediately.
+func (t *transport) timeoutNow(to string) error {
+	self := []byte(t.stream.cfg.ID)
+	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
+	return t.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &raft.TimeoutNowRequest{RPCHeader: head}, &raft.TimeoutNowResponse{})
+}
+
+var errWrongReplica = errors.New("connection is meant for another replica")
+
+// targetTimeout bounds the transfer of the target ID.
+const targetTimeout = 10 * time.Second
+
+// stream is a raft.StreamLayer. Closing it closes all of its connections.
+//
+// A connection starts with the ID of the target replica (u8 length, then the ID). A leader may still be dialing a removed replica,
+// and must not mistake its successor on the same node for it.
+type stream struct {
+	cfg       *Config
+	ctx       context.Context // ends at Close
+	cancel    context.CancelFunc
+	accepted  chan net.Conn
+	accepting sync.WaitGroup
+}
+
+func newStream(cfg *Config) *stream {
+	s := &stream{cfg: cfg, accepted: make(chan net.Conn)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if cfg.Listener != nil {
+		s.accepting.Go(s.acceptLoop)
+	}
+	return s
+}
+
+func (s *stream) acceptLoop() {
+	for s.ctx.Err() == nil {
+		if conn, err := s.cfg.Listener.Accept(); err == nil {
+			s.enqueue(conn)
+			continue
+		}
+		select {
+		case <-s.ctx.Done():
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+func (s *stream) enqueue(conn net.Conn) {
+	c := s.track(conn)
+	c.wantTarget = s.cfg.ID
+	select {
+	case s.accepted <- c:
+	case <-s.ctx.Done():
+	}
+}
+
+func (s *stream) Accept() (net.Conn, error) {
+	select {
+	case conn := <-s.accepted:
+		return conn, nil
+	case <-s.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Dial connects to the replica whose ID is target.
+func (s *stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	defer cancel()
+	conn, err := s.connect(ctx, string(target))
+	if err != nil {
+		return nil, err
+	}
+	conn = s.track(conn)
+	_ = conn.SetWriteDeadline(time.Now().Add(timeout)) // raft sets a new deadline for each request
+	if _, err := conn.Write(append([]byte{byte(len(target))}, target...)); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (s *stream) connect(ctx context.Context, id string) (net.Conn, error) {
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case id == s.cfg.ID: // the only voter sends itself timeoutNow
+		near, far := net.Pipe()
+		s.enqueue(far)
+		return near, nil
+	case s.cfg.Dial == nil:
+		return nil, errors.New("no dialer configured")
+	}
+	return s.cfg.Dial(ctx, id)
+}
+
+func (s *stream) Addr() net.Addr { return address(s.cfg.ID) }
+
+func (s *stream) Close() error {
+	s.cancel()
+	if s.cfg.Listener != nil {
+		s.cfg.Listener.Close()
+	}
+	return nil
+}
+
+func (s *stream) track(conn net.Conn) *streamConn {
+	return &streamConn{Conn: conn, untrack: context.AfterFunc(s.ctx, func() { conn.Close() })}
+}
+
+type streamConn struct {
+	net.Conn
+	untrack    func() bool
+	wantTarget string // set on an inbound connection until the first Read has checked it
+}
+
+func (c *streamConn) Read(b []byte) (int, error) {
+	if c.wantTarget != "" {
+		if err := c.checkTarget(); err != nil {
+			c.Close()
+			return 0, fmt.Errorf("read target replica: %w", err)
+		}
+		c.wantTarget = ""
+	}
+	return c.Conn.Read(b)
+}
+
+func (c *streamConn) checkTarget() error {
+	_ = c.SetReadDeadline(time.Now().Add(targetTimeout))
+	var size [1]byte
+	if _, err := io.ReadFull(c.Conn, size[:]); err != nil {
+		return err
+	}
+	target := make([]byte, size[0])
+	if _, err := io.ReadFull(c.Conn, target); err != nil {
+		return err
+	}
+	if string(target) != c.wantTarget {
+		return fmt.Errorf("%w: %q", errWrongReplica, target)
+	}
+	return c.SetReadDeadline(time.Time{})
+}
+
+func (c *streamConn) Close() error {
+	c.untrack()
+	return c.Conn.Close()
+}
+
+// address is a server ID in the form of a net.Addr.
+type address string
+
+func (address) Network() string  { return "raft" }
+func (a address) String() string { return string(a) }
