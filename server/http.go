@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"github.com/trunkline-edge/trunkline/pipe"
 )
 
 const (
@@ -107,9 +109,8 @@ func (l tlsListener) Accept() (net.Conn, error) {
 		return tls.Server(c, l.config), nil
 	}
 	return optionalTLSConn{c, sync.OnceValue(func() net.Conn {
-		const tlsHandshake = 0x16
 		buffered := bufferedConn{c, bufio.NewReader(c)}
-		if first, err := buffered.r.Peek(1); err == nil && first[0] == tlsHandshake {
+		if first, err := buffered.r.Peek(1); err == nil && pipe.IsTLS(first[0]) {
 			return tls.Server(buffered, l.config)
 		}
 		return buffered

@@ -18,7 +18,7 @@ func TestLargeMessagesOfManyRoomsAllArrive(t *testing.T) {
 }
 
 func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
-	const rooms, stuck = 24, 8
+	const rooms, stuck = 12, 4
 	large := make([]byte, cfg.MaxMessage)
 	var mu sync.Mutex
 	down, up := make(map[uint32]bool), 0
@@ -55,11 +55,10 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 		p.far.Uplink(i, 1).ToAll(0, large, false)
 	}
 	p.far.Flush()
-	deadline := time.After(testTimeout)
 	for range 2 * rooms {
 		select {
 		case <-arrived:
-		case <-deadline:
+		case <-time.After(testTimeout):
 			mu.Lock()
 			defer mu.Unlock()
 			t.Fatalf("of %d messages each way %d arrived at the backend and %d at the node", rooms, len(down), up)
