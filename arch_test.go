@@ -114,8 +114,28 @@ var rooms = []room{
 	},
 	{
 		"edge",
-		[]string{"auth", "edge/api", "edge/client", "edge/link", "histogram", "panics", "pipe", "placement", "ratelimit", "tunnel", "wire", "wire/hathora"},
-		"it moves frames by what the table says; how the table is agreed on (cluster) is handed in by interface",
+		[]string{"edge/api", "edge/bridge", "edge/client", "edge/internal/env", "edge/link", "edge/owner", "edge/room", "pipe", "placement", "tunnel", "wire"},
+		"the router reads the table, and reaches the cluster only through an interface",
+	},
+	{
+		"edge/room",
+		[]string{"edge/client", "edge/internal/env", "pipe", "placement", "ratelimit", "tunnel", "wire"},
+		"a room must not know whether its backend is on this node",
+	},
+	{
+		"edge/owner",
+		[]string{"edge/client", "edge/internal/env", "edge/room", "pipe", "placement", "ratelimit", "tunnel", "wire"},
+		"the owner treats the sessions of all nodes alike, so it must not know about links",
+	},
+	{
+		"edge/bridge",
+		[]string{"edge/internal/env", "edge/link", "edge/owner", "edge/room", "pipe", "placement", "tunnel", "wire"},
+		"the bridge connects rooms and owners across nodes, and never touches a client connection",
+	},
+	{
+		"edge/internal/env",
+		[]string{"histogram", "panics", "pipe", "placement", "ratelimit", "tunnel", "wire"},
+		"all parts of the router import it, so it must not import any of them",
 	},
 	{
 		"edge/api",

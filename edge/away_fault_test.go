@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -30,7 +29,7 @@ func TestOpenAheadOfTheOwnersTableWaits(t *testing.T) {
 		ann.sends("later")
 		want(t, "backend", b.take(), `data 7 ann 2 "later"`)
 		ann.leaves()
-		if n := w[0].r.stats.behindWaited.Load(); n != 1 {
+		if n := w[0].r.env.Stats.WaitsForTable.Load(); n != 1 {
 			t.Errorf("%d waits for the table counted, want 1", n)
 		}
 	})
@@ -57,11 +56,11 @@ func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 		app := wire.AppIDOf(secret)
 		b1 := w[0].backend(tunnel.Native, secret, "s1")
 		w[1].joins(secret, 7, "ann").leaves() // so that the edge has a flow
-		row, _ := w[1].r.table.Lookup(app, 7)
+		row, _ := w[1].r.env.Table.Lookup(app, 7)
 		b2 := w[2].backend(tunnel.Native, secret, "s2")
 		w[1].placer.hold(true)
 		w[0].says(b1, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
-		w[2].placer.next = w[2].r.table.Backends(app)[1].ID
+		w[2].placer.next = w[2].r.env.Table.Backends(app)[1].ID
 		eve := w[2].joins(secret, 7, "eve")
 		b1.take()
 		b2.take()
@@ -69,7 +68,7 @@ func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 		bob.sends("hello")
 		time.Sleep(5 * time.Second)
 		want(t, "the former owner's backend", b1.take(), "")
-		if n := w[1].r.stats.notOwnerHeard.Load(); n == 0 || n > 12 {
+		if n := w[1].r.env.Stats.NotOwnerReceived.Load(); n == 0 || n > 12 {
 			t.Errorf("asked in vain %d times in 5 s, want few", n)
 		}
 		w[1].placer.hold(false)
@@ -88,7 +87,7 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 		full := make(chan struct{})
 		b.blocks(full, 7)
 		sent := make(chan int, 1000)
-		w[1].r.spawn(func(context.Context) {
+		w[1].r.env.Go(func(context.Context) {
 			for i := range 100 {
 				if ann.session.Down(bytes.Repeat([]byte("x"), 64<<10)) != nil {
 					return
@@ -101,7 +100,7 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 		if n := len(sent); n == 0 || n > 40 {
 			t.Errorf("%d of 100 messages of 64 KiB were taken, want about a window and a mark", n)
 		}
-		if n := w[0].r.stats.parked.Load(); n != 1 {
+		if n := w[0].r.env.Stats.Backlogs.Load(); n != 1 {
 			t.Errorf("%d queues at the owner, want 1", n)
 		}
 		bob.sends("unhindered")
@@ -128,14 +127,14 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 		ann := w[1].joins(secret, 7, "ann")
 		b.take()
 		ann.take()
-		w[1].r.spawn(func(context.Context) {
+		w[1].r.env.Go(func(context.Context) {
 			for i := range messages {
 				_ = ann.session.Down(fmt.Append(nil, i))
 				ann.session.Drained()
 				time.Sleep(time.Millisecond)
 			}
 		})
-		w[0].r.spawn(func(context.Context) {
+		w[0].r.env.Go(func(context.Context) {
 			for i := range messages {
 				b.say <- func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), fmt.Append(nil, i)) }
 				time.Sleep(time.Millisecond)
@@ -204,19 +203,19 @@ func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 		start := time.Now()
 		other := newFakeTunnel(tunnel.Legacy)
 		w[1].serve(other, secret, "s1")
-		want(t, "the newcomer's end", <-other.done, farewell(refusedTaken))
-		if d := time.Since(start); d != firstRefusal {
-			t.Errorf("refused after %v, want %v", d, firstRefusal)
+		want(t, "the newcomer's end", <-other.done, refusedTaken)
+		if d := time.Since(start); d != minDuplicateDelay {
+			t.Errorf("refused after %v, want %v", d, minDuplicateDelay)
 		}
 		old.alive = false // its probe is never answered
 		w[1].serve(other, secret, "s1")
-		time.Sleep(probeElsewhere)
+		time.Sleep(probeTimeout)
 		synctest.Wait()
 		want(t, "the newcomer", other.take(), "confirm")
-		if entry := w[0].r.table.AllBackends(); len(entry) != 1 || entry[0].Node != w[1].placer.node || entry[0].Gen != 2 {
+		if entry := w[0].r.env.Table.AllBackends(); len(entry) != 1 || entry[0].Node != w[1].placer.node || entry[0].Gen != 2 {
 			t.Errorf("backends %+v, want the one at the second node", entry)
 		}
-		if b := w[0].r.backend(w[0].r.table.AllBackends()[0].ID); b != nil && b.live.Load() != nil {
+		if w[0].r.owner.Tunnel(w[0].r.env.Table.AllBackends()[0].ID) != nil {
 			t.Error("the former node still has the old tunnel")
 		}
 	})
@@ -255,7 +254,7 @@ func TestSilentNodeHoldsUpNobodyForLong(t *testing.T) {
 		c.cut(1, 2, true)
 		again := w[2].backend(tunnel.Legacy, secret, "s1")
 		ann.leaves()
-		time.Sleep(syncTime + time.Second)
+		time.Sleep(syncTimeout + time.Second)
 		heard := again.take()
 		if !strings.HasSuffix(heard, "; close 7 ann") || !strings.Contains(heard, "open 7 ann") || !strings.Contains(heard, "open 7 bob") {
 			t.Errorf("backend heard %q, want both and then the one who left", heard)
@@ -268,19 +267,19 @@ func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 	inNodes(t, 2, nil, func(c *nodes, w []*world) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		app := wire.AppIDOf(secret)
-		w[1].r.spawn(func(ctx context.Context) {
+		w[1].r.env.Go(func(ctx context.Context) {
 			_, _ = w[1].r.Create(ctx, api.CreateRequest{App: app, User: "ann"})
 		})
 		synctest.Wait()
 		id := w[1].placer.ids
 		c.dies(1)
 		time.Sleep(3 * time.Second)
-		row, ok := w[0].r.table.Lookup(app, id)
+		row, ok := w[0].r.env.Table.Lookup(app, id)
 		if ok && row.Pending {
 			t.Errorf("row %+v is pending for ever", row)
 		}
 		b.take()
-		if len(w[0].r.rooms.all()) != 0 {
+		if len(w[0].r.rooms.All()) != 0 {
 			t.Error("a room is left")
 		}
 	})
@@ -362,7 +361,7 @@ func TestRemoteSessionsLookForTheRoomOfABackendThatIsGone(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		want(t, "the other backend", without(other.take(), "confirm"), `open 7 ann; data 7 ann 1 "held"`)
 		ann.leaves()
-		if n := w[0].r.stats.remoteSessions.Load(); n != 0 {
+		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})
@@ -372,11 +371,11 @@ func TestUnusedFlowIsGivenUp(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
 		w[1].joins(secret, 7, "ann").leaves()
-		if n := w[1].r.stats.flowsOpened.Load(); n != 1 {
+		if n := w[1].r.env.Stats.OutboundFlows.Load(); n != 1 {
 			t.Errorf("%d flows, want 1", n)
 		}
-		time.Sleep(2 * idleBackend)
-		if o, p := w[1].r.stats.flowsOpened.Load(), w[0].r.stats.flowsTaken.Load(); o != 0 || p != 0 {
+		time.Sleep(2 * idleTimeout)
+		if o, p := w[1].r.env.Stats.OutboundFlows.Load(), len(w[0].r.bridge.Inbound()); o != 0 || p != 0 {
 			t.Errorf("%d flows opened and %d taken are left", o, p)
 		}
 		ann := w[1].joins(secret, 7, "ann")
@@ -405,59 +404,13 @@ func TestLegacyBackendBackAtAnotherNodeIsToldWhomItLost(t *testing.T) {
 	})
 }
 
-func TestNoticesHaveFixedBytes(t *testing.T) {
-	here := fmt.Sprintf("%x", appendHere(nil, 0x0102030405060708, 0x0a0b0c0d))
-	if want := "0101020304050607080a0b0c0d"; here != want {
-		t.Errorf("a notice of who is here is %s, want %s", here, want)
-	}
-	b, rest := appendFormerUsers(nil, 5, []formerUser{{7, "ann"}, {8, ""}})
-	if want := "0200000000000000050000000000000007" + "0003" + "616e6e" + "0000000000000008" + "0000"; fmt.Sprintf("%x", b) != want || rest != nil {
-		t.Errorf("a notice of former users is %x, want %s", b, want)
-	}
-	many := make([]formerUser, 500)
-	for i := range many {
-		many[i] = formerUser{wire.RoomID(i), "somebody with a name"}
-	}
-	got := 0
-	for rest = many; len(rest) > 0; {
-		if b, rest = appendFormerUsers(nil, 5, rest); len(b) > link.MaxNotice {
-			t.Fatalf("a notice of %d bytes", len(b))
-		}
-		_, formerUsers, ok := decodeFormerUsers(b)
-		if !ok || len(formerUsers) == 0 {
-			t.Fatal("a notice that does not come back")
-		}
-		got += len(formerUsers)
-	}
-	if got != len(many) {
-		t.Errorf("%d of %d former users came back", got, len(many))
-	}
-}
-
-func FuzzNotice(f *testing.F) {
-	f.Add(appendHere(nil, 5, 2))
-	f.Add([]byte{noticeHere})
-	formerUsers, _ := appendFormerUsers(nil, 5, []formerUser{{7, "ann"}, {8, ""}})
-	f.Add(formerUsers)
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if id, gen, ok := decodeHere(b); ok && !bytes.Equal(appendHere(nil, id, gen), b) {
-			t.Errorf("%x does not come back", b)
-		}
-		if id, formerUsers, ok := decodeFormerUsers(b); ok {
-			if again, rest := appendFormerUsers(nil, id, formerUsers); rest != nil || !bytes.Equal(again, b) {
-				t.Errorf("%x does not come back", b)
-			}
-		}
-	})
-}
-
 // While a backend is away, the messages of clients of another node wait at that node. All arrive in order, whether the backend
 // comes back or its rooms move.
 func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	const most = 20
 	speak := func(w *world, ann *player) (spoken chan int) {
 		spoken = make(chan int, most)
-		w.r.spawn(func(context.Context) {
+		w.r.env.Go(func(context.Context) {
 			for i := range most {
 				if ann.session.Down(fmt.Appendf(nil, "%d", i)) != nil {
 					return
@@ -547,12 +500,12 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 		c.cut(0, 1, true)
 		b.Close(tunnel.ReasonIdle)
 		b = w[0].backend(tunnel.Legacy, secret, "s1")
-		time.Sleep(2 * syncTime)
+		time.Sleep(2 * syncTimeout)
 		b.take()
 		ann.leaves()
-		time.Sleep(2 * toldTime)
+		time.Sleep(2 * confirmDelay)
 		app := wire.AppIDOf(secret)
-		row, _ := w[0].r.table.Lookup(app, 7)
+		row, _ := w[0].r.env.Table.Lookup(app, 7)
 		w[0].placer.apply(&placement.Release{App: app, Room: 7, Epoch: row.Epoch})
 		c.cut(1, 0, false)
 		c.cut(0, 1, false)

@@ -25,12 +25,12 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 			s.ToUser(7, 0, []byte("ann"), []byte("ho"))
 		})
 		want(t, "client", without(ann.take(), "ack"), "registered; hi; ho")
-		if row, _ := w[1].r.table.Lookup(wire.AppIDOf(secret), 7); row.Tentative {
+		if row, _ := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); row.Tentative {
 			t.Error("the row of a room that its backend has spoken for is not firm")
 		}
 		ann.leaves()
 		want(t, "backend", b.take(), "close 7 ann")
-		if n := w[0].r.stats.remoteSessions.Load(); n != 0 {
+		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})
@@ -53,7 +53,7 @@ func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 		ann, bob := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 7, "bob")
 		ann.sends("hello")
 		want(t, "backend", b.take(), `confirm; open 7 ann; open 7 bob; data 7 ann 1 "hello"`)
-		row, _ := w[0].r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].says(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.Acked(1, 1)
@@ -79,7 +79,7 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 			b := w[0].backend(kind, secret, "s1")
 			b.take()
 			answers := make(chan wire.RoomID, 1)
-			w[1].r.spawn(func(ctx context.Context) {
+			w[1].r.env.Go(func(ctx context.Context) {
 				id, err := w[1].r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann", Data: []byte("map")})
 				if err != nil {
 					t.Error(err)
@@ -90,7 +90,7 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 			id := w[1].placer.ids
 			want(t, "backend", b.take(), fmt.Sprintf(`new %s ann "map"`, id))
 			if kind == tunnel.Native {
-				row, _ := w[0].r.table.Lookup(wire.AppIDOf(secret), id)
+				row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), id)
 				w[0].says(b, func(s tunnel.Sink) { s.RoomAccepted(id, row.Epoch) })
 			}
 			if got := <-answers; got != id {
@@ -100,7 +100,7 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 			want(t, "backend", b.take(), fmt.Sprintf("open %s ann", id))
 			ann.leaves()
 			loads()
-			if rooms := len(w[0].r.rooms.all()); rooms != 0 {
+			if rooms := len(w[0].r.rooms.All()); rooms != 0 {
 				t.Errorf("%d rooms are left at the owner", rooms)
 			}
 		})
@@ -110,7 +110,7 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 func TestCreateWaitsForABackendThatAttachesToAnotherNode(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		answers := make(chan error, 1)
-		w[0].r.spawn(func(ctx context.Context) {
+		w[0].r.env.Go(func(ctx context.Context) {
 			_, err := w[0].r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 			answers <- err
 		})
@@ -126,24 +126,24 @@ func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[1].backend(tunnel.Native, secret, "s2")
 		answers := make(chan error, 1)
-		w[1].r.spawn(func(ctx context.Context) {
+		w[1].r.env.Go(func(ctx context.Context) {
 			_, err := w[1].r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 			answers <- err
 		})
 		synctest.Wait()
 		app, first := wire.AppIDOf(secret), w[1].placer.ids
-		row, _ := w[0].r.table.Lookup(app, first)
+		row, _ := w[0].r.env.Table.Lookup(app, first)
 		w[0].says(b1, func(s tunnel.Sink) { s.RoomRefused(first, row.Epoch, wire.CodeTryLater, nil) })
 		second := first + 1
-		row, _ = w[1].r.table.Lookup(app, second)
+		row, _ = w[1].r.env.Table.Lookup(app, second)
 		w[1].says(b2, func(s tunnel.Sink) { s.RoomAccepted(second, row.Epoch) })
 		if err := <-answers; err != nil {
 			t.Error(err)
 		}
-		if _, ok := w[0].r.table.Lookup(app, first); ok {
+		if _, ok := w[0].r.env.Table.Lookup(app, first); ok {
 			t.Error("the refused row is still there")
 		}
-		if rooms := len(w[0].r.rooms.all()); rooms != 0 {
+		if rooms := len(w[0].r.rooms.All()); rooms != 0 {
 			t.Errorf("%d rooms are left at the owner", rooms)
 		}
 	})
@@ -194,7 +194,7 @@ func TestTentativeRoomIsTurnedAwayByItsOwner(t *testing.T) {
 		want(t, "client", ann.take(), "registered; closed 4000 "+wire.CodeRoomNotFound.Reason())
 		want(t, "backend", b.take(), "")
 		ann.leaves()
-		if _, ok := w[1].r.table.Lookup(wire.AppIDOf(secret), 7); ok {
+		if _, ok := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
 		}
 		if _, refusal := w[1].tries(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeRoomNotFound {
@@ -209,11 +209,11 @@ func TestTentativeRowWithoutRemoteSessionsGoes(t *testing.T) {
 		w[1].joins(secret, 7, "ann").leaves()
 		app := wire.AppIDOf(secret)
 		time.Sleep(30 * time.Second)
-		if _, ok := w[1].r.table.Lookup(app, 7); !ok {
+		if _, ok := w[1].r.env.Table.Lookup(app, 7); !ok {
 			t.Error("the row went before its time")
 		}
 		time.Sleep(35 * time.Second)
-		if _, ok := w[1].r.table.Lookup(app, 7); ok {
+		if _, ok := w[1].r.env.Table.Lookup(app, 7); ok {
 			t.Error("the row is still there")
 		}
 	})
@@ -226,7 +226,7 @@ func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 		for i := range 1000 {
 			players = append(players, w[1].joins(secret, 7, fmt.Sprint("user", i)))
 		}
-		row, _ := w[0].r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].says(b, func(s tunnel.Sink) {
 			for i := range players {
 				s.SessionAccepted(uint32(i + 1))
@@ -252,7 +252,7 @@ func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
 		app := wire.AppIDOf(secret)
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		ann, bob, eve := w[0].joins(secret, 7, "ann"), w[1].joins(secret, 7, "bob"), w[2].joins(secret, 7, "eve")
-		before, _ := w[1].r.table.Lookup(app, 7)
+		before, _ := w[1].r.env.Table.Lookup(app, 7)
 		again := w[2].backend(tunnel.Native, secret, "s1")
 		select {
 		case <-b.done:
@@ -265,7 +265,7 @@ func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
 				t.Errorf("the backend heard %q, want one open of %s", heard, user)
 			}
 		}
-		after, _ := w[1].r.table.Lookup(app, 7)
+		after, _ := w[1].r.env.Table.Lookup(app, 7)
 		if after.Epoch != before.Epoch || after.Backend != before.Backend || after.Node != w[2].placer.node {
 			t.Errorf("row %+v, before %+v: the room moved", after, before)
 		}
@@ -278,7 +278,7 @@ func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
 		ann.leaves()
 		bob.leaves()
 		eve.leaves()
-		if n := w[0].r.stats.remoteSessions.Load() + w[1].r.stats.remoteSessions.Load() + w[2].r.stats.remoteSessions.Load(); n != 0 {
+		if n := w[0].r.env.Stats.RemoteSessions.Load() + w[1].r.env.Stats.RemoteSessions.Load() + w[2].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})

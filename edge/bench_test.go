@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -13,13 +12,25 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// nullTunnel takes everything and forgets it.
+// nullTunnel discards all frames, and hands its sink to the benchmark.
 type nullTunnel struct {
-	tunnel.Tunnel
-	kind tunnel.Kind
+	*fakeTunnel
+	sink chan tunnel.Sink
 }
 
-func (t nullTunnel) Kind() tunnel.Kind                      { return t.kind }
+func (t nullTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
+	t.sink <- sink
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// nullOut discards all messages.
+type nullOut struct{ client.Out }
+
+func (*nullOut) Registered()          {}
+func (*nullOut) Deliver([]byte, bool) {}
+func (*nullOut) Flush()               {}
+
 func (nullTunnel) Line(wire.RoomID, wire.Epoch) tunnel.Line { return nullLine{} }
 func (nullTunnel) Flush()                                   {}
 func (nullLine) New(string, []byte)                         {}
@@ -34,27 +45,23 @@ func (nullLine) End()                                       {}
 type nullLine struct{}
 
 // benchRoom is a Router with one room on a null tunnel and sessions in it.
-func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*attachment, wire.Epoch, []client.Session) {
-	p := newFakePlacer(&testing.T{})
-	app := wire.AppIDOf(secret)
-	reg := &placement.Register{App: app, BackendName: "s", Native: kind == tunnel.Native, Node: p.node}
-	if reg.Native {
+func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
+	p, app := newFakePlacer(&testing.T{}), room7.App
+	r := newWorld(&testing.T{}, nil, p).r
+	r.env.Log = slog.New(slog.DiscardHandler)
+	b.Cleanup(r.env.Wait)
+	b.Cleanup(r.env.Stop)
+	reg := &tunnel.Registration{Kind: kind, Secret: secret, BackendName: "s"}
+	if kind == tunnel.Native {
 		reg.Incarnation[0] = 1
 	}
-	id := p.apply(reg).Backend
-	epoch := p.apply(&placement.Create{App: app, Room: 7, Backend: id, Mode: placement.FirmRow}).Epoch
-	r, err := New(Default(), Deps{Placer: p, Log: slog.New(slog.DiscardHandler), Tunnel: tunnel.Default()})
-	if err != nil {
-		b.Fatal(err)
-	}
-	entry, _ := p.table.Backend(id)
-	be := r.makeBackend(&entry)
-	tun := nullTunnel{kind: kind}
-	a := &attachment{router: r, backend: be, tun: tun, local: tun, gen: 1, legacy: kind == tunnel.Legacy, ended: make(chan struct{})}
-	be.attach(a)
+	tun := nullTunnel{newFakeTunnel(kind), make(chan tunnel.Sink)}
+	r.env.Go(func(ctx context.Context) { r.owner.ServeTunnel(ctx, reg, &tun, fakeAddr{}) })
+	a := <-tun.sink
+	p.apply(&placement.Create{App: app, Room: 7, Backend: r.owner.Backends()[0], Mode: placement.FirmRow})
 	var joined []client.Session
 	for i := range sessions {
-		session, refusal := r.Join(context.Background(), client.JoinRequest{App: app, Room: 7, User: fmt.Sprint(i), Next: 1, Out: noOut{}})
+		session, refusal := r.Join(context.Background(), client.JoinRequest{App: app, Room: 7, User: fmt.Sprint(i), Next: 1, Out: &nullOut{}})
 		if refusal != nil {
 			b.Fatal(refusal.Reason)
 		}
@@ -64,7 +71,7 @@ func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*attachment, wire.
 		}
 	}
 	a.Drained()
-	return a, epoch, joined
+	return r, a, joined
 }
 
 // The way of a frame through the router on one node; no allocation in either direction.
@@ -79,7 +86,7 @@ func BenchmarkFrame(b *testing.B) {
 		}
 	})
 	b.Run("up/user", func(b *testing.B) {
-		a, _, _ := benchRoom(b, tunnel.Legacy, 100)
+		_, a, _ := benchRoom(b, tunnel.Legacy, 100)
 		user := []byte("42")
 		b.ReportAllocs()
 		for b.Loop() {
@@ -88,7 +95,8 @@ func BenchmarkFrame(b *testing.B) {
 		}
 	})
 	b.Run("up/all of 100", func(b *testing.B) {
-		a, epoch, _ := benchRoom(b, tunnel.Native, 100)
+		r, a, _ := benchRoom(b, tunnel.Native, 100)
+		epoch := r.rooms.Row(room7).Epoch
 		b.ReportAllocs()
 		for b.Loop() {
 			a.ToAll(7, epoch, 0, payload, false)
@@ -97,26 +105,14 @@ func BenchmarkFrame(b *testing.B) {
 	})
 }
 
-// A carrier that goes nowhere.
-type nullCarrier struct{}
-
-func (nullCarrier) Send([]byte) error { return nil }
-func (nullCarrier) Pending() int      { return 0 }
-func (nullCarrier) Hold(int)          {}
-
 // The way of a remote session's frame through the owner's router, from the flow to the tunnel and back.
 func BenchmarkRemoteFrame(b *testing.B) {
 	payload := make([]byte, 64)
-	a, epoch, _ := benchRoom(b, tunnel.Legacy, 0)
-	in := &inbound{
-		router: a.router, node: 99, backend: a.backend.id, gen: 1, far: tunnel.NewFar(nullCarrier{}, tunnel.Default()),
-		rooms: make(map[wire.RoomID]*inboundRoom), sessions: make(map[uint32]*session),
-		flow: a.router.newCountedFlow(nil, func() {}),
-	}
-	in.acks = time.AfterFunc(time.Hour, in.acknowledge)
-	defer in.acks.Stop()
-	in.far.Uplink(7, epoch)
-	in.Open(tunnel.Session{Channel: 1, Room: 7, Epoch: epoch, User: "42", Conn: wire.ConnID{Node: 99, Seq: 1}, Next: 1})
+	r, a, _ := benchRoom(b, tunnel.Legacy, 0)
+	row := r.rooms.Row(room7)
+	in := r.bridge.Accept(99, row.Backend, row.Gen, nullFlow{})
+	defer in.Cut()
+	in.Open(tunnel.Session{Channel: 1, Room: 7, Epoch: row.Epoch, User: "42", Conn: wire.ConnID{Node: 99, Seq: 1}, Next: 1})
 	b.Run("down", func(b *testing.B) {
 		b.ReportAllocs()
 		seq := uint64(0)
@@ -140,3 +136,11 @@ func BenchmarkRemoteFrame(b *testing.B) {
 		}
 	})
 }
+
+// nullFlow discards all frames.
+type nullFlow struct{}
+
+func (nullFlow) Send([]byte) error { return nil }
+func (nullFlow) Pending() int      { return 0 }
+func (nullFlow) Connected() bool   { return true }
+func (nullFlow) Close()            {}

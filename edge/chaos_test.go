@@ -189,7 +189,7 @@ func (s *story) rest() {
 	}
 	all := strings.Join(s.heard, "|")
 	for i, p := range s.here {
-		if n := strings.Count(all, fmt.Sprintf("%q", fmt.Sprint("last words of ", i))); n != 1 && p.session.(*session).state.Load() != stateOut {
+		if n := strings.Count(all, fmt.Sprintf("%q", fmt.Sprint("last words of ", i))); n != 1 && !p.closed.Load() {
 			s.t.Errorf("the last words of %s in room %s arrived %d times", p.user, p.room, n)
 		}
 		p.leaves()
@@ -200,13 +200,13 @@ func (s *story) rest() {
 		s.checkUsers(i)
 	}
 	for i, w := range s.w {
-		if n := w.r.stats.remoteSessions.Load(); n != 0 {
+		if n := w.r.env.Stats.RemoteSessions.Load(); n != 0 {
 			s.t.Errorf("node %d still has %d remote sessions", i, n)
 		}
-		if rooms := w.r.rooms.all(); len(rooms) != 0 {
-			s.t.Errorf("node %d still has %d rooms, the first in phase %d with %d holds", i, len(rooms), rooms[0].phase, rooms[0].refs)
+		if rooms := w.r.rooms.All(); len(rooms) != 0 {
+			s.t.Errorf("node %d still has %d rooms", i, len(rooms))
 		}
-		if n := w.r.stats.sessions.Load(); n != 0 {
+		if n := w.r.env.Stats.Sessions.Load(); n != 0 {
 			s.t.Errorf("node %d still has %d sessions", i, n)
 		}
 	}

@@ -23,12 +23,12 @@ func TestClientThatLeavesWakesNoOther(t *testing.T) {
 			p.sends("x")
 		}
 		synctest.Wait()
-		before := w.r.stats.downBlocked.Load()
+		before := w.r.env.Stats.WaitsForSpace.Load()
 		for range 100 {
 			w.joins(secret, 7, "eve").leaves()
 		}
 		synctest.Wait()
-		if n := w.r.stats.downBlocked.Load() - before; n > 0 {
+		if n := w.r.env.Stats.WaitsForSpace.Load() - before; n > 0 {
 			t.Errorf("clients tried again %d times", n)
 		}
 		b.mu.Lock()

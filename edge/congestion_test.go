@@ -21,7 +21,7 @@ func TestNodeThatTakesNothingLosesItsFlowAndComesBack(t *testing.T) {
 		for range 60 {
 			w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), payload) })
 		}
-		if n := w[0].r.stats.overrun.Load(); n != 1 {
+		if n := w[0].r.env.Stats.FlowsCut.Load(); n != 1 {
 			t.Errorf("%d flows were cut, want 1", n)
 		}
 		b.take()
@@ -60,7 +60,7 @@ func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
 		if n := strings.Count(heard, "data 7 ann"); n != 18 || !strings.HasSuffix(heard, "close 7 ann") {
 			t.Errorf("%d of 18 messages arrived, then %q", n, heard[max(0, len(heard)-20):])
 		}
-		if n := w[0].r.stats.remoteSessions.Load(); n != 0 {
+		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})

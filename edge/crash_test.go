@@ -18,7 +18,7 @@ import (
 // starts again 1.5 s after each crash. The result counts the crashes.
 func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
 	deaths := new(atomic.Int32)
-	w.r.spawn(func(ctx context.Context) {
+	w.r.env.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			tun, dead := newFakeTunnel(tunnel.Legacy), make(chan struct{})
 			tun.on = func(frame string) {
@@ -36,7 +36,7 @@ func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
 					return
 				}
 				id, _ := wire.ParseRoomID(f[1])
-				w.r.spawn(func(context.Context) {
+				w.r.env.Go(func(context.Context) {
 					select {
 					case tun.say <- func(s tunnel.Sink) { s.ToUser(id, 0, []byte(f[2]), []byte("hi")) }:
 					case <-dead:
@@ -81,7 +81,7 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 				if n := deaths.Load(); n != 2 {
 					t.Errorf("the backend died %d times, want 2", n)
 				}
-				if _, ok := w.r.table.Lookup(wire.AppIDOf(secret), 7); ok {
+				if _, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 					t.Error("the row is still there")
 				}
 				ann.leaves()

@@ -1,271 +1,187 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var (
-	errDraining  = errors.New("node is going away")
-	errNotTaken  = errors.New("backend did not take the room")
-	errNoTunnel  = errors.New("backend has no tunnel here")
-	createsTried = 3
-
-	errNoneAttached = fmt.Errorf("%w now", api.ErrNoBackend)
+const (
+	createAttempts = 3
+	// createBackoff is the pause between attempts while a backend is in the table but has no tunnel.
+	createBackoff = 100 * time.Millisecond
 )
 
-// createPause is the time between two attempts with a backend that is in the table but has no tunnel yet.
-const createPause = 100 * time.Millisecond
+var (
+	errRefused  = errors.New("backend did not accept the room")
+	errNoTunnel = errors.New("backend has no tunnel")
+)
 
-// createKey names a create that waits for its backend's word.
-type createKey struct {
-	backend wire.BackendID
-	room    wire.RoomID
-	epoch   wire.Epoch
-}
-
-// creates are the creates that wait for a native backend.
-type creates struct {
-	mu   sync.Mutex
-	open map[createKey]func(refusal error)
-}
-
-func (c *creates) init() { c.open = make(map[createKey]func(error)) }
-
-// begin registers a create. answer is called once, with nil if the backend accepts; it must not block.
-func (c *creates) begin(k createKey, answer func(refusal error)) {
-	c.mu.Lock()
-	c.open[k] = answer
-	c.mu.Unlock()
-}
-
-func (c *creates) end(k createKey) {
-	c.mu.Lock()
-	delete(c.open, k)
-	c.mu.Unlock()
-}
-
-// settle answers a waiting create and reports whether there was one.
-func (c *creates) settle(k createKey, refusal error) bool {
-	c.mu.Lock()
-	answer := c.open[k]
-	delete(c.open, k)
-	c.mu.Unlock()
-	if answer == nil {
-		return false
-	}
-	answer(refusal)
-	return true
-}
-
-// Create makes a new room and returns when its backend has it: NEW_STATE written to a legacy one, accepted by a native
-// one. A backend that fails is passed over, three times at most. While the app has no backend, Create waits for one, at
-// most Config.BackendWait. Errors: api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig, or any other.
-func (r *Router) Create(ctx context.Context, q api.CreateRequest) (id wire.RoomID, err error) {
-	began := time.Now()
-	defer func() {
-		if err == nil {
-			r.stats.createTime.Observe(time.Since(began))
-		}
-	}()
-	id, err = r.createNow(ctx, q)
-	if !errors.Is(err, errNoneAttached) {
-		return id, err
-	}
-	wake := make(chan struct{}, 1)
-	r.awaitBackend(q.App, wake)
-	defer r.stopAwaiting(q.App, wake)
-	timer := time.NewTimer(r.cfg.BackendWait)
-	defer timer.Stop()
+// Create creates a room and returns once its backend has it. It waits up to Config.BackendWait for the app to have a backend.
+//
+// Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig and api.ErrBusy.
+func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
+	start := time.Now()
+	changed := make(backendSignal, 1)
+	r.rooms.Subscribe(q.App, changed)
+	defer r.rooms.Unsubscribe(q.App, changed)
+	var timeout <-chan time.Time
 	for {
-		if id, err = r.createNow(ctx, q); !errors.Is(err, errNoneAttached) {
-			return id, err
+		var backoff <-chan time.Time
+		switch id, err := r.tryBackends(ctx, &q); {
+		case err == nil:
+			r.env.Stats.Creates.Add(1)
+			r.env.Stats.CreateTime.Observe(time.Since(start))
+			return id, nil
+		case errors.Is(err, errNoTunnel):
+			backoff = time.After(createBackoff)
+		case !errors.Is(err, placement.ErrNoBackend):
+			return 0, err
 		}
-		var soon <-chan time.Time
-		if errors.Is(err, errNoTunnel) { // a backend is in the table, but its tunnel is not ready
-			soon = time.After(createPause)
+		if timeout == nil {
+			timeout = time.After(r.env.Config.BackendWait)
 		}
 		select {
-		case <-wake:
-		case <-soon:
-		case <-timer.C:
+		case <-changed:
+		case <-backoff:
+		case <-timeout:
 			return 0, api.ErrNoBackend
 		case <-ctx.Done():
 			return 0, ctx.Err()
-		case <-r.ctx.Done():
+		case <-r.env.Done():
 			return 0, api.ErrBusy
 		}
 	}
 }
 
-// createNow is Create without the wait for a backend: if none is attached, it returns errNoneAttached.
-func (r *Router) createNow(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
-	if r.draining.Load() {
+// backendSignal is a room.Subscriber that signals a channel.
+type backendSignal chan struct{}
+
+func (s backendSignal) BackendsChanged() { env.Wake(s) }
+
+// tryBackends makes up to createAttempts attempts. Each one commits a pending row with a new ID and avoids the previous backend.
+func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.RoomID, error) {
+	if r.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
-	var avoid wire.BackendID
-	refusal := api.ErrNoBackend
-	for range createsTried {
-		region := q.Region
-		if region == "" {
-			region = r.cfg.Region
-		}
-		placed, err := r.placer.Create(ctx, placement.CreateRequest{App: q.App, Region: region, Avoid: avoid})
-		switch {
-		case errors.Is(err, placement.ErrNoBackend):
-			return 0, errNoneAttached
-		case errors.Is(err, placement.ErrTooManyRooms):
+	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region)}
+	failure := api.ErrNoBackend
+	for range createAttempts {
+		placed, err := r.env.Placer.Create(ctx, request)
+		if errors.Is(err, placement.ErrTooManyRooms) {
 			return 0, api.ErrTooManyRooms
-		case err != nil:
-			return 0, fmt.Errorf("place a new room: %w", err)
+		} else if err != nil {
+			return 0, fmt.Errorf("place new room: %w", err)
 		}
-		if err = r.start(ctx, placed, &q); err == nil {
-			r.stats.created.Add(1)
+		if err = r.completeCreate(ctx, placed, q); err == nil {
 			return placed.Room, nil
-		}
-		if ctx.Err() != nil {
+		} else if ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
-		r.stats.createRetried.Add(1)
-		if avoid == placed.Backend && errors.Is(err, errNoTunnel) {
-			return 0, fmt.Errorf("%w: %w", errNoneAttached, err) // it was chosen again, so there is no other
+		r.env.Stats.CreatesRetried.Add(1)
+		if request.Avoid == placed.Backend && errors.Is(err, errNoTunnel) {
+			return 0, err // the app has no other backend
 		}
 		if errors.Is(err, api.ErrTooBig) {
-			refusal = api.ErrTooBig
+			failure = err
 		}
-		avoid = placed.Backend
+		request.Avoid = placed.Backend
 	}
-	return 0, refusal
+	return 0, failure
 }
 
-// start brings a pending row to its backend and makes it firm. On an error the row has been removed.
-func (r *Router) start(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
-	rm := r.acquire(roomKey{q.App, placed.Room})
-	defer r.release(rm)
-	b := r.backendOfCreated(q.App, placed)
-	err := errNoTunnel
-	if b != nil {
-		err = r.hand(ctx, b, rm, placed, q)
+// completeCreate sends a new room to its backend and makes the pending row firm. On failure it removes the row.
+func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
+	backend, err := r.creator(placed.Backend), errNoTunnel
+	if backend != nil {
+		err = r.sendRoom(ctx, backend, placed, q)
 	}
 	if err == nil {
-		err = r.placer.Firm(ctx, q.App, placed.Room, placed.Epoch)
+		err = r.env.Placer.Firm(ctx, q.App, placed.Room, placed.Epoch)
 	}
-	if err == nil && q.Lobby != nil {
-		r.lobbies.add(q.App, placed.Room, *q.Lobby)
+	if err == nil {
+		if q.Lobby != nil {
+			r.lobbies.add(q.App, placed.Room, *q.Lobby)
+		}
+		return nil
 	}
-	if err != nil {
-		r.takeBack(ctx, rm, b, placed)
+	if backend != nil {
+		backend.Disown(placed.Room, placed.Epoch)
 	}
-	rm.mu.Lock() // clients that came meanwhile look at the table now
-	a := rm.att
-	rm.phase, rm.att, rm.line = phaseWaiting, nil, nil
-	rm.tellLocked()
-	rm.mu.Unlock()
-	if err == nil && a != nil && a.away() {
-		b.unbind(rm, a, placed.Epoch) // the next client that joins here binds it again
+	// The rollback must run even if the caller has disconnected.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.env.Config.AcceptWait)
+	defer cancel()
+	if err := r.env.Placer.Remove(ctx, q.App, placed.Room, placed.Epoch); err != nil {
+		r.env.ProposalFailed("remove", q.App, placed.Room, err)
 	}
-	r.rebind(rm)
 	return err
 }
 
-// backendOfCreated returns the backend that a new room was given to, or nil.
-func (r *Router) backendOfCreated(app wire.AppID, placed placement.Placed) *backend {
-	if row, ok := r.table.Lookup(app, placed.Room); ok && row.Backend == placed.Backend {
-		return r.backendOf(&row)
+// creator returns the tunnel or flow to a backend, or nil.
+func (r *Router) creator(id wire.BackendID) owner.Creator {
+	if t := r.owner.Tunnel(id); t != nil {
+		return t
 	}
-	return r.backend(placed.Backend)
+	if out := r.bridge.Connect(id); out != nil {
+		return out
+	}
+	return nil
 }
 
-// takeBack removes the row of a create that failed, even if the caller has hung up. No client knows the id yet.
-func (r *Router) takeBack(ctx context.Context, rm *room, b *backend, placed placement.Placed) {
-	if b != nil {
-		b.unbind(rm, nil, 0)
-		if a := b.live.Load(); a != nil {
-			a.disown(placed.Room, placed.Epoch)
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.AcceptWait)
-	defer cancel()
-	if err := r.placer.Remove(ctx, rm.app, placed.Room, placed.Epoch); err != nil {
-		r.proposalFailed("remove", rm.roomKey, err)
-	}
-}
-
-// hand writes NEW_STATE and waits for the backend's answer.
-func (r *Router) hand(ctx context.Context, b *backend, rm *room, placed placement.Placed, q *api.CreateRequest) error {
-	b.mu.Lock()
-	b.rooms[placed.Room] = rm // so that a tunnel which breaks finds the room
-	b.mu.Unlock()
-
-	key := createKey{placed.Backend, placed.Room, placed.Epoch}
-	rm.mu.Lock()
-	a := b.live.Load()
-	if a == nil {
-		rm.mu.Unlock()
-		return errNoTunnel
-	}
-	answer := make(chan error, 1)
-	r.creates.begin(key, func(refusal error) { answer <- refusal })
-	defer r.creates.end(key)
-	if a.tooBig(q.Data) {
-		rm.mu.Unlock()
-		return api.ErrTooBig
-	}
-	rm.phase, rm.backend, rm.att, rm.epoch = phasePending, b, a, placed.Epoch
-	rm.line = a.tun.Line(placed.Room, placed.Epoch)
-	rm.line.New(q.User, q.Data)
-	rm.mu.Unlock()
-	a.tun.Flush()
-	if a.legacy {
-		select {
-		case <-a.ended:
-			return errNoTunnel
-		default:
-			return nil
-		}
-	}
-	timer := time.NewTimer(r.cfg.AcceptWait)
-	defer timer.Stop()
+// sendRoom sends a new room to its backend and waits for the reply.
+func (r *Router) sendRoom(ctx context.Context, backend owner.Creator, placed placement.Placed, q *api.CreateRequest) error {
+	reply := make(chan wire.Code, 1)
+	backend.Create(placed.Room, placed.Epoch, q.User, q.Data, func(code wire.Code) { reply <- code })
 	select {
-	case refusal := <-answer:
-		return refusal
-	case <-timer.C:
-		r.stats.createSilent.Add(1)
-		return errNotTaken
-	case <-a.ended:
+	case code := <-reply:
+		switch code {
+		case 0:
+			return nil
+		case wire.CodeNoBackend:
+			return errNoTunnel
+		case wire.CodeTooBig:
+			return api.ErrTooBig
+		}
+	case <-time.After(r.env.Config.AcceptWait):
+		r.env.Stats.CreatesTimedOut.Add(1)
+	case <-backend.Done():
 		return errNoTunnel
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	return errRefused
 }
 
-// clientRouter is the Router as client sessions see it: only Create differs from what the HTTP endpoints call.
-type clientRouter struct{ *Router }
+// Status reports whether clients may join a room. It returns false only while the room is being created.
+func (r *Router) Status(app wire.AppID, id wire.RoomID) (active bool) {
+	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
+}
 
-// ForClients returns the client.Router.
+// ForClients returns the Router as a client.Router, whose Create returns close codes instead of errors.
 func (r *Router) ForClients() client.Router { return clientRouter{r} }
 
-// Create makes a room for revisions A and B, which create over their WebSocket.
+type clientRouter struct{ *Router }
+
 func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.RoomID, *client.Refusal) {
-	id, err := c.Router.Create(ctx, api.CreateRequest{App: q.App, User: q.User, Data: q.Data})
-	switch {
+	switch id, err := c.Router.Create(ctx, api.CreateRequest{App: q.App, User: q.User, Data: q.Data}); {
 	case err == nil:
 		return id, nil
 	case errors.Is(err, api.ErrNoBackend):
-		return 0, refuse(wire.CodeNoBackend)
+		return 0, room.Refusal(wire.CodeNoBackend)
 	case errors.Is(err, api.ErrTooManyRooms):
-		return 0, refuse(wire.CodeTryLater)
+		return 0, room.Refusal(wire.CodeTryLater)
 	case errors.Is(err, api.ErrTooBig):
-		return 0, refuse(wire.CodeTooBig)
-	default:
-		return 0, refuse(wire.CodeInternal)
+		return 0, room.Refusal(wire.CodeTooBig)
 	}
+	return 0, room.Refusal(wire.CodeInternal)
 }

@@ -13,7 +13,7 @@ func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		ann := w[1].joins(secret, 7, "ann")
-		row, _ := w[0].r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].says(b, func(s tunnel.Sink) {
 			s.CloseSession(1, 4000, nil)
 			s.RoomReleased(7, row.Epoch)

@@ -169,7 +169,7 @@ func TestDrainSendsEverybodyElsewhere(t *testing.T) {
 		ann.leaves()
 		w.breaks(b)
 		time.Sleep(5 * time.Second)
-		if len(w.r.table.Backends(wire.AppIDOf(secret))) != 1 {
+		if len(w.r.env.Table.Backends(wire.AppIDOf(secret))) != 1 {
 			t.Error("a node that goes away took its backend along")
 		}
 	})
@@ -181,7 +181,7 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 		app := wire.AppIDOf(secret)
 		create := func(visibility, region string) wire.RoomID {
 			ids := make(chan wire.RoomID, 1)
-			w.r.spawn(func(ctx context.Context) {
+			w.r.env.Go(func(ctx context.Context) {
 				id, err := w.r.Create(ctx, api.CreateRequest{
 					App: app, User: "ann", Lobby: &api.Lobby{Visibility: visibility, Region: region, CreatedBy: "ann"},
 				})
@@ -192,7 +192,7 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 			})
 			synctest.Wait()
 			roomID := w.placer.ids
-			row, _ := w.r.table.Lookup(app, roomID)
+			row, _ := w.r.env.Table.Lookup(app, roomID)
 			if w.r.Status(app, roomID) {
 				t.Error("a pending room is said to be active")
 			}
@@ -207,7 +207,7 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 		if list := w.r.Lobbies(app, "Seattle", 10); len(list) != 1 || list[0].Room != one {
 			t.Errorf("lobbies of Seattle %+v", list)
 		}
-		row, _ := w.r.table.Lookup(app, one)
+		row, _ := w.r.env.Table.Lookup(app, one)
 		w.says(b, func(s tunnel.Sink) { s.RoomReleased(one, row.Epoch) })
 		if list := w.r.Lobbies(app, "", 10); len(list) != 1 || list[0].Room != three {
 			t.Errorf("after the release: %+v", list)
@@ -224,14 +224,14 @@ func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 				w.breaks(b)
 				time.Sleep(away)
 				answers := make(chan error, 1)
-				w.r.spawn(func(ctx context.Context) {
+				w.r.env.Go(func(ctx context.Context) {
 					_, err := w.r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 					answers <- err
 				})
 				time.Sleep(2 * time.Second)
 				b = w.backend(kind, secret, "s1")
 				if kind == tunnel.Native {
-					for _, row := range w.r.table.Rooms(wire.AppIDOf(secret), 0, 10) {
+					for _, row := range w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10) {
 						w.says(b, func(s tunnel.Sink) { s.RoomAccepted(row.Room, row.Epoch) })
 					}
 				}
@@ -247,10 +247,10 @@ func TestCreateWithoutABackendEndsInTime(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		start := time.Now()
 		_, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
-		if err != api.ErrNoBackend || time.Since(start) != w.r.cfg.BackendWait {
+		if err != api.ErrNoBackend || time.Since(start) != w.r.env.Config.BackendWait {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}
-		if len(w.r.awaiting) != 0 {
+		if len(w.r.rooms.Subscribers(wire.AppIDOf(secret))) != 0 {
 			t.Error("the create still waits")
 		}
 	})
@@ -264,7 +264,7 @@ func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 		if err != api.ErrNoBackend || time.Since(start) != 15*time.Second {
 			t.Errorf("%v after %v, want ErrNoInstance after three times 5 s", err, time.Since(start))
 		}
-		if n := len(w.r.table.Rooms(wire.AppIDOf(secret), 0, 10)); n != 0 {
+		if n := len(w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10)); n != 0 {
 			t.Errorf("%d rows left behind", n)
 		}
 		late := wire.MakeEpoch(1, 3)
@@ -311,11 +311,13 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 		}
 		close(committed)
 		synctest.Wait()
-		if row, ok := w.r.table.Lookup(wire.AppIDOf(secret), 7); !ok || row.Tentative {
+		if row, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || row.Tentative {
 			t.Errorf("the row is %+v, %v", row, ok)
 		}
-		if n := len(w.r.proposed); n != 0 {
-			t.Errorf("%d proposals are still under way", n)
+		w.r.owner.MakeFirm(room7, w.r.rooms.Row(room7).Epoch)
+		synctest.Wait()
+		if proposals.Load() != 2 {
+			t.Error("the finished proposal still blocks new ones")
 		}
 	})
 }
@@ -331,7 +333,7 @@ func TestUnacknowledgedFramesAreCountedWhenARoomMoves(t *testing.T) {
 		w.says(b, func(s tunnel.Sink) { s.Acked(1, 1) })
 		want(t, "client", ann.take(), "ack 1")
 		w.breaks(b)
-		if n := w.r.stats.unacked.Load(); n != 2 {
+		if n := w.r.env.Stats.Unacked.Load(); n != 2 {
 			t.Errorf("%d frames counted as unacknowledged, want 2", n)
 		}
 		ann.leaves()
@@ -371,16 +373,16 @@ func TestReleasedOldCopyIsForgotten(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b1 := w.backend(tunnel.Native, secret, "s1")
 		ann := w.joins(secret, 7, "ann")
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.backend(tunnel.Native, secret, "s2")
 		w.breaks(b1)
 		time.Sleep(1100 * time.Millisecond)
-		if moved, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7); moved.Taint != "s1" {
+		if moved, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); moved.Taint != "s1" {
 			t.Fatalf("taint %q after the move, want s1", moved.Taint)
 		}
 		back := w.backend(tunnel.Native, secret, "s1")
 		w.says(back, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
-		if after, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7); after.Taint != "" || after.Free {
+		if after, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); after.Taint != "" || after.Free {
 			t.Errorf("row %+v, want it where it was and without a taint", after)
 		}
 		ann.leaves()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -28,7 +29,7 @@ type fatalWorld struct {
 }
 
 func (f *fatalWorld) run() {
-	f.r.spawn(func(ctx context.Context) {
+	f.r.env.Go(func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
 			f.live(ctx, fmt.Sprint("s", i))
 			time.Sleep(500 * time.Millisecond)
@@ -78,7 +79,7 @@ type repeater struct {
 
 func (c *repeater) Repeat(next uint64) {
 	c.again.Store(next)
-	poke(c.woken)
+	env.Wake(c.woken)
 }
 
 func (c *repeater) Repeats() bool { return c.again.Load() != 0 }
@@ -122,7 +123,7 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 			if refusal != nil {
 				t.Fatal(refusal)
 			}
-			edge.r.spawn(func(context.Context) { c.run(session, texts, stop) })
+			edge.r.env.Go(func(context.Context) { c.run(session, texts, stop) })
 		}
 		time.Sleep(20 * time.Second)
 		if n := f.deaths.Load(); n != 2 {
@@ -161,7 +162,7 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 				}
 			}
 		}
-		edge.r.spawn(func(context.Context) {
+		edge.r.env.Go(func(context.Context) {
 			defer ann.session.Leave() // as the reader of a client does
 			_ = ann.session.Down([]byte("hello"))
 		})
@@ -190,7 +191,7 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 			}
 		}
 		panicsAt(b, "open 7 eve")
-		edge.r.spawn(func(context.Context) {
+		edge.r.env.Go(func(context.Context) {
 			if eve, _ := edge.tries(secret, 7, "eve"); eve.session != nil {
 				eve.session.Leave()
 			}

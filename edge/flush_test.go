@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -16,7 +17,7 @@ import (
 func (w *world) accepts(b *fakeTunnel, all []*player) {
 	w.says(b, func(s tunnel.Sink) {
 		for _, p := range all {
-			s.SessionAccepted(p.session.(*session).t.Channel)
+			s.SessionAccepted(p.session.(*room.Session).Info.Channel)
 		}
 		s.Drained()
 	})
@@ -38,7 +39,7 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 			p.take()
 			p.flush = func() {
 				written.Add(1)
-				if i >= ownFlushes {
+				if i >= room.InlineFlushes {
 					<-gate
 				}
 			}
@@ -48,8 +49,8 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 		one.take()
 		answered := new(atomic.Int32)
 		one.flush = func() { answered.Add(1) }
-		row7, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
-		row8, _ := w.r.table.Lookup(wire.AppIDOf(secret), 8)
+		row7, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
+		row8, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 8)
 		toAll := func(text string) {
 			w.says(b, func(s tunnel.Sink) {
 				s.ToAll(7, row7.Epoch, 0, []byte(text), false)
@@ -61,7 +62,7 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 			s.ToUser(8, row8.Epoch, []byte("one"), []byte("answer"))
 			s.Drained()
 		})
-		if n := written.Load(); answered.Load() != 1 || n != ownFlushes+1 {
+		if n := written.Load(); answered.Load() != 1 || n != room.InlineFlushes+1 {
 			t.Errorf("%d answers were written while the broadcast had reached %d of %d clients", answered.Load(), n, clients)
 		}
 		toAll("second")
@@ -72,9 +73,11 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 		}
 		for _, p := range all {
 			want(t, p.user, p.take(), "first; second")
-			if p.session.(*session).upDirty.Load() {
-				t.Fatalf("%s is still marked for a flush", p.user)
-			}
+		}
+		written.Store(0)
+		toAll("third")
+		if n := written.Load(); n != clients {
+			t.Errorf("the next broadcast flushed %d of %d clients", n, clients)
 		}
 		for _, p := range append(all, one) {
 			p.leaves()
@@ -87,13 +90,13 @@ func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		gate := make(chan struct{})
-		all := make([]*player, ownFlushes+1)
+		all := make([]*player, room.InlineFlushes+1)
 		for i := range all {
 			all[i] = w.joins(secret, 7, fmt.Sprint("user", i))
 		}
 		w.accepts(b, all)
 		all[len(all)-1].flush = func() { <-gate }
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		read := 0
 		w.says(b, func(s tunnel.Sink) {
 			for range 24 {
@@ -102,7 +105,7 @@ func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 				read += 32 << 10
 			}
 		})
-		if read < aheadMost/2 || read > 2*aheadMost {
+		if read < room.MaxReadAhead/2 || read > 2*room.MaxReadAhead {
 			t.Errorf("%d bytes were read while a client was blocked", read)
 		}
 		close(gate)
@@ -126,7 +129,7 @@ func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 		c.cut(1, 0, true) // so that the client's node reads the message and the end of the flow together
 		synctest.Wait()
 		w[0].says(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
-		w[0].r.rooms.find(roomKey{wire.AppIDOf(secret), 7}).inbound[0].in.cut()
+		w[0].r.bridge.Inbound()[0].Cut()
 		c.cut(1, 0, false)
 		time.Sleep(5 * time.Second)
 		if heard := ann.take(); !strings.Contains(heard, "first; written") || !strings.Contains(heard, "gap; written") {
@@ -143,7 +146,7 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		here, there := w[0].joins(secret, 7, "here"), w[1].joins(secret, 7, "there")
-		row, _ := w[0].r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].says(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.SessionAccepted(2)

@@ -118,7 +118,7 @@ func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 		ann, bob := w[1].joinsBySDK(secret, 7, "ann"), w[1].joins(secret, 7, "bob")
 		ann.take()
 		bob.take()
-		w[0].r.rooms.find(roomKey{wire.AppIDOf(secret), 7}).inbound[0].in.cut()
+		w[0].r.bridge.Inbound()[0].Cut()
 		time.Sleep(5 * time.Second)
 		want(t, "the SDK client", ann.take(), "gap")
 		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
@@ -148,7 +148,7 @@ func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		ann := w[1].joinsBySDK(secret, 7, "ann")
 		b.blocks(make(chan struct{}), 7)
-		for range holdWaits {
+		for range slowAfter {
 			ann.sends("a")
 		}
 		w[0].losesAMessage(b)
@@ -159,7 +159,7 @@ func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
 
 // losesAMessage cuts the flow of room 7 while the backend sends a message to its first session.
 func (w *world) losesAMessage(b *fakeTunnel) {
-	w.r.rooms.find(roomKey{wire.AppIDOf(secret), 7}).inbound[0].in.cut()
+	w.r.bridge.Inbound()[0].Cut()
 	w.says(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("lost"), false) })
 	time.Sleep(5 * time.Second)
 }
@@ -270,7 +270,7 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 			}
 			p.leaves()
 		}
-		if n := w[0].r.stats.overrun.Load(); n > 0 {
+		if n := w[0].r.env.Stats.FlowsCut.Load(); n > 0 {
 			t.Errorf("%d flows were cut", n)
 		}
 	})
@@ -294,7 +294,7 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 		if heard := ann.take(); !strings.HasSuffix(heard, "last") {
 			t.Errorf("the client heard %d bytes: %q", len(heard), strings.ReplaceAll(heard, "\x00", ""))
 		}
-		if n := owner.r.stats.overrun.Load(); n > 0 {
+		if n := owner.r.env.Stats.FlowsCut.Load(); n > 0 {
 			t.Errorf("%d flows were given up", n)
 		}
 		ann.leaves()
@@ -316,7 +316,7 @@ func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 			b.say <- func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), make([]byte, 8<<20)) }
 			longest, last = max(longest, time.Since(last)), time.Now()
 		}
-		if longest > spaceTime+100*time.Millisecond {
+		if longest > throttleTimeout+100*time.Millisecond {
 			t.Errorf("the backend was not read for %v", longest)
 		}
 		time.Sleep(time.Minute)

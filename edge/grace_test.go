@@ -30,7 +30,7 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 		w.backend(tunnel.Native, secret, "known")
 		w.backend(tunnel.Native, secret, "new")
 		time.Sleep(5 * time.Second)
-		for _, entry := range w.r.table.AllBackends() {
+		for _, entry := range w.r.env.Table.AllBackends() {
 			t.Errorf("backend %q is live in the table", entry.BackendName)
 		}
 	})

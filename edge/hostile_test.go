@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -27,13 +26,13 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 		own := w.backend(tunnel.Native, secret, "s1")
 		p := w.joins(secret, 7, "ann")
 		w.says(own, func(s tunnel.Sink) { s.SessionAccepted(1) })
-		before, _ := w.r.table.Lookup(app, 7)
+		before, _ := w.r.env.Table.Lookup(app, 7)
 		for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
 			strange := w.backend(kind, otherSecret, "s1")
 			own.take()
 			p.take()
 			strange.take()
-			dropped := w.r.stats.dropNotOwner.Load() + w.r.stats.dropNoSession.Load() + w.r.stats.dropStaleEpoch.Load()
+			dropped := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load()
 			w.says(strange, func(s tunnel.Sink) {
 				s.ToUser(7, before.Epoch, []byte("ann"), []byte("canary-payload to a user"))
 				s.ToAll(7, before.Epoch, 0, []byte("canary-payload to all"), false)
@@ -49,10 +48,10 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 			})
 			want(t, "client of the other app", p.take(), "")
 			want(t, "backend of the other app", own.take(), "")
-			if row, ok := w.r.table.Lookup(app, 7); !ok || row != before {
+			if row, ok := w.r.env.Table.Lookup(app, 7); !ok || row != before {
 				t.Errorf("the row was %+v and is %+v, %v", before, row, ok)
 			}
-			if n := w.r.stats.dropNotOwner.Load() + w.r.stats.dropNoSession.Load() + w.r.stats.dropStaleEpoch.Load() - dropped; n < 4 {
+			if n := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load() - dropped; n < 4 {
 				t.Errorf("%v: %d frames were counted as dropped", kind, n)
 			}
 			w.breaks(strange)
@@ -70,15 +69,15 @@ func TestOnlyTheOwnerVouchesForARoom(t *testing.T) {
 		inWorld(t, nil, func(w *world) {
 			owner := w.backend(kind, secret, "s1")
 			w.joins(secret, 7, "ann").leaves()
-			row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+			row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 			other := w.backend(kind, secret, "s2")
 			vouch := func(s tunnel.Sink) { s.ToUser(7, row.Epoch, []byte("ann"), []byte("x")) }
 			w.says(other, vouch)
-			if now, ok := w.r.table.Lookup(wire.AppIDOf(secret), 7); !ok || !now.Tentative || w.r.stats.dropNotOwner.Load() != 1 {
-				t.Errorf("%v: after another backend spoke the row is %+v, %v; %d frames were dropped", kind, now, ok, w.r.stats.dropNotOwner.Load())
+			if now, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || !now.Tentative || w.r.env.Stats.DroppedNotOwner.Load() != 1 {
+				t.Errorf("%v: after another backend spoke the row is %+v, %v; %d frames were dropped", kind, now, ok, w.r.env.Stats.DroppedNotOwner.Load())
 			}
 			w.says(owner, vouch)
-			if now, ok := w.r.table.Lookup(wire.AppIDOf(secret), 7); !ok || now.Tentative {
+			if now, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || now.Tentative {
 				t.Errorf("%v: after its owner spoke the row is %+v, %v", kind, now, ok)
 			}
 		})
@@ -90,11 +89,11 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		ann := w.joins(secret, 7, "ann")
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		stranger := w.backend(tunnel.Native, secret, "s2")
 		b.take()
 		stranger.take()
-		before := w.r.table.Index()
+		before := w.r.env.Table.Index()
 		const many = 100
 		w.says(stranger, func(s tunnel.Sink) {
 			for i := range many {
@@ -106,57 +105,16 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 		if n := strings.Count(stranger.take(), "not-owner"); n != 2*many {
 			t.Errorf("it was told %d times, want %d", n, 2*many)
 		}
-		if after := w.r.table.Index(); after != before {
+		if after := w.r.env.Table.Index(); after != before {
 			t.Errorf("%d commands were committed", after-before)
 		}
-		if n := w.r.stats.proposalFailed.Load(); n != 0 {
+		if n := w.r.env.Stats.ProposalsFailed.Load(); n != 0 {
 			t.Errorf("%d proposals failed", n)
 		}
 		ann.sends("still here")
 		want(t, "backend", b.take(), `data 7 ann 1 "still here"`)
 		ann.leaves()
 	})
-}
-
-// A registration opens the app that its secret belongs to, and no other, whatever it says.
-func TestAppOfARegistration(t *testing.T) {
-	p := newFakePlacer(t)
-	listed := wire.AppIDOf("first")
-	p.apply(&placement.SetApp{App: listed, Secrets: []placement.Secret{placement.SecretOf("first"), placement.SecretOf("second")}})
-	removed := wire.AppIDOf("removed")
-	p.apply(&placement.SetApp{App: removed, Secrets: []placement.Secret{placement.SecretOf("later")}})
-	none, stranger := wire.AppID{}, wire.AppIDOf("stranger")
-	for name, c := range map[string]struct {
-		secret    string
-		says      wire.AppID
-		opens     wire.AppID
-		whenOpen  string
-		whenClose string
-	}{
-		"first secret":             {"first", none, listed, "", ""},
-		"first secret, its id":     {"first", listed, listed, "", ""},
-		"second secret":            {"second", none, listed, "", ""},
-		"second secret, its id":    {"second", listed, listed, "", ""},
-		"another app's id":         {"first", removed, removed, refusedMismatch, refusedMismatch},
-		"an id nobody knows":       {"first", stranger, stranger, refusedMismatch, refusedMismatch},
-		"the id of its own hash":   {"second", wire.AppIDOf("second"), listed, "", ""},
-		"a listed app's id":        {"stranger", listed, listed, refusedMismatch, refusedMismatch},
-		"removed secret":           {"removed", none, removed, refusedApp, refusedApp},
-		"removed secret, its id":   {"removed", removed, removed, refusedApp, refusedApp},
-		"nobody's secret":          {"stranger", none, stranger, "", refusedApp},
-		"nobody's secret, its id":  {"stranger", stranger, stranger, "", refusedApp},
-		"no secret":                {"", none, wire.AppIDOf(""), refusedApp, refusedApp},
-		"no secret, a listed app":  {"", listed, listed, refusedMismatch, refusedMismatch},
-		"no secret, hash of empty": {"", wire.AppIDOf(""), wire.AppIDOf(""), refusedApp, refusedApp},
-	} {
-		for open, wanted := range map[bool]string{true: c.whenOpen, false: c.whenClose} {
-			w := newWorld(t, func(cfg *Config) { cfg.OpenApps = open }, p)
-			app, refusal := w.r.appOf(&tunnel.Registration{Secret: wire.Secret(c.secret), AppID: c.says})
-			if refusal != wanted || app != c.opens {
-				t.Errorf("%s, open %v: %q, app %v; want %q, %v", name, open, refusal, app, wanted, c.opens)
-			}
-		}
-	}
 }
 
 // Names that backends choose stand quoted in the log: none can forge a line or steer a terminal.
@@ -168,7 +126,7 @@ func TestNamesAreQuotedInTheLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var log bytes.Buffer
 			inWorld(t, nil, func(w *world) {
-				w.r.log = slog.New(handler(&log))
+				w.r.env.Log = slog.New(handler(&log))
 				b := w.backend(tunnel.Legacy, secret, "x\nlevel=ERROR msg=forged\x1b[31m\x00\u2028"+strings.Repeat("y", 200))
 				w.breaks(b)
 				time.Sleep(10 * time.Second)
@@ -229,50 +187,6 @@ func TestFailuresThatStrangersCauseAreLoggedOnce(t *testing.T) {
 			t.Error(err)
 		}
 	})
-}
-
-// A panic while a registration is parsed ends one connection only.
-func TestPanicWhileRegisteringEndsItsConnectionOnly(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	r := newWorld(t, nil, newFakePlacer(t)).r
-	var log bytes.Buffer
-	r.log = slog.New(slog.NewTextHandler(&log, nil))
-	meet := func() (*tunnel.Registration, string) {
-		theirs, err := net.Dial("tcp", ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer theirs.Close()
-		ours, err := ln.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ours.Close()
-		if _, err := io.WriteString(theirs, `{"appSecret":"secret","storeId":"a"}`); err != nil {
-			t.Fatal(err)
-		}
-		reg, _, reason := r.readRegistration(t.Context(), ours, nil)
-		if reason != "" {
-			_, _ = io.ReadAll(theirs) // it is closed: its end, or a reset
-		}
-		return reg, reason
-	}
-	now := r.tcfg.Now
-	r.tcfg.Now = func() time.Time { panic("canary-secret-of-a-registration") }
-	if reg, reason := meet(); reg != nil || reason != tunnel.ReasonPanic {
-		t.Errorf("registration %v, reason %q", reg, reason)
-	}
-	r.tcfg.Now = now
-	if reg, reason := meet(); reg == nil || reason != "" {
-		t.Errorf("the next: registration %v, reason %q", reg, reason)
-	}
-	if text := log.String(); strings.Contains(text, "canary") || !strings.Contains(text, "panicked") {
-		t.Errorf("the log says %s", text)
-	}
 }
 
 // First connections to unknown rooms are limited per user and per app as well, over all addresses.

@@ -2,13 +2,16 @@ package edge
 
 import (
 	"context"
+	"encoding/binary"
 	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/bridge"
 	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -24,19 +27,18 @@ func (noReceiver) Resumed()          {}
 func (noReceiver) Ended(error)       {}
 
 // peerOf opens a flow from another node to a backend of the owner. The test sends the frames of the other node.
-func peerOf(owner, other *world, entry placement.Backend) *inbound {
-	rt := owner.r.links.Flow(other.placer.node, entry.ID, entry.Gen, noReceiver{})
-	return owner.r.accept(other.placer.node, entry.ID, entry.Gen, rt).(*inbound)
+func peerOf(owner, other *world, entry placement.Backend) *bridge.Inbound {
+	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }
 
 // owned gives room 7 to a backend of the owner, and returns the flow of another node to that backend.
-func owned(owner, other *world, kind tunnel.Kind) (b *fakeTunnel, in *inbound, row placement.Row) {
+func owned(owner, other *world, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
 	b = owner.backend(kind, secret, "s1")
 	app := wire.AppIDOf(secret)
-	entry := owner.r.table.Backends(app)[0]
+	entry := owner.r.env.Table.Backends(app)[0]
 	owner.placer.apply(&placement.Create{App: app, Room: 7, Backend: entry.ID, Mode: placement.FirmRow})
 	synctest.Wait()
-	row, _ = owner.r.table.Lookup(app, 7)
+	row, _ = owner.r.env.Table.Lookup(app, 7)
 	b.take()
 	return b, peerOf(owner, other, entry), row
 }
@@ -45,31 +47,25 @@ func remote(row placement.Row, channel uint32, user string) tunnel.Session {
 	return tunnel.Session{Channel: channel, Room: 7, Epoch: row.Epoch, User: user, Next: 1, Conn: wire.ConnID{Seq: uint64(channel)}}
 }
 
-func remotesIn(w *world) int {
-	rm := w.r.rooms.find(roomKey{wire.AppIDOf(secret), 7})
-	if rm == nil {
-		return 0
-	}
-	rm.mu.Lock()
-	defer rm.mu.Unlock()
-	return len(rm.remote)
-}
+func remotesIn(w *world) int64 { return w.r.env.Stats.RemoteSessions.Load() }
 
+// The row is released after the bridge has checked the table, but before the session has joined.
 func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		_, in, row := owned(w[0], w[1], tunnel.Legacy)
-		ir := in.room(7, row.Epoch)
-		ir.end() // by another goroutine, after the table was asked and before the room is entered
-		s := &session{router: w[0].r, inbound: ir, channel: 1, native: true, t: remote(row, 1, "ann")}
-		s.out = remoteOut{s: s}
-		in.sessions[1] = s
-		ir.open(&arrival{kind: arriveOpen, s: s}, &in.touched)
-		in.forget(ir)
+		w[0].r.rooms.Update(room7, func(*room.Room) {
+			go in.Open(remote(row, 1, "ann"))
+			for range 100 {
+				runtime.Gosched() // synctest cannot wait for a goroutine that blocks on a mutex
+			}
+			w[0].placer.apply(&placement.Release{App: room7.App, Room: 7, Epoch: row.Epoch})
+		})
+		synctest.Wait()
 		if n := remotesIn(w[0]); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
-		if rm := w[0].r.rooms.find(roomKey{wire.AppIDOf(secret), 7}); rm != nil {
-			t.Error("the room without sessions is still there")
+		if w[0].r.rooms.Find(room7) != nil {
+			t.Error("the unused room still exists")
 		}
 	})
 }
@@ -90,11 +86,11 @@ func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 func TestRemoteSessionIsOfTheNodeThatSaysSo(t *testing.T) {
 	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
 		b, in, row := owned(w[0], w[1], tunnel.Legacy)
-		entry := w[0].r.table.Backends(wire.AppIDOf(secret))[0]
+		entry := w[0].r.env.Table.Backends(wire.AppIDOf(secret))[0]
 		mean := peerOf(w[0], w[2], entry)
 		in.Open(remote(row, 1, "ann"))
 		theirs := remote(row, 1, "ann")
-		theirs.Conn = in.session(1).t.Conn
+		theirs.Conn.Node = w[1].placer.node
 		mean.Open(theirs)
 		if n := remotesIn(w[0]); n != 2 {
 			t.Errorf("%d remote sessions are left", n)
@@ -118,9 +114,9 @@ func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
 
 func TestNoticeOfFormerUsersIsForLegacyBackendsOnly(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		b, in, _ := owned(w[0], w[1], tunnel.Native)
-		notice, _ := appendFormerUsers(nil, in.backend, []formerUser{{9, "ann"}})
-		w[0].r.notified(w[1].placer.node, notice)
+		b, _, row := owned(w[0], w[1], tunnel.Native)
+		notice := leaveNotice(row.Backend)
+		w[0].r.bridge.HandleNotice(w[1].placer.node, notice)
 		synctest.Wait()
 		want(t, "backend", b.take(), "")
 	})
@@ -128,56 +124,35 @@ func TestNoticeOfFormerUsersIsForLegacyBackendsOnly(t *testing.T) {
 
 func TestNoticesOfAnotherNodeAreBounded(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		notice, _ := appendFormerUsers(nil, 4711, []formerUser{{7, "ann"}})
+		notice := leaveNotice(4711)
 		before := runtime.NumGoroutine()
 		for range 2 * 10_000 {
-			w[0].r.notified(w[1].placer.node, notice)
+			w[0].r.bridge.HandleNotice(w[1].placer.node, notice)
 		}
 		if n := runtime.NumGoroutine() - before; n > 10_000 {
 			t.Errorf("%d goroutines were started", n)
 		}
-		for i := range 1000 {
-			w[0].r.notified(w[1].placer.node, appendHere(nil, 4711, wire.Gen(i)))
-		}
-		time.Sleep(time.Minute)
-		w[0].r.syncs.reported.mu.Lock()
-		defer w[0].r.syncs.reported.mu.Unlock()
-		if n := len(w[0].r.syncs.reported.m); n > 0 {
-			t.Errorf("%d notices are remembered after a minute", n)
-		}
 	})
 }
 
-// The messages of a queue are acknowledged before the link's reader handles the next ones of the session.
-func TestWhatWaitedIsAcknowledgedBeforeWhatFollows(t *testing.T) {
+// A session's backlog is flushed and acknowledged before the link's reader can forward the session's next message.
+func TestBacklogIsFlushedBeforeLaterMessages(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b, in, row := owned(w[0], w[1], tunnel.Legacy)
 		in.Open(remote(row, 1, "ann"))
 		in.Open(remote(row, 2, "bob"))
 		loads()
-		ann := in.session(1)
 		full := make(chan struct{})
 		b.blocks(full, 0)
-		in.Data(1, 1, []byte("1"), false)
+		in.Data(1, 1, []byte("one"), false)
 		in.Data(2, 1, []byte("two"), false)
-		looked := false
-		b.mu.Lock()
-		b.full, b.asked = nil, func(n int) {
-			if ir := ann.inbound; n == len("two") && !looked {
-				looked = true
-				ir.mu.Lock()
-				defer ir.mu.Unlock()
-				if ann.waits == 0 && ann.written != 0 {
-					t.Errorf("message %d is not acknowledged, and two goroutines may see to it", ann.written)
-				}
-			}
-		}
-		b.mu.Unlock()
+		synctest.Wait()
+		b.take()
+		b.flushed = func() { b.note("flush") }
+		b.blocks(nil, 0)
 		close(full)
 		synctest.Wait()
-		if !looked {
-			t.Error("bob's message did not come after ann's")
-		}
+		want(t, "backend", b.take(), `data 7 ann 1 "one"; flush; data 7 bob 1 "two"; flush`)
 	})
 }
 
@@ -185,45 +160,37 @@ func TestRoomDoesNotLiveByARowThatHasMovedOn(t *testing.T) {
 	inNodes(t, 1, nil, func(_ *nodes, w []*world) {
 		app := wire.AppIDOf(secret)
 		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[0].backend(tunnel.Native, secret, "s2")
-		ins := w[0].r.table.Backends(app)
+		ins := w[0].r.env.Table.Backends(app)
 		w[0].placer.apply(&placement.Create{App: app, Room: 7, Backend: ins[0].ID, Mode: placement.FirmRow})
-		row, _ := w[0].r.table.Lookup(app, 7)
+		row, _ := w[0].r.env.Table.Lookup(app, 7)
 		w[0].placer.apply(&placement.Release{App: app, Room: 7, Epoch: row.Epoch})
 		w[0].placer.apply(&placement.Create{App: app, Room: 7, Backend: ins[1].ID, Mode: placement.FirmRow})
 		synctest.Wait()
-		rm := w[0].r.acquire(roomKey{app, 7})
-		w[0].r.backend(ins[0].ID).bind(rm, row.Epoch) // by a row that was looked up before
+		w[0].r.rooms.Update(room7, func(rm *room.Room) {
+			if w[0].r.owner.Route(rm, room.Row(row)) != nil {
+				t.Error("got a route for a stale row")
+			}
+		})
 		b1.take()
 		b2.take()
 		ann := w[0].joins(secret, 7, "ann")
 		want(t, "the former backend", b1.take(), "")
 		want(t, "the backend", b2.take(), "open 7 ann")
 		ann.leaves()
-		w[0].r.release(rm)
 	})
 }
 
-func TestRoomOfABackendWithoutATunnelDoesNotLiveElsewhere(t *testing.T) {
-	inNodes(t, 1, nil, func(_ *nodes, w []*world) {
-		app := wire.AppIDOf(secret)
-		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[0].backend(tunnel.Native, secret, "s2")
-		ins := w[0].r.table.Backends(app)
-		ann := w[0].joins(secret, 7, "ann")
-		rm := w[0].r.rooms.find(roomKey{app, 7})
-		if rm.backend.id != ins[0].ID {
-			b1, b2, ins[1] = b2, b1, ins[0]
-		}
-		w[0].breaks(b2)
-		w[0].r.backend(ins[1].ID).bind(rm, rm.epochNow()+1)
-		rm.mu.Lock()
-		if rm.phase == phaseLive {
-			t.Error("the room lives by another backend than it thinks")
-		}
-		rm.mu.Unlock()
+func TestRoomLeavesItsOldBackendWhileTheNewOneHasNoTunnel(t *testing.T) {
+	inWorld(t, nil, func(w *world) {
+		b1, b2 := w.backend(tunnel.Native, secret, "s1"), w.backend(tunnel.Native, secret, "s2")
+		ann := w.joins(secret, 7, "ann")
+		w.breaks(b2)
+		w.placer.next = w.r.env.Table.Backends(room7.App)[1].ID
+		w.placer.apply(&placement.Release{App: room7.App, Room: 7, Epoch: w.r.rooms.Row(room7).Epoch})
 		synctest.Wait()
-		if heard := b1.take(); !strings.HasPrefix(heard, "confirm; open 7 ann") {
-			t.Errorf("heard %q", heard)
-		}
+		ann.sends("held")
+		want(t, "old backend", b1.take(), "confirm; open 7 ann")
+		want(t, "new backend", w.backend(tunnel.Native, secret, "s2").take(), `confirm; open 7 ann; data 7 ann 1 "held"`)
 		ann.leaves()
 	})
 }
@@ -232,23 +199,17 @@ func TestTunnelTakesThePlaceOfAFlow(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		w[0].backend(tunnel.Native, secret, "s1")
 		ann := w[1].joins(secret, 7, "ann")
-		entry := w[1].r.table.Backends(wire.AppIDOf(secret))[0]
-		b := w[1].r.backend(entry.ID)
-		tun := newFakeTunnel(tunnel.Native)
-		a := &attachment{router: w[1].r, backend: b, tun: tun, local: tun, gen: entry.Gen + 1, ended: make(chan struct{})}
-		b.attach(a)
-		want(t, "backend", tun.take(), "open 7 ann")
-		if n := w[1].r.stats.flowsOpened.Load(); n != 0 {
+		want(t, "backend", w[1].backend(tunnel.Native, secret, "s1").take(), "confirm; open 7 ann")
+		if n := w[1].r.env.Stats.OutboundFlows.Load(); n != 0 {
 			t.Errorf("%d flows are left", n)
 		}
 		ann.leaves()
-		b.detach(a)
 	})
 }
 
 func TestLinkToANodeWhoseLeaseHasEndedIsClosed(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		w[0].r.links.Flow(4711, 1, 1, noReceiver{})
+		w[0].r.bridge.Links.Flow(4711, 1, 1, noReceiver{})
 		time.Sleep(4 * time.Second)
 		if peers := w[0].r.Peers(); len(peers) > 0 {
 			t.Errorf("there are links to %v", peers)
@@ -260,9 +221,9 @@ func TestBackendHearsThatACreateWasTakenBackByANodeOutOfReach(t *testing.T) {
 	inNodes(t, 2, nil, func(c *nodes, w []*world) {
 		b, in, _ := owned(w[0], w[1], tunnel.Native)
 		app := wire.AppIDOf(secret)
-		entry := w[0].r.table.Backends(app)[0]
+		entry := w[0].r.env.Table.Backends(app)[0]
 		w[1].placer.apply(&placement.Create{App: app, Room: 8, Backend: entry.ID, Mode: placement.PendingRow})
-		row, _ := w[0].r.table.Lookup(app, 8)
+		row, _ := w[0].r.env.Table.Lookup(app, 8)
 		in.NewRoom(8, row.Epoch, []byte("ann"), []byte("data"))
 		w[0].says(b, func(s tunnel.Sink) { s.RoomAccepted(8, row.Epoch) })
 		want(t, "backend", b.take(), `new 8 ann "data"`)
@@ -280,9 +241,9 @@ func TestClientIsHeldWhereMuchOfItsWaits(t *testing.T) {
 		b.take()
 		full := make(chan struct{})
 		b.blocks(full, 7)
-		const messages = maxArrivals + 1000
+		const messages = maxBacklogRequests + 1000
 		done := make(chan struct{})
-		w[1].r.spawn(func(context.Context) {
+		w[1].r.env.Go(func(context.Context) {
 			defer close(done)
 			for range messages {
 				if ann.session.Down(nil) != nil {
@@ -292,7 +253,7 @@ func TestClientIsHeldWhereMuchOfItsWaits(t *testing.T) {
 			}
 		})
 		settle()
-		if n := w[0].r.stats.overrun.Load(); n > 0 {
+		if n := w[0].r.env.Stats.FlowsCut.Load(); n > 0 {
 			t.Errorf("%d flows were cut", n)
 		}
 		bob.sends("unhindered")
@@ -308,15 +269,6 @@ func TestClientIsHeldWhereMuchOfItsWaits(t *testing.T) {
 	})
 }
 
-func TestNumbersOfSessionsBeginAgain(t *testing.T) {
-	var c channels
-	one := c.add(&session{})
-	c.last = 1<<32 - 1
-	if n := c.add(&session{}); n == 0 || n == one {
-		t.Errorf("a session got number %d, and %d is in use", n, one)
-	}
-}
-
 // A node ends its flow, and then the backend attaches to another node. Only the former owner still has the remote session.
 func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
@@ -325,9 +277,15 @@ func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 		want(t, "backend", b.take(), "open 7 ann")
 		in.Ended(link.ErrOver)
 		again := w[1].backend(tunnel.Legacy, secret, "s1")
-		time.Sleep(2 * syncTime)
+		time.Sleep(2 * syncTimeout)
 		if heard := again.take(); !strings.Contains(heard, "close 7 ann") {
 			t.Errorf("the backend got %q, want that ann has left", heard)
 		}
 	})
+}
+
+// leaveNotice returns a notice that ann has left room 7.
+func leaveNotice(backend wire.BackendID) []byte {
+	b := binary.BigEndian.AppendUint64([]byte{2}, uint64(backend))
+	return append(binary.BigEndian.AppendUint64(b, 7), "\x00\x03ann"...)
 }

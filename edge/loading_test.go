@@ -30,7 +30,7 @@ func (w *world) generates(name string) *generated {
 		dead: make(chan struct{}),
 	}
 	g.on = func(frame string) { g.events <- frame }
-	w.r.spawn(func(context.Context) {
+	w.r.env.Go(func(context.Context) {
 		for {
 			select {
 			case e := <-g.events:
@@ -163,7 +163,7 @@ func TestUsersAreAnnouncedInTheOrderInWhichTheyJoined(t *testing.T) {
 			w[0].joins(secret, 7, user)
 			opened = append(opened, "open 7 "+user)
 		}
-		time.Sleep(2 * loadTime)
+		time.Sleep(2 * loadTimeout)
 		want(t, "backend", b.take(), "confirm; "+strings.Join(opened, "; "))
 	})
 }

@@ -19,7 +19,7 @@ import (
 func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		const rooms, budget = 40, 16 << 20
-		w[0].r.memory = pipe.NewBudget(budget)
+		w[0].r.env.Memory = pipe.NewBudget(budget)
 		b, other := w[0].backend(tunnel.Legacy, secret, "s1"), w[0].backend(tunnel.Legacy, "another secret of 22 characters", "s2")
 		bob := w[1].joins("another secret of 22 characters", 7, "bob")
 		var all []*player
@@ -31,7 +31,7 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 		b.full = make(chan struct{})
 		b.mu.Unlock()
 		for _, p := range all {
-			w[1].r.spawn(func(context.Context) {
+			w[1].r.env.Go(func(context.Context) {
 				for range 8 {
 					if p.session.Down(bytes.Repeat([]byte("x"), 128<<10)) != nil {
 						return
@@ -44,19 +44,12 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 		for range 1000 {
 			time.Sleep(10 * time.Millisecond)
 			synctest.Wait()
-			waits := int64(0)
-			for _, rm := range w[0].r.rooms.all() {
-				rm.mu.Lock()
-				for _, ir := range rm.inbound {
-					if ir.id == 100 {
-						waits += ir.in.waiting.Load()
-					}
-				}
-				rm.mu.Unlock()
+			for _, in := range w[0].r.bridge.Inbound() {
+				toBackend, _ := in.Queued()
+				most = max(most, int64(toBackend))
 			}
-			most = max(most, waits)
 		}
-		if used, _ := w[0].r.memory.Used(); most > budget+1<<20 || used > budget+1<<20 {
+		if used, _ := w[0].r.env.Memory.Used(); most > budget+1<<20 || used > budget+1<<20 {
 			t.Errorf("%d bytes waited, the budget counted %d of %d", most, used, budget)
 		}
 		other.take()
@@ -69,7 +62,7 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 			p.leaves()
 		}
 		settle()
-		if used, _ := w[0].r.memory.Used(); used != 0 {
+		if used, _ := w[0].r.env.Memory.Used(); used != 0 {
 			t.Errorf("%d bytes are left in the books", used)
 		}
 	})
@@ -79,36 +72,30 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		const backends, budget = 8, 32 << 20
-		w[0].r.memory = pipe.NewBudget(budget)
+		w[0].r.env.Memory = pipe.NewBudget(budget)
 		var all []*player
 		for i := range backends {
 			app := secret + strings.Repeat("x", i/4) // two apps
 			b := w[0].backend(tunnel.Legacy, app, "s"+string(rune('0'+i)))
-			w[1].placer.next = w[1].r.table.AllBackends()[i].ID
+			w[1].placer.next = w[1].r.env.Table.AllBackends()[i].ID
 			p := w[1].joins(app, wire.RoomID(100+i), "ann")
 			p.flush = func() { time.Sleep(2 * time.Second) }
 			all = append(all, p)
-			w[0].r.spawn(func(context.Context) {
+			w[0].r.env.Go(func(context.Context) {
 				time.Sleep(2 * time.Second)
 				b.say <- func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), nil) }
 				time.Sleep(time.Millisecond)
 				b.say <- func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), make([]byte, 15<<20)) }
 			})
 		}
+		flows := w[0].r.bridge.Inbound()
 		time.Sleep(2*time.Second + 100*time.Millisecond)
-		waits := make(map[*inbound]int64)
 		queued := int64(0)
-		for _, rm := range w[0].r.rooms.all() {
-			rm.mu.Lock()
-			for _, ir := range rm.inbound {
-				waits[ir.in] = int64(ir.in.far.Queued() - ir.in.flow.Pending()) // all flows of a link share what is pending
-			}
-			rm.mu.Unlock()
+		for _, in := range flows {
+			_, toPeer := in.Queued()
+			queued += int64(toPeer)
 		}
-		for _, n := range waits {
-			queued += n
-		}
-		if used, _ := w[0].r.memory.Used(); len(waits) < backends || queued > budget || used < queued {
+		if used, _ := w[0].r.env.Memory.Used(); len(flows) < backends || queued > budget || used < queued {
 			t.Errorf("%d bytes wait for the other node, the budget counts %d of %d", queued, used, budget)
 		}
 		time.Sleep(time.Minute)
@@ -116,7 +103,7 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 			p.leaves()
 		}
 		settle()
-		if used, _ := w[0].r.memory.Used(); used != 0 {
+		if used, _ := w[0].r.env.Memory.Used(); used != 0 {
 			t.Errorf("%d bytes are left in the books", used)
 		}
 	})
@@ -125,24 +112,17 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 // A node opens a flow to a backend that the owner's table does not have yet. What waits on the flow counts as memory of its app.
 func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		w[0].r.memory = pipe.NewBudget(1 << 20)
+		w[0].r.env.Memory = pipe.NewBudget(1 << 20)
 		app := wire.AppIDOf(secret)
 		w[0].placer.hold(true)
 		w[1].placer.apply(&placement.Register{App: app, BackendName: "s1", Node: w[0].placer.node})
 		ann := w[1].joins(secret, 7, "ann")
 		w[0].placer.hold(false)
 		settle()
-		rm := w[0].r.acquire(roomKey{app, 7})
-		if len(rm.inbound) != 1 {
-			t.Fatalf("%d nodes have sessions in the room", len(rm.inbound))
-		}
-		p := rm.inbound[0].in
-		p.hold(256<<10, 0)
-		if w[0].r.memory.Take(app.Hash(), 1) {
+		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // waits, because the backend has no tunnel
+		if w[0].r.env.Memory.Take(app.Hash(), 1) {
 			t.Error("the app got more than a quarter")
 		}
-		p.hold(-256<<10, 0)
-		w[0].r.release(rm)
 		ann.leaves()
 	})
 }

@@ -13,7 +13,7 @@ func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		ann := w.joins(secret, 7, "ann")
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.says(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		want(t, "backend", b.take(), "confirm; open 7 ann; close 7 ann")
 		ann.leaves()
@@ -25,7 +25,7 @@ func TestLineOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		w.joins(secret, 7, "ann").leaves()
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.says(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		if !b.lines[7].Load() {
 			t.Error("the line is left")
@@ -40,7 +40,7 @@ func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 		bob, out := &player{fakeOut: &fakeOut{}, w: w}, &closingOut{fakeOut: &fakeOut{}}
 		out.closing = func() { bob.session, _ = w.r.Join(w.ctx, joinOf(secret, 7, "bob", bob.fakeOut)) }
 		ann, _ := w.r.Join(w.ctx, joinOf(secret, 7, "ann", out))
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.says(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		bob.sends("hello")
 		if heard := b.take(); !bob.closed.Load() && !strings.Contains(heard, "hello") {

@@ -70,11 +70,11 @@ func eventually(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// refusals is how often tunnels were refused for a reason.
+// refusals returns how many tunnels were refused for a reason.
 func (r *Router) refusals(reason string) (count uint64) {
-	r.stats.refusedTunnels.each(func(name string, n uint64) {
-		if name == reason {
-			count = n
+	r.Collect(func(name string, n float64, labels ...string) {
+		if name == "edge_tunnels_refused_total" && labels[1] == reason {
+			count = uint64(n)
 		}
 	})
 	return count
@@ -88,7 +88,7 @@ func TestConnectionsThatSayNothingMakeRoom(t *testing.T) {
 	for range most {
 		dial()
 	}
-	eventually(t, "the port to be full", func() bool { return r.stats.tunnelConns.Load() == most })
+	eventually(t, "the port to be full", func() bool { return r.env.Stats.TunnelConns.Load() == most })
 	for i := range most {
 		text, err := json.Marshal(map[string]string{"appSecret": "secret", "storeId": string(rune('a' + i))})
 		if err != nil {
@@ -98,9 +98,9 @@ func TestConnectionsThatSayNothingMakeRoom(t *testing.T) {
 		if _, err := conn.Write(text); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the backend to be attached", func() bool { return len(r.table.Backends(wire.AppIDOf("secret"))) == i+1 })
+		eventually(t, "the backend to be attached", func() bool { return len(r.env.Table.Backends(wire.AppIDOf("secret"))) == i+1 })
 	}
-	eventually(t, "only backends to be left", func() bool { return r.stats.tunnelConns.Load() == most })
+	eventually(t, "only backends to be left", func() bool { return r.env.Stats.TunnelConns.Load() == most })
 	if n := r.refusals(refusedLimit); n != most {
 		t.Errorf("%d connections made room, want %d", n, most)
 	}
@@ -108,7 +108,7 @@ func TestConnectionsThatSayNothingMakeRoom(t *testing.T) {
 		t.Logf("the connection above the limit ended with %v", err)
 	}
 	eventually(t, "a refusal", func() bool { return r.refusals(refusedLimit) == most+1 })
-	if n := r.stats.tunnelConns.Load(); n != most {
+	if n := r.env.Stats.TunnelConns.Load(); n != most {
 		t.Errorf("%d connections are counted, %d are there", n, most)
 	}
 }
@@ -126,7 +126,7 @@ func TestPlainTunnelsAreTakenFromListedNetworksOnly(t *testing.T) {
 			}
 			_, _ = io.ReadAll(conn) // its end, or a reset
 			eventually(t, "a refusal", func() bool { return r.refusals(refusedPlain) == 1 })
-			if n := len(r.table.Backends(wire.AppIDOf("secret"))); n != 0 {
+			if n := len(r.env.Table.Backends(wire.AppIDOf("secret"))); n != 0 {
 				t.Errorf("%d backends were attached", n)
 			}
 		})
@@ -141,7 +141,7 @@ func TestDrainingNodeRefusesTunnels(t *testing.T) {
 		t.Logf("the connection ended with %v", err)
 	}
 	eventually(t, "a refusal", func() bool { return r.refusals(refusedDraining) == 1 })
-	if n := r.stats.tunnelConns.Load(); n != 0 {
+	if n := r.env.Stats.TunnelConns.Load(); n != 0 {
 		t.Errorf("%d connections are counted, none is there", n)
 	}
 }
@@ -188,7 +188,7 @@ func TestNativeBackendsAreToldToStop(t *testing.T) {
 	if newer.Backend() != older.Backend() || newer.Gen() <= older.Gen() {
 		t.Errorf("backend %d gen %d follows backend %d gen %d", newer.Backend(), newer.Gen(), older.Backend(), older.Gen())
 	}
-	if n := r.stats.takeovers.Load(); n != 1 {
+	if n := r.env.Stats.Takeovers.Load(); n != 1 {
 		t.Errorf("%d takeovers were counted", n)
 	}
 }
@@ -208,12 +208,12 @@ func TestTunnelPortTellsTLSFromPlain(t *testing.T) {
 	if _, err := plain.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the plain backend", func() bool { return len(r.table.Backends(app)) == 1 })
+	eventually(t, "the plain backend", func() bool { return len(r.env.Table.Backends(app)) == 1 })
 	secure := tls.Client(dial(), client)
 	if _, err := secure.Write([]byte(`{"appSecret":"` + secret + `","storeId":"s2"}`)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the backend behind TLS", func() bool { return len(r.table.Backends(app)) == 2 })
+	eventually(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 2 })
 
 	far := func(c *Config) { c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} }
 	r, dial = tunnelPortTLS(t, far, server)
@@ -229,7 +229,7 @@ func TestTunnelPortTellsTLSFromPlain(t *testing.T) {
 	if _, err := secure.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the backend behind TLS", func() bool { return len(r.table.Backends(app)) == 1 })
+	eventually(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 1 })
 }
 
 // One app, and with open apps also one address, gets a limited share of the node's tunnels. A tunnel that ends frees its part.
@@ -242,7 +242,7 @@ func TestNobodyFillsTheTunnelPortAlone(t *testing.T) {
 		}
 		return conn
 	}
-	backends := func(secret string) int { return len(r.table.Backends(wire.AppIDOf(secret))) }
+	backends := func(secret string) int { return len(r.env.Table.Backends(wire.AppIDOf(secret))) }
 	attach("one", "a")
 	leaving := attach("one", "b")
 	eventually(t, "two backends of the app", func() bool { return backends("one") == 2 })
@@ -258,9 +258,8 @@ func TestNobodyFillsTheTunnelPortAlone(t *testing.T) {
 
 // Each registration changes the table of all nodes. A backend above the limit is told to try again, and other apps do not notice.
 func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
-		w.r.registering.rate, w.r.registering.burst = 0.5, 3
-		for range 3 {
+	inWorld(t, func(c *Config) { c.TunnelsPerApp = 200 }, func(w *world) {
+		for range 2 * 200 {
 			w.breaks(w.backend(tunnel.Native, secret, "s1"))
 		}
 		if reason := <-w.backend(tunnel.Native, secret, "s1").done; reason != refusedRate {
@@ -275,26 +274,20 @@ func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
 	})
 }
 
-// An app that an operator listed is nobody's but its own: its backends may share an address as they like.
+// The limit per address applies only to unlisted apps.
 func TestListedAppsShareAnAddress(t *testing.T) {
-	remote := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
-	var s shares
-	s.init(&Config{TunnelsPerApp: 3, TunnelsPerAddr: 1})
-	for i := range 3 {
-		if s.take(wire.AppIDOf("listed"), true, remote) == nil {
-			t.Fatalf("tunnel %d of a listed app was refused", i+1)
+	inWorld(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 3, 1 }, func(w *world) {
+		w.placer.apply(&placement.SetApp{App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}})
+		for i := range 3 {
+			want(t, "listed app", w.backend(tunnel.Legacy, secret, fmt.Sprint("s", i)).take(), "confirm")
 		}
-	}
-	if s.take(wire.AppIDOf("listed"), true, remote) != nil {
-		t.Error("a listed app got more than an app's share")
-	}
-	back := s.take(wire.AppIDOf("open"), false, remote)
-	if back == nil || s.take(wire.AppIDOf("other"), false, remote) != nil {
-		t.Error("want one tunnel of an unlisted app from this address")
-	}
-	if back(); len(s.addrs) != 0 || len(s.apps) != 1 {
-		t.Errorf("%d addresses and %d apps are still counted", len(s.addrs), len(s.apps))
-	}
+		want(t, "fourth tunnel", <-w.backend(tunnel.Legacy, secret, "s3").done, refusedShare)
+		first := w.backend(tunnel.Legacy, "open", "s1")
+		want(t, "first unlisted app", first.take(), "confirm")
+		want(t, "second unlisted app", <-w.backend(tunnel.Legacy, "other", "s1").done, refusedShare)
+		w.breaks(first)
+		want(t, "second unlisted app", w.backend(tunnel.Legacy, "other", "s1").take(), "confirm")
+	})
 }
 
 // Server SDK 0.5.0 crashes if another frame arrives in one segment with the greeting.
@@ -304,12 +297,12 @@ func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
 			App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}, Settings: placement.AppSettings{Greeting: true},
 		})
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		time.Sleep(greetPause)
+		time.Sleep(greetingPause)
 		w.joins(secret, 1, "ann")
 		w.breaks(b)
 		b = w.backend(tunnel.Legacy, secret, "s1") // has a user from the start
 		want(t, "at once", b.take(), "confirm; greet")
-		time.Sleep(greetPause)
+		time.Sleep(greetingPause)
 		synctest.Wait()
 		want(t, "then", b.take(), "open 1 ann")
 	})

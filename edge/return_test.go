@@ -13,9 +13,9 @@ func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
 		w[0].backend(tunnel.Native, secret, "s1")
 		ann := w[2].joins(secret, 7, "ann")
-		first := w[2].r.allBackends()[0].live.Load()
+		first := w[2].r.bridge.Outbound()[0]
 		w[1].backend(tunnel.Native, secret, "s1")
-		first.outbound.Ended(io.EOF)
+		first.Ended(io.EOF)
 		synctest.Wait()
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		settle()

@@ -78,7 +78,7 @@ func TestRoomThatItsBackendDoesNotHaveLeavesNoRow(t *testing.T) {
 		w.says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
 		want(t, "backend", b.take(), "") // no UNSUBSCRIBE where the row was tentative
 		p.leaves()
-		if _, ok := w.r.table.Lookup(wire.AppIDOf(secret), 7); ok {
+		if _, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
 		}
 		if _, refusal := w.tries(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeRoomNotFound {
@@ -95,17 +95,17 @@ func TestTentativeRowWaitsAMinuteForWhoComesBack(t *testing.T) {
 		app := wire.AppIDOf(secret)
 		w.joins(secret, 7, "ann").leaves()
 		time.Sleep(50 * time.Second)
-		if _, ok := w.r.table.Lookup(app, 7); !ok {
+		if _, ok := w.r.env.Table.Lookup(app, 7); !ok {
 			t.Fatal("the row went early")
 		}
 		p := w.joins(secret, 7, "ann")
 		time.Sleep(2 * time.Minute)
-		if _, ok := w.r.table.Lookup(app, 7); !ok {
+		if _, ok := w.r.env.Table.Lookup(app, 7); !ok {
 			t.Fatal("the row went under an open session")
 		}
 		p.leaves()
 		time.Sleep(70 * time.Second)
-		if _, ok := w.r.table.Lookup(app, 7); ok {
+		if _, ok := w.r.env.Table.Lookup(app, 7); ok {
 			t.Error("the row of a room without sessions is there after a minute")
 		}
 	})
@@ -139,7 +139,7 @@ func TestRoomsMoveWhenTheGraceIsOver(t *testing.T) {
 		ann.sends("held")
 		time.Sleep(2900 * time.Millisecond)
 		want(t, "the other backend", b2.take(), "")
-		time.Sleep(200*time.Millisecond + loadTime)
+		time.Sleep(200*time.Millisecond + loadTimeout)
 		want(t, "the other backend", b2.take(), `open 7 ann; data 7 ann 1 "held"`)
 		// The first one comes back: it may still believe to have ann.
 		back := w.backend(tunnel.Legacy, secret, "s1")
@@ -170,7 +170,7 @@ func TestOpenSessionsAreHeldAndThenClosed(t *testing.T) {
 		ann.take()
 		w.breaks(b)
 		returned := make(chan error, 1)
-		w.r.spawn(func(context.Context) { returned <- ann.session.Down([]byte("held")) })
+		w.r.env.Go(func(context.Context) { returned <- ann.session.Down([]byte("held")) })
 		time.Sleep(29 * time.Second)
 		want(t, "client", ann.take(), "")
 		time.Sleep(2 * time.Second)
@@ -214,7 +214,7 @@ func TestJoinWaitsForABackend(t *testing.T) {
 		if refusal == nil || refusal.Code != wire.CodeNoBackend || time.Since(start) != 5*time.Second {
 			t.Fatalf("refused with %v after %v, want 4001 after 5 s", refusal, time.Since(start))
 		}
-		w.r.spawn(func(context.Context) {
+		w.r.env.Go(func(context.Context) {
 			time.Sleep(2 * time.Second)
 			w.serve(newFakeTunnel(tunnel.Legacy), secret, "s1")
 		})
@@ -254,7 +254,7 @@ func TestCreateAnswersWhenTheBackendHasTheRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 		want(t, "legacy", legacy.take(), `new `+id.String()+` ann "map"`)
-		if row, ok := w.r.table.Lookup(wire.AppIDOf(secret), id); !ok || row.Pending || row.Tentative {
+		if row, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), id); !ok || row.Pending || row.Tentative {
 			t.Errorf("row %+v %v, want a firm one", row, ok)
 		}
 	})
@@ -264,15 +264,15 @@ func TestCreateIsRepeatedWhereANativeBackendRefuses(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b1, b2 := w.backend(tunnel.Native, secret, "s1"), w.backend(tunnel.Native, secret, "s2")
 		answers := make(chan error, 1)
-		w.r.spawn(func(ctx context.Context) {
+		w.r.env.Go(func(ctx context.Context) {
 			_, err := w.r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 			answers <- err
 		})
 		synctest.Wait()
 		app := wire.AppIDOf(secret)
-		row, _ := w.r.table.Lookup(app, 1001)
+		row, _ := w.r.env.Table.Lookup(app, 1001)
 		w.says(b1, func(s tunnel.Sink) { s.RoomRefused(1001, row.Epoch, wire.CodeTryLater, nil) })
-		row, ok := w.r.table.Lookup(app, 1002)
+		row, ok := w.r.env.Table.Lookup(app, 1002)
 		if !ok || !row.Pending {
 			t.Fatal("the create was not repeated under a new id")
 		}
@@ -280,7 +280,7 @@ func TestCreateIsRepeatedWhereANativeBackendRefuses(t *testing.T) {
 		if err := <-answers; err != nil {
 			t.Error(err)
 		}
-		if _, ok := w.r.table.Lookup(app, 1001); ok {
+		if _, ok := w.r.env.Table.Lookup(app, 1001); ok {
 			t.Error("the refused row is still there")
 		}
 		want(t, "the refusing backend", b1.take(), `confirm; new `+wire.RoomID(1001).String()+` ann ""; not-owner `+wire.RoomID(1001).String())
@@ -291,7 +291,7 @@ func TestBroadcastReachesJoinedSessionsOnly(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		ann, bob := w.joins(secret, 7, "ann"), w.joins(secret, 7, "bob")
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.says(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.ToAll(7, row.Epoch, 0, []byte("one"), false)
@@ -312,10 +312,10 @@ func TestReleasedRoomIsPlacedAnewForWhoIsStillThere(t *testing.T) {
 		b1 := w.backend(tunnel.Native, secret, "s1")
 		ann := w.joins(secret, 7, "ann")
 		b2 := w.backend(tunnel.Native, secret, "s2")
-		w.placer.next = w.r.table.Backends(wire.AppIDOf(secret))[1].ID
+		w.placer.next = w.r.env.Table.Backends(wire.AppIDOf(secret))[1].ID
 		b1.take()
 		b2.take()
-		row, _ := w.r.table.Lookup(wire.AppIDOf(secret), 7)
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.says(b1, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.RoomReleased(7, row.Epoch)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -22,7 +23,7 @@ func TestClientsHearTheirBackendAfterCommitsWereHeldUp(t *testing.T) {
 		w.placer.placing = func() { <-commits }
 		players := make([]*player, 60)
 		for i := range players {
-			w.r.spawn(func(context.Context) {
+			w.r.env.Go(func(context.Context) {
 				for players[i] == nil {
 					p := &player{fakeOut: &fakeOut{}, w: w}
 					session, refusal := w.r.Join(w.ctx, joinOf(secret, wire.RoomID(100+i), "ann", p.fakeOut))
@@ -54,7 +55,11 @@ func TestClientThatReloadsDuringPlacementHearsItsBackend(t *testing.T) {
 		placed := make(chan struct{})
 		w.placer.placed = func() { <-placed } // the row is committed, and the room has not seen it
 		ctx, reload := context.WithCancel(w.ctx)
-		w.r.spawn(func(context.Context) { _, _ = w.r.Join(ctx, joinOf(secret, 7, "ann", &fakeOut{})) })
+		w.r.env.Go(func(context.Context) {
+			if session, _ := w.r.Join(ctx, joinOf(secret, 7, "ann", &fakeOut{})); session != nil {
+				session.Leave()
+			}
+		})
 		synctest.Wait()
 		reload()
 		synctest.Wait()
@@ -65,7 +70,7 @@ func TestClientThatReloadsDuringPlacementHearsItsBackend(t *testing.T) {
 		want(t, "client", ann.take(), "registered; hi")
 		ann.leaves()
 		time.Sleep(time.Minute)
-		if n := len(w.r.allBackends()[0].snapshot()); n != 0 {
+		if n := len(w.r.owner.Rooms(w.r.owner.Backends()[0])); n != 0 {
 			t.Errorf("%d rooms are left", n)
 		}
 	})
@@ -78,19 +83,20 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 		w[0].placer.placing = func() { <-commits }
 		for i := range 50 {
 			ctx, cancel := context.WithCancel(w[0].ctx)
-			w[0].r.spawn(func(context.Context) { _, _ = w[0].r.Join(ctx, joinOf(secret, wire.RoomID(100+i), "ann", &fakeOut{})) })
+			w[0].r.env.Go(func(context.Context) { _, _ = w[0].r.Join(ctx, joinOf(secret, wire.RoomID(100+i), "ann", &fakeOut{})) })
 			synctest.Wait()
 			cancel()
+			synctest.Wait()
 		}
 		close(commits)
 		time.Sleep(2 * time.Minute)
 		rows := 0
 		for i := range 50 {
-			if _, ok := w[0].r.table.Lookup(wire.AppIDOf(secret), wire.RoomID(100+i)); ok {
+			if _, ok := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), wire.RoomID(100+i)); ok {
 				rows++
 			}
 		}
-		if rooms := len(w[0].r.allBackends()[0].snapshot()) + len(w[0].r.rooms.all()); rooms+rows != 0 {
+		if rooms := len(w[0].r.owner.Rooms(w[0].r.owner.Backends()[0])) + len(w[0].r.rooms.All()); rooms+rows != 0 {
 			t.Errorf("%d rooms and %d rows are left", rooms, rows)
 		}
 	})
@@ -129,7 +135,7 @@ func TestPanicWhileARoomIsPlacedRefusesItsClients(t *testing.T) {
 		}
 		w.placer.placing = nil
 		ann := w.joins(secret, 7, "ann")
-		if n := w.r.stats.panics.Load(); n != 1 {
+		if n := w.r.env.Stats.Panics.Load(); n != 1 {
 			t.Errorf("%d panics were counted, want 1", n)
 		}
 		ann.leaves()
@@ -159,8 +165,8 @@ func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		b.take()
 		ann.sends("after it")
-		if heard := b.take(); heard == "" || w[0].r.stats.panics.Load() != 1 {
-			t.Errorf("the backend heard %q after %d panics, want a message and 1", heard, w[0].r.stats.panics.Load())
+		if heard := b.take(); heard == "" || w[0].r.env.Stats.Panics.Load() != 1 {
+			t.Errorf("the backend heard %q after %d panics, want a message and 1", heard, w[0].r.env.Stats.Panics.Load())
 		}
 		ann.leaves()
 	})
@@ -169,12 +175,12 @@ func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
-		ann.leaves()
-		b := w[1].r.allBackends()[0]
-		w[1].r.dropBackend(b)
-		if w[1].r.reach(b, w[0].placer.node, 1) || b.live.Load() != nil { // as if the row had been looked up before
-			t.Error("a flow was opened")
+		w[1].joins(secret, 7, "ann").leaves()
+		row := w[1].r.rooms.Row(room7)
+		w[1].placer.apply(&placement.Gone{Backend: row.Backend, Gen: row.Gen})
+		synctest.Wait()
+		if w[1].r.bridge.Connect(row.Backend) != nil || len(w[1].r.bridge.Outbound()) > 0 {
+			t.Error("a flow is open")
 		}
 	})
 }
@@ -186,14 +192,11 @@ func TestSeekLeavesTheClientsOfAClosingRoomAlone(t *testing.T) {
 		ann := w.joins(secret, 7, "ann")
 		w.breaks(b)
 		ann.take()
-		rm := w.r.rooms.find(roomKey{wire.AppIDOf(secret), 7})
-		rm.mu.Lock()
-		rm.closeLocked()
-		rm.mu.Unlock()
-		rm.poke()
+		rm := w.r.rooms.Find(room7)
+		rm.Update(rm.Freeze)
 		time.Sleep(time.Second)
 		want(t, "the client", ann.take(), "")
-		w.r.reopen(rm, nil)
+		rm.Update(func() { rm.Unfreeze(nil) })
 		ann.leaves()
 	})
 }
@@ -201,7 +204,7 @@ func TestSeekLeavesTheClientsOfAClosingRoomAlone(t *testing.T) {
 func TestLogSaysThatRoomsWaitForABackend(t *testing.T) {
 	var log bytes.Buffer
 	inWorld(t, nil, func(w *world) {
-		w.r.log = slog.New(slog.NewTextHandler(&log, nil))
+		w.r.env.Log = slog.New(slog.NewTextHandler(&log, nil))
 		one, two := w.backend(tunnel.Legacy, secret, "s1"), w.backend(tunnel.Legacy, secret, "s2")
 		for id := range wire.RoomID(5) {
 			w.joins(secret, 7+id, "ann")
@@ -213,7 +216,7 @@ func TestLogSaysThatRoomsWaitForABackend(t *testing.T) {
 	})
 	for _, want := range []string{
 		"backend is gone, its rooms move", "backend is gone, its rooms wait because the app has no other backend",
-		"clients are disconnected because their app has had no backend", // five rooms, one line
+		"disconnecting clients: no backend was reachable", // five rooms, one line
 	} {
 		if n := strings.Count(log.String(), want); n != 1 {
 			t.Errorf("the log says %q %d times, want once: %s", want, n, &log)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -29,15 +30,15 @@ func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 		b.take()
 		bob.sends("hello")
 		want(t, "backend", b.take(), `data 8 bob 1 "hello"`)
-		time.Sleep(Default().Hold + 2*behindTime)
+		time.Sleep(Default().Hold + 2*tableTimeout)
 		synctest.Wait()
 		for i, p := range stuck {
-			if heard := p.take(); heard != "registered; closed 1013 "+stuckReason || p.busy.Load() {
+			if heard := p.take(); heard != "registered; closed 1013 "+room.StuckReason || p.busy.Load() {
 				t.Errorf("client %d heard %q, still waits: %v", i, heard, p.busy.Load())
 			}
 			p.leaves()
 		}
-		if n := owner.r.stats.remoteSessions.Load(); n > 1 {
+		if n := owner.r.env.Stats.RemoteSessions.Load(); n > 1 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 		bob.leaves()

@@ -41,9 +41,9 @@ func TestUnreliableMessagesNeverWait(t *testing.T) {
 			if heard := b.take(); strings.Contains(heard, "three") {
 				t.Errorf("after the break the backend heard %s", heard)
 			}
-			dropped := owner.r.stats.dropWaiting.Load()
+			dropped := owner.r.env.Stats.DroppedNotReady.Load()
 			if edge != owner {
-				dropped += edge.r.stats.dropWaiting.Load()
+				dropped += edge.r.env.Stats.DroppedNotReady.Load()
 			}
 			if dropped != 1 {
 				t.Errorf("%d messages are counted as dropped", dropped)

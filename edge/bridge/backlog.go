@@ -1,0 +1,206 @@
+package bridge
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// tableTimeout is how long a peer's request waits for this node's table to catch up.
+	tableTimeout = 5 * time.Second
+	// slowAfter is the number of waiting requests at which the peer must stop reading a client.
+	slowAfter = 1024
+	// maxBacklogRequests and maxBacklogBytes limit the backlogs of one flow. A peer that respects its credit stays far below them.
+	maxBacklogRequests = 100_000
+	maxBacklogBytes    = 64 << 20
+	// requestOverhead approximates the memory of a request without its payload.
+	requestOverhead = 160
+)
+
+type requestKind uint8
+
+const (
+	requestOpen requestKind = iota
+	requestData
+	requestClose
+	requestCreate
+	requestRelease
+)
+
+// request is one frame from a peer.
+type request struct {
+	kind     requestKind
+	code     wire.Code
+	session  *remoteSession // nil if the request concerns the whole room
+	seq      uint64
+	user     string
+	payload  []byte
+	queued   time.Time
+	deadline time.Time // ends the wait for the table; zero until that wait begins
+}
+
+// backlog holds the requests of one room that wait for the table, the tunnel or space on the tunnel.
+//
+// A link's reader serves many rooms and must not block, so a separate goroutine drains the backlog. Waiting messages keep their
+// credit, which slows down only their own room.
+type backlog struct {
+	wake chan struct{}
+
+	mu    sync.Mutex
+	queue []request // has a draining goroutine whenever it is not empty
+}
+
+// submit handles a request now, or queues it if it must wait. Only the link's reader calls it.
+func (rr *remoteRoom) submit(q request) {
+	rr.mu.Lock()
+	behind := len(rr.queue) > 0 && (q.session == nil || q.session.backlog.Load() > 0)
+	rr.mu.Unlock()
+	if !behind {
+		if done, _ := rr.handle(&q, &rr.in.forwarded); done {
+			return
+		}
+	}
+	rr.enqueue(q)
+}
+
+func (rr *remoteRoom) enqueue(q request) {
+	in := rr.in
+	in.forwarded.flush() // keeps acknowledgements in order
+	q.payload, q.queued = slices.Clone(q.payload), time.Now()
+	in.charge(len(q.payload), 1)
+	rr.mu.Lock()
+	if s := q.session; s != nil && s.backlog.Add(1)%slowAfter == 0 {
+		s.slowed = true
+		rr.uplink.Pause(s.channel)
+	}
+	rr.queue = append(rr.queue, q)
+	first := len(rr.queue) == 1
+	rr.mu.Unlock()
+	if first {
+		in.env.Stats.Backlogs.Add(1)
+		in.env.Go(func(ctx context.Context) { rr.drain(ctx, q) })
+	}
+	if in.backlogBytes.Load() > maxBacklogBytes || in.backlogRequests.Load() > maxBacklogRequests {
+		in.Cut()
+	}
+}
+
+// dequeue removes the first request and returns the next one.
+func (rr *remoteRoom) dequeue() (next request, ok bool) {
+	rr.mu.Lock()
+	defer rr.mu.Unlock()
+	rr.in.charge(-len(rr.queue[0].payload), -1)
+	if s := rr.queue[0].session; s != nil && s.backlog.Add(-1) == 0 && s.slowed {
+		s.slowed = false
+		rr.uplink.Ack(s.channel, 0)
+	}
+	rr.queue[0], rr.queue = request{}, rr.queue[1:]
+	if len(rr.queue) == 0 {
+		rr.queue = nil
+		return request{}, false
+	}
+	return rr.queue[0], true
+}
+
+// charge counts waiting requests against the flow's limits and the app's memory budget. Negative arguments undo it.
+func (in *Inbound) charge(bytes, requests int) {
+	in.backlogBytes.Add(int64(bytes))
+	in.backlogRequests.Add(int64(requests))
+	in.flow.Hold(bytes + requests*requestOverhead)
+}
+
+// Queued returns the bytes that wait in the flow's own queues, in each direction.
+func (in *Inbound) Queued() (toBackend, toPeer int) {
+	return int(in.backlogBytes.Load()), in.far.Queued() - in.flow.Pending()
+}
+
+// drain handles the backlog in order, starting with its first request q, until it is empty.
+func (rr *remoteRoom) drain(ctx context.Context, q request) {
+	defer rr.in.env.Recover(rr.in.Cut)
+	var f forwarded
+	for more := true; more; {
+		done, retry := rr.handle(&q, &f)
+		if done {
+			if q.session != nil && q.session.backlog.Load() == 1 {
+				f.flush() // the link's reader takes the session over, and its acknowledgements must come later
+			}
+			q, more = rr.dequeue()
+			continue
+		}
+		f.flush()
+		rr.in.far.Flush()
+		select {
+		case <-retry:
+		case <-rr.wake:
+		case <-time.After(tableTimeout): // lets handle check its deadlines
+		case <-ctx.Done():
+			return
+		}
+	}
+	f.flush()
+	rr.in.far.Flush()
+}
+
+// handle attempts a request without blocking. If it is not done, the caller retries after retry or rr.wake fires.
+func (rr *remoteRoom) handle(q *request, f *forwarded) (done bool, retry <-chan struct{}) {
+	switch s := q.session; {
+	case q.kind == requestRelease || rr.closed.Load():
+		rr.close()
+	case q.kind == requestData:
+		attempt := room.Attempt{Since: q.queued}
+		done = s.forward(q.seq, q.payload, &attempt, f)
+		return done, attempt.Space
+	case q.kind == requestClose:
+		f.flush()
+		code := q.code
+		s.room.Load().Update(func() { s.Close(code, "") })
+	default:
+		key, ours, retry := rr.checkTable(q)
+		switch {
+		case retry != nil:
+			return false, retry
+		case q.kind == requestCreate:
+			rr.create(key, ours, q)
+		case !ours || !s.join(key):
+			rr.reject()
+			rr.close()
+		}
+	}
+	return true, nil
+}
+
+// checkTable reports whether this node's table has the room on the flow's backend and on this node. If the table is behind the
+// peer's, checkTable returns a channel to wait for, until tableTimeout has passed.
+func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
+	in, e := rr.in, rr.in.env
+	if rr.epoch.Generation() != e.Table.Generation() {
+		e.Stats.StaleEpochs.Add(1)
+		return key, false, nil
+	}
+	changed, index := e.Table.Changed(), e.Table.Index()
+	entry, live := e.LiveBackend(in.target.Backend)
+	key = room.Key{App: entry.App, ID: rr.id}
+	row := in.bridge.rooms.Row(key)
+	switch {
+	case rr.epoch.Index() > index, live && in.target.Gen > entry.Gen, row.Pending && q.kind == requestOpen:
+		if q.deadline.IsZero() {
+			q.deadline = time.Now().Add(tableTimeout)
+			e.Stats.WaitsForTable.Add(1)
+		}
+		if time.Now().Before(q.deadline) {
+			retry = changed
+		}
+	case !live || entry.Node != e.Node:
+	case !row.Assigns(entry.ID, rr.epoch):
+		e.Stats.StaleEpochs.Add(1)
+	default:
+		in.flow.memory.SetOwner(entry.App.Hash()) // the table may have lacked the backend when the flow opened
+		ours = true
+	}
+	return key, ours, retry
+}

@@ -1,0 +1,249 @@
+// Package bridge connects the sessions of one node to the backends of another. It is the only part of the router that talks to
+// other nodes.
+//
+// The client's node opens an [Outbound] flow to the owner node, and offers it to rooms as a room.Route. The owner node accepts it
+// as an [Inbound] flow, and adds each session to an owner.Host. Flows use native frames, even for legacy backends. A broadcast
+// crosses a flow once, and no frame takes more than one hop.
+//
+// The bridge never trusts a peer's view of the table. If the owner node's table is behind a request, the request waits. If the
+// table contradicts it, the owner node replies NOT_OWNER and the room retries with backoff.
+//
+// The lock of a room.Room guards the room's routes, channels and remote sessions. Code may take the package's other locks while
+// holding a room's lock, but never the reverse.
+//
+// Link readers call rooms and tunnels directly. The package starts one goroutine per backlog, ended flow, deferred flush and
+// early notice. The router's Env owns them.
+package bridge
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// unreachableAfter is how long a link may lack a connection before its peer counts as unreachable.
+	unreachableAfter = time.Second
+	probeTimeout     = time.Second
+)
+
+var errCut = errors.New("peer reads too slowly or exceeds its credit")
+
+// Deps describes how a Bridge reaches its peers.
+type Deps struct {
+	// Dial connects to a peer. If it is nil, the node has no peers.
+	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
+	// Probe asks a peer whether a tunnel is alive. It may be nil.
+	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
+	Links link.Config
+}
+
+// Bridge holds the flows of a node. It implements owner.Remote and is safe for concurrent use.
+type Bridge struct {
+	Links *link.Links
+
+	env    *env.Env
+	deps   Deps
+	rooms  *room.Registry
+	owner  *owner.Owner
+	name   string         // this node's name, which stays the same across leases
+	leases []wire.LeaseID // the peers at the last call of NodesChanged
+
+	inbound      sync.Map // set of *Inbound
+	creates      sync.Map // room.Key to *remoteCreate
+	synced       env.Expiring[syncKey, struct{}]
+	earlyNotices atomic.Int64 // notices that wait for the table
+
+	mu          sync.Mutex
+	outbound    map[wire.BackendID]*Outbound
+	unreachable []wire.LeaseID
+	changed     chan struct{} // see peersChanged
+}
+
+// New returns a Bridge. The caller must run its Links.
+func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, error) {
+	self, _ := e.Table.Lease(e.Node)
+	b := &Bridge{
+		env: e, deps: deps, rooms: rooms, owner: o, name: self.Node,
+		outbound: make(map[wire.BackendID]*Outbound), changed: make(chan struct{}),
+	}
+	b.synced.Limit, b.leases = maxSyncNotices, b.peers()
+	dial := deps.Dial
+	if dial == nil {
+		dial = func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed }
+	}
+	accept := func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow *link.Flow) link.Receiver {
+		return b.Accept(from, backend, gen, flow)
+	}
+	var err error
+	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, Notified: b.HandleNotice, Log: e.Log})
+	return b, err
+}
+
+// IsPeer implements owner.Remote.
+func (b *Bridge) IsPeer(node wire.LeaseID) bool {
+	if b.deps.Dial == nil || node == b.env.Node {
+		return false
+	}
+	lease, valid := b.env.Table.Lease(node)
+	return valid && lease.Node != b.name
+}
+
+func (b *Bridge) peers() (peers []wire.LeaseID) {
+	for _, lease := range b.env.Table.Leases() {
+		if b.IsPeer(lease.ID) {
+			peers = append(peers, lease.ID)
+		}
+	}
+	return peers
+}
+
+// Alone implements owner.Remote.
+func (b *Bridge) Alone() bool { return len(b.peers()) == 0 }
+
+// Probe implements owner.Remote. A peer that does not reply in time counts as having no tunnel.
+func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
+	if b.deps.Probe == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	alive, err := b.deps.Probe(ctx, entry.Node, entry.ID, entry.Gen)
+	return err == nil && alive
+}
+
+// Reachable implements owner.Remote.
+func (b *Bridge) Reachable(entry *placement.Backend) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if out := b.outbound[entry.ID]; out != nil && !out.leadsTo(entry.Node) {
+		return false
+	}
+	return b.IsPeer(entry.Node) && !slices.Contains(b.unreachable, entry.Node)
+}
+
+// Unreachable returns the peers that this node needs but cannot connect to.
+func (b *Bridge) Unreachable() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
+
+// NodesChanged closes the links to peers whose lease has ended. Only one goroutine may call it.
+func (b *Bridge) NodesChanged() {
+	current := b.peers()
+	for _, node := range b.leases {
+		if !slices.Contains(current, node) {
+			b.Links.End(node)
+		}
+	}
+	b.leases = current
+	b.signalPeersChanged()
+}
+
+// peersChanged returns a channel that is closed at the next lease change or sync notice.
+func (b *Bridge) peersChanged() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.changed
+}
+
+func (b *Bridge) signalPeersChanged() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	close(b.changed)
+	b.changed = make(chan struct{})
+}
+
+// Sweep does the periodic work. The router calls it once per second.
+func (b *Bridge) Sweep() {
+	unreachable := b.Unreachable()
+	for _, node := range unreachable {
+		if !b.IsPeer(node) {
+			b.Links.End(node) // the link was opened after the lease had ended
+		}
+	}
+	b.mu.Lock()
+	b.unreachable = unreachable
+	b.mu.Unlock()
+	for _, out := range b.Outbound() {
+		out.sweep(slices.Contains(unreachable, out.node))
+	}
+	for key := range b.creates.Range {
+		b.RowChanged(key.(room.Key))
+	}
+	b.synced.Sweep()
+}
+
+// Outbound returns a snapshot of the flows to peers.
+func (b *Bridge) Outbound() []*Outbound {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Values(b.outbound))
+}
+
+// Inbound returns a snapshot of the flows from peers.
+func (b *Bridge) Inbound() (flows []*Inbound) {
+	for in := range b.inbound.Range {
+		flows = append(flows, in.(*Inbound))
+	}
+	return flows
+}
+
+// await waits until done returns true, and checks it whenever the channel from changed closes. It returns false on timeout or cancel.
+func await(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		next := changed()
+		if done() {
+			return true
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// Flow is the part of link.Flow that the bridge uses.
+type Flow interface {
+	Send(batch []byte) error
+	Pending() int
+	Connected() bool
+	Close()
+}
+
+// meteredFlow is a tunnel.Carrier whose queues count against an app's memory budget.
+type meteredFlow struct {
+	Flow
+	memory *pipe.Conn
+}
+
+// meter wraps a flow. The budget treats the flow like a connection, and calls cut to close it.
+func (b *Bridge) meter(flow Flow, cut func()) meteredFlow {
+	return meteredFlow{flow, pipe.NewConn(closerConn{close: cut}, pipe.Options{Budget: b.env.Memory})}
+}
+
+func (f meteredFlow) Hold(n int) { f.memory.Hold(n) }
+
+// closerConn is a net.Conn that supports only Close.
+type closerConn struct {
+	net.Conn
+	close func()
+}
+
+func (c closerConn) Close() error {
+	c.close()
+	return nil
+}

@@ -1,0 +1,101 @@
+package bridge
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file carries a create between nodes. The requesting node commits the row. The owner node passes the room to the backend
+// and returns the reply.
+
+// Create implements owner.Creator.
+func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
+	out.creates.Add(id, epoch, done)
+	out.near.Line(id, epoch).New(user, data)
+	out.near.Flush()
+}
+
+// Disown implements owner.Creator.
+func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
+	out.creates.Finish(id, epoch, wire.CodeTryLater)
+	out.near.Line(id, epoch).NotOwner()
+	out.near.Flush()
+}
+
+// Done implements owner.Creator.
+func (out *Outbound) Done() <-chan struct{} { return out.done }
+
+// RoomAccepted completes a create.
+func (out *Outbound) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
+	out.leaveIfUnused(id, epoch)
+	out.creates.Finish(id, epoch, 0)
+}
+
+// RoomRefused fails a create.
+func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, _ []byte) {
+	out.creates.Finish(id, epoch, cmp.Or(code, wire.CodeTryLater))
+}
+
+// remoteCreate is a room that a backend on this node received from a peer, and whose row is still pending.
+type remoteCreate struct {
+	room    *remoteRoom
+	tunnel  *owner.Tunnel
+	started time.Time
+}
+
+// NewRoom passes a peer's new room to the backend.
+func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
+	if rr := in.findOrAddRoom(id, epoch); rr != nil {
+		rr.submit(request{kind: requestCreate, user: string(user), payload: data})
+	} else {
+		in.far.Uplink(id, epoch).Refuse(wire.CodeTryLater, "")
+	}
+}
+
+func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
+	b := rr.in.bridge
+	if t := b.owner.Tunnel(rr.in.target.Backend); t != nil && ours && b.rooms.Row(key).Pending {
+		if _, duplicate := b.creates.LoadOrStore(key, &remoteCreate{rr, t, time.Now()}); !duplicate {
+			t.Create(rr.id, rr.epoch, q.user, q.payload, rr.replyToCreate)
+			return
+		}
+	}
+	rr.replyToCreate(wire.CodeNoBackend)
+}
+
+func (rr *remoteRoom) replyToCreate(code wire.Code) {
+	if code == 0 {
+		rr.uplink.Accept()
+	} else {
+		rr.uplink.Refuse(code, "")
+		rr.close()
+	}
+	rr.in.far.Flush()
+}
+
+// NotOwner frees the room of a create that the peer has abandoned. RowChanged notifies the backend once the row is removed.
+func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
+
+// RowChanged completes or rolls back a peer's create according to the room's row.
+func (b *Bridge) RowChanged(key room.Key) {
+	value, ok := b.creates.Load(key)
+	if !ok {
+		return
+	}
+	c, row := value.(*remoteCreate), b.rooms.Row(key)
+	switch {
+	case !row.Assigns(c.tunnel.Backend, c.room.epoch):
+		if b.creates.CompareAndDelete(key, c) {
+			c.tunnel.Disown(key.ID, c.room.epoch)
+		}
+	case !row.Pending:
+		b.creates.CompareAndDelete(key, c)
+	case !c.room.in.ended.Load():
+	case !b.IsPeer(c.room.in.node) || time.Since(c.started) > b.env.Config.AcceptWait+reopenTimeout:
+		b.owner.MakeFirm(key, row.Epoch) // the peer will not finish the create, but the backend has the room
+	}
+}

@@ -1,0 +1,240 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file handles the messages of a flow on the owner node. It does not allocate unless a message has to wait.
+
+const (
+	// ackDelay is how long acknowledgements wait to share a write with a message.
+	ackDelay = time.Millisecond
+	// throttleTimeout is how long a tunnel's reader waits for slow peers. It is far below the tunnel's heartbeat timeout.
+	throttleTimeout = 3 * time.Second
+	throttlePoll    = 5 * time.Millisecond
+)
+
+// Inbound is a flow from a peer to a backend on this node. It implements link.Receiver and tunnel.Handler.
+type Inbound struct {
+	bridge *Bridge
+	env    *env.Env
+	node   wire.LeaseID
+	target owner.Attachment // the tunnel that the peer knew when it opened the flow
+	flow   meteredFlow
+	far    *tunnel.Far
+	output room.Output
+	ended  atomic.Bool
+
+	lastSeq         atomic.Uint64 // numbers the messages to single sessions, so that the peer can match fragments
+	backlogBytes    atomic.Int64
+	backlogRequests atomic.Int64
+
+	forwarded      forwarded // used only by the link's reader
+	ackTimer       *time.Timer
+	ackScheduled   atomic.Bool
+	flushScheduled atomic.Bool
+
+	mu       sync.Mutex
+	rooms    map[wire.RoomID]*remoteRoom
+	sessions map[uint32]*remoteSession // by channel
+}
+
+// Take handles a batch of frames from the peer.
+func (in *Inbound) Take(batch []byte) error {
+	in.env.Stats.BatchesToOwner.Add(1)
+	return in.far.Take(batch, in)
+}
+
+func (in *Inbound) session(channel uint32) *remoteSession {
+	in.mu.Lock()
+	s := in.sessions[channel]
+	in.mu.Unlock()
+	return s
+}
+
+// Data forwards a client's message to the backend. A reliable message that cannot go now joins the room's backlog.
+func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
+	var attempt room.Attempt
+	switch s := in.session(channel); {
+	case s == nil:
+	case unreliable:
+		s.forwardUnreliable(payload)
+	case s.backlog.Load() > 0 || !s.forward(seq, payload, &attempt, &in.forwarded):
+		s.parent.enqueue(request{kind: requestData, session: s, seq: seq, payload: payload})
+	}
+}
+
+// forward reports whether it sent or dropped the message. If so, it returns the message's credit to the peer.
+func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
+	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
+		why := a.Refusal
+		if why == nil {
+			return false
+		}
+		r.Update(func() { s.Close(why.Code, why.Reason) })
+	}
+	s.parent.uplink.Consumed(len(payload))
+	return true
+}
+
+func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
+	r.Lock()
+	defer r.Unlock()
+	if !s.joined || s.member.Obsolete(seq) {
+		return true
+	}
+	line := s.member.Line()
+	if !r.Admit(line, payload, a) {
+		return false
+	}
+	s.member.Send(seq, payload, false)
+	f.addTunnel(line.Conn)
+	if line.NoAcks {
+		f.addAck(s, seq)
+	}
+	return true
+}
+
+func (s *remoteSession) forwardUnreliable(payload []byte) {
+	in, r := s.parent.in, s.room.Load()
+	if r == nil {
+		in.env.Stats.DroppedNotReady.Add(1)
+		return
+	}
+	r.Lock()
+	defer r.Unlock()
+	if conn := r.SendUnreliable(s.member, payload); conn != nil {
+		in.forwarded.addTunnel(conn)
+	}
+}
+
+// forwarded collects the work that remains after one goroutine has forwarded messages.
+type forwarded struct {
+	tunnels []room.Flusher
+	acks    []ack // sent on behalf of a legacy backend
+}
+
+type ack struct {
+	session *remoteSession
+	seq     uint64
+}
+
+func (f *forwarded) addTunnel(t room.Flusher) {
+	if n := len(f.tunnels); n == 0 || f.tunnels[n-1] != t {
+		f.tunnels = append(f.tunnels, t)
+	}
+}
+
+func (f *forwarded) addAck(s *remoteSession, seq uint64) {
+	if i := s.ackIndex; i < len(f.acks) && f.acks[i].session == s {
+		f.acks[i].seq = seq
+		return
+	}
+	s.ackIndex = len(f.acks)
+	f.acks = append(f.acks, ack{s, seq})
+}
+
+// flush writes to the tunnels and then queues the acknowledgements. The caller flushes the flow.
+func (f *forwarded) flush() {
+	for i, t := range f.tunnels {
+		t.Flush()
+		f.tunnels[i] = nil
+	}
+	for i, a := range f.acks {
+		a.session.parent.uplink.AckSoon(a.session.channel, a.seq)
+		f.acks[i].session = nil
+	}
+	f.tunnels, f.acks = f.tunnels[:0], f.acks[:0]
+}
+
+// Drained flushes the tunnel and the flow. If the flow holds only acknowledgements, they wait for ackDelay.
+func (in *Inbound) Drained() {
+	in.forwarded.flush()
+	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
+		in.ackTimer.Reset(ackDelay)
+	}
+}
+
+func (in *Inbound) flushAcks() {
+	defer in.env.Recover(in.Cut)
+	in.ackScheduled.Store(false)
+	in.far.Flush()
+}
+
+// Writable sends queued frames once the link has space again.
+func (in *Inbound) Writable() { in.far.Flush() }
+
+// Deliver implements owner.Client.
+func (s *remoteSession) Deliver(b *room.Batch, payload []byte, unreliable bool) {
+	rr := s.parent
+	rr.uplink.ToSession(s.channel, rr.in.lastSeq.Add(1), payload, unreliable)
+	b.Add(&rr.in.output)
+}
+
+// Acked implements owner.Client.
+func (s *remoteSession) Acked(b *room.Batch, seq uint64) {
+	s.parent.uplink.AckSoon(s.channel, seq)
+	b.Add(&s.parent.in.output)
+}
+
+// ToUser implements owner.Audience.
+func (rr *remoteRoom) ToUser(b *room.Batch, user, payload []byte) bool {
+	if rr.users[string(user)] == 0 {
+		return false
+	}
+	rr.uplink.ToUserBytes(user, payload)
+	b.Add(&rr.in.output)
+	return true
+}
+
+// ToAll implements owner.Audience.
+func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, unreliable bool) int {
+	if rr.accepted == 0 {
+		return 0
+	}
+	var exceptChannel uint32
+	if s, ok := except.(*remoteSession); ok && s.parent == rr {
+		exceptChannel = s.channel
+	}
+	rr.uplink.ToAll(exceptChannel, payload, unreliable)
+	b.Add(&rr.in.output)
+	return rr.accepted
+}
+
+// throttle blocks while the queue to the peer is full, which slows the backend down. At the deadline it cuts the flow. It returns
+// the deadline, and sets a zero one when it starts to wait. A link's reader must not call it.
+func (in *Inbound) throttle(deadline time.Time) time.Time {
+	limit := in.env.Tunnel.MaxMessage + in.env.Tunnel.TunnelMark/2
+	for in.far.Queued() > limit && !in.ended.Load() {
+		deadline = cmp.Or(deadline, time.Now().Add(throttleTimeout))
+		if !in.flow.Connected() || time.Now().After(deadline) {
+			in.Cut()
+			break
+		}
+		time.Sleep(throttlePoll)
+		in.far.Flush()
+	}
+	return deadline
+}
+
+// flushSoon flushes the flow in the background, so that the control frames of many sessions share a write.
+func (in *Inbound) flushSoon() {
+	if in.flushScheduled.Swap(true) {
+		return
+	}
+	in.env.Go(func(context.Context) {
+		in.flushScheduled.Store(false)
+		in.far.Flush()
+		in.throttle(time.Time{})
+	})
+}

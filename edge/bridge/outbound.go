@@ -1,0 +1,267 @@
+package bridge
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file handles the frames of a flow on the client's node.
+
+// Outbound is a flow from this node to a backend on a peer. It implements link.Receiver, tunnel.NearSink and owner.Creator.
+type Outbound struct {
+	// Process and Backend identify the backend.
+	Process owner.Process
+	Backend wire.BackendID
+
+	bridge *Bridge
+	env    *env.Env
+	node   wire.LeaseID
+	gen    atomic.Uint32 // the backend's latest generation on node
+
+	opened chan struct{} // closed once flow and near are set
+	flow   meteredFlow
+	near   *tunnel.Near
+
+	channels  room.Channels[channel]
+	creates   owner.Creates
+	isolation chan struct{}
+	done      chan struct{}
+
+	state   atomic.Int32 // flowOpen, flowBroken or flowClosed
+	stalled atomic.Bool  // the peer is unreachable
+	blocked atomic.Bool  // a client waits for the link to reconnect
+
+	// Bridge.mu guards lastUsed.
+	lastUsed time.Time
+
+	mu      sync.Mutex
+	routes  map[wire.RoomID]*route
+	leaving map[wire.RoomID]wire.Epoch // unused rooms that still have queued frames
+
+	// Only the link's reader uses these fields.
+	batch     room.Batch
+	lastRoute *route
+}
+
+// channel is one session on an Outbound flow. It implements room.Channel.
+type channel struct {
+	route   *route
+	session *room.Session
+	number  uint32
+	next    uint64      // the number of the next message
+	ready   atomic.Bool // the owner node accepts messages; written under the room's lock
+	closed  bool
+
+	// unreportedGap is set if a flow may have lost messages while the tunnel kept working. The backend cannot report that gap.
+	unreportedGap bool
+}
+
+// Line implements room.Channel. It holds messages back while the link is disconnected, because the peer may be dead.
+func (c *channel) Line() *room.Line {
+	out := c.route.out
+	if !c.ready.Load() {
+		return nil
+	}
+	if !out.flow.Connected() {
+		out.blocked.Store(true)
+		if !out.flow.Connected() { // Resumed may have run before blocked was set
+			return nil
+		}
+	}
+	return &c.route.line
+}
+
+// Send implements room.Channel.
+func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
+	if !unreliable {
+		c.next = seq + 1
+	}
+	c.route.line.Data(&c.session.Info, seq, payload, unreliable)
+}
+
+// Take handles a batch of frames from the owner node.
+func (out *Outbound) Take(batch []byte) error {
+	out.env.Stats.BatchesFromOwner.Add(1)
+	return out.near.Take(batch, out)
+}
+
+// Drained flushes the clients that received messages, and returns credit to the owner node.
+func (out *Outbound) Drained() {
+	out.batch.Flush()
+	out.near.Flush()
+}
+
+// Writable sends queued frames once the link has space again.
+func (out *Outbound) Writable() {
+	select {
+	case <-out.opened:
+		out.near.Flush()
+	default:
+	}
+}
+
+// Resumed wakes the clients that were waiting for the link to reconnect.
+func (out *Outbound) Resumed() {
+	if out.blocked.Swap(false) {
+		for _, r := range out.Rooms() {
+			r.Update(r.WakeReaders)
+		}
+	}
+}
+
+// ToSession forwards a message to one session.
+func (out *Outbound) ToSession(number uint32, _ uint64, payload []byte, unreliable bool) {
+	c := out.channels.Get(number)
+	if c == nil {
+		out.env.Stats.DroppedNoSession.Add(1)
+		return
+	}
+	c.session.Deliver(&out.batch, payload, unreliable)
+	out.batch.Count(payload, 1)
+}
+
+// ToUser forwards a message to all sessions of a user.
+func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) {
+	r := out.lockRoom(id, epoch)
+	if r == nil {
+		return
+	}
+	defer r.Unlock()
+	if r.ToUser(&out.batch, user, payload) {
+		out.batch.Count(payload, 1)
+	} else {
+		out.env.Stats.DroppedNoSession.Add(1)
+	}
+}
+
+// ToAll forwards a broadcast.
+func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
+	if r := out.lockRoom(id, epoch); r != nil {
+		defer r.Unlock()
+		out.env.Stats.Broadcasts.Add(1)
+		out.batch.Count(payload, r.ToAll(&out.batch, except, payload, unreliable))
+	}
+}
+
+// lockRoom locks and returns the room that a frame addresses. It returns nil if the caller must drop the frame.
+func (out *Outbound) lockRoom(id wire.RoomID, epoch wire.Epoch) *room.Room {
+	rt := out.lastRoute
+	if rt == nil || rt.room.ID != id || rt.closed.Load() {
+		rt = out.route(id)
+		out.lastRoute = rt
+	}
+	if rt != nil && rt.row.Epoch != epoch {
+		out.env.Stats.DroppedStaleEpoch.Add(1)
+		return nil
+	}
+	if rt != nil {
+		rt.room.Lock()
+		if !rt.closed.Load() {
+			return rt.room
+		}
+		rt.room.Unlock()
+	}
+	out.env.Stats.DroppedNoSession.Add(1)
+	return nil
+}
+
+func (out *Outbound) route(id wire.RoomID) *route {
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	return out.routes[id]
+}
+
+// Acked forwards an acknowledgement. Any acknowledgement, even of number 0, also resumes a new or paused channel.
+func (out *Outbound) Acked(number uint32, seq uint64) {
+	c := out.channels.Get(number)
+	if c == nil {
+		return
+	}
+	if !c.ready.Load() {
+		out.updateChannel(number, (*channel).resume)
+	}
+	c.session.Acked(&out.batch, seq)
+}
+
+func (c *channel) resume() {
+	c.ready.Store(true)
+	c.session.Resume()
+	if c.unreportedGap {
+		c.unreportedGap = false
+		c.session.Gap()
+	}
+}
+
+// updateChannel calls change within an update of the channel's room, if the channel is still open.
+func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
+	if c := out.channels.Get(number); c != nil {
+		c.route.room.Update(func() {
+			if out.channels.Get(number) == c {
+				change(c)
+			}
+		})
+	}
+}
+
+// Pause holds a client's messages on this node until the next acknowledgement.
+func (out *Outbound) Pause(number uint32) {
+	out.updateChannel(number, func(c *channel) { c.ready.Store(false) })
+}
+
+// SessionAccepted subscribes a session to the room's broadcasts.
+func (out *Outbound) SessionAccepted(number uint32) {
+	out.updateChannel(number, func(c *channel) { c.session.Accepted(&out.batch) })
+}
+
+// Repeat asks a client for the messages that the backend's previous tunnel lost.
+func (out *Outbound) Repeat(number uint32, first uint64) {
+	out.updateChannel(number, func(c *channel) { c.session.Repeat(first) })
+}
+
+// Gap notifies a client that it may have missed messages.
+func (out *Outbound) Gap(number uint32) {
+	out.updateChannel(number, func(c *channel) { c.session.Gap() })
+}
+
+// CloseSession disconnects a client that the owner node has removed.
+func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
+	out.updateChannel(number, func(c *channel) {
+		out.env.Stats.Kicks.Add(1)
+		rt, rooms := c.route, out.bridge.rooms
+		// The owner node may have removed the tentative row already.
+		if code == wire.CodeRoomNotFound && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
+			rooms.Deny(rt.room.Key)
+		}
+		c.sendClose(code)
+		c.Discard() // the owner node notifies the backend
+		c.session.Close(code, cmp.Or(string(reason), code.Reason()))
+	})
+}
+
+// NotOwner makes a room retry with backoff, because the two nodes' tables disagree.
+func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
+	out.creates.Finish(id, epoch, wire.CodeTryLater)
+	if rt := out.route(id); rt != nil && rt.row.Epoch == epoch {
+		out.env.Stats.NotOwnerReceived.Add(1)
+		rt.room.Update(func() {
+			rt.rejected = true
+			rt.room.BackOff()
+		})
+	}
+	out.bridge.owner.Accounts.MarkUnsent(out.Process, &id) // the peer has dropped the room's CLOSE frames
+}
+
+// The owner node handles these frames itself and never forwards them.
+
+func (*Outbound) CloseUser(wire.RoomID, []byte)        {}
+func (*Outbound) RoomReleased(wire.RoomID, wire.Epoch) {}
+func (*Outbound) Load(tunnel.Load)                     {}
+func (*Outbound) Leaving()                             {}

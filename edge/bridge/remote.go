@@ -1,0 +1,324 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file opens and closes inbound flows, and the rooms and sessions on them.
+
+// reopenTimeout is how long sessions outlive their flow, so that the peer can reopen them without the backend seeing a leave.
+const reopenTimeout = 2 * time.Second
+
+// remoteRoom is one room and epoch on an Inbound flow. It implements owner.Audience.
+type remoteRoom struct {
+	in       *Inbound
+	id       wire.RoomID
+	epoch    wire.Epoch
+	uplink   tunnel.Uplink
+	sessions map[uint32]*remoteSession // guarded by Inbound.mu
+	closed   atomic.Bool
+	backlog
+
+	// The room's lock guards these fields.
+	room     *room.Room
+	host     *owner.Host
+	users    map[string]int // joined sessions per user
+	accepted int            // sessions that receive broadcasts
+	handover bool           // the peer will reopen the sessions on the backend's new node
+}
+
+// remoteSession is the proxy for a session on a peer. It implements owner.Client.
+type remoteSession struct {
+	parent  *remoteRoom
+	channel uint32 // on the flow
+	member  *owner.Member
+	room    atomic.Pointer[room.Room] // nil until the table has confirmed the room
+	backlog atomic.Int32              // the session's requests in the room's backlog
+	slowed  bool                      // the peer holds the client's messages; guarded by backlog.mu
+
+	// The room's lock guards these fields.
+	info     tunnel.Session
+	joined   bool
+	accepted bool
+	ackIndex int // the session's last position in forwarded.acks
+}
+
+// Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
+func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow Flow) *Inbound {
+	in := &Inbound{
+		bridge: b, env: b.env, node: from, target: owner.Attachment{Backend: backend, Gen: gen},
+		rooms: make(map[wire.RoomID]*remoteRoom), sessions: make(map[uint32]*remoteSession),
+	}
+	in.flow = b.meter(flow, in.Cut)
+	in.far = tunnel.NewFar(in.flow, b.env.Tunnel)
+	in.output.To, in.output.Throttle = in.far, in.throttle
+	in.ackTimer = time.AfterFunc(time.Hour, in.flushAcks)
+	in.ackTimer.Stop()
+	b.inbound.Store(in, nil)
+	return in
+}
+
+// Cut ends the flow from this side. The peer then reopens its sessions and reports the gap to their clients.
+func (in *Inbound) Cut() { in.Ended(errCut) }
+
+// Ended removes the flow's sessions after reopenTimeout, or as soon as the peer's lease has ended.
+func (in *Inbound) Ended(err error) {
+	if in.ended.Swap(true) {
+		return
+	}
+	if errors.Is(err, errCut) {
+		in.env.Stats.FlowsCut.Add(1)
+		in.flow.Close()
+	}
+	b := in.bridge
+	b.inbound.Delete(in)
+	in.ackTimer.Stop()
+	in.far.Over(err)
+	_ = in.flow.memory.Close()
+	if len(in.allRooms()) == 0 {
+		return
+	}
+	in.env.Go(func(ctx context.Context) {
+		await(ctx, reopenTimeout, b.peersChanged, func() bool { return !b.IsPeer(in.node) })
+		if ctx.Err() == nil {
+			for rr := range in.allRooms() {
+				rr.close()
+			}
+		}
+	})
+}
+
+// allRooms includes the rooms that the peer has left or replaced, if they still have sessions.
+func (in *Inbound) allRooms() map[*remoteRoom]bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	all := make(map[*remoteRoom]bool)
+	for _, rr := range in.rooms {
+		all[rr] = true
+	}
+	for _, s := range in.sessions {
+		all[s.parent] = true
+	}
+	return all
+}
+
+// Resumed does nothing, because no client of this node waits for an inbound flow.
+func (*Inbound) Resumed() {}
+
+// GoAway does nothing, because flows do not carry that frame.
+func (*Inbound) GoAway() {}
+
+// findOrAddRoom returns nil if the flow already has the room in a later epoch.
+func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	rr := in.rooms[id]
+	if rr != nil && rr.epoch > epoch {
+		return nil
+	}
+	if rr == nil || rr.epoch < epoch || rr.closed.Load() {
+		rr = &remoteRoom{
+			in: in, id: id, epoch: epoch, uplink: in.far.Uplink(id, epoch), backlog: backlog{wake: make(chan struct{}, 1)},
+			sessions: make(map[uint32]*remoteSession), users: make(map[string]int),
+		}
+		in.rooms[id] = rr
+	}
+	return rr
+}
+
+// Open adds a peer's session to its room.
+func (in *Inbound) Open(info tunnel.Session) {
+	rr := in.findOrAddRoom(info.Room, info.Epoch)
+	if rr == nil {
+		in.sendNotOwner(info.Room, info.Epoch)
+		return
+	}
+	info.Conn.Node = in.node // a peer cannot impersonate another node's sessions
+	s := &remoteSession{parent: rr, channel: info.Channel, info: info}
+	s.member = in.bridge.owner.NewMember(&s.info, s)
+	in.mu.Lock()
+	in.sessions[s.channel], rr.sessions[s.channel] = s, s
+	in.mu.Unlock()
+	rr.submit(request{kind: requestOpen, session: s})
+}
+
+// Closed removes a session after its earlier messages.
+func (in *Inbound) Closed(channel uint32, _ uint64, code wire.Code) {
+	if s := in.session(channel); s != nil {
+		s.parent.submit(request{kind: requestClose, session: s, code: code})
+	}
+}
+
+// Released closes a room that the peer no longer uses, after the room's backlog.
+func (in *Inbound) Released(id wire.RoomID, epoch wire.Epoch) {
+	in.far.Uplink(id, epoch).End()
+	in.mu.Lock()
+	rr := in.rooms[id]
+	current := rr != nil && rr.epoch == epoch
+	if current {
+		delete(in.rooms, id)
+	}
+	in.mu.Unlock()
+	if current {
+		rr.submit(request{kind: requestRelease})
+	}
+}
+
+func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
+	in.env.Stats.NotOwnerSent.Add(1)
+	in.far.NotOwner(id, epoch)
+	in.flushSoon()
+}
+
+// reject makes the peer look the room up again. The caller must call close afterwards.
+func (rr *remoteRoom) reject() {
+	if !rr.closed.Swap(true) { // set first, so that the peer's retry gets a new remoteRoom
+		rr.in.sendNotOwner(rr.id, rr.epoch)
+	}
+}
+
+// Evict implements owner.Audience.
+func (rr *remoteRoom) Evict() {
+	// A legacy backend keeps its users forever, so this node records their leaves if the peer might not.
+	entry, live := rr.in.env.LiveBackend(rr.in.target.Backend)
+	rr.handover = entry.Native || live && !rr.in.ended.Load()
+	rr.reject()
+	rr.room.Later(rr.close)
+}
+
+// close drops the backlog and removes the remaining sessions. The caller must hold no lock.
+func (rr *remoteRoom) close() {
+	in := rr.in
+	rr.closed.Store(true)
+	env.Wake(rr.wake)
+	in.mu.Lock()
+	if in.rooms[rr.id] == rr {
+		delete(in.rooms, rr.id)
+	}
+	sessions := slices.Collect(maps.Values(rr.sessions))
+	in.mu.Unlock()
+	for _, s := range sessions {
+		s.unregister()
+		if r := s.room.Load(); r != nil {
+			r.Update(func() { s.leave(wire.CodeGoingAway) })
+		}
+	}
+}
+
+// join adds the session to the host of its room. It returns false if this node does not host the room.
+func (s *remoteSession) join(key room.Key) (hosted bool) {
+	rr, b := s.parent, s.parent.in.bridge
+	b.rooms.Update(key, func(r *room.Room) {
+		s.room.Store(r) // stored before closed is read, so that a concurrent close finds the session
+		host := b.owner.Host(r, rr.in.target.Backend, rr.epoch)
+		if host == nil || rr.closed.Load() {
+			return
+		}
+		if len(rr.users) == 0 {
+			rr.room, rr.host = r, host
+			host.AddAudience(rr)
+		}
+		hosted, s.joined = true, true
+		rr.users[s.info.User]++
+		b.env.Stats.RemoteSessions.Add(1)
+		r.LearnName(s.info.Join)
+		host.Add(s.member)
+	})
+	return hosted
+}
+
+// leave undoes join. The caller holds the room's lock.
+func (s *remoteSession) leave(code wire.Code) {
+	if !s.joined {
+		return
+	}
+	rr := s.parent
+	s.joined = false
+	s.setAccepted(false)
+	if rr.users[s.info.User]--; rr.users[s.info.User] == 0 {
+		delete(rr.users, s.info.User)
+	}
+	if len(rr.users) == 0 {
+		rr.host.RemoveAudience(rr)
+	}
+	rr.in.env.Stats.RemoteSessions.Add(-1)
+	env.Wake(rr.wake)
+	if rr.handover {
+		s.member.Discard()
+	} else {
+		s.member.Close(code)
+	}
+}
+
+func (s *remoteSession) unregister() {
+	in := s.parent.in
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	delete(s.parent.sessions, s.channel)
+	if in.sessions[s.channel] == s {
+		delete(in.sessions, s.channel)
+	}
+}
+
+func (s *remoteSession) setAccepted(accepted bool) {
+	if accepted && !s.accepted {
+		s.parent.accepted++
+	} else if !accepted && s.accepted {
+		s.parent.accepted--
+	}
+	s.accepted = accepted
+}
+
+// Accepted implements owner.Client.
+func (s *remoteSession) Accepted(b *room.Batch) {
+	if !s.accepted {
+		s.setAccepted(true)
+		s.parent.uplink.Join(s.channel)
+		b.Add(&s.parent.in.output)
+	}
+}
+
+// Pause implements owner.Client.
+func (s *remoteSession) Pause() {
+	s.setAccepted(false)
+	s.parent.uplink.Pause(s.channel)
+	s.parent.in.flushSoon()
+}
+
+// Resume implements owner.Client.
+func (s *remoteSession) Resume() {
+	s.parent.uplink.Ack(s.channel, 0)
+	s.parent.in.flushSoon()
+	env.Wake(s.parent.wake)
+}
+
+// Repeat implements owner.Client.
+func (s *remoteSession) Repeat(first uint64) {
+	s.parent.uplink.Repeat(s.channel, first)
+	s.parent.in.flushSoon()
+}
+
+// Gap implements owner.Client.
+func (s *remoteSession) Gap() {
+	s.parent.uplink.Gap(s.channel, s.parent.in.lastSeq.Load()+1)
+	s.parent.in.flushSoon()
+}
+
+// Close implements owner.Client.
+func (s *remoteSession) Close(code wire.Code, reason string) {
+	s.leave(code)
+	s.parent.uplink.CloseSession(s.channel, s.parent.in.lastSeq.Load()+1, code, reason)
+	s.parent.in.flushSoon()
+	s.unregister()
+}

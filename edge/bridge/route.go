@@ -1,0 +1,304 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file opens and closes outbound flows, and the routes and channels on them.
+
+const (
+	// reopenDelay is the pause between a broken flow and its replacement.
+	reopenDelay = 200 * time.Millisecond
+	// idleTimeout is how long an unused flow stays open.
+	idleTimeout = 30 * time.Second
+)
+
+const (
+	flowOpen   = iota
+	flowBroken // the peer, the link or the memory budget ended the flow
+	flowClosed // the backend has moved, or the flow was idle
+)
+
+// Connect returns the flow to a backend on a peer, and opens it if necessary. It returns nil if no flow is possible right now.
+func (b *Bridge) Connect(id wire.BackendID) *Outbound {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	entry, live := b.env.LiveBackend(id) // read under the lock, so that Follow cannot miss a flow to the previous node
+	if !live || !b.IsPeer(entry.Node) || b.env.Stopped() {
+		return nil
+	}
+	if b.outbound[id] == nil {
+		b.outbound[id] = b.openFlow(&entry)
+	}
+	out := b.outbound[id]
+	if !out.leadsTo(entry.Node) {
+		return nil
+	}
+	out.lastUsed = time.Now()
+	return out
+}
+
+func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
+	out := &Outbound{
+		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.Batch{Env: b.env},
+		opened: make(chan struct{}), done: make(chan struct{}), isolation: make(chan struct{}, 1),
+		routes: make(map[wire.RoomID]*route), leaving: make(map[wire.RoomID]wire.Epoch),
+	}
+	defer close(out.opened)
+	out.gen.Store(uint32(entry.Gen))
+	out.flow = b.meter(b.Links.Flow(entry.Node, entry.ID, entry.Gen, out), func() { out.Ended(errCut) })
+	out.flow.memory.SetOwner(entry.App.Hash())
+	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
+	b.env.Stats.OutboundFlows.Add(1)
+	return out
+}
+
+func (out *Outbound) leadsTo(node wire.LeaseID) bool {
+	return out.node == node && out.state.Load() == flowOpen
+}
+
+// Find returns the flow to a backend, or nil.
+func (b *Bridge) Find(id wire.BackendID) *Outbound {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.outbound[id]
+}
+
+// Follow closes the flow to a backend that has moved or is gone.
+func (b *Bridge) Follow(id wire.BackendID) {
+	out := b.Find(id)
+	if out == nil {
+		return
+	}
+	entry, live := b.env.LiveBackend(id)
+	if live && entry.Node == out.node {
+		out.gen.Store(uint32(entry.Gen))
+		return
+	}
+	if !live {
+		b.owner.LogGone(out.Process, id, len(out.Rooms()))
+	}
+	out.close()
+}
+
+func (out *Outbound) close() {
+	wasOpen := out.state.CompareAndSwap(flowOpen, flowClosed)
+	out.unregister()
+	if wasOpen {
+		out.shutDown(link.ErrOver)
+	}
+}
+
+// Ended handles a broken flow. Its rooms wait for reopenDelay and then open a new one.
+func (out *Outbound) Ended(err error) {
+	if !out.state.CompareAndSwap(flowOpen, flowBroken) {
+		return
+	}
+	out.env.Stats.FlowsBroken.Add(1)
+	if errors.Is(err, errCut) {
+		out.env.Stats.FlowsCut.Add(1)
+	}
+	out.env.Go(func(ctx context.Context) {
+		<-out.opened
+		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "error", err)
+		out.shutDown(err)
+		out.bridge.owner.Accounts.MarkUnsent(out.Process, nil)
+		if env.Sleep(ctx, reopenDelay) {
+			out.unregister()
+			out.env.BackendChanged(out.Process.App, out.Backend)
+		}
+	})
+}
+
+// shutDown unbinds the rooms first, so that no client sends into a closed flow.
+func (out *Outbound) shutDown(err error) {
+	out.updateRooms()
+	out.flow.Close()
+	out.near.Over(err)
+	_ = out.flow.memory.Close()
+	close(out.done)
+	out.env.Stats.OutboundFlows.Add(-1)
+}
+
+func (out *Outbound) unregister() {
+	b := out.bridge
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.outbound[out.Backend] == out {
+		delete(b.outbound, out.Backend)
+	}
+}
+
+// Rooms returns a snapshot of the rooms that use the flow.
+func (out *Outbound) Rooms() (rooms []*room.Room) {
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	for _, rt := range out.routes {
+		rooms = append(rooms, rt.room)
+	}
+	return rooms
+}
+
+func (out *Outbound) updateRooms() {
+	for _, r := range out.Rooms() {
+		r.Update(nil)
+	}
+}
+
+// sweep records whether the peer is reachable, leaves unused rooms, and closes the flow if it is idle.
+func (out *Outbound) sweep(stalled bool) {
+	if out.stalled.Swap(stalled) != stalled {
+		out.updateRooms()
+	}
+	out.mu.Lock()
+	leaving, used := maps.Clone(out.leaving), len(out.routes) > 0
+	out.mu.Unlock()
+	for id, epoch := range leaving {
+		out.leaveIfUnused(id, epoch)
+	}
+	out.near.Flush()
+
+	b := out.bridge
+	b.mu.Lock()
+	if used {
+		out.lastUsed = time.Now()
+	}
+	idle := time.Since(out.lastUsed) > idleTimeout && b.outbound[out.Backend] == out
+	if idle {
+		delete(b.outbound, out.Backend)
+	}
+	b.mu.Unlock()
+	if idle {
+		out.close()
+	}
+}
+
+// leaveIfUnused lets the owner node forget a room that has no route here. If frames are still queued, the next sweep retries.
+func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	if out.routes[id] != nil || out.state.Load() != flowOpen || out.near.Leave(id, epoch) {
+		delete(out.leaving, id)
+	} else {
+		out.leaving[id] = epoch
+	}
+}
+
+// route is one room on an Outbound flow. It implements room.Route.
+type route struct {
+	out      *Outbound
+	room     *room.Room
+	row      room.Row
+	line     room.Line
+	channels map[*channel]struct{}
+	rejected bool // the peer has replied NOT_OWNER
+	closed   atomic.Bool
+}
+
+// Route returns a route for a locked room whose backend is on a peer. It returns nil if no flow is possible right now.
+func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
+	out := b.Connect(row.Backend)
+	if out == nil {
+		return nil
+	}
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
+	rt.line = room.Line{Line: out.near.Line(r.ID, row.Epoch), Conn: out.near}
+	out.routes[r.ID] = rt
+	return rt
+}
+
+func (rt *route) Ready() bool { return !rt.out.stalled.Load() }
+
+func (rt *route) Isolation() chan struct{} { return rt.out.isolation }
+
+// Stale ignores a changed row while the owner node is reachable. That node sends NOT_OWNER after the backend's last messages.
+func (rt *route) Stale(row room.Row) bool {
+	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
+}
+
+func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
+	out := rt.out
+	c := &channel{route: rt, session: s, next: s.Info.Next}
+	if old, ok := previous.(*channel); ok && old.route.out.node == out.node {
+		c.unreportedGap = old.unreportedGap // a backend that has moved reports gaps itself
+	}
+	c.number = out.channels.Add(c)
+	rt.channels[c] = struct{}{}
+	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
+	out.bridge.owner.Accounts.Enter(out.Process, &s.Info)
+	rt.line.Open(&s.Info)
+	rt.room.FlushLater(out.near)
+	return c
+}
+
+func (rt *route) Close() {
+	out := rt.out
+	rt.closed.Store(true)
+	for c := range rt.channels {
+		out.channels.Remove(c.number)
+		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a paused session still receives messages
+			c.unreportedGap = true
+		}
+		// A backend reports gaps only for its last few seconds, but an unreachable peer may hold older messages.
+		c.session.RouteLost(out.stalled.Load())
+	}
+	if rt.rejected || len(rt.channels) > 0 {
+		rt.line.End()
+	}
+	out.mu.Lock()
+	delete(out.routes, rt.room.ID)
+	out.mu.Unlock()
+	out.leaveIfUnused(rt.room.ID, rt.row.Epoch)
+	rt.room.FlushLater(out.near)
+}
+
+// Close implements room.Channel.
+func (c *channel) Close(code wire.Code) {
+	out := c.route.out
+	switch accounts := &out.bridge.owner.Accounts; {
+	case !c.remove():
+	case c.route.closed.Load() || out.state.Load() != flowOpen:
+		accounts.LeaveLater(c.route.room, out.Process, &c.session.Info)
+	default: // the owner node needs a CLOSE for every session, even if the user has others
+		accounts.Leave(out.Process, &c.session.Info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
+		c.sendClose(code)
+	}
+}
+
+func (c *channel) sendClose(code wire.Code) {
+	c.route.line.Close(&c.session.Info, c.next, code)
+	c.route.room.FlushLater(c.route.line.Conn)
+}
+
+// Discard implements room.Channel.
+func (c *channel) Discard() {
+	if out := c.route.out; c.remove() {
+		out.bridge.owner.Accounts.Forget(out.Process, &c.session.Info)
+	}
+}
+
+// remove takes the channel off its route. It returns false if the channel was already closed.
+func (c *channel) remove() bool {
+	if c.closed {
+		return false
+	}
+	c.closed = true
+	c.ready.Store(false)
+	delete(c.route.channels, c)
+	c.route.out.channels.Remove(c.number)
+	return true
+}

@@ -1,0 +1,80 @@
+package env
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// Config holds the timeouts and limits of a router.
+type Config struct {
+	// Region is this node's region. New rooms prefer backends in it.
+	Region string
+	// OpenApps treats any unknown secret as a new app. If false, the node serves only the apps in the table.
+	OpenApps bool
+	// BackendWait is how long a join or create waits for a backend.
+	BackendWait time.Duration
+	// Hold is how long open sessions wait for a backend before the node closes them.
+	Hold time.Duration
+	// Grace and LegacyGrace are how long a backend keeps its rooms after its tunnel breaks.
+	Grace, LegacyGrace time.Duration
+	// TunnelStall is how long a backend may stop reading before the node closes its tunnel.
+	TunnelStall time.Duration
+	// AcceptWait is how long a native backend may take to accept a new room.
+	AcceptWait time.Duration
+	// TentativeTTL is how long a tentative row outlives the room's last session.
+	TentativeTTL time.Duration
+	// DeniedTTL is how long the node rejects joins to a room that its backend did not find.
+	DeniedTTL time.Duration
+	// PlainFrom lists the networks that may open tunnels without TLS.
+	PlainFrom []netip.Prefix
+	// UnknownRate limits joins to rooms that are not in the table.
+	UnknownRate UnknownRate
+	// LiftLoopback exempts loopback addresses from UnknownRate and TunnelsPerAddr.
+	LiftLoopback bool
+	// MaxTunnels limits the connections on the tunnel port, including unregistered ones.
+	MaxTunnels int
+	// TunnelsPerApp limits the registered tunnels of one app.
+	TunnelsPerApp int
+	// TunnelsPerAddr limits the tunnels of unlisted apps from one IPv4 address or IPv6 /64.
+	TunnelsPerAddr int
+	// MaxLobbies limits the stored lobbies across all apps. Every 256 bytes of initialConfig count as one more lobby.
+	MaxLobbies int
+}
+
+// UnknownRate holds rate limits in placements per second. Each allows a burst of four seconds. Zero disables a limit.
+type UnknownRate struct {
+	PerAddr, PerUser, PerApp float64
+}
+
+// idleLimit is the time after which a silent client counts as dead. The node does not read held clients, so Hold must be shorter.
+const idleLimit = 45 * time.Second
+
+// Validate returns an error for the first invalid field.
+func (c *Config) Validate() error {
+	for _, d := range []struct {
+		name string
+		v    time.Duration
+	}{
+		{"backend-wait", c.BackendWait},
+		{"hold", c.Hold},
+		{"grace", c.Grace},
+		{"legacy-grace", c.LegacyGrace},
+		{"tunnel-stall", c.TunnelStall},
+		{"accept wait", c.AcceptWait},
+		{"tentative TTL", c.TentativeTTL},
+		{"denied TTL", c.DeniedTTL},
+	} {
+		if d.v <= 0 {
+			return fmt.Errorf("%s must be positive, got %v", d.name, d.v)
+		}
+	}
+	if c.Hold >= idleLimit {
+		return fmt.Errorf("hold is %v, but must be below the idle limit of %v", c.Hold, idleLimit)
+	}
+	if c.MaxTunnels <= 0 || c.MaxLobbies <= 0 || c.TunnelsPerApp <= 0 || c.TunnelsPerAddr <= 0 {
+		return errors.New("tunnel and lobby limits must be positive")
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+// Package env holds the dependencies that the parts of package edge share: configuration, table, log and counters.
+//
+// It contains no routing logic. It owns the goroutines of all parts: [Env.Go] starts them and [Env.Wait] waits for them.
+package env
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	logInterval = 10 * time.Second
+	maxLogKeys  = 50
+)
+
+// Env is the environment of one router.
+type Env struct {
+	Config Config
+	Tunnel tunnel.Config
+	Log    *slog.Logger
+	Memory *pipe.Budget // nil means unlimited
+	Placer Placer
+	Table  *placement.Table
+	Node   wire.LeaseID // this node's lease
+	Stats  Stats
+
+	// Draining is set once the node rejects new clients and tunnels.
+	Draining atomic.Bool
+	// BackendChanged schedules a comparison of the backend with the table. It does not block.
+	BackendChanged func(wire.AppID, wire.BackendID)
+
+	logged Expiring[string, struct{}]
+
+	mu     sync.Mutex // orders Go before Stop
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// New returns an Env for the node of placer.
+func New(cfg Config, placer Placer, log *slog.Logger) *Env {
+	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.Node()}
+	e.logged.Limit = maxLogKeys
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	return e
+}
+
+// Go runs f in a new goroutine and recovers from its panics. After Stop, Go does nothing.
+func (e *Env) Go(f func(ctx context.Context)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.Stopped() {
+		e.wg.Go(func() {
+			defer e.Recover(nil)
+			f(e.ctx)
+		})
+	}
+}
+
+// Stop cancels the context of all goroutines.
+func (e *Env) Stop() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.cancel()
+}
+
+// Wait blocks until all goroutines have returned.
+func (e *Env) Wait() { e.wg.Wait() }
+
+// Done returns a channel that Stop closes.
+func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
+
+// Stopped reports whether Stop was called.
+func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
+
+// Recover stops a panic, logs it and calls the optional cleanup. The caller must defer it.
+func (e *Env) Recover(cleanup func()) {
+	p := recover()
+	if p == nil {
+		return
+	}
+	e.Stats.Panics.Add(1)
+	e.Log.Error("recovered from a panic", panics.Attr(p))
+	if cleanup != nil {
+		cleanup()
+	}
+}
+
+// Try calls f and recovers from its panics.
+func (e *Env) Try(f func()) {
+	defer e.Recover(nil)
+	f()
+}
+
+// MayLog returns true once per key and logInterval. It keeps untrusted peers from flooding the log.
+func (e *Env) MayLog(key string) bool {
+	e.logged.Sweep()
+	return e.logged.Add(key, struct{}{}, logInterval)
+}
+
+// ProposalFailed counts and logs a failed row change. It logs at debug level, because losing a compare-and-set is normal.
+func (e *Env) ProposalFailed(command string, app wire.AppID, id wire.RoomID, err error) {
+	e.Stats.ProposalsFailed.Add(1)
+	if !e.Stopped() {
+		e.Log.Debug("proposal was not applied", "command", command, "app", app.String(), "room", id.String(), "error", err)
+	}
+}
+
+// LiveBackend returns the table entry of a backend, and reports whether the backend exists and is not gone.
+func (e *Env) LiveBackend(id wire.BackendID) (placement.Backend, bool) {
+	entry, ok := e.Table.Backend(id)
+	return entry, ok && !entry.Gone
+}
+
+// Sleep waits for d. It returns false if ctx is canceled first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Wake signals a channel of capacity 1 without blocking. It does nothing for a nil channel.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

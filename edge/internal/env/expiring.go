@@ -1,0 +1,62 @@
+package env
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+// Expiring is a bounded map whose entries expire. It is safe for concurrent use.
+type Expiring[K comparable, V any] struct {
+	// Limit is the maximum number of entries. A full map ignores new keys.
+	Limit int
+
+	mu      sync.Mutex
+	entries map[K]entry[V]
+}
+
+type entry[V any] struct {
+	value   V
+	expires time.Time
+}
+
+// Add stores v for the duration of ttl. It returns false if the key is present or the map is full.
+func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := time.Now()
+	if now.Before(e.entries[k].expires) || len(e.entries) >= e.Limit {
+		return false
+	}
+	if e.entries == nil {
+		e.entries = make(map[K]entry[V])
+	}
+	e.entries[k] = entry[V]{v, now.Add(ttl)}
+	return true
+}
+
+// Get returns the value of k, unless it has expired.
+func (e *Expiring[K, V]) Get(k K) (v V, ok bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if found, ok := e.entries[k]; ok && time.Now().Before(found.expires) {
+		return found.value, true
+	}
+	return v, false
+}
+
+// Take removes k and returns its value, or the zero value if k is absent.
+func (e *Expiring[K, V]) Take(k K) V {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	defer delete(e.entries, k)
+	return e.entries[k].value
+}
+
+// Sweep frees the expired entries.
+func (e *Expiring[K, V]) Sweep() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(e.entries, func(_ K, x entry[V]) bool { return !now.Before(x.expires) })
+}

@@ -1,0 +1,37 @@
+package env
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Placer commits changes to the table. A method returns once this node's table contains the change. Package placement defines the
+// errors.
+type Placer interface {
+	// Table returns this node's copy of the table. Callers only read it.
+	Table() *placement.Table
+	// Node returns this node's lease.
+	Node() wire.LeaseID
+	// Barrier returns nil once the cluster has a leader that can commit.
+	Barrier(ctx context.Context) error
+
+	// Create chooses an ID and a backend for a new room, and commits a pending row.
+	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
+	// Place chooses a backend for a room whose row is missing or free.
+	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
+	// Firm, Remove and Release change a row only if it still has the given epoch.
+	Firm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	Remove(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	// Untaint records that a backend has dropped its stale copy of a room.
+	Untaint(ctx context.Context, app wire.AppID, roomID wire.RoomID, backendName string) error
+
+	// Register records that a backend has attached to this node.
+	Register(ctx context.Context, q placement.RegisterRequest) (placement.Attached, error)
+	// Gone frees the rows of a backend, unless it has reattached since generation gen.
+	Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error
+	// Report publishes a backend's load as a placement hint. It commits nothing.
+	Report(id wire.BackendID, permille uint32, sessions uint64)
+}

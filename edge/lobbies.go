@@ -1,0 +1,105 @@
+package edge
+
+import (
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Lobbies returns up to limit public lobbies of an app, newest first. An empty region matches all regions.
+func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
+	return r.lobbies.newest(app, region, limit)
+}
+
+// lobbies stores the lobbies created on this node, oldest first. It drops a lobby lazily after the room's row is removed.
+type lobbies struct {
+	max    int
+	exists func(wire.AppID, wire.RoomID) bool
+
+	mu    sync.Mutex
+	app   map[wire.AppID][]api.Lobby
+	size  map[wire.AppID]int // weight per app
+	total int                // weight of all lobbies
+}
+
+// weight returns the cost of lobbies against the limit. Each costs 1, plus 1 per 256 bytes of initialConfig.
+func weight(list ...api.Lobby) (n int) {
+	for i := range list {
+		n += 1 + len(list[i].InitialConfig)/256
+	}
+	return n
+}
+
+func (l *lobbies) init(limit int, exists func(wire.AppID, wire.RoomID) bool) {
+	l.max, l.exists, l.app = limit, exists, make(map[wire.AppID][]api.Lobby)
+	l.size = make(map[wire.AppID]int)
+}
+
+func (l *lobbies) add(app wire.AppID, id wire.RoomID, lobby api.Lobby) {
+	lobby.Room = id
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.total >= l.max {
+		l.makeSpaceLocked()
+	}
+	l.app[app] = append(l.app[app], lobby)
+	l.size[app] += weight(lobby)
+	l.total += weight(lobby)
+}
+
+// makeSpaceLocked frees a quarter of the limit. It drops the lobbies of ended rooms first, and then the oldest lobbies of the
+// largest app.
+func (l *lobbies) makeSpaceLocked() {
+	for app := range l.app {
+		l.pruneLocked(app)
+	}
+	for l.total > l.max*3/4 {
+		var largest wire.AppID
+		for app, size := range l.size {
+			if size > l.size[largest] {
+				largest = app
+			}
+		}
+		list := l.app[largest]
+		l.keepLocked(largest, append([]api.Lobby(nil), list[(len(list)+1)/2:]...))
+	}
+}
+
+// pruneLocked drops the lobbies of one app whose rooms have ended.
+func (l *lobbies) pruneLocked(app wire.AppID) []api.Lobby {
+	list := l.app[app]
+	kept := list[:0]
+	for _, lobby := range list {
+		if l.exists(app, lobby.Room) {
+			kept = append(kept, lobby)
+		}
+	}
+	dropped := list[len(kept):]
+	l.keepLocked(app, kept)
+	clear(dropped)
+	return kept
+}
+
+func (l *lobbies) keepLocked(app wire.AppID, kept []api.Lobby) {
+	size := weight(kept...)
+	l.total += size - l.size[app]
+	if l.app[app], l.size[app] = kept, size; size == 0 {
+		delete(l.app, app)
+		delete(l.size, app)
+	}
+}
+
+// newest returns up to limit public lobbies, newest first, and drops those whose rooms have ended.
+func (l *lobbies) newest(app wire.AppID, region string, limit int) []api.Lobby {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	kept := l.pruneLocked(app)
+	var out []api.Lobby
+	for i := len(kept) - 1; i >= 0 && len(out) < limit; i-- {
+		if lobby := kept[i]; lobby.Visibility == "public" && (region == "" || region == lobby.Region) {
+			out = append(out, lobby)
+		}
+	}
+	return out
+}

@@ -1,0 +1,276 @@
+package owner
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// confirmDelay is how long a tunnel must keep working before a leave counts as received. Legacy backends acknowledge nothing.
+	confirmDelay = 10 * time.Second
+	// leaveTTL is how long a leave waits for its backend to return.
+	leaveTTL = 10 * time.Minute
+	// maxLeaves limits the pending leaves per backend.
+	maxLeaves = 100_000
+	// maxLedgers is the number of ledgers above which the node drops the leaves of backends that are gone.
+	maxLedgers = 10_000
+)
+
+// Accounts keeps one account of users per room and backend process. It is safe for concurrent use.
+//
+// A legacy backend keeps a user until it receives UNSUBSCRIBE, even across reconnects. An account therefore counts each user's
+// sessions, and records a leave when the last one ends. One rule covers all failures: the node sends a leave to every new tunnel
+// of the process, until one tunnel has worked for confirmDelay. A new session of the user cancels the leave.
+//
+// A native backend tracks sessions itself. Its accounts hold only the sessions that ended while it was unreachable.
+//
+// The client's node keeps an account as well as the owner node, so a leave survives the failure of either.
+type Accounts struct {
+	owner *Owner
+
+	mu      sync.Mutex
+	ledgers map[Process]*ledger
+}
+
+// ledger holds the accounts of one backend process.
+type ledger struct {
+	accounts map[wire.RoomID]*account
+	pending  map[wire.RoomID]*account // the accounts that have leaves
+	leaves   int
+}
+
+type account struct {
+	sessions map[string]int // open sessions per user
+	leaves   map[leaveKey]*leave
+	loading  bool // leaves wait while the backend loads the room
+}
+
+type leaveKey struct {
+	user string
+	conn wire.ConnID // zero for a legacy backend
+}
+
+type leave struct {
+	session tunnel.Session
+	sentTo  Attachment // zero if the leave is unsent
+	since   time.Time  // when the leave was recorded or last sent
+}
+
+// edit calls change with the account of a room, and creates the account if necessary.
+func (as *Accounts) edit(p Process, id wire.RoomID, change func(l *ledger, a *account)) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	l := as.ledgers[p]
+	if l == nil {
+		l = &ledger{accounts: make(map[wire.RoomID]*account), pending: make(map[wire.RoomID]*account)}
+		as.ledgers[p] = l
+	}
+	a := l.accounts[id]
+	if a == nil {
+		a = &account{sessions: make(map[string]int), leaves: make(map[leaveKey]*leave)}
+		l.accounts[id] = a
+	}
+	defer l.reindex(id, a, len(a.leaves))
+	change(l, a)
+}
+
+// reindex updates the ledger after a change to an account that had leavesBefore leaves.
+func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
+	l.leaves += len(a.leaves) - leavesBefore
+	if len(a.leaves) > 0 {
+		l.pending[id] = a
+		return
+	}
+	delete(l.pending, id)
+	if len(a.sessions) == 0 && !a.loading {
+		delete(l.accounts, id)
+	}
+}
+
+// record adds a leave, unless the user has a session or the leave is already known.
+func (l *ledger) record(a *account, key leaveKey, s *tunnel.Session, sentTo Attachment) {
+	if a.sessions[s.User] == 0 && a.leaves[key] == nil && l.leaves < maxLeaves {
+		a.leaves[key] = &leave{*s, sentTo, time.Now()}
+	}
+}
+
+// endSession uncounts a session and reports whether it was the user's last.
+func (a *account) endSession(user string) bool {
+	if a.sessions[user] > 1 {
+		a.sessions[user]--
+		return false
+	}
+	delete(a.sessions, user)
+	return true
+}
+
+// Enter counts a session. The caller must later call Leave, LeaveLater or Forget once.
+func (as *Accounts) Enter(p Process, s *tunnel.Session) {
+	if !p.Native {
+		as.edit(p, s.Room, func(_ *ledger, a *account) {
+			a.sessions[s.User]++
+			delete(a.leaves, leaveKey{user: s.User})
+		})
+	}
+}
+
+// Leave ends a session whose backend is reachable. It reports whether the caller must send the leave to the tunnel sentTo.
+func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send bool) {
+	if p.Native {
+		return true
+	}
+	as.edit(p, s.Room, func(l *ledger, a *account) {
+		send = a.endSession(s.User)
+		l.record(a, leaveKey{user: s.User}, s, sentTo)
+	})
+	return send
+}
+
+// LeaveLater ends a session of a locked room, and sends the leave as soon as the backend can receive it.
+func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
+	if !p.Native {
+		as.Leave(p, s, Attachment{})
+	} else if row := as.owner.rooms.Row(r.Key); row.Placed() && row.Epoch == s.Epoch {
+		as.edit(p, s.Room, func(l *ledger, a *account) { l.record(a, leaveKey{s.User, s.Conn}, s, Attachment{}) })
+	}
+	r.Later(func() { as.Report(p, &r.ID) })
+}
+
+// Forget ends a session without a leave.
+func (as *Accounts) Forget(p Process, s *tunnel.Session) {
+	if !p.Native {
+		as.edit(p, s.Room, func(_ *ledger, a *account) { a.endSession(s.User) })
+	}
+}
+
+// Import records a leave that another node has reported for a legacy backend.
+func (as *Accounts) Import(p Process, s *tunnel.Session) {
+	as.edit(p, s.Room, func(l *ledger, a *account) { l.record(a, leaveKey{user: s.User}, s, Attachment{}) })
+}
+
+func (as *Accounts) setLoading(p Process, id wire.RoomID, loading bool) {
+	as.edit(p, id, func(_ *ledger, a *account) { a.loading = loading })
+}
+
+// filter calls keep for each leave of a process, and deletes the leave if keep returns false. If only is not nil, filter visits
+// just that room. It skips rooms that are loading.
+func (as *Accounts) filter(p Process, only *wire.RoomID, keep func(*leave) bool) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	l := as.ledgers[p]
+	if l == nil {
+		return
+	}
+	accounts := l.pending
+	if only != nil {
+		accounts = map[wire.RoomID]*account{*only: l.pending[*only]}
+	}
+	for id, a := range accounts {
+		if a != nil && !a.loading {
+			before := len(a.leaves)
+			maps.DeleteFunc(a.leaves, func(_ leaveKey, lv *leave) bool { return !keep(lv) })
+			l.reindex(id, a, before)
+		}
+	}
+}
+
+// MarkUnsent makes the next Report resend the leaves of a process. If only is not nil, it affects just that room.
+func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
+	as.filter(p, only, func(lv *leave) bool {
+		lv.sentTo = Attachment{}
+		return true
+	})
+}
+
+// Report sends the pending leaves of a process to its current tunnel, if that is reachable. If only is not nil, it sends just the
+// leaves of that room. The caller must hold no lock.
+func (as *Accounts) Report(p Process, only *wire.RoomID) {
+	o := as.owner
+	entry, ok := o.lookup(p)
+	if !ok {
+		return
+	}
+	if t := o.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
+		as.reportTo(t, only)
+	} else if o.Remote.Reachable(&entry) {
+		var sessions []tunnel.Session
+		as.sendUnsent(p, only, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
+		o.Remote.SendLeaves(&entry, sessions)
+	}
+}
+
+// reportTo sends leaves to a tunnel on this node. It queues them under the lock, so a leave cannot follow the user's next SUBSCRIBE.
+func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
+	if t.syncing.Load() {
+		return
+	}
+	sent := false
+	as.sendUnsent(t.backend.Process, only, t.Attachment, func(s *tunnel.Session) {
+		sent = true
+		if t.backend.Native {
+			SendNativeLeave(t.Conn, t.Gen, t.channels.Add(nil), s)
+			return
+		}
+		line := t.Conn.Line(s.Room, s.Epoch)
+		line.Close(s, s.Next, wire.CodeGoingAway)
+		line.End()
+	})
+	if sent {
+		t.Conn.Flush()
+	}
+}
+
+// sendUnsent calls send for each leave that has not gone to the given tunnel yet, and deletes the confirmed leaves.
+func (as *Accounts) sendUnsent(p Process, only *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
+	now := time.Now()
+	as.filter(p, only, func(lv *leave) bool {
+		if s := &lv.session; p.Native {
+			if as.owner.rooms.Row(room.Key{App: p.App, ID: s.Room}).Assigns(to.Backend, s.Epoch) {
+				send(s)
+			}
+			return false
+		}
+		if lv.sentTo != to {
+			lv.sentTo, lv.since = to, now
+			send(&lv.session)
+		}
+		return now.Sub(lv.since) <= confirmDelay
+	})
+}
+
+// SendNativeLeave ends a session that was open on an earlier connection. CLOSE needs a channel, so it reopens the session first.
+func SendNativeLeave(conn tunnel.End, gen wire.Gen, channel uint32, s *tunnel.Session) {
+	s.Gen, s.Channel, s.Resumed = gen, channel, true
+	line := conn.Line(s.Room, s.Epoch)
+	line.Open(s)
+	line.Close(s, s.Next, wire.CodeGoingAway)
+}
+
+// sweep retries the pending leaves and drops the expired ones.
+func (as *Accounts) sweep() {
+	var pending []Process
+	as.mu.Lock()
+	for p, l := range as.ledgers {
+		if l.leaves > 0 {
+			pending = append(pending, p)
+		} else if len(l.accounts) == 0 {
+			delete(as.ledgers, p)
+		}
+	}
+	as.mu.Unlock()
+	now := time.Now()
+	for i, p := range pending {
+		entry, live := as.owner.lookup(p)
+		if live && as.owner.Remote.IsPeer(entry.Node) && !as.owner.Remote.Reachable(&entry) {
+			as.MarkUnsent(p, nil) // the link may end without delivering them
+		}
+		as.Report(p, nil)
+		useful := live || !p.Native && i < maxLedgers
+		as.filter(p, nil, func(lv *leave) bool { return useful && now.Sub(lv.since) < leaveTTL })
+	}
+}

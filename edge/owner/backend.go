@@ -1,0 +1,202 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// backend is a backend that has attached to this node. It outlives its tunnels until the table marks it as gone.
+type backend struct {
+	Process
+	owner  *Owner
+	id     wire.BackendID
+	tunnel atomic.Pointer[Tunnel] // nil while the backend is detached
+	graces atomic.Int32           // number of running graces
+
+	mu    sync.Mutex
+	hosts map[wire.RoomID]*Host
+}
+
+func (b *backend) allHosts() []*Host {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Values(b.hosts))
+}
+
+func (b *backend) updateRooms() {
+	for _, h := range b.allHosts() {
+		h.room.Update(nil)
+	}
+}
+
+func (b *backend) log() *slog.Logger {
+	return b.owner.env.Log.With("app", b.App.String(), "backend", uint64(b.id), "name", b.Name)
+}
+
+// isCurrent reports whether gen is the backend's latest generation in the table.
+func (b *backend) isCurrent(gen wire.Gen) bool {
+	entry, ok := b.owner.env.LiveBackend(b.id)
+	return ok && entry.Gen == gen
+}
+
+// attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
+func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
+	b.owner.Accounts.reportTo(t, nil) // leaves precede the sessions that reopen
+	for !b.tunnel.CompareAndSwap(nil, t) {
+		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.takeOver(ctx)) {
+			return false
+		}
+	}
+	if !b.isCurrent(t.Gen) { // checked after the swap, because Follow may have run just before it
+		return false
+	}
+	b.updateRooms()
+	b.owner.env.BackendChanged(b.App, b.id)
+	if t.syncing.Load() {
+		b.owner.env.Go(func(ctx context.Context) {
+			b.owner.Remote.AwaitSessions(ctx, t.Attachment)
+			t.syncing.Store(false)
+			b.owner.Accounts.Report(b.Process, nil)
+		})
+	}
+	return true
+}
+
+// detach pauses the backend's rooms after the reader of t has returned, and starts the grace.
+func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
+	e := b.owner.env
+	e.Try(t.Drained)
+	if !b.Native && reason == tunnel.ReasonPeer && !e.Stopped() {
+		t.recordCrash()
+	}
+	b.tunnel.CompareAndSwap(t, nil)
+	b.updateRooms()
+	close(t.ended)
+	e.BackendChanged(b.App, b.id)
+	e.Stats.TunnelsEnded.Add(reason, 1)
+	b.log().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", t.goodbye)
+	switch {
+	case e.Stopped() || !b.isCurrent(t.Gen):
+	case t.goodbye || !t.named: // the backend cannot return
+		b.markGone(ctx, t.Gen)
+	case !e.Draining.Load(): // a draining node leaves the rows for its restart
+		b.startGrace(t.Gen, 0)
+	}
+}
+
+// startGrace marks the backend as gone unless it starts to register again in time.
+func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
+	e := b.owner.env
+	grace := e.Config.LegacyGrace
+	if b.Native {
+		grace = e.Config.Grace
+	}
+	b.graces.Add(1)
+	e.Go(func(ctx context.Context) {
+		defer b.graces.Add(-1)
+		// A backend cannot register while the cluster has no leader, so the grace starts only once there is one.
+		if err := e.Placer.Barrier(ctx); err != nil {
+			e.Stats.ProposalsFailed.Add(1)
+			return
+		}
+		if env.Sleep(ctx, grace+extra) && b.isCurrent(gen) && b.absent() {
+			b.markGone(ctx, gen)
+		}
+	})
+}
+
+func (b *backend) absent() bool {
+	return b.tunnel.Load() == nil && b.owner.registering.Used(b.Process) == 0
+}
+
+// markGone frees the backend's rows in the table. Every node then moves its rooms.
+func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
+	e := b.owner.env
+	switch err := e.Placer.Gone(ctx, b.id, gen); {
+	case err == nil:
+		e.Stats.BackendsGone.Add(1)
+	case errors.Is(err, placement.ErrStale): // the backend has just registered again
+	case ctx.Err() == nil:
+		e.Stats.ProposalsFailed.Add(1)
+		b.log().Error("freeing the rows of a backend failed; retrying", "error", err)
+	}
+}
+
+// Adopt starts the grace of the backends that were attached before this node started. If the node has peers, the backends of its
+// previous lease expire with that lease instead.
+func (o *Owner) Adopt(entries []placement.Backend) {
+	alone := o.Remote.Alone()
+	for _, entry := range entries {
+		if !alone && entry.Node != o.env.Node {
+			continue
+		}
+		if b := o.findOrAdd(entry.ID); b != nil {
+			b.startGrace(entry.Gen, 0)
+		}
+	}
+}
+
+// restartGraces starts a grace for each backend of this node that has neither a tunnel nor a grace. That happens if a grace or
+// a registration fails to commit.
+func (o *Owner) restartGraces() {
+	if o.env.Draining.Load() {
+		return
+	}
+	for _, id := range o.env.Table.BackendsAt(o.env.Node) {
+		b := o.findOrAdd(id)
+		if b == nil || !b.absent() || b.graces.Load() > 0 {
+			continue
+		}
+		if entry, ok := o.env.LiveBackend(id); ok && entry.Node == o.env.Node {
+			b.startGrace(entry.Gen, time.Second) // allows a tunnel that has just registered to attach
+		}
+	}
+}
+
+// Follow applies a backend's table entry to its tunnel and rooms. It returns false while a superseded tunnel is still closing.
+// The end of that tunnel triggers another call.
+func (o *Owner) Follow(id wire.BackendID) bool {
+	entry, live := o.env.LiveBackend(id)
+	b := o.find(id)
+	if b == nil || live && entry.Node == o.env.Node {
+		return true
+	}
+	if !live {
+		o.remove(b)
+	} else if t := b.tunnel.Load(); t != nil && t.Gen < entry.Gen {
+		t.Conn.Close(wire.CodeTakenOver.String())
+		return false
+	}
+	b.updateRooms()
+	return true
+}
+
+func (o *Owner) remove(b *backend) {
+	o.mu.Lock()
+	delete(o.backends, b.id)
+	o.mu.Unlock()
+	if t := b.tunnel.Load(); t != nil {
+		t.Conn.Close(wire.CodeGoingAway.String())
+	}
+	o.LogGone(b.Process, b.id, len(b.allHosts()))
+}
+
+// LogGone logs that a backend is gone. rooms is the number of its rooms in use on this node.
+func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int) {
+	message := "backend is gone, its rooms move"
+	if len(o.env.Table.Backends(p.App)) == 0 {
+		message = "backend is gone, its rooms wait because the app has no other backend"
+	}
+	o.env.Log.Info(message, "app", p.App.String(), "backend", uint64(id), "name", p.Name, "rooms", rooms)
+}

@@ -1,0 +1,72 @@
+package owner
+
+import (
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A Creator passes new rooms to one backend.
+type Creator interface {
+	// Create sends a new room to the backend. It calls done at most once, with 0 on success or with a close code. done must not
+	// block.
+	Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code))
+	// Disown cancels a pending create and makes a native backend drop the room.
+	Disown(id wire.RoomID, epoch wire.Epoch)
+	// Done returns a channel that is closed when the connection to the backend has ended.
+	Done() <-chan struct{}
+}
+
+// Creates holds the creates that wait for a backend's reply. It is safe for concurrent use.
+type Creates struct{ callbacks sync.Map }
+
+// Add registers the callback of a create.
+func (c *Creates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
+	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
+}
+
+// Finish passes code to the callback of a create, and reports whether the create was pending.
+func (c *Creates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
+	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
+	if ok {
+		done.(func(wire.Code))(code)
+	}
+	return ok
+}
+
+// Create implements Creator. A legacy backend sends no reply, so its create succeeds once the frame is written.
+func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
+	if t.maxMessage > 0 && len(data) > t.maxMessage {
+		done(wire.CodeTooBig)
+		return
+	}
+	t.creates.Add(id, epoch, done)
+	line := t.Conn.Line(id, epoch)
+	line.New(user, data)
+	t.Conn.Flush()
+	if t.backend.tunnel.Load() != t {
+		t.creates.Finish(id, epoch, wire.CodeNoBackend)
+	} else if !t.backend.Native {
+		line.End()
+		t.creates.Finish(id, epoch, 0)
+	}
+}
+
+// RoomAccepted completes a create. If the create was already rolled back, the backend must drop the room.
+func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
+	if !t.creates.Finish(id, epoch, 0) && !t.row(id).Assigns(t.Backend, epoch) {
+		t.Disown(id, epoch)
+	}
+}
+
+// Disown implements Creator.
+func (t *Tunnel) Disown(id wire.RoomID, epoch wire.Epoch) {
+	t.creates.Finish(id, epoch, wire.CodeTryLater)
+	line := t.Conn.Line(id, epoch)
+	line.NotOwner()
+	t.Conn.Flush()
+	line.End()
+}
+
+// Done implements Creator.
+func (t *Tunnel) Done() <-chan struct{} { return t.ended }

@@ -1,0 +1,167 @@
+package owner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Host connects one room to its backend's tunnel for one epoch. It implements room.Host. All methods require the room's lock.
+type Host struct {
+	owner     *Owner
+	room      *room.Room
+	backend   *backend
+	epoch     wire.Epoch
+	tentative atomic.Bool // the backend has not confirmed the room yet
+	ended     atomic.Bool
+
+	tunnel    *Tunnel    // nil while the members are paused
+	line      *room.Line // nil while the members are paused
+	load      *load      // not nil while a legacy backend loads the room
+	members   map[memberKey]*Member
+	audiences []Audience // one for each other node with members
+	local     bool       // this node's own sessions are routed through the host
+}
+
+func hostOf(r *room.Room) *Host {
+	h, _ := r.Host.(*Host)
+	return h
+}
+
+// Host returns the host of a locked room, and creates it if necessary. It returns nil unless the table assigns the room to the
+// given backend and epoch on this node.
+func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *Host {
+	row := o.rooms.Row(r.Key)
+	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
+		return nil
+	}
+	if h := hostOf(r); h != nil {
+		if !h.Stale(row) {
+			return h
+		}
+		h.End()
+	}
+	b := o.findOrAdd(id)
+	if b == nil {
+		return nil
+	}
+	h := &Host{owner: o, room: r, backend: b, epoch: epoch, members: make(map[memberKey]*Member)}
+	h.tentative.Store(row.Tentative)
+	r.Host = h
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.hosts[r.ID] = h
+	return h
+}
+
+// Stale implements room.Host. If the backend has moved, the host waits for the end of the old tunnel to keep messages in order.
+func (h *Host) Stale(row room.Row) bool {
+	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
+}
+
+// Idle implements room.Host.
+func (h *Host) Idle() bool { return len(h.members) == 0 && !h.local && h.load == nil }
+
+// TunnelChanged implements room.Host.
+func (h *Host) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }
+
+func (h *Host) usableTunnel() *Tunnel {
+	if h.room.Frozen() {
+		return nil
+	}
+	return h.backend.tunnel.Load()
+}
+
+// SwitchTunnel implements room.Host.
+func (h *Host) SwitchTunnel() {
+	h.leaveTunnel()
+	t := h.usableTunnel()
+	if t == nil {
+		return
+	}
+	h.tunnel = t
+	h.line = &room.Line{Line: t.Conn.Line(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
+	members := h.inJoinOrder()
+	if h.backend.Native {
+		for _, m := range members {
+			m.open(true)
+		}
+	} else if len(members) > 0 {
+		h.startLoad(members[0])
+	}
+}
+
+func (h *Host) leaveTunnel() {
+	if h.tunnel == nil {
+		return
+	}
+	for _, m := range h.members {
+		m.pause()
+	}
+	h.endLoad()
+	if !h.backend.Native { // a native line keeps its credit for as long as the backend has the room
+		h.line.End()
+	}
+	h.tunnel, h.line = nil, nil
+}
+
+func (h *Host) inJoinOrder() []*Member {
+	return slices.SortedFunc(maps.Values(h.members), func(a, b *Member) int { return cmp.Compare(a.serial, b.serial) })
+}
+
+// KickAll implements room.Host.
+func (h *Host) KickAll(code wire.Code, reason string) {
+	for _, m := range h.inJoinOrder() {
+		m.Kick(code, reason)
+	}
+}
+
+// End implements room.Host. The members stay in the room's account until their clients close or discard them.
+func (h *Host) End() {
+	h.room.Host = nil
+	h.ended.Store(true)
+	h.backend.mu.Lock()
+	delete(h.backend.hosts, h.room.ID)
+	h.backend.mu.Unlock()
+	h.leaveTunnel()
+	h.members = nil
+	for _, a := range slices.Clone(h.audiences) {
+		a.Evict()
+	}
+}
+
+// AddAudience makes the host pass broadcasts and messages for users to a.
+func (h *Host) AddAudience(a Audience) { h.audiences = append(h.audiences, a) }
+
+// RemoveAudience undoes AddAudience.
+func (h *Host) RemoveAudience(a Audience) {
+	h.audiences = slices.DeleteFunc(h.audiences, func(other Audience) bool { return other == a })
+}
+
+// Route returns a route for this node's own sessions, or nil if the room's backend is not attached here.
+func (o *Owner) Route(r *room.Room, row room.Row) room.Route {
+	h := o.Host(r, row.Backend, row.Epoch)
+	if h == nil {
+		return nil
+	}
+	h.local = true
+	return localRoute{h}
+}
+
+// localRoute implements room.Route with direct calls to the host.
+type localRoute struct{ host *Host }
+
+func (l localRoute) Ready() bool              { return l.host.tunnel != nil }
+func (l localRoute) Stale(room.Row) bool      { return l.host.ended.Load() }
+func (l localRoute) Isolation() chan struct{} { return l.host.tunnel.isolation }
+func (l localRoute) Close()                   { l.host.local = false }
+
+func (l localRoute) Open(s *room.Session, _ room.Channel) room.Channel {
+	m := l.host.owner.NewMember(&s.Info, s)
+	l.host.Add(m)
+	return m
+}

@@ -1,0 +1,152 @@
+package owner
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+const (
+	handshakeTimeout = 5 * time.Second
+	acceptBackoff    = 50 * time.Millisecond
+	tlsHandshakeByte = 0x16
+	// maxPendingBytes limits the write queue of a tunnel. It exceeds tunnel.Config.TunnelMark by several of the largest
+	// messages, because several rooms may be admitted at once.
+	maxPendingBytes = 64 << 20
+)
+
+// These reasons for refusing a tunnel appear in logs and metric labels. Package tunnel defines more.
+const (
+	refusedPlain    = "plain_from"
+	refusedTLS      = "tls"
+	refusedApp      = "app_not_listed"
+	refusedMismatch = "app_mismatch"
+	refusedTaken    = "name_in_use"
+	refusedTable    = "table"
+	refusedLimit    = "limit"
+	refusedShare    = "share"
+	refusedRate     = "registration_rate"
+	refusedDraining = "draining"
+)
+
+// Serve accepts tunnels on ln until ctx is canceled. If tlsConfig is nil, it accepts only plain connections.
+func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
+	stop := context.AfterFunc(ctx, func() { ln.Close() })
+	defer stop()
+	for {
+		switch nc, err := ln.Accept(); {
+		case err == nil:
+			o.admit(nc, tlsConfig)
+		case ctx.Err() != nil:
+			return nil
+		case os.IsTimeout(err), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
+			o.env.Stats.AcceptsFailed.Add(1)
+			env.Sleep(ctx, acceptBackoff)
+		default:
+			return fmt.Errorf("accept tunnel: %w", err)
+		}
+	}
+}
+
+// admit starts serving a connection. At the limit it evicts an unregistered one, so idle connections cannot lock backends out.
+func (o *Owner) admit(nc net.Conn, tlsConfig *tls.Config) {
+	if o.env.Draining.Load() {
+		o.refuse(nc, refusedDraining)
+		return
+	}
+	open := &o.env.Stats.TunnelConns
+	if open.Load() < int64(o.env.Config.MaxTunnels) {
+		o.unregistered.Add(nc, o.env.Config.MaxTunnels)
+	} else if evicted, ok := o.unregistered.Add(nc, 0); ok {
+		o.refuse(evicted, refusedLimit)
+	} else {
+		o.unregistered.Remove(nc)
+		o.refuse(nc, refusedLimit)
+		return
+	}
+	open.Add(1)
+	o.env.Go(func(ctx context.Context) {
+		defer open.Add(-1)
+		reg, conn, refusal := o.readRegistration(ctx, nc, tlsConfig)
+		switch kept := o.unregistered.Remove(nc); {
+		case kept && refusal == "":
+			o.ServeTunnel(ctx, reg, conn, nc.RemoteAddr())
+		case kept:
+			o.logRefusal(nc.RemoteAddr(), refusal)
+		case refusal == "":
+			conn.Close(refusedLimit)
+		}
+	})
+}
+
+// readRegistration performs the handshake. If it returns a refusal, it has closed the connection.
+func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
+	stop := context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })
+	defer stop()
+	raw := pipe.NewConn(nc, pipe.Options{MaxPending: maxPendingBytes, Stall: o.env.Config.TunnelStall, Budget: o.env.Memory})
+	defer o.env.Recover(func() {
+		raw.Close()
+		refusal = tunnel.ReasonPanic
+	})
+	secured, refusal := o.negotiateTLS(ctx, raw, tlsConfig)
+	if refusal != "" {
+		raw.Close()
+		return nil, nil, refusal
+	}
+	cfg := o.env.Tunnel
+	cfg.Known = func(reg *tunnel.Registration) bool {
+		_, refusal := o.authenticate(reg)
+		return refusal == ""
+	}
+	reg, conn, err := tunnel.Accept(ctx, secured, cfg)
+	if err != nil {
+		return nil, nil, tunnel.ReasonOf(err)
+	}
+	if app, refusal := o.authenticate(reg); refusal == "" {
+		raw.SetOwner(app.Hash())
+	}
+	return reg, conn, ""
+}
+
+// negotiateTLS detects TLS from the first byte. It accepts plain connections only from Config.PlainFrom.
+func (o *Owner) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tls.Config) (_ net.Conn, refusal string) {
+	conn.SetReadDeadline(time.Now().Add(handshakeTimeout))
+	defer conn.SetReadDeadline(time.Time{})
+	switch first, err := conn.PeekByte(); {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return nil, tunnel.ReasonTimeout
+	case err != nil:
+		return nil, tunnel.ReasonPeer
+	case first == tlsHandshakeByte && tlsConfig != nil:
+		secured := tls.Server(conn, tlsConfig)
+		if err := secured.HandshakeContext(ctx); err != nil {
+			return nil, refusedTLS
+		}
+		return secured, ""
+	case !ratelimit.Contains(o.env.Config.PlainFrom, ratelimit.Addr(conn.RemoteAddr())):
+		return nil, refusedPlain
+	}
+	return conn, ""
+}
+
+func (o *Owner) refuse(nc net.Conn, reason string) {
+	nc.Close()
+	o.logRefusal(nc.RemoteAddr(), reason)
+}
+
+func (o *Owner) logRefusal(addr net.Addr, reason string, attrs ...any) {
+	o.env.Stats.TunnelsRefused.Add(reason, 1)
+	if o.env.MayLog(fmt.Sprint(reason, attrs)) {
+		o.env.Log.With("reason", reason, "remote", addr.String()).Warn("tunnel refused", attrs...)
+	}
+}

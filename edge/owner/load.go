@@ -1,0 +1,150 @@
+package owner
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file works around two flaws of legacy backends.
+//
+// A backend from Hathora's builder loads a room on the first SUBSCRIBE. A second SUBSCRIBE restarts the load and loses the first
+// user. The host therefore announces one user, and announces the others after the backend's first message.
+//
+// Some backends crash on a SUBSCRIBE for a room that they do not have. If a backend dies while taking over rooms, the next one
+// loads those rooms one at a time. If that backend dies too, the node removes the room that it was loading. A third crash removes
+// all rooms that were loading.
+
+const (
+	// loadTimeout limits the wait for the first message, because some backends only ever reply.
+	loadTimeout     = time.Second
+	crashTTL        = 10 * time.Minute
+	maxCrashedRooms = 100_000
+)
+
+// load tracks a room that a legacy backend is loading. The room's lock guards it.
+type load struct {
+	takeover bool          // the room had users before
+	started  bool          // the first user has been announced
+	finished bool          // the backend has replied, or the load was canceled
+	done     chan struct{} // closed when finished is set
+}
+
+// finish ends the wait for the backend. It accepts a nil load.
+func (l *load) finish() {
+	if l != nil && !l.finished {
+		l.finished = true
+		close(l.done)
+	}
+}
+
+func (h *Host) startLoad(first *Member) {
+	t, l := h.tunnel, &load{takeover: first.info.Resumed || first.announced, done: make(chan struct{})}
+	h.load = l
+	h.owner.Accounts.setLoading(h.backend.Process, h.room.ID, true)
+	crashes, _ := h.owner.crashes.Get(h.room.Key)
+	suspect := crashes == 1
+	h.owner.env.Go(func(ctx context.Context) {
+		if suspect {
+			select {
+			case t.isolation <- struct{}{}:
+				defer func() { <-t.isolation }()
+			case <-time.After(room.IsolationTimeout):
+			case <-l.done:
+			case <-ctx.Done():
+			}
+			h.room.Update(func() { h.announceFirstUser(l) })
+		}
+		select {
+		case <-l.done:
+		case <-time.After(loadTimeout):
+		case <-ctx.Done():
+			return
+		}
+		h.room.Update(func() { h.announceOtherUsers(l) })
+	})
+	if !suspect {
+		h.announceFirstUser(l)
+	}
+}
+
+func (h *Host) announceFirstUser(l *load) {
+	if h.load != l {
+		return
+	}
+	members := h.inJoinOrder()
+	for i, m := range members {
+		if m.info.User == members[0].info.User {
+			l.started = true
+			m.open(i == 0)
+		}
+	}
+}
+
+// announceOtherUsers completes a load. It keeps the join order, because many games treat the first player as the host.
+func (h *Host) announceOtherUsers(l *load) {
+	if h.load != l {
+		return
+	}
+	h.endLoad()
+	h.owner.crashes.Take(h.room.Key)
+	subscribed := make(map[string]bool)
+	for _, m := range h.inJoinOrder() {
+		switch m.state {
+		case memberWaiting:
+			m.open(!subscribed[m.info.User])
+			subscribed[m.info.User] = true
+		case memberLoading:
+			m.resume()
+		}
+	}
+	h.room.Later(func() { h.owner.Accounts.Report(h.backend.Process, &h.room.ID) })
+}
+
+func (h *Host) endLoad() {
+	if h.load != nil {
+		h.load.finish()
+		h.load = nil
+		h.owner.Accounts.setLoading(h.backend.Process, h.room.ID, false)
+	}
+}
+
+// recordCrash counts a crash for each room that the backend was taking over, and removes the rooms that have crashed one before.
+func (t *Tunnel) recordCrash() {
+	var fatal []*Host
+	for _, h := range t.backend.allHosts() {
+		h.room.Lock()
+		if l := h.load; h.tunnel == t && l != nil && l.takeover && !l.finished {
+			crashes := t.owner.crashes.Take(h.room.Key) + 1
+			t.owner.crashes.Add(h.room.Key, crashes, crashTTL)
+			if l.started && crashes > 1 {
+				fatal = append(fatal, h)
+			}
+		}
+		h.room.Unlock()
+	}
+	// Removing a room starts the next suspect load, so the loop above must finish first.
+	for _, h := range fatal {
+		t.env.Log.Warn("removing a room: several backends died while loading it", "app", h.room.App.String(), "room", h.room.ID.String())
+		h.room.Update(h.removeCrashingRoom)
+	}
+}
+
+func (h *Host) removeCrashingRoom() {
+	o, r, refusal := h.owner, h.room, room.Refusal(wire.CodeRoomNotFound)
+	if h.ended.Load() || r.Frozen() {
+		return
+	}
+	o.rooms.Deny(r.Key)
+	for _, m := range h.members {
+		m.Discard()
+		m.Kick(refusal.Code, refusal.Reason)
+	}
+	o.freezeWhile(r, refusal, func(ctx context.Context) {
+		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
+			o.env.ProposalFailed("release", r.App, r.ID, err)
+		}
+	})
+}

@@ -1,0 +1,192 @@
+package owner
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A Client is the client's side of a Member: a room.Session, or a proxy for a session on another node. Callers hold the room's
+// lock, except for Deliver and Acked.
+type Client interface {
+	// Deliver queues a message for the client.
+	Deliver(b *room.Batch, payload []byte, unreliable bool)
+	// Acked reports that the backend has handled the client's messages up to seq.
+	Acked(b *room.Batch, seq uint64)
+	// Accepted reports that the backend has accepted the session.
+	Accepted(b *room.Batch)
+	// Pause reports that the backend has lost its tunnel.
+	Pause()
+	// Resume reports that the member accepts messages.
+	Resume()
+	// Repeat requests the client's messages again, starting with number first.
+	Repeat(first uint64)
+	// Gap reports that messages to the client may be lost.
+	Gap()
+	// Close disconnects the client.
+	Close(code wire.Code, reason string)
+}
+
+type memberState uint8
+
+const (
+	memberWaiting memberState = iota // not announced on the current tunnel
+	memberLoading                    // announced, but its messages wait until the backend has loaded the room
+	memberOpen                       // its messages reach the backend
+	memberClosed
+)
+
+// Member is a session as the owner node sees it. It implements room.Channel. All methods require the room's lock.
+type Member struct {
+	info   *tunnel.Session
+	client Client
+	host   *Host
+	serial uint64 // orders members by creation
+
+	state     memberState
+	announced bool // the member was open on this or an earlier tunnel
+	repeating bool // the member waits for the first repeated message
+	progress  room.Progress
+}
+
+// memberKey identifies a session. The ConnID alone is ambiguous, because a node forwards other nodes' leaves under its own lease.
+type memberKey struct {
+	conn   wire.ConnID
+	client wire.ClientID
+}
+
+func (m *Member) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
+
+// NewMember returns a member that is not in a room yet. The member updates info whenever it opens.
+func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
+	m := &Member{info: info, client: c, serial: o.lastMember.Add(1)}
+	m.progress.Start(info.Next)
+	return m
+}
+
+// Add puts a member into the room and announces it as soon as possible. If a node has opened the same session twice, the newer
+// member replaces the older one.
+func (h *Host) Add(m *Member) {
+	m.host = h
+	h.owner.Accounts.Enter(h.backend.Process, m.info)
+	first, duplicate := len(h.members) == 0, h.members[m.key()]
+	if duplicate != nil && duplicate.serial > m.serial {
+		m.supersede()
+		return
+	}
+	h.members[m.key()] = m
+	switch {
+	case h.tunnel == nil || h.load != nil:
+	case first && !h.backend.Native:
+		h.startLoad(m)
+	default:
+		m.open(true)
+	}
+	if duplicate != nil {
+		duplicate.supersede()
+	}
+}
+
+// supersede removes the older of two members for one session. The backend must not conclude that the session has ended.
+func (m *Member) supersede() {
+	if m.state != memberOpen {
+		m.Discard()
+	}
+	m.Kick(wire.CodeGoingAway, "")
+}
+
+// open puts the member on the host's tunnel. sendFrame is false if another session of the user shares one legacy SUBSCRIBE with it.
+func (m *Member) open(sendFrame bool) {
+	h := m.host
+	if m.announced {
+		m.info.Resumed = true
+		m.reportLosses()
+		if m.state == memberClosed { // the client could not recover
+			return
+		}
+	}
+	m.announced, m.state = true, memberLoading
+	m.info.Gen, m.info.Next = h.tunnel.Gen, m.progress.Sent+1
+	if h.backend.Native {
+		m.info.Channel = h.tunnel.channels.Add(m)
+	}
+	if h.load == nil || !m.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
+		m.resume()
+	}
+	if sendFrame {
+		h.line.Open(m.info)
+		h.room.FlushLater(h.line.Conn)
+	}
+}
+
+// reportLosses notifies the client of messages that the previous tunnel may have lost. A native backend reports its own gaps.
+func (m *Member) reportLosses() {
+	if !m.host.backend.Native {
+		m.client.Gap()
+	} else if first, count := m.progress.Unacked(); count > 0 {
+		m.progress.Sent, m.repeating = first-1, true
+		m.client.Repeat(first)
+	}
+}
+
+func (m *Member) resume() {
+	m.state = memberOpen
+	m.client.Resume()
+}
+
+func (m *Member) pause() {
+	h := m.host
+	if h.backend.Native && m.state == memberOpen {
+		h.tunnel.channels.Remove(m.info.Channel)
+		if m.info.Conn.Node == h.owner.env.Node { // each node counts its own clients
+			_, count := m.progress.Unacked()
+			h.owner.env.Stats.Unacked.Add(count)
+		}
+	}
+	m.state = memberWaiting
+	m.client.Pause()
+}
+
+// Kick closes the member and disconnects its client.
+func (m *Member) Kick(code wire.Code, reason string) {
+	m.Close(code)
+	m.client.Close(code, reason)
+}
+
+// Close implements room.Channel.
+func (m *Member) Close(code wire.Code) {
+	h, wasOpen := m.host, m.state == memberOpen
+	defer h.owner.env.Recover(nil) // a failed leave must not close the other members
+	switch accounts, p := &h.owner.Accounts, h.backend.Process; {
+	case !m.remove():
+	case p.Native && !m.announced && !m.info.Resumed: // the backend never saw the session
+	case !wasOpen || h.load != nil || h.tunnel.syncing.Load():
+		accounts.LeaveLater(h.room, p, m.info)
+	case accounts.Leave(p, m.info, h.tunnel.Attachment):
+		h.line.Close(m.info, m.progress.Sent+1, code)
+		h.room.FlushLater(h.line.Conn)
+	}
+}
+
+// Discard implements room.Channel.
+func (m *Member) Discard() {
+	if m.remove() {
+		m.host.owner.Accounts.Forget(m.host.backend.Process, m.info)
+	}
+}
+
+// remove takes the member out of its host. It returns false if the member was already closed.
+func (m *Member) remove() bool {
+	h := m.host
+	if m.state == memberClosed {
+		return false
+	}
+	if h.backend.Native && m.state == memberOpen {
+		h.tunnel.channels.Remove(m.info.Channel)
+	}
+	if h.members[m.key()] == m {
+		delete(h.members, m.key())
+	}
+	m.state = memberClosed
+	return true
+}

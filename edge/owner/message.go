@@ -1,0 +1,149 @@
+package owner
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file is the message path in both directions. It does not allocate per message.
+
+// An Audience stands for a room's members on one other node, so that a message crosses to that node only once. Callers hold the
+// room's lock.
+type Audience interface {
+	// ToUser queues a message for a user, and reports whether the user has a session in the audience.
+	ToUser(b *room.Batch, user, payload []byte) bool
+	// ToAll queues a broadcast and returns the number of recipients. except may be nil.
+	ToAll(b *room.Batch, except Client, payload []byte, unreliable bool) int
+	// Evict reports that the host has ended. The audience must close or discard its members.
+	Evict()
+}
+
+// Line implements room.Channel.
+func (m *Member) Line() *room.Line {
+	if m.state != memberOpen {
+		return nil
+	}
+	return m.host.line
+}
+
+// Obsolete reports whether the member will never accept message seq. After Repeat, that holds for all messages still in flight.
+func (m *Member) Obsolete(seq uint64) bool {
+	return m.state == memberClosed || m.state == memberOpen && m.repeating && seq != m.progress.Sent+1
+}
+
+// Send implements room.Channel.
+func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
+	if !unreliable {
+		m.progress.Sent, m.repeating = seq, false
+	}
+	m.host.line.Data(m.info, seq, payload, unreliable)
+}
+
+// Acked forwards the backend's acknowledgement to a client.
+func (t *Tunnel) Acked(channel uint32, seq uint64) {
+	if m := t.channels.Get(channel); m != nil && seq > 0 && seq >= m.progress.Acked.Load() {
+		m.progress.Acked.Store(seq)
+		m.client.Acked(&t.batch, seq)
+	}
+}
+
+// ToSession forwards a message to one session.
+func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable bool) {
+	m := t.channels.Get(channel)
+	if m == nil {
+		t.env.Stats.DroppedNoSession.Add(1)
+		return
+	}
+	m.host.confirmRow()
+	m.client.Deliver(&t.batch, payload, unreliable)
+	t.batch.Count(payload, 1)
+}
+
+// ToUser forwards a message to all sessions of a user.
+func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) {
+	h := t.lockHost(id, epoch)
+	if h == nil {
+		return
+	}
+	defer h.room.Unlock()
+	found := false
+	for _, a := range h.audiences {
+		found = a.ToUser(&t.batch, user, payload) || found
+	}
+	if h.local {
+		found = h.room.ToUser(&t.batch, user, payload) || found
+	}
+	if !found {
+		t.env.Stats.DroppedNoSession.Add(1)
+		return
+	}
+	if h.load != nil {
+		h.load.finish()
+	}
+	t.batch.Count(payload, 1)
+}
+
+// ToAll forwards a broadcast. Other nodes come first, so that they write to their clients in parallel with this node.
+func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
+	h := t.lockHost(id, epoch)
+	if h == nil {
+		return
+	}
+	defer h.room.Unlock()
+	var excluded Client
+	if except != 0 && len(h.audiences) > 0 {
+		if m := t.channels.Get(except); m != nil {
+			excluded = m.client
+		}
+	}
+	n := 0
+	for _, a := range h.audiences {
+		n += a.ToAll(&t.batch, excluded, payload, unreliable)
+	}
+	if h.local {
+		n += h.room.ToAll(&t.batch, except, payload, unreliable)
+	}
+	t.env.Stats.Broadcasts.Add(1)
+	t.batch.Count(payload, n)
+}
+
+// Drained flushes all clients that have received messages since the last call.
+func (t *Tunnel) Drained() { t.batch.Flush() }
+
+// lockHost returns the host that a frame addresses, with its room locked. It returns nil if the caller must drop the frame.
+func (t *Tunnel) lockHost(id wire.RoomID, epoch wire.Epoch) *Host {
+	h := t.lastHost
+	if h == nil || h.room.ID != id || h.ended.Load() {
+		h = t.backend.host(id)
+		t.lastHost = h
+	}
+	if h == nil {
+		t.dropStrayFrame(id, epoch)
+		return nil
+	}
+	if t.backend.Native && epoch != h.epoch {
+		t.env.Stats.DroppedStaleEpoch.Add(1)
+		return nil
+	}
+	h.confirmRow()
+	h.room.Lock()
+	if h.tunnel != t {
+		h.room.Unlock()
+		t.env.Stats.DroppedNoSession.Add(1)
+		return nil
+	}
+	return h
+}
+
+func (b *backend) host(id wire.RoomID) *Host {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.hosts[id]
+}
+
+// confirmRow makes a tentative row firm on the backend's first frame for the room. It does not require the room's lock.
+func (h *Host) confirmRow() {
+	if h.tentative.Load() && h.tentative.Swap(false) {
+		h.owner.MakeFirm(h.room.Key, h.epoch)
+	}
+}

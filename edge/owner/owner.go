@@ -1,0 +1,174 @@
+// Package owner serves the backends whose tunnels end at this node.
+//
+// It accepts and registers tunnels, runs the grace of a broken tunnel, and confirms or removes the rows of its backends' rooms.
+// A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
+// [Accounts] makes sure that a backend learns of every user who leaves.
+//
+// The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
+// through the interfaces [Remote], [Client] and [Audience].
+//
+// The lock of a room.Room guards its Host and members. Code may take the package's other locks while holding a room's lock, but
+// never the reverse.
+//
+// The package starts one goroutine per tunnel, grace, sync, loading room and row change. The router's Env owns them.
+package owner
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Remote reaches backends whose tunnels end at other nodes.
+type Remote interface {
+	// IsPeer reports whether a lease is valid and belongs to another node.
+	IsPeer(node wire.LeaseID) bool
+	// Alone reports whether this node has no peers.
+	Alone() bool
+	// Probe reports whether the tunnel of a backend on another node is alive.
+	Probe(ctx context.Context, entry *placement.Backend) bool
+	// Reachable reports whether SendLeaves can currently reach a backend.
+	Reachable(entry *placement.Backend) bool
+	// SendLeaves reports ended sessions to a backend on another node.
+	SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
+	// AwaitSessions waits until all peers have reopened their sessions on a new tunnel, or until it times out.
+	AwaitSessions(ctx context.Context, to Attachment)
+}
+
+// Attachment identifies one tunnel of a backend across the cluster.
+type Attachment struct {
+	Backend wire.BackendID
+	Gen     wire.Gen
+}
+
+// Process identifies a backend by name. It stays the same if the backend returns after its grace and gets a new ID.
+type Process struct {
+	App         wire.AppID
+	Name        string
+	Native      bool
+	Incarnation [16]byte // zero for a legacy backend
+}
+
+// ProcessOf returns the Process of a table entry.
+func ProcessOf(entry *placement.Backend) Process {
+	return Process{entry.App, entry.BackendName, entry.Native, entry.Incarnation}
+}
+
+// Owner holds the backends of this node. It is safe for concurrent use.
+type Owner struct {
+	// Remote must be set before the Owner is used.
+	Remote Remote
+	// OnAttached, if set, is called with the app of each backend that attaches.
+	OnAttached func(wire.AppID)
+	Accounts   Accounts
+
+	env        *env.Env
+	rooms      *room.Registry
+	lastMember atomic.Uint64
+	crashes    env.Expiring[room.Key, int]          // how many backends died while loading each room
+	duplicates env.Expiring[Process, time.Duration] // the last delay before rejecting a duplicate name
+
+	unregistered  ratelimit.HalfOpen[net.Conn]
+	appTunnels    ratelimit.Quota[wire.AppID]
+	addrTunnels   ratelimit.Quota[netip.Prefix]
+	registrations *ratelimit.Buckets[wire.AppID]
+	registering   ratelimit.Quota[Process]  // registrations that wait for their commit
+	proposing     ratelimit.Quota[proposal] // row changes that wait for their commit
+
+	mu        sync.Mutex
+	backends  map[wire.BackendID]*backend
+	conns     map[tunnel.Tunnel]struct{}
+	tentative map[room.Key]time.Time // when each unused tentative row expires
+}
+
+// New returns an Owner without backends.
+func New(e *env.Env, rooms *room.Registry) *Owner {
+	o := &Owner{
+		env:           e,
+		rooms:         rooms,
+		registrations: ratelimit.NewBuckets[wire.AppID](registerRate, 2*max(e.Config.TunnelsPerApp, 2*registerRate)),
+		backends:      make(map[wire.BackendID]*backend),
+		conns:         make(map[tunnel.Tunnel]struct{}),
+		tentative:     make(map[room.Key]time.Time),
+	}
+	o.Accounts.owner, o.Accounts.ledgers = o, make(map[Process]*ledger)
+	o.crashes.Limit, o.duplicates.Limit = maxCrashedRooms, maxDuplicates
+	return o
+}
+
+// Sweep does the periodic work. The router calls it once per second.
+func (o *Owner) Sweep() {
+	o.expireTentativeRows()
+	o.restartGraces()
+	o.Accounts.sweep()
+	o.crashes.Sweep()
+	o.duplicates.Sweep()
+}
+
+// Conns returns the tunnel connections that have sent a valid registration.
+func (o *Owner) Conns() []tunnel.Tunnel {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.conns))
+}
+
+// Tunnel returns the backend's current tunnel to this node, or nil.
+func (o *Owner) Tunnel(id wire.BackendID) *Tunnel {
+	if b := o.find(id); b != nil {
+		return b.tunnel.Load()
+	}
+	return nil
+}
+
+// Rooms returns the rooms that this node hosts for a backend.
+func (o *Owner) Rooms(id wire.BackendID) (rooms []*room.Room) {
+	if b := o.find(id); b != nil {
+		for _, h := range b.allHosts() {
+			rooms = append(rooms, h.room)
+		}
+	}
+	return rooms
+}
+
+// Backends returns the IDs of the backends that have attached to this node and are not gone.
+func (o *Owner) Backends() []wire.BackendID {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.backends))
+}
+
+func (o *Owner) find(id wire.BackendID) *backend {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.backends[id]
+}
+
+// findOrAdd returns the backend with the given ID, or nil if it is gone. It reads the table under the lock, so it cannot undo a
+// removal by Follow.
+func (o *Owner) findOrAdd(id wire.BackendID) *backend {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.backends[id] == nil {
+		if entry, ok := o.env.LiveBackend(id); ok {
+			o.backends[id] = &backend{Process: ProcessOf(&entry), owner: o, id: id, hosts: make(map[wire.RoomID]*Host)}
+		}
+	}
+	return o.backends[id]
+}
+
+func (o *Owner) lookup(p Process) (placement.Backend, bool) {
+	entry, ok := o.env.Table.Named(p.App, p.Name, p.Native, p.Incarnation)
+	return entry, ok && !entry.Gone
+}

@@ -1,0 +1,196 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// registerRate limits the registrations per app and second, because each one costs a commit.
+	registerRate     = 100
+	registerAttempts = 5
+	probeTimeout     = 3 * time.Second
+	// greetingPause separates the greeting from the next frame. Server SDK 0.5.0 crashes if both arrive in one segment.
+	greetingPause = 50 * time.Millisecond
+
+	minDuplicateDelay = time.Second
+	maxDuplicateDelay = 30 * time.Second
+	duplicateTTL      = 10 * time.Minute
+	maxDuplicates     = 10_000
+)
+
+// ServeTunnel registers a backend and serves its tunnel until the tunnel ends.
+func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) {
+	app, refusal := o.authenticate(reg)
+	if refusal != "" {
+		conn.Close(wire.CodeUnknownApp.String()) // this code stops a native backend from retrying
+	} else if refusal = o.registerAndRun(ctx, app, reg, conn, remote); refusal != "" {
+		conn.Close(refusal)
+	}
+	if refusal != "" {
+		o.logRefusal(remote, refusal, "app", app.String())
+	}
+}
+
+// authenticate returns the app that the registration's secret belongs to.
+func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal string) {
+	table, secret := o.env.Table, string(reg.Secret)
+	hash := sha256.Sum256([]byte(secret))
+	app = wire.AppIDOf(secret)
+	if reg.AppID != (wire.AppID{}) && reg.AppID != app {
+		// An app's ID derives from its first secret, so the ID differs for later secrets.
+		if entry, ok := table.App(reg.AppID); ok && entry.HasSecret(hash) {
+			return reg.AppID, ""
+		}
+		return reg.AppID, refusedMismatch
+	}
+	if entry, ok := table.App(app); ok && entry.Listed {
+		if entry.HasSecret(hash) {
+			return app, ""
+		}
+		return app, refusedApp // the app's first secret was removed
+	}
+	if listed, ok := table.Owner(hash); ok { // a later secret, sent without the app's ID
+		return listed, ""
+	}
+	if o.env.Config.OpenApps && secret != "" {
+		return app, ""
+	}
+	return app, refusedApp
+}
+
+func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) (refusal string) {
+	cfg := &o.env.Config
+	if !o.appTunnels.Acquire(app, cfg.TunnelsPerApp) {
+		return refusedShare
+	}
+	defer o.appTunnels.Release(app)
+
+	// One address can invent any number of unlisted apps, so their tunnels also count per address.
+	entry, _ := o.env.Table.App(app)
+	if addr := ratelimit.Addr(remote); !entry.Listed && addr.IsValid() && !(cfg.LiftLoopback && addr.IsLoopback()) {
+		if !o.addrTunnels.Acquire(ratelimit.Host(addr), cfg.TunnelsPerAddr) {
+			return refusedShare
+		}
+		defer o.addrTunnels.Release(ratelimit.Host(addr))
+	}
+	if !o.registrations.Allow(app, time.Now()) {
+		return refusedRate
+	}
+	defer o.track(conn)()
+
+	t := &Tunnel{
+		Conn: conn, RemoteAddr: remote.String(), Version: reg.Version,
+		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, batch: room.Batch{Env: o.env},
+		isolation: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
+	if refusal = o.register(ctx, app, reg, t); refusal == "" {
+		t.run(ctx, reg.Holds, entry.Settings.Greeting)
+	}
+	return refusal
+}
+
+// track adds conn to Conns until the caller calls untrack.
+func (o *Owner) track(conn tunnel.Tunnel) (untrack func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.conns[conn] = struct{}{}
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.conns, conn)
+	}
+}
+
+// register commits the backend to the table, and sets the backend and generation of t.
+func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Registration, t *Tunnel) (refusal string) {
+	p := Process{app, reg.BackendName, reg.Kind == tunnel.Native, reg.Incarnation}
+	q := placement.RegisterRequest{
+		App: app, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation,
+		Region: cmp.Or(reg.Region, o.env.Config.Region), Capacity: reg.Capacity, Login: reg.Login,
+	}
+	for _, h := range reg.Holds {
+		q.Holds = append(q.Holds, wire.Held(h))
+	}
+	if s := placement.SecretOf(string(reg.Secret)); s.Hash == app {
+		q.Key = s.Key
+	}
+	for range registerAttempts {
+		previous, known := o.lookup(p)
+		if known {
+			if refusal := o.supersede(ctx, &previous); refusal != "" {
+				return refusal
+			}
+			q.Replace, q.ReplaceGen = previous.ID, previous.Gen
+		}
+		got, err := o.commitRegistration(ctx, p, q)
+		if held, ok := errors.AsType[*placement.HeldError](err); ok {
+			q.Replace, q.ReplaceGen = held.Backend, held.Gen
+			continue
+		}
+		if err != nil {
+			o.env.Stats.ProposalsFailed.Add(1)
+			if o.env.MayLog("register " + app.String()) {
+				o.env.Log.Error("registering a backend failed", "app", app.String(), "name", fmt.Sprintf("%.256s", p.Name), "error", err)
+			}
+			return refusedTable
+		}
+		if t.backend = o.findOrAdd(got.Backend); t.backend == nil {
+			return refusedTable
+		}
+		o.duplicates.Take(p)
+		t.Attachment = Attachment{got.Backend, got.Gen}
+		t.syncing.Store(!p.Native && got.Again && previous.Node != o.env.Node && !o.Remote.Alone())
+		return ""
+	}
+	return refusedTaken
+}
+
+// commitRegistration proposes a registration. The backend's grace cannot expire during the call.
+func (o *Owner) commitRegistration(ctx context.Context, p Process, q placement.RegisterRequest) (placement.Attached, error) {
+	o.registering.Acquire(p, 0)
+	defer o.registering.Release(p)
+	return o.env.Placer.Register(ctx, q)
+}
+
+// supersede decides whether a new tunnel may replace the one in previous. A native backend proves its identity with its
+// incarnation, so its new tunnel always wins. Two legacy processes may share a name, so the old tunnel wins if it is alive.
+func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (refusal string) {
+	if o.Remote.IsPeer(previous.Node) {
+		if !previous.Native && o.Remote.Probe(ctx, previous) {
+			return o.refuseDuplicate(ctx, ProcessOf(previous))
+		}
+		o.env.Stats.Takeovers.Add(1) // the peer closes its tunnel when the table changes
+		return ""
+	}
+	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	switch old := o.Tunnel(previous.ID); {
+	case old == nil:
+	case !previous.Native && old.Conn.Probe(probeCtx) == nil:
+		return o.refuseDuplicate(ctx, ProcessOf(previous))
+	case !old.takeOver(ctx):
+		return refusedDraining
+	}
+	return ""
+}
+
+// refuseDuplicate delays the refusal with exponential backoff, because legacy SDKs reconnect forever.
+func (o *Owner) refuseDuplicate(ctx context.Context, p Process) (refusal string) {
+	delay := min(max(2*o.duplicates.Take(p), minDuplicateDelay), maxDuplicateDelay)
+	o.duplicates.Add(p, delay, duplicateTTL)
+	env.Sleep(ctx, delay)
+	return refusedTaken
+}

@@ -1,0 +1,158 @@
+package owner
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// proposal identifies a row change that runs in the background.
+type proposal struct {
+	command string
+	key     room.Key
+	epoch   wire.Epoch
+}
+
+// proposeOnce starts commit unless the same proposal is in progress. A backend can trigger a proposal with every frame.
+func (o *Owner) proposeOnce(p proposal, commit func(ctx context.Context) error) {
+	if !o.proposing.Acquire(p, 1) {
+		return
+	}
+	o.env.Go(func(ctx context.Context) {
+		defer o.proposing.Release(p)
+		if err := commit(ctx); err != nil {
+			o.env.ProposalFailed(p.command, p.key.App, p.key.ID, err)
+		}
+	})
+}
+
+// MakeFirm records in the background that the backend has the room.
+func (o *Owner) MakeFirm(key room.Key, epoch wire.Epoch) {
+	o.mu.Lock()
+	delete(o.tentative, key)
+	o.mu.Unlock()
+	o.proposeOnce(proposal{"firm", key, epoch}, func(ctx context.Context) error {
+		return o.env.Placer.Firm(ctx, key.App, key.ID, epoch)
+	})
+}
+
+// dropStrayFrame handles a frame for a room without sessions. That is normal if the last session has just left.
+func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
+	row, native := t.row(id), t.backend.Native
+	if row.Backend != t.Backend || native && row.Epoch != epoch {
+		t.env.Stats.DroppedNotOwner.Add(1)
+		if native {
+			t.Disown(id, epoch)
+		}
+		return
+	}
+	t.env.Stats.DroppedNoSession.Add(1)
+	if row.Tentative {
+		t.owner.MakeFirm(t.key(id), row.Epoch)
+	}
+}
+
+// freezeWhile freezes a locked room while commit runs in the background. If refusal is not nil, the waiting joins then fail with it.
+func (o *Owner) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(ctx context.Context)) {
+	r.Freeze()
+	r.Later(func() {
+		o.env.Go(func(ctx context.Context) {
+			defer r.Update(func() { r.Unfreeze(refusal) })
+			commit(ctx)
+		})
+	})
+}
+
+func (o *Owner) removeRow(r *room.Room, epoch wire.Epoch, refusal *client.Refusal) {
+	o.freezeWhile(r, refusal, func(ctx context.Context) {
+		if err := o.env.Placer.Remove(ctx, r.App, r.ID, epoch); err != nil {
+			o.env.ProposalFailed("remove", r.App, r.ID, err)
+			return
+		}
+		o.env.Stats.RowsRemoved.Add(1)
+	})
+}
+
+// removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has members.
+func (o *Owner) removeUnknownRoom(key room.Key, epoch wire.Epoch) {
+	o.rooms.Update(key, func(r *room.Room) {
+		if h := hostOf(r); r.Frozen() || o.rooms.Row(key).Epoch != epoch || h != nil && len(h.members) > 0 {
+			return
+		}
+		o.rooms.Deny(key)
+		o.removeRow(r, epoch, room.Refusal(wire.CodeRoomNotFound))
+	})
+}
+
+// ExpireIfTentative schedules the removal of an unused tentative row, unless a peer is responsible for it.
+func (o *Owner) ExpireIfTentative(key room.Key, row room.Row) {
+	if row.Tentative && !o.Remote.IsPeer(row.Node) {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.tentative[key] = time.Now().Add(o.env.Config.TentativeTTL)
+	}
+}
+
+func (o *Owner) expireTentativeRows() {
+	var expired []room.Key
+	now := time.Now()
+	o.mu.Lock()
+	for key, deadline := range o.tentative {
+		if now.After(deadline) {
+			expired = append(expired, key)
+			delete(o.tentative, key)
+		}
+	}
+	o.mu.Unlock()
+	for _, key := range expired {
+		o.rooms.Update(key, func(r *room.Room) {
+			row := o.rooms.Row(key)
+			if row.Tentative && !o.Remote.IsPeer(row.Node) && r.Host == nil && !r.HasClients() && !r.Frozen() {
+				o.removeRow(r, row.Epoch, nil)
+			}
+		})
+	}
+}
+
+// RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
+func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
+	switch row := t.row(id); {
+	case row.Backend != t.Backend || epoch < row.Epoch:
+		t.untaint(id, row)
+		t.Disown(id, epoch)
+	case epoch > row.Epoch:
+		t.env.Stats.DroppedStaleEpoch.Add(1)
+	case !row.Pending:
+		t.owner.rooms.Update(t.key(id), func(r *room.Room) {
+			if !r.Frozen() {
+				t.owner.freezeWhile(r, nil, func(ctx context.Context) { t.release(ctx, id, epoch) })
+			}
+		})
+	}
+}
+
+// release commits the release of a room and sends the result to the backend.
+func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
+	if err := t.env.Placer.Release(ctx, t.backend.App, id, epoch); err != nil {
+		t.env.ProposalFailed("release", t.backend.App, id, err)
+		t.Disown(id, epoch)
+		return
+	}
+	t.env.Stats.RoomsReleased.Add(1)
+	t.Conn.Line(id, epoch).Released()
+	t.Conn.Flush()
+}
+
+// untaint records that the backend has dropped its stale copy of a room that has moved.
+func (t *Tunnel) untaint(id wire.RoomID, row room.Row) {
+	if row.Taint != t.backend.Name {
+		t.env.Stats.DroppedNotOwner.Add(1)
+		return
+	}
+	t.owner.proposeOnce(proposal{"untaint", t.key(id), 0}, func(ctx context.Context) error {
+		return t.env.Placer.Untaint(ctx, t.backend.App, id, t.backend.Name)
+	})
+}

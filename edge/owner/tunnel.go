@@ -1,0 +1,185 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Tunnel is one registered connection of a backend. It implements tunnel.Sink, whose methods only the connection's reader calls.
+type Tunnel struct {
+	Attachment
+	Conn       tunnel.Tunnel
+	RemoteAddr string
+	Version    string // reported by the backend
+
+	env        *env.Env
+	owner      *Owner
+	backend    *backend
+	named      bool // the backend chose its name, so it can reconnect under it
+	maxMessage int  // 0 if the backend did not state a limit
+	channels   room.Channels[Member]
+	creates    Creates
+	superseded atomic.Bool
+	isolation  chan struct{} // semaphore for suspect rooms and messages
+	ended      chan struct{} // closed when the reader has returned and the rooms are paused
+
+	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves wait, because the user may still have a
+	// session on one of those nodes.
+	syncing atomic.Bool
+
+	// Only the reader uses these fields.
+	batch    room.Batch
+	lastHost *Host // most frames address the same room as the previous frame
+	goodbye  bool  // the backend has announced its shutdown
+}
+
+// run confirms the registration and reads the tunnel until it ends.
+func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
+	b, reason := t.backend, tunnel.ReasonPanic
+	b.log().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr)
+	defer func() { b.detach(ctx, t, reason) }()
+	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
+	if t.owner.OnAttached != nil {
+		t.owner.OnAttached(b.App)
+	}
+	t.Conn.Confirm(b.id, t.Gen)
+	for _, h := range holds {
+		// After the loss of a table, a backend may hold a later epoch. It ignores earlier epochs until it drops the room.
+		if row := t.row(h.Room); row.Backend != b.id || row.Epoch < h.Epoch {
+			t.Conn.Line(h.Room, h.Epoch).NotOwner()
+		}
+	}
+	t.Conn.Flush()
+	if greet && !b.Native {
+		t.Conn.Greet(b.App.String())
+		time.Sleep(greetingPause)
+	}
+	if !b.attach(ctx, t) {
+		if _, live := t.env.LiveBackend(b.id); live {
+			t.closeSuperseded()
+		} else {
+			t.Conn.Close(wire.CodeGoingAway.String())
+		}
+	}
+	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
+}
+
+func (t *Tunnel) closeSuperseded() {
+	if !t.superseded.Swap(true) {
+		t.env.Stats.Takeovers.Add(1)
+	}
+	t.Conn.Close(wire.CodeTakenOver.String())
+}
+
+// takeOver closes the tunnel in favor of a newer one and waits for its reader. It returns false if ctx is canceled first.
+func (t *Tunnel) takeOver(ctx context.Context) bool {
+	t.closeSuperseded()
+	select {
+	case <-t.ended:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (t *Tunnel) key(id wire.RoomID) room.Key { return room.Key{App: t.backend.App, ID: id} }
+
+func (t *Tunnel) row(id wire.RoomID) room.Row { return t.owner.rooms.Row(t.key(id)) }
+
+// updateMember calls change within an update of the member's room, if the channel is still open.
+func (t *Tunnel) updateMember(channel uint32, change func(m *Member)) {
+	if m := t.channels.Get(channel); m != nil {
+		m.host.room.Update(func() {
+			if t.channels.Get(channel) == m {
+				change(m)
+			}
+		})
+	}
+}
+
+// SessionAccepted subscribes a session to the room's broadcasts.
+func (t *Tunnel) SessionAccepted(channel uint32) {
+	t.updateMember(channel, func(m *Member) {
+		m.host.confirmRow()
+		m.client.Accepted(&t.batch)
+	})
+}
+
+// Gap notifies a client that it may have missed messages.
+func (t *Tunnel) Gap(channel uint32) {
+	t.updateMember(channel, func(m *Member) { m.client.Gap() })
+}
+
+// Repeat closes the session. A working tunnel loses no messages, so the request indicates a bug.
+func (t *Tunnel) Repeat(channel uint32, _ uint64) {
+	t.updateMember(channel, func(m *Member) {
+		t.env.Stats.StreamHoles.Add(1)
+		m.Kick(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+	})
+}
+
+// CloseSession kicks one session.
+func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
+	t.updateMember(channel, func(m *Member) {
+		t.env.Stats.Kicks.Add(1)
+		m.Kick(code, cmp.Or(string(reason), code.Reason()))
+	})
+}
+
+// CloseUser kicks all sessions of a user. If the row is tentative, the legacy backend means that it did not find the room.
+func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
+	h := t.backend.host(id)
+	if h == nil {
+		t.env.Stats.DroppedNoSession.Add(1)
+		return
+	}
+	t.env.Stats.Kicks.Add(1)
+	notFound := h.tentative.Load()
+	h.room.Update(func() {
+		h.load.finish()
+		for _, m := range h.members {
+			if m.info.User != string(user) {
+				continue
+			}
+			if notFound {
+				m.Discard()
+			}
+			m.Kick(wire.CodeRoomNotFound, wire.CodeRoomNotFound.Reason())
+		}
+	})
+	if notFound {
+		t.owner.removeUnknownRoom(h.room.Key, h.epoch)
+	}
+}
+
+// RoomRefused fails a create, or closes the sessions of a room that the backend cannot load.
+func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
+	if t.creates.Finish(id, epoch, wire.CodeTryLater) {
+		return
+	}
+	notFound := false
+	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
+		if h := hostOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
+			notFound = h.tentative.Load()
+			h.KickAll(code, cmp.Or(string(reason), code.Reason()))
+			h.leaveTunnel() // later sessions get a new line
+		}
+		t.Conn.Line(id, epoch).End() // frees the queued messages
+	})
+	if notFound {
+		t.owner.removeUnknownRoom(t.key(id), epoch)
+	}
+}
+
+// Load publishes the load that the backend reports.
+func (t *Tunnel) Load(load tunnel.Load) { t.env.Placer.Report(t.Backend, load.Permille, load.Sessions) }
+
+// Leaving records that the backend is shutting down, so its rooms move without a grace.
+func (t *Tunnel) Leaving() { t.goodbye = true }

@@ -1,0 +1,230 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// fakeLog is what the tables of several nodes are made of.
+type fakeLog struct {
+	mu      sync.Mutex
+	entries [][]byte
+	placers []*fakePlacer
+}
+
+// fakePlacer commits commands to a real table at once, and to those of the other nodes unless they are held up. What it
+// decides is chosen by the test: the backend named by next, or the live one with the lowest id.
+type fakePlacer struct {
+	t     *testing.T
+	table *placement.Table
+	log   *fakeLog
+	slow  bool // its table stands still but for its own commands; guarded by log.mu
+
+	mu   sync.Mutex
+	node wire.LeaseID
+	ids  wire.RoomID
+	next wire.BackendID
+	firm func() // when not nil, called before a row is made firm
+
+	placing, placed func() // when not nil, called before and after a room is placed
+
+	leaderless atomic.Bool  // Gone fails
+	unsure     atomic.Bool  // a registration is committed, but its answer is lost
+	delay      atomic.Int64 // the time.Duration that a registration takes
+
+	elected atomic.Pointer[time.Time] // Gone waits until then
+}
+
+func newFakePlacer(t *testing.T) *fakePlacer {
+	p := &fakePlacer{t: t, table: placement.New(), ids: 1000, log: &fakeLog{}}
+	p.log.placers = []*fakePlacer{p}
+	p.apply(&placement.Form{Generation: 1, Incarnation: [16]byte{1}, MACKey: [32]byte{1}})
+	p.node = p.apply(&placement.OpenLease{NodeID: "n1"}).Node
+	return p
+}
+
+// another adds a node to those of p.
+func (p *fakePlacer) another() *fakePlacer {
+	p.log.mu.Lock()
+	n := len(p.log.placers) + 1
+	q := &fakePlacer{t: p.t, table: placement.New(), ids: wire.RoomID(1000 * n), log: p.log}
+	p.log.placers = append(p.log.placers, q)
+	p.log.mu.Unlock()
+	q.node = q.apply(&placement.OpenLease{NodeID: fmt.Sprint("n", n)}).Node
+	return q
+}
+
+func (p *fakePlacer) apply(c placement.Command) (own placement.Result) {
+	p.t.Helper()
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	p.log.entries = append(p.log.entries, placement.AppendEntry(nil, c))
+	for _, q := range p.log.placers {
+		if q == p {
+			own = q.catchUpLocked()
+		} else if !q.slow {
+			q.catchUpLocked()
+		}
+	}
+	return own
+}
+
+// catchUpLocked applies what the table has not had, and returns the last result.
+func (p *fakePlacer) catchUpLocked() (last placement.Result) {
+	for p.table.Index() < uint64(len(p.log.entries)) {
+		i := p.table.Index()
+		res, err := p.table.Apply(i+1, p.log.entries[i], nil)
+		if err != nil || len(res) != 1 {
+			p.t.Errorf("apply entry %d: %v", i+1, err)
+			return last
+		}
+		last = res[0]
+	}
+	return last
+}
+
+// hold lets the table stand still, or go on.
+func (p *fakePlacer) hold(on bool) {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	if p.slow = on; !on {
+		p.catchUpLocked()
+	}
+}
+
+func (p *fakePlacer) errOf(r placement.Result) error {
+	switch r.Outcome {
+	case placement.Done:
+		return nil
+	case placement.NoBackend:
+		return placement.ErrNoBackend
+	case placement.Full:
+		return placement.ErrTooManyRooms
+	case placement.Held:
+		return &placement.HeldError{Backend: r.Backend, Gen: r.Gen, Node: p.node}
+	default:
+		return placement.ErrStale
+	}
+}
+
+func (p *fakePlacer) Table() *placement.Table { return p.table }
+func (p *fakePlacer) Node() wire.LeaseID      { return p.node }
+
+// choose takes the backend that the test named, else the first that is not avoided.
+func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
+	list := p.table.Backends(app)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var first wire.BackendID
+	for _, entry := range list {
+		if entry.ID == p.next {
+			return entry.ID, nil
+		}
+		if first == 0 || first == avoid {
+			first = entry.ID
+		}
+	}
+	if first == 0 {
+		return 0, placement.ErrNoBackend
+	}
+	return first, nil
+}
+
+func (p *fakePlacer) Create(_ context.Context, q placement.CreateRequest) (placement.Placed, error) {
+	to, err := p.choose(q.App, q.Avoid)
+	if err != nil {
+		return placement.Placed{}, err
+	}
+	p.mu.Lock()
+	p.ids++
+	id := p.ids
+	p.mu.Unlock()
+	res := p.apply(&placement.Create{App: q.App, Room: id, Backend: to, Mode: placement.PendingRow})
+	return placement.Placed{Room: id, Backend: to, Epoch: res.Epoch}, p.errOf(res)
+}
+
+func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error) {
+	if p.placing != nil {
+		p.placing()
+	}
+	row, known := p.table.Lookup(q.App, q.Room)
+	if known && !row.Free {
+		return row, nil
+	}
+	to, err := p.choose(q.App, q.Avoid)
+	if err != nil {
+		return placement.Row{}, err
+	}
+	var c placement.Command = &placement.Create{App: q.App, Room: q.Room, Backend: to, Mode: placement.TentativeRow}
+	if known {
+		c = &placement.Move{App: q.App, Room: q.Room, Expect: row.Epoch, To: to}
+	}
+	if err := p.errOf(p.apply(c)); errors.Is(err, placement.ErrStale) {
+		return p.Place(ctx, q) // another node was faster
+	} else if err != nil {
+		return placement.Row{}, err
+	}
+	row, _ = p.table.Lookup(q.App, q.Room)
+	if p.placed != nil {
+		p.placed()
+	}
+	return row, nil
+}
+
+func (p *fakePlacer) Firm(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	if p.firm != nil {
+		p.firm()
+	}
+	return p.errOf(p.apply(&placement.Firm{App: app, Room: id, Epoch: epoch}))
+}
+
+func (p *fakePlacer) Remove(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	return p.errOf(p.apply(&placement.Remove{App: app, Room: id, Epoch: epoch}))
+}
+
+func (p *fakePlacer) Release(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	return p.errOf(p.apply(&placement.Release{App: app, Room: id, Epoch: epoch}))
+}
+
+func (p *fakePlacer) Untaint(_ context.Context, app wire.AppID, id wire.RoomID, name string) error {
+	return p.errOf(p.apply(&placement.Untaint{App: app, Room: id, BackendName: name}))
+}
+
+func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (placement.Attached, error) {
+	time.Sleep(time.Duration(p.delay.Load()))
+	res := p.apply(&placement.Register{
+		App: q.App, Key: q.Key, BackendName: q.BackendName, Native: q.Native, Incarnation: q.Incarnation, Region: q.Region, Capacity: q.Capacity,
+		Login: q.Login, Node: p.node, Replace: q.Replace, ReplaceGen: q.ReplaceGen,
+	})
+	if p.unsure.Load() {
+		return placement.Attached{}, placement.ErrUnknown
+	}
+	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Again: res.Known}, p.errOf(res)
+}
+
+func (p *fakePlacer) Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
+	if err := p.Barrier(ctx); err != nil {
+		return err
+	}
+	return p.errOf(p.apply(&placement.Gone{Backend: id, Gen: gen}))
+}
+
+func (p *fakePlacer) Barrier(context.Context) error {
+	if at := p.elected.Load(); at != nil {
+		time.Sleep(time.Until(*at))
+	}
+	if p.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+func (p *fakePlacer) Report(wire.BackendID, uint32, uint64) {}

@@ -1,0 +1,142 @@
+package room
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file decides how a session recovers from lost messages.
+//
+// A native backend acknowledges each message that it has handled, and an SDK client repeats the others. Messages to a client are
+// never repeated, so an SDK client receives a GAP frame instead.
+//
+// Other clients support neither, and the node closes them with code 4409. They stay connected if the backend resends the whole
+// room. A backend does that after the room has moved, and a legacy backend does it after every SUBSCRIBE.
+
+// IsolationTimeout is how long a suspect message or room waits for the previous one.
+const IsolationTimeout = 3 * time.Second
+
+// delivery is the delivery state of a session.
+//
+// A message is suspect if its backend died before acknowledging it. The next backend receives suspect messages one at a time.
+// If that backend dies too, the node drops the message in flight, so that one message cannot crash every backend.
+type delivery struct {
+	progress    Progress
+	lastSuspect uint64                 // messages up to this number are suspect
+	isolation   atomic.Pointer[func()] // releases the backend's isolation semaphore; nil if not held
+	gapOnReopen bool                   // the previous route may have lost messages to the client
+}
+
+// Progress tracks the numbered messages of one client on their way to the backend.
+type Progress struct {
+	Sent  uint64        // the last message sent; guarded by the room's lock
+	Acked atomic.Uint64 // the last message acknowledged
+}
+
+// Start sets the number of the next message, and treats all earlier messages as acknowledged.
+func (p *Progress) Start(next uint64) {
+	p.Sent = max(next, 1) - 1
+	p.Acked.Store(p.Sent)
+}
+
+// Unacked returns the first unacknowledged message number and the count of unacknowledged messages.
+func (p *Progress) Unacked() (first, count uint64) {
+	acked := p.Acked.Load()
+	return acked + 1, p.Sent - min(p.Sent, acked)
+}
+
+// reopen moves the session to the room's new route. previous is the row of the old route.
+func (s *Session) reopen(previous Row) {
+	moved := previous.Epoch != s.room.row.Epoch
+	if !previous.Native { // messages to a legacy backend are never repeated
+		s.progress.Acked.Store(s.progress.Sent)
+	}
+	if s.sdk && moved {
+		s.markSuspects()
+	}
+	if s.sdk || !moved {
+		if first, count := s.progress.Unacked(); count > 0 {
+			s.Repeat(first)
+		}
+		if moved || !previous.Native || s.gapOnReopen {
+			s.Gap()
+		}
+	} else {
+		s.progress.Acked.Store(s.progress.Sent) // the client starts over with the new backend
+	}
+	if s.closed != nil {
+		return
+	}
+	s.gapOnReopen, s.Info.Resumed = false, true
+	if old := s.channel; moved {
+		old.Close(wire.CodeGoingAway)
+		s.open(nil)
+	} else {
+		s.open(old)
+		old.Discard()
+	}
+}
+
+// Repeat asks the client to resend its messages from number first on. It closes a client that cannot.
+func (s *Session) Repeat(first uint64) {
+	if !s.sdk {
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		return
+	}
+	s.progress.Sent = first - 1
+	s.out.Repeat(first)
+	s.room.FlushLater(s.out)
+}
+
+// Gap notifies the client that it may have missed messages. It closes a client that cannot recover.
+func (s *Session) Gap() {
+	switch {
+	case s.sdk:
+		s.out.Gap()
+		s.room.FlushLater(s.out)
+	case s.room.row.Native:
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+	}
+}
+
+// RouteLost records that the session's route has ended. If gap is true, the session reports a gap when it reopens.
+func (s *Session) RouteLost(gap bool) {
+	_, count := s.progress.Unacked()
+	s.room.env.Stats.Unacked.Add(count)
+	s.gapOnReopen = gap
+	s.Pause()
+}
+
+// markSuspects marks the unacknowledged messages as suspect. It drops the first one if that was already suspect.
+func (s *Session) markSuspects() {
+	first, count := s.progress.Unacked()
+	if count == 0 {
+		return
+	}
+	if r := s.room; first <= s.lastSuspect {
+		s.progress.Acked.Store(first)
+		s.out.Lost(first, first+1)
+		if r.env.MayLog("dropped " + r.App.String()) {
+			r.Later(func() {
+				r.env.Log.Warn("dropping a message: two backends died while handling it", "app", r.App.String(), "room", r.ID.String())
+			})
+		}
+	}
+	s.lastSuspect = max(s.lastSuspect, s.progress.Sent)
+}
+
+// beginIsolation records that the session holds the semaphore. The next acknowledgement or a timeout releases it.
+func (s *Session) beginIsolation(semaphore chan struct{}) {
+	release := sync.OnceFunc(func() { <-semaphore })
+	s.isolation.Store(&release)
+	time.AfterFunc(IsolationTimeout, release)
+}
+
+func (s *Session) endIsolation() {
+	if release := s.isolation.Swap(nil); release != nil {
+		(*release)()
+	}
+}

@@ -1,0 +1,397 @@
+package room
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file is the message path in both directions. It does not allocate per message.
+
+const (
+	// StuckReason is the close reason if a backend accepts no message of a room for Config.Hold.
+	StuckReason = "The backend does not accept messages, try again later"
+	// InlineFlushes is how many recipients of a broadcast a Batch flushes itself. A write takes about 10 µs, and the calling
+	// reader also serves other apps.
+	InlineFlushes = 64
+	// MaxReadAhead is how many bytes a reader may deliver while background flushes are running. It bounds the clients' queues.
+	MaxReadAhead = 512 << 10
+
+	// minSharedSize is the size from which recipients share one copy of a broadcast. Copying smaller messages is faster.
+	minSharedSize     = 4 << 10
+	heartbeatInterval = time.Second
+)
+
+var errClosed = errors.New("session is closed")
+
+// A Channel carries one session's messages to the backend. Callers hold the room's lock.
+type Channel interface {
+	// Line returns the room's line to the backend, or nil while the channel is not ready.
+	Line() *Line
+	// Send queues a message on a ready channel.
+	Send(seq uint64, payload []byte, unreliable bool)
+	// Close ends the channel and notifies the backend as soon as it is reachable. Later calls do nothing.
+	Close(code wire.Code)
+	// Discard ends the channel without notifying the backend.
+	Discard()
+}
+
+// A Flusher writes queued frames to a connection without blocking.
+type Flusher interface{ Flush() }
+
+// Line is a room's queue on a tunnel or flow. Its fields never change.
+type Line struct {
+	tunnel.Line
+	Conn       Flusher
+	MaxMessage int  // the largest message that the backend accepts, or 0 if unknown
+	NoAcks     bool // the line ends at a legacy backend, so the sender acknowledges messages after flushing them
+}
+
+func (l *Line) tooBig(payload []byte) bool { return l.MaxMessage > 0 && len(payload) > l.MaxMessage }
+
+// Attempt holds the state of one message across calls of Room.Admit.
+type Attempt struct {
+	Since   time.Time       // when the message started waiting for space
+	Refusal *client.Refusal // if not nil, the caller must close the session
+	Space   <-chan struct{} // closed when the line has space; nil if the channel is not ready
+
+	timeout   time.Duration // how long to wait before the next attempt, or 0 for no limit
+	isolation chan struct{} // the semaphore to acquire before the next attempt
+	isolated  chan struct{} // the semaphore that the message has already waited for
+}
+
+// Down forwards a client's message to the backend. It blocks while the backend is unreachable or slow, which applies
+// backpressure to the client.
+func (s *Session) Down(payload []byte) error {
+	var a Attempt
+	for !s.trySend(payload, &a) {
+		if why := a.Refusal; why != nil {
+			s.room.Update(func() { s.remove(why) })
+			s.out.Close(why.Code, why.Reason) // the caller would close the connection without a reason
+			return errClosed
+		}
+		s.Drained()
+		s.wait(&a)
+	}
+	return nil
+}
+
+// trySend locks the room and reports whether the message needs no further attempt.
+func (s *Session) trySend(payload []byte, a *Attempt) bool {
+	r := s.room
+	r.Lock()
+	defer r.Unlock()
+	line := s.channel.Line()
+	switch {
+	case s.closed != nil:
+		a.Refusal = s.closed
+	case line != nil && s.sdk && s.out.Repeats():
+		return true // the client will resend this message after the lost ones
+	case line != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.isolated != r.route.Isolation():
+		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
+	case r.Admit(line, payload, a):
+		s.progress.Sent++
+		s.channel.Send(s.progress.Sent, payload, false)
+		s.unflushed = line.Conn
+		if line.NoAcks && s.sdk {
+			s.ackDue = s.progress.Sent
+		}
+		return true
+	}
+	if s.wake == nil {
+		s.wake = make(chan struct{}, 1)
+	}
+	return false
+}
+
+// Admit reports whether the caller may send a reliable message on line now. Otherwise it stores the reason in a. The same rules
+// apply to the clients of every node.
+func (r *Room) Admit(line *Line, payload []byte, a *Attempt) bool {
+	stats := &r.env.Stats
+	if line == nil {
+		stats.WaitsForBackend.Add(1)
+		a.Since, a.Space = time.Time{}, nil
+		return false
+	}
+	if line.tooBig(payload) {
+		a.Refusal = Refusal(wire.CodeTooBig)
+		return false
+	}
+	if a.Space = line.Admit(len(payload)); a.Space == nil {
+		r.stuckSince = time.Time{}
+		stats.FramesDown.Add(1)
+		return true
+	}
+	// The node does not read a blocked client and would miss its disconnect, so the wait needs a limit.
+	stats.WaitsForSpace.Add(1)
+	now := time.Now()
+	a.Since, r.stuckSince = cmp.Or(a.Since, now), cmp.Or(r.stuckSince, now)
+	a.timeout = r.env.Config.Hold - min(now.Sub(a.Since), now.Sub(r.stuckSince))
+	if a.timeout <= 0 {
+		a.Refusal = &client.Refusal{Code: wire.CodeTryLater, Reason: StuckReason}
+	}
+	return false
+}
+
+// wait blocks until the next attempt is due. It sends heartbeats, because the blocked reader cannot reply to the client's.
+func (s *Session) wait(a *Attempt) {
+	var timeout <-chan time.Time
+	if a.timeout > 0 {
+		timeout = time.After(a.timeout)
+	}
+	heartbeat := time.NewTicker(heartbeatInterval)
+	defer heartbeat.Stop()
+	for {
+		select {
+		case <-heartbeat.C:
+			s.out.Alive()
+			continue
+		case a.isolation <- struct{}{}:
+			s.beginIsolation(a.isolation)
+			a.isolated = a.isolation
+		case <-timeout:
+			a.isolated = cmp.Or(a.isolation, a.isolated)
+		case <-a.Space:
+		case <-s.wake:
+		}
+		a.Space, a.isolation, a.timeout = nil, nil, 0
+		return
+	}
+}
+
+// Drained flushes the messages that Down has queued.
+func (s *Session) Drained() {
+	if conn := s.unflushed; conn != nil {
+		s.unflushed = nil
+		conn.Flush()
+	}
+	if s.ackDue != 0 {
+		s.out.Acked(s.ackDue)
+		s.out.Flush()
+		s.ackDue = 0
+	}
+}
+
+// Datagram forwards an unreliable message to the backend, or drops it if it would have to wait.
+func (s *Session) Datagram(payload []byte) {
+	var conn Flusher
+	func() {
+		s.room.Lock()
+		defer s.room.Unlock()
+		conn = s.room.SendUnreliable(s.channel, payload)
+	}()
+	if conn != nil {
+		conn.Flush()
+	}
+}
+
+// SendUnreliable queues an unreliable message and returns the connection to flush. It returns nil if it dropped the message.
+func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
+	switch line := ch.Line(); {
+	case line == nil:
+		r.env.Stats.DroppedNotReady.Add(1)
+	case line.tooBig(payload):
+		r.env.Stats.DroppedTooBig.Add(1)
+	default:
+		ch.Send(0, payload, true)
+		r.env.Stats.FramesDown.Add(1)
+		return line.Conn
+	}
+	return nil
+}
+
+// Deliver queues a backend's message for the client. It does not require the room's lock.
+func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
+	s.out.Deliver(payload, unreliable)
+	b.Add(&s.output)
+}
+
+// Acked forwards a backend's acknowledgement to the client. It does not require the room's lock.
+func (s *Session) Acked(b *Batch, seq uint64) {
+	previous := s.progress.Acked.Load()
+	if seq == 0 || seq < previous { // a repeated message needs its acknowledgement again
+		return
+	}
+	s.progress.Acked.Store(seq)
+	if seq > previous && s.isolation.Load() != nil {
+		s.endIsolation()
+	}
+	s.out.Acked(seq)
+	b.Add(&s.output)
+}
+
+// ToUser queues a message for each session of a user, and reports whether there was one.
+func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
+	head := r.users[string(user)]
+	for s := head; s != nil; s = s.next {
+		s.Deliver(b, payload, false)
+	}
+	return head != nil
+}
+
+// ToAll queues a message for all accepted sessions except the one on channel except. It returns the number of recipients.
+func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
+	var shared *pipe.Shared
+	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
+		shared = r.env.Memory.Share(r.App.Hash(), payload)
+		defer shared.Release()
+	}
+	for _, s := range r.sessions {
+		if !s.accepted || s.Info.Channel == except {
+			continue
+		}
+		if shared != nil {
+			s.out.DeliverShared(shared, unreliable)
+		} else {
+			s.out.Deliver(payload, unreliable)
+		}
+		b.Add(&s.output)
+		n++
+	}
+	return n
+}
+
+// Output is a connection that a Batch flushes.
+type Output struct {
+	To Flusher
+	// Throttle, if set, may block after the flush to slow the backend down. All outputs of a flush share one deadline.
+	Throttle func(deadline time.Time) time.Time
+
+	dirty atomic.Bool // the output is in a Batch
+}
+
+// Batch collects the outputs that the reader of a tunnel or flow has queued messages for. Only that reader uses it.
+type Batch struct {
+	Env *env.Env
+
+	outputs    []*Output
+	large      bool          // the batch contains a broadcast to more than InlineFlushes recipients
+	background chan struct{} // closed when all background flushes have finished; nil if there are none
+	readAhead  int           // bytes delivered since the background flushes started
+}
+
+// Add marks an output for the next Flush.
+func (b *Batch) Add(o *Output) {
+	if !o.dirty.Swap(true) {
+		b.outputs = append(b.outputs, o)
+	}
+}
+
+// Count records that a message was queued for the given number of recipients.
+func (b *Batch) Count(payload []byte, recipients int) {
+	b.readAhead += len(payload)
+	b.large = b.large || recipients > InlineFlushes
+	b.Env.Stats.FramesUp.Add(uint64(recipients))
+}
+
+// Flush writes to all outputs. After a large broadcast it leaves most of them to a goroutine. The caller must hold no lock.
+func (b *Batch) Flush() {
+	if b.background != nil {
+		b.limitReadAhead()
+	}
+	inline := b.outputs
+	if b.large && len(inline) > InlineFlushes {
+		b.flushInBackground(slices.Clone(inline[InlineFlushes:]))
+		inline = inline[:InlineFlushes]
+	}
+	flushOutputs(inline, time.Time{})
+	clear(b.outputs)
+	b.outputs, b.large = b.outputs[:0], false
+}
+
+// limitReadAhead waits for the background flushes if the reader is MaxReadAhead bytes ahead of them.
+func (b *Batch) limitReadAhead() {
+	if b.readAhead >= MaxReadAhead {
+		select {
+		case <-b.background:
+		case <-b.Env.Done():
+		}
+	}
+	select {
+	case <-b.background:
+		b.background = nil
+	default:
+	}
+}
+
+// flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished.
+func (b *Batch) flushInBackground(outputs []*Output) {
+	previous, done := b.background, make(chan struct{})
+	b.background = done
+	if previous == nil {
+		b.readAhead = 0
+	}
+	b.Env.Go(func(context.Context) {
+		defer close(done)
+		if previous != nil {
+			<-previous
+		}
+		var deadline time.Time
+		for chunk := range slices.Chunk(outputs, InlineFlushes) {
+			deadline = flushOutputs(chunk, deadline)
+			pipe.Yield()
+		}
+	})
+}
+
+func flushOutputs(outputs []*Output, deadline time.Time) time.Time {
+	for _, o := range outputs {
+		o.dirty.Store(false) // cleared first, so that a concurrent delivery causes another flush
+		o.To.Flush()
+	}
+	for _, o := range outputs {
+		if o.Throttle != nil {
+			deadline = o.Throttle(deadline)
+		}
+	}
+	return deadline
+}
+
+// Channels maps the channel numbers of one tunnel or flow to values. It is safe for concurrent use.
+type Channels[T any] struct {
+	mu   sync.Mutex
+	last uint32
+	open map[uint32]*T
+}
+
+// Add stores v under an unused, nonzero number and returns the number. If v is nil, Add only returns a number.
+func (c *Channels[T]) Add(v *T) uint32 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last++
+	for c.last == 0 || c.open[c.last] != nil {
+		c.last++
+	}
+	if c.open == nil {
+		c.open = make(map[uint32]*T)
+	}
+	if v != nil {
+		c.open[c.last] = v
+	}
+	return c.last
+}
+
+// Remove frees a channel number.
+func (c *Channels[T]) Remove(n uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.open, n)
+}
+
+// Get returns the value of a channel number, or nil.
+func (c *Channels[T]) Get(n uint32) *T {
+	c.mu.Lock()
+	v := c.open[n]
+	c.mu.Unlock()
+	return v
+}

@@ -1,0 +1,190 @@
+package room
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = time.Second
+)
+
+// reconcile compares the room with the table and its tunnel, and takes one step. It reports whether more steps may follow.
+//
+// It depends only on the current state, so events may arrive late, twice or in any order.
+func (r *Room) reconcile() bool {
+	row := r.registry.Row(r.Key)
+	ready := r.route != nil && r.route.Ready()
+	unbound := r.route == nil && r.HasClients() && !r.frozen
+	held := len(r.sessions) > 0 && !ready
+
+	switch {
+	case r.removed:
+		return false
+
+	// Drop state that is stale or unused.
+	case r.Host != nil && (r.Host.Stale(row) || r.Host.Idle()):
+		r.Host.End()
+	case r.route != nil && (r.route.Stale(row) || !r.HasClients()):
+		r.route.Close()
+		r.route = nil
+
+	// Follow the backend's tunnel.
+	case r.Host != nil && r.Host.TunnelChanged():
+		r.Host.SwitchTunnel()
+
+	// Limit how long sessions wait for a backend.
+	case held && r.heldSince.IsZero():
+		r.heldSince = time.Now()
+	case held && time.Since(r.heldSince) >= r.env.Config.Hold:
+		r.expireHold()
+	case !held && !r.heldSince.IsZero():
+		r.endHold()
+
+	// Find a backend. The room retries after subscribing, so it cannot miss a backend that attaches in between.
+	case unbound && r.tryBind(row):
+	case unbound != r.subscribed:
+		r.setSubscribed(unbound)
+	case unbound && !row.Placed() && !r.placing && !r.placeTried:
+		r.startPlacement()
+
+	case ready && len(r.joining) > 0:
+		r.admitNext()
+	case !r.HasClients() && r.Host == nil && !r.placing && !r.frozen:
+		r.resetTimer()
+		r.registry.remove(r, row)
+	default:
+		r.resetTimer()
+		return false
+	}
+	return true
+}
+
+// tryBind opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.
+func (r *Room) tryBind(row Row) bool {
+	r.backingOff = row == r.row && time.Now().Before(r.retryAt)
+	if !row.Placed() || row.Pending || r.backingOff {
+		return false
+	}
+	if r.route = r.registry.backends.Route(r, row); r.route == nil {
+		return false
+	}
+	previous := r.row
+	r.row, r.stuckSince = row, time.Time{}
+	for _, s := range slices.Clone(r.sessions) {
+		s.reopen(previous)
+	}
+	return true
+}
+
+// BackOff delays the next bind exponentially. A change of the room's row cancels the delay.
+func (r *Room) BackOff() {
+	if time.Since(r.retryAt) > maxBackoff {
+		r.backoff = minBackoff
+	} else {
+		r.backoff = min(2*r.backoff, maxBackoff)
+	}
+	r.retryAt = time.Now().Add(r.backoff)
+}
+
+func (r *Room) setSubscribed(on bool) {
+	r.subscribed, r.placeTried = on, false
+	if on {
+		r.registry.Subscribe(r.App, r)
+	} else {
+		r.registry.Unsubscribe(r.App, r)
+	}
+}
+
+// BackendsChanged implements Subscriber. It locks the room.
+func (r *Room) BackendsChanged() {
+	r.Update(func() { r.placeTried = false })
+}
+
+// startPlacement asks the cluster for a backend in the background.
+func (r *Room) startPlacement() {
+	r.placing, r.placeTried = true, true
+	slots := r.registry.placementSlots(r.App)
+	r.env.Go(func(ctx context.Context) {
+		placed, refusal := false, Refusal(wire.CodeInternal) // the outcome if place panics
+		defer r.Update(func() {
+			r.placing = false
+			if placed {
+				r.placeTried = false // the new backend may already be gone
+			}
+			if refusal != nil && r.route == nil {
+				r.CloseAll(refusal)
+			}
+		})
+		r.env.Try(func() { placed, refusal = r.place(ctx, slots) })
+	})
+}
+
+// place commits a backend for the room. It runs without the lock. If it returns false and no refusal, the clients keep waiting.
+func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, refusal *client.Refusal) {
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-ctx.Done():
+		return false, nil
+	}
+	_, err := r.env.Placer.Place(ctx, placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region})
+	switch {
+	case err == nil:
+		r.env.Stats.Placements.Add(1)
+		return true, nil
+	case errors.Is(err, placement.ErrNoBackend) || ctx.Err() != nil:
+		return false, nil
+	case errors.Is(err, placement.ErrTooManyRooms):
+		return false, &client.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its limit of rooms"}
+	}
+	r.env.Stats.ProposalsFailed.Add(1)
+	if r.env.MayLog("place " + r.App.String()) {
+		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "error", err)
+	}
+	return false, Refusal(wire.CodeInternal)
+}
+
+func (r *Room) expireHold() {
+	r.env.Stats.HoldsExpired.Add(1)
+	if r.env.MayLog("hold " + r.App.String()) {
+		r.Later(func() {
+			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold", "app", r.App.String(), "hold", r.env.Config.Hold)
+		})
+	}
+	r.closeSessions(Refusal(wire.CodeNoBackend))
+}
+
+func (r *Room) endHold() {
+	if len(r.sessions) > 0 {
+		r.env.Stats.ObserveHold(time.Since(r.heldSince))
+	}
+	r.heldSince = time.Time{}
+}
+
+// resetTimer schedules an Update for the end of the backoff or the hold, whichever comes first.
+func (r *Room) resetTimer() {
+	if r.timer != nil {
+		r.timer.Stop()
+		r.timer = nil
+	}
+	var next time.Time
+	if !r.heldSince.IsZero() {
+		next = r.heldSince.Add(r.env.Config.Hold)
+	}
+	if r.subscribed && r.backingOff && (next.IsZero() || r.retryAt.Before(next)) {
+		next = r.retryAt
+	}
+	if !next.IsZero() {
+		r.timer = time.AfterFunc(time.Until(next), func() {
+			r.env.Go(func(context.Context) { r.Update(nil) })
+		})
+	}
+}

@@ -1,0 +1,191 @@
+package room
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	shardBits = 6
+	// maxPlacements limits the concurrent placements per app, so that one app's failover cannot delay other apps.
+	maxPlacements = 64
+	maxDenied     = 100_000
+	burstSeconds  = 4
+)
+
+// Backends connects rooms to backends. Callers hold the room's lock.
+type Backends interface {
+	// Route returns a route to the backend in row. If it returns nil, the room retries when the app's backends change.
+	Route(r *Room, row Row) Route
+	// Unused is called when a room leaves the registry.
+	Unused(key Key, row Row)
+}
+
+// A Subscriber waits for a backend of an app.
+type Subscriber interface {
+	// BackendsChanged is called after a backend of the app has attached, moved or gone.
+	BackendsChanged()
+}
+
+// Registry holds the rooms of a node. It is safe for concurrent use.
+type Registry struct {
+	env      *env.Env
+	backends Backends
+	shards   [1 << shardBits]shard
+	lastConn atomic.Uint64
+	denied   env.Expiring[Key, struct{}]
+
+	// These buckets limit joins to unknown rooms, because each such join costs a commit.
+	perAddr *ratelimit.Buckets[netip.Prefix]
+	perUser *ratelimit.Buckets[appUser]
+	perApp  *ratelimit.Buckets[wire.AppID]
+
+	mu      sync.Mutex
+	waiting map[wire.AppID]*waitList
+}
+
+type shard struct {
+	mu    sync.Mutex
+	rooms map[Key]*Room
+}
+
+type appUser struct {
+	app  wire.AppID
+	user string
+}
+
+type waitList struct {
+	subscribers map[Subscriber]struct{}
+	placements  chan struct{} // semaphore
+}
+
+// NewRegistry returns an empty Registry.
+func NewRegistry(e *env.Env, backends Backends) *Registry {
+	rate := e.Config.UnknownRate
+	g := &Registry{
+		env:      e,
+		backends: backends,
+		perAddr:  ratelimit.NewBuckets[netip.Prefix](rate.PerAddr, int(burstSeconds*rate.PerAddr)),
+		perUser:  ratelimit.NewBuckets[appUser](rate.PerUser, int(burstSeconds*rate.PerUser)),
+		perApp:   ratelimit.NewBuckets[wire.AppID](rate.PerApp, int(burstSeconds*rate.PerApp)),
+		waiting:  make(map[wire.AppID]*waitList),
+	}
+	g.denied.Limit = maxDenied
+	for i := range g.shards {
+		g.shards[i].rooms = make(map[Key]*Room)
+	}
+	return g
+}
+
+func (g *Registry) shard(key Key) *shard {
+	hash := uint64(key.ID) * 0x9E3779B97F4A7C15 // Fibonacci hashing spreads consecutive IDs
+	return &g.shards[hash>>(64-shardBits)]
+}
+
+// Row looks up a room in the table.
+func (g *Registry) Row(key Key) Row {
+	row, _ := g.env.Table.Lookup(key.App, key.ID)
+	return Row(row)
+}
+
+// Update is like Room.Update, but creates the room if necessary.
+func (g *Registry) Update(key Key, change func(r *Room)) {
+	for {
+		r := g.findOrCreate(key)
+		r.Lock()
+		if !r.removed {
+			r.updateAndUnlock(func() { change(r) })
+			return
+		}
+		r.Unlock()
+	}
+}
+
+func (g *Registry) findOrCreate(key Key) *Room {
+	sh := g.shard(key)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if sh.rooms[key] == nil {
+		sh.rooms[key] = &Room{Key: key, env: g.env, registry: g}
+	}
+	return sh.rooms[key]
+}
+
+// Find returns the room with the given key, or nil.
+func (g *Registry) Find(key Key) *Room {
+	sh := g.shard(key)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return sh.rooms[key]
+}
+
+// All returns a snapshot of the rooms.
+func (g *Registry) All() (all []*Room) {
+	for i := range g.shards {
+		sh := &g.shards[i]
+		sh.mu.Lock()
+		all = slices.AppendSeq(all, maps.Values(sh.rooms))
+		sh.mu.Unlock()
+	}
+	return all
+}
+
+func (g *Registry) remove(r *Room, row Row) {
+	r.removed = true
+	g.backends.Unused(r.Key, row)
+	sh := g.shard(r.Key)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	delete(sh.rooms, r.Key)
+}
+
+// Deny rejects joins to a room with close code 4000 for Config.DeniedTTL.
+func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.DeniedTTL) }
+
+// Sweep frees expired denials.
+func (g *Registry) Sweep() { g.denied.Sweep() }
+
+// Subscribe registers s for changes to the app's backends.
+func (g *Registry) Subscribe(app wire.AppID, s Subscriber) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.waiting[app] == nil {
+		g.waiting[app] = &waitList{make(map[Subscriber]struct{}), make(chan struct{}, maxPlacements)}
+	}
+	g.waiting[app].subscribers[s] = struct{}{}
+}
+
+// Unsubscribe undoes Subscribe.
+func (g *Registry) Unsubscribe(app wire.AppID, s Subscriber) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	subscribers := g.waiting[app].subscribers
+	delete(subscribers, s)
+	if len(subscribers) == 0 {
+		delete(g.waiting, app)
+	}
+}
+
+// Subscribers returns a snapshot of the rooms and creates that wait for a backend of the app.
+func (g *Registry) Subscribers(app wire.AppID) []Subscriber {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if list := g.waiting[app]; list != nil {
+		return slices.Collect(maps.Keys(list.subscribers))
+	}
+	return nil
+}
+
+// placementSlots returns the placement semaphore of an app that has a subscriber.
+func (g *Registry) placementSlots(app wire.AppID) chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.waiting[app].placements
+}

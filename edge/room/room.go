@@ -1,0 +1,212 @@
+// Package room keeps the sessions of this node's clients, grouped by room.
+//
+// A [Room] reaches its backend through a [Route], and each [Session] has a [Channel] on that route. The package does not know
+// whether a route leads to a tunnel on this node or to another node. It buffers no messages: while a channel is not ready, the
+// client's reader blocks in [Session.Down].
+//
+// Every event goes through [Room.Update], which records a fact and then calls reconcile. Only reconcile binds, unbinds, places
+// and removes rooms.
+//
+// # Locking
+//
+// A node has one lock per room. It also guards the room's state in packages owner and bridge, so a message takes one lock in
+// each direction. Methods of Room and Session require the lock unless their comment says otherwise. Code that holds the lock
+// only appends to memory queues, and defers writes with [Room.FlushLater].
+//
+// # Goroutines
+//
+// The package starts one goroutine per placement, expired timer and large broadcast. The router's Env owns them.
+package room
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Key identifies a room.
+type Key struct {
+	App wire.AppID
+	ID  wire.RoomID
+}
+
+// Row is a room's table row. It is the zero value if the table has none.
+type Row placement.Row
+
+// Placed reports whether the row assigns the room to a live backend.
+func (r Row) Placed() bool { return r.Backend != 0 && !r.Free }
+
+// Assigns reports whether the row assigns the room to the given backend and epoch.
+func (r Row) Assigns(id wire.BackendID, epoch wire.Epoch) bool {
+	return r.Placed() && r.Backend == id && r.Epoch == epoch
+}
+
+// A Route connects a room to its backend for one epoch. Callers hold the room's lock.
+type Route interface {
+	// Ready reports whether the backend is reachable. While it is not, joins wait and the hold timer runs.
+	Ready() bool
+	// Stale reports whether the room must replace the route.
+	Stale(row Row) bool
+	// Open announces a session to the backend. previous is the session's last channel in the same epoch, or nil.
+	Open(s *Session, previous Channel) Channel
+	// Isolation returns the semaphore that lets a ready backend handle one suspect message at a time.
+	Isolation() chan struct{}
+	// Close ends the route. Its channels stop carrying messages, but each still needs its own Close or Discard.
+	Close()
+}
+
+// A Host is the room's state on the owner node. It serves the sessions of all nodes. Callers hold the room's lock.
+type Host interface {
+	// Stale reports whether the room has left the host's backend, or the backend has left this node.
+	Stale(row Row) bool
+	// Idle reports whether the host is unused.
+	Idle() bool
+	// TunnelChanged reports whether the host needs SwitchTunnel.
+	TunnelChanged() bool
+	// SwitchTunnel moves the sessions to the backend's current tunnel, or pauses them if there is none.
+	SwitchTunnel()
+	// KickAll closes the sessions of all nodes.
+	KickAll(code wire.Code, reason string)
+	// End evicts the remaining sessions and frees the host.
+	End()
+}
+
+// Room is this node's state of one room. It exists while the room has sessions, joins, a host or a pending row change.
+type Room struct {
+	Key
+	sync.Mutex
+
+	// Host is nil unless this node is the room's owner node.
+	Host Host
+
+	env      *env.Env
+	registry *Registry
+	name     string // empty if clients use the ID
+	removed  bool   // the room has left the registry
+
+	joining  []*Session          // joins that wait for a ready route, oldest first
+	sessions []*Session          // joined sessions
+	users    map[string]*Session // head of each user's list of sessions
+
+	route      Route // nil while the room is unbound
+	row        Row   // the row at the time of the last bind
+	frozen     bool  // the row is being removed
+	subscribed bool  // the registry notifies the room of backend changes
+	placing    bool  // a placement is in progress
+	placeTried bool  // a placement has started since the app's backends last changed
+
+	timer      *time.Timer
+	heldSince  time.Time // when the sessions lost their backend
+	stuckSince time.Time // when the backend stopped accepting messages
+	retryAt    time.Time // end of the backoff
+	backoff    time.Duration
+	backingOff bool // the backoff prevented the last bind
+
+	flushes  []Flusher // see FlushLater
+	deferred []func()  // see Later
+}
+
+// Update locks the room, calls the optional change and reconciles the room. It then unlocks the room and runs the deferred work.
+func (r *Room) Update(change func()) {
+	r.Lock()
+	r.updateAndUnlock(change)
+}
+
+func (r *Room) updateAndUnlock(change func()) {
+	defer r.unlockAndFlush()
+	defer r.env.Recover(r.abort)
+	if change != nil {
+		change()
+	}
+	for r.reconcile() {
+	}
+}
+
+func (r *Room) unlockAndFlush() {
+	flushes, deferred := r.flushes, r.deferred
+	r.flushes, r.deferred = nil, nil
+	r.Unlock()
+	for _, f := range flushes {
+		r.env.Try(f.Flush)
+	}
+	for _, f := range deferred {
+		r.env.Try(f)
+	}
+}
+
+// abort closes all sessions after a panic, because the backend may know only some of them.
+func (r *Room) abort() {
+	r.CloseAll(Refusal(wire.CodeInternal))
+	if r.Host != nil {
+		r.Host.KickAll(wire.CodeInternal, wire.CodeInternal.Reason())
+	}
+	for r.reconcile() {
+	}
+}
+
+// FlushLater flushes f when the current Update has unlocked the room.
+func (r *Room) FlushLater(f Flusher) {
+	if n := len(r.flushes); n == 0 || r.flushes[n-1] != f {
+		r.flushes = append(r.flushes, f)
+	}
+}
+
+// Later calls f when the current Update has unlocked the room.
+func (r *Room) Later(f func()) { r.deferred = append(r.deferred, f) }
+
+// CloseAll closes the sessions of this node's clients and rejects the waiting joins.
+func (r *Room) CloseAll(why *client.Refusal) {
+	r.rejectJoins(why)
+	r.closeSessions(why)
+}
+
+func (r *Room) closeSessions(why *client.Refusal) {
+	for _, s := range slices.Clone(r.sessions) {
+		s.Close(why.Code, why.Reason)
+	}
+}
+
+// Freeze makes sessions and joins wait while the caller removes the room's row.
+func (r *Room) Freeze() { r.frozen = true }
+
+// Frozen reports whether the room's row is being removed.
+func (r *Room) Frozen() bool { return r.frozen }
+
+// Unfreeze undoes Freeze. If refusal is not nil, the waiting joins fail with it.
+func (r *Room) Unfreeze(refusal *client.Refusal) {
+	r.frozen = false
+	if refusal != nil {
+		r.rejectJoins(refusal)
+	}
+}
+
+// HasClients reports whether any client of this node has joined the room or waits to join it.
+func (r *Room) HasClients() bool { return len(r.sessions)+len(r.joining) > 0 }
+
+// LearnName takes the room's name from an encoded wire.JoinBody, unless the room already has one.
+func (r *Room) LearnName(join []byte) {
+	var body wire.JoinBody
+	if r.name == "" && body.Decode(join) == nil {
+		r.name = string(body.Room)
+	}
+}
+
+// Describe locks the room and returns its name and the number of this node's sessions. It accepts a nil room.
+func (r *Room) Describe() (name string, sessions int) {
+	if r == nil {
+		return "", 0
+	}
+	r.Lock()
+	defer r.Unlock()
+	return r.name, len(r.sessions)
+}
+
+// Refusal returns a refusal with the default reason for code.
+func Refusal(code wire.Code) *client.Refusal {
+	return &client.Refusal{Code: code, Reason: code.Reason()}
+}

@@ -1,0 +1,228 @@
+package room
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Session is one client's membership of a room. It implements client.Session, whose methods lock the room themselves.
+//
+// A session is joining until it has a channel, and closed once it has a close reason.
+type Session struct {
+	// Info describes the session to the backend. The current route sets its channel number and generation.
+	Info tunnel.Session
+
+	room   *Room
+	out    client.Out
+	output Output
+	sdk    bool // the client can repeat messages and handle gaps
+
+	channel  Channel
+	closed   *client.Refusal
+	accepted bool          // the backend has accepted the session, so it receives broadcasts
+	wake     chan struct{} // wakes the client's reader; nil until the reader first waits
+	index    int           // position in Room.sessions
+	next     *Session      // the same user's next session
+	delivery
+
+	// Only the client's reader uses these fields.
+	unflushed Flusher // has received messages since the last Drained
+	ackDue    uint64  // the message to acknowledge on behalf of a legacy backend, or 0
+}
+
+// Join adds a client to its room. It waits up to Config.BackendWait for a backend.
+func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Session, *client.Refusal) {
+	key, start, stats := Key{q.App, q.Room}, time.Now(), &g.env.Stats
+	if _, denied := g.denied.Get(key); denied {
+		return nil, Refusal(wire.CodeRoomNotFound)
+	}
+	s := g.newSession(q)
+	g.Update(key, func(r *Room) {
+		s.room = r
+		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
+			stats.JoinsRateLimited.Add(1)
+			s.closed = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}
+			return
+		}
+		r.joining = append(r.joining, s)
+	})
+	if refusal := s.awaitAdmission(ctx); refusal != nil {
+		stats.JoinsRefused.Add(1)
+		return nil, refusal
+	}
+	s.out.Flush()
+	stats.Sessions.Add(1)
+	stats.Joins.Add(1)
+	stats.JoinTime.Observe(time.Since(start))
+	return s, nil
+}
+
+func (g *Registry) allowUnknownRoom(q *client.JoinRequest) bool {
+	if g.env.Config.LiftLoopback && q.Addr.Unmap().IsLoopback() {
+		return true
+	}
+	now := time.Now()
+	return g.perAddr.Allow(ratelimit.Host(q.Addr), now) && g.perUser.Allow(appUser{q.App, q.User}, now) && g.perApp.Allow(q.App, now)
+}
+
+func (g *Registry) newSession(q *client.JoinRequest) *Session {
+	body := wire.JoinBody{
+		Room: []byte(q.RoomName), Name: []byte(q.Name), Data: q.Data, Transport: []byte(q.Transport),
+		RTTMs: uint32(q.RTT.Milliseconds()), Version: []byte(q.Version),
+	}
+	if q.Addr.IsValid() {
+		body.Addr = []byte(q.Addr.WithZone("").String())
+	}
+	s := &Session{out: q.Out, sdk: q.Native, output: Output{To: q.Out}}
+	s.Info = tunnel.Session{
+		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
+		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
+		Join: bytes.Clone(body.Append(make([]byte, 0, 128))), // the clone drops the spare capacity
+	}
+	if q.Client == (wire.ClientID{}) {
+		_, _ = rand.Read(s.Info.Client[:]) // never fails
+	}
+	s.progress.Start(q.Next)
+	return s
+}
+
+// awaitAdmission waits without the lock until reconcile admits the session, or returns why the join failed.
+func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) {
+	r := s.room
+	r.Lock()
+	if s.channel != nil {
+		r.Unlock()
+		return nil
+	}
+	s.wake = make(chan struct{}, 1)
+	refusal = s.closed
+	r.Unlock()
+	if refusal != nil {
+		return refusal
+	}
+	select {
+	case <-s.wake:
+	case <-time.After(r.env.Config.BackendWait):
+		r.env.Stats.JoinsTimedOut.Add(1)
+		refusal = Refusal(wire.CodeNoBackend)
+	case <-ctx.Done():
+		refusal = Refusal(wire.CodeGoingAway)
+	case <-r.env.Done():
+		refusal = Refusal(wire.CodeRestart)
+	}
+	r.Update(func() {
+		if s.channel != nil {
+			refusal = nil
+			return
+		}
+		refusal = cmp.Or(s.closed, refusal)
+		r.joining = slices.DeleteFunc(r.joining, func(other *Session) bool { return other == s })
+	})
+	return refusal
+}
+
+// admitNext completes the oldest waiting join.
+func (r *Room) admitNext() {
+	s := r.joining[0]
+	r.joining[0], r.joining = nil, r.joining[1:]
+	r.LearnName(s.Info.Join)
+	if r.users == nil {
+		r.users = make(map[string]*Session)
+	}
+	s.index, s.next = len(r.sessions), r.users[s.Info.User]
+	r.sessions = append(r.sessions, s)
+	r.users[s.Info.User] = s
+	s.out.Registered() // must precede the backend's first message
+	s.open(nil)
+}
+
+func (r *Room) rejectJoins(why *client.Refusal) {
+	for _, s := range r.joining {
+		s.closed = why
+		env.Wake(s.wake)
+	}
+	r.joining = nil
+}
+
+func (s *Session) open(previous Channel) {
+	s.Info.Epoch, s.Info.Next = s.room.row.Epoch, s.progress.Sent+1
+	s.accepted = false
+	s.channel = s.room.route.Open(s, previous)
+	env.Wake(s.wake)
+}
+
+// Accepted records that the backend has accepted the session.
+func (s *Session) Accepted(*Batch) { s.accepted = true }
+
+// Pause records that the backend has lost its tunnel. The backend must accept the session again.
+func (s *Session) Pause() {
+	s.accepted = false
+	env.Wake(s.wake)
+}
+
+// Resume wakes the client's reader, because the channel has become ready.
+func (s *Session) Resume() { env.Wake(s.wake) }
+
+// Leave ends the session after the client has disconnected.
+func (s *Session) Leave() {
+	s.Drained()
+	s.endIsolation()
+	s.room.Update(func() { s.remove(Refusal(wire.CodeNormal)) })
+	s.room.env.Stats.Sessions.Add(-1)
+}
+
+// Close ends the session and disconnects the client.
+func (s *Session) Close(code wire.Code, reason string) {
+	if s.closed == nil {
+		s.room.Later(func() { s.out.Close(code, reason) })
+		s.remove(&client.Refusal{Code: code, Reason: reason})
+	}
+}
+
+func (s *Session) remove(why *client.Refusal) {
+	if s.closed != nil {
+		return
+	}
+	s.closed = why
+	s.room.unlink(s)
+	env.Wake(s.wake)
+	if s.channel != nil { // nil if the first Open panicked
+		s.channel.Close(why.Code)
+	}
+}
+
+func (r *Room) unlink(s *Session) {
+	last := len(r.sessions) - 1
+	r.sessions[last].index = s.index
+	r.sessions[s.index] = r.sessions[last]
+	r.sessions = slices.Delete(r.sessions, last, last+1)
+
+	head := r.users[s.Info.User]
+	at := &head
+	for *at != s {
+		at = &(*at).next
+	}
+	*at = s.next
+	if head == nil {
+		delete(r.users, s.Info.User)
+	} else {
+		r.users[s.Info.User] = head
+	}
+}
+
+// WakeReaders makes all blocked clients retry their message.
+func (r *Room) WakeReaders() {
+	for _, s := range r.sessions {
+		env.Wake(s.wake)
+	}
+}
