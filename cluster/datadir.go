@@ -52,7 +52,7 @@ func (d *dataDir) open() (err error) {
 	if _, err := os.Lstat(d.path(obsoleteDir)); err == nil {
 		return fmt.Errorf("%s was written by an incompatible older version: use an empty data directory", d.root)
 	}
-	err = cmp.Or(os.MkdirAll(d.root, 0o700), osfile.MakePrivateFolder(d.path(raftDir)), osfile.MakePrivateFolder(d.path(nodeDir)))
+	err = cmp.Or(os.MkdirAll(d.root, 0o700), osfile.MakePrivateDir(d.path(raftDir)), osfile.MakePrivateDir(d.path(nodeDir)))
 	if err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}

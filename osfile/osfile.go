@@ -77,11 +77,11 @@ func Replace(path string, write func(*os.File) error) error {
 		_ = os.Remove(f.Name())
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return SyncFolder(dir)
+	return SyncDir(dir)
 }
 
-// MakePrivateFolder creates a directory with mode 0700. An existing path must be a real directory that only its owner can access.
-func MakePrivateFolder(path string) error {
+// MakePrivateDir creates a directory with mode 0700. An existing path must be a real directory that only its owner can access.
+func MakePrivateDir(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

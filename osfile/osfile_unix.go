@@ -30,8 +30,8 @@ func Lock(f *os.File) (bool, error) {
 // Unlock releases the lock before the file is closed. A child process that is starting may keep the file open for a moment longer.
 func Unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
-// SyncFolder flushes the entries of a directory to disk.
-func SyncFolder(path string) error {
+// SyncDir flushes the entries of a directory to disk.
+func SyncDir(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

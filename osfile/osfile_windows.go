@@ -29,5 +29,5 @@ func Lock(f *os.File) (bool, error) {
 // Unlock does nothing: Windows unlocks a file when it is closed.
 func Unlock(*os.File) {}
 
-// SyncFolder does nothing: Windows cannot sync a directory.
-func SyncFolder(string) error { return nil }
+// SyncDir does nothing: Windows cannot sync a directory.
+func SyncDir(string) error { return nil }

@@ -201,7 +201,7 @@ func (s *logStore) createSegment(first uint64) (*segment, error) {
 	path := filepath.Join(s.dir, fmt.Sprintf("%s%016x", segmentPrefix, first))
 	f, err := s.open(path, segmentSize)
 	if err == nil {
-		err = osfile.SyncFolder(s.dir)
+		err = osfile.SyncDir(s.dir)
 	}
 	if err != nil {
 		if f != nil {
@@ -289,7 +289,7 @@ func (s *logStore) removeOldest() error {
 		return fmt.Errorf("remove log segment: %w", err)
 	}
 	s.segments = s.segments[1:]
-	return osfile.SyncFolder(s.dir)
+	return osfile.SyncDir(s.dir)
 }
 
 // guardedLog wraps a log store and stops the replica in the cases that raft handles badly.

@@ -94,7 +94,7 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 // Wipe removes the log, the vote and the snapshots of a closed replica. The next replica in dir needs a new ID.
 // New completes an interrupted wipe.
 func Wipe(dir string) error {
-	if err := errors.Join(os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), osfile.SyncFolder(dir)); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), osfile.SyncDir(dir)); err != nil {
 		return fmt.Errorf("wipe the replica: %w", err)
 	}
 	return finishWipe(dir)
@@ -110,13 +110,13 @@ func finishWipe(dir string) error {
 		err = eachReplicaFile(dir, os.RemoveAll)
 	}
 	if err == nil {
-		err = osfile.SyncFolder(dir)
+		err = osfile.SyncDir(dir)
 	}
 	if err == nil {
 		err = os.Remove(filepath.Join(dir, wipeFile))
 	}
 	if err == nil {
-		err = osfile.SyncFolder(dir)
+		err = osfile.SyncDir(dir)
 	}
 	if err != nil {
 		return fmt.Errorf("wipe the replica: %w", err)
@@ -147,7 +147,7 @@ func SetAside(dir string) error {
 		err = os.Rename(aside+".new", aside)
 	}
 	if err == nil {
-		err = osfile.SyncFolder(dir)
+		err = osfile.SyncDir(dir)
 	}
 	if err != nil {
 		return fmt.Errorf("set the replica aside: %w", err)
@@ -183,5 +183,5 @@ func move(from, to string) error {
 		return err
 	}
 	err := eachReplicaFile(from, func(path string) error { return os.Rename(path, filepath.Join(to, filepath.Base(path))) })
-	return errors.Join(err, osfile.SyncFolder(to), osfile.SyncFolder(from))
+	return errors.Join(err, osfile.SyncDir(to), osfile.SyncDir(from))
 }

@@ -47,7 +47,7 @@ func openStable(dir string, open func(string, int64) (File, error), disk *diskMo
 		return nil, fmt.Errorf("open vote file: %w", err)
 	}
 	s := &stableStore{file: f, disk: disk, abort: abort}
-	if err := errors.Join(osfile.SyncFolder(dir), s.read()); err != nil {
+	if err := errors.Join(osfile.SyncDir(dir), s.read()); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("read vote file: %w", err)
 	}

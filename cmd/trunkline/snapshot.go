@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/osfile"
 )
 
 type snapshotCommand struct {
@@ -64,20 +64,15 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 		return fmt.Errorf("%s already exists; choose another file or pass --overwrite", c.File)
 	}
 	// Verify a temporary file first, so that a failed download cannot replace a good snapshot.
-	f, err := os.CreateTemp(filepath.Dir(c.File), ".snapshot-*") // mode 0600, because the table contains keys
+	var out snapshotOutput
+	err := osfile.Replace(c.File, func(f *os.File) (err error) {
+		if err = client.Snapshot(ctx, f); err == nil {
+			out, err = inspectSnapshot(f.Name())
+		}
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("save snapshot: %w", err)
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	if err := errors.Join(client.Snapshot(ctx, f), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("save snapshot: %w", err)
-	}
-	out, err := inspectSnapshot(f.Name())
-	if err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), c.File); err != nil {
-		return err
 	}
 	out.File = c.File
 	return c.print(w, out, func(t io.Writer) { snapshotRows(t, out) })

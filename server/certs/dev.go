@@ -52,7 +52,7 @@ type DevCA struct {
 func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 	err := os.MkdirAll(filepath.Dir(dir), 0o700)
 	if err == nil {
-		err = osfile.MakePrivateFolder(dir)
+		err = osfile.MakePrivateDir(dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create CA directory: %w", err)
