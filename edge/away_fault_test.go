@@ -20,7 +20,7 @@ func TestOpenAheadOfTheOwnersTableWaits(t *testing.T) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
 		b.take()
 		w[0].placer.hold(true)
-		ann := w[1].joins(secret, 7, "ann") // its own table has the row
+		ann := w[1].joins(secret, 7, "ann") // only this node's table has the row
 		ann.sends("early")
 		want(t, "backend", b.take(), "")
 		w[0].placer.hold(false)
@@ -55,7 +55,7 @@ func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
 		app := wire.AppIDOf(secret)
 		b1 := w[0].backend(tunnel.Native, secret, "s1")
-		w[1].joins(secret, 7, "ann").leaves() // so that the edge has a flow
+		w[1].joins(secret, 7, "ann").leaves() // opens a flow
 		row, _ := w[1].r.env.Table.Lookup(app, 7)
 		b2 := w[2].backend(tunnel.Native, secret, "s2")
 		w[1].placer.hold(true)
@@ -64,7 +64,7 @@ func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 		eve := w[2].joins(secret, 7, "eve")
 		b1.take()
 		b2.take()
-		bob := w[1].joins(secret, 7, "bob") // by a row that is no more
+		bob := w[1].joins(secret, 7, "bob") // uses a stale row
 		bob.sends("hello")
 		time.Sleep(5 * time.Second)
 		want(t, "the former owner's backend", b1.take(), "")
@@ -207,7 +207,7 @@ func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 		if d := time.Since(start); d != minDuplicateDelay {
 			t.Errorf("refused after %v, want %v", d, minDuplicateDelay)
 		}
-		old.alive = false // its probe is never answered
+		old.alive = false // the probe times out
 		w[1].serve(other, secret, "s1")
 		time.Sleep(probeTimeout)
 		synctest.Wait()
@@ -228,7 +228,7 @@ func TestUserWithATabElsewhereIsNotTakenOffWhenTheBackendMoves(t *testing.T) {
 		bob := w[2].joins(secret, 7, "bob")
 		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		w[0].breaks(b)
-		c.cut(1, 2, true) // what the first tab's node has to say comes late
+		c.cut(1, 2, true) // delays the sync notice from the first tab's node
 		again := w[2].backend(tunnel.Legacy, secret, "s1")
 		two.leaves()
 		bob.leaves()
@@ -238,7 +238,7 @@ func TestUserWithATabElsewhereIsNotTakenOffWhenTheBackendMoves(t *testing.T) {
 		}
 		c.cut(1, 2, false)
 		time.Sleep(4 * time.Second)
-		heard := strings.Replace(again.take(), "; close 7 bob; close 7 bob", "; close 7 bob", 1) // two nodes may say that bob left
+		heard := strings.Replace(again.take(), "; close 7 bob; close 7 bob", "; close 7 bob", 1) // two nodes may report bob's leave
 		want(t, "backend", heard, "open 7 ann; close 7 bob")
 		one.leaves()
 		want(t, "backend", again.take(), "close 7 ann")
@@ -404,8 +404,8 @@ func TestLegacyBackendBackAtAnotherNodeIsToldWhomItLost(t *testing.T) {
 	})
 }
 
-// While a backend is away, the messages of clients of another node wait at that node. All arrive in order, whether the backend
-// comes back or its rooms move.
+// While a backend is detached, messages wait on the client's node. They arrive in order whether the backend returns or its
+// rooms move.
 func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	const most = 20
 	speak := func(w *world, ann *player) (spoken chan int) {
@@ -514,8 +514,7 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 	})
 }
 
-// A client that was closed connects again before the node has given up its connection. The other node begins with a new room, and the
-// first message there is not taken for one that the client's node has had.
+// A kicked client reconnects before its old connection has closed.
 func TestFirstMessageAfterAKickReachesTheClient(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

@@ -36,7 +36,7 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 	})
 }
 
-// without drops what begins with a word.
+// without removes the frames that start with word.
 func without(heard, word string) string {
 	var out []string
 	for _, s := range strings.Split(heard, "; ") {

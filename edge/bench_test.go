@@ -44,7 +44,7 @@ func (nullLine) End()                                       {}
 
 type nullLine struct{}
 
-// benchRoom is a Router with one room on a null tunnel and sessions in it.
+// benchRoom returns a Router with one room on a null tunnel, the tunnel's sink and the room's sessions.
 func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
 	p, app := newFakePlacer(&testing.T{}), room7.App
 	r := newWorld(&testing.T{}, nil, p).r
@@ -74,7 +74,7 @@ func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Si
 	return r, a, joined
 }
 
-// The way of a frame through the router on one node; no allocation in either direction.
+// BenchmarkFrame measures one frame through the router on a single node.
 func BenchmarkFrame(b *testing.B) {
 	payload := make([]byte, 64)
 	b.Run("down", func(b *testing.B) {
@@ -105,7 +105,7 @@ func BenchmarkFrame(b *testing.B) {
 	})
 }
 
-// The way of a remote session's frame through the owner's router, from the flow to the tunnel and back.
+// BenchmarkRemoteFrame measures one frame between a flow and a tunnel on the owner node.
 func BenchmarkRemoteFrame(b *testing.B) {
 	payload := make([]byte, 64)
 	r, a, _ := benchRoom(b, tunnel.Legacy, 0)
@@ -125,7 +125,7 @@ func BenchmarkRemoteFrame(b *testing.B) {
 	b.Run("up", func(b *testing.B) {
 		b.ReportAllocs()
 		user := []byte("42")
-		const window = 1000 // messages, after which the other node gives the credit back
+		const window = 1000 // the peer returns credit after this many messages
 		credit := wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 7, Size: window * uint32(len(payload)+64)})
 		for i := 0; b.Loop(); i++ {
 			a.ToUser(7, 0, user, payload)

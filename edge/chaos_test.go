@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// story is a run of random events on three nodes. At its end no session and no flow may be left.
+// story is a sequence of random events on three nodes. No session or room may remain at the end.
 type story struct {
 	t     *testing.T
 	rng   *rand.Rand
@@ -21,12 +21,12 @@ type story struct {
 	w     []*world
 	kinds []tunnel.Kind
 	tuns  []*fakeTunnel // by backend; nil while it has no tunnel
-	heard []string      // by backend, all its tunnels
+	heard []string      // the frames that each backend received on all its tunnels
 	here  []*player
 	begin time.Time
-	left  int // events
+	left  int // remaining events
 
-	cuts   int // under way, one within the other
+	cuts   int // depth of nested network cuts
 	healBy time.Time
 }
 
@@ -60,7 +60,7 @@ func (s *story) app(i int) string {
 	return fmt.Sprintf("the secret of %s backends", s.kinds[i%len(s.kinds)])
 }
 
-// say logs an event, for a repetition with TRUNKLINE_SEED and -v.
+// say logs an event in verbose mode. Set TRUNKLINE_SEED to replay a run.
 func (s *story) say(format string, a ...any) {
 	if testing.Verbose() {
 		s.t.Logf("%6.1f %s", time.Since(s.begin).Seconds(), fmt.Sprintf(format, a...))
@@ -89,13 +89,13 @@ func (s *story) event() {
 		s.say("cut %d %d", a, b)
 		s.c.cut(a, b, s.rng.IntN(2) == 0)
 		if s.cuts++; s.cuts == 1 {
-			s.healBy = time.Now().Add(time.Minute) // a link is remembered without a connection for two
+			s.healBy = time.Now().Add(time.Minute) // a disconnected link expires after two minutes
 		}
 		s.meanwhile(40)
 		s.cuts--
 		s.c.cut(a, b, false)
 		s.say("healed %d %d", a, b)
-	case n < 9: // a table that is behind for longer than a lease lasts ends its node
+	case n < 9: // the lag stays shorter than a node lease
 		p := s.w[s.rng.IntN(3)].placer
 		p.hold(true)
 		s.joins()
@@ -109,7 +109,7 @@ func (s *story) event() {
 	}
 }
 
-// meanwhile lets up to n other events happen.
+// meanwhile runs up to n random events.
 func (s *story) meanwhile(n int) {
 	for range s.rng.IntN(n) {
 		if s.left--; s.left < 0 || s.cuts > 0 && time.Now().After(s.healBy) {
@@ -131,7 +131,7 @@ func (s *story) joins() {
 	}
 }
 
-// attach gives a backend a tunnel at a random node, as a backend that dials again does.
+// attach reconnects a backend to a random node.
 func (s *story) attach(i int) {
 	s.collect(i)
 	if old := s.tuns[i]; old != nil && s.kinds[i] == tunnel.Legacy {
@@ -148,7 +148,7 @@ func (s *story) breaks(i int) {
 	if tun := s.tuns[i]; tun != nil {
 		s.collect(i)
 		s.say("breaks backend %d", i)
-		tun.Close(tunnel.ReasonIdle) // the process lives, and remembers its users
+		tun.Close(tunnel.ReasonIdle) // the process survives and keeps its users
 		s.tuns[i] = nil
 		synctest.Wait()
 	}
@@ -212,7 +212,7 @@ func (s *story) rest() {
 	}
 }
 
-// checkUsers checks that the last thing a backend was told about each user is that the user has left.
+// checkUsers checks that a legacy backend's last frame for each user is a leave.
 func (s *story) checkUsers(i int) {
 	last := make(map[string]string)
 	for _, h := range strings.Split(s.heard[i], "; ") {

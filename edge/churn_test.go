@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// Thousands of clients wait for a backend that accepts nothing. A client that leaves their room wakes none of them.
+// Many clients wait for a blocked backend. Another client's leave must not wake them.
 func TestClientThatLeavesWakesNoOther(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		const clients = 200

@@ -10,8 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// A node reads nothing while a backend goes on sending. The owner's memory stays bounded. Later the node opens its sessions again,
-// and a legacy backend sends them the whole room.
+// A peer stops reading while a backend keeps sending. The owner node cuts the flow, and the peer later reopens its sessions.
 func TestNodeThatTakesNothingLosesItsFlowAndComesBack(t *testing.T) {
 	inNodes(t, 2, nil, func(c *nodes, w []*world) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
@@ -39,7 +38,7 @@ func TestNodeThatTakesNothingLosesItsFlowAndComesBack(t *testing.T) {
 	})
 }
 
-// The last messages of a client that leaves a room under back-pressure arrive, and only then is the room left.
+// Under backpressure, a client's last messages reach the backend before its leave.
 func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

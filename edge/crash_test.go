@@ -14,8 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// crashes runs a legacy backend that crashes when a user of one of the fatal rooms is announced, and answers for other rooms. It
-// starts again 1.5 s after each crash. The result counts the crashes.
+// crashes runs a legacy backend that crashes on a SUBSCRIBE for a fatal room and restarts after 1.5 s. It returns the crash
+// counter.
 func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
 	deaths := new(atomic.Int32)
 	w.r.env.Go(func(ctx context.Context) {
@@ -58,7 +58,7 @@ func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
 	return deaths
 }
 
-// A room that crashes its backend is loaded twice. Then its clients are closed with 4000. Clients of other rooms go on.
+// The node loads a crashing room twice and then closes its clients with 4000. Other rooms keep working.
 func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 	for _, grace := range []time.Duration{3 * time.Second, time.Second} { // the backend restarts within its grace, or after it
 		t.Run(fmt.Sprint("grace ", grace), func(t *testing.T) {
@@ -92,7 +92,6 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 	}
 }
 
-// A room that crashes two different backends is removed as well.
 func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 	inWorld(t, func(c *Config) { c.LegacyGrace = time.Second }, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
@@ -111,7 +110,7 @@ func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 	})
 }
 
-// A backend that keeps its rooms in memory has none of them after a restart, and here crashes for each of them.
+// A backend that keeps rooms only in memory loses them in a restart. This one then crashes on every room.
 func TestBackendWithoutItsRoomsCrashesThreeTimesAtMost(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")

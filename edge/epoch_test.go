@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A node still has the connection of a client that was closed when the backend releases the room. Another client makes the room
-// begin again, and then the backend attaches to that node, which knows the room by its old epoch.
+// A room is released and placed again while one node still holds a kicked client's connection. The backend then attaches to
+// that node.
 func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

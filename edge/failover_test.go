@@ -53,7 +53,7 @@ func TestRowsOfAnEarlierLifeWaitForTheirBackend(t *testing.T) {
 	})
 }
 
-// A join comes before the Router has noted the backends that are in the table already. It waits for its backend like any other.
+// A client joins before Run has adopted the backends in the table.
 func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakePlacer(t)
@@ -288,7 +288,7 @@ func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	})
 }
 
-// A backend that sends any number of frames for a tentative room whose sessions have left causes one proposal.
+// Any number of frames for an empty tentative room cause only one proposal.
 func TestRowIsMadeFirmOnce(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
@@ -343,7 +343,7 @@ func TestUnacknowledgedFramesAreCountedWhenARoomMoves(t *testing.T) {
 func TestUserWhoLeftAsTheTunnelDiedIsTakenOff(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		w.joins(secret, 7, "ann").leaves() // the UNSUBSCRIBE goes into a connection that is dead already
+		w.joins(secret, 7, "ann").leaves() // the UNSUBSCRIBE is written to a dead connection
 		w.breaks(b)
 		again := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "backend", again.take(), "confirm; close 7 ann")
@@ -389,8 +389,7 @@ func TestReleasedOldCopyIsForgotten(t *testing.T) {
 	})
 }
 
-// Many clients leave at the same moment, and the connection of their legacy backend turns out to be dead. The backend hears of
-// all of them when it is back.
+// Many clients leave just before the node notices that the tunnel is dead.
 func TestLegacyBackendHearsOfEverybodyWhoLeftBeforeABreak(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		const n = 300

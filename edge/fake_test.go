@@ -46,26 +46,25 @@ const (
 // room7 is the room that most tests use.
 var room7 = room.Key{App: wire.AppIDOf(secret), ID: 7}
 
-// fakeTunnel is a backend's tunnel that writes down what it is told. Its Run hands to the sink whatever the test says, so
-// that Sink calls come from one goroutine as they do from a real tunnel.
+// fakeTunnel records the frames for a backend. Like a real tunnel, it calls its sink only from the goroutine of Run.
 type fakeTunnel struct {
 	kind    tunnel.Kind
 	say     chan func(tunnel.Sink)
 	done    chan string
-	alive   bool                                          // answers probes
-	on      func(frame string)                            // not nil: called with each frame
-	flushed func()                                        // not nil: called by each Flush
-	data    func(s *tunnel.Session, seq uint64, p []byte) // not nil: called with each message
+	alive   bool                                          // responds to probes
+	on      func(frame string)                            // optional hook for each frame
+	flushed func()                                        // optional hook for each Flush
+	data    func(s *tunnel.Session, seq uint64, p []byte) // optional hook for each message
 
 	largest int    // MaxMessage of its registration
-	join    []byte // of the last Open
+	join    []byte // join body of the last Open
 
 	mu    sync.Mutex
 	heard []string
-	lines map[wire.RoomID]*atomic.Bool // of a native tunnel: set when the line has ended
-	full  chan struct{}                // not nil: Admit makes callers wait for it
-	only  wire.RoomID                  // not 0: full is about this room alone
-	room  int                          // how many messages Admit still admits although full is set
+	lines map[wire.RoomID]*atomic.Bool // whether each native line has ended
+	full  chan struct{}                // if set, Admit makes callers wait for it
+	only  wire.RoomID                  // if set, full applies only to this room
+	room  int                          // number of messages to admit despite full
 }
 
 func newFakeTunnel(kind tunnel.Kind) *fakeTunnel {
@@ -82,14 +81,14 @@ func (f *fakeTunnel) note(format string, args ...any) {
 	}
 }
 
-// blocks makes Admit return full, for one room only if only is not 0. A nil channel admits everything again.
+// blocks makes Admit return full. A nonzero only limits that to one room. A nil channel unblocks the tunnel.
 func (f *fakeTunnel) blocks(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
 	f.full, f.only = full, only
 	f.mu.Unlock()
 }
 
-// take returns what was heard since the last take.
+// take returns and clears the recorded frames.
 func (f *fakeTunnel) take() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -199,9 +198,9 @@ func (l *fakeLine) Released() { l.t.note("released %s", l.room) }
 func (l *fakeLine) NotOwner() { l.t.note("not-owner %s", l.room) }
 func (l *fakeLine) End()      { l.over.Store(l.t.kind == tunnel.Native) }
 
-// fakeOut is a client that writes down what it is sent.
+// fakeOut records the frames for a client.
 type fakeOut struct {
-	flush  func() // not nil: called by each Flush
+	flush  func() // optional hook for each Flush
 	closed atomic.Bool
 	alive  atomic.Int32 // calls of Alive
 
@@ -244,7 +243,7 @@ func (o *fakeOut) Close(code wire.Code, reason string) {
 	}
 }
 
-// world is a Router with a table of its own, in a bubble of fake time.
+// world is a Router with its own table.
 type world struct {
 	t      *testing.T
 	r      *Router
@@ -252,7 +251,7 @@ type world struct {
 	ctx    context.Context
 }
 
-// inWorld runs f in a bubble. Every goroutine of the Router has ended when it returns.
+// inWorld runs f with one node in fake time, and then stops the node.
 func inWorld(t *testing.T, change func(*Config), f func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -288,7 +287,7 @@ func newWorldWith(t *testing.T, change func(*Config), p *fakePlacer, deps Deps) 
 	return &world{t: t, r: r, placer: p}
 }
 
-// testLog goes where test/gate looks for secrets: with -v into the output of the suite.
+// testLog logs to the test output, which test/gate scans for secrets.
 func testLog() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
@@ -305,7 +304,7 @@ func (w *world) attach(tun *fakeTunnel, secret, name string) {
 	synctest.Wait()
 }
 
-// serve registers a backend in a goroutine of its own.
+// serve registers a backend in the background.
 func (w *world) serve(tun *fakeTunnel, secret, name string) {
 	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.largest}
 	if tun.kind == tunnel.Native {
@@ -317,13 +316,13 @@ func (w *world) serve(tun *fakeTunnel, secret, name string) {
 	w.r.env.Go(func(ctx context.Context) { w.r.owner.ServeTunnel(ctx, reg, tun, fakeAddr{}) })
 }
 
-// says lets the backend's reader call the sink, and waits for what follows from it.
+// says calls f from the tunnel's reader and waits until all goroutines are idle.
 func (w *world) says(tun *fakeTunnel, f func(s tunnel.Sink)) {
 	tun.say <- f
 	synctest.Wait()
 }
 
-// breaks ends the backend's tunnel as a crash does.
+// breaks ends the tunnel as if the backend had crashed.
 func (w *world) breaks(tun *fakeTunnel) {
 	tun.done <- tunnel.ReasonPeer
 	synctest.Wait()
@@ -334,7 +333,7 @@ type player struct {
 	*fakeOut
 	session client.Session
 	w       *world
-	busy    atomic.Bool // its reader waits in Down: nothing is read from it, so it does not leave either
+	busy    atomic.Bool // the client's reader is blocked in Down
 
 	room      wire.RoomID
 	app, user string
@@ -358,31 +357,31 @@ func (w *world) tries(secret string, id wire.RoomID, user string) (*player, *cli
 	return p, refusal
 }
 
-// joinOf is the request of a client without the SDK.
+// joinOf returns the join request of a client without the SDK.
 func joinOf(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
 	return client.JoinRequest{App: wire.AppIDOf(secret), Room: id, User: user, Addr: netip.MustParseAddr("127.0.0.1"), Next: 1, Out: out}
 }
 
-// joinOfSDK is the request of an SDK client, which numbers its messages and gets acknowledgements.
+// joinOfSDK returns the join request of an SDK client.
 func joinOfSDK(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
 	q := joinOf(secret, id, user, out)
 	q.Native, q.Client = true, wire.ClientID{1}
 	return q
 }
 
-// sends passes a message down from a goroutine of its own, since it may wait.
+// sends sends a message in the background, because Down may block.
 func (p *player) sends(msg string) {
 	p.busy.Store(true)
 	p.w.r.env.Go(func(context.Context) {
 		defer p.busy.Store(false)
-		_ = p.session.Down([]byte(msg)) // a session that was closed meanwhile is the test's own doing
+		_ = p.session.Down([]byte(msg)) // some tests close the session on purpose
 		p.session.Drained()
 	})
 	synctest.Wait()
 }
 
 func (p *player) leaves() {
-	synctest.Wait() // what was held has gone down
+	synctest.Wait() // lets held messages finish
 	p.session.Leave()
 	synctest.Wait()
 }

@@ -70,7 +70,7 @@ func (f *fatalWorld) live(ctx context.Context, name string) {
 	}
 }
 
-// repeater behaves like an SDK client: it sends its messages in order, and repeats them from the number that Repeat names.
+// repeater imitates an SDK client. It sends its messages in order and repeats them on request.
 type repeater struct {
 	fakeOut
 	again atomic.Uint64
@@ -104,8 +104,7 @@ func (c *repeater) run(session client.Session, messages []string, stop <-chan st
 	}
 }
 
-// A message that crashes its backend is sent to two backends and then dropped. Its client is told. All other messages are
-// handled, also those of other clients of the same backends.
+// The node sends a fatal message to two backends, then drops it and notifies the client. All other messages are handled.
 func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		f := &fatalWorld{world: owner, handled: make(map[string]int)}
@@ -148,7 +147,7 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	})
 }
 
-// A panic while a message is passed on, or while a leave is announced, ends one session only.
+// A panic while forwarding a message or a leave ends only one session.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -163,7 +162,7 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 			}
 		}
 		edge.r.env.Go(func(context.Context) {
-			defer ann.session.Leave() // as the reader of a client does
+			defer ann.session.Leave() // like a real client's reader
 			_ = ann.session.Down([]byte("hello"))
 		})
 		time.Sleep(20 * time.Second)
@@ -176,7 +175,7 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	})
 }
 
-// The same when a mistake shows as a client joins, or as a backend comes back and is told of its clients.
+// A panic while opening or reopening a session affects only its room.
 func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -216,7 +215,7 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 	})
 }
 
-// The same when the other users of a room are announced to a legacy backend that has loaded it.
+// A panic while announcing users after a load affects only their room.
 func TestPanicAfterARoomWasLoadedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Legacy, secret, "s1")

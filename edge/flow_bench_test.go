@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// BenchmarkFlowThereAndBack sends one message of 64 bytes at a time through Near, link, TLS and Far and waits until the
-// answer has come back the same way: what a second node adds to a message's time at least.
+// BenchmarkFlowThereAndBack measures the round trip of 64 bytes over a flow. That is the minimum latency that a second node
+// adds.
 func BenchmarkFlowThereAndBack(b *testing.B) {
 	opened, back := make(chan struct{}, 1), make(chan struct{}, 1)
 	payload := make([]byte, 64)
@@ -32,8 +32,7 @@ func BenchmarkFlowThereAndBack(b *testing.B) {
 	}
 }
 
-// BenchmarkFlowBroadcast sends one message of 1 KiB at a time to everyone in a room with a thousand sessions at the other
-// node.
+// BenchmarkFlowBroadcast measures a 1 KiB broadcast on a flow with a thousand sessions.
 func BenchmarkFlowBroadcast(b *testing.B) {
 	opened, got := make(chan struct{}, 1000), make(chan struct{}, 1)
 	r := newNearAndFar(b, func(r *nearAndFar) {

@@ -19,11 +19,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The way of a frame between two nodes, put together: a Near on a flow, a link over TLS on loopback, a Far.
+// These tests combine packages tunnel and link over TLS on loopback.
 
 const flowPatience = 20 * time.Second
 
-// counted is a connection that counts the bytes written, with TLS.
+// counted is a connection that counts the bytes written, including TLS overhead.
 type counted struct {
 	net.Conn
 	n *atomic.Int64
@@ -38,9 +38,9 @@ func (c counted) Write(p []byte) (int, error) {
 type nearAndFar struct {
 	near, far atomic.Pointer[carriedEnd]
 	flow      *link.Flow
-	links     [2]*link.Links // of the node with clients, of the node with the tunnel
+	links     [2]*link.Links // the client's node and the owner node
 	bytes     [2]atomic.Int64
-	ready     chan struct{} // closed when far is there
+	ready     chan struct{} // closed once far is set
 
 	onData    func(channel uint32, payload []byte)
 	onAll     func(payload []byte)
@@ -51,7 +51,7 @@ type nearAndFar struct {
 	conns []net.Conn
 }
 
-// carriedEnd is either end as a link.Receiver.
+// carriedEnd adapts either end to link.Receiver.
 type carriedEnd struct {
 	near    *tunnel.Near
 	far     *tunnel.Far
@@ -81,7 +81,7 @@ func (e *carriedEnd) Resumed() {}
 
 func (e *carriedEnd) Ended(err error) { e.ended <- err }
 
-// late is the receiver of the near end, which exists once its flow does.
+// late forwards to the near end, which is created after its flow.
 type late struct{ r *nearAndFar }
 
 func (l late) Take(batch []byte) error { return l.r.near.Load().Take(batch) }
@@ -112,7 +112,7 @@ func (h handlerOf) Open(s tunnel.Session)                      { h.r.onOpen(s) }
 func (h handlerOf) Data(ch uint32, _ uint64, p []byte, _ bool) { h.r.onData(ch, p) }
 func (h handlerOf) Closed(_ uint32, _ uint64, _ wire.Code)     {}
 
-// newNearAndFar connects them. They end with the test.
+// newNearAndFar connects both ends and closes them when the test ends.
 func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	r := &nearAndFar{ready: make(chan struct{})}
 	hooks(r)
@@ -120,7 +120,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	if err != nil {
 		t.Fatal(err)
 	}
-	https := httptest.NewTLSServer(nil) // for its certificate
+	https := httptest.NewTLSServer(nil) // provides a certificate
 	https.Close()
 	server := &tls.Config{Certificates: https.TLS.Certificates, MinVersion: tls.VersionTLS13}
 	client := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}
@@ -192,7 +192,7 @@ func (r *nearAndFar) breakAll() {
 	r.conns = nil
 }
 
-// sessions opens n sessions, each in a room of its own or all in one, and waits until the far end has them.
+// sessions opens n sessions in separate rooms and waits until the far end has them.
 func (r *nearAndFar) sessions(t testing.TB, n int, opened <-chan struct{}) []*tunnel.Session {
 	var out []*tunnel.Session
 	near := r.near.Load().near
@@ -212,7 +212,7 @@ func (r *nearAndFar) sessions(t testing.TB, n int, opened <-chan struct{}) []*tu
 	return out
 }
 
-// One broadcast of 1 KiB crosses once, with less than a fifth of its size on top, TLS and acknowledgements included.
+// A 1 KiB broadcast has less than 20% overhead, including TLS and acknowledgements.
 func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Run("", func(t *testing.T) {
@@ -239,7 +239,7 @@ func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 	})
 }
 
-// Sessions in many rooms send through a link whose connections break; each room's messages arrive in order, once.
+// Each room's messages arrive once and in order while the link's connections keep breaking.
 func TestMessagesCrossTheLinkInOrderWhateverBreaks(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Run("", func(t *testing.T) {
@@ -296,7 +296,6 @@ func TestMessagesCrossTheLinkInOrderWhateverBreaks(t *testing.T) {
 	})
 }
 
-// A frame takes no memory on its way from one node to the other.
 func TestFramesOnTheLinkTakeNoMemory(t *testing.T) {
 	if raced {
 		t.Skip("pools forget under the race detector")
@@ -332,7 +331,7 @@ func TestFramesOnTheLinkTakeNoMemory(t *testing.T) {
 	for range 5 {
 		send()
 	}
-	if n := testing.AllocsPerRun(5, send); n > frames/10 { // TLS takes a little for each of its records
+	if n := testing.AllocsPerRun(5, send); n > frames/10 { // TLS allocates for each record
 		t.Errorf("%v allocations for %d frames", n, frames)
 	} else {
 		t.Logf("%v allocations for %d frames", n, frames)

@@ -23,8 +23,7 @@ func (w *world) accepts(b *fakeTunnel, all []*player) {
 	})
 }
 
-// The reader of a tunnel goes on reading while a broadcast is written to many clients. So an answer to one client arrives before
-// the broadcast has reached all of them. Everything arrives in the end.
+// The tunnel's reader keeps reading during a large broadcast, so a reply to one client does not wait for it.
 func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")

@@ -35,7 +35,7 @@ func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *world)) {
 	}
 }
 
-// A tunnel loses messages, breaks, and is back within the grace. An SDK client repeats the messages, another client is closed.
+// A tunnel loses messages and reconnects within the grace. An SDK client repeats them, and the node closes any other client.
 func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -70,7 +70,7 @@ func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 	})
 }
 
-// A GAP of a backend reaches an SDK client. Another client is closed.
+// A backend's GAP reaches an SDK client. The node closes any other client.
 func TestGapsOfABackendReachItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Native, secret, "s1")

@@ -18,8 +18,7 @@ import (
 
 const otherSecret = "canary-secret-of-another-app, long enough"
 
-// A backend reaches the rooms of its own app only, whatever it names: the app comes from its registration. What it says
-// for the room, the epoch or the session of another app is dropped and counted, and changes nothing there.
+// The node drops and counts frames that address another app's room, epoch or session.
 func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		app := wire.AppIDOf(secret)
@@ -55,7 +54,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 				t.Errorf("%v: %d frames were counted as dropped", kind, n)
 			}
 			w.breaks(strange)
-			time.Sleep(10 * time.Second) // the end of its grace
+			time.Sleep(10 * time.Second) // outlasts the grace
 		}
 		p.sends("still here")
 		want(t, "backend", own.take(), `data 7 ann 1 "still here"`)
@@ -63,7 +62,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 	})
 }
 
-// A backend cannot vouch for a room of its app that another backend has: only its owner makes a tentative row firm.
+// Only the room's own backend can make a tentative row firm.
 func TestOnlyTheOwnerVouchesForARoom(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		inWorld(t, nil, func(w *world) {
@@ -84,7 +83,7 @@ func TestOnlyTheOwnerVouchesForARoom(t *testing.T) {
 	}
 }
 
-// A backend that releases what it does not own, as often as it likes, is told so and makes nobody propose anything.
+// Releasing a foreign room gets NOT_OWNER and causes no proposal.
 func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -97,11 +96,11 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 		const many = 100
 		w.says(stranger, func(s tunnel.Sink) {
 			for i := range many {
-				s.RoomReleased(wire.RoomID(1000+i), row.Epoch) // nobody's
-				s.RoomReleased(7, row.Epoch)                   // another backend's
+				s.RoomReleased(wire.RoomID(1000+i), row.Epoch) // an unknown room
+				s.RoomReleased(7, row.Epoch)                   // another backend's room
 			}
 		})
-		w.says(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // of another epoch
+		w.says(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // a wrong epoch
 		if n := strings.Count(stranger.take(), "not-owner"); n != 2*many {
 			t.Errorf("it was told %d times, want %d", n, 2*many)
 		}
@@ -117,7 +116,7 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 	})
 }
 
-// Names that backends choose stand quoted in the log: none can forge a line or steer a terminal.
+// The log quotes backend names, so a name cannot forge a line or inject escape codes.
 func TestNamesAreQuotedInTheLog(t *testing.T) {
 	for name, handler := range map[string]func(io.Writer) slog.Handler{
 		"text": func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, nil) },
@@ -155,7 +154,7 @@ func (brokenPlacer) Place(context.Context, placement.PlaceRequest) (placement.Ro
 	return placement.Row{}, errors.New("disk full")
 }
 
-// Commands that fail again and again do not fill the log.
+// Repeated failures do not flood the log.
 func TestFailuresThatStrangersCauseAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -189,12 +188,12 @@ func TestFailuresThatStrangersCauseAreLoggedOnce(t *testing.T) {
 	})
 }
 
-// First connections to unknown rooms are limited per user and per app as well, over all addresses.
+// The limits per user and per app apply across all addresses.
 func TestUnknownRoomsAreLimitedPerUserAndApp(t *testing.T) {
 	for name, c := range map[string]struct {
 		rate        UnknownRate
 		user, other string
-		third       string // an app of its own
+		third       string // secret of the app for the last join
 	}{
 		"user": {UnknownRate{PerUser: 1}, "ann", "bob", secret},
 		"app":  {UnknownRate{PerApp: 1}, "ann", "ann", otherSecret},
@@ -215,7 +214,7 @@ func TestUnknownRoomsAreLimitedPerUserAndApp(t *testing.T) {
 	}
 }
 
-// An app has reached its limit of rooms. Clients of another room are closed with 1013, those of an existing room can connect.
+// At the app's room limit, joins to new rooms fail with 1013. Existing rooms still accept clients.
 func TestRoomsBeyondTheCapOfAnAppAreNotPlaced(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		w.placer.apply(&placement.SetApp{

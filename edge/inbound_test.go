@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// noReceiver is a Receiver that heeds nothing.
+// noReceiver is a link.Receiver that ignores all calls.
 type noReceiver struct{}
 
 func (noReceiver) Take([]byte) error { return nil }
@@ -26,12 +26,12 @@ func (noReceiver) Writable()         {}
 func (noReceiver) Resumed()          {}
 func (noReceiver) Ended(error)       {}
 
-// peerOf opens a flow from another node to a backend of the owner. The test sends the frames of the other node.
+// peerOf returns an inbound flow on which the test plays the peer.
 func peerOf(owner, other *world, entry placement.Backend) *bridge.Inbound {
 	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }
 
-// owned gives room 7 to a backend of the owner, and returns the flow of another node to that backend.
+// owned places room 7 on a new backend, and returns a peer's flow to that backend.
 func owned(owner, other *world, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
 	b = owner.backend(kind, secret, "s1")
 	app := wire.AppIDOf(secret)
@@ -74,7 +74,7 @@ func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b, in, row := owned(w[0], w[1], tunnel.Legacy)
 		in.Open(remote(row, 1, "ann"))
-		in.NewRoom(7, row.Epoch, []byte("ann"), nil) // of a room that is there
+		in.NewRoom(7, row.Epoch, []byte("ann"), nil) // the room already exists
 		loads()
 		want(t, "backend", b.take(), "open 7 ann; close 7 ann")
 		if n := remotesIn(w[0]); n != 0 {
@@ -233,7 +233,7 @@ func TestBackendHearsThatACreateWasTakenBackByANodeOutOfReach(t *testing.T) {
 	})
 }
 
-// A client sends empty messages, which take no credit. The other sessions of its node go on.
+// A client floods a blocked room with empty messages. The other sessions of its node keep working.
 func TestClientIsHeldWhereMuchOfItsWaits(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// What a node knows of a client reaches the backend, also by way of another node, and again after a break.
+// The client's details reach the backend from any node, and again after a reconnect.
 func TestBackendsLearnWhoJoins(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Native, secret, "s1")

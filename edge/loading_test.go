@@ -13,9 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// generated is a legacy backend that behaves like those of Hathora's builder. SUBSCRIBE for a room that is not loaded
-// loads it, which takes 20 ms and creates a new list of its users. A message of a user on the list is answered to all users on
-// it. Any other message is lost.
+// generated imitates a backend from Hathora's builder. A SUBSCRIBE for an unloaded room loads it in 20 ms and resets its
+// user list. The backend echoes a listed user's messages to all listed users, and drops other messages.
 type generated struct {
 	*fakeTunnel
 	events chan string                // frames, and "loaded ROOM USER" at the end of a load
@@ -23,7 +22,7 @@ type generated struct {
 	dead   chan struct{}
 }
 
-// generates attaches such a backend.
+// generates attaches a backend that imitates Hathora's builder.
 func (w *world) generates(name string) *generated {
 	g := &generated{
 		fakeTunnel: newFakeTunnel(tunnel.Legacy), events: make(chan string, 1000), rooms: make(map[string]map[string]bool),
@@ -87,7 +86,7 @@ func (g *generated) dies(w *world) {
 	w.breaks(g.fakeTunnel)
 }
 
-// After a legacy backend has ended, all players of its rooms go on: first with its restarted process, then with another backend.
+// All players keep playing after their legacy backend restarts, and again after their room moves.
 func TestAllPlayersGoOnWithABackendThatLoadsRoomsLate(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {

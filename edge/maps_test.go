@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The number of lobbies is bounded. Lobbies whose rooms have ended are dropped first, then the oldest of the app with the most.
+// At the limit, the lobbies of ended rooms are dropped first, and then the oldest lobbies of the largest app.
 func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 	const most = 100
 	gone := map[wire.RoomID]bool{}
@@ -25,7 +25,7 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 			t.Fatalf("after room %d: %d lobbies are held, %d counted, at most %d are allowed", room, held, l.total, most)
 		}
 	}
-	for i := range 10 * most { // an app each, and gone when the next comes
+	for i := range 10 * most { // each lobby has its own app and ends immediately
 		add(fmt.Sprint(i), i)
 		gone[wire.RoomID(i)] = true
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A backend accepts no messages, and clients of another node send to many of its rooms. The messages that wait at the backend's
-// node stay within its memory budget, and the rooms of another app go on.
+// A peer's clients send to many rooms of a blocked backend. The backlog stays within the memory budget, and other apps keep
+// working.
 func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		const rooms, budget = 40, 16 << 20
@@ -109,7 +109,7 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 	})
 }
 
-// A node opens a flow to a backend that the owner's table does not have yet. What waits on the flow counts as memory of its app.
+// A peer opens a flow before the owner node's table has the backend. The backlog still counts against the backend's app.
 func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		w[0].r.env.Memory = pipe.NewBudget(1 << 20)

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// nodes are several Routers in one bubble, each with a table of its own that follows one log, and links between them.
+// nodes is a set of linked Routers whose tables follow one log.
 type nodes struct {
 	t      *testing.T
 	list   []*world
@@ -21,14 +21,14 @@ type nodes struct {
 	done   []chan error
 
 	mu    sync.Mutex
-	over  map[int]bool    // that were stopped
-	down  map[[2]int]bool // by who dials and who is dialled
+	over  map[int]bool    // stopped nodes
+	down  map[[2]int]bool // blocked pairs of dialer and listener
 	conns map[[2]int][]net.Conn
 }
 
 var errNoWay = errors.New("no way to that node")
 
-// inNodes runs f with n nodes; those of them that it does not stop are stopped afterwards, and nothing may be left.
+// inNodes runs f with n nodes in fake time, and then stops them.
 func inNodes(t *testing.T, n int, change func(*Config), f func(c *nodes, w []*world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -130,7 +130,7 @@ func (c *nodes) prober() func(context.Context, wire.LeaseID, wire.BackendID, wir
 	}
 }
 
-// cut ends the connections that one node has made to another, and lets it make no more while down.
+// cut closes the connections that one node has dialed to another. If down is true, it also blocks new ones.
 func (c *nodes) cut(from, to int, down bool) {
 	c.mu.Lock()
 	key := [2]int{from, to}
@@ -142,7 +142,7 @@ func (c *nodes) cut(from, to int, down bool) {
 	}
 }
 
-// settle lets pauses of the order of a link's acknowledgement pass.
+// settle waits for short timers, such as delayed acknowledgements.
 func settle() {
 	time.Sleep(time.Second)
 	synctest.Wait()

@@ -13,20 +13,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fakeLog is what the tables of several nodes are made of.
+// fakeLog is the command log that all tables of a test share.
 type fakeLog struct {
 	mu      sync.Mutex
 	entries [][]byte
 	placers []*fakePlacer
 }
 
-// fakePlacer commits commands to a real table at once, and to those of the other nodes unless they are held up. What it
-// decides is chosen by the test: the backend named by next, or the live one with the lowest id.
+// fakePlacer commits commands immediately to real tables. It places rooms on the backend next, or else on the one with the
+// lowest ID.
 type fakePlacer struct {
 	t     *testing.T
 	table *placement.Table
 	log   *fakeLog
-	slow  bool // its table stands still but for its own commands; guarded by log.mu
+	slow  bool // the table advances only on this node's own commands; guarded by log.mu
 
 	mu   sync.Mutex
 	node wire.LeaseID
@@ -36,11 +36,11 @@ type fakePlacer struct {
 
 	placing, placed func() // when not nil, called before and after a room is placed
 
-	leaderless atomic.Bool  // Gone fails
-	unsure     atomic.Bool  // a registration is committed, but its answer is lost
+	leaderless atomic.Bool  // Barrier and Gone fail
+	unsure     atomic.Bool  // registrations commit but return an error
 	delay      atomic.Int64 // the time.Duration that a registration takes
 
-	elected atomic.Pointer[time.Time] // Gone waits until then
+	elected atomic.Pointer[time.Time] // Barrier and Gone block until this time
 }
 
 func newFakePlacer(t *testing.T) *fakePlacer {
@@ -51,7 +51,7 @@ func newFakePlacer(t *testing.T) *fakePlacer {
 	return p
 }
 
-// another adds a node to those of p.
+// another adds a node to the cluster of p.
 func (p *fakePlacer) another() *fakePlacer {
 	p.log.mu.Lock()
 	n := len(p.log.placers) + 1
@@ -77,7 +77,7 @@ func (p *fakePlacer) apply(c placement.Command) (own placement.Result) {
 	return own
 }
 
-// catchUpLocked applies what the table has not had, and returns the last result.
+// catchUpLocked applies the missing entries and returns the last result.
 func (p *fakePlacer) catchUpLocked() (last placement.Result) {
 	for p.table.Index() < uint64(len(p.log.entries)) {
 		i := p.table.Index()
@@ -91,7 +91,7 @@ func (p *fakePlacer) catchUpLocked() (last placement.Result) {
 	return last
 }
 
-// hold lets the table stand still, or go on.
+// hold pauses or resumes replication to this node's table.
 func (p *fakePlacer) hold(on bool) {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
@@ -118,7 +118,7 @@ func (p *fakePlacer) errOf(r placement.Result) error {
 func (p *fakePlacer) Table() *placement.Table { return p.table }
 func (p *fakePlacer) Node() wire.LeaseID      { return p.node }
 
-// choose takes the backend that the test named, else the first that is not avoided.
+// choose returns the backend next, or else the first backend other than avoid.
 func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
 	list := p.table.Backends(app)
 	p.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A native backend keeps its end of a session until the node closes it, also if it cannot load the room.
+// A native backend keeps a session until the node closes it, even if it cannot load the room.
 func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -20,7 +20,7 @@ func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	})
 }
 
-// A client of an unknown room has left when the backend refuses the room. The node forgets the room's line too.
+// The last client leaves before the backend refuses the room. The node still ends the room's line.
 func TestLineOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")

@@ -124,7 +124,7 @@ func TestPlainTunnelsAreTakenFromListedNetworksOnly(t *testing.T) {
 			if _, err := io.WriteString(conn, `{"appSecret":"secret","storeId":"a"}`); err != nil {
 				t.Fatal(err)
 			}
-			_, _ = io.ReadAll(conn) // its end, or a reset
+			_, _ = io.ReadAll(conn) // returns when the node closes the connection
 			eventually(t, "a refusal", func() bool { return r.refusals(refusedPlain) == 1 })
 			if n := len(r.env.Table.Backends(wire.AppIDOf("secret"))); n != 0 {
 				t.Errorf("%d backends were attached", n)
@@ -146,13 +146,12 @@ func TestDrainingNodeRefusesTunnels(t *testing.T) {
 	}
 }
 
-// deaf is a backend to which only the end of its tunnel may be sent.
+// deaf is a tunnel.Handler that panics on any frame.
 type deaf struct{ tunnel.Handler }
 
 func (deaf) Drained() {}
 
-// A native backend is told by a code when trying again is in vain: its secret opens no app, or a newer connection of the
-// same process, or of its clone, has taken its place.
+// A close code stops a native backend from retrying if its secret is unknown or a newer tunnel has replaced it.
 func TestNativeBackendsAreToldToStop(t *testing.T) {
 	attach := func(conn net.Conn) (*tunnel.Attachment, error) {
 		reg := tunnel.Registration{Kind: tunnel.Native, Secret: "secret", BackendName: "s1", Incarnation: [16]byte{1}}
@@ -193,7 +192,7 @@ func TestNativeBackendsAreToldToStop(t *testing.T) {
 	}
 }
 
-// One port takes legacy registrations in the clear and inside TLS; from where plain tunnels are not welcome, TLS still is.
+// One port accepts plain and TLS registrations. TLS also works from networks outside PlainFrom.
 func TestTunnelPortTellsTLSFromPlain(t *testing.T) {
 	certificates := httptest.NewTLSServer(nil)
 	defer certificates.Close()
@@ -232,7 +231,7 @@ func TestTunnelPortTellsTLSFromPlain(t *testing.T) {
 	eventually(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 1 })
 }
 
-// One app, and with open apps also one address, gets a limited share of the node's tunnels. A tunnel that ends frees its part.
+// Tunnels are limited per app and, for unlisted apps, per address. A closed tunnel frees its slot.
 func TestNobodyFillsTheTunnelPortAlone(t *testing.T) {
 	r, dial := tunnelPort(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 2, 3 })
 	attach := func(secret, name string) net.Conn {
@@ -256,7 +255,7 @@ func TestNobodyFillsTheTunnelPortAlone(t *testing.T) {
 	eventually(t, "room again", func() bool { attach("three", "a"); return backends("three") == 1 })
 }
 
-// Each registration changes the table of all nodes. A backend above the limit is told to try again, and other apps do not notice.
+// The node refuses registrations above an app's rate limit. Other apps are unaffected.
 func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
 	inWorld(t, func(c *Config) { c.TunnelsPerApp = 200 }, func(w *world) {
 		for range 2 * 200 {

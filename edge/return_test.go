@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// A backend moves to another node and back at once. The end of its first flow is noticed when the second one is there already.
+// A backend moves to another node and straight back. The first flow reports its end after the second one has opened.
 func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
 		w[0].backend(tunnel.Native, secret, "s1")

@@ -76,7 +76,7 @@ func TestRoomThatItsBackendDoesNotHaveLeavesNoRow(t *testing.T) {
 		p := w.joins(secret, 7, "ann")
 		b.take()
 		w.says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
-		want(t, "backend", b.take(), "") // no UNSUBSCRIBE where the row was tentative
+		want(t, "backend", b.take(), "") // a tentative room gets no UNSUBSCRIBE
 		p.leaves()
 		if _, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
@@ -141,7 +141,7 @@ func TestRoomsMoveWhenTheGraceIsOver(t *testing.T) {
 		want(t, "the other backend", b2.take(), "")
 		time.Sleep(200*time.Millisecond + loadTimeout)
 		want(t, "the other backend", b2.take(), `open 7 ann; data 7 ann 1 "held"`)
-		// The first one comes back: it may still believe to have ann.
+		// The first backend returns and may still list ann.
 		back := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "the returned backend", back.take(), "confirm; close 7 ann")
 		w.says(back, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("zombie")) })
@@ -187,7 +187,7 @@ func TestOpenSessionsAreHeldAndThenClosed(t *testing.T) {
 	})
 }
 
-// A native client can tell a node that holds its messages from one that has died.
+// Heartbeats let a native client distinguish a waiting node from a dead one.
 func TestClientWhoseMessageWaitsGetsHeartbeats(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -240,7 +240,7 @@ func TestSecondProcessWithOneBackendName(t *testing.T) {
 		old.alive = false
 		third := newFakeTunnel(tunnel.Legacy)
 		w.attach(third, secret, "s1")
-		time.Sleep(4 * time.Second) // the probe takes 3
+		time.Sleep(4 * time.Second) // the probe times out after 3 s
 		want(t, "third process", third.take(), "confirm")
 	})
 }

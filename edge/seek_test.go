@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// While no command is committed, joins are refused after a while, and the clients retry. Later all of them hear their backend.
+// While commits are blocked, joins time out and clients retry. Afterwards every client receives its backend's messages.
 func TestClientsHearTheirBackendAfterCommitsWereHeldUp(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
@@ -53,7 +53,7 @@ func TestClientThatReloadsDuringPlacementHearsItsBackend(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		placed := make(chan struct{})
-		w.placer.placed = func() { <-placed } // the row is committed, and the room has not seen it
+		w.placer.placed = func() { <-placed } // the row is committed, but Place has not returned
 		ctx, reload := context.WithCancel(w.ctx)
 		w.r.env.Go(func(context.Context) {
 			if session, _ := w.r.Join(ctx, joinOf(secret, 7, "ann", &fakeOut{})); session != nil {
@@ -106,7 +106,7 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		bob, zoe := w[0].joins(secret, 7, "bob"), w[1].joins(secret, 8, "zoe") // so that there is a room and a flow
+		bob, zoe := w[0].joins(secret, 7, "bob"), w[1].joins(secret, 8, "zoe") // creates a room and a flow
 		loads()
 		w[0].breaks(b)
 		one, two := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 7, "ann")
@@ -143,7 +143,7 @@ func TestPanicWhileARoomIsPlacedRefusesItsClients(t *testing.T) {
 	})
 }
 
-// A panic while queued messages of another node are passed on ends their flow. Then the sessions are opened again.
+// A panic while draining a backlog ends the flow. The peer then reopens its sessions.
 func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
@@ -185,7 +185,6 @@ func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
 	})
 }
 
-// The clients of a closing room stay until they are closed with a reason. A seek that still runs must not close them earlier.
 func TestSeekLeavesTheClientsOfAClosingRoomAlone(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		b := w.backend(tunnel.Legacy, secret, "s1")

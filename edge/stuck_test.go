@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A backend stops accepting messages of one room. The room's clients that send are closed after the hold, at any node. Other
-// rooms go on.
+// A backend stops accepting one room's messages. The node closes that room's blocked clients after the hold, and other rooms
+// keep working.
 func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
 		b := owner.backend(tunnel.Native, secret, "s1")

@@ -14,7 +14,7 @@ func TestManyRoomsThatMoveHoldUpNoOtherApp(t *testing.T) {
 	inWorld(t, nil, func(w *world) {
 		const rooms = 3000
 		other := "another secret"
-		for i := 0; wire.AppIDOf(other).Hash()%64 != wire.AppIDOf(secret).Hash()%64; i++ { // apps with similar ids share nothing either
+		for i := 0; wire.AppIDOf(other).Hash()%64 != wire.AppIDOf(secret).Hash()%64; i++ { // picks an app with a similar hash
 			other = fmt.Sprint("another secret ", i)
 		}
 		w.placer.placing = func() { time.Sleep(200 * time.Millisecond) }

@@ -7,8 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// Unreliable messages never wait: neither behind reliable ones that the backend does not accept, nor for a backend. Those that
-// cannot go on are dropped, and the numbers of the others have no holes.
+// The node drops an unreliable message that would have to wait. Reliable messages keep consecutive numbers.
 func TestUnreliableMessagesNeverWait(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
 		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
@@ -21,7 +20,7 @@ func TestUnreliableMessagesNeverWait(t *testing.T) {
 			ann.sends("first")
 			full := make(chan struct{})
 			b.blocks(full, 0)
-			ann.sends("second") // waits
+			ann.sends("second") // blocks
 			loose("two")
 			loads()
 			heard := b.take()
