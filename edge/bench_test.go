@@ -47,7 +47,7 @@ type nullLine struct{}
 // benchRoom returns a Router with one room on a null tunnel, the tunnel's sink and the room's sessions.
 func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
 	p, app := newFakePlacer(&testing.T{}), room7.App
-	r := newWorld(&testing.T{}, nil, p).r
+	r := newTestNode(&testing.T{}, nil, p).r
 	r.env.Log = slog.New(slog.DiscardHandler)
 	b.Cleanup(r.env.Wait)
 	b.Cleanup(r.env.Stop)

@@ -13,24 +13,24 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// story is a sequence of random events on three nodes. No session or room may remain at the end.
-type story struct {
-	t     *testing.T
-	rng   *rand.Rand
-	c     *nodes
-	w     []*world
-	kinds []tunnel.Kind
-	tuns  []*fakeTunnel // by backend; nil while it has no tunnel
-	heard []string      // the frames that each backend received on all its tunnels
-	here  []*player
-	begin time.Time
-	left  int // remaining events
+// chaosRun is a sequence of random events on three nodes. No session or room may remain at the end.
+type chaosRun struct {
+	t       *testing.T
+	rng     *rand.Rand
+	c       *testCluster
+	w       []*testNode
+	kinds   []tunnel.Kind
+	tuns    []*fakeTunnel // by backend; nil while it has no tunnel
+	frames  []string      // the frames that each backend received on all its tunnels
+	players []*player
+	begin   time.Time
+	left    int // remaining events
 
 	cuts   int // depth of nested network cuts
 	healBy time.Time
 }
 
-func TestEverythingComesToRest(t *testing.T) {
+func TestRandomFaultsLeaveNoState(t *testing.T) {
 	const seeds = 12
 	first := rand.Uint64() % 1_000_000
 	if again := os.Getenv("TRUNKLINE_SEED"); again != "" {
@@ -39,78 +39,78 @@ func TestEverythingComesToRest(t *testing.T) {
 	t.Logf("seeds %d to %d", first, first+seeds-1)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inNodes(t, 3, nil, func(c *nodes, w []*world) {
-				s := &story{
+			withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
+				s := &chaosRun{
 					t: t, rng: rand.New(rand.NewPCG(seed, 0)), c: c, w: w,
 					kinds: []tunnel.Kind{tunnel.Legacy, tunnel.Native, tunnel.Legacy, tunnel.Native},
 				}
 				s.begin = time.Now()
-				s.tuns, s.heard = make([]*fakeTunnel, len(s.kinds)), make([]string, len(s.kinds))
+				s.tuns, s.frames = make([]*fakeTunnel, len(s.kinds)), make([]string, len(s.kinds))
 				for s.left = 150; s.left > 0; {
-					s.meanwhile(s.left + 1)
+					s.runEvents(s.left + 1)
 				}
-				s.rest()
+				s.healAndCheck()
 			})
 		})
 	}
 }
 
 // app keeps legacy and native backends apart, so that a room stays with its kind.
-func (s *story) app(i int) string {
+func (s *chaosRun) app(i int) string {
 	return fmt.Sprintf("the secret of %s backends", s.kinds[i%len(s.kinds)])
 }
 
-// say logs an event in verbose mode. Set TRUNKLINE_SEED to replay a run.
-func (s *story) say(format string, a ...any) {
+// logf logs an event in verbose mode. Set TRUNKLINE_SEED to replay a run.
+func (s *chaosRun) logf(format string, a ...any) {
 	if testing.Verbose() {
 		s.t.Logf("%6.1f %s", time.Since(s.begin).Seconds(), fmt.Sprintf(format, a...))
 	}
 }
 
-func (s *story) event() {
+func (s *chaosRun) event() {
 	switch n := s.rng.IntN(10); {
 	case n < 3:
-		s.joins()
-	case n < 5 && len(s.here) > 0:
-		i := s.rng.IntN(len(s.here))
-		p := s.here[i]
+		s.join()
+	case n < 5 && len(s.players) > 0:
+		i := s.rng.IntN(len(s.players))
+		p := s.players[i]
 		if p.busy.Load() {
 			return
 		}
-		s.say("leaves %s %s of node %d app %s", p.room, p.user, s.c.indexOf(p.w.placer.node), p.app)
-		p.leaves()
-		s.here = append(s.here[:i], s.here[i+1:]...)
+		s.logf("leaves %s %s of node %d app %s", p.room, p.user, s.c.indexOf(p.w.placer.node), p.app)
+		p.leave()
+		s.players = append(s.players[:i], s.players[i+1:]...)
 	case n < 6:
 		s.attach(s.rng.IntN(len(s.tuns)))
 	case n < 7:
-		s.breaks(s.rng.IntN(len(s.tuns)))
+		s.breakTunnel(s.rng.IntN(len(s.tuns)))
 	case n < 8:
 		a, b := s.rng.IntN(3), s.rng.IntN(3)
-		s.say("cut %d %d", a, b)
+		s.logf("cut %d %d", a, b)
 		s.c.cut(a, b, s.rng.IntN(2) == 0)
 		if s.cuts++; s.cuts == 1 {
 			s.healBy = time.Now().Add(time.Minute) // a disconnected link expires after two minutes
 		}
-		s.meanwhile(40)
+		s.runEvents(40)
 		s.cuts--
 		s.c.cut(a, b, false)
-		s.say("healed %d %d", a, b)
+		s.logf("healed %d %d", a, b)
 	case n < 9: // the lag stays shorter than a node lease
 		p := s.w[s.rng.IntN(3)].placer
 		p.hold(true)
-		s.joins()
+		s.join()
 		s.attach(s.rng.IntN(len(s.tuns)))
 		time.Sleep(time.Duration(s.rng.IntN(3000)) * time.Millisecond)
 		p.hold(false)
-	case len(s.here) > 0:
-		if p := s.here[s.rng.IntN(len(s.here))]; !p.busy.Load() {
-			p.sends("x")
+	case len(s.players) > 0:
+		if p := s.players[s.rng.IntN(len(s.players))]; !p.busy.Load() {
+			p.send("x")
 		}
 	}
 }
 
-// meanwhile runs up to n random events.
-func (s *story) meanwhile(n int) {
+// runEvents runs up to n random events.
+func (s *chaosRun) runEvents(n int) {
 	for range s.rng.IntN(n) {
 		if s.left--; s.left < 0 || s.cuts > 0 && time.Now().After(s.healBy) {
 			return
@@ -120,52 +120,52 @@ func (s *story) meanwhile(n int) {
 	}
 }
 
-func (s *story) joins() {
+func (s *chaosRun) join() {
 	w, app := s.w[s.rng.IntN(3)], s.app(s.rng.IntN(2))
 	id, user := wire.RoomID(s.rng.IntN(5)+1), fmt.Sprint("user", s.rng.IntN(4))
-	p, refusal := w.tries(app, id, user)
-	s.say("joins %s %s at node %d app %s: %v", id, user, s.c.indexOf(w.placer.node), app, refusal)
+	p, refusal := w.tryJoin(app, id, user)
+	s.logf("joins %s %s at node %d app %s: %v", id, user, s.c.indexOf(w.placer.node), app, refusal)
 	if refusal == nil {
 		p.room, p.app, p.user = id, app, user
-		s.here = append(s.here, p)
+		s.players = append(s.players, p)
 	}
 }
 
 // attach reconnects a backend to a random node.
-func (s *story) attach(i int) {
+func (s *chaosRun) attach(i int) {
 	s.collect(i)
 	if old := s.tuns[i]; old != nil && s.kinds[i] == tunnel.Legacy {
-		s.breaks(i)
+		s.breakTunnel(i)
 	}
 	tun := newFakeTunnel(s.kinds[i])
 	s.tuns[i] = tun
 	at := s.rng.IntN(3)
-	s.say("attach backend %d at node %d", i, at)
+	s.logf("attach backend %d at node %d", i, at)
 	s.w[at].attach(tun, s.app(i), fmt.Sprint("s", i))
 }
 
-func (s *story) breaks(i int) {
+func (s *chaosRun) breakTunnel(i int) {
 	if tun := s.tuns[i]; tun != nil {
 		s.collect(i)
-		s.say("breaks backend %d", i)
+		s.logf("breaks backend %d", i)
 		tun.Close(tunnel.ReasonIdle) // the process survives and keeps its users
 		s.tuns[i] = nil
 		synctest.Wait()
 	}
 }
 
-func (s *story) collect(i int) {
+func (s *chaosRun) collect(i int) {
 	if tun := s.tuns[i]; tun != nil {
 		if h := tun.take(); h != "" {
-			s.say("backend %d heard %s", i, h)
-			s.heard[i] += "; " + h
+			s.logf("backend %d received %s", i, h)
+			s.frames[i] += "; " + h
 		}
 	}
 }
 
-// rest repairs everything, checks that the remaining clients are served, and lets them leave.
-func (s *story) rest() {
-	s.say("rest")
+// healAndCheck repairs everything, checks that the remaining clients are served, and lets them leave.
+func (s *chaosRun) healAndCheck() {
+	s.logf("rest")
 	for i := range 3 {
 		s.w[i].placer.hold(false)
 		for j := range 3 {
@@ -176,23 +176,23 @@ func (s *story) rest() {
 		s.attach(i)
 	}
 	time.Sleep(50 * time.Second)
-	for i, p := range s.here {
+	for i, p := range s.players {
 		if p.take(); p.busy.Load() {
 			s.t.Errorf("%s in room %s is still held", p.user, p.room)
 			continue
 		}
-		p.sends(fmt.Sprint("last words of ", i))
+		p.send(fmt.Sprint("last words of ", i))
 	}
 	time.Sleep(5 * time.Second)
 	for i := range s.tuns {
 		s.collect(i)
 	}
-	all := strings.Join(s.heard, "|")
-	for i, p := range s.here {
+	all := strings.Join(s.frames, "|")
+	for i, p := range s.players {
 		if n := strings.Count(all, fmt.Sprintf("%q", fmt.Sprint("last words of ", i))); n != 1 && !p.closed.Load() {
 			s.t.Errorf("the last words of %s in room %s arrived %d times", p.user, p.room, n)
 		}
-		p.leaves()
+		p.leave()
 	}
 	time.Sleep(time.Minute)
 	for i := range s.tuns {
@@ -213,16 +213,16 @@ func (s *story) rest() {
 }
 
 // checkUsers checks that a legacy backend's last frame for each user is a leave.
-func (s *story) checkUsers(i int) {
+func (s *chaosRun) checkUsers(i int) {
 	last := make(map[string]string)
-	for _, h := range strings.Split(s.heard[i], "; ") {
+	for _, h := range strings.Split(s.frames[i], "; ") {
 		if what, who, ok := strings.Cut(h, " "); ok && (what == "open" || what == "close") {
 			last[who] = what
 		}
 	}
 	for who, what := range last {
 		if what == "open" && s.kinds[i] == tunnel.Legacy {
-			s.t.Errorf("backend %d still believes to have %s", i, who)
+			s.t.Errorf("backend %d still lists %s", i, who)
 		}
 	}
 }

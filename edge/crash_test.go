@@ -14,9 +14,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// crashes runs a legacy backend that crashes on a SUBSCRIBE for a fatal room and restarts after 1.5 s. It returns the crash
+// runCrashingBackend runs a legacy backend that crashes on a SUBSCRIBE for a fatal room and restarts after 1.5 s. It returns the crash
 // counter.
-func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
+func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int32 {
 	deaths := new(atomic.Int32)
 	w.r.env.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
@@ -38,7 +38,7 @@ func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
 				id, _ := wire.ParseRoomID(f[1])
 				w.r.env.Go(func(context.Context) {
 					select {
-					case tun.say <- func(s tunnel.Sink) { s.ToUser(id, 0, []byte(f[2]), []byte("hi")) }:
+					case tun.calls <- func(s tunnel.Sink) { s.ToUser(id, 0, []byte(f[2]), []byte("hi")) }:
 					case <-dead:
 					case <-ctx.Done():
 					}
@@ -62,21 +62,21 @@ func (w *world) crashes(name string, fatal ...string) *atomic.Int32 {
 func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 	for _, grace := range []time.Duration{3 * time.Second, time.Second} { // the backend restarts within its grace, or after it
 		t.Run(fmt.Sprint("grace ", grace), func(t *testing.T) {
-			inWorld(t, func(c *Config) { c.LegacyGrace = grace }, func(w *world) {
+			withNode(t, func(c *Config) { c.LegacyGrace = grace }, func(w *testNode) {
 				b := w.backend(tunnel.Legacy, secret, "s1")
-				ann, bob, eve := w.joins(secret, 7, "ann"), w.joins(secret, 7, "bob"), w.joins(secret, 8, "eve")
+				ann, bob, eve := w.join(secret, 7, "ann"), w.join(secret, 7, "bob"), w.join(secret, 8, "eve")
 				for _, id := range []wire.RoomID{7, 8} {
-					w.says(b, func(s tunnel.Sink) { s.ToUser(id, 0, []byte("ann"), nil); s.ToUser(id, 0, []byte("eve"), nil) })
+					w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(id, 0, []byte("ann"), nil); s.ToUser(id, 0, []byte("eve"), nil) })
 				}
-				w.breaks(b)
-				deaths := w.crashes("s1", "7")
+				w.breakTunnel(b)
+				deaths := w.runCrashingBackend("s1", "7")
 				time.Sleep(20 * time.Second)
 				closed := "closed 4000 " + wire.CodeRoomNotFound.Reason()
 				if a, b := ann.take(), bob.take(); !strings.Contains(a, closed) || !strings.Contains(b, closed) {
-					t.Errorf("the clients heard %q and %q", a, b)
+					t.Errorf("the clients received %q and %q", a, b)
 				}
-				if heard := eve.take(); !strings.HasSuffix(heard, "hi") {
-					t.Errorf("the client of the other room heard %q", heard)
+				if received := eve.take(); !strings.HasSuffix(received, "hi") {
+					t.Errorf("the client of the other room received %q", received)
 				}
 				if n := deaths.Load(); n != 2 {
 					t.Errorf("the backend died %d times, want 2", n)
@@ -84,55 +84,55 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 				if _, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 					t.Error("the row is still there")
 				}
-				ann.leaves()
-				bob.leaves()
-				eve.leaves()
+				ann.leave()
+				bob.leave()
+				eve.leave()
 			})
 		})
 	}
 }
 
 func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
-	inWorld(t, func(c *Config) { c.LegacyGrace = time.Second }, func(w *world) {
+	withNode(t, func(c *Config) { c.LegacyGrace = time.Second }, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
-		w.says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), nil) })
-		one, two := w.crashes("s2", "7"), w.crashes("s3", "7")
-		w.breaks(b)
+		ann := w.join(secret, 7, "ann")
+		w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), nil) })
+		one, two := w.runCrashingBackend("s2", "7"), w.runCrashingBackend("s3", "7")
+		w.breakTunnel(b)
 		time.Sleep(20 * time.Second)
-		if heard := ann.take(); !strings.Contains(heard, "closed 4000") {
-			t.Errorf("the client heard %q", heard)
+		if received := ann.take(); !strings.Contains(received, "closed 4000") {
+			t.Errorf("the client received %q", received)
 		}
 		if n := one.Load() + two.Load(); n != 2 {
 			t.Errorf("backends died %d times, want 2", n)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // A backend that keeps rooms only in memory loses them in a restart. This one then crashes on every room.
 func TestBackendWithoutItsRoomsCrashesThreeTimesAtMost(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		var players []*player
 		var rooms []string
 		for i := range 20 {
 			id := wire.RoomID(100 + i)
-			players, rooms = append(players, w.joins(secret, id, "ann")), append(rooms, id.String())
+			players, rooms = append(players, w.join(secret, id, "ann")), append(rooms, id.String())
 		}
-		loads()
-		w.breaks(b)
-		deaths := w.crashes("s1", rooms...)
+		awaitLoad()
+		w.breakTunnel(b)
+		deaths := w.runCrashingBackend("s1", rooms...)
 		time.Sleep(25 * time.Second)
 		if n := deaths.Load(); n > 3 {
 			t.Errorf("the backend died %d times", n)
 		}
 		for _, p := range players {
-			if heard := p.take(); !strings.Contains(heard, "closed 4000") {
-				t.Errorf("a client heard %q", heard)
+			if received := p.take(); !strings.Contains(received, "closed 4000") {
+				t.Errorf("a client received %q", received)
 			}
-			p.leaves()
+			p.leave()
 		}
-		w.joins(secret, 7, "eve").leaves()
+		w.join(secret, 7, "eve").leave()
 	})
 }

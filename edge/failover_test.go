@@ -16,34 +16,34 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestRowsOfAnEarlierLifeWaitForTheirBackend(t *testing.T) {
+func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakePlacer(t)
 		app := wire.AppIDOf(secret)
-		first := newWorld(t, nil, p)
-		life, cancel := context.WithCancel(context.Background())
-		first.ctx = life
+		first := newTestNode(t, nil, p)
+		ctx, cancel := context.WithCancel(context.Background())
+		first.ctx = ctx
 		done := make(chan error)
-		go func() { done <- first.r.Run(life) }()
+		go func() { done <- first.r.Run(ctx) }()
 		first.backend(tunnel.Legacy, secret, "s1")
 		first.backend(tunnel.Legacy, secret, "s2")
 		p.next = p.table.Backends(app)[1].ID
-		first.joins(secret, 7, "ann").leaves()
+		first.join(secret, 7, "ann").leave()
 		cancel()
 		<-done
 
-		second := newWorld(t, nil, p)
-		life, cancel = context.WithCancel(context.Background())
-		second.ctx = life
-		go func() { done <- second.r.Run(life) }()
+		second := newTestNode(t, nil, p)
+		ctx, cancel = context.WithCancel(context.Background())
+		second.ctx = ctx
+		go func() { done <- second.r.Run(ctx) }()
 		synctest.Wait()
 		s1 := second.backend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * time.Second)
 		s2 := second.backend(tunnel.Legacy, secret, "s2")
-		ann := second.joins(secret, 7, "ann")
+		ann := second.join(secret, 7, "ann")
 		want(t, "the other backend", s1.take(), "confirm")
 		want(t, "the owner from before", s2.take(), "confirm; open 7 ann")
-		ann.leaves()
+		ann.leave()
 		time.Sleep(5 * time.Second)
 		if n := len(p.table.Backends(app)); n != 2 {
 			t.Errorf("%d backends live, want both: the grace of neither may end", n)
@@ -60,12 +60,12 @@ func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 		app := wire.AppIDOf(secret)
 		id := p.apply(&placement.Register{App: app, BackendName: "s1", Node: p.node}).Backend
 		p.apply(&placement.Create{App: app, Room: 7, Backend: id, Mode: placement.FirmRow})
-		w := newWorld(t, nil, p)
+		w := newTestNode(t, nil, p)
 		ctx, cancel := context.WithCancel(context.Background())
 		w.ctx = ctx
 		joined := make(chan *player)
 		go func() {
-			ann, _ := w.tries(secret, 7, "ann")
+			ann, _ := w.tryJoin(secret, 7, "ann")
 			joined <- ann
 		}()
 		synctest.Wait() // the join waits, and Run has not begun
@@ -82,101 +82,101 @@ func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 	})
 }
 
-func TestNativeBackendHearsWhoLeftWhileItWasAway(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestNativeBackendReceivesLeavesAfterReconnecting(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann, bob := w.joins(secret, 7, "ann"), w.joins(secret, 7, "bob")
-		w.breaks(b)
-		bob.leaves()
+		ann, bob := w.join(secret, 7, "ann"), w.join(secret, 7, "bob")
+		w.breakTunnel(b)
+		bob.leave()
 		again := w.backend(tunnel.Native, secret, "s1")
 		want(t, "backend", again.take(), "confirm; open 7 bob; close 7 bob; open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestUnnamedBackendHasNoGrace(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Legacy, secret, "")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		b2 := w.backend(tunnel.Legacy, secret, "s2")
 		b2.take()
-		w.breaks(b1)
+		w.breakTunnel(b1)
 		want(t, "the other backend", b2.take(), "open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestManyRoomsMoveTogether(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Legacy, secret, "s1")
 		var players []*player
 		for i := range 300 {
-			players = append(players, w.joins(secret, wire.RoomID(i+1), fmt.Sprint("user", i)))
+			players = append(players, w.join(secret, wire.RoomID(i+1), fmt.Sprint("user", i)))
 		}
 		b2 := w.backend(tunnel.Legacy, secret, "s2")
 		b2.take()
-		w.breaks(b1)
+		w.breakTunnel(b1)
 		time.Sleep(3100 * time.Millisecond)
 		b2.mu.Lock()
-		heard := slices.Clone(b2.heard)
+		received := slices.Clone(b2.frames)
 		b2.mu.Unlock()
-		if len(heard) != 300 {
-			t.Errorf("%d of 300 users reached the other backend", len(heard))
+		if len(received) != 300 {
+			t.Errorf("%d of 300 users reached the other backend", len(received))
 		}
 		for _, p := range players {
-			p.leaves()
+			p.leave()
 		}
 	})
 }
 
 func TestFlappingTunnelMovesNothing(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		other := w.backend(tunnel.Legacy, secret, "s2")
 		other.take()
 		for range 10 {
-			w.breaks(b)
+			w.breakTunnel(b)
 			time.Sleep(1500 * time.Millisecond)
 			b = w.backend(tunnel.Legacy, secret, "s1")
 			want(t, "backend", b.take(), "confirm; open 7 ann")
-			loads() // a backend that ends during a load counts as crashed
+			awaitLoad() // a backend that ends during a load counts as crashed
 		}
 		time.Sleep(10 * time.Second)
 		want(t, "the other backend", other.take(), "")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
-func TestDrainSendsEverybodyElsewhere(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestDrainRedirectsClientsAndBackends(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		b.take()
 		ann.take()
 		w.r.Drain()
 		want(t, "backend", b.take(), "goaway; close 7 ann")
 		want(t, "client", ann.take(), "closed 1012 node is going away, reconnect")
-		if _, refusal := w.tries(secret, 8, "bob"); refusal == nil || refusal.Code != wire.CodeRestart {
+		if _, refusal := w.tryJoin(secret, 8, "bob"); refusal == nil || refusal.Code != wire.CodeRestart {
 			t.Errorf("a join while draining got %v, want 1012", refusal)
 		}
 		if _, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret)}); err == nil {
-			t.Error("a create while draining was taken")
+			t.Error("a create while draining was accepted")
 		}
 		if w.r.Ready() == nil {
-			t.Error("a draining node says it is ready")
+			t.Error("a draining node reports that it is ready")
 		}
-		ann.leaves()
-		w.breaks(b)
+		ann.leave()
+		w.breakTunnel(b)
 		time.Sleep(5 * time.Second)
 		if len(w.r.env.Table.Backends(wire.AppIDOf(secret))) != 1 {
-			t.Error("a node that goes away took its backend along")
+			t.Error("draining removed the backend from the table")
 		}
 	})
 }
 
 func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		app := wire.AppIDOf(secret)
 		create := func(visibility, region string) wire.RoomID {
@@ -194,9 +194,9 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 			roomID := w.placer.ids
 			row, _ := w.r.env.Table.Lookup(app, roomID)
 			if w.r.Status(app, roomID) {
-				t.Error("a pending room is said to be active")
+				t.Error("a pending room is reported as active")
 			}
-			w.says(b, func(s tunnel.Sink) { s.RoomAccepted(roomID, row.Epoch) })
+			w.fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(roomID, row.Epoch) })
 			return <-ids
 		}
 		one, _, three := create("public", "Seattle"), create("private", "Seattle"), create("public", "London")
@@ -208,7 +208,7 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 			t.Errorf("lobbies of Seattle %+v", list)
 		}
 		row, _ := w.r.env.Table.Lookup(app, one)
-		w.says(b, func(s tunnel.Sink) { s.RoomReleased(one, row.Epoch) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(one, row.Epoch) })
 		if list := w.r.Lobbies(app, "", 10); len(list) != 1 || list[0].Room != three {
 			t.Errorf("after the release: %+v", list)
 		}
@@ -219,9 +219,9 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		for _, away := range []time.Duration{0, 500 * time.Millisecond, 4 * time.Second} { // within the grace, and after
-			inWorld(t, nil, func(w *world) {
+			withNode(t, nil, func(w *testNode) {
 				b := w.backend(kind, secret, "s1")
-				w.breaks(b)
+				w.breakTunnel(b)
 				time.Sleep(away)
 				answers := make(chan error, 1)
 				w.r.env.Go(func(ctx context.Context) {
@@ -232,7 +232,7 @@ func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 				b = w.backend(kind, secret, "s1")
 				if kind == tunnel.Native {
 					for _, row := range w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10) {
-						w.says(b, func(s tunnel.Sink) { s.RoomAccepted(row.Room, row.Epoch) })
+						w.fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(row.Room, row.Epoch) })
 					}
 				}
 				if err := <-answers; err != nil {
@@ -244,7 +244,7 @@ func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 }
 
 func TestCreateWithoutABackendEndsInTime(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		start := time.Now()
 		_, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 		if err != api.ErrNoBackend || time.Since(start) != w.r.env.Config.BackendWait {
@@ -257,28 +257,28 @@ func TestCreateWithoutABackendEndsInTime(t *testing.T) {
 }
 
 func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Native, secret, "s1")
 		start := time.Now()
 		_, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 		if err != api.ErrNoBackend || time.Since(start) != 15*time.Second {
-			t.Errorf("%v after %v, want ErrNoInstance after three times 5 s", err, time.Since(start))
+			t.Errorf("%v after %v, want ErrNoBackend after three times 5 s", err, time.Since(start))
 		}
 		if n := len(w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10)); n != 0 {
 			t.Errorf("%d rows left behind", n)
 		}
 		late := wire.MakeEpoch(1, 3)
 		b1.take()
-		w.says(b1, func(s tunnel.Sink) { s.RoomAccepted(1001, late) })
+		w.fromBackend(b1, func(s tunnel.Sink) { s.RoomAccepted(1001, late) })
 		want(t, "the late backend", b1.take(), "not-owner "+wire.RoomID(1001).String())
 	})
 }
 
 func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		b.take()
-		w.says(b, func(s tunnel.Sink) { s.ToAll(99, 5, 0, []byte("x"), false) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.ToAll(99, 5, 0, []byte("x"), false) })
 		want(t, "backend", b.take(), "not-owner "+wire.RoomID(99).String())
 		counted := map[string]float64{}
 		w.r.Collect(func(name string, v float64, labels ...string) { counted[fmt.Sprint(name, labels)] = v })
@@ -290,9 +290,9 @@ func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 
 // Any number of frames for an empty tentative room cause only one proposal.
 func TestRowIsMadeFirmOnce(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		w.joins(secret, 7, "ann").leaves()
+		w.join(secret, 7, "ann").leave()
 		var proposals atomic.Int32
 		committed := make(chan struct{})
 		w.placer.firm = func() {
@@ -300,7 +300,7 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 			<-committed
 		}
 		for range 3 {
-			w.says(b, func(s tunnel.Sink) {
+			w.fromBackend(b, func(s tunnel.Sink) {
 				for range 100 {
 					s.ToUser(7, 0, []byte("ann"), []byte("x"))
 				}
@@ -323,35 +323,35 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 }
 
 func TestUnacknowledgedFramesAreCountedWhenARoomMoves(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		ann.take()
 		for _, m := range []string{"a", "b", "c"} {
-			ann.sends(m)
+			ann.send(m)
 		}
-		w.says(b, func(s tunnel.Sink) { s.Acked(1, 1) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.Acked(1, 1) })
 		want(t, "client", ann.take(), "ack 1")
-		w.breaks(b)
+		w.breakTunnel(b)
 		if n := w.r.env.Stats.Unacked.Load(); n != 2 {
 			t.Errorf("%d frames counted as unacknowledged, want 2", n)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
-func TestUserWhoLeftAsTheTunnelDiedIsTakenOff(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestLeaveOnADeadTunnelIsResent(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		w.joins(secret, 7, "ann").leaves() // the UNSUBSCRIBE is written to a dead connection
-		w.breaks(b)
+		w.join(secret, 7, "ann").leave() // the UNSUBSCRIBE is written to a dead connection
+		w.breakTunnel(b)
 		again := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "backend", again.take(), "confirm; close 7 ann")
 	})
 }
 
 func TestLegacyOwnerAcknowledgesToNativeClients(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		w.backend(tunnel.Legacy, secret, "s1")
 		out := &fakeOut{}
 		q := joinOfSDK(secret, 7, "ann", out)
@@ -370,42 +370,42 @@ func TestLegacyOwnerAcknowledgesToNativeClients(t *testing.T) {
 }
 
 func TestReleasedOldCopyIsForgotten(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.backend(tunnel.Native, secret, "s2")
-		w.breaks(b1)
+		w.breakTunnel(b1)
 		time.Sleep(1100 * time.Millisecond)
 		if moved, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); moved.Taint != "s1" {
 			t.Fatalf("taint %q after the move, want s1", moved.Taint)
 		}
 		back := w.backend(tunnel.Native, secret, "s1")
-		w.says(back, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
+		w.fromBackend(back, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
 		if after, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); after.Taint != "" || after.Free {
 			t.Errorf("row %+v, want it where it was and without a taint", after)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // Many clients leave just before the node notices that the tunnel is dead.
-func TestLegacyBackendHearsOfEverybodyWhoLeftBeforeABreak(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestAllLeavesBeforeABreakAreResent(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		const n = 300
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		var all []*player
 		for i := range n {
-			all = append(all, w.joins(secret, 7, fmt.Sprint("user", i)))
+			all = append(all, w.join(secret, 7, fmt.Sprint("user", i)))
 		}
-		loads()
+		awaitLoad()
 		for _, p := range all {
-			p.leaves()
+			p.leave()
 		}
-		w.breaks(b)
+		w.breakTunnel(b)
 		b = w.backend(tunnel.Legacy, secret, "s1")
 		if told := strings.Count(b.take(), "close 7 user"); told != n {
-			t.Errorf("it hears of %d of %d users", told, n)
+			t.Errorf("the backend received %d of %d leaves", told, n)
 		}
 	})
 }

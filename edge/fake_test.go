@@ -49,7 +49,7 @@ var room7 = room.Key{App: wire.AppIDOf(secret), ID: 7}
 // fakeTunnel records the frames for a backend. Like a real tunnel, it calls its sink only from the goroutine of Run.
 type fakeTunnel struct {
 	kind    tunnel.Kind
-	say     chan func(tunnel.Sink)
+	calls   chan func(tunnel.Sink)
 	done    chan string
 	alive   bool                                          // responds to probes
 	on      func(frame string)                            // optional hook for each frame
@@ -59,30 +59,30 @@ type fakeTunnel struct {
 	largest int    // MaxMessage of its registration
 	join    []byte // join body of the last Open
 
-	mu    sync.Mutex
-	heard []string
-	lines map[wire.RoomID]*atomic.Bool // whether each native line has ended
-	full  chan struct{}                // if set, Admit makes callers wait for it
-	only  wire.RoomID                  // if set, full applies only to this room
-	room  int                          // number of messages to admit despite full
+	mu        sync.Mutex
+	frames    []string
+	lines     map[wire.RoomID]*atomic.Bool // whether each native line has ended
+	full      chan struct{}                // if set, Admit makes callers wait for it
+	only      wire.RoomID                  // if set, full applies only to this room
+	allowance int                          // number of messages to admit despite full
 }
 
 func newFakeTunnel(kind tunnel.Kind) *fakeTunnel {
-	return &fakeTunnel{kind: kind, say: make(chan func(tunnel.Sink)), done: make(chan string, 1)}
+	return &fakeTunnel{kind: kind, calls: make(chan func(tunnel.Sink)), done: make(chan string, 1)}
 }
 
 func (f *fakeTunnel) note(format string, args ...any) {
 	frame := fmt.Sprintf(format, args...)
 	f.mu.Lock()
-	f.heard = append(f.heard, frame)
+	f.frames = append(f.frames, frame)
 	f.mu.Unlock()
 	if f.on != nil {
 		f.on(frame)
 	}
 }
 
-// blocks makes Admit return full. A nonzero only limits that to one room. A nil channel unblocks the tunnel.
-func (f *fakeTunnel) blocks(full chan struct{}, only wire.RoomID) {
+// block makes Admit return full. A nonzero only limits that to one room. A nil channel unblocks the tunnel.
+func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
 	f.full, f.only = full, only
 	f.mu.Unlock()
@@ -92,8 +92,8 @@ func (f *fakeTunnel) blocks(full chan struct{}, only wire.RoomID) {
 func (f *fakeTunnel) take() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := strings.Join(f.heard, "; ")
-	f.heard = nil
+	out := strings.Join(f.frames, "; ")
+	f.frames = nil
 	return out
 }
 
@@ -138,7 +138,7 @@ func (f *fakeTunnel) Close(reason string) {
 func (f *fakeTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 	for {
 		select {
-		case g := <-f.say:
+		case g := <-f.calls:
 			g(sink)
 			sink.Drained()
 		case reason := <-f.done:
@@ -188,8 +188,8 @@ func (l *fakeLine) Admit(int) <-chan struct{} {
 	if l.t.only != 0 && l.t.only != l.room {
 		return nil
 	}
-	if l.t.room > 0 {
-		l.t.room--
+	if l.t.allowance > 0 {
+		l.t.allowance--
 		return nil
 	}
 	return l.t.full
@@ -204,21 +204,21 @@ type fakeOut struct {
 	closed atomic.Bool
 	alive  atomic.Int32 // calls of Alive
 
-	mu    sync.Mutex
-	heard []string
+	mu     sync.Mutex
+	frames []string
 }
 
 func (o *fakeOut) note(s string) {
 	o.mu.Lock()
-	o.heard = append(o.heard, s)
+	o.frames = append(o.frames, s)
 	o.mu.Unlock()
 }
 
 func (o *fakeOut) take() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := strings.Join(o.heard, "; ")
-	o.heard = nil
+	out := strings.Join(o.frames, "; ")
+	o.frames = nil
 	return out
 }
 func (o *fakeOut) Registered()                          { o.note("registered") }
@@ -243,19 +243,19 @@ func (o *fakeOut) Close(code wire.Code, reason string) {
 	}
 }
 
-// world is a Router with its own table.
-type world struct {
+// testNode is a Router with its own table.
+type testNode struct {
 	t      *testing.T
 	r      *Router
 	placer *fakePlacer
 	ctx    context.Context
 }
 
-// inWorld runs f with one node in fake time, and then stops the node.
-func inWorld(t *testing.T, change func(*Config), f func(w *world)) {
+// withNode runs f with one node in fake time, and then stops the node.
+func withNode(t *testing.T, change func(*Config), f func(w *testNode)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, change, newFakePlacer(t))
+		w := newTestNode(t, change, newFakePlacer(t))
 		ctx, cancel := context.WithCancel(context.Background())
 		w.ctx = ctx
 		done := make(chan error)
@@ -268,11 +268,11 @@ func inWorld(t *testing.T, change func(*Config), f func(w *world)) {
 	})
 }
 
-func newWorld(t *testing.T, change func(*Config), p *fakePlacer) *world {
-	return newWorldWith(t, change, p, Deps{})
+func newTestNode(t *testing.T, change func(*Config), p *fakePlacer) *testNode {
+	return newTestNodeWith(t, change, p, Deps{})
 }
 
-func newWorldWith(t *testing.T, change func(*Config), p *fakePlacer, deps Deps) *world {
+func newTestNodeWith(t *testing.T, change func(*Config), p *fakePlacer, deps Deps) *testNode {
 	cfg := Default()
 	cfg.OpenApps = true
 	cfg.UnknownRate = UnknownRate{}
@@ -284,7 +284,7 @@ func newWorldWith(t *testing.T, change func(*Config), p *fakePlacer, deps Deps) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &world{t: t, r: r, placer: p}
+	return &testNode{t: t, r: r, placer: p}
 }
 
 // testLog logs to the test output, which test/gate scans for secrets.
@@ -293,19 +293,19 @@ func testLog() *slog.Logger {
 }
 
 // backend attaches a fake backend and waits until it is served.
-func (w *world) backend(kind tunnel.Kind, secret, name string) *fakeTunnel {
+func (w *testNode) backend(kind tunnel.Kind, secret, name string) *fakeTunnel {
 	tun := newFakeTunnel(kind)
 	w.attach(tun, secret, name)
 	return tun
 }
 
-func (w *world) attach(tun *fakeTunnel, secret, name string) {
+func (w *testNode) attach(tun *fakeTunnel, secret, name string) {
 	w.serve(tun, secret, name)
 	synctest.Wait()
 }
 
 // serve registers a backend in the background.
-func (w *world) serve(tun *fakeTunnel, secret, name string) {
+func (w *testNode) serve(tun *fakeTunnel, secret, name string) {
 	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.largest}
 	if tun.kind == tunnel.Native {
 		copy(reg.Incarnation[:], name+"-incarnation")
@@ -316,14 +316,14 @@ func (w *world) serve(tun *fakeTunnel, secret, name string) {
 	w.r.env.Go(func(ctx context.Context) { w.r.owner.ServeTunnel(ctx, reg, tun, fakeAddr{}) })
 }
 
-// says calls f from the tunnel's reader and waits until all goroutines are idle.
-func (w *world) says(tun *fakeTunnel, f func(s tunnel.Sink)) {
-	tun.say <- f
+// fromBackend calls f from the tunnel's reader and waits until all goroutines are idle.
+func (w *testNode) fromBackend(tun *fakeTunnel, f func(s tunnel.Sink)) {
+	tun.calls <- f
 	synctest.Wait()
 }
 
-// breaks ends the tunnel as if the backend had crashed.
-func (w *world) breaks(tun *fakeTunnel) {
+// breakTunnel ends the tunnel as if the backend had crashed.
+func (w *testNode) breakTunnel(tun *fakeTunnel) {
 	tun.done <- tunnel.ReasonPeer
 	synctest.Wait()
 }
@@ -332,24 +332,24 @@ func (w *world) breaks(tun *fakeTunnel) {
 type player struct {
 	*fakeOut
 	session client.Session
-	w       *world
+	w       *testNode
 	busy    atomic.Bool // the client's reader is blocked in Down
 
 	room      wire.RoomID
 	app, user string
 }
 
-// joins adds a client to a room and fails the test if it is refused.
-func (w *world) joins(secret string, id wire.RoomID, user string) *player {
+// join adds a client to a room and fails the test if it is refused.
+func (w *testNode) join(secret string, id wire.RoomID, user string) *player {
 	w.t.Helper()
-	p, refusal := w.tries(secret, id, user)
+	p, refusal := w.tryJoin(secret, id, user)
 	if refusal != nil {
 		w.t.Fatalf("%s may not join %s: %d %s", user, id, refusal.Code, refusal.Reason)
 	}
 	return p
 }
 
-func (w *world) tries(secret string, id wire.RoomID, user string) (*player, *client.Refusal) {
+func (w *testNode) tryJoin(secret string, id wire.RoomID, user string) (*player, *client.Refusal) {
 	p := &player{fakeOut: &fakeOut{}, w: w}
 	session, refusal := w.r.Join(w.ctx, joinOf(secret, id, user, p.fakeOut))
 	p.session = session
@@ -369,8 +369,8 @@ func joinOfSDK(secret string, id wire.RoomID, user string, out client.Out) clien
 	return q
 }
 
-// sends sends a message in the background, because Down may block.
-func (p *player) sends(msg string) {
+// send sends a message in the background, because Down may block.
+func (p *player) send(msg string) {
 	p.busy.Store(true)
 	p.w.r.env.Go(func(context.Context) {
 		defer p.busy.Store(false)
@@ -380,14 +380,14 @@ func (p *player) sends(msg string) {
 	synctest.Wait()
 }
 
-func (p *player) leaves() {
+func (p *player) leave() {
 	synctest.Wait() // lets held messages finish
 	p.session.Leave()
 	synctest.Wait()
 }
 
-// loads waits until all users of a room are announced to a legacy backend that sends nothing.
-func loads() {
+// awaitLoad waits until all users of a room are announced to a legacy backend that sends nothing.
+func awaitLoad() {
 	time.Sleep(loadTimeout)
 	synctest.Wait()
 }
@@ -397,9 +397,9 @@ type fakeAddr struct{}
 func (fakeAddr) Network() string { return "tcp" }
 func (fakeAddr) String() string  { return "127.0.0.1:9" }
 
-func want(t *testing.T, who, got, expected string) {
+func want(t *testing.T, receiver, got, expected string) {
 	t.Helper()
 	if got != expected {
-		t.Errorf("%s heard %q, want %q", who, got, expected)
+		t.Errorf("%s received %q, want %q", receiver, got, expected)
 	}
 }

@@ -19,27 +19,27 @@ import (
 // handlingTime is how long the backend takes to handle a message.
 const handlingTime = 100 * time.Microsecond
 
-// fatalWorld has native backends that crash when they handle the message "fatal". The next one attaches half a second later.
-type fatalWorld struct {
-	*world
+// crashingBackends has native backends that crash when they handle the message "fatal". The next one attaches half a second later.
+type crashingBackends struct {
+	*testNode
 	deaths atomic.Int32
 
 	mu      sync.Mutex
 	handled map[string]int // by user and message: how often it was handled
 }
 
-func (f *fatalWorld) run() {
+func (f *crashingBackends) run() {
 	f.r.env.Go(func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
-			f.live(ctx, fmt.Sprint("s", i))
+			f.runBackend(ctx, fmt.Sprint("s", i))
 			time.Sleep(500 * time.Millisecond)
 		}
 	})
 	synctest.Wait()
 }
 
-// live runs one backend until it crashes.
-func (f *fatalWorld) live(ctx context.Context, name string) {
+// runBackend runs one backend until it crashes.
+func (f *crashingBackends) runBackend(ctx context.Context, name string) {
 	type message struct {
 		s    *tunnel.Session
 		seq  uint64
@@ -63,7 +63,7 @@ func (f *fatalWorld) live(ctx context.Context, name string) {
 			f.mu.Lock()
 			f.handled[m.s.User+" "+m.text]++
 			f.mu.Unlock()
-			tun.say <- func(s tunnel.Sink) { s.Acked(m.s.Channel, m.seq) }
+			tun.calls <- func(s tunnel.Sink) { s.Acked(m.s.Channel, m.seq) }
 		case <-ctx.Done():
 			return
 		}
@@ -106,8 +106,8 @@ func (c *repeater) run(session client.Session, messages []string, stop <-chan st
 
 // The node sends a fatal message to two backends, then drops it and notifies the client. All other messages are handled.
 func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
-		f := &fatalWorld{world: owner, handled: make(map[string]int)}
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		f := &crashingBackends{testNode: owner, handled: make(map[string]int)}
 		f.run()
 		messages := map[string][]string{"ann": {"1", "2", "fatal", "4", "5"}}
 		for i := range 20 {
@@ -129,17 +129,17 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 			t.Errorf("%d backends have crashed, want 2", n)
 		}
 		for user, texts := range messages {
-			heard := clients[user].take()
+			received := clients[user].take()
 			for i, text := range texts {
 				f.mu.Lock()
 				n := f.handled[user+" "+text]
 				f.mu.Unlock()
 				if n == 0 && text != "fatal" {
-					t.Errorf("message %d of %s was not handled; it heard %s", i+1, user, heard)
+					t.Errorf("message %d of %s was not handled; it received %s", i+1, user, received)
 				}
 			}
-			if dropped := strings.Contains(heard, "lost"); dropped != (user == "ann") {
-				t.Errorf("%s heard %s", user, heard)
+			if dropped := strings.Contains(received, "lost"); dropped != (user == "ann") {
+				t.Errorf("%s received %s", user, received)
 			}
 		}
 		close(stop)
@@ -149,9 +149,9 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 
 // A panic while forwarding a message or a leave ends only one session.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann, bob := edge.joins(secret, 7, "ann"), edge.joinsBySDK(secret, 7, "bob")
+		ann, bob := edge.join(secret, 7, "ann"), edge.joinSDK(secret, 7, "bob")
 		var panicked [2]bool
 		b.on = func(frame string) {
 			for i, what := range []string{"data 7 ann", "close 7 ann"} {
@@ -167,19 +167,19 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 		})
 		time.Sleep(20 * time.Second)
 		b.take()
-		bob.sends("still here")
-		if heard := b.take(); !strings.Contains(heard, "still here") {
-			t.Errorf("the backend heard %q", heard)
+		bob.send("still here")
+		if received := b.take(); !strings.Contains(received, "still here") {
+			t.Errorf("the backend received %q", received)
 		}
-		bob.leaves()
+		bob.leave()
 	})
 }
 
 // A panic while opening or reopening a session affects only its room.
 func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann, bob := edge.joins(secret, 7, "ann"), edge.joins(secret, 8, "bob")
+		ann, bob := edge.join(secret, 7, "ann"), edge.join(secret, 8, "bob")
 		panicsAt := func(b *fakeTunnel, opened string) {
 			done := false
 			b.on = func(frame string) {
@@ -191,51 +191,51 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 		}
 		panicsAt(b, "open 7 eve")
 		edge.r.env.Go(func(context.Context) {
-			if eve, _ := edge.tries(secret, 7, "eve"); eve.session != nil {
+			if eve, _ := edge.tryJoin(secret, 7, "eve"); eve.session != nil {
 				eve.session.Leave()
 			}
 		})
 		time.Sleep(10 * time.Second)
-		bob.sends("still here")
-		if heard := b.take(); !strings.Contains(heard, "still here") {
-			t.Errorf("the backend heard %q after a join failed", heard)
+		bob.send("still here")
+		if received := b.take(); !strings.Contains(received, "still here") {
+			t.Errorf("the backend received %q after a join failed", received)
 		}
-		owner.says(b, func(s tunnel.Sink) { s.Acked(2, 1) })
-		owner.breaks(b)
+		owner.fromBackend(b, func(s tunnel.Sink) { s.Acked(2, 1) })
+		owner.breakTunnel(b)
 		b = newFakeTunnel(tunnel.Native)
 		panicsAt(b, "open 7 ann")
 		owner.attach(b, secret, "s1")
 		time.Sleep(10 * time.Second)
-		bob.sends("here too")
-		if heard := b.take(); !strings.Contains(heard, "here too") {
-			t.Errorf("the backend heard %q after it had come back", heard)
+		bob.send("here too")
+		if received := b.take(); !strings.Contains(received, "here too") {
+			t.Errorf("the backend received %q after it had come back", received)
 		}
-		bob.leaves()
-		ann.leaves()
+		bob.leave()
+		ann.leave()
 	})
 }
 
 // A panic while announcing users after a load affects only their room.
 func TestPanicAfterARoomWasLoadedLeavesTheOthersAlone(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Legacy, secret, "s1")
 		b.on = func(frame string) {
 			if frame == "open 7 eve" {
 				panic("a mistake")
 			}
 		}
-		bob := edge.joins(secret, 8, "bob")
-		ann, eve := edge.joins(secret, 7, "ann"), edge.joins(secret, 7, "eve")
-		loads()
-		owner.says(b, func(s tunnel.Sink) {
+		bob := edge.join(secret, 8, "bob")
+		ann, eve := edge.join(secret, 7, "ann"), edge.join(secret, 7, "eve")
+		awaitLoad()
+		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.ToUser(7, 0, []byte("ann"), []byte("a"))
 			s.ToUser(8, 0, []byte("bob"), []byte("b"))
 		})
-		if heard := bob.take(); heard != "registered; b" {
-			t.Errorf("a client of another room heard %q", heard)
+		if received := bob.take(); received != "registered; b" {
+			t.Errorf("a client of another room received %q", received)
 		}
 		for _, p := range []*player{ann, eve, bob} {
-			p.leaves()
+			p.leave()
 		}
 	})
 }

@@ -21,7 +21,7 @@ import (
 
 // These tests combine packages tunnel and link over TLS on loopback.
 
-const flowPatience = 20 * time.Second
+const flowTimeout = 20 * time.Second
 
 // counted is a connection that counts the bytes written, including TLS overhead.
 type counted struct {
@@ -177,8 +177,8 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	r.near.Store(&carriedEnd{near: tunnel.NewNear(uncounted{r.flow}, tunnel.Default()), sink: sinkOf{r: r}, ended: make(chan error, 1)})
 	select {
 	case <-r.ready:
-	case <-time.After(flowPatience):
-		t.Fatal("the flow does not come through")
+	case <-time.After(flowTimeout):
+		t.Fatal("the flow did not open")
 	}
 	return r
 }
@@ -205,8 +205,8 @@ func (r *nearAndFar) sessions(t testing.TB, n int, opened <-chan struct{}) []*tu
 	for range n {
 		select {
 		case <-opened:
-		case <-time.After(flowPatience):
-			t.Fatal("a session does not come through")
+		case <-time.After(flowTimeout):
+			t.Fatal("a session did not open")
 		}
 	}
 	return out
@@ -287,7 +287,7 @@ func TestMessagesCrossTheLinkInOrderWhateverBreaks(t *testing.T) {
 		senders.Wait()
 		select {
 		case <-done:
-		case <-time.After(flowPatience):
+		case <-time.After(flowTimeout):
 			t.Fatalf("not all arrive: %v", next)
 		}
 		if n := r.links[0].Peers()[0].Breaks; n < 10 {
@@ -296,7 +296,7 @@ func TestMessagesCrossTheLinkInOrderWhateverBreaks(t *testing.T) {
 	})
 }
 
-func TestFramesOnTheLinkTakeNoMemory(t *testing.T) {
+func TestFramesOnTheLinkDoNotAllocate(t *testing.T) {
 	if raced {
 		t.Skip("pools forget under the race detector")
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// accepts makes the backend accept sessions, so that broadcasts reach them.
-func (w *world) accepts(b *fakeTunnel, all []*player) {
-	w.says(b, func(s tunnel.Sink) {
+// acceptSessions makes the backend accept sessions, so that broadcasts reach them.
+func (w *testNode) acceptSessions(b *fakeTunnel, all []*player) {
+	w.fromBackend(b, func(s tunnel.Sink) {
 		for _, p := range all {
 			s.SessionAccepted(p.session.(*room.Session).Info.Channel)
 		}
@@ -25,15 +25,15 @@ func (w *world) accepts(b *fakeTunnel, all []*player) {
 
 // The tunnel's reader keeps reading during a large broadcast, so a reply to one client does not wait for it.
 func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		const clients = 1000
 		gate, written := make(chan struct{}), new(atomic.Int32)
 		all := make([]*player, clients)
 		for i := range all {
-			all[i] = w.joins(secret, 7, fmt.Sprint("user", i))
+			all[i] = w.join(secret, 7, fmt.Sprint("user", i))
 		}
-		w.accepts(b, all)
+		w.acceptSessions(b, all)
 		for i, p := range all {
 			p.take()
 			p.flush = func() {
@@ -44,20 +44,20 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 			}
 		}
 		time.AfterFunc(time.Minute, func() { close(gate) })
-		one := w.joins(secret, 8, "one")
+		one := w.join(secret, 8, "one")
 		one.take()
 		answered := new(atomic.Int32)
 		one.flush = func() { answered.Add(1) }
 		row7, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		row8, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 8)
 		toAll := func(text string) {
-			w.says(b, func(s tunnel.Sink) {
+			w.fromBackend(b, func(s tunnel.Sink) {
 				s.ToAll(7, row7.Epoch, 0, []byte(text), false)
 				s.Drained()
 			})
 		}
 		toAll("first")
-		w.says(b, func(s tunnel.Sink) {
+		w.fromBackend(b, func(s tunnel.Sink) {
 			s.ToUser(8, row8.Epoch, []byte("one"), []byte("answer"))
 			s.Drained()
 		})
@@ -79,25 +79,25 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 			t.Errorf("the next broadcast flushed %d of %d clients", n, clients)
 		}
 		for _, p := range append(all, one) {
-			p.leaves()
+			p.leave()
 		}
 	})
 }
 
 // A reader that is too far ahead of the goroutines that write broadcasts waits for them. That limits the clients' queues.
 func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		gate := make(chan struct{})
 		all := make([]*player, room.InlineFlushes+1)
 		for i := range all {
-			all[i] = w.joins(secret, 7, fmt.Sprint("user", i))
+			all[i] = w.join(secret, 7, fmt.Sprint("user", i))
 		}
-		w.accepts(b, all)
+		w.acceptSessions(b, all)
 		all[len(all)-1].flush = func() { <-gate }
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		read := 0
-		w.says(b, func(s tunnel.Sink) {
+		w.fromBackend(b, func(s tunnel.Sink) {
 			for range 24 {
 				s.ToAll(7, row.Epoch, 0, make([]byte, 32<<10), false)
 				s.Drained()
@@ -113,40 +113,40 @@ func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 			t.Errorf("%d bytes were read in the end", read)
 		}
 		for _, p := range all {
-			p.leaves()
+			p.leave()
 		}
 	})
 }
 
 // A message that arrives just before its flow ends is still flushed to the client, and so are all later ones.
 func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
-	inNodes(t, 2, nil, func(c *nodes, w []*world) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joinsBySDK(secret, 7, "ann")
+		ann := w[1].joinSDK(secret, 7, "ann")
 		ann.take()
 		ann.flush = func() { ann.note("written") }
 		c.cut(1, 0, true) // so that the client's node reads the message and the end of the flow together
 		synctest.Wait()
-		w[0].says(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
 		w[0].r.bridge.Inbound()[0].Cut()
 		c.cut(1, 0, false)
 		time.Sleep(5 * time.Second)
-		if heard := ann.take(); !strings.Contains(heard, "first; written") || !strings.Contains(heard, "gap; written") {
-			t.Errorf("the client heard %q", heard)
+		if received := ann.take(); !strings.Contains(received, "first; written") || !strings.Contains(received, "gap; written") {
+			t.Errorf("the client received %q", received)
 		}
-		w[0].says(b, func(s tunnel.Sink) { s.ToSession(2, 1, []byte("second"), false) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(2, 1, []byte("second"), false) })
 		want(t, "client", ann.take(), "second; written")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // A broadcast is sent to other nodes before it is written to the clients of the owner.
 func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		here, there := w[0].joins(secret, 7, "here"), w[1].joins(secret, 7, "there")
+		here, there := w[0].join(secret, 7, "here"), w[1].join(secret, 7, "there")
 		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w[0].says(b, func(s tunnel.Sink) {
+		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.SessionAccepted(2)
 			s.Drained()
@@ -156,7 +156,7 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 		there.take()
 		gate := make(chan struct{})
 		here.flush = func() { <-gate }
-		w[0].says(b, func(s tunnel.Sink) {
+		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.ToAll(7, row.Epoch, 0, []byte("hello"), false)
 			s.Drained()
 		})
@@ -164,7 +164,7 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 		close(gate)
 		synctest.Wait()
 		want(t, "a client at the node with the tunnel", here.take(), "hello")
-		here.leaves()
-		there.leaves()
+		here.leave()
+		there.leave()
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// joinsBySDK is joins for an SDK client.
-func (w *world) joinsBySDK(secret string, id wire.RoomID, user string) *player {
+// joinSDK is like join, but for an SDK client.
+func (w *testNode) joinSDK(secret string, id wire.RoomID, user string) *player {
 	w.t.Helper()
 	p := &player{fakeOut: &fakeOut{}, w: w}
 	session, refusal := w.r.Join(w.ctx, joinOfSDK(secret, id, user, p.fakeOut))
@@ -27,55 +27,55 @@ func (w *world) joinsBySDK(secret string, id wire.RoomID, user string) *player {
 }
 
 // onOneAndTwoNodes runs f on one node and on two. The backend attaches to owner, and the clients connect to edge.
-func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *world)) {
+func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode)) {
 	for n := 1; n <= 2; n++ {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
-			inNodes(t, n, nil, func(_ *nodes, w []*world) { f(t, w[0], w[n-1]) })
+			withCluster(t, n, nil, func(_ *testCluster, w []*testNode) { f(t, w[0], w[n-1]) })
 		})
 	}
 }
 
 // A tunnel loses messages and reconnects within the grace. An SDK client repeats them, and the node closes any other client.
 func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann, bob, eve := edge.joinsBySDK(secret, 7, "ann"), edge.joins(secret, 7, "bob"), edge.joins(secret, 7, "eve")
+		ann, bob, eve := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob"), edge.join(secret, 7, "eve")
 		for i := range 3 {
-			ann.sends(fmt.Sprint("a", i+1))
-			bob.sends(fmt.Sprint("b", i+1))
+			ann.send(fmt.Sprint("a", i+1))
+			bob.send(fmt.Sprint("b", i+1))
 		}
-		eve.sends("e1")
-		owner.says(b, func(s tunnel.Sink) {
+		eve.send("e1")
+		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.Acked(1, 1)
 			s.Acked(2, 1)
 			s.Acked(3, 1)
 		})
-		owner.breaks(b)
+		owner.breakTunnel(b)
 		for _, p := range []*player{ann, bob, eve} {
 			p.take()
 		}
 		b = owner.backend(tunnel.Native, secret, "s1")
-		bob.sends("b4") // must not change the close code
+		bob.send("b4") // must not change the close code
 		time.Sleep(time.Second)
 		want(t, "the SDK client", ann.take(), "repeat 2")
 		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
 		want(t, "the client without unhandled messages", eve.take(), "")
-		ann.sends("a2")
-		if heard := b.take(); !strings.HasSuffix(heard, `data 7 ann 2 "a2"`) || strings.Contains(heard, "data 7 bob") {
-			t.Errorf("the backend heard %s", heard)
+		ann.send("a2")
+		if received := b.take(); !strings.HasSuffix(received, `data 7 ann 2 "a2"`) || strings.Contains(received, "data 7 bob") {
+			t.Errorf("the backend received %s", received)
 		}
 		for _, p := range []*player{ann, bob, eve} {
-			p.leaves()
+			p.leave()
 		}
 	})
 }
 
 // A backend's GAP reaches an SDK client. The node closes any other client.
 func TestGapsOfABackendReachItsClients(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann, bob := edge.joinsBySDK(secret, 7, "ann"), edge.joins(secret, 7, "bob")
-		owner.says(b, func(s tunnel.Sink) {
+		ann, bob := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
+		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.ToSession(1, 1, []byte("before"), false)
 			s.Gap(1)
 			s.ToSession(1, 2, []byte("after"), false)
@@ -83,39 +83,39 @@ func TestGapsOfABackendReachItsClients(t *testing.T) {
 		})
 		want(t, "the SDK client", ann.take(), "registered; before; gap; after")
 		want(t, "the other client", bob.take(), "registered; closed 4409 Messages may be lost")
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 // A legacy backend acknowledges nothing. It gets SUBSCRIBE for its users again, and then sends them the whole room.
 func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Legacy, secret, "s1")
-		ann, bob := edge.joinsBySDK(secret, 7, "ann"), edge.joins(secret, 7, "bob")
-		loads()
-		ann.sends("a1")
-		bob.sends("b1")
+		ann, bob := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
+		awaitLoad()
+		ann.send("a1")
+		bob.send("b1")
 		ann.take()
 		bob.take()
-		owner.breaks(b)
+		owner.breakTunnel(b)
 		b = owner.backend(tunnel.Legacy, secret, "s1")
-		loads()
+		awaitLoad()
 		want(t, "the SDK client", without(ann.take(), "ack"), "gap")
 		want(t, "the other client", without(bob.take(), "ack"), "")
-		if heard := b.take(); !strings.Contains(heard, "open 7 ann") || !strings.Contains(heard, "open 7 bob") {
-			t.Errorf("the backend heard %s", heard)
+		if received := b.take(); !strings.Contains(received, "open 7 ann") || !strings.Contains(received, "open 7 bob") {
+			t.Errorf("the backend received %s", received)
 		}
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 // A flow to the clients' node breaks while the backend's tunnel does not.
 func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann, bob := w[1].joinsBySDK(secret, 7, "ann"), w[1].joins(secret, 7, "bob")
+		ann, bob := w[1].joinSDK(secret, 7, "ann"), w[1].join(secret, 7, "bob")
 		ann.take()
 		bob.take()
 		w[0].r.bridge.Inbound()[0].Cut()
@@ -123,76 +123,76 @@ func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 		want(t, "the SDK client", ann.take(), "gap")
 		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
 		b.take()
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 // The flow is older than the backend's tunnel. The backend reports no gap, because this tunnel has lost nothing.
 func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joinsBySDK(secret, 7, "ann")
-		w[0].breaks(b)
+		ann := w[1].joinSDK(secret, 7, "ann")
+		w[0].breakTunnel(b)
 		b = w[0].backend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Minute)
-		w[0].losesAMessage(b)
+		w[0].loseMessage(b)
 		want(t, "client", ann.take(), "registered; gap")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // The owner has paused the client, because its backend is slow.
 func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joinsBySDK(secret, 7, "ann")
-		b.blocks(make(chan struct{}), 7)
+		ann := w[1].joinSDK(secret, 7, "ann")
+		b.block(make(chan struct{}), 7)
 		for range slowAfter {
-			ann.sends("a")
+			ann.send("a")
 		}
-		w[0].losesAMessage(b)
+		w[0].loseMessage(b)
 		want(t, "client", ann.take(), "registered; repeat 1; gap")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
-// losesAMessage cuts the flow of room 7 while the backend sends a message to its first session.
-func (w *world) losesAMessage(b *fakeTunnel) {
+// loseMessage cuts the flow of room 7 while the backend sends a message to its first session.
+func (w *testNode) loseMessage(b *fakeTunnel) {
 	w.r.bridge.Inbound()[0].Cut()
-	w.says(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("lost"), false) })
+	w.fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("lost"), false) })
 	time.Sleep(5 * time.Second)
 }
 
 // A session that misses a message on a working tunnel would stay silent, so it is closed.
 func TestSessionWithAMissingMessageIsClosed(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann := edge.joinsBySDK(secret, 7, "ann")
-		owner.says(b, func(s tunnel.Sink) { s.Repeat(1, 1) })
+		ann := edge.joinSDK(secret, 7, "ann")
+		owner.fromBackend(b, func(s tunnel.Sink) { s.Repeat(1, 1) })
 		want(t, "client", ann.take(), "registered; closed 4409 Messages may be lost")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestMessageAboveTheBackendsLimitClosesItsClient(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := newFakeTunnel(tunnel.Native)
 		b.largest = 10
 		owner.attach(b, secret, "s1")
-		ann := edge.joins(secret, 7, "ann")
-		ann.sends("0123456789")
-		ann.sends("0123456789a")
+		ann := edge.join(secret, 7, "ann")
+		ann.send("0123456789")
+		ann.send("0123456789a")
 		want(t, "client", ann.take(), "registered; closed 1009 Message too big")
-		if heard := b.take(); !strings.Contains(heard, `data 7 ann 1 "0123456789"`) || strings.Contains(heard, "9a") {
-			t.Errorf("the backend heard %s", heard)
+		if received := b.take(); !strings.Contains(received, `data 7 ann 1 "0123456789"`) || strings.Contains(received, "9a") {
+			t.Errorf("the backend received %s", received)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := newFakeTunnel(tunnel.Native)
 		b.largest = 10
 		owner.attach(b, secret, "s1")
@@ -200,8 +200,8 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 		if !errors.Is(err, api.ErrTooBig) {
 			t.Errorf("the create ended with: %v", err)
 		}
-		if heard := b.take(); strings.Contains(heard, "9a") {
-			t.Errorf("the backend heard %s", heard)
+		if received := b.take(); strings.Contains(received, "9a") {
+			t.Errorf("the backend received %s", received)
 		}
 	})
 }
@@ -209,9 +209,9 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 // The owner of a room is unreachable for a while, and then the backend attaches to another node. The backend does not know
 // which of its messages are still at the former owner.
 func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Native, secret, "s1")
-		ann, bob := w[1].joinsBySDK(secret, 7, "ann"), w[1].joins(secret, 7, "bob")
+		ann, bob := w[1].joinSDK(secret, 7, "ann"), w[1].join(secret, 7, "bob")
 		ann.take()
 		bob.take()
 		c.cut(1, 0, true)
@@ -221,43 +221,43 @@ func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 		want(t, "the SDK client", ann.take(), "gap")
 		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
 		c.cut(1, 0, false)
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 // The node acknowledges messages in place of a legacy backend. When a native backend follows, the client repeats only messages
 // that were sent to the native one.
 func TestClientRepeatsNothingThatALegacyBackendHad(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		old := owner.backend(tunnel.Legacy, secret, "s1")
-		ann := edge.joinsBySDK(secret, 7, "ann")
-		loads()
-		ann.sends("a1")
-		ann.sends("a2")
-		owner.breaks(old)
+		ann := edge.joinSDK(secret, 7, "ann")
+		awaitLoad()
+		ann.send("a1")
+		ann.send("a2")
+		owner.breakTunnel(old)
 		b := owner.backend(tunnel.Native, secret, "s2")
 		time.Sleep(10 * time.Second)
-		ann.sends("a3")
+		ann.send("a3")
 		ann.take()
-		owner.breaks(b)
+		owner.breakTunnel(b)
 		owner.backend(tunnel.Native, secret, "s2")
 		time.Sleep(time.Second)
 		want(t, "client", ann.take(), "repeat 3")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // A backend sends large messages to clients of another node faster than the link carries them. The backend is slowed down, and
 // no flow breaks.
 func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		var all []*player
 		for i := range 6 {
-			all = append(all, w[1].joins(secret, wire.RoomID(7+i), "ann"))
+			all = append(all, w[1].join(secret, wire.RoomID(7+i), "ann"))
 		}
-		w[0].says(b, func(s tunnel.Sink) {
+		w[0].fromBackend(b, func(s tunnel.Sink) {
 			for i := range all {
 				s.ToSession(uint32(i+1), 1, make([]byte, 6<<20), false)
 				s.Drained()
@@ -265,10 +265,10 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		for _, p := range all {
-			if heard := p.take(); len(heard) != len("registered; ")+6<<20 {
-				t.Errorf("a client got %d bytes: %.60q", len(heard), strings.ReplaceAll(heard, "\x00", ""))
+			if received := p.take(); len(received) != len("registered; ")+6<<20 {
+				t.Errorf("a client got %d bytes: %.60q", len(received), strings.ReplaceAll(received, "\x00", ""))
 			}
-			p.leaves()
+			p.leave()
 		}
 		if n := w[0].r.env.Stats.FlowsCut.Load(); n > 0 {
 			t.Errorf("%d flows were cut", n)
@@ -278,42 +278,42 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 
 // A node reads nothing for a moment, while the backend sends two large messages and a small one to its clients.
 func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		ann.flush = func() { time.Sleep(time.Second) }
 		owner := w[0]
-		owner.says(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
-		owner.says(b, func(s tunnel.Sink) {
+		owner.fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
+		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.ToSession(1, 2, make([]byte, 15<<20), false)
 			s.Drained()
 			s.ToSession(1, 3, make([]byte, 15<<20), false)
 			s.ToSession(1, 4, []byte("last"), false)
 		})
 		time.Sleep(time.Minute)
-		if heard := ann.take(); !strings.HasSuffix(heard, "last") {
-			t.Errorf("the client heard %d bytes: %q", len(heard), strings.ReplaceAll(heard, "\x00", ""))
+		if received := ann.take(); !strings.HasSuffix(received, "last") {
+			t.Errorf("the client received %d bytes: %q", len(received), strings.ReplaceAll(received, "\x00", ""))
 		}
 		if n := owner.r.env.Stats.FlowsCut.Load(); n > 0 {
 			t.Errorf("%d flows were given up", n)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // Several nodes read nothing. The backend waits for all of them together no longer than for one.
 func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
-	inNodes(t, 5, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 5, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
 		var all []*player
 		for _, edge := range w[1:] {
-			p := edge.joins(secret, 7, "ann")
+			p := edge.join(secret, 7, "ann")
 			p.flush = func() { time.Sleep(20 * time.Second) }
 			all = append(all, p)
 		}
 		longest, last := time.Duration(0), time.Now()
 		for range 6 {
-			b.say <- func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), make([]byte, 8<<20)) }
+			b.calls <- func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), make([]byte, 8<<20)) }
 			longest, last = max(longest, time.Since(last)), time.Now()
 		}
 		if longest > throttleTimeout+100*time.Millisecond {
@@ -321,7 +321,7 @@ func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, p := range all {
-			p.leaves()
+			p.leave()
 		}
 	})
 }

@@ -8,25 +8,25 @@ import (
 )
 
 func TestRoomsMoveIfTheirBackendDiedWhileNoNodeLed(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann := edge.joinsBySDK(secret, 7, "ann")
+		ann := edge.joinSDK(secret, 7, "ann")
 		other := owner.backend(tunnel.Native, secret, "s2")
 		owner.placer.leaderless.Store(true)
-		owner.breaks(b)
+		owner.breakTunnel(b)
 		time.Sleep(15 * time.Second)
 		owner.placer.leaderless.Store(false)
 		time.Sleep(5 * time.Second)
 		want(t, "the other backend", other.take(), "confirm; open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // The table has the registration, but the node has refused the tunnel. The backend does not try again.
 func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
-		w.breaks(w.backend(tunnel.Native, secret, "known"))
-		w.placer.unsure.Store(true)
+	withNode(t, nil, func(w *testNode) {
+		w.breakTunnel(w.backend(tunnel.Native, secret, "known"))
+		w.placer.loseReplies.Store(true)
 		w.backend(tunnel.Native, secret, "known")
 		w.backend(tunnel.Native, secret, "new")
 		time.Sleep(5 * time.Second)
@@ -38,32 +38,32 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 
 // The backend is back at once, but its registration takes longer than the grace, as it does during an election.
 func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
-		ann := edge.joinsBySDK(secret, 7, "ann")
+		ann := edge.joinSDK(secret, 7, "ann")
 		other := owner.backend(tunnel.Native, secret, "s2")
 		owner.placer.delay.Store(int64(2 * time.Second))
-		owner.breaks(b)
+		owner.breakTunnel(b)
 		owner.backend(tunnel.Native, secret, "s1")
 		time.Sleep(5 * time.Second)
 		want(t, "the other backend", other.take(), "confirm")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // The backend is at another node at once, where its registration waits for the end of an election.
 func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joinsBySDK(secret, 7, "ann")
+		ann := w[1].joinSDK(secret, 7, "ann")
 		other := w[0].backend(tunnel.Native, secret, "s2")
 		elected := time.Now().Add(2 * time.Second)
 		w[0].placer.elected.Store(&elected)
 		w[1].placer.delay.Store(int64(2100 * time.Millisecond))
-		w[0].breaks(b)
+		w[0].breakTunnel(b)
 		w[1].backend(tunnel.Native, secret, "s1")
 		time.Sleep(5 * time.Second)
 		want(t, "the other backend", other.take(), "confirm")
-		ann.leaves()
+		ann.leave()
 	})
 }

@@ -20,11 +20,11 @@ const otherSecret = "canary-secret-of-another-app, long enough"
 
 // The node drops and counts frames that address another app's room, epoch or session.
 func TestBackendReachesItsOwnAppOnly(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		app := wire.AppIDOf(secret)
 		own := w.backend(tunnel.Native, secret, "s1")
-		p := w.joins(secret, 7, "ann")
-		w.says(own, func(s tunnel.Sink) { s.SessionAccepted(1) })
+		p := w.join(secret, 7, "ann")
+		w.fromBackend(own, func(s tunnel.Sink) { s.SessionAccepted(1) })
 		before, _ := w.r.env.Table.Lookup(app, 7)
 		for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
 			strange := w.backend(kind, otherSecret, "s1")
@@ -32,7 +32,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 			p.take()
 			strange.take()
 			dropped := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load()
-			w.says(strange, func(s tunnel.Sink) {
+			w.fromBackend(strange, func(s tunnel.Sink) {
 				s.ToUser(7, before.Epoch, []byte("ann"), []byte("canary-payload to a user"))
 				s.ToAll(7, before.Epoch, 0, []byte("canary-payload to all"), false)
 				s.ToSession(1, 1, []byte("canary-payload to a session"), false)
@@ -53,29 +53,29 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 			if n := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load() - dropped; n < 4 {
 				t.Errorf("%v: %d frames were counted as dropped", kind, n)
 			}
-			w.breaks(strange)
+			w.breakTunnel(strange)
 			time.Sleep(10 * time.Second) // outlasts the grace
 		}
-		p.sends("still here")
+		p.send("still here")
 		want(t, "backend", own.take(), `data 7 ann 1 "still here"`)
-		p.leaves()
+		p.leave()
 	})
 }
 
 // Only the room's own backend can make a tentative row firm.
-func TestOnlyTheOwnerVouchesForARoom(t *testing.T) {
+func TestOnlyItsOwnBackendConfirmsARoom(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
-		inWorld(t, nil, func(w *world) {
+		withNode(t, nil, func(w *testNode) {
 			owner := w.backend(kind, secret, "s1")
-			w.joins(secret, 7, "ann").leaves()
+			w.join(secret, 7, "ann").leave()
 			row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 			other := w.backend(kind, secret, "s2")
 			vouch := func(s tunnel.Sink) { s.ToUser(7, row.Epoch, []byte("ann"), []byte("x")) }
-			w.says(other, vouch)
+			w.fromBackend(other, vouch)
 			if now, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || !now.Tentative || w.r.env.Stats.DroppedNotOwner.Load() != 1 {
 				t.Errorf("%v: after another backend spoke the row is %+v, %v; %d frames were dropped", kind, now, ok, w.r.env.Stats.DroppedNotOwner.Load())
 			}
-			w.says(owner, vouch)
+			w.fromBackend(owner, vouch)
 			if now, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || now.Tentative {
 				t.Errorf("%v: after its owner spoke the row is %+v, %v", kind, now, ok)
 			}
@@ -85,24 +85,24 @@ func TestOnlyTheOwnerVouchesForARoom(t *testing.T) {
 
 // Releasing a foreign room gets NOT_OWNER and causes no proposal.
 func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		stranger := w.backend(tunnel.Native, secret, "s2")
 		b.take()
 		stranger.take()
 		before := w.r.env.Table.Index()
 		const many = 100
-		w.says(stranger, func(s tunnel.Sink) {
+		w.fromBackend(stranger, func(s tunnel.Sink) {
 			for i := range many {
 				s.RoomReleased(wire.RoomID(1000+i), row.Epoch) // an unknown room
 				s.RoomReleased(7, row.Epoch)                   // another backend's room
 			}
 		})
-		w.says(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // a wrong epoch
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // a wrong epoch
 		if n := strings.Count(stranger.take(), "not-owner"); n != 2*many {
-			t.Errorf("it was told %d times, want %d", n, 2*many)
+			t.Errorf("the backend received NOT_OWNER %d times, want %d", n, 2*many)
 		}
 		if after := w.r.env.Table.Index(); after != before {
 			t.Errorf("%d commands were committed", after-before)
@@ -110,9 +110,9 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 		if n := w.r.env.Stats.ProposalsFailed.Load(); n != 0 {
 			t.Errorf("%d proposals failed", n)
 		}
-		ann.sends("still here")
+		ann.send("still here")
 		want(t, "backend", b.take(), `data 7 ann 1 "still here"`)
-		ann.leaves()
+		ann.leave()
 	})
 }
 
@@ -124,10 +124,10 @@ func TestNamesAreQuotedInTheLog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log bytes.Buffer
-			inWorld(t, nil, func(w *world) {
+			withNode(t, nil, func(w *testNode) {
 				w.r.env.Log = slog.New(handler(&log))
 				b := w.backend(tunnel.Legacy, secret, "x\nlevel=ERROR msg=forged\x1b[31m\x00\u2028"+strings.Repeat("y", 200))
-				w.breaks(b)
+				w.breakTunnel(b)
 				time.Sleep(10 * time.Second)
 			})
 			lines := strings.Split(strings.TrimSuffix(log.String(), "\n"), "\n")
@@ -155,7 +155,7 @@ func (brokenPlacer) Place(context.Context, placement.PlaceRequest) (placement.Ro
 }
 
 // Repeated failures do not flood the log.
-func TestFailuresThatStrangersCauseAreLoggedOnce(t *testing.T) {
+func TestRepeatedFailuresAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		cfg := Default()
@@ -165,13 +165,13 @@ func TestFailuresThatStrangersCauseAreLoggedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		w := &world{t: t, r: r, ctx: ctx}
+		w := &testNode{t: t, r: r, ctx: ctx}
 		done := make(chan error)
 		go func() { done <- r.Run(ctx) }()
 		const tries = 100
 		for range tries {
 			w.backend(tunnel.Legacy, secret, "s1")
-			if _, refusal := w.tries(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeInternal {
+			if _, refusal := w.tryJoin(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeInternal {
 				t.Errorf("a join got %v, want 1011", refusal)
 			}
 		}
@@ -199,16 +199,16 @@ func TestUnknownRoomsAreLimitedPerUserAndApp(t *testing.T) {
 		"app":  {UnknownRate{PerApp: 1}, "ann", "ann", otherSecret},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(cfg *Config) { cfg.UnknownRate = c.rate }, func(w *world) {
+			withNode(t, func(cfg *Config) { cfg.UnknownRate = c.rate }, func(w *testNode) {
 				w.backend(tunnel.Legacy, secret, "s1")
 				w.backend(tunnel.Legacy, otherSecret, "s1")
 				for i := range 4 {
-					w.joins(secret, wire.RoomID(100+i), c.user).leaves()
+					w.join(secret, wire.RoomID(100+i), c.user).leave()
 				}
-				if _, refusal := w.tries(secret, 200, c.user); refusal == nil || refusal.Code != wire.CodeTryLater {
+				if _, refusal := w.tryJoin(secret, 200, c.user); refusal == nil || refusal.Code != wire.CodeTryLater {
 					t.Errorf("beyond the limit: %v, want 1013", refusal)
 				}
-				w.joins(c.third, 200, c.other).leaves()
+				w.join(c.third, 200, c.other).leave()
 			})
 		})
 	}
@@ -216,17 +216,17 @@ func TestUnknownRoomsAreLimitedPerUserAndApp(t *testing.T) {
 
 // At the app's room limit, joins to new rooms fail with 1013. Existing rooms still accept clients.
 func TestRoomsBeyondTheCapOfAnAppAreNotPlaced(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		w.placer.apply(&placement.SetApp{
 			App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}, Settings: placement.AppSettings{MaxRooms: 2},
 		})
 		w.backend(tunnel.Legacy, secret, "s1")
-		one, two := w.joins(secret, 1, "ann"), w.joins(secret, 2, "ann")
-		if _, refusal := w.tries(secret, 3, "ann"); refusal == nil || refusal.Code != wire.CodeTryLater {
+		one, two := w.join(secret, 1, "ann"), w.join(secret, 2, "ann")
+		if _, refusal := w.tryJoin(secret, 3, "ann"); refusal == nil || refusal.Code != wire.CodeTryLater {
 			t.Errorf("a room beyond the cap: %v, want 1013", refusal)
 		}
-		w.joins(secret, 1, "bob").leaves()
-		one.leaves()
-		two.leaves()
+		w.join(secret, 1, "bob").leave()
+		one.leave()
+		two.leave()
 	})
 }

@@ -26,13 +26,13 @@ func (noReceiver) Writable()         {}
 func (noReceiver) Resumed()          {}
 func (noReceiver) Ended(error)       {}
 
-// peerOf returns an inbound flow on which the test plays the peer.
-func peerOf(owner, other *world, entry placement.Backend) *bridge.Inbound {
+// inboundFlow returns an inbound flow on which the test plays the peer.
+func inboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inbound {
 	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }
 
-// owned places room 7 on a new backend, and returns a peer's flow to that backend.
-func owned(owner, other *world, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
+// hostRoom7 places room 7 on a new backend, and returns a peer's flow to that backend.
+func hostRoom7(owner, other *testNode, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
 	b = owner.backend(kind, secret, "s1")
 	app := wire.AppIDOf(secret)
 	entry := owner.r.env.Table.Backends(app)[0]
@@ -40,21 +40,21 @@ func owned(owner, other *world, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inb
 	synctest.Wait()
 	row, _ = owner.r.env.Table.Lookup(app, 7)
 	b.take()
-	return b, peerOf(owner, other, entry), row
+	return b, inboundFlow(owner, other, entry), row
 }
 
-func remote(row placement.Row, channel uint32, user string) tunnel.Session {
+func sessionInfo(row placement.Row, channel uint32, user string) tunnel.Session {
 	return tunnel.Session{Channel: channel, Room: 7, Epoch: row.Epoch, User: user, Next: 1, Conn: wire.ConnID{Seq: uint64(channel)}}
 }
 
-func remotesIn(w *world) int64 { return w.r.env.Stats.RemoteSessions.Load() }
+func remotesIn(w *testNode) int64 { return w.r.env.Stats.RemoteSessions.Load() }
 
 // The row is released after the bridge has checked the table, but before the session has joined.
 func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		_, in, row := owned(w[0], w[1], tunnel.Legacy)
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		_, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		w[0].r.rooms.Update(room7, func(*room.Room) {
-			go in.Open(remote(row, 1, "ann"))
+			go in.Open(sessionInfo(row, 1, "ann"))
 			for range 100 {
 				runtime.Gosched() // synctest cannot wait for a goroutine that blocks on a mutex
 			}
@@ -71,11 +71,11 @@ func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
 }
 
 func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		b, in, row := owned(w[0], w[1], tunnel.Legacy)
-		in.Open(remote(row, 1, "ann"))
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		in.Open(sessionInfo(row, 1, "ann"))
 		in.NewRoom(7, row.Epoch, []byte("ann"), nil) // the room already exists
-		loads()
+		awaitLoad()
 		want(t, "backend", b.take(), "open 7 ann; close 7 ann")
 		if n := remotesIn(w[0]); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
@@ -83,26 +83,26 @@ func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 	})
 }
 
-func TestRemoteSessionIsOfTheNodeThatSaysSo(t *testing.T) {
-	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
-		b, in, row := owned(w[0], w[1], tunnel.Legacy)
+func TestPeerCannotReplaceAnotherNodesSession(t *testing.T) {
+	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
+		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		entry := w[0].r.env.Table.Backends(wire.AppIDOf(secret))[0]
-		mean := peerOf(w[0], w[2], entry)
-		in.Open(remote(row, 1, "ann"))
-		theirs := remote(row, 1, "ann")
+		mean := inboundFlow(w[0], w[2], entry)
+		in.Open(sessionInfo(row, 1, "ann"))
+		theirs := sessionInfo(row, 1, "ann")
 		theirs.Conn.Node = w[1].placer.node
 		mean.Open(theirs)
 		if n := remotesIn(w[0]); n != 2 {
 			t.Errorf("%d remote sessions are left", n)
 		}
-		loads()
+		awaitLoad()
 		want(t, "backend", b.take(), "open 7 ann; open 7 ann")
 	})
 }
 
 func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		_, in, _ := owned(w[0], w[1], tunnel.Legacy)
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		_, in, _ := hostRoom7(w[0], w[1], tunnel.Legacy)
 		synctest.Wait()
 		before := runtime.NumGoroutine()
 		in.Ended(link.ErrOver)
@@ -112,9 +112,9 @@ func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
 	})
 }
 
-func TestNoticeOfFormerUsersIsForLegacyBackendsOnly(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		b, _, row := owned(w[0], w[1], tunnel.Native)
+func TestLeavesNoticeIsIgnoredForNativeBackends(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b, _, row := hostRoom7(w[0], w[1], tunnel.Native)
 		notice := leaveNotice(row.Backend)
 		w[0].r.bridge.HandleNotice(w[1].placer.node, notice)
 		synctest.Wait()
@@ -123,7 +123,7 @@ func TestNoticeOfFormerUsersIsForLegacyBackendsOnly(t *testing.T) {
 }
 
 func TestNoticesOfAnotherNodeAreBounded(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		notice := leaveNotice(4711)
 		before := runtime.NumGoroutine()
 		for range 2 * 10_000 {
@@ -137,27 +137,27 @@ func TestNoticesOfAnotherNodeAreBounded(t *testing.T) {
 
 // A session's backlog is flushed and acknowledged before the link's reader can forward the session's next message.
 func TestBacklogIsFlushedBeforeLaterMessages(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		b, in, row := owned(w[0], w[1], tunnel.Legacy)
-		in.Open(remote(row, 1, "ann"))
-		in.Open(remote(row, 2, "bob"))
-		loads()
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		in.Open(sessionInfo(row, 1, "ann"))
+		in.Open(sessionInfo(row, 2, "bob"))
+		awaitLoad()
 		full := make(chan struct{})
-		b.blocks(full, 0)
+		b.block(full, 0)
 		in.Data(1, 1, []byte("one"), false)
 		in.Data(2, 1, []byte("two"), false)
 		synctest.Wait()
 		b.take()
 		b.flushed = func() { b.note("flush") }
-		b.blocks(nil, 0)
+		b.block(nil, 0)
 		close(full)
 		synctest.Wait()
 		want(t, "backend", b.take(), `data 7 ann 1 "one"; flush; data 7 bob 1 "two"; flush`)
 	})
 }
 
-func TestRoomDoesNotLiveByARowThatHasMovedOn(t *testing.T) {
-	inNodes(t, 1, nil, func(_ *nodes, w []*world) {
+func TestStaleRowGetsNoRoute(t *testing.T) {
+	withCluster(t, 1, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
 		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[0].backend(tunnel.Native, secret, "s2")
 		ins := w[0].r.env.Table.Backends(app)
@@ -173,42 +173,42 @@ func TestRoomDoesNotLiveByARowThatHasMovedOn(t *testing.T) {
 		})
 		b1.take()
 		b2.take()
-		ann := w[0].joins(secret, 7, "ann")
+		ann := w[0].join(secret, 7, "ann")
 		want(t, "the former backend", b1.take(), "")
 		want(t, "the backend", b2.take(), "open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestRoomLeavesItsOldBackendWhileTheNewOneHasNoTunnel(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1, b2 := w.backend(tunnel.Native, secret, "s1"), w.backend(tunnel.Native, secret, "s2")
-		ann := w.joins(secret, 7, "ann")
-		w.breaks(b2)
+		ann := w.join(secret, 7, "ann")
+		w.breakTunnel(b2)
 		w.placer.next = w.r.env.Table.Backends(room7.App)[1].ID
 		w.placer.apply(&placement.Release{App: room7.App, Room: 7, Epoch: w.r.rooms.Row(room7).Epoch})
 		synctest.Wait()
-		ann.sends("held")
+		ann.send("held")
 		want(t, "old backend", b1.take(), "confirm; open 7 ann")
 		want(t, "new backend", w.backend(tunnel.Native, secret, "s2").take(), `confirm; open 7 ann; data 7 ann 1 "held"`)
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestTunnelTakesThePlaceOfAFlow(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		want(t, "backend", w[1].backend(tunnel.Native, secret, "s1").take(), "confirm; open 7 ann")
 		if n := w[1].r.env.Stats.OutboundFlows.Load(); n != 0 {
 			t.Errorf("%d flows are left", n)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestLinkToANodeWhoseLeaseHasEndedIsClosed(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].r.bridge.Links.Flow(4711, 1, 1, noReceiver{})
 		time.Sleep(4 * time.Second)
 		if peers := w[0].r.Peers(); len(peers) > 0 {
@@ -217,15 +217,15 @@ func TestLinkToANodeWhoseLeaseHasEndedIsClosed(t *testing.T) {
 	})
 }
 
-func TestBackendHearsThatACreateWasTakenBackByANodeOutOfReach(t *testing.T) {
-	inNodes(t, 2, nil, func(c *nodes, w []*world) {
-		b, in, _ := owned(w[0], w[1], tunnel.Native)
+func TestBackendDropsARoomThatAnUnreachableNodeRolledBack(t *testing.T) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
+		b, in, _ := hostRoom7(w[0], w[1], tunnel.Native)
 		app := wire.AppIDOf(secret)
 		entry := w[0].r.env.Table.Backends(app)[0]
 		w[1].placer.apply(&placement.Create{App: app, Room: 8, Backend: entry.ID, Mode: placement.PendingRow})
 		row, _ := w[0].r.env.Table.Lookup(app, 8)
 		in.NewRoom(8, row.Epoch, []byte("ann"), []byte("data"))
-		w[0].says(b, func(s tunnel.Sink) { s.RoomAccepted(8, row.Epoch) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(8, row.Epoch) })
 		want(t, "backend", b.take(), `new 8 ann "data"`)
 		w[1].placer.apply(&placement.Remove{App: app, Room: 8, Epoch: row.Epoch})
 		synctest.Wait()
@@ -234,13 +234,13 @@ func TestBackendHearsThatACreateWasTakenBackByANodeOutOfReach(t *testing.T) {
 }
 
 // A client floods a blocked room with empty messages. The other sessions of its node keep working.
-func TestClientIsHeldWhereMuchOfItsWaits(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+func TestClientWithALongBacklogIsPaused(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann, bob := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 8, "bob")
+		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 8, "bob")
 		b.take()
 		full := make(chan struct{})
-		b.blocks(full, 7)
+		b.block(full, 7)
 		const messages = maxBacklogRequests + 1000
 		done := make(chan struct{})
 		w[1].r.env.Go(func(context.Context) {
@@ -252,34 +252,34 @@ func TestClientIsHeldWhereMuchOfItsWaits(t *testing.T) {
 				ann.session.Drained()
 			}
 		})
-		settle()
+		awaitTimers()
 		if n := w[0].r.env.Stats.FlowsCut.Load(); n > 0 {
 			t.Errorf("%d flows were cut", n)
 		}
-		bob.sends("unhindered")
-		b.blocks(nil, 0)
+		bob.send("unhindered")
+		b.block(nil, 0)
 		close(full)
 		<-done
-		settle()
-		if heard := b.take(); strings.Count(heard, "data 7 ann") != messages || !strings.Contains(heard, `data 8 bob 1 "unhindered"`) {
-			t.Errorf("%d of %d messages arrived", strings.Count(heard, "data 7 ann"), messages)
+		awaitTimers()
+		if received := b.take(); strings.Count(received, "data 7 ann") != messages || !strings.Contains(received, `data 8 bob 1 "unhindered"`) {
+			t.Errorf("%d of %d messages arrived", strings.Count(received, "data 7 ann"), messages)
 		}
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 // A node ends its flow, and then the backend attaches to another node. Only the former owner still has the remote session.
 func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
-		b, in, row := owned(w[0], w[1], tunnel.Legacy)
-		in.Open(remote(row, 1, "ann"))
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		in.Open(sessionInfo(row, 1, "ann"))
 		want(t, "backend", b.take(), "open 7 ann")
 		in.Ended(link.ErrOver)
 		again := w[1].backend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * syncTimeout)
-		if heard := again.take(); !strings.Contains(heard, "close 7 ann") {
-			t.Errorf("the backend got %q, want that ann has left", heard)
+		if received := again.take(); !strings.Contains(received, "close 7 ann") {
+			t.Errorf("the backend got %q, want that ann has left", received)
 		}
 	})
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// generated imitates a backend from Hathora's builder. A SUBSCRIBE for an unloaded room loads it in 20 ms and resets its
+// builderBackend imitates a backend from Hathora's builder. A SUBSCRIBE for an unloaded room loads it in 20 ms and resets its
 // user list. The backend echoes a listed user's messages to all listed users, and drops other messages.
-type generated struct {
+type builderBackend struct {
 	*fakeTunnel
 	events chan string                // frames, and "loaded ROOM USER" at the end of a load
 	rooms  map[string]map[string]bool // the users of each loaded room
 	dead   chan struct{}
 }
 
-// generates attaches a backend that imitates Hathora's builder.
-func (w *world) generates(name string) *generated {
-	g := &generated{
+// attachBuilderBackend attaches a backend that imitates Hathora's builder.
+func (w *testNode) attachBuilderBackend(name string) *builderBackend {
+	g := &builderBackend{
 		fakeTunnel: newFakeTunnel(tunnel.Legacy), events: make(chan string, 1000), rooms: make(map[string]map[string]bool),
 		dead: make(chan struct{}),
 	}
@@ -45,45 +45,45 @@ func (w *world) generates(name string) *generated {
 	return g
 }
 
-func (g *generated) handle(e []string) {
+func (g *builderBackend) handle(e []string) {
 	switch e[0] {
 	case "open":
 		if g.rooms[e[1]] == nil {
 			time.AfterFunc(20*time.Millisecond, func() { g.events <- "loaded " + e[1] + " " + e[2] })
 			return
 		}
-		g.subscribes(e[1], e[2])
+		g.subscribe(e[1], e[2])
 	case "loaded":
 		g.rooms[e[1]] = make(map[string]bool)
-		g.subscribes(e[1], e[2])
+		g.subscribe(e[1], e[2])
 	case "close":
 		delete(g.rooms[e[1]], e[2])
 	case "data":
 		if g.rooms[e[1]][e[2]] {
 			for user := range g.rooms[e[1]] {
-				g.sends(e[1], user, e[2]+" said "+e[4])
+				g.send(e[1], user, e[2]+" said "+e[4])
 			}
 		}
 	}
 }
 
-func (g *generated) subscribes(room, user string) {
+func (g *builderBackend) subscribe(room, user string) {
 	g.rooms[room][user] = true
-	g.sends(room, user, "snapshot")
+	g.send(room, user, "snapshot")
 }
 
-func (g *generated) sends(room, user, msg string) {
+func (g *builderBackend) send(room, user, msg string) {
 	id, _ := wire.ParseRoomID(room)
 	select {
-	case g.say <- func(s tunnel.Sink) { s.ToUser(id, 0, []byte(user), []byte(msg)) }:
+	case g.calls <- func(s tunnel.Sink) { s.ToUser(id, 0, []byte(user), []byte(msg)) }:
 	case <-g.dead:
 	}
 }
 
-// dies ends the process.
-func (g *generated) dies(w *world) {
+// kill ends the process.
+func (g *builderBackend) kill(w *testNode) {
 	close(g.dead)
-	w.breaks(g.fakeTunnel)
+	w.breakTunnel(g.fakeTunnel)
 }
 
 // All players keep playing after their legacy backend restarts, and again after their room moves.
@@ -91,25 +91,25 @@ func TestAllPlayersGoOnWithABackendThatLoadsRoomsLate(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			for range 20 {
-				inNodes(t, n, nil, func(_ *nodes, w []*world) {
-					b := w[0].generates("s1")
+				withCluster(t, n, nil, func(_ *testCluster, w []*testNode) {
+					b := w[0].attachBuilderBackend("s1")
 					var players []*player
 					for i := range 5 {
-						players = append(players, w[i%n].joins(secret, 7, fmt.Sprint("user", i)))
+						players = append(players, w[i%n].join(secret, 7, fmt.Sprint("user", i)))
 					}
-					settle()
-					goOn(t, "at first", players)
-					b.dies(w[0])
+					awaitTimers()
+					checkAllReceive(t, "at first", players)
+					b.kill(w[0])
 					time.Sleep(time.Second)
-					b = w[0].generates("s1")
-					settle()
-					goOn(t, "after a restart", players)
-					w[n-1].generates("s2")
-					b.dies(w[0])
+					b = w[0].attachBuilderBackend("s1")
+					awaitTimers()
+					checkAllReceive(t, "after a restart", players)
+					w[n-1].attachBuilderBackend("s2")
+					b.kill(w[0])
 					time.Sleep(5 * time.Second)
-					goOn(t, "with another backend", players)
+					checkAllReceive(t, "with another backend", players)
 					for _, p := range players {
-						p.leaves()
+						p.leave()
 					}
 				})
 			}
@@ -117,21 +117,21 @@ func TestAllPlayersGoOnWithABackendThatLoadsRoomsLate(t *testing.T) {
 	}
 }
 
-// goOn makes every player send a message, and fails unless every player gets all of them.
-func goOn(t *testing.T, when string, players []*player) {
+// checkAllReceive makes every player send a message, and fails unless every player gets all of them.
+func checkAllReceive(t *testing.T, when string, players []*player) {
 	t.Helper()
 	for _, p := range players {
 		p.take()
 	}
 	for i, p := range players {
-		p.sends(when[:2] + fmt.Sprint(i))
+		p.send(when[:2] + fmt.Sprint(i))
 	}
-	settle()
+	awaitTimers()
 	for i, p := range players {
-		heard := p.take()
+		received := p.take()
 		for j := range players {
-			if !strings.Contains(heard, fmt.Sprintf("user%d said %q", j, when[:2]+fmt.Sprint(j))) {
-				t.Errorf("%s: user%d does not hear user%d: %q", when, i, j, heard)
+			if !strings.Contains(received, fmt.Sprintf("user%d said %q", j, when[:2]+fmt.Sprint(j))) {
+				t.Errorf("%s: user%d did not receive user%d: %q", when, i, j, received)
 			}
 		}
 	}
@@ -140,26 +140,26 @@ func goOn(t *testing.T, when string, players []*player) {
 
 // A user opens a second tab while the backend loads the room. The first tab has lost no message, so it gets no gap.
 func TestSecondTabCausesNoGapForTheFirst(t *testing.T) {
-	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *world) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Legacy, secret, "s1")
-		one, two := edge.joinsBySDK(secret, 7, "ann"), edge.joinsBySDK(secret, 7, "ann")
-		loads()
+		one, two := edge.joinSDK(secret, 7, "ann"), edge.joinSDK(secret, 7, "ann")
+		awaitLoad()
 		want(t, "the first tab", one.take(), "registered")
 		want(t, "the second tab", two.take(), "registered")
 		want(t, "backend", b.take(), "confirm; open 7 ann; open 7 ann")
-		one.leaves()
-		two.leaves()
+		one.leave()
+		two.leave()
 	})
 }
 
 // The first player of a game is often its host, so the order matters.
 func TestUsersAreAnnouncedInTheOrderInWhichTheyJoined(t *testing.T) {
-	inNodes(t, 1, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 1, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
 		var opened []string
 		for i := range 20 {
 			user := "user" + strconv.Itoa(i)
-			w[0].joins(secret, 7, user)
+			w[0].join(secret, 7, user)
 			opened = append(opened, "open 7 "+user)
 		}
 		time.Sleep(2 * loadTimeout)

@@ -17,16 +17,16 @@ import (
 // A peer's clients send to many rooms of a blocked backend. The backlog stays within the memory budget, and other apps keep
 // working.
 func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const rooms, budget = 40, 16 << 20
 		w[0].r.env.Memory = pipe.NewBudget(budget)
 		b, other := w[0].backend(tunnel.Legacy, secret, "s1"), w[0].backend(tunnel.Legacy, "another secret of 22 characters", "s2")
-		bob := w[1].joins("another secret of 22 characters", 7, "bob")
+		bob := w[1].join("another secret of 22 characters", 7, "bob")
 		var all []*player
 		for i := range rooms {
-			all = append(all, w[1].joins(secret, wire.RoomID(100+i), "ann"))
+			all = append(all, w[1].join(secret, wire.RoomID(100+i), "ann"))
 		}
-		loads()
+		awaitLoad()
 		b.mu.Lock()
 		b.full = make(chan struct{})
 		b.mu.Unlock()
@@ -53,24 +53,24 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 			t.Errorf("%d bytes waited, the budget counted %d of %d", most, used, budget)
 		}
 		other.take()
-		bob.sends("hello")
-		if heard := other.take(); !strings.Contains(heard, "hello") {
-			t.Errorf("the other app's backend heard %q", heard)
+		bob.send("hello")
+		if received := other.take(); !strings.Contains(received, "hello") {
+			t.Errorf("the other app's backend received %q", received)
 		}
 		time.Sleep(2 * Default().Hold)
 		for _, p := range append(all, bob) {
-			p.leaves()
+			p.leave()
 		}
-		settle()
+		awaitTimers()
 		if used, _ := w[0].r.env.Memory.Used(); used != 0 {
-			t.Errorf("%d bytes are left in the books", used)
+			t.Errorf("%d bytes are still charged to the budget", used)
 		}
 	})
 }
 
 // A node reads nothing for a while, and backends send to its clients. The waiting messages count as memory of the backends' app.
 func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const backends, budget = 8, 32 << 20
 		w[0].r.env.Memory = pipe.NewBudget(budget)
 		var all []*player
@@ -78,14 +78,14 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 			app := secret + strings.Repeat("x", i/4) // two apps
 			b := w[0].backend(tunnel.Legacy, app, "s"+string(rune('0'+i)))
 			w[1].placer.next = w[1].r.env.Table.AllBackends()[i].ID
-			p := w[1].joins(app, wire.RoomID(100+i), "ann")
+			p := w[1].join(app, wire.RoomID(100+i), "ann")
 			p.flush = func() { time.Sleep(2 * time.Second) }
 			all = append(all, p)
 			w[0].r.env.Go(func(context.Context) {
 				time.Sleep(2 * time.Second)
-				b.say <- func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), nil) }
+				b.calls <- func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), nil) }
 				time.Sleep(time.Millisecond)
-				b.say <- func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), make([]byte, 15<<20)) }
+				b.calls <- func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), make([]byte, 15<<20)) }
 			})
 		}
 		flows := w[0].r.bridge.Inbound()
@@ -100,29 +100,29 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, p := range all {
-			p.leaves()
+			p.leave()
 		}
-		settle()
+		awaitTimers()
 		if used, _ := w[0].r.env.Memory.Used(); used != 0 {
-			t.Errorf("%d bytes are left in the books", used)
+			t.Errorf("%d bytes are still charged to the budget", used)
 		}
 	})
 }
 
 // A peer opens a flow before the owner node's table has the backend. The backlog still counts against the backend's app.
 func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].r.env.Memory = pipe.NewBudget(1 << 20)
 		app := wire.AppIDOf(secret)
 		w[0].placer.hold(true)
 		w[1].placer.apply(&placement.Register{App: app, BackendName: "s1", Node: w[0].placer.node})
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		w[0].placer.hold(false)
-		settle()
+		awaitTimers()
 		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // waits, because the backend has no tunnel
 		if w[0].r.env.Memory.Take(app.Hash(), 1) {
 			t.Error("the app got more than a quarter")
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }

@@ -13,37 +13,37 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// nodes is a set of linked Routers whose tables follow one log.
-type nodes struct {
+// testCluster is a set of linked Routers whose tables follow one log.
+type testCluster struct {
 	t      *testing.T
-	list   []*world
+	list   []*testNode
 	cancel []context.CancelFunc
 	done   []chan error
 
-	mu    sync.Mutex
-	over  map[int]bool    // stopped nodes
-	down  map[[2]int]bool // blocked pairs of dialer and listener
-	conns map[[2]int][]net.Conn
+	mu      sync.Mutex
+	stopped map[int]bool    // stopped nodes
+	down    map[[2]int]bool // blocked pairs of dialer and listener
+	conns   map[[2]int][]net.Conn
 }
 
-var errNoWay = errors.New("no way to that node")
+var errUnreachable = errors.New("node is unreachable")
 
-// inNodes runs f with n nodes in fake time, and then stops them.
-func inNodes(t *testing.T, n int, change func(*Config), f func(c *nodes, w []*world)) {
+// withCluster runs f with n nodes in fake time, and then stops them.
+func withCluster(t *testing.T, n int, change func(*Config), f func(c *testCluster, w []*testNode)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &nodes{t: t, over: make(map[int]bool), down: make(map[[2]int]bool), conns: make(map[[2]int][]net.Conn)}
+		c := &testCluster{t: t, stopped: make(map[int]bool), down: make(map[[2]int]bool), conns: make(map[[2]int][]net.Conn)}
 		first := newFakePlacer(t)
 		placers := []*fakePlacer{first}
 		for len(placers) < n {
-			placers = append(placers, first.another())
+			placers = append(placers, first.addNode())
 		}
 		first.hold(false)
 		for _, p := range placers {
 			p.hold(false)
 		}
 		for i, p := range placers {
-			c.list = append(c.list, newWorldWith(t, change, p, Deps{DialLink: c.dialer(i), Probe: c.prober()}))
+			c.list = append(c.list, newTestNodeWith(t, change, p, Deps{DialLink: c.dialer(i), Probe: c.prober()}))
 		}
 		for i := range c.list {
 			c.run(i)
@@ -56,7 +56,7 @@ func inNodes(t *testing.T, n int, change func(*Config), f func(c *nodes, w []*wo
 	})
 }
 
-func (c *nodes) run(i int) {
+func (c *testCluster) run(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	c.list[i].ctx = ctx
@@ -65,10 +65,10 @@ func (c *nodes) run(i int) {
 }
 
 // stop ends a Router and waits for it.
-func (c *nodes) stop(i int) {
+func (c *testCluster) stop(i int) {
 	c.mu.Lock()
-	over := c.over[i]
-	c.over[i] = true
+	over := c.stopped[i]
+	c.stopped[i] = true
 	c.mu.Unlock()
 	if over {
 		return
@@ -79,15 +79,15 @@ func (c *nodes) stop(i int) {
 	}
 }
 
-// dies stops a node and ends its lease.
-func (c *nodes) dies(i int) {
+// kill stops a node and ends its lease.
+func (c *testCluster) kill(i int) {
 	c.stop(i)
 	p := c.list[(i+1)%len(c.list)].placer
 	p.apply(&placement.EndLease{Lease: c.list[i].placer.node})
 	synctest.Wait()
 }
 
-func (c *nodes) indexOf(node wire.LeaseID) int {
+func (c *testCluster) indexOf(node wire.LeaseID) int {
 	for i, w := range c.list {
 		if w.placer.node == node {
 			return i
@@ -96,13 +96,13 @@ func (c *nodes) indexOf(node wire.LeaseID) int {
 	return -1
 }
 
-func (c *nodes) dialer(from int) func(context.Context, wire.LeaseID) (net.Conn, error) {
+func (c *testCluster) dialer(from int) func(context.Context, wire.LeaseID) (net.Conn, error) {
 	return func(_ context.Context, node wire.LeaseID) (net.Conn, error) {
 		to := c.indexOf(node)
 		c.mu.Lock()
-		if to < 0 || c.down[[2]int{from, to}] || c.over[to] {
+		if to < 0 || c.down[[2]int{from, to}] || c.stopped[to] {
 			c.mu.Unlock()
-			return nil, errNoWay
+			return nil, errUnreachable
 		}
 		near, far := net.Pipe()
 		c.conns[[2]int{from, to}] = append(c.conns[[2]int{from, to}], near, far)
@@ -113,16 +113,16 @@ func (c *nodes) dialer(from int) func(context.Context, wire.LeaseID) (net.Conn, 
 	}
 }
 
-func (c *nodes) isOver(i int) bool {
+func (c *testCluster) isStopped(i int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.over[i]
+	return c.stopped[i]
 }
 
-func (c *nodes) prober() func(context.Context, wire.LeaseID, wire.BackendID, wire.Gen) (bool, error) {
+func (c *testCluster) prober() func(context.Context, wire.LeaseID, wire.BackendID, wire.Gen) (bool, error) {
 	return func(ctx context.Context, node wire.LeaseID, id wire.BackendID, gen wire.Gen) (bool, error) {
 		i := c.indexOf(node)
-		if i < 0 || c.isOver(i) {
+		if i < 0 || c.isStopped(i) {
 			<-ctx.Done()
 			return false, ctx.Err()
 		}
@@ -131,7 +131,7 @@ func (c *nodes) prober() func(context.Context, wire.LeaseID, wire.BackendID, wir
 }
 
 // cut closes the connections that one node has dialed to another. If down is true, it also blocks new ones.
-func (c *nodes) cut(from, to int, down bool) {
+func (c *testCluster) cut(from, to int, down bool) {
 	c.mu.Lock()
 	key := [2]int{from, to}
 	conns := c.conns[key]
@@ -142,8 +142,8 @@ func (c *nodes) cut(from, to int, down bool) {
 	}
 }
 
-// settle waits for short timers, such as delayed acknowledgements.
-func settle() {
+// awaitTimers waits for short timers, such as delayed acknowledgements.
+func awaitTimers() {
 	time.Sleep(time.Second)
 	synctest.Wait()
 }

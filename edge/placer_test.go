@@ -36,9 +36,9 @@ type fakePlacer struct {
 
 	placing, placed func() // when not nil, called before and after a room is placed
 
-	leaderless atomic.Bool  // Barrier and Gone fail
-	unsure     atomic.Bool  // registrations commit but return an error
-	delay      atomic.Int64 // the time.Duration that a registration takes
+	leaderless  atomic.Bool  // Barrier and Gone fail
+	loseReplies atomic.Bool  // registrations commit but return an error
+	delay       atomic.Int64 // the time.Duration that a registration takes
 
 	elected atomic.Pointer[time.Time] // Barrier and Gone block until this time
 }
@@ -51,8 +51,8 @@ func newFakePlacer(t *testing.T) *fakePlacer {
 	return p
 }
 
-// another adds a node to the cluster of p.
-func (p *fakePlacer) another() *fakePlacer {
+// addNode adds a node to the cluster of p.
+func (p *fakePlacer) addNode() *fakePlacer {
 	p.log.mu.Lock()
 	n := len(p.log.placers) + 1
 	q := &fakePlacer{t: p.t, table: placement.New(), ids: wire.RoomID(1000 * n), log: p.log}
@@ -204,7 +204,7 @@ func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (p
 		App: q.App, Key: q.Key, BackendName: q.BackendName, Native: q.Native, Incarnation: q.Incarnation, Region: q.Region, Capacity: q.Capacity,
 		Login: q.Login, Node: p.node, Replace: q.Replace, ReplaceGen: q.ReplaceGen,
 	})
-	if p.unsure.Load() {
+	if p.loseReplies.Load() {
 		return placement.Attached{}, placement.ErrUnknown
 	}
 	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Again: res.Known}, p.errOf(res)

@@ -10,23 +10,23 @@ import (
 
 // A native backend keeps a session until the node closes it, even if it cannot load the room.
 func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w.says(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		want(t, "backend", b.take(), "confirm; open 7 ann; close 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // The last client leaves before the backend refuses the room. The node still ends the room's line.
 func TestLineOfARefusedRoomEndsWithoutClients(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		w.joins(secret, 7, "ann").leaves()
+		w.join(secret, 7, "ann").leave()
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w.says(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		if !b.lines[7].Load() {
 			t.Error("the line is left")
 		}
@@ -35,19 +35,19 @@ func TestLineOfARefusedRoomEndsWithoutClients(t *testing.T) {
 
 // A client joins while the sessions of a refused room are closed. It is refused too, or the backend gets its messages.
 func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		bob, out := &player{fakeOut: &fakeOut{}, w: w}, &closingOut{fakeOut: &fakeOut{}}
 		out.closing = func() { bob.session, _ = w.r.Join(w.ctx, joinOf(secret, 7, "bob", bob.fakeOut)) }
 		ann, _ := w.r.Join(w.ctx, joinOf(secret, 7, "ann", out))
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w.says(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
-		bob.sends("hello")
-		if heard := b.take(); !bob.closed.Load() && !strings.Contains(heard, "hello") {
-			t.Errorf("bob is connected, and the backend heard %s", heard)
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
+		bob.send("hello")
+		if received := b.take(); !bob.closed.Load() && !strings.Contains(received, "hello") {
+			t.Errorf("bob is connected, and the backend received %s", received)
 		}
 		ann.Leave()
-		bob.leaves()
+		bob.leave()
 	})
 }
 

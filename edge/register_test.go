@@ -28,7 +28,7 @@ func tunnelPort(t *testing.T, change func(*Config)) (*Router, func() net.Conn) {
 
 func tunnelPortTLS(t *testing.T, change func(*Config), tlsConfig *tls.Config) (*Router, func() net.Conn) {
 	t.Helper()
-	w := newWorld(t, change, newFakePlacer(t))
+	w := newTestNode(t, change, newFakePlacer(t))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 		select {
 		case <-again.C:
 		case <-deadline.C:
-			t.Fatal("waited in vain: ", what)
+			t.Fatal("timed out waiting for ", what)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (r *Router) refusals(reason string) (count uint64) {
 
 // At the limit of connections on the tunnel port, one that has not registered is closed to admit the next one. If all have
 // registered, the next one is refused.
-func TestConnectionsThatSayNothingMakeRoom(t *testing.T) {
+func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	const most = 4
 	r, dial := tunnelPort(t, func(c *Config) { c.MaxTunnels = most })
 	for range most {
@@ -146,10 +146,10 @@ func TestDrainingNodeRefusesTunnels(t *testing.T) {
 	}
 }
 
-// deaf is a tunnel.Handler that panics on any frame.
-type deaf struct{ tunnel.Handler }
+// strictHandler is a tunnel.Handler that panics on any frame.
+type strictHandler struct{ tunnel.Handler }
 
-func (deaf) Drained() {}
+func (strictHandler) Drained() {}
 
 // A close code stops a native backend from retrying if its secret is unknown or a newer tunnel has replaced it.
 func TestNativeBackendsAreToldToStop(t *testing.T) {
@@ -176,7 +176,7 @@ func TestNativeBackendsAreToldToStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- older.Run(context.Background(), deaf{}) }()
+	go func() { ended <- older.Run(context.Background(), strictHandler{}) }()
 	newer, err := attach(dial())
 	if err != nil {
 		t.Fatal(err)
@@ -232,7 +232,7 @@ func TestTunnelPortTellsTLSFromPlain(t *testing.T) {
 }
 
 // Tunnels are limited per app and, for unlisted apps, per address. A closed tunnel frees its slot.
-func TestNobodyFillsTheTunnelPortAlone(t *testing.T) {
+func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
 	r, dial := tunnelPort(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 2, 3 })
 	attach := func(secret, name string) net.Conn {
 		conn := dial()
@@ -257,9 +257,9 @@ func TestNobodyFillsTheTunnelPortAlone(t *testing.T) {
 
 // The node refuses registrations above an app's rate limit. Other apps are unaffected.
 func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
-	inWorld(t, func(c *Config) { c.TunnelsPerApp = 200 }, func(w *world) {
+	withNode(t, func(c *Config) { c.TunnelsPerApp = 200 }, func(w *testNode) {
 		for range 2 * 200 {
-			w.breaks(w.backend(tunnel.Native, secret, "s1"))
+			w.breakTunnel(w.backend(tunnel.Native, secret, "s1"))
 		}
 		if reason := <-w.backend(tunnel.Native, secret, "s1").done; reason != refusedRate {
 			t.Errorf("above the limit it was closed with %q", reason)
@@ -275,7 +275,7 @@ func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
 
 // The limit per address applies only to unlisted apps.
 func TestListedAppsShareAnAddress(t *testing.T) {
-	inWorld(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 3, 1 }, func(w *world) {
+	withNode(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 3, 1 }, func(w *testNode) {
 		w.placer.apply(&placement.SetApp{App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}})
 		for i := range 3 {
 			want(t, "listed app", w.backend(tunnel.Legacy, secret, fmt.Sprint("s", i)).take(), "confirm")
@@ -284,21 +284,21 @@ func TestListedAppsShareAnAddress(t *testing.T) {
 		first := w.backend(tunnel.Legacy, "open", "s1")
 		want(t, "first unlisted app", first.take(), "confirm")
 		want(t, "second unlisted app", <-w.backend(tunnel.Legacy, "other", "s1").done, refusedShare)
-		w.breaks(first)
+		w.breakTunnel(first)
 		want(t, "second unlisted app", w.backend(tunnel.Legacy, "other", "s1").take(), "confirm")
 	})
 }
 
 // Server SDK 0.5.0 crashes if another frame arrives in one segment with the greeting.
 func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		w.placer.apply(&placement.SetApp{
 			App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}, Settings: placement.AppSettings{Greeting: true},
 		})
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		time.Sleep(greetingPause)
-		w.joins(secret, 1, "ann")
-		w.breaks(b)
+		w.join(secret, 1, "ann")
+		w.breakTunnel(b)
 		b = w.backend(tunnel.Legacy, secret, "s1") // has a user from the start
 		want(t, "at once", b.take(), "confirm; greet")
 		time.Sleep(greetingPause)

@@ -2,6 +2,8 @@ package edge
 
 import (
 	"context"
+	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,96 +16,96 @@ import (
 const secret = "canary-secret-of-an-app, 22+ characters"
 
 func TestClientIsToldBeforeTheBackendAndLeavesWithTheLastTab(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "backend", b.take(), "confirm")
-		one := w.joins(secret, 7, "ann")
-		two := w.joins(secret, 7, "ann")
+		one := w.join(secret, 7, "ann")
+		two := w.join(secret, 7, "ann")
 		want(t, "client", one.take(), "registered")
-		loads()
+		awaitLoad()
 		want(t, "backend", b.take(), "open 7 ann; open 7 ann")
-		w.says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		want(t, "first tab", one.take(), "hi")
 		want(t, "second tab", two.take(), "registered; hi")
-		one.leaves()
+		one.leave()
 		want(t, "backend", b.take(), "")
-		two.leaves()
+		two.leave()
 		want(t, "backend", b.take(), "close 7 ann")
 	})
 }
 
 func TestMessagesKeepTheirOrderAndTheirApp(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Legacy, secret, "s1")
 		b2 := w.backend(tunnel.Legacy, "another app's secret, long enough", "s1")
-		p1, p2 := w.joins(secret, 7, "ann"), w.joins("another app's secret, long enough", 7, "ann")
+		p1, p2 := w.join(secret, 7, "ann"), w.join("another app's secret, long enough", 7, "ann")
 		b1.take()
 		b2.take()
-		p1.sends("a")
-		p1.sends("b")
-		p2.sends("c")
+		p1.send("a")
+		p1.send("b")
+		p2.send("c")
 		want(t, "first app", b1.take(), `data 7 ann 1 "a"; data 7 ann 2 "b"`)
 		want(t, "second app", b2.take(), `data 7 ann 1 "c"`)
 		p1.take()
-		w.says(b2, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("x")) })
+		w.fromBackend(b2, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("x")) })
 		want(t, "first app's client", p1.take(), "")
-		p1.leaves()
-		p2.leaves()
+		p1.leave()
+		p2.leave()
 	})
 }
 
 func TestKickDoesNotMoveAFirmRoom(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		p := w.joins(secret, 7, "ann")
-		w.says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("welcome")) })
+		p := w.join(secret, 7, "ann")
+		w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("welcome")) })
 		b.take()
 		p.take()
 		w.backend(tunnel.Legacy, secret, "s2")
-		w.says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
 		want(t, "client", p.take(), "closed 4000 "+wire.CodeRoomNotFound.Reason())
 		want(t, "backend", b.take(), "close 7 ann")
-		p.leaves()
-		q := w.joins(secret, 7, "bob")
+		p.leave()
+		q := w.join(secret, 7, "bob")
 		want(t, "backend", b.take(), "open 7 bob")
-		q.leaves()
+		q.leave()
 	})
 }
 
 func TestRoomThatItsBackendDoesNotHaveLeavesNoRow(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		p := w.joins(secret, 7, "ann")
+		p := w.join(secret, 7, "ann")
 		b.take()
-		w.says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
 		want(t, "backend", b.take(), "") // a tentative room gets no UNSUBSCRIBE
-		p.leaves()
+		p.leave()
 		if _, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
 		}
-		if _, refusal := w.tries(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeRoomNotFound {
+		if _, refusal := w.tryJoin(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeRoomNotFound {
 			t.Errorf("a second try within 5 s got %v, want 4000", refusal)
 		}
 		time.Sleep(6 * time.Second)
-		w.joins(secret, 7, "ann").leaves()
+		w.join(secret, 7, "ann").leave()
 	})
 }
 
-func TestTentativeRowWaitsAMinuteForWhoComesBack(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestUnusedTentativeRowExpiresAfterAMinute(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		w.backend(tunnel.Legacy, secret, "s1")
 		app := wire.AppIDOf(secret)
-		w.joins(secret, 7, "ann").leaves()
+		w.join(secret, 7, "ann").leave()
 		time.Sleep(50 * time.Second)
 		if _, ok := w.r.env.Table.Lookup(app, 7); !ok {
-			t.Fatal("the row went early")
+			t.Fatal("the row was removed too early")
 		}
-		p := w.joins(secret, 7, "ann")
+		p := w.join(secret, 7, "ann")
 		time.Sleep(2 * time.Minute)
 		if _, ok := w.r.env.Table.Lookup(app, 7); !ok {
-			t.Fatal("the row went under an open session")
+			t.Fatal("the row was removed despite an open session")
 		}
-		p.leaves()
+		p.leave()
 		time.Sleep(70 * time.Second)
 		if _, ok := w.r.env.Table.Lookup(app, 7); ok {
 			t.Error("the row of a room without sessions is there after a minute")
@@ -112,31 +114,31 @@ func TestTentativeRowWaitsAMinuteForWhoComesBack(t *testing.T) {
 }
 
 func TestBackendBackWithinItsGraceKeepsItsRooms(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		ann, bob := w.joins(secret, 7, "ann"), w.joins(secret, 7, "bob")
-		loads()
+		ann, bob := w.join(secret, 7, "ann"), w.join(secret, 7, "bob")
+		awaitLoad()
 		w.backend(tunnel.Legacy, secret, "s2")
-		w.breaks(b)
-		ann.sends("held")
-		bob.leaves()
+		w.breakTunnel(b)
+		ann.send("held")
+		bob.leave()
 		time.Sleep(2 * time.Second)
 		again := w.backend(tunnel.Legacy, secret, "s1")
-		loads()
+		awaitLoad()
 		want(t, "backend", again.take(), `confirm; close 7 bob; open 7 ann; data 7 ann 1 "held"`)
 		want(t, "client", ann.take(), "registered")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestRoomsMoveWhenTheGraceIsOver(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Legacy, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		b2 := w.backend(tunnel.Legacy, secret, "s2")
 		b2.take()
-		w.breaks(b1)
-		ann.sends("held")
+		w.breakTunnel(b1)
+		ann.send("held")
 		time.Sleep(2900 * time.Millisecond)
 		want(t, "the other backend", b2.take(), "")
 		time.Sleep(200*time.Millisecond + loadTimeout)
@@ -144,31 +146,31 @@ func TestRoomsMoveWhenTheGraceIsOver(t *testing.T) {
 		// The first backend returns and may still list ann.
 		back := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "the returned backend", back.take(), "confirm; close 7 ann")
-		w.says(back, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("zombie")) })
+		w.fromBackend(back, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("zombie")) })
 		want(t, "client", ann.take(), "registered")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestNativeGoodbyeMovesRoomsAtOnce(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		b2 := w.backend(tunnel.Native, secret, "s2")
 		b2.take()
-		w.says(b1, func(s tunnel.Sink) { s.Leaving() })
-		w.breaks(b1)
+		w.fromBackend(b1, func(s tunnel.Sink) { s.Leaving() })
+		w.breakTunnel(b1)
 		want(t, "the other backend", b2.take(), "open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestOpenSessionsAreHeldAndThenClosed(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		ann.take()
-		w.breaks(b)
+		w.breakTunnel(b)
 		returned := make(chan error, 1)
 		w.r.env.Go(func(context.Context) { returned <- ann.session.Down([]byte("held")) })
 		time.Sleep(29 * time.Second)
@@ -183,17 +185,17 @@ func TestOpenSessionsAreHeldAndThenClosed(t *testing.T) {
 		default:
 			t.Error("the reader of a closed session still waits")
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // Heartbeats let a native client distinguish a waiting node from a dead one.
 func TestClientWhoseMessageWaitsGetsHeartbeats(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joinsBySDK(secret, 7, "ann")
-		w.breaks(b)
-		ann.sends("held")
+		ann := w.joinSDK(secret, 7, "ann")
+		w.breakTunnel(b)
+		ann.send("held")
 		time.Sleep(10*time.Second + 100*time.Millisecond)
 		if n := ann.alive.Load(); n != 10 {
 			t.Errorf("%d heartbeats in 10 s", n)
@@ -203,14 +205,14 @@ func TestClientWhoseMessageWaitsGetsHeartbeats(t *testing.T) {
 		if n := ann.alive.Load(); n != 10 {
 			t.Errorf("%d heartbeats after the message was passed on", n-10)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestJoinWaitsForABackend(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		start := time.Now()
-		_, refusal := w.tries(secret, 7, "ann")
+		_, refusal := w.tryJoin(secret, 7, "ann")
 		if refusal == nil || refusal.Code != wire.CodeNoBackend || time.Since(start) != 5*time.Second {
 			t.Fatalf("refused with %v after %v, want 4001 after 5 s", refusal, time.Since(start))
 		}
@@ -218,12 +220,12 @@ func TestJoinWaitsForABackend(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			w.serve(newFakeTunnel(tunnel.Legacy), secret, "s1")
 		})
-		w.joins(secret, 7, "ann").leaves()
+		w.join(secret, 7, "ann").leave()
 	})
 }
 
 func TestSecondProcessWithOneBackendName(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		old := w.backend(tunnel.Legacy, secret, "s1")
 		old.take()
 		old.alive = true
@@ -246,7 +248,7 @@ func TestSecondProcessWithOneBackendName(t *testing.T) {
 }
 
 func TestCreateAnswersWhenTheBackendHasTheRoom(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		legacy := w.backend(tunnel.Legacy, secret, "s1")
 		legacy.take()
 		id, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann", Data: []byte("map")})
@@ -261,7 +263,7 @@ func TestCreateAnswersWhenTheBackendHasTheRoom(t *testing.T) {
 }
 
 func TestCreateIsRepeatedWhereANativeBackendRefuses(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b1, b2 := w.backend(tunnel.Native, secret, "s1"), w.backend(tunnel.Native, secret, "s2")
 		answers := make(chan error, 1)
 		w.r.env.Go(func(ctx context.Context) {
@@ -271,12 +273,12 @@ func TestCreateIsRepeatedWhereANativeBackendRefuses(t *testing.T) {
 		synctest.Wait()
 		app := wire.AppIDOf(secret)
 		row, _ := w.r.env.Table.Lookup(app, 1001)
-		w.says(b1, func(s tunnel.Sink) { s.RoomRefused(1001, row.Epoch, wire.CodeTryLater, nil) })
+		w.fromBackend(b1, func(s tunnel.Sink) { s.RoomRefused(1001, row.Epoch, wire.CodeTryLater, nil) })
 		row, ok := w.r.env.Table.Lookup(app, 1002)
 		if !ok || !row.Pending {
 			t.Fatal("the create was not repeated under a new id")
 		}
-		w.says(b2, func(s tunnel.Sink) { s.RoomAccepted(1002, row.Epoch) })
+		w.fromBackend(b2, func(s tunnel.Sink) { s.RoomAccepted(1002, row.Epoch) })
 		if err := <-answers; err != nil {
 			t.Error(err)
 		}
@@ -288,11 +290,11 @@ func TestCreateIsRepeatedWhereANativeBackendRefuses(t *testing.T) {
 }
 
 func TestBroadcastReachesJoinedSessionsOnly(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
-		ann, bob := w.joins(secret, 7, "ann"), w.joins(secret, 7, "bob")
+		ann, bob := w.join(secret, 7, "ann"), w.join(secret, 7, "bob")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w.says(b, func(s tunnel.Sink) {
+		w.fromBackend(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.ToAll(7, row.Epoch, 0, []byte("one"), false)
 			s.SessionAccepted(2)
@@ -302,66 +304,66 @@ func TestBroadcastReachesJoinedSessionsOnly(t *testing.T) {
 		})
 		want(t, "ann", ann.take(), "registered; one; three")
 		want(t, "bob", bob.take(), "registered; two")
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
-func TestReleasedRoomIsPlacedAnewForWhoIsStillThere(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestReleasedRoomWithSessionsIsPlacedAgain(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Native, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		b2 := w.backend(tunnel.Native, secret, "s2")
 		w.placer.next = w.r.env.Table.Backends(wire.AppIDOf(secret))[1].ID
 		b1.take()
 		b2.take()
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w.says(b1, func(s tunnel.Sink) {
+		w.fromBackend(b1, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.RoomReleased(7, row.Epoch)
 		})
 		want(t, "first", b1.take(), "released 7")
 		want(t, "second", b2.take(), "open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestBackPressureStopsTheReaderOnly(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		b.take()
 		b.mu.Lock()
 		full := make(chan struct{})
 		b.full = full
 		b.mu.Unlock()
-		ann.sends("waits")
+		ann.send("waits")
 		want(t, "backend", b.take(), "")
-		b.blocks(nil, 0)
+		b.block(nil, 0)
 		close(full)
 		synctest.Wait()
 		want(t, "backend", b.take(), `data 7 ann 1 "waits"`)
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestUnknownRoomsAreLimitedPerAddress(t *testing.T) {
 	limit := func(c *Config) { c.UnknownRate.PerAddr = 1 }
-	inWorld(t, limit, func(w *world) {
+	withNode(t, limit, func(w *testNode) {
 		w.backend(tunnel.Legacy, secret, "s1")
 		for i := range 4 {
-			w.joins(secret, wire.RoomID(100+i), "ann").leaves()
+			w.join(secret, wire.RoomID(100+i), "ann").leave()
 		}
-		if _, refusal := w.tries(secret, 200, "ann"); refusal == nil || refusal.Code != wire.CodeTryLater {
+		if _, refusal := w.tryJoin(secret, 200, "ann"); refusal == nil || refusal.Code != wire.CodeTryLater {
 			t.Errorf("got %v, want 1013", refusal)
 		}
-		w.joins(secret, 100, "ann").leaves() // a known room is not limited
+		w.join(secret, 100, "ann").leave() // a known room is not limited
 	})
 }
 
 func TestForeignSecretsAreRefused(t *testing.T) {
 	listed := func(c *Config) { c.OpenApps = false }
-	inWorld(t, listed, func(w *world) {
+	withNode(t, listed, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		select {
 		case reason := <-b.done:
@@ -370,4 +372,85 @@ func TestForeignSecretsAreRefused(t *testing.T) {
 			t.Fatal("an app that is not listed was served")
 		}
 	})
+}
+
+// The client's details reach the backend from any node, and again after a reconnect.
+func TestBackendsLearnWhoJoins(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.backend(tunnel.Native, secret, "s1")
+		ann := &player{fakeOut: &fakeOut{}, w: edge}
+		q := joinOfSDK(secret, 7, "ann", ann.fakeOut)
+		q.RoomName, q.Name, q.Data, q.Addr = "Café №7", "Ann", []byte("team red"), netip.MustParseAddr("192.0.2.7")
+		q.Transport, q.RTT, q.Version = "tcp", 20*time.Millisecond, "2.0"
+		session, refusal := edge.r.Join(edge.ctx, q)
+		if refusal != nil {
+			t.Fatal(refusal)
+		}
+		ann.session = session
+		synctest.Wait()
+		for range 2 {
+			var body wire.JoinBody
+			if err := body.Decode(b.join); err != nil {
+				t.Fatal(err)
+			}
+			if string(body.Room) != "Café №7" || string(body.Name) != "Ann" || string(body.Data) != "team red" || string(body.Addr) != "192.0.2.7" ||
+				string(body.Transport) != "tcp" || body.RTTMs != 20 || string(body.Version) != "2.0" {
+				t.Errorf("the backend learns %+v", body)
+			}
+			owner.breakTunnel(b)
+			b = owner.backend(tunnel.Native, secret, "s1")
+			awaitTimers()
+		}
+		for _, w := range []*testNode{owner, edge} {
+			if name := w.r.RoomName(wire.AppIDOf(secret), 7); name != "Café №7" {
+				t.Errorf("a node calls the room %q", name)
+			}
+		}
+		ann.leave()
+	})
+}
+
+// The node drops an unreliable message that would have to wait. Reliable messages keep consecutive numbers.
+func TestUnreliableMessagesNeverWait(t *testing.T) {
+	for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
+		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+			b := newFakeTunnel(kind)
+			owner.attach(b, secret, "s1")
+			ann := edge.joinSDK(secret, 7, "ann")
+			awaitLoad()
+			loose := func(msg string) { ann.session.Datagram([]byte(msg)) }
+			loose("one")
+			ann.send("first")
+			full := make(chan struct{})
+			b.block(full, 0)
+			ann.send("second") // blocks
+			loose("two")
+			awaitLoad()
+			received := b.take()
+			if !strings.Contains(received, `unreliable 7 ann "one"`) || !strings.HasSuffix(received, `unreliable 7 ann "two"`) {
+				t.Errorf("the backend received %s", received)
+			}
+			b.block(nil, 0)
+			close(full)
+			awaitLoad()
+			want(t, "backend", b.take(), `data 7 ann 2 "second"`)
+			owner.fromBackend(b, func(s tunnel.Sink) { s.Acked(1, 2) })
+			owner.breakTunnel(b)
+			loose("three")
+			awaitLoad()
+			b = owner.backend(kind, secret, "s1")
+			awaitLoad()
+			if received := b.take(); strings.Contains(received, "three") {
+				t.Errorf("after the break the backend received %s", received)
+			}
+			dropped := owner.r.env.Stats.DroppedNotReady.Load()
+			if edge != owner {
+				dropped += edge.r.env.Stats.DroppedNotReady.Load()
+			}
+			if dropped != 1 {
+				t.Errorf("%d messages are counted as dropped", dropped)
+			}
+			ann.leave()
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -16,8 +17,8 @@ import (
 )
 
 // While commits are blocked, joins time out and clients retry. Afterwards every client receives its backend's messages.
-func TestClientsHearTheirBackendAfterCommitsWereHeldUp(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		commits := make(chan struct{})
 		w.placer.placing = func() { <-commits }
@@ -41,16 +42,16 @@ func TestClientsHearTheirBackendAfterCommitsWereHeldUp(t *testing.T) {
 		synctest.Wait()
 		for i, p := range players {
 			p.take()
-			w.says(b, func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), []byte("hi")) })
+			w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), []byte("hi")) })
 			want(t, fmt.Sprint("client ", i), p.take(), "hi")
-			p.leaves()
+			p.leave()
 		}
 	})
 }
 
 // A page is reloaded while its room is being placed, so one client leaves and another one joins.
-func TestClientThatReloadsDuringPlacementHearsItsBackend(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		placed := make(chan struct{})
 		w.placer.placed = func() { <-placed } // the row is committed, but Place has not returned
@@ -64,11 +65,11 @@ func TestClientThatReloadsDuringPlacementHearsItsBackend(t *testing.T) {
 		reload()
 		synctest.Wait()
 		time.AfterFunc(time.Millisecond, func() { close(placed) })
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		time.Sleep(time.Second)
-		w.says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
+		w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		want(t, "client", ann.take(), "registered; hi")
-		ann.leaves()
+		ann.leave()
 		time.Sleep(time.Minute)
 		if n := len(w.r.owner.Rooms(w.r.owner.Backends()[0])); n != 0 {
 			t.Errorf("%d rooms are left", n)
@@ -77,7 +78,7 @@ func TestClientThatReloadsDuringPlacementHearsItsBackend(t *testing.T) {
 }
 
 func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
 		commits := make(chan struct{})
 		w[0].placer.placing = func() { <-commits }
@@ -104,56 +105,56 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 
 // A user joins with two tabs at another node during a grace, and leaves during the next one. The backend gets UNSUBSCRIBE.
 func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		bob, zoe := w[0].joins(secret, 7, "bob"), w[1].joins(secret, 8, "zoe") // creates a room and a flow
-		loads()
-		w[0].breaks(b)
-		one, two := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 7, "ann")
+		bob, zoe := w[0].join(secret, 7, "bob"), w[1].join(secret, 8, "zoe") // creates a room and a flow
+		awaitLoad()
+		w[0].breakTunnel(b)
+		one, two := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "ann")
 		b = w[0].backend(tunnel.Legacy, secret, "s1")
-		loads()
-		two.leaves()
-		settle()
-		w[0].breaks(b)
-		one.leaves()
+		awaitLoad()
+		two.leave()
+		awaitTimers()
+		w[0].breakTunnel(b)
+		one.leave()
 		b = w[0].backend(tunnel.Legacy, secret, "s1")
 		time.Sleep(10 * time.Second)
 		want(t, "backend", without(without(b.take(), "open"), "confirm"), "close 7 ann")
-		bob.leaves()
-		zoe.leaves()
+		bob.leave()
+		zoe.leave()
 	})
 }
 
 // A panic while a room is placed refuses the joins that wait for it, and affects nothing else.
 func TestPanicWhileARoomIsPlacedRefusesItsClients(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		w.backend(tunnel.Legacy, secret, "s1")
-		bob := w.joins(secret, 8, "bob")
+		bob := w.join(secret, 8, "bob")
 		w.placer.placing = func() { panic("test") }
-		if _, refusal := w.tries(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeInternal {
+		if _, refusal := w.tryJoin(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeInternal {
 			t.Errorf("the join got %v, want 1011", refusal)
 		}
 		w.placer.placing = nil
-		ann := w.joins(secret, 7, "ann")
+		ann := w.join(secret, 7, "ann")
 		if n := w.r.env.Stats.Panics.Load(); n != 1 {
 			t.Errorf("%d panics were counted, want 1", n)
 		}
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 // A panic while draining a backlog ends the flow. The peer then reopens its sessions.
 func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
-		loads()
+		ann := w[1].join(secret, 7, "ann")
+		awaitLoad()
 		full := make(chan struct{})
-		b.blocks(full, 0)
-		ann.sends("waits")
-		settle()
-		b.blocks(nil, 0)
+		b.block(full, 0)
+		ann.send("waits")
+		awaitTimers()
+		b.block(nil, 0)
 		once := false
 		b.flushed = func() {
 			if !once {
@@ -164,18 +165,18 @@ func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 		close(full)
 		time.Sleep(10 * time.Second)
 		b.take()
-		ann.sends("after it")
-		if heard := b.take(); heard == "" || w[0].r.env.Stats.Panics.Load() != 1 {
-			t.Errorf("the backend heard %q after %d panics, want a message and 1", heard, w[0].r.env.Stats.Panics.Load())
+		ann.send("after it")
+		if received := b.take(); received == "" || w[0].r.env.Stats.Panics.Load() != 1 {
+			t.Errorf("the backend received %q after %d panics, want a message and 1", received, w[0].r.env.Stats.Panics.Load())
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
-		w[1].joins(secret, 7, "ann").leaves()
+		w[1].join(secret, 7, "ann").leave()
 		row := w[1].r.rooms.Row(room7)
 		w[1].placer.apply(&placement.Gone{Backend: row.Backend, Gen: row.Gen})
 		synctest.Wait()
@@ -185,32 +186,32 @@ func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
 	})
 }
 
-func TestSeekLeavesTheClientsOfAClosingRoomAlone(t *testing.T) {
-	inWorld(t, nil, func(w *world) {
+func TestFrozenRoomKeepsItsClients(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
-		ann := w.joins(secret, 7, "ann")
-		w.breaks(b)
+		ann := w.join(secret, 7, "ann")
+		w.breakTunnel(b)
 		ann.take()
 		rm := w.r.rooms.Find(room7)
 		rm.Update(rm.Freeze)
 		time.Sleep(time.Second)
 		want(t, "the client", ann.take(), "")
 		rm.Update(func() { rm.Unfreeze(nil) })
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestLogSaysThatRoomsWaitForABackend(t *testing.T) {
 	var log bytes.Buffer
-	inWorld(t, nil, func(w *world) {
+	withNode(t, nil, func(w *testNode) {
 		w.r.env.Log = slog.New(slog.NewTextHandler(&log, nil))
 		one, two := w.backend(tunnel.Legacy, secret, "s1"), w.backend(tunnel.Legacy, secret, "s2")
 		for id := range wire.RoomID(5) {
-			w.joins(secret, 7+id, "ann")
+			w.join(secret, 7+id, "ann")
 		}
-		w.breaks(one)
+		w.breakTunnel(one)
 		time.Sleep(10 * time.Second)
-		w.breaks(two)
+		w.breakTunnel(two)
 		time.Sleep(Default().Hold + 10*time.Second)
 	})
 	for _, want := range []string{
@@ -218,7 +219,76 @@ func TestLogSaysThatRoomsWaitForABackend(t *testing.T) {
 		"disconnecting clients: no backend was reachable", // five rooms, one line
 	} {
 		if n := strings.Count(log.String(), want); n != 1 {
-			t.Errorf("the log says %q %d times, want once: %s", want, n, &log)
+			t.Errorf("the log contains %q %d times, want once: %s", want, n, &log)
 		}
 	}
+}
+
+// A room is released and placed again while one node still holds a kicked client's connection. The backend then attaches to
+// that node.
+func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b := w[0].backend(tunnel.Native, secret, "s1")
+		ann := w[1].join(secret, 7, "ann")
+		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
+		w[0].fromBackend(b, func(s tunnel.Sink) {
+			s.CloseSession(1, 4000, nil)
+			s.RoomReleased(7, row.Epoch)
+		})
+		bob := w[0].join(secret, 7, "bob")
+		b = w[1].backend(tunnel.Native, secret, "s1")
+		awaitTimers()
+		bob.send("hello")
+		want(t, "backend", b.take(), `confirm; open 7 bob; data 7 bob 1 "hello"`)
+		bob.leave()
+		ann.leave()
+	})
+}
+
+// A backend moves to another node and straight back. The first flow reports its end after the second one has opened.
+func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
+	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
+		w[0].backend(tunnel.Native, secret, "s1")
+		ann := w[2].join(secret, 7, "ann")
+		first := w[2].r.bridge.Outbound()[0]
+		w[1].backend(tunnel.Native, secret, "s1")
+		first.Ended(io.EOF)
+		synctest.Wait()
+		b := w[0].backend(tunnel.Native, secret, "s1")
+		awaitTimers()
+		b.take()
+		ann.send("hello")
+		want(t, "backend", b.take(), `data 7 ann 1 "hello"`)
+		ann.leave()
+	})
+}
+
+// The leader is far away, and a backend with many rooms dies. The clients of other apps still get new rooms at once.
+func TestManyRoomsThatMoveHoldUpNoOtherApp(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		const rooms = 3000
+		other := "another secret"
+		for i := 0; wire.AppIDOf(other).Hash()%64 != wire.AppIDOf(secret).Hash()%64; i++ { // picks an app with a similar hash
+			other = fmt.Sprint("another secret ", i)
+		}
+		w.placer.placing = func() { time.Sleep(200 * time.Millisecond) }
+		one := w.backend(tunnel.Native, secret, "s1")
+		w.backend(tunnel.Native, other, "s2")
+		var all []*player
+		for id := range wire.RoomID(rooms) {
+			all = append(all, w.join(secret, 10+id, "user"))
+		}
+		w.backend(tunnel.Native, secret, "s3")
+		w.breakTunnel(one)
+		time.Sleep(Default().Grace + 10*time.Millisecond)
+		begun := time.Now()
+		ann := w.join(other, 7, "ann")
+		if d := time.Since(begun); d > time.Second {
+			t.Errorf("the client of another app has waited %v", d)
+		}
+		ann.leave()
+		for _, p := range all {
+			p.session.Leave()
+		}
+	})
 }

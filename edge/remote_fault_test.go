@@ -16,19 +16,19 @@ import (
 )
 
 func TestOpenAheadOfTheOwnersTableWaits(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
 		b.take()
 		w[0].placer.hold(true)
-		ann := w[1].joins(secret, 7, "ann") // only this node's table has the row
-		ann.sends("early")
+		ann := w[1].join(secret, 7, "ann") // only this node's table has the row
+		ann.send("early")
 		want(t, "backend", b.take(), "")
 		w[0].placer.hold(false)
 		synctest.Wait()
 		want(t, "backend", b.take(), `open 7 ann; data 7 ann 1 "early"`)
-		ann.sends("later")
+		ann.send("later")
 		want(t, "backend", b.take(), `data 7 ann 2 "later"`)
-		ann.leaves()
+		ann.leave()
 		if n := w[0].r.env.Stats.WaitsForTable.Load(); n != 1 {
 			t.Errorf("%d waits for the table counted, want 1", n)
 		}
@@ -36,56 +36,56 @@ func TestOpenAheadOfTheOwnersTableWaits(t *testing.T) {
 }
 
 func TestOwnerWhoseTableStaysBehindIsAskedAgain(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
 		b.take()
 		w[0].placer.hold(true)
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		time.Sleep(12 * time.Second)
 		want(t, "backend", b.take(), "")
 		w[0].placer.hold(false)
 		time.Sleep(2 * time.Second)
 		want(t, "backend", b.take(), "open 7 ann")
-		ann.leaves()
+		ann.leave()
 		want(t, "backend", b.take(), "close 7 ann")
 	})
 }
 
 func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
-	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
 		b1 := w[0].backend(tunnel.Native, secret, "s1")
-		w[1].joins(secret, 7, "ann").leaves() // opens a flow
+		w[1].join(secret, 7, "ann").leave() // opens a flow
 		row, _ := w[1].r.env.Table.Lookup(app, 7)
 		b2 := w[2].backend(tunnel.Native, secret, "s2")
 		w[1].placer.hold(true)
-		w[0].says(b1, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
+		w[0].fromBackend(b1, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
 		w[2].placer.next = w[2].r.env.Table.Backends(app)[1].ID
-		eve := w[2].joins(secret, 7, "eve")
+		eve := w[2].join(secret, 7, "eve")
 		b1.take()
 		b2.take()
-		bob := w[1].joins(secret, 7, "bob") // uses a stale row
-		bob.sends("hello")
+		bob := w[1].join(secret, 7, "bob") // uses a stale row
+		bob.send("hello")
 		time.Sleep(5 * time.Second)
 		want(t, "the former owner's backend", b1.take(), "")
 		if n := w[1].r.env.Stats.NotOwnerReceived.Load(); n == 0 || n > 12 {
-			t.Errorf("asked in vain %d times in 5 s, want few", n)
+			t.Errorf("received NOT_OWNER %d times in 5 s, want few", n)
 		}
 		w[1].placer.hold(false)
 		synctest.Wait()
 		want(t, "the new owner's backend", b2.take(), `open 7 bob; data 7 bob 1 "hello"`)
-		eve.leaves()
-		bob.leaves()
+		eve.leave()
+		bob.leave()
 	})
 }
 
 func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann, bob := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 8, "bob")
+		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 8, "bob")
 		b.take()
 		full := make(chan struct{})
-		b.blocks(full, 7)
+		b.block(full, 7)
 		sent := make(chan int, 1000)
 		w[1].r.env.Go(func(context.Context) {
 			for i := range 100 {
@@ -98,33 +98,33 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 		})
 		synctest.Wait()
 		if n := len(sent); n == 0 || n > 40 {
-			t.Errorf("%d of 100 messages of 64 KiB were taken, want about a window and a mark", n)
+			t.Errorf("%d of 100 messages of 64 KiB were accepted, want about a window and a mark", n)
 		}
 		if n := w[0].r.env.Stats.Backlogs.Load(); n != 1 {
 			t.Errorf("%d queues at the owner, want 1", n)
 		}
-		bob.sends("unhindered")
+		bob.send("unhindered")
 		want(t, "backend", b.take(), `data 8 bob 1 "unhindered"`)
-		b.blocks(nil, 0)
+		b.block(nil, 0)
 		close(full)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if n := len(sent); n != 100 {
-			t.Errorf("%d of 100 messages were taken in the end", n)
+			t.Errorf("%d of 100 messages were accepted in the end", n)
 		}
 		if n := strings.Count(b.take(), "data 7 ann"); n != 100 {
 			t.Errorf("%d of 100 messages arrived", n)
 		}
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
 func TestBrokenLinksLoseNothing(t *testing.T) {
-	inNodes(t, 2, nil, func(c *nodes, w []*world) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		const messages = 2000
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		b.take()
 		ann.take()
 		w[1].r.env.Go(func(context.Context) {
@@ -136,7 +136,7 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 		})
 		w[0].r.env.Go(func(context.Context) {
 			for i := range messages {
-				b.say <- func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), fmt.Append(nil, i)) }
+				b.calls <- func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), fmt.Append(nil, i)) }
 				time.Sleep(time.Millisecond)
 			}
 		})
@@ -152,30 +152,30 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 			up = append(up, fmt.Sprint(i))
 		}
 		if got := b.take(); got != strings.Join(down, "; ") {
-			t.Errorf("the backend did not hear every message once and in order: %d bytes, want %d", len(got), len(strings.Join(down, "; ")))
+			t.Errorf("the backend did not receive every message once and in order: %d bytes, want %d", len(got), len(strings.Join(down, "; ")))
 		}
 		if got := without(ann.take(), "ack"); got != strings.Join(up, "; ") {
-			t.Errorf("the client did not hear every message once and in order: %d bytes, want %d", len(got), len(strings.Join(up, "; ")))
+			t.Errorf("the client did not receive every message once and in order: %d bytes, want %d", len(got), len(strings.Join(up, "; ")))
 		}
 		if n := w[1].r.Peers()[0].Breaks; n < 40 {
 			t.Errorf("only %d connections broke", n)
 		}
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
-	inNodes(t, 2, nil, func(c *nodes, w []*world) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		c.cut(1, 0, true)
 		time.Sleep(3 * time.Second)
 		if n := w[1].r.Unreachable(); len(n) != 1 || n[0] != w[0].placer.node {
 			t.Errorf("unreachable are %v, want node lease %d", n, w[0].placer.node)
 		}
-		ann.sends("meanwhile")
+		ann.send("meanwhile")
 		start := time.Now()
-		if _, refusal := w[1].tries(secret, 7, "bob"); refusal == nil || refusal.Code != wire.CodeNoBackend {
+		if _, refusal := w[1].tryJoin(secret, 7, "bob"); refusal == nil || refusal.Code != wire.CodeNoBackend {
 			t.Errorf("a join got %v, want 4001", refusal)
 		}
 		if d := time.Since(start); d != 5*time.Second {
@@ -184,20 +184,20 @@ func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
 		c.cut(1, 0, false)
 		time.Sleep(5 * time.Second)
 		want(t, "backend", b.take(), `confirm; open 7 ann; data 7 ann 1 "meanwhile"`)
-		bob := w[1].joins(secret, 7, "bob")
-		bob.leaves()
+		bob := w[1].join(secret, 7, "bob")
+		bob.leave()
 		ann.take()
 		c.cut(1, 0, true)
 		time.Sleep(25 * time.Second)
 		want(t, "client", ann.take(), "")
 		time.Sleep(10 * time.Second)
 		want(t, "client", ann.take(), "closed 4001 "+wire.CodeNoBackend.Reason())
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		old := w[0].backend(tunnel.Legacy, secret, "s1")
 		old.alive = true
 		start := time.Now()
@@ -221,50 +221,50 @@ func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 	})
 }
 
-func TestUserWithATabElsewhereIsNotTakenOffWhenTheBackendMoves(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+func TestUserWithATabElsewhereStaysSubscribedWhenTheBackendMoves(t *testing.T) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		one, two := w[1].joins(secret, 7, "ann"), w[2].joins(secret, 7, "ann")
-		bob := w[2].joins(secret, 7, "bob")
-		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
-		w[0].breaks(b)
+		one, two := w[1].join(secret, 7, "ann"), w[2].join(secret, 7, "ann")
+		bob := w[2].join(secret, 7, "bob")
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
+		w[0].breakTunnel(b)
 		c.cut(1, 2, true) // delays the sync notice from the first tab's node
 		again := w[2].backend(tunnel.Legacy, secret, "s1")
-		two.leaves()
-		bob.leaves()
+		two.leave()
+		bob.leave()
 		time.Sleep(500 * time.Millisecond)
-		if heard := again.take(); strings.Contains(heard, "close") {
-			t.Errorf("the backend heard %q before every node had said whom it has", heard)
+		if received := again.take(); strings.Contains(received, "close") {
+			t.Errorf("the backend received %q before all nodes had synced", received)
 		}
 		c.cut(1, 2, false)
 		time.Sleep(4 * time.Second)
-		heard := strings.Replace(again.take(), "; close 7 bob; close 7 bob", "; close 7 bob", 1) // two nodes may report bob's leave
-		want(t, "backend", heard, "open 7 ann; close 7 bob")
-		one.leaves()
+		received := strings.Replace(again.take(), "; close 7 bob; close 7 bob", "; close 7 bob", 1) // two nodes may report bob's leave
+		want(t, "backend", received, "open 7 ann; close 7 bob")
+		one.leave()
 		want(t, "backend", again.take(), "close 7 ann")
 	})
 }
 
-func TestSilentNodeHoldsUpNobodyForLong(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+func TestSyncWithASilentNodeTimesOut(t *testing.T) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann, bob := w[2].joins(secret, 7, "ann"), w[2].joins(secret, 7, "bob")
-		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
-		w[0].breaks(b)
+		ann, bob := w[2].join(secret, 7, "ann"), w[2].join(secret, 7, "bob")
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
+		w[0].breakTunnel(b)
 		c.cut(1, 2, true)
 		again := w[2].backend(tunnel.Legacy, secret, "s1")
-		ann.leaves()
+		ann.leave()
 		time.Sleep(syncTimeout + time.Second)
-		heard := again.take()
-		if !strings.HasSuffix(heard, "; close 7 ann") || !strings.Contains(heard, "open 7 ann") || !strings.Contains(heard, "open 7 bob") {
-			t.Errorf("backend heard %q, want both and then the one who left", heard)
+		received := again.take()
+		if !strings.HasSuffix(received, "; close 7 ann") || !strings.Contains(received, "open 7 ann") || !strings.Contains(received, "open 7 bob") {
+			t.Errorf("backend received %q, want both and then the one who left", received)
 		}
-		bob.leaves()
+		bob.leave()
 	})
 }
 
 func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
-	inNodes(t, 2, nil, func(c *nodes, w []*world) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		app := wire.AppIDOf(secret)
 		w[1].r.env.Go(func(ctx context.Context) {
@@ -272,11 +272,11 @@ func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 		})
 		synctest.Wait()
 		id := w[1].placer.ids
-		c.dies(1)
+		c.kill(1)
 		time.Sleep(3 * time.Second)
 		row, ok := w[0].r.env.Table.Lookup(app, id)
 		if ok && row.Pending {
-			t.Errorf("row %+v is pending for ever", row)
+			t.Errorf("row %+v is pending forever", row)
 		}
 		b.take()
 		if len(w[0].r.rooms.All()) != 0 {
@@ -286,91 +286,91 @@ func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 }
 
 func TestBackendOfANodeThatDiedAttachesElsewhere(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		c.stop(0)
 		synctest.Wait()
-		ann.sends("held")
+		ann.send("held")
 		again := w[2].backend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Second)
-		ann.sends("x")
+		ann.send("x")
 		want(t, "backend", again.take(), `confirm; open 7 ann; data 7 ann 1 "held"; data 7 ann 2 "x"`)
 		w[2].placer.apply(&placement.EndLease{Lease: w[0].placer.node})
-		ann.sends("y")
+		ann.send("y")
 		want(t, "backend", again.take(), `data 7 ann 3 "y"`)
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 // Messages are not sent on a link without a connection, because they would be lost if the other node is dead.
 func TestMessagesForANodeThatCannotBeReachedAreHeld(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		c.cut(1, 0, true)
 		synctest.Wait()
-		ann.sends("held")
+		ann.send("held")
 		again := w[2].backend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Second)
 		want(t, "backend", again.take(), `confirm; open 7 ann; data 7 ann 1 "held"`)
 		want(t, "the former tunnel", b.take(), "confirm; open 7 ann")
 		c.cut(1, 0, false)
-		ann.leaves()
+		ann.leave()
 	})
 }
 
-func TestRoomsOfANodeThatDiedMoveWithItsSession(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+func TestRoomsOfADeadNodeMoveWhenItsLeaseEnds(t *testing.T) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Native, secret, "s1")
 		other := w[2].backend(tunnel.Native, secret, "s2")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		c.stop(0)
 		time.Sleep(3 * time.Second)
 		want(t, "the other backend", other.take(), "confirm")
 		w[2].placer.apply(&placement.EndLease{Lease: w[0].placer.node})
 		synctest.Wait()
 		want(t, "the other backend", other.take(), "open 7 ann")
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestRemoteSessionsStayThroughTheGraceOfTheirBackend(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann, bob := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 7, "bob")
-		loads()
-		w[0].breaks(b)
-		ann.sends("held")
-		bob.leaves()
+		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "bob")
+		awaitLoad()
+		w[0].breakTunnel(b)
+		ann.send("held")
+		bob.leave()
 		time.Sleep(2 * time.Second)
 		again := w[0].backend(tunnel.Legacy, secret, "s1")
-		loads()
+		awaitLoad()
 		want(t, "backend", again.take(), `confirm; close 7 bob; open 7 ann; data 7 ann 1 "held"`)
-		ann.leaves()
+		ann.leave()
 	})
 }
 
 func TestRemoteSessionsLookForTheRoomOfABackendThatIsGone(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
-		w[0].breaks(b)
-		ann.sends("held")
+		ann := w[1].join(secret, 7, "ann")
+		w[0].breakTunnel(b)
+		ann.send("held")
 		other := w[1].backend(tunnel.Legacy, secret, "s2")
 		time.Sleep(5 * time.Second)
 		want(t, "the other backend", without(other.take(), "confirm"), `open 7 ann; data 7 ann 1 "held"`)
-		ann.leaves()
+		ann.leave()
 		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})
 }
 
-func TestUnusedFlowIsGivenUp(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+func TestIdleFlowIsClosed(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
-		w[1].joins(secret, 7, "ann").leaves()
+		w[1].join(secret, 7, "ann").leave()
 		if n := w[1].r.env.Stats.OutboundFlows.Load(); n != 1 {
 			t.Errorf("%d flows, want 1", n)
 		}
@@ -378,29 +378,29 @@ func TestUnusedFlowIsGivenUp(t *testing.T) {
 		if o, p := w[1].r.env.Stats.OutboundFlows.Load(), len(w[0].r.bridge.Inbound()); o != 0 || p != 0 {
 			t.Errorf("%d flows opened and %d taken are left", o, p)
 		}
-		ann := w[1].joins(secret, 7, "ann")
-		ann.leaves()
+		ann := w[1].join(secret, 7, "ann")
+		ann.leave()
 	})
 }
 
-func TestLegacyBackendBackAtAnotherNodeIsToldWhomItLost(t *testing.T) {
-	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
+func TestLegacyBackendReturningToAnotherNodeReceivesLeaves(t *testing.T) {
+	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann, bob := w[1].joins(secret, 7, "ann"), w[0].joins(secret, 7, "bob")
+		ann, bob := w[1].join(secret, 7, "ann"), w[0].join(secret, 7, "bob")
 		other := w[2].backend(tunnel.Legacy, secret, "s2")
 		other.take()
-		w[0].breaks(b)
+		w[0].breakTunnel(b)
 		time.Sleep(5 * time.Second)
-		if heard := other.take(); strings.Count(heard, "open 7") != 2 {
-			t.Errorf("the other backend heard %q, want both users", heard)
+		if received := other.take(); strings.Count(received, "open 7") != 2 {
+			t.Errorf("the other backend received %q, want both users", received)
 		}
 		back := w[2].backend(tunnel.Legacy, secret, "s1")
-		settle()
-		if heard := back.take(); !strings.Contains(heard, "close 7 ann") || !strings.Contains(heard, "close 7 bob") || strings.Contains(heard, "open") {
-			t.Errorf("the backend heard %q, want that both left", heard)
+		awaitTimers()
+		if received := back.take(); !strings.Contains(received, "close 7 ann") || !strings.Contains(received, "close 7 bob") || strings.Contains(received, "open") {
+			t.Errorf("the backend received %q, want that both left", received)
 		}
-		ann.leaves()
-		bob.leaves()
+		ann.leave()
+		bob.leave()
 	})
 }
 
@@ -408,7 +408,7 @@ func TestLegacyBackendBackAtAnotherNodeIsToldWhomItLost(t *testing.T) {
 // rooms move.
 func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	const most = 20
-	speak := func(w *world, ann *player) (spoken chan int) {
+	speak := func(w *testNode, ann *player) (spoken chan int) {
 		spoken = make(chan int, most)
 		w.r.env.Go(func(context.Context) {
 			for i := range most {
@@ -421,9 +421,9 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 		})
 		return spoken
 	}
-	handled := func(w *world, b *fakeTunnel, seq uint64) {
+	handled := func(w *testNode, b *fakeTunnel, seq uint64) {
 		if b.kind == tunnel.Native {
-			w.says(b, func(s tunnel.Sink) { s.Acked(1, seq) })
+			w.fromBackend(b, func(s tunnel.Sink) { s.Acked(1, seq) })
 		}
 	}
 	all := func(from int) string {
@@ -435,54 +435,54 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	}
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		t.Run(kind.String()+" moves", func(t *testing.T) {
-			inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 				b1 := w[0].backend(kind, secret, "s1")
-				ann := w[1].joins(secret, 7, "ann")
-				ann.sends("hello")
+				ann := w[1].join(secret, 7, "ann")
+				ann.send("hello")
 				handled(w[0], b1, 1)
 				b2 := w[1].backend(kind, secret, "s2")
 				b2.take()
-				w[0].breaks(b1)
+				w[0].breakTunnel(b1)
 				synctest.Wait()
 				spoken := speak(w[1], ann)
 				synctest.Wait()
 				if n := len(spoken); n > 0 {
-					t.Errorf("%d messages were taken for a backend that is away", n)
+					t.Errorf("%d messages were accepted for a backend that is away", n)
 				}
 				time.Sleep(5 * time.Second)
 				want(t, "the other backend", b2.take(), "open 7 ann"+all(2))
 				for range most {
 					<-spoken
 				}
-				ann.leaves()
+				ann.leave()
 			})
 		})
 		t.Run(kind.String()+" comes back", func(t *testing.T) {
-			inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 				b := w[0].backend(kind, secret, "s1")
-				ann := w[1].joins(secret, 7, "ann")
-				ann.sends("hello")
+				ann := w[1].join(secret, 7, "ann")
+				ann.send("hello")
 				handled(w[0], b, 1)
 				ann.take()
-				w[0].breaks(b)
+				w[0].breakTunnel(b)
 				synctest.Wait()
 				spoken := speak(w[1], ann)
 				time.Sleep(100 * time.Millisecond)
-				bob := w[1].joins(secret, 7, "bob")
+				bob := w[1].join(secret, 7, "bob")
 				bob.session.Drained()
 				b = w[0].backend(kind, secret, "s1")
-				loads()
+				awaitLoad()
 				if got := b.take(); !strings.Contains(got, strings.TrimPrefix(all(2), "; ")) {
 					t.Errorf("the backend got %s, want %s in it", got, all(2))
 				}
 				if got := ann.take(); kind == tunnel.Native && strings.Contains(got, "ack") {
-					t.Errorf("ann was told %s by nobody who knows", got)
+					t.Errorf("ann received %s although the backend acknowledged nothing", got)
 				}
 				for range most {
 					<-spoken
 				}
-				bob.leaves()
-				ann.leaves()
+				bob.leave()
+				ann.leave()
 			})
 		})
 	}
@@ -491,10 +491,10 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 // A legacy backend attaches to another node and still has a user there. The new node refuses the user's session, because the
 // room was released meanwhile. The backend still gets UNSUBSCRIBE for the user.
 func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T) {
-	inNodes(t, 2, nil, func(c *nodes, w []*world) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[1].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
-		loads()
+		ann := w[1].join(secret, 7, "ann")
+		awaitLoad()
 		b.take()
 		c.cut(1, 0, true)
 		c.cut(0, 1, true)
@@ -502,7 +502,7 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 		b = w[0].backend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * syncTimeout)
 		b.take()
-		ann.leaves()
+		ann.leave()
 		time.Sleep(2 * confirmDelay)
 		app := wire.AppIDOf(secret)
 		row, _ := w[0].r.env.Table.Lookup(app, 7)
@@ -516,16 +516,16 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 
 // A kicked client reconnects before its old connection has closed.
 func TestFirstMessageAfterAKickReachesTheClient(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		before := w[1].joins(secret, 7, "ann")
-		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("state")) })
-		w[0].says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
-		loads()
-		ann := w[1].joins(secret, 7, "ann")
-		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("state")) })
+		before := w[1].join(secret, 7, "ann")
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("state")) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
+		awaitLoad()
+		ann := w[1].join(secret, 7, "ann")
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("state")) })
 		want(t, "ann", ann.take(), "registered; state")
-		before.leaves()
-		ann.leaves()
+		before.leave()
+		ann.leave()
 	})
 }

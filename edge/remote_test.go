@@ -14,13 +14,13 @@ import (
 )
 
 func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
-		ann.sends("hello")
-		ann.sends("again")
+		ann := w[1].join(secret, 7, "ann")
+		ann.send("hello")
+		ann.send("again")
 		want(t, "backend", b.take(), `confirm; open 7 ann; data 7 ann 1 "hello"; data 7 ann 2 "again"`)
-		w[0].says(b, func(s tunnel.Sink) {
+		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.ToUser(7, 0, []byte("ann"), []byte("hi"))
 			s.ToUser(7, 0, []byte("ann"), []byte("ho"))
 		})
@@ -28,7 +28,7 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 		if row, _ := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); row.Tentative {
 			t.Error("the row of a room that its backend has spoken for is not firm")
 		}
-		ann.leaves()
+		ann.leave()
 		want(t, "backend", b.take(), "close 7 ann")
 		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
@@ -37,9 +37,9 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 }
 
 // without removes the frames that start with word.
-func without(heard, word string) string {
+func without(received, word string) string {
 	var out []string
-	for _, s := range strings.Split(heard, "; ") {
+	for _, s := range strings.Split(received, "; ") {
 		if !strings.HasPrefix(s, word) {
 			out = append(out, s)
 		}
@@ -48,13 +48,13 @@ func without(heard, word string) string {
 }
 
 func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann, bob := w[1].joins(secret, 7, "ann"), w[1].joins(secret, 7, "bob")
-		ann.sends("hello")
+		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "bob")
+		ann.send("hello")
 		want(t, "backend", b.take(), `confirm; open 7 ann; open 7 bob; data 7 ann 1 "hello"`)
 		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w[0].says(b, func(s tunnel.Sink) {
+		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.Acked(1, 1)
 			s.ToSession(1, 1, []byte("you"), false)
@@ -65,17 +65,17 @@ func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 		})
 		want(t, "ann", ann.take(), "registered; ack 1; you; all who joined")
 		want(t, "bob", bob.take(), "registered; all but one")
-		w[0].says(b, func(s tunnel.Sink) { s.CloseSession(2, 4000, []byte("out")) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseSession(2, 4000, []byte("out")) })
 		want(t, "bob", bob.take(), "closed 4000 out")
-		bob.leaves()
-		ann.leaves()
+		bob.leave()
+		ann.leave()
 		want(t, "backend", b.take(), "close 7 bob; close 7 ann")
 	})
 }
 
 func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
-		inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 			b := w[0].backend(kind, secret, "s1")
 			b.take()
 			answers := make(chan wire.RoomID, 1)
@@ -91,15 +91,15 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 			want(t, "backend", b.take(), fmt.Sprintf(`new %s ann "map"`, id))
 			if kind == tunnel.Native {
 				row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), id)
-				w[0].says(b, func(s tunnel.Sink) { s.RoomAccepted(id, row.Epoch) })
+				w[0].fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(id, row.Epoch) })
 			}
 			if got := <-answers; got != id {
 				t.Errorf("created %s, want %s", got, id)
 			}
-			ann := w[1].joins(secret, id, "ann")
+			ann := w[1].join(secret, id, "ann")
 			want(t, "backend", b.take(), fmt.Sprintf("open %s ann", id))
-			ann.leaves()
-			loads()
+			ann.leave()
+			awaitLoad()
 			if rooms := len(w[0].r.rooms.All()); rooms != 0 {
 				t.Errorf("%d rooms are left at the owner", rooms)
 			}
@@ -108,7 +108,7 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 }
 
 func TestCreateWaitsForABackendThatAttachesToAnotherNode(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		answers := make(chan error, 1)
 		w[0].r.env.Go(func(ctx context.Context) {
 			_, err := w[0].r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
@@ -123,7 +123,7 @@ func TestCreateWaitsForABackendThatAttachesToAnotherNode(t *testing.T) {
 }
 
 func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[1].backend(tunnel.Native, secret, "s2")
 		answers := make(chan error, 1)
 		w[1].r.env.Go(func(ctx context.Context) {
@@ -133,10 +133,10 @@ func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
 		synctest.Wait()
 		app, first := wire.AppIDOf(secret), w[1].placer.ids
 		row, _ := w[0].r.env.Table.Lookup(app, first)
-		w[0].says(b1, func(s tunnel.Sink) { s.RoomRefused(first, row.Epoch, wire.CodeTryLater, nil) })
+		w[0].fromBackend(b1, func(s tunnel.Sink) { s.RoomRefused(first, row.Epoch, wire.CodeTryLater, nil) })
 		second := first + 1
 		row, _ = w[1].r.env.Table.Lookup(app, second)
-		w[1].says(b2, func(s tunnel.Sink) { s.RoomAccepted(second, row.Epoch) })
+		w[1].fromBackend(b2, func(s tunnel.Sink) { s.RoomAccepted(second, row.Epoch) })
 		if err := <-answers; err != nil {
 			t.Error(err)
 		}
@@ -150,67 +150,67 @@ func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
 }
 
 func TestUserWithTabsOnTwoNodesLeavesWithTheLast(t *testing.T) {
-	inNodes(t, 3, nil, func(c *nodes, w []*world) {
+	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		one, two, three := w[0].joins(secret, 7, "ann"), w[1].joins(secret, 7, "ann"), w[2].joins(secret, 7, "ann")
-		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
+		one, two, three := w[0].join(secret, 7, "ann"), w[1].join(secret, 7, "ann"), w[2].join(secret, 7, "ann")
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		for _, p := range []*player{one, two, three} {
 			want(t, "a tab", p.take(), "registered; hi")
 		}
 		want(t, "backend", b.take(), "confirm; open 7 ann; open 7 ann")
-		one.leaves()
-		two.leaves()
+		one.leave()
+		two.leave()
 		want(t, "backend", b.take(), "")
-		c.dies(2)
+		c.kill(2)
 		want(t, "backend", b.take(), "close 7 ann")
 	})
 }
 
 func TestKickReachesEveryNode(t *testing.T) {
-	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		one, two := w[1].joins(secret, 7, "ann"), w[2].joins(secret, 7, "ann")
-		bob := w[1].joins(secret, 7, "bob")
-		w[0].says(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("bob"), []byte("hi")) })
+		one, two := w[1].join(secret, 7, "ann"), w[2].join(secret, 7, "ann")
+		bob := w[1].join(secret, 7, "bob")
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("bob"), []byte("hi")) })
 		b.take()
-		w[0].says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
 		closed := "registered; closed 4000 " + wire.CodeRoomNotFound.Reason()
 		want(t, "one", one.take(), closed)
 		want(t, "two", two.take(), closed)
 		want(t, "bob", bob.take(), "registered; hi")
 		want(t, "backend", b.take(), "close 7 ann")
-		one.leaves()
-		two.leaves()
-		bob.leaves()
+		one.leave()
+		two.leave()
+		bob.leave()
 	})
 }
 
 func TestTentativeRoomIsTurnedAwayByItsOwner(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		ann := w[1].joins(secret, 7, "ann")
+		ann := w[1].join(secret, 7, "ann")
 		b.take()
-		w[0].says(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
 		want(t, "client", ann.take(), "registered; closed 4000 "+wire.CodeRoomNotFound.Reason())
 		want(t, "backend", b.take(), "")
-		ann.leaves()
+		ann.leave()
 		if _, ok := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
 		}
-		if _, refusal := w[1].tries(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeRoomNotFound {
+		if _, refusal := w[1].tryJoin(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeRoomNotFound {
 			t.Errorf("a second try at the edge got %v, want 4000", refusal)
 		}
 	})
 }
 
 func TestTentativeRowWithoutRemoteSessionsGoes(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
-		w[1].joins(secret, 7, "ann").leaves()
+		w[1].join(secret, 7, "ann").leave()
 		app := wire.AppIDOf(secret)
 		time.Sleep(30 * time.Second)
 		if _, ok := w[1].r.env.Table.Lookup(app, 7); !ok {
-			t.Error("the row went before its time")
+			t.Error("the row was removed too early")
 		}
 		time.Sleep(35 * time.Second)
 		if _, ok := w[1].r.env.Table.Lookup(app, 7); ok {
@@ -220,23 +220,23 @@ func TestTentativeRowWithoutRemoteSessionsGoes(t *testing.T) {
 }
 
 func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
-	inNodes(t, 2, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
 		var players []*player
 		for i := range 1000 {
-			players = append(players, w[1].joins(secret, 7, fmt.Sprint("user", i)))
+			players = append(players, w[1].join(secret, 7, fmt.Sprint("user", i)))
 		}
 		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w[0].says(b, func(s tunnel.Sink) {
+		w[0].fromBackend(b, func(s tunnel.Sink) {
 			for i := range players {
 				s.SessionAccepted(uint32(i + 1))
 			}
 		})
-		settle()
+		awaitTimers()
 		before := w[0].r.Peers()[0].BytesOut
 		payload := strings.Repeat("x", 1024)
-		w[0].says(b, func(s tunnel.Sink) { s.ToAll(7, row.Epoch, 0, []byte(payload), false) })
-		settle()
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToAll(7, row.Epoch, 0, []byte(payload), false) })
+		awaitTimers()
 		if n := w[0].r.Peers()[0].BytesOut - before; n > 1229 {
 			t.Errorf("%d bytes on the link for one broadcast of 1 KiB, want at most 1.2 KiB", n)
 		}
@@ -248,21 +248,21 @@ func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 }
 
 func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
-	inNodes(t, 3, nil, func(_ *nodes, w []*world) {
+	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
 		b := w[0].backend(tunnel.Native, secret, "s1")
-		ann, bob, eve := w[0].joins(secret, 7, "ann"), w[1].joins(secret, 7, "bob"), w[2].joins(secret, 7, "eve")
+		ann, bob, eve := w[0].join(secret, 7, "ann"), w[1].join(secret, 7, "bob"), w[2].join(secret, 7, "eve")
 		before, _ := w[1].r.env.Table.Lookup(app, 7)
 		again := w[2].backend(tunnel.Native, secret, "s1")
 		select {
 		case <-b.done:
 		default:
 		}
-		settle()
-		heard := again.take()
+		awaitTimers()
+		received := again.take()
 		for _, user := range []string{"ann", "bob", "eve"} {
-			if strings.Count(heard, "open 7 "+user) != 1 {
-				t.Errorf("the backend heard %q, want one open of %s", heard, user)
+			if strings.Count(received, "open 7 "+user) != 1 {
+				t.Errorf("the backend received %q, want one open of %s", received, user)
 			}
 		}
 		after, _ := w[1].r.env.Table.Lookup(app, 7)
@@ -270,14 +270,14 @@ func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
 			t.Errorf("row %+v, before %+v: the room moved", after, before)
 		}
 		for _, p := range []*player{ann, bob, eve} {
-			p.sends("x")
+			p.send("x")
 		}
 		if n := strings.Count(again.take(), `1 "x"`); n != 3 {
 			t.Errorf("%d of 3 messages arrived", n)
 		}
-		ann.leaves()
-		bob.leaves()
-		eve.leaves()
+		ann.leave()
+		bob.leave()
+		eve.leave()
 		if n := w[0].r.env.Stats.RemoteSessions.Load() + w[1].r.env.Stats.RemoteSessions.Load() + w[2].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}

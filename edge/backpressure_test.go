@@ -1,0 +1,195 @@
+package edge
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A backend stops accepting one room's messages. The node closes that room's blocked clients after the hold, and other rooms
+// keep working.
+func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.backend(tunnel.Native, secret, "s1")
+		var stuck []*player
+		for i := range 40 {
+			stuck = append(stuck, edge.join(secret, 7, fmt.Sprint("user", i)))
+		}
+		bob := edge.join(secret, 8, "bob")
+		awaitTimers()
+		b.block(make(chan struct{}), 7)
+		for _, p := range stuck {
+			p.send("x")
+		}
+		b.take()
+		bob.send("hello")
+		want(t, "backend", b.take(), `data 8 bob 1 "hello"`)
+		time.Sleep(Default().Hold + 2*tableTimeout)
+		synctest.Wait()
+		for i, p := range stuck {
+			if received := p.take(); received != "registered; closed 1013 "+room.StuckReason || p.busy.Load() {
+				t.Errorf("client %d received %q, still waits: %v", i, received, p.busy.Load())
+			}
+			p.leave()
+		}
+		if n := owner.r.env.Stats.RemoteSessions.Load(); n > 1 {
+			t.Errorf("%d remote sessions are left", n)
+		}
+		bob.leave()
+	})
+}
+
+// Closing a session also ends a reader that waits for the backend.
+func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.backend(tunnel.Native, secret, "s1")
+		ann := w.join(secret, 7, "ann")
+		b.block(make(chan struct{}), 0)
+		ann.send("x")
+		w.fromBackend(b, func(s tunnel.Sink) { s.CloseSession(1, wire.CodeNormal, nil) })
+		if ann.busy.Load() {
+			t.Error("the reader still waits")
+		}
+		ann.leave()
+	})
+}
+
+// A backend that accepts messages slowly is not stuck. Its clients stay connected, however long their messages wait.
+func TestSlowBackendKeepsItsClients(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.backend(tunnel.Native, secret, "s1")
+		var all []*player
+		for i := range 40 {
+			all = append(all, edge.join(secret, 7, fmt.Sprint("user", i)))
+		}
+		awaitTimers()
+		b.block(make(chan struct{}), 0)
+		for _, p := range all {
+			p.send("x")
+		}
+		b.take()
+		for range all { // one message every few seconds
+			time.Sleep(5 * time.Second)
+			b.admitOne()
+		}
+		b.mu.Lock()
+		close(b.full)
+		b.full = nil
+		b.mu.Unlock()
+		awaitTimers()
+		if n := strings.Count(b.take(), `"x"`); n != len(all) {
+			t.Errorf("the backend got %d of %d messages", n, len(all))
+		}
+		for _, p := range all {
+			want(t, "client", p.take(), "registered")
+			p.leave()
+		}
+	})
+}
+
+// admitOne admits one waiting message.
+func (f *fakeTunnel) admitOne() {
+	f.mu.Lock()
+	f.allowance = 1
+	full := f.full
+	f.full = make(chan struct{})
+	f.mu.Unlock()
+	close(full)
+	synctest.Wait()
+}
+
+// Many clients wait for a blocked backend. Another client's leave must not wake them.
+func TestClientThatLeavesWakesNoOther(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		const clients = 200
+		b := w.backend(tunnel.Native, secret, "s1")
+		var all []*player
+		for i := range clients {
+			all = append(all, w.join(secret, 7, fmt.Sprint("user", i)))
+		}
+		full := make(chan struct{})
+		b.block(full, 0)
+		for _, p := range all {
+			p.send("x")
+		}
+		synctest.Wait()
+		before := w.r.env.Stats.WaitsForSpace.Load()
+		for range 100 {
+			w.join(secret, 7, "eve").leave()
+		}
+		synctest.Wait()
+		if n := w.r.env.Stats.WaitsForSpace.Load() - before; n > 0 {
+			t.Errorf("clients tried again %d times", n)
+		}
+		b.mu.Lock()
+		close(full)
+		b.full = nil
+		b.mu.Unlock()
+		awaitTimers()
+		for _, p := range all {
+			p.leave()
+		}
+	})
+}
+
+// A peer stops reading while a backend keeps sending. The owner node cuts the flow, and the peer later reopens its sessions.
+func TestFlowToAStalledNodeIsCutAndReopened(t *testing.T) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
+		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		ann := w[1].join(secret, 7, "ann")
+		c.cut(1, 0, true)
+		payload := bytes.Repeat([]byte("x"), 1<<20)
+		for range 60 {
+			w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), payload) })
+		}
+		if n := w[0].r.env.Stats.FlowsCut.Load(); n != 1 {
+			t.Errorf("%d flows were cut, want 1", n)
+		}
+		b.take()
+		c.cut(1, 0, false)
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if received := b.take(); !strings.HasSuffix(received, "open 7 ann") {
+			t.Errorf("the backend received %q, want the user once more", received)
+		}
+		ann.take()
+		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("all there is")) })
+		want(t, "client", ann.take(), "all there is")
+		ann.leave()
+		want(t, "backend", b.take(), "close 7 ann")
+	})
+}
+
+// Under backpressure, a client's last messages reach the backend before its leave.
+func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		ann := w[1].join(secret, 7, "ann")
+		b.take()
+		full := make(chan struct{})
+		b.block(full, 0)
+		for range 18 { // more than a window
+			ann.send(strings.Repeat("x", 64<<10))
+		}
+		ann.leave()
+		time.Sleep(2 * time.Second)
+		b.block(nil, 0)
+		close(full)
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		received := b.take()
+		if n := strings.Count(received, "data 7 ann"); n != 18 || !strings.HasSuffix(received, "close 7 ann") {
+			t.Errorf("%d of 18 messages arrived, then %q", n, received[max(0, len(received)-20):])
+		}
+		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
+			t.Errorf("%d remote sessions are left", n)
+		}
+	})
+}
