@@ -180,7 +180,7 @@ func TestReplicaInMemoryNeedsNoFolder(t *testing.T) {
 }
 
 // A long log is replaced by a snapshot, and a replica that starts from it has the same table.
-func TestSnapshotTakesThePlaceOfTheLog(t *testing.T) {
+func TestSnapshotReplacesTheLog(t *testing.T) {
 	dir := t.TempDir()
 	cfg := testConfig(dir)
 	cfg.SnapshotBytes = 4 << 10

@@ -121,7 +121,7 @@ func TestFollowerWithAHangingDiskEnds(t *testing.T) {
 }
 
 // If the followers' disks hang, the leadership transfer fails. The followers stop and the leader keeps running.
-func TestLeaderOfHangingFollowersGoesOn(t *testing.T) {
+func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		g, disks := onDisks(t, OneRegion)
 		lead := g.leader()
@@ -365,7 +365,7 @@ func TestFlippedBitBelowARunningReplica(t *testing.T) {
 	})
 }
 
-func TestWipeThatWasCutOffIsFinished(t *testing.T) {
+func TestInterruptedWipeIsCompleted(t *testing.T) {
 	dir := t.TempDir()
 	p := startOnlyVoter(t, testConfig(dir))
 	p.fill(t, 10)

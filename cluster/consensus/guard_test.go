@@ -46,7 +46,7 @@ func guarded(t *testing.T, store raft.LogStore, f func(g *guardedLog)) (ended er
 	return ended
 }
 
-func TestAReplicaThatCannotReplaceWhatItRemovedEnds(t *testing.T) {
+func TestFailedWriteAfterTruncationAborts(t *testing.T) {
 	store := &fullStore{InmemStore: raft.NewInmemStore()}
 	ended := guarded(t, store, func(g *guardedLog) {
 		if err := g.StoreLogs(entries(1, 9, 1)); err != nil {
@@ -64,7 +64,7 @@ func TestAReplicaThatCannotReplaceWhatItRemovedEnds(t *testing.T) {
 	}
 }
 
-func TestAFullDiskIsTriedAgain(t *testing.T) {
+func TestFailedAppendDoesNotAbort(t *testing.T) {
 	store := &fullStore{InmemStore: raft.NewInmemStore()}
 	ended := guarded(t, store, func(g *guardedLog) {
 		for _, err := range []error{

@@ -60,7 +60,7 @@ func expectEntries(t *testing.T, s *logStore, from, to uint64, termOf func(uint6
 
 func one(uint64) uint64 { return 1 }
 
-func TestLogIsThereAfterARestart(t *testing.T) {
+func TestLogSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
 	store(t, s, entries(1, 10, 1)...)
@@ -81,7 +81,7 @@ func TestLogIsThereAfterARestart(t *testing.T) {
 }
 
 // A follower replaces entries that conflict with a new leader's, and the change survives a restart.
-func TestNewLeadersEntriesTakeThePlaceOfOthers(t *testing.T) {
+func TestConflictingEntriesAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
 	store(t, s, entries(1, 20, 1)...)
@@ -175,7 +175,7 @@ func overwrite(t *testing.T, path string, at int64, change func(b []byte), n int
 }
 
 // A torn write is dropped. Earlier entries survive and the log accepts new ones.
-func TestWriteCutOffIsDropped(t *testing.T) {
+func TestTornWriteIsDropped(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
 	store(t, s, entries(1, 3, 1)...)
@@ -265,7 +265,7 @@ func TestFlippedBitInTheLastBatchIsFound(t *testing.T) {
 }
 
 // The padding between batches has no checksum, but is verified too.
-func TestFlippedBitBehindABatchIsFound(t *testing.T) {
+func TestFlippedBitInPaddingIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
 	for i := uint64(1); ; i++ {
@@ -365,7 +365,7 @@ func reopenStable(dir string) (*stableStore, error) {
 	return openStable(dir, openDisk, new(diskMonitor), func(err error) error { return err })
 }
 
-func TestVoteIsThereAfterARestart(t *testing.T) {
+func TestVoteSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
 	s, err := reopenStable(dir)
 	if err != nil {

@@ -35,7 +35,7 @@ func raftLogIsRateLimited(t *testing.T) {
 	}
 }
 
-func TestRaftIsQuietOnGoodDays(t *testing.T) {
+func TestRoutineRaftWarningsAreHidden(t *testing.T) {
 	var out bytes.Buffer
 	l := newRaftLogger(slog.New(slog.NewTextHandler(&out, nil)))
 	peer := raft.Server{ID: "n2.9", Address: "n2.9", Suffrage: raft.Nonvoter}

@@ -12,7 +12,7 @@ import (
 )
 
 // The leader is stopped repeatedly under load. Every acknowledged entry survives and the tables converge.
-func TestNothingAnsweredIsLostWithTheLeader(t *testing.T) {
+func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
 		node := g.leader().commit(t, &placement.OpenLease{NodeID: "n"})[0].Node
@@ -297,7 +297,7 @@ func TestLeaderWithoutAMajorityGetsNoTick(t *testing.T) {
 	})
 }
 
-func TestLeaderKnowsWhomItReaches(t *testing.T) {
+func TestLeaderTracksContactWithFollowers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
 		lead, gone := g.leader(), g.follower()

@@ -85,7 +85,7 @@ func TestMetaChangesReachOthers(t *testing.T) {
 	})
 }
 
-func TestLeavingIsToldFromDying(t *testing.T) {
+func TestLeftAndDeadNodesAreDistinguished(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		nodes, names := w.startNodes(5)
 		start := time.Now()
@@ -127,7 +127,7 @@ func TestLeavingIsToldFromDying(t *testing.T) {
 	})
 }
 
-func TestANodeThatRestartsIsTakenBack(t *testing.T) {
+func TestRestartedNodeRejoins(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		nodes, names := w.startNodes(3)
 		_, addrs := namesAndAddrs(3)
@@ -166,7 +166,7 @@ func TestANodeThatRestartsIsTakenBack(t *testing.T) {
 	})
 }
 
-func TestTwoHalvesThatForgotEachOtherRejoinByThemselves(t *testing.T) {
+func TestLongPartitionHeals(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		nodes, names := w.startNodes(5)
 		w.net.Partition([]string{"a", "b"}, []string{"c", "d", "e"})
@@ -189,7 +189,7 @@ func TestTwoHalvesThatForgotEachOtherRejoinByThemselves(t *testing.T) {
 	})
 }
 
-func TestANodeWithoutAnybodyKeepsTryingAndSaysSo(t *testing.T) {
+func TestIsolatedNodeRetriesAndWarns(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a := w.start(w.config("a", w.host("a", "10.0.0.1"), "10.0.0.3:7946", "10.0.0.2:7946", "nonsense"))
 		b, third := w.host("b", "10.0.0.3"), w.host("c", "10.0.0.2")
@@ -203,7 +203,7 @@ func TestANodeWithoutAnybodyKeepsTryingAndSaysSo(t *testing.T) {
 	})
 }
 
-func TestBothRefuseAnotherIncarnationAndSayHowToJoin(t *testing.T) {
+func TestBothSidesRejectAnotherIncarnation(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a := w.start(w.config("a", w.host("a", "10.0.0.1"), "10.0.0.2:7946"))
 		cfg := w.config("b", w.host("b", "10.0.0.2"), "10.0.0.1:7946")
@@ -288,7 +288,7 @@ func TestRegionsWithDelayAndLossStayTogether(t *testing.T) {
 	})
 }
 
-func TestWhatCannotWorkIsRefusedAtOnce(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	w := &testNet{t, clustertest.New(7)}
 	host := w.host("a", "10.0.0.1")
 	for name, invalidate := range map[string]func(*gossip.Config){

@@ -85,7 +85,7 @@ func send(t *testing.T, from *clustertest.Host, to *node, packets ...[]byte) {
 	}
 }
 
-func TestPacketsWithoutTheKeyAreDroppedWithoutAnswerAndWithoutAFlood(t *testing.T) {
+func TestPacketsWithoutTheKeyAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a := w.start(w.config("a", w.host("a", "10.0.0.1")))
 		attacker := w.host("x", "10.0.0.9")
@@ -114,7 +114,7 @@ func TestPacketsWithoutTheKeyAreDroppedWithoutAnswerAndWithoutAFlood(t *testing.
 	})
 }
 
-func TestAnotherKeyOrNameFindsNobodyAndSaysWhy(t *testing.T) {
+func TestWrongKeyOrClusterNameCannotJoin(t *testing.T) {
 	for name, change := range map[string]func(*gossip.Config){
 		"key":  func(c *gossip.Config) { c.Keys = newKeys(keyB).get },
 		"name": func(c *gossip.Config) { c.Cluster = "south" },
@@ -156,7 +156,7 @@ func TestALivingNodeRefutesItsDeath(t *testing.T) {
 	})
 }
 
-func TestNewsOfANodeOfAnotherClusterAreRefused(t *testing.T) {
+func TestAliveMessageOfAnotherClusterIsRejected(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
 		foreign := gossip.EncodeMeta(gossip.Meta{Incarnation: blue})
@@ -246,7 +246,7 @@ func TestStreamsAreBounded(t *testing.T) {
 }
 
 // Each of these inputs would make memberlist panic.
-func TestSealedNonsenseOfAHolderOfTheKeyEndsNothing(t *testing.T) {
+func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
 		old := func(plain ...byte) []byte { // legacy encryption
@@ -312,7 +312,7 @@ func TestNodesWithBadMetadataAreNotListed(t *testing.T) {
 	})
 }
 
-func TestMessagesOfStrangersAndGarbageAreDropped(t *testing.T) {
+func TestInvalidMessagesAndUnknownSendersAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		cfg := w.config("a", w.host("a", "10.0.0.1"))
 		cfg.OnLoad = func(loads []gossip.Load) { t.Errorf("accepted %+v", loads) }

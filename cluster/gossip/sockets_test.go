@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-func TestRealSocketsWorkAndNothingIsLeft(t *testing.T) {
+func TestRealSocketsLeakNoGoroutines(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	w := &testNet{t: t}
 	got := make(chan []gossip.Load, 1)
