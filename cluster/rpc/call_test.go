@@ -286,17 +286,17 @@ func TestOneDialServesAllCallers(t *testing.T) {
 	})
 }
 
-// The node port closes the connections of a revoked node and rejects new ones after the dial has succeeded.
+// The node port closes the connections of a revoked node and rejects its dials.
 func TestARevokedNodeIsOutAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		running, serve := f.start(t.Context(), hang, nil), f.serve
-		f.serve = func(context.Context, net.Conn, nodeport.Peer) {}
+		running, accept := f.start(t.Context(), hang, nil), f.beforeDial
+		f.beforeDial = func() error { return errors.New("revoked") }
 		f.lastConn.Load().Close()
 		expect(t, <-running, ErrUnknown)
 		f.expectCount("handlers", &f.hanging, 0)
 		expect(t, f.call(echo, nil), ErrNotSent)
-		f.serve = serve
+		f.beforeDial = accept
 		expect(t, f.call(echo, nil))
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -38,8 +37,9 @@ const (
 	idleTimeout     = 5 * time.Minute  // without calls before the connection is closed
 )
 
-// greeting is the protocol version, which the server sends as one byte before HTTP/2 starts.
-const greeting = 2
+// requestWindow limits the request bytes in transit on a connection. It stays below a typical socket buffer, because net/http
+// holds a mutex while it writes. A blocked write would delay pings, and would stop the fake clock of a test.
+const requestWindow = 192 << 10
 
 // cost returns a request's share of connBudget. Empty requests count too, so an unused budget means that no handler runs.
 func cost(size int64) int64 { return max(size, 1) }
@@ -85,9 +85,6 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if _, err := conn.Write([]byte{greeting}); err != nil {
-		return
-	}
 	c := &serverConn{server: s, peer: peer, maxBody: MaxBody, budget: semaphore.NewWeighted(connBudget)}
 	server := &http.Server{
 		Handler:        c,
@@ -103,6 +100,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 		},
 	}
 	server.Protocols, server.HTTP2 = http2Settings()
+	server.HTTP2.MaxReceiveBufferPerConnection = requestWindow
 	if peer.Kind == nodeport.Join {
 		c.maxBody = maxJoinBody
 		server.HTTP2.MaxConcurrentStreams = maxJoinCalls
@@ -243,9 +241,6 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
-	if err := readGreeting(conn); err != nil {
-		return err
-	}
 	transport := &http.Transport{
 		DialContext:            func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 		IdleConnTimeout:        idleTimeout,
@@ -275,16 +270,4 @@ func (c *clientConn) wait(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-func readGreeting(conn net.Conn) error {
-	_ = conn.SetReadDeadline(time.Now().Add(deadTimeout))
-	var got [1]byte
-	if _, err := io.ReadFull(conn, got[:]); err != nil {
-		return fmt.Errorf("read greeting: %w", err)
-	}
-	if got[0] != greeting {
-		return fmt.Errorf("unsupported call protocol %d: check that the nodes run compatible versions", got[0])
-	}
-	return conn.SetReadDeadline(time.Time{})
 }

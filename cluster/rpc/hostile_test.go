@@ -125,7 +125,6 @@ func TestClientThatNeverReadsIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		conn := f.connect(nodeport.Control)
-		expect(t, readGreeting(conn))
 		_, _ = io.WriteString(conn, preface)
 		for range transferTimeout/time.Second + 1 {
 			_, _ = io.WriteString(conn, "\x00\x00\x08\x06\x00\x00\x00\x00\x00pingping")
@@ -133,19 +132,6 @@ func TestClientThatNeverReadsIsClosed(t *testing.T) {
 		}
 		f.expectCount("connections", &f.open, 0)
 	})
-}
-
-func TestCallWithoutAValidGreetingIsNotSent(t *testing.T) {
-	for _, sent := range []string{"", "\x00"} {
-		synctest.Test(t, func(t *testing.T) {
-			f := newFixture(t)
-			f.serve = func(ctx context.Context, conn net.Conn, _ nodeport.Peer) {
-				_, _ = io.WriteString(conn, sent)
-				<-ctx.Done()
-			}
-			expect(t, f.call(echo, nil), ErrNotSent)
-		})
-	}
 }
 
 func FuzzCall(f *testing.F) {
