@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -30,7 +31,7 @@ const (
 func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 	batch, ok := decodeBatch(body, codeProposal)
 	if !ok || len(batch) > maxForwardBytes/proposalOverhead {
-		return nil, errBadCall
+		return nil, rpc.ErrBadRequest
 	}
 	for _, p := range batch {
 		p.rejection = l.validate(from, p)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -8,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// loads are what backends report of themselves: hints, not in the table. Those of this node's backends are told to all
-// others by gossip, since whoever leads chooses.
+// loads caches the load reports of backends. They are placement hints and stay out of the table.
+// Gossip sends them to every node, because any node may become the leader.
 type loads struct {
 	mu     sync.Mutex
 	own    map[wire.BackendID]report
@@ -22,14 +23,12 @@ type report struct {
 	at       time.Time
 }
 
-// reportLife is how long a report counts.
-const reportLife = 15 * time.Second
+const (
+	reportTTL  = 15 * time.Second
+	maxReports = 1 << 17 // from other nodes
+)
 
-// maxReports bounds what is kept of others.
-const maxReports = 1 << 17
-
-// Report notes the load that a backend reports, in thousandths of what it can do, and its sessions: a hint for
-// placing, forgotten after 15 s.
+// Report records a local backend's load, in thousandths of its capacity, and its session count. The report expires after 15 s.
 func (n *Node) Report(id wire.BackendID, permille uint32, sessions uint64) {
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
@@ -44,20 +43,23 @@ func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok boo
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
 	r, ok := n.loads.own[id]
-	if other, there := n.loads.others[id]; there && (!ok || other.at.After(r.at)) {
+	if other, found := n.loads.others[id]; found && (!ok || other.at.After(r.at)) {
 		r, ok = other, true
 	}
-	if !ok || n.cfg.Now().Sub(r.at) > reportLife {
+	if !ok || n.cfg.Now().Sub(r.at) > reportTTL {
 		return 0, 0, false
 	}
 	return r.permille, r.sessions, true
 }
 
-// ownLoads is what gossip tells others.
+// ownLoads drops expired reports and returns those of this node's backends. Gossip calls it every second.
 func (n *Node) ownLoads() []gossip.Load {
-	n.forgetReports(n.cfg.Now())
+	now := n.cfg.Now()
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
+	expired := func(_ wire.BackendID, r report) bool { return now.Sub(r.at) > reportTTL }
+	maps.DeleteFunc(n.loads.own, expired)
+	maps.DeleteFunc(n.loads.others, expired)
 	var out []gossip.Load
 	for id, r := range n.loads.own {
 		out = append(out, gossip.Load{Backend: id, Permille: r.permille, Sessions: r.sessions})
@@ -65,30 +67,16 @@ func (n *Node) ownLoads() []gossip.Load {
 	return out
 }
 
-// takeLoads takes what another node tells.
-func (n *Node) takeLoads(told []gossip.Load) {
+func (n *Node) storePeerLoads(received []gossip.Load) {
 	now := n.cfg.Now()
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
 	if n.loads.others == nil {
 		n.loads.others = map[wire.BackendID]report{}
 	}
-	for _, l := range told {
+	for _, l := range received {
 		if _, known := n.loads.others[l.Backend]; known || len(n.loads.others) < maxReports {
 			n.loads.others[l.Backend] = report{l.Permille, l.Sessions, now}
-		}
-	}
-}
-
-// forgetReports drops what counts no more.
-func (n *Node) forgetReports(now time.Time) {
-	n.loads.mu.Lock()
-	defer n.loads.mu.Unlock()
-	for _, of := range []map[wire.BackendID]report{n.loads.own, n.loads.others} {
-		for id, r := range of {
-			if now.Sub(r.at) > reportLife {
-				delete(of, id)
-			}
 		}
 	}
 }

@@ -7,115 +7,108 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Member is a node as this one sees it: what the table says of its lease, and what gossip says of its life.
+// Member describes a node, combining the table, the raft configuration and gossip.
 type Member struct {
 	Node                 string
 	Number, Boot         uint32
-	Lease                wire.LeaseID // 0: no lease is open
+	Lease                wire.LeaseID // 0 if the node has no lease
 	Region               string
 	NodeAddr, GossipAddr string
-	Role                 string // voter, non-voter, joining
+	Role                 string // voter, non-voter or joining
 	Version              string
-	Status               string // live, suspect (gossip does not find it), left, gone (no lease is open)
+	Status               string // live, suspect (unreachable), left or gone (lease expired)
 	Draining             bool
 	Revoked              bool
-	DNS                  bool       // it serves the cluster's zone
-	IPv4, IPv6           netip.Addr // where clients reach it, as gossip says; invalid: unknown
-	// LeaseLeft is the time until its lease ends if nothing more is heard of it, and Lag by how many entries its table is
-	// behind: what the leader knows, negative elsewhere.
-	LeaseLeft time.Duration
-	Lag       int64
-	RTT       time.Duration // of gossip's last probe of it; 0: none
+	DNS                  bool          // the node serves the cluster's DNS zone
+	IPv4, IPv6           netip.Addr    // addresses for clients, if known
+	RTT                  time.Duration // of the last gossip probe, or 0
+
+	// Only the leader knows these two. They are negative on other nodes.
+	LeaseLeft time.Duration // until the lease expires without a renewal
+	Lag       int64         // log entries that the node has yet to apply
 }
 
-// Members returns all nodes that have a lease or a replica, have just left, or were revoked, by number.
+// Members returns the nodes that have a lease or a replica, left recently or were revoked. It sorts them by number.
 func (n *Node) Members() []Member {
-	heard := map[string]gossip.Member{}
-	for _, m := range n.gossip.Load().Members() {
-		heard[m.Name] = m
-	}
-	roles := n.roles()
-	now, open := n.cfg.Now(), map[string]bool{}
-	var out []Member
-	for _, s := range n.table.Leases() {
-		m := Member{
-			Node: s.Node, Number: s.Number, Boot: s.Boot, Lease: s.ID, Region: s.Region, NodeAddr: s.NodeAddr, GossipAddr: s.GossipAddr,
-			Role: cmp.Or(roles[s.Node], gossip.Joining.String()), Status: "suspect", LeaseLeft: -1, Lag: -1,
-		}
-		if ago, ok := n.leader.granter.sinceRenewal(s.ID, now); ok {
-			m.LeaseLeft, m.Lag = max(0, n.times().Dead-ago), n.leader.granter.lag(s.ID, n.table.Index())
-		}
-		m.hear(heard[s.Node])
-		if m.Status == "live" && m.LeaseLeft >= 0 && n.times().Dead-m.LeaseLeft > 3*n.times().Renew { // gossip notices later
-			m.Status = "suspect"
-		}
-		if m.Status == "left" { // with no role it is not about to get one
-			m.Role = roles[s.Node]
-		}
-		if s.ID == n.Node() {
-			m.Status, m.Draining = "live", n.stopping()
-		}
-		open[s.Node] = true
-		out = append(out, m)
+	roles, leased := n.roles(), map[string]bool{}
+	var members []Member
+	for _, lease := range n.table.Leases() {
+		leased[lease.Node] = true
+		members = append(members, n.leasedMember(lease, roles[lease.Node]))
 	}
 	for _, info := range n.table.NodeInfos() {
-		g, told := heard[info.Node]
-		left := told && g.State == gossip.Left
-		member := info.Boot > 0 && (roles[info.Node] != "" || left)
-		if open[info.Node] || !member && !info.Revoked {
-			continue // one that was taken out keeps its number in the table
-		}
 		m := Member{
 			Node: info.Node, Number: info.Number, Boot: info.Boot, Region: info.Region, Role: roles[info.Node], Status: "gone",
 			Revoked: info.Revoked, LeaseLeft: -1, Lag: -1,
 		}
-		if left {
+		if peer, _ := n.gossip.Load().Member(info.Node); peer.State == gossip.Left {
 			m.Status = "left"
 		}
-		out = append(out, m)
+		// A removed node stays in the table, which reserves its number.
+		current := m.Boot > 0 && (m.Role != "" || m.Status == "left")
+		if !leased[m.Node] && (current || m.Revoked) {
+			members = append(members, m)
+		}
 	}
-	slices.SortStableFunc(out, func(a, b Member) int {
+	slices.SortStableFunc(members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Lease, b.Lease))
 	})
-	return out
+	return members
 }
 
-// hear adds what gossip says.
-func (m *Member) hear(g gossip.Member) {
-	if g.Name == "" {
-		return
+func (n *Node) leasedMember(lease placement.Lease, role string) Member {
+	peer, _ := n.gossip.Load().Member(lease.Node)
+	meta := peer.Meta
+	m := Member{
+		Node: lease.Node, Number: lease.Number, Boot: lease.Boot, Lease: lease.ID, Region: lease.Region,
+		NodeAddr: lease.NodeAddr, GossipAddr: lease.GossipAddr, Role: cmp.Or(role, "joining"),
+		Version: meta.Version, Draining: meta.Draining, DNS: meta.DNS, IPv4: meta.IPv4, IPv6: meta.IPv6, RTT: peer.RTT,
+		Status: "suspect", LeaseLeft: -1, Lag: -1,
 	}
-	m.Version, m.Draining, m.RTT = g.Meta.Version, g.Meta.Draining, g.RTT
-	m.DNS, m.IPv4, m.IPv6 = g.Meta.DNS, g.Meta.IPv4, g.Meta.IPv6
+	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
+	if tracked {
+		m.LeaseLeft, m.Lag = max(0, n.times().Dead-ago), n.leader.granter.lag(lease.ID, n.table.Index())
+	}
+	overdue := tracked && ago > 3*n.times().Renew // missed renewals reveal a failure sooner than gossip does
 	switch {
-	case g.State == gossip.Left:
-		m.Status = "left"
-	case g.State == gossip.Live && (g.Meta.Lease == m.Lease || g.Meta.Lease == 0):
+	case peer.State == gossip.Left:
+		m.Status, m.Role = "left", role
+	case peer.State == gossip.Live && (meta.Lease == lease.ID || meta.Lease == 0) && !overdue:
 		m.Status = "live"
 	}
+	if lease.ID == n.Node() {
+		m.Status, m.Draining = "live", n.stopping()
+	}
+	return m
 }
 
-// roles are what raft's configuration says of each node.
+// roles maps each node in the raft configuration to its role.
 func (n *Node) roles() map[string]string {
-	out := map[string]string{}
-	r := n.replica.Load()
-	if r == nil {
-		return out
-	}
-	for _, s := range r.Servers() {
-		role := gossip.NonVoter
-		if s.Voter {
-			role = gossip.Voter
+	roles := map[string]string{}
+	if r := n.replica.Load(); r != nil {
+		for _, s := range r.Servers() {
+			roles[nodeOf(s.ID)] = "non-voter"
+			if s.Voter {
+				roles[nodeOf(s.ID)] = "voter"
+			}
 		}
-		out[nodeOf(s.ID)] = role.String()
 	}
-	return out
+	return roles
 }
 
-// addrOf returns the address of a node, "" if it is unknown. Another node may answer there, so callers check the node ID.
+// role returns the role of this node's current replica.
+func (n *Node) role() string {
+	if r := n.replica.Load(); r == nil || !r.HasServer(n.state().Server) {
+		return "joining"
+	}
+	return n.roles()[n.cfg.NodeID]
+}
+
+// addrOf returns a node's last known address, or "". Another node may listen there by now, so callers verify the node ID.
 func (n *Node) addrOf(node string) string {
 	if node == n.cfg.NodeID {
 		return n.nodeAddr
@@ -132,7 +125,7 @@ func (n *Node) addrOf(node string) string {
 func (n *Node) collectMembers(emit func(name string, value float64, labels ...string)) {
 	counts := map[string]int{"live": 0, "suspect": 0, "left": 0, "gone": 0, "revoked": 0}
 	for _, m := range n.Members() {
-		if m.Revoked { // as an operator wanted it
+		if m.Revoked {
 			m.Status = "revoked"
 		}
 		counts[m.Status]++

@@ -388,7 +388,7 @@ func TestReportsCountAndFade(t *testing.T) {
 			t.Fatal("a room went to the backend that reports to be nearly full")
 		}
 	}
-	clock.add(reportLife + time.Second)
+	clock.add(reportTTL + time.Second)
 	if _, _, ok := l.Load(a.Backend); ok {
 		t.Fatal("an old report counts")
 	}

@@ -144,8 +144,8 @@ func (n *Node) openGossip(bind string) error {
 		Name: n.cfg.NodeID, Cluster: n.keys.Name(), Meta: n.meta(),
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
-		Profile: gossip.Profile(n.gossipProfile), Seeds: n.seeds, Loads: n.ownLoads, OnLoad: n.takeLoads,
-		Log: n.log, Now: n.cfg.Now,
+		Profile: gossip.Profile(n.gossipProfile), Seeds: n.seeds, Loads: n.ownLoads, OnLoad: n.storePeerLoads,
+		Log: n.log,
 	})
 	if err == nil {
 		n.gossip.Store(g)

@@ -33,8 +33,6 @@ const (
 	codeOtherCluster rpc.Code = "other-cluster"  // the caller belongs to another cluster
 )
 
-var errBadCall = rpc.ErrBadRequest
-
 func coded(code rpc.Code, format string, args ...any) *rpc.Error {
 	return &rpc.Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }

@@ -108,7 +108,7 @@ func (n *Node) watch(ctx context.Context) error {
 			n.port.Reauthorize()
 			err = n.updateState(n.copyFromTable)
 		}
-		if only := n.onlyVoter(); err == nil && only != onlyVoter && n.Node() != 0 {
+		if only := n.replica.Load().OnlyVoter(); err == nil && only != onlyVoter && n.Node() != 0 {
 			n.staleGuard.Store(nil) // other nodes may lead from now on
 			if err = n.updateState(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
 				onlyVoter = only
@@ -156,15 +156,14 @@ func (n *Node) copyFromTable(s *nodeState) {
 
 // meta returns this node's gossip metadata.
 func (n *Node) meta() gossip.Meta {
-	lease := n.Lease()
 	m := gossip.Meta{
-		Incarnation: n.state().Cluster.Incarnation, Number: lease.Number, Lease: lease.ID, Role: n.role(),
-		Region: n.cfg.Region, NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.stopping(),
+		Incarnation: n.state().Cluster.Incarnation, Lease: n.Lease().ID,
+		NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.stopping(),
 		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6,
 	}
 	m.Version = m.Version[:min(len(m.Version), 32)]
-	if m.Validate() != nil { // drop the optional fields to fit the size limit
-		m.Region, m.Version = "", ""
+	if m.Validate() != nil { // the version is optional
+		m.Version = ""
 	}
 	return m
 }
@@ -180,21 +179,6 @@ func (n *Node) seeds() (addrs []string) {
 		}
 	}
 	return addrs
-}
-
-func (n *Node) role() gossip.Role {
-	switch r, id := n.replica.Load(), n.state().Server; {
-	case r == nil || !r.HasServer(id):
-		return gossip.Joining
-	case slices.Contains(r.Servers(), consensus.Server{ID: id, Voter: true}):
-		return gossip.Voter
-	}
-	return gossip.NonVoter
-}
-
-func (n *Node) onlyVoter() bool {
-	voters := slices.DeleteFunc(n.replica.Load().Servers(), func(s consensus.Server) bool { return !s.Voter })
-	return len(voters) == 1 && voters[0].ID == n.state().Server
 }
 
 // sleep waits for d. It returns the error of ctx if that is done first.

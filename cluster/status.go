@@ -58,7 +58,7 @@ func (n *Node) OwnStatus() NodeStatus {
 	until, _ := n.LeaseUntil()
 	st := NodeStatus{
 		Node: n.cfg.NodeID, Lease: n.Node(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.stopping(),
-		Server: n.state().Server, Role: n.role().String(), AppliedIndex: n.table.Index(), LastContact: -1,
+		Server: n.state().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
 	}
 	if until.IsZero() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -148,7 +149,7 @@ const (
 func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req removeRequest) (_ struct{}, err error) {
 	switch {
 	case req.Node == "" || req.Mode < removeLeave || req.Mode > removeRevoke:
-		err = errBadCall
+		err = rpc.ErrBadRequest
 	case req.Mode == removeLeave && req.Node != from.NodeID:
 		err = coded(codeDenied, "node %s cannot leave on behalf of node %s", from.NodeID, req.Node)
 	case !l.leading():

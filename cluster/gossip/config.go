@@ -35,7 +35,6 @@ type Config struct {
 	OnLoad func(loads []Load)
 
 	Log *slog.Logger
-	Now func() time.Time
 }
 
 func (c *Config) validate() error {

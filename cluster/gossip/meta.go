@@ -32,10 +32,6 @@ type Meta struct {
 	// IPv4 and IPv6 are the node's addresses for clients, if any.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
-
-	Number uint32 `json:"-"`
-	Role   Role   `json:"-"`
-	Region string `json:"-"`
 }
 
 func (m Meta) encode() []byte {
@@ -88,27 +84,4 @@ func isHostPort(s string) bool {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	return err == nil && n > 0
-}
-
-// Role is what a node is in the cluster, as it says itself.
-type Role uint8
-
-// The roles.
-const (
-	Joining  Role = iota // it has no replica yet
-	NonVoter             // it has the table and no vote
-	Voter
-)
-
-// String is the role as listings show it.
-func (r Role) String() string {
-	switch r {
-	case Joining:
-		return "joining"
-	case NonVoter:
-		return "non-voter"
-	case Voter:
-		return "voter"
-	}
-	return "unknown"
 }
