@@ -2,7 +2,7 @@ package process
 
 import "syscall"
 
-// attributes puts the child at the head of a process group and ties its life to the starting thread's.
+// attributes creates a process group, and has the kernel kill the child when the starting thread exits.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,7 +4,7 @@ package process
 
 import "syscall"
 
-// attributes puts the child at the head of a process group; only its standard input tells it of its parent's death.
+// attributes creates a process group. These systems have no signal for the death of the parent.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

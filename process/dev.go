@@ -3,34 +3,49 @@ package process
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 )
 
-// startLimit is how long a node may take until it has bound its ports.
-const startLimit = 20 * time.Second
+// startTimeout is how long a node may take to bind its ports.
+const startTimeout = 20 * time.Second
 
-// Dev is a running `trunkline dev` and where it listens, as host:port.
-type Dev struct {
-	*Process
-	Client string // plain and TLS
+// Ports holds the addresses of a node, each as host:port.
+type Ports struct {
+	Client string // accepts plain and TLS connections
 	Tunnel string
 	TCP    string
-	UDP    string // "" without TLS
+	UDP    string // empty without TLS
 	Admin  string
-	Node   string // for other nodes: Join of theirs
-	CAFile string
+	Node   string // the address that other nodes join
+	CAFile string // the CA certificate of `trunkline dev`
 }
 
-// StartNodes starts a cluster of n `trunkline dev` on free ports of 127.0.0.1, as StartDev does: the second and those
-// after it join the first. flags are added to the command line of each.
+// Dev is a running `trunkline dev`.
+type Dev struct {
+	*Process
+	Ports
+}
+
+// DevArgs returns the arguments for a `trunkline dev` that listens on free ports of 127.0.0.1 and writes them to
+// portsFile.
+func DevArgs(portsFile string) []string {
+	args := []string{"dev", "--bind-addr", "127.0.0.1", "--ports-file", portsFile}
+	for _, port := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
+		args = append(args, "--"+port+"-addr", "127.0.0.1:0")
+	}
+	return args
+}
+
+// StartNodes starts a cluster of n nodes with StartDev. Each node gets the given flags.
 func (g *Group) StartNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
 	return g.startNodes(ctx, dir, n, false, flags)
 }
 
-// StartStoredNodes is StartNodes with a data directory for each node, below dir.
+// StartStoredNodes is like StartNodes, but gives each node a data directory in dir.
 func (g *Group) StartStoredNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
 	return g.startNodes(ctx, dir, n, true, flags)
 }
@@ -69,10 +84,10 @@ func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, 
 	return nodes, nil
 }
 
-// StartDev starts `trunkline dev` of this binary on free ports of 127.0.0.1 and waits until it listens. Everything it
-// writes goes into dir, which must exist; flags are added to its command line.
+// StartDev starts `trunkline dev` on free loopback ports and waits until it listens. The node keeps its files in dir,
+// which must exist.
 func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev, error) {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	own, err := os.MkdirTemp(dir, "dev-")
 	if err != nil {
@@ -80,44 +95,34 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	}
 	file := filepath.Join(own, "ports.json")
 	p, err := g.Start(ctx, Command{
-		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + own, "XDG_CACHE_HOME=" + own}, // for its CA
-		Args: append([]string{
-			"dev", "--bind-addr", "127.0.0.1", "--client-addr", "127.0.0.1:0", "--tunnel-addr", "127.0.0.1:0",
-			"--tcp-addr", "127.0.0.1:0", "--udp-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--node-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0",
-			"--ports-file", file,
-		}, flags...),
+		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + own, "XDG_CACHE_HOME=" + own}, // the location of the development CA
+		Args: append(DevArgs(file), flags...),
 	})
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(file)
+	ports, err := ReadPorts(file)
 	if err != nil {
 		return nil, fmt.Errorf("start trunkline dev: %w%s", err, p.tail.quoted())
 	}
-	return readPorts(text, p)
+	return &Dev{p, ports}, nil
 }
 
-func readPorts(text []byte, p *Process) (*Dev, error) {
-	var ports struct {
-		Client, Tunnel, TCP, UDP, Admin, Node []string
+// ReadPorts returns the first address of each listener in a node's --ports-file.
+func ReadPorts(file string) (Ports, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return Ports{}, err
+	}
+	var p struct {
+		Client, Tunnel, TCP, UDP, Admin, Node [1]string // json discards further addresses
 		CAFile                                string
 	}
-	if err := json.Unmarshal(text, &ports); err != nil {
-		return nil, fmt.Errorf("read its ports file: %w", err)
+	if err := json.Unmarshal(text, &p); err != nil {
+		return Ports{}, fmt.Errorf("parse ports file: %w", err)
 	}
-	d := &Dev{Process: p, CAFile: ports.CAFile}
-	for _, a := range []struct {
-		name string
-		from []string
-		to   *string
-	}{{"client", ports.Client, &d.Client}, {"tunnel", ports.Tunnel, &d.Tunnel}, {"tcp", ports.TCP, &d.TCP}, {"admin", ports.Admin, &d.Admin}, {"node", ports.Node, &d.Node}} {
-		if len(a.from) == 0 {
-			return nil, fmt.Errorf("its ports file names no %s address", a.name)
-		}
-		*a.to = a.from[0]
+	if p.Client[0] == "" || p.Tunnel[0] == "" {
+		return Ports{}, errors.New("ports file has no client or no tunnel address")
 	}
-	if len(ports.UDP) > 0 {
-		d.UDP = ports.UDP[0]
-	}
-	return d, nil
+	return Ports{p.Client[0], p.Tunnel[0], p.TCP[0], p.UDP[0], p.Admin[0], p.Node[0], p.CAFile}, nil
 }

@@ -7,5 +7,9 @@ import (
 	"syscall"
 )
 
-// kill sends a signal to a child and to the process group that it leads.
-func kill(p *os.Process, s syscall.Signal) { _ = syscall.Kill(-p.Pid, s) }
+// kill signals the child's process group, or only the child if it does not lead a group.
+func kill(p *os.Process, s syscall.Signal) {
+	if syscall.Kill(-p.Pid, s) != nil {
+		_ = p.Signal(s)
+	}
+}

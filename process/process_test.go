@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain also is the child: the tests start their own binary with a mode in the environment.
+// TestMain acts as the child if CHILD_TEST_MODE is set.
 func TestMain(m *testing.M) {
 	switch os.Getenv("CHILD_TEST_MODE") {
 	case "":
@@ -28,18 +28,16 @@ func TestMain(m *testing.M) {
 		fmt.Println("ready at 127.0.0.1:1")
 		WaitForParent(context.Background())
 	case "stubborn":
-		fmt.Println("ready")
 		signal.Ignore(syscall.SIGTERM)
-		select {}
+		fmt.Println("ready")
+		time.Sleep(time.Hour)
 	case "failing":
 		fmt.Fprintln(os.Stderr, "port 80 is taken")
 		os.Exit(3)
 	case "middle":
-		g := NewGroup()
-		go g.Run(context.Background())
-		p, err := g.Start(context.Background(), mode("stubborn", true))
+		p, err := NewGroup().Start(context.Background(), mode("stubborn", true))
 		fmt.Println(p.PID(), err)
-		select {}
+		time.Sleep(time.Hour)
 	case "dev":
 		ports := os.Args[slices.Index(os.Args, "--ports-file")+1]
 		os.WriteFile(ports+".new", []byte(os.Getenv("CHILD_TEST_PORTS")), 0o600)
@@ -51,28 +49,18 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func startGroup(t *testing.T) (*Group, context.CancelFunc, <-chan struct{}) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
+func newGroup(t *testing.T) *Group {
 	g := NewGroup()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		g.Run(ctx)
-	}()
-	t.Cleanup(func() {
-		cancel()
-		<-ended
-	})
-	return g, cancel, ended
+	t.Cleanup(g.Stop)
+	return g
 }
 
 func mode(name string, ready bool) Command {
 	return Command{Name: name, Env: []string{"CHILD_TEST_MODE=" + name}, Ready: ready}
 }
 
-func TestReadyLineAndObedientEnd(t *testing.T) {
-	g, cancel, ended := startGroup(t)
+func TestReadyLineAndGracefulStop(t *testing.T) {
+	g := newGroup(t)
 	p, err := g.Start(t.Context(), mode("obedient", true))
 	if err != nil {
 		t.Fatal(err)
@@ -80,8 +68,7 @@ func TestReadyLineAndObedientEnd(t *testing.T) {
 	if p.Line() != "ready at 127.0.0.1:1" {
 		t.Fatalf("line %q", p.Line())
 	}
-	cancel()
-	<-ended
+	g.Stop()
 	<-p.Done()
 	if err := syscall.Kill(p.PID(), 0); !errors.Is(err, syscall.ESRCH) {
 		t.Fatalf("the child still exists: %v", err)
@@ -92,20 +79,19 @@ func TestReadyLineAndObedientEnd(t *testing.T) {
 }
 
 func TestStubbornChildIsKilled(t *testing.T) {
-	g, cancel, ended := startGroup(t)
+	g := newGroup(t)
 	p, err := g.Start(t.Context(), mode("stubborn", true))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cancel()
-	<-ended
+	g.Stop()
 	if err := syscall.Kill(p.PID(), 0); !errors.Is(err, syscall.ESRCH) {
 		t.Fatalf("the child still exists: %v", err)
 	}
 }
 
-func TestChildThatFailsSaysWhy(t *testing.T) {
-	g, _, _ := startGroup(t)
+func TestStartErrorIncludesTheOutput(t *testing.T) {
+	g := newGroup(t)
 	_, err := g.Start(t.Context(), mode("failing", true))
 	if err == nil || !strings.Contains(err.Error(), "port 80 is taken") || !strings.Contains(err.Error(), "exit status 3") {
 		t.Fatalf("error %v", err)
@@ -113,7 +99,7 @@ func TestChildThatFailsSaysWhy(t *testing.T) {
 }
 
 func TestStartGivesUpOnASilentChild(t *testing.T) {
-	g, _, _ := startGroup(t)
+	g := newGroup(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := g.Start(ctx, mode("silent", true)); !errors.Is(err, context.DeadlineExceeded) {
@@ -121,23 +107,23 @@ func TestStartGivesUpOnASilentChild(t *testing.T) {
 	}
 }
 
-func TestKillIsAtOnce(t *testing.T) {
-	g, _, _ := startGroup(t)
+func TestKill(t *testing.T) {
+	g := newGroup(t)
 	p, err := g.Start(t.Context(), mode("stubborn", true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	p.Kill()
 	<-p.Done()
-	p.Kill() // of an ended child: nothing
+	p.Kill() // has no effect after the exit
 }
 
-// A program that is itself killed cannot end its children; the kernel does.
+// The kernel kills the children of a process that had no chance to stop them.
 func TestChildrenDieWithAKilledParent(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux ties a child's life to its parent's")
+		t.Skip("only Linux kills a child when its parent dies")
 	}
-	g, _, _ := startGroup(t)
+	g := newGroup(t)
 	middle, err := g.Start(t.Context(), mode("middle", true))
 	if err != nil {
 		t.Fatal(err)
@@ -150,13 +136,13 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 	<-middle.Done()
 	for alive(pid) {
 		if t.Context().Err() != nil {
-			t.Fatal("the grandchild lives on")
+			t.Fatal("the grandchild is still running")
 		}
 		runtime.Gosched()
 	}
 }
 
-// alive is false for a process that is gone, or dead and not yet waited for.
+// alive reports whether a process exists and is not a zombie.
 func alive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !strings.Contains(string(stat), ") Z ")
@@ -172,7 +158,7 @@ func TestTailKeepsTheEnd(t *testing.T) {
 }
 
 func TestStartDevReadsThePorts(t *testing.T) {
-	g, _, _ := startGroup(t)
+	g := newGroup(t)
 	t.Setenv("CHILD_TEST_MODE", "dev")
 	t.Setenv("CHILD_TEST_PORTS", `{"pid":1,"client":["127.0.0.1:1","[::1]:1"],"tunnel":["127.0.0.1:2"],"tcp":["127.0.0.1:3"],"udp":["127.0.0.1:6"],"admin":["127.0.0.1:4"],"node":["127.0.0.1:5"],"caFile":"ca.pem"}`)
 	d, err := g.StartDev(t.Context(), t.TempDir(), "--pprof")

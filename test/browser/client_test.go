@@ -3,75 +3,58 @@ package browser
 import (
 	"fmt"
 	"slices"
-	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// parrot is a backend that records every message, and sends it to all clients in the room.
-type parrot struct {
-	mu    sync.Mutex
-	heard []string
-}
+func TestPageTalksToItsRoom(t *testing.T)      { checkMessages(t, "websocket") }
+func TestPageTalksByWebTransport(t *testing.T) { checkMessages(t, "webtransport", "--tls", "off") }
 
-func (p *parrot) handlers() sdk.Handlers {
-	return sdk.Handlers{
-		Load: func(*sdk.Room) error { return nil },
-		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
-			p.mu.Lock()
-			p.heard = append(p.heard, string(data))
-			p.mu.Unlock()
-			_ = r.Broadcast(data)
-		},
-	}
-}
-
-func TestPageTalksToItsRoom(t *testing.T) {
-	w, p := newWorld(t, 1), parrot{}
-	w.backend(p.handlers())
-	var said struct {
+func checkMessages(t *testing.T, transport string, flags ...string) {
+	w := newFixture(t, 1, flags...)
+	w.echoBackend()
+	var got struct {
 		Texts                 []string
 		Same                  bool
 		Status, ID, Transport string
 	}
-	w.run(`
-		const { room, notes, noted } = await join({ ...`+w.options()+`, room: "Die große Halle 🎲" });
+	w.Run(`
+		const unreliable = `+fmt.Sprint(transport == "webtransport")+`;
+		const { room, events, waitFor } = await join({ ...options, unreliable, room: "Die große Halle 🎲" });
 		for (let i = 0; i < 100; i++) room.send("before " + i); // there is no connection yet
 		await room.ready;
 		const large = new Uint8Array(1 << 20).map((_, i) => i * i);
 		room.send(large);
 		for (let i = 0; i < 100; i++) room.send("after " + i);
-		await noted((event, text) => text === "after 99");
-		room.send("where I am", { unreliable: true });
-		await noted((event, text) => text === "where I am");
-		const messages = notes.filter(({ event }) => event === "message").map(({ values }) => values[0]);
+		await waitFor((event, text) => text === "after 99");
+		room.send("last", { unreliable: !unreliable }); // a WebSocket delivers unreliable messages too
+		await waitFor((event, text) => text === "last");
+		const messages = events.filter(({ event }) => event === "message").map(({ values }) => values[0]);
 		const echo = messages.splice(100, 1)[0];
 		return {
 			texts: messages, same: echo.length === large.length && echo.every((byte, i) => byte === large[i]),
 			status: room.status, id: room.id, transport: room.transport,
-		};`, &said)
-	if len(said.Texts) != 201 || said.Texts[0] != "before 0" || said.Texts[99] != "before 99" || said.Texts[199] != "after 99" {
-		t.Errorf("the page heard %d texts: %q", len(said.Texts), said.Texts)
+		};`, &got)
+	if len(got.Texts) != 201 || got.Texts[0] != "before 0" || got.Texts[99] != "before 99" || got.Texts[199] != "after 99" {
+		t.Errorf("the page received %d texts: %q", len(got.Texts), got.Texts)
 	}
-	if !said.Same {
-		t.Error("the message of 1 MiB came back changed")
+	if !got.Same {
+		t.Error("the echo of the 1 MiB message differs")
 	}
-	id, err := wire.RoomOf(wire.AppIDOf(secret), "Die große Halle 🎲")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if said.Status != "connected" || said.ID != id.String() || said.Transport != "websocket" {
-		t.Errorf("%+v", said)
+	id, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), "Die große Halle 🎲")
+	harness.Check(t, err)
+	if got.Status != "connected" || got.ID != id.String() || got.Transport != transport {
+		t.Errorf("unexpected result %+v", got)
 	}
 }
 
 func TestPageCreatesARoom(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newFixture(t, 1)
 	w.backend(sdk.Handlers{
 		NewRoom: func(r *sdk.Room, _ string, data []byte) error {
 			r.Data = string(data)
@@ -80,120 +63,119 @@ func TestPageCreatesARoom(t *testing.T) {
 		Join: func(r *sdk.Room, s *sdk.Session) error { return s.Send([]byte(r.Data.(string))) },
 	})
 	var same bool
-	w.run(`
-		const app = `+w.options()+`, { createRoom, login } = await import(app.nodes[0] + "/trunkline.js");
+	w.Run(`
+		const app = options, { createRoom, login } = await import(app.nodes[0] + "/trunkline.js");
 		const token = await login({ ...app, nickname: "Ann" });
 		const id = await createRoom({ ...app, token, data: "map=desert" });
-		const { room, noted } = await join({ ...app, token, room: id });
-		await noted((event, text) => text === "map=desert");
+		const { room, waitFor } = await join({ ...app, token, room: id });
+		await waitFor((event, text) => text === "map=desert");
 		return room.id === id;`, &same)
 	if !same {
-		t.Error("the room has another id than the one that was created")
+		t.Error("the joined room's ID differs from the created one")
 	}
 }
 
-// A backend turns a client away for good.
-func TestPageLearnsWhyItIsRefused(t *testing.T) {
-	w := newWorld(t, 1)
+func TestPageLearnsWhyItIsRefused(t *testing.T)               { checkRejection(t, 0) }
+func TestPageLearnsByWebTransportWhyItIsRefused(t *testing.T) { checkRejection(t, 1) }
+
+// checkRejection checks that a permanent rejection reaches the page, after the given number of WebTransport sessions.
+func checkRejection(t *testing.T, sessions int) {
+	w := newFixture(t, 1)
 	w.backend(sdk.Handlers{
-		Load: func(*sdk.Room) error { return nil },
 		Join: func(*sdk.Room, *sdk.Session) error { return &sdk.CloseError{Code: 4600, Reason: "You are banned"} },
 	})
-	var said struct {
-		Code   int
-		Reason string
-		Final  bool
+	var got struct {
+		Code, Opened int
+		Reason       string
+		Final        bool
 	}
-	w.run(`
-		const { noted } = await join(`+w.options()+`);
-		return (await noted((event, status) => status === "closed")).values[1];`, &said)
-	if said.Code != 4600 || said.Reason != "You are banned" || !said.Final {
-		t.Errorf("%+v", said)
+	w.Run(countWebTransports+`
+		const { waitFor } = await join({ ...options, unreliable: `+fmt.Sprint(sessions > 0)+` });
+		return { ...(await waitFor((event, status) => status === "closed")).values[1], opened };`, &got)
+	if got.Code != 4600 || got.Reason != "You are banned" || !got.Final || got.Opened != sessions {
+		t.Errorf("unexpected result %+v", got)
 	}
 }
 
-// While there is no backend, the node reads nothing of the page. The page must not think that the node is dead.
+// The node stops reading from a client whose room has no backend. The client must not mistake that for a dead node.
 func TestPageStaysConnectedWithoutABackend(t *testing.T) {
-	w, p := newWorld(t, 1), parrot{}
-	stop := w.backend(p.handlers())
-	w.run(`
-		globalThis.client = await join(`+w.options()+`);
+	w := newFixture(t, 1)
+	stop := w.echoBackend()
+	w.Run(`
+		globalThis.client = await join(options);
 		client.room.send("one");
-		await client.noted((event, text) => text === "one");`, nil)
+		await client.waitFor((event, text) => text === "one");`, nil)
 	stop()
-	w.run(`
+	w.Run(`
 		client.room.send("two");
-		await new Promise((resolve) => setTimeout(resolve, 4000)); // it takes a silent node for dead after 2.5 s`, nil)
-	w.backend(p.handlers())
+		await new Promise((resolve) => setTimeout(resolve, 4000)); // the client's timeout is 2.5 s`, nil)
+	w.echoBackend()
 	var statuses []string
-	w.run(`
-		await client.noted((event, text) => text === "two");
-		return client.notes.filter(({ event }) => event === "status").map(({ values }) => values[0]);`, &statuses)
+	w.Run(`
+		await client.waitFor((event, text) => text === "two");
+		return client.events.filter(({ event }) => event === "status").map(({ values }) => values[0]);`, &statuses)
 	if !slices.Equal(statuses, []string{"connected"}) {
-		t.Errorf("the page was %q", statuses)
+		t.Errorf("statuses = %q, want only connected", statuses)
 	}
 }
 
-// A node is stopped as planned, and the next one is killed. The page goes on at a third, and its backend gets every message once.
+// The first node stops gracefully and the second is killed. The page continues at the third, and the backend receives
+// every message once.
 func TestPageOutlivesItsNodes(t *testing.T) {
-	w, p := newWorld(t, 3), parrot{}
-	w.backend(p.handlers())
-	w.run(`
-		globalThis.client = await join(`+w.options()+`);
+	w := newFixture(t, 3)
+	w.echoBackend()
+	w.Run(`
+		globalThis.client = await join(options);
 		await client.room.ready;
 		let sent = 0;
 		globalThis.talk = setInterval(() => client.room.send("message " + sent++), 5);
-		await client.noted((event, text) => text === "message 20");`, nil)
+		await client.waitFor((event, text) => text === "message 20");`, nil)
 	w.nodes[0].Terminate()
-	var notes []struct{ Event, Status string }
-	const pick = `return client.notes.filter(({ event }) => event !== "message").map(({ event, values }) => ({ event, status: String(values[0].node ?? values[0].certain ?? values[0]) }));`
-	w.run(`await client.noted((event) => event === "moved");`+pick, &notes)
-	for _, n := range notes {
+	var events []struct{ Event, Status string }
+	const pick = `return client.events.filter(({ event }) => event !== "message").map(({ event, values }) => ({ event, status: String(values[0].node ?? values[0].certain ?? values[0]) }));`
+	w.Run(`await client.waitFor((event) => event === "moved");`+pick, &events)
+	for _, n := range events {
 		if n.Status == "reconnecting" {
-			t.Errorf("the page was without a connection while its node stopped: %v", notes)
+			t.Errorf("the page was without a connection while its node stopped: %v", events)
 		}
 	}
 	began := time.Now()
 	w.nodes[1].Kill()
-	w.run(`await client.noted((event, to) => event === "moved" && to.node === "http://`+w.nodes[2].Client+`");`+pick, &notes)
-	t.Logf("at the third node after %v: %v", time.Since(began).Round(time.Millisecond), notes)
-	if !slices.ContainsFunc(notes, func(n struct{ Event, Status string }) bool { return n.Event == "gap" }) {
-		t.Errorf("the page does not know that messages may be missing: %v", notes)
+	w.Run(`await client.waitFor((event, to) => event === "moved" && to.node === "http://`+w.nodes[2].Client+`");`+pick, &events)
+	t.Logf("at the third node after %v: %v", time.Since(began).Round(time.Millisecond), events)
+	if !slices.ContainsFunc(events, func(n struct{ Event, Status string }) bool { return n.Event == "gap" }) {
+		t.Errorf("the page reported no gap: %v", events)
 	}
 	var sent int
-	w.run(`
+	w.Run(`
 		clearInterval(talk);
 		const last = client.room.send("last");
 		await client.room.close();
 		return last;`, &sent)
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	want := make([]string, sent)
 	for i := range want {
 		want[i] = fmt.Sprint("message ", i)
 	}
 	want[sent-1] = "last"
-	if !slices.Equal(p.heard, want) {
-		t.Errorf("the backend got %d messages, not %d:\n%s", len(p.heard), len(want), strings.Join(p.heard, "\n"))
+	if got := w.handled.All(); !slices.Equal(got, want) {
+		t.Errorf("the backend received %d messages, want %d: %q", len(got), len(want), got)
 	}
 }
 
-// A node that is silent but not gone closes no connection. The page notices by itself.
+// A paused node closes no connection, so the client must detect the silence.
 func TestPageLeavesASilentNode(t *testing.T) {
-	w, p := newWorld(t, 2), parrot{}
-	w.backend(p.handlers())
-	w.run(`
-		globalThis.client = await join(`+w.options()+`);
+	w := newFixture(t, 2)
+	w.echoBackend()
+	w.Run(`
+		globalThis.client = await join(options);
 		client.room.send("one");
-		await client.noted((event, text) => text === "one");`, nil)
+		await client.waitFor((event, text) => text === "one");`, nil)
 	began := time.Now()
-	if err := syscall.Kill(w.nodes[0].PID(), syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	w.run(`
+	w.nodes[0].Signal(syscall.SIGSTOP)
+	w.Run(`
 		client.room.send("two");
-		await client.noted((event, text) => text === "two");`, nil)
-	if took := time.Since(began); took > 3*time.Second+slack {
-		t.Errorf("the page went on after %v", took)
+		await client.waitFor((event, text) => text === "two");`, nil)
+	if took := time.Since(began); took > 3*time.Second+harness.Slack {
+		t.Errorf("the failover took %v", took)
 	}
 }

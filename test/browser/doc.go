@@ -1,2 +1,2 @@
-// Package browser has tests of the JavaScript client in headless Chromium against whole nodes. Without Chromium they skip.
+// Package browser tests the JavaScript client in headless Chromium against trunkline processes.
 package browser

@@ -7,15 +7,15 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// The page of the chat example keeps what is typed while the backend is dead, and shows it when there is another one.
+// The chat example keeps messages that are typed while there is no backend, and delivers them to the next one.
 func TestChatPage(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newFixture(t, 1)
 	var mu sync.Mutex
-	var lines []string // outlives the backend, as the file of the example does
+	var lines []string // outlives the backend, like the example's file
 	chat := sdk.Handlers{
-		Load: func(*sdk.Room) error { return nil },
 		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -24,12 +24,10 @@ func TestChatPage(t *testing.T) {
 		},
 	}
 	page, err := os.ReadFile("../../sdk/examples/chat/page.html")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.page.File("/chat", strings.ReplaceAll(string(page), "localhost:8080", w.nodes[0].Client))
+	harness.Check(t, err)
+	w.ServeHTML("/chat", strings.ReplaceAll(string(page), "localhost:8080", w.nodes[0].Client))
 	stop := w.backend(chat)
-	w.run(`
+	w.Run(`
 		const frame = document.createElement("iframe");
 		frame.src = "/chat";
 		document.body.append(frame);
@@ -48,9 +46,9 @@ func TestChatPage(t *testing.T) {
 		say("hello");
 		await shows("log", "ann: hello");`, nil)
 	stop()
-	w.run(`
+	w.Run(`
 		say("are you there?");
 		await shows("log", "ann: hello" + "are you there? …\n");`, nil)
 	w.backend(chat)
-	w.run(`await shows("log", "ann: hello\nann: are you there?");`, nil)
+	w.Run(`await shows("log", "ann: hello\nann: are you there?");`, nil)
 }

@@ -2,79 +2,72 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// settle ends the story: it waits until all is quiet and checks what must hold after every one.
-func (w *world) settle() {
-	t, l := w.t, w.load
-	t.Helper()
-	w.leader()
-	l.everybody(time.Now())
-	l.stop()
-	w.sameTables()
+// verify waits for the cluster to recover, stops the requests and checks the history.
+func (l *load) verify() {
+	l.t.Helper()
+	l.nodes.Leader()
+	l.waitServed()
+	harness.Until(l.t, "enough creates to check", func() bool { return len(l.acknowledged()) >= 10 })
+	l.stopRequests()
+	l.checkTablesMatch()
 	l.checkCreates()
 	l.checkControlPlane()
 	l.checkPlayers()
 }
 
-// sameTables waits until every live node was seen with a table of one index, and compares those: at one index, all are
-// the same to the last byte.
-func (w *world) sameTables() {
-	t := w.t
-	t.Helper()
-	seen := map[uint64]map[string]bool{} // by index: nodes that had it
-	sums := map[uint64][32]byte{}
-	problem := ""
-	met := within(patience, func() bool {
-		for _, n := range w.live() {
-			index, sum, err := n.digest()
+// checkTablesMatch waits until all running nodes have been seen at the same index. Their tables at that index must be
+// identical.
+func (l *load) checkTablesMatch() {
+	l.t.Helper()
+	running := l.nodes.Running()
+	seen := map[uint64]map[string][32]byte{} // table hashes by index and node
+	harness.Retry(l.t, harness.Timeout, func() error {
+		for _, n := range running {
+			index, sum, err := tableHash(l.t.Context(), n)
 			if err != nil {
-				problem = n.name + ": " + err.Error()
-				return false
+				return err
+			}
+			for other, otherSum := range seen[index] {
+				if otherSum != sum {
+					l.t.Fatalf("the tables of %s and %s differ at index %d", n.Name, other, index)
+				}
 			}
 			if seen[index] == nil {
-				seen[index], sums[index] = map[string]bool{}, sum
+				seen[index] = map[string][32]byte{}
 			}
-			if sums[index] != sum {
-				t.Fatalf("the table of %s at index %d differs from that of %v", n.name, index, seen[index])
+			if seen[index][n.Name] = sum; len(seen[index]) == len(running) {
+				return nil
 			}
-			seen[index][n.name] = true
-			if len(seen[index]) == len(w.live()) {
-				return true
-			}
-			problem = fmt.Sprintf("%s is at index %d", n.name, index)
 		}
-		return false
+		return errors.New("the nodes never reached the same index")
 	})
-	if !met {
-		t.Fatalf("the tables of the nodes do not come to one index: %s", problem)
-	}
-	if w.load == nil {
-		return
-	}
-	until(t, "all nodes to list the same rooms", patience, func() bool {
-		rows := w.load.rows(w.live()[0])
-		return !slices.ContainsFunc(w.live(), func(n *node) bool { return !maps.Equal(rows, w.load.rows(n)) })
+	running.WaitAll("all nodes to list the same rooms", func(n *harness.Node) bool {
+		return maps.EqualFunc(n.Rooms(l.app), running[0].Rooms(l.app), func(a, b admin.Room) bool {
+			a.Sessions = b.Sessions // each node counts only its own
+			return a == b
+		})
 	})
 }
 
-// digest sums up the table of a node and says at which index it is.
-func (n *node) digest() (index uint64, sum [32]byte, err error) {
-	ctx, cancel := call()
-	defer cancel()
+func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte, err error) {
 	var saved bytes.Buffer
-	if err := n.operator().Snapshot(ctx, &saved); err != nil {
+	if err := n.AdminAPI().Snapshot(ctx, &saved); err != nil {
 		return 0, sum, err
 	}
 	all := saved.Bytes()
@@ -82,59 +75,46 @@ func (n *node) digest() (index uint64, sum [32]byte, err error) {
 	if err != nil {
 		return 0, sum, err
 	}
-	table := all[:len(all)-sha256.Size] // behind a head that says who saved it and when
+	table := all[:len(all)-sha256.Size] // the header and the final checksum differ between nodes
 	return info.Index, sha256.Sum256(table[int64(len(table))-info.Bytes:]), nil
 }
 
-// checkCreates checks that no acknowledged create is lost at any node, and that none was made twice.
+// checkCreates checks that every acknowledged create exists at every node, and that no create was applied twice.
 func (l *load) checkCreates() {
-	t := l.w.t
-	t.Helper()
-	keys, made := map[string]string{}, map[string]string{} // of a room; room of a key
-	for _, e := range l.of("made") {
-		keys[e.Room] = e.Key
-	}
-	acked, unknown := map[string]string{}, 0
-	for _, e := range l.of("create") {
-		if e.Result != "ok" {
-			unknown++
-			continue
+	l.t.Helper()
+	keys := map[string]string{} // by room, as received by the backends
+	// A legacy backend does not acknowledge a create, so its event may arrive after the response.
+	harness.Until(l.t, "the backends to report every create", func() bool {
+		for _, e := range l.events("created") {
+			keys[e.Room] = e.Key
 		}
-		acked[e.Room] = e.Key
-		if keys[e.Room] != e.Key {
-			t.Errorf("room %s, made with %s at %s, was made by a backend with %q", e.Room, e.Key, e.Node, keys[e.Room])
-		}
-	}
-	for _, n := range l.w.live() {
-		rows := l.rows(n)
-		for room, key := range acked {
-			if _, ok := rows[room]; !ok {
-				t.Errorf("room %s (%s), acknowledged, is lost at %s", room, key, n.name)
+		return !slices.ContainsFunc(l.acknowledged(), func(e event) bool { return keys[e.Room] != e.Key })
+	})
+	for _, n := range l.nodes.Running() {
+		rooms, used := n.Rooms(l.app), map[string]bool{}
+		for _, e := range l.acknowledged() {
+			if _, ok := rooms[e.Room]; !ok {
+				l.t.Errorf("%s has lost the acknowledged room %s", n.Name, e.Room)
 			}
 		}
-		for room := range rows {
-			key := keys[room]
-			if other, twice := made[key]; twice && other != room && key != "" {
-				t.Errorf("%s was made twice: %s and %s", key, room, other)
+		for room := range rooms {
+			if key := keys[room]; key != "" && used[key] {
+				l.t.Errorf("create %s was applied twice", key)
 			}
-			made[key] = room
+			used[keys[room]] = true
 		}
-	}
-	t.Logf("%d creates acknowledged, %d with an unknown outcome", len(acked), unknown)
-	if len(acked) < 10 {
-		t.Errorf("only %d creates were acknowledged: too few to say anything", len(acked))
 	}
 }
 
-// checkControlPlane checks that one copy of the table explains what creators, readers and listers saw.
+// checkControlPlane checks the history of rooms and apps against the models. A check that times out is a failure.
 func (l *load) checkControlPlane() {
-	t := l.w.t
+	t := l.t
 	t.Helper()
 	var rows, apps []porcupine.Operation
-	for _, e := range l.since(0) {
+	for _, e := range l.history.All() {
 		op := porcupine.Operation{Input: e, Output: e, Call: e.At, Return: e.Ret}
 		switch {
-		case e.Op == "create" && e.Result == "ok", e.Op == "where":
+		case e.Op == "create" && e.Result == "ok", e.Op == "where" && e.Result != "unknown":
 			rows = append(rows, op)
 		case e.Op == "list", e.Op == "delete":
 			if e.Result == "unknown" {
@@ -148,40 +128,33 @@ func (l *load) checkControlPlane() {
 		ops   []porcupine.Operation
 	}{"rooms": {rowModel(l.plan.moves), rows}, "apps": {appModel, apps}} {
 		model := check.model.ToModel()
-		result, info := porcupine.CheckOperationsVerbose(model, check.ops, 30*time.Second)
-		switch result {
-		case porcupine.Illegal:
-			path := logPath(t, "porcupine-"+name, "html")
-			err := porcupine.VisualizePath(model, info, path)
-			t.Errorf("no order of the %d operations on %s explains what was seen: %s (%v)", len(check.ops), name, path, err)
-		case porcupine.Unknown:
-			t.Logf("the %d operations on %s are too many to check in 30 s", len(check.ops), name)
+		if result, info := porcupine.CheckOperationsVerbose(model, check.ops, harness.Timeout); result != porcupine.Ok {
+			path := harness.LogPath(t, name+".html")
+			t.Errorf("linearizability of %d operations on %s: %s; see %s", len(check.ops), name, result, path)
+			harness.Check(t, porcupine.VisualizePath(model, info, path))
 		}
 	}
 	t.Logf("control plane: %d operations on rooms, %d on apps", len(rows), len(apps))
 }
 
 func partition(by func(event) string) func([]porcupine.Operation) [][]porcupine.Operation {
-	return func(ops []porcupine.Operation) (parts [][]porcupine.Operation) {
+	return func(ops []porcupine.Operation) [][]porcupine.Operation {
 		groups := map[string][]porcupine.Operation{}
 		for _, op := range ops {
 			key := by(op.Input.(event))
 			groups[key] = append(groups[key], op)
 		}
-		for _, key := range slices.Sorted(maps.Keys(groups)) {
-			parts = append(parts, groups[key])
-		}
-		return parts
+		return slices.Collect(maps.Values(groups))
 	}
 }
 
 func describe(input, _ any) string {
 	e := input.(event)
-	return fmt.Sprintf("%s %s%s at %s: %s %d/%d", e.Op, e.Room, e.Key, e.Node, e.Result, e.Backend, e.Epoch)
+	return fmt.Sprintf("%s %s%s at %s: %s %d/%d", e.Op, e.Room, e.Key, e.Node, e.Result, e.BackendID, e.Epoch)
 }
 
-// appModel is an app that is listed or is not. Who makes or deletes it is told which of the two it was, so all of it is
-// linearizable; what was not answered may have happened at any time after, or never.
+// appModel models whether an app is listed. A request with an unknown result may take effect at any later time, or
+// never.
 var appModel = porcupine.NondeterministicModel{
 	Partition: partition(func(e event) string { return e.Key }),
 	Init:      func() []any { return []any{false} },
@@ -201,12 +174,12 @@ var appModel = porcupine.NondeterministicModel{
 	DescribeOperation: describe,
 }
 
-// row is a room as the model has it. Look-ups never leave their node, so they may be late, but no node's go backwards,
-// not over its deaths either, and the node that acknowledged a create knows it from then on.
+// row is the model's state for one room. Lookups are local and may be stale, but they never go backwards, even across
+// restarts. A node knows every room that it has acknowledged.
 type row struct {
-	made           bool
-	epoch, backend uint64    // the latest that anybody saw; 0: nobody yet
-	seen           [9]uint64 // by node: the epoch it last showed, 1: it must have one
+	created        bool
+	epoch, backend uint64    // the newest values that any node has returned
+	seen           [9]uint64 // by node: the last epoch returned, or 1 after acknowledging the create
 }
 
 func rowModel(moves bool) porcupine.NondeterministicModel {
@@ -217,14 +190,14 @@ func rowModel(moves bool) porcupine.NondeterministicModel {
 			e, r := input.(event), state.(row)
 			seen := &r.seen[e.Node[1]-'0']
 			switch {
-			case e.Op == "create" && !r.made:
-				r.made, *seen = true, 1
+			case e.Op == "create" && !r.created:
+				r.created, *seen = true, 1
 			case e.Op == "where" && e.Result == "missing" && *seen == 0:
-			case e.Op == "where" && e.Result == "ok" && r.made && e.Epoch >= *seen:
+			case e.Op == "where" && e.Result == "ok" && r.created && e.Epoch >= *seen:
 				switch {
 				case r.epoch == 0, e.Epoch > r.epoch && moves:
-					r.epoch, r.backend = e.Epoch, e.Backend
-				case e.Epoch == r.epoch && (e.Backend == r.backend || moves), e.Epoch < r.epoch && moves:
+					r.epoch, r.backend = e.Epoch, e.BackendID
+				case e.Epoch == r.epoch && (e.BackendID == r.backend || moves), e.Epoch < r.epoch && moves:
 				default:
 					return nil
 				}
@@ -238,15 +211,14 @@ func rowModel(moves bool) porcupine.NondeterministicModel {
 	}
 }
 
-// The checker finds what it is there to find.
-func TestCheckerRefusesHistoriesThatCannotBe(t *testing.T) {
+func TestCheckerRejectsInvalidHistories(t *testing.T) {
 	t.Parallel()
 	op := func(e event, call, ret int64) porcupine.Operation {
 		return porcupine.Operation{Input: e, Output: e, Call: call, Return: ret}
 	}
 	made := op(event{Op: "create", Room: "s", Node: "n1", Result: "ok"}, 1, 2)
 	where := func(node, result string, epoch uint64, call int64) porcupine.Operation {
-		return op(event{Op: "where", Room: "s", Node: node, Result: result, Epoch: epoch, Backend: epoch}, call, call+1)
+		return op(event{Op: "where", Room: "s", Node: node, Result: result, Epoch: epoch, BackendID: epoch}, call, call+1)
 	}
 	list := func(kind, result string, call, ret int64) porcupine.Operation {
 		return op(event{Op: kind, Key: "a", Node: "n1", Result: result}, call, ret)
@@ -257,69 +229,50 @@ func TestCheckerRefusesHistoriesThatCannotBe(t *testing.T) {
 		ops   []porcupine.Operation
 		want  bool
 	}{
-		{"a node that is late", rowModel(false), []porcupine.Operation{made, where("n2", "missing", 0, 3), where("n2", "ok", 7, 5), where("n1", "ok", 7, 7)}, true},
+		{"a stale read", rowModel(false), []porcupine.Operation{made, where("n2", "missing", 0, 3), where("n2", "ok", 7, 5), where("n1", "ok", 7, 7)}, true},
 		{"lost where it was acknowledged", rowModel(false), []porcupine.Operation{made, where("n1", "missing", 0, 3)}, false},
 		{"lost after it was seen", rowModel(false), []porcupine.Operation{made, where("n2", "ok", 7, 3), where("n2", "missing", 0, 5)}, false},
 		{"made twice", rowModel(false), []porcupine.Operation{made, made}, false},
-		{"a move that nobody wanted", rowModel(false), []porcupine.Operation{made, where("n2", "ok", 7, 3), where("n1", "ok", 8, 5)}, false},
+		{"an unexpected move", rowModel(false), []porcupine.Operation{made, where("n2", "ok", 7, 3), where("n1", "ok", 8, 5)}, false},
 		{"a move", rowModel(true), []porcupine.Operation{made, where("n2", "ok", 7, 3), where("n1", "ok", 8, 5), where("n2", "ok", 7, 7)}, true},
 		{"a node that goes backwards", rowModel(true), []porcupine.Operation{made, where("n2", "ok", 8, 3), where("n2", "ok", 7, 5)}, false},
 		{"listed twice", appModel, []porcupine.Operation{list("list", "ok", 1, 2), list("list", "ok", 3, 4)}, false},
-		{"listed twice, deleted in between by who knows", appModel, []porcupine.Operation{list("list", "ok", 1, 2), list("delete", "unknown", 1, math.MaxInt64), list("list", "ok", 3, 4)}, true},
+		{"listed twice around an unknown delete", appModel, []porcupine.Operation{list("list", "ok", 1, 2), list("delete", "unknown", 1, math.MaxInt64), list("list", "ok", 3, 4)}, true},
 		{"there before it was made", appModel, []porcupine.Operation{list("list", "exists", 1, 2), list("list", "ok", 3, 4)}, false},
 	} {
 		if got := porcupine.CheckOperations(tc.model.ToModel(), tc.ops); got != tc.want {
-			t.Errorf("%s: explained is %v, want %v", tc.what, got, tc.want)
+			t.Errorf("%s: linearizable = %v, want %v", tc.what, got, tc.want)
 		}
 	}
 }
 
-// checkPlayers checks that nobody heard what was not for him, that answers of one backend came in the order of the
-// messages, and that no backend was given a message of an SDK client twice or out of order.
+// checkPlayers checks that players received only their own replies, in order. It also checks that backends handled the
+// messages of SDK clients once and in order.
 func (l *load) checkPlayers() {
-	t := l.w.t
-	t.Helper()
-	kinds := map[string]string{}
-	for _, p := range l.players {
-		kinds[p.User] = p.Kind
-	}
-	heard, got, missing, lost := map[string]int{}, map[string]int{}, 0, 0
-	count := map[string]int{}
-	for _, e := range l.since(0) {
-		count[e.Op]++
-		key := e.Store + "/" + e.Room + "/" + e.User
+	l.t.Helper()
+	type session struct{ backend, room, user string }
+	replied, handled := map[session]int{}, map[session]int{}
+	mayLose := l.plan.moves || l.plan.kills
+	for _, e := range l.history.All() {
+		s := session{e.Backend, e.Room, e.User}
 		switch e.Op {
-		case "mistake", "refused":
-			t.Errorf("%s of %s in %s: %s", e.Op, e.User, e.Room, e.Text)
-		case "heard":
-			if e.N <= heard[key] {
-				t.Errorf("%s (%s) heard %d behind %d from %s", e.User, kinds[e.User], e.N, heard[key], e.Store)
+		case "error":
+			l.t.Errorf("%s in room %s: %s", e.User, e.Room, e.Text)
+		case "reply":
+			if e.N <= replied[s] {
+				l.t.Errorf("%s received reply %d after %d from %s", e.User, e.N, replied[s], e.Backend)
 			}
-			heard[key] = e.N
-		case "gap":
-			lost += e.N
-		case "left": // who comes back after that is new to the backend
-			delete(got, key)
-		case "gone", "loaded": // what the backend remembered of the room's clients is gone with it
-			for _, p := range l.players {
-				delete(got, e.Store+"/"+e.Room+"/"+p.User)
+			replied[s] = e.N
+		case "left": // the backend forgets the session
+			delete(handled, s)
+		case "gone", "loaded": // the backend forgets all sessions of the room
+			maps.DeleteFunc(handled, func(s session, _ int) bool { return s.backend == e.Backend && s.room == e.Room })
+		case "handled":
+			last := handled[s]
+			if l.players[e.User].Kind == native && (e.N <= last || last > 0 && e.N > last+1 && !mayLose) {
+				l.t.Errorf("%s handled message %d of %s after %d", e.Backend, e.N, e.User, last)
 			}
-		case "got":
-			if kinds[e.User] == native {
-				if e.N <= got[key] {
-					t.Errorf("%s was given %d of %s behind %d", e.Store, e.N, e.User, got[key])
-				}
-				if got[key] > 0 {
-					missing += e.N - got[key] - 1
-				}
-			}
-			got[key] = e.N
+			handled[s] = e.N
 		}
-	}
-	t.Logf("players: %d sent, %d heard; of the SDK's: %d gaps told (%d messages given up), %d numbers missing at backends; %d connections ended",
-		count["sent"], count["heard"], count["gap"], lost, missing, count["disconnected"])
-	// What is under way to a node or a backend when it dies, or is taken for dead, may be lost.
-	if missing > 0 && !l.plan.moves && count["kill"]+count["stopped"] == 0 {
-		t.Errorf("%d messages of SDK clients are missing between others that arrived", missing)
 	}
 }

@@ -1,161 +1,142 @@
 package cluster
 
 import (
-	"maps"
 	"net/netip"
-	"strings"
+	"syscall"
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// A node that only served clients is killed: SDK clients go on at another one.
+// Each new leader is killed and restarted. Players that do not depend on that node are unaffected.
+func TestLeadersDieInARow(t *testing.T) {
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 3, players: 9, kills: true})
+	for round, checked := 0, 0; round < testenv.Scale(3, 20) || checked == 0; round++ {
+		leader := w.nodes.Leader()
+		unaffected := l.playersAvoiding(leader)
+		checked += len(unaffected)
+		at := leader.Kill()
+		l.waitCreate(w.randomNode())
+		t.Logf("creates succeeded again after %v", time.Since(at))
+		w.nodes.Leader()
+		l.checkNoPause(at, unaffected)
+		leader.Start()
+		w.nodes.WaitHealthy()
+		l.waitServed()
+	}
+	l.verify()
+}
+
+// An election is shorter than a lease, so load balancers keep sending clients.
+func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
+	w := startScenario(t)
+	leader := w.nodes.Leader()
+	leader.Kill()
+	harness.Until(t, "a new leader", func() bool {
+		if !w.nodes.All((*harness.Node).Ready) {
+			t.Fatal("a node is not ready during the election")
+		}
+		return hasNewLeader(w.randomNode(), leader)
+	})
+}
+
+// A follower that serves only clients is killed. Its clients reconnect to other nodes.
 func TestPlayersGoOnAtAnotherNode(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		w.voters(3)
-		l := w.work(plan{backends: 2, players: 12, tunnels: []string{"n1", "n2"}})
-		edge := w.nodes[2]
-		for range longer(1, 5) {
-			flows := l.flows(w.nodes[0])
-			at := edge.kill()
-			moved := l.answered("players of the node that died", at, func(user string) bool { return flows[user][0] == edge.name })
-			gap, who := l.longest(at, time.Now(), func(user string) bool { f, ok := flows[user]; return ok && f[0] != edge.name })
-			if gap > time.Second+slack {
-				t.Errorf("%s, at another node, waited %v", who, gap)
-			}
-			t.Logf("its players are answered at another node after %v; longest pause of the others %v", moved.Round(time.Millisecond), gap.Round(time.Millisecond))
-			edge.restart()
-			l.everybody(time.Now())
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 2, players: 12, tunnels: w.nodes[:2].Tunnels(), kills: true})
+	victim := w.nodes[2]
+	for range testenv.Scale(1, 5) {
+		unaffected, lease := l.playersAvoiding(victim), victim.Status().LeaseID
+		at := victim.Kill()
+		l.waitServed()
+		l.checkNoPause(at, unaffected)
+		if now := victim.Start().Status().LeaseID; now <= lease {
+			t.Errorf("lease after the restart = %d, want more than %d", now, lease)
 		}
-		w.settle()
-	})
+	}
+	l.verify()
 }
 
-// The node that holds all tunnels is killed: native backends attach elsewhere, and their rooms do not move.
+// An owner node is killed. Its native backends reconnect to another node and keep their rooms.
 func TestTunnelsGoOnAtAnotherNode(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		w.voters(3)
-		leader := w.leader()
-		owner, spare := w.others(leader)[0], w.others(leader)[1]
-		l := w.work(plan{backends: 2, players: 9, tunnels: []string{owner.name, spare.name}, edges: []string{leader.name}})
-		for range longer(1, 5) {
-			holders := l.tunnels(leader)
-			flows := l.flows(leader)
-			before := l.epochs(leader)
-			victim := w.named(holders["store-1"])
-			at := victim.kill()
-			served := l.answered("players of its tunnels", at, func(user string) bool { return flows[user][1] == victim.name })
-			attached := l.firstAttached(at)
-			t.Logf("the tunnels of %s are attached again after %v, its players answered after %v", victim.name, attached.Round(time.Millisecond), served.Round(time.Millisecond))
-			after := l.epochs(leader)
-			for room, epoch := range before {
-				if after[room] != epoch {
-					t.Errorf("room %s has epoch %d and had %d: it has moved", room, after[room], epoch)
-				}
-			}
-			for _, e := range l.of("disconnected") {
-				// A client without the SDK is closed with 4409 if messages may be lost.
-				if e.at().After(at) && !(l.kindOf(e.User) == legacy && strings.Contains(e.Text, "4409")) {
-					t.Errorf("%s was disconnected, although its node runs: %s", e.User, e.Text)
-				}
-			}
-			victim.restart()
-			l.everybody(time.Now())
-		}
-		w.settle()
-	})
+	w := startScenario(t)
+	leader := w.nodes.Leader()
+	l := w.startLoad(plan{backends: 2, players: 9, tunnels: w.nodes.Running(leader).Tunnels(), edges: harness.Cluster{leader}, kills: true})
+	for range testenv.Scale(1, 5) {
+		before, victim := leader.Rooms(l.app), w.nodes.Named(leader.Backends(l.app)["backend-1"].NodeID)
+		at := victim.Kill()
+		l.waitServed()
+		l.checkNoMove(leader, before)
+		l.checkNoDisconnect(at)
+		victim.Start()
+	}
+	l.verify()
 }
 
-// A legacy backend knows one address. Its node is killed, the address moves to a living one, and it is back there, with
-// its rooms.
+// A legacy backend knows only one address. When that address moves from a dead node to a live one, the backend keeps its
+// rooms.
 func TestLegacyBackendFollowsItsAddress(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		w.voters(3)
-		l := w.work(plan{backends: 1, players: 3, tunnels: []string{"n1"}, edges: []string{"n1"}})
-		addr := netip.MustParseAddr("10.77.200.1")
-		first, second := w.nodes[1], w.nodes[2]
-		if err := first.host.Take(addr); err != nil {
-			t.Fatal(err)
-		}
-		old := &load{history: newHistory(t), w: w, app: newApp(), ctx: l.ctx}
-		old.plan = plan{hosts: 1, pace: l.plan.pace, edges: []string{"n1"}, players: 3, moves: true} // it acknowledges nothing, so some is lost
-		r := backendRole{Kind: legacy, Store: "old-1", Addrs: []string{addr.String() + ":7147"}, Secret: old.app.secret}
-		startRole(t, old.add, w.nodes[0].host, r.Store, role{Backend: &r})
-		until(t, "the legacy backend", patience, func() bool { return old.tunnels(w.nodes[0])[r.Store] == first.name })
-		old.rooms = []string{old.mustCreate(), old.mustCreate()}
-		old.join("old-")
-		old.everybody(time.Now())
-		before := old.epochs(w.nodes[0])
-		at := first.kill()
-		if err := second.host.Take(addr); err != nil {
-			t.Fatal(err)
-		}
-		served := old.everybody(at)
-		t.Logf("a legacy backend whose address has moved: its players are answered after %v", served.Round(time.Millisecond))
-		if at := old.tunnels(w.nodes[0])[r.Store]; at != second.name {
-			t.Errorf("its tunnel is at %s, want %s", at, second.name)
-		}
-		if after := old.epochs(w.nodes[0]); !maps.Equal(before, after) {
-			t.Errorf("its rooms have moved: epochs %v, before %v", after, before)
-		}
-		first.restart()
-		old.checkPlayers()
-		w.settle()
-	})
+	w := startScenario(t)
+	edge, first, second, addr := w.nodes[0], w.nodes[1], w.nodes[2], netip.MustParseAddr("10.77.200.1")
+	first.Host.AddAddr(addr)
+	l := w.startLoad(plan{backends: 1, kind: legacy, players: 3, tunnels: []string{addr.String() + ":7147"}, edges: harness.Cluster{edge}, kills: true})
+	l.stopRequests() // a legacy backend may lose a create that is in flight
+	before := edge.Rooms(l.app)
+	first.Kill()
+	second.Host.AddAddr(addr)
+	l.waitServed()
+	if owner := edge.Backends(l.app)["backend-1"].NodeID; owner != second.Name {
+		t.Errorf("owner node = %s, want %s", owner, second.Name)
+	}
+	l.checkNoMove(edge, before)
+	first.Start()
+	l.startRequests()
+	l.verify()
 }
 
-// A backend dies for good while regions are far apart, and another takes its rooms: whoever loses, the tables agree.
+// A backend dies while the network loses packets. Other backends take over its rooms.
 func TestBackendsDieUnderLoss(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		w.voters(3)
-		l := w.work(plan{backends: 3, players: 9, moves: true})
-		w.fault("loss", func() {
-			w.net.Every(func(_, _ *faultnet.Host, q *faultnet.Quality) { q.Loss = 0.02 })
-			dead := l.backends[w.dice.IntN(len(l.backends))]
-			at := dead.kill()
-			t.Logf("%s is dead: everybody is answered by others after %v", dead.name, l.everybody(at).Round(time.Millisecond))
-			w.net.Every(func(_, _ *faultnet.Host, q *faultnet.Quality) { q.Loss = 0 })
-		})
-		w.settle()
-	})
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	w.setLoss(0.02)
+	l.backends[w.random.IntN(len(l.backends))].Kill()
+	harness.Until(t, "packet loss", func() bool { return w.net.Dropped() >= 10 })
+	l.waitServed()
+	w.heal()
+	l.verify()
 }
 
-// A node stands still, as a paused machine does. Shorter than its lease, nothing moves; longer, its session is over and it
-// begins a new life.
-func TestNodeStandsStill(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		w.voters(3)
-		l := w.work(plan{backends: 3, players: 9, moves: true})
-		still := w.any(w.nodes)
-		others := w.others(still)
-		session, before := still.session(), l.epochs(others[0])
-		still.stop()
-		pause(t, 3*time.Second)
-		still.cont()
-		l.everybody(time.Now())
-		if now := still.session(); now != session {
-			t.Errorf("after 3 s its session is %d and was %d", now, session)
-		}
-		still.stop()
-		at := time.Now()
-		until(t, "the others to end its session", patience, func() bool { return others[0].members()[still.name].Status == "gone" })
-		t.Logf("its session was over after %v", time.Since(at).Round(time.Millisecond))
-		pause(t, longer(2*time.Second, 20*time.Second))
-		still.cont()
-		at = time.Now()
-		until(t, "a new life", 30*time.Second, func() bool { return still.session() > session && still.serves() })
-		t.Logf("a new life %v after it went on", time.Since(at).Round(time.Millisecond))
-		for room, epoch := range l.epochs(others[0]) {
-			if old, ok := before[room]; ok && epoch < old {
-				t.Errorf("room %s has epoch %d and had %d", room, epoch, old)
-			}
-		}
-		w.settle()
-	})
+// A node keeps its lease through a short pause. After a long pause it rejoins with a new lease.
+func TestPausedNode(t *testing.T) {
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	paused := w.randomNode()
+	lease := paused.Status().LeaseID
+	paused.Signal(syscall.SIGSTOP)
+	time.Sleep(3 * time.Second)
+	paused.Signal(syscall.SIGCONT)
+	l.waitServed()
+	if now := paused.Status().LeaseID; now != lease {
+		t.Errorf("a pause of 3s changed the lease from %d to %d", lease, now)
+	}
+	paused.Signal(syscall.SIGSTOP)
+	w.waitExpired(paused)
+	paused.Signal(syscall.SIGCONT)
+	w.waitRejoined(paused, lease)
+	l.verify()
+}
+
+// waitExpired waits until the other nodes have expired a node's lease, and then lets the fault last a little longer.
+func (w *scenario) waitExpired(n *harness.Node) {
+	w.t.Helper()
+	w.nodes.Running(n).WaitAll("the lease to expire", func(other *harness.Node) bool { return other.Members()[n.Name].Status == "gone" })
+	time.Sleep(testenv.Scale(2*time.Second, 30*time.Second))
+}
+
+func (w *scenario) waitRejoined(n *harness.Node, oldLease uint64) {
+	w.t.Helper()
+	harness.Within(w.t, 30*time.Second, "a new lease", func() bool { return n.Status().LeaseID > oldLease && n.Ready() })
 }

@@ -1,65 +1,88 @@
 package cluster
 
 import (
-	"fmt"
 	"math/rand/v2"
-	"os"
-	"regexp"
-	"strconv"
+	"slices"
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/test/suite"
+	"github.com/trunkline-edge/trunkline/netsim"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// patience is how long a test waits for anything before it fails; nothing takes that long when all is well.
-const patience = 60 * time.Second
+const legacy, native = harness.Legacy, harness.Native
 
-// slack is what a machine busy with several worlds may add to a time that is promised.
-const slack = 2 * time.Second
+type event = harness.Event
 
-// canary begins every secret of this suite, so that a log which shows one can be found.
-const canary = "canary-secret-"
+func TestMain(m *testing.M) { harness.Main(m, new(playerGroup), new(soakBackend), new(soakClients)) }
 
-var secret = regexp.MustCompile(canary + `|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+|BEGIN [A-Z ]*PRIVATE KEY`)
-
-func TestMain(m *testing.M) {
-	if r := os.Getenv(roleVariable); r != "" {
-		os.Exit(play(r))
-	}
-	os.Exit(suite.Run(m, secret.MatchString))
+// scenario is a cluster of three nodes on a simulated network.
+type scenario struct {
+	t      *testing.T
+	seed   uint64
+	random *rand.Rand
+	net    *faultnet.Network
+	nodes  harness.Cluster
 }
 
-// soaks is how often each story is told, 0 when they are to be short.
-func soaks() int {
-	n, _ := strconv.Atoi(os.Getenv("TRUNKLINE_SOAK"))
-	return n
-}
+var (
+	oneRegion    = []string{"n1:us", "n2:us", "n3:us"}
+	threeRegions = []string{"n1:eu", "n2:us", "n3:ap"}
+)
 
-// longer answers what a story does in a soak instead of what it does in short.
-func longer[T any](short, long T) T {
-	if soaks() > 0 {
-		return long
-	}
-	return short
-}
-
-// tell tells a story with one seed, or in a soak with many. Stories run beside each other, a few at a time (-parallel).
-func tell(t *testing.T, story func(t *testing.T, seed uint64)) {
+// newScenario configures a node on each of nodeHosts without starting it. It marks the test as parallel.
+func newScenario(t *testing.T, nodeHosts []string, otherHosts ...string) *scenario {
 	t.Helper()
 	t.Parallel()
-	seeds := make([]uint64, max(1, soaks()))
-	for i := range seeds {
-		seeds[i] = rand.Uint64N(1 << 32)
+	seed := testenv.Seed(t)
+	w := &scenario{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 2)), net: faultnet.New(t, seed, slices.Concat(nodeHosts, otherHosts)...)}
+	for _, host := range w.net.Hosts[:len(nodeHosts)] {
+		w.nodes.Add(harness.NewServeOn(t, host))
 	}
-	if text := os.Getenv("TRUNKLINE_SEED"); text != "" {
-		seed, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("TRUNKLINE_SEED: %v", err)
-		}
-		seeds = []uint64{seed}
+	return w
+}
+
+// startScenario starts three voters in one region.
+func startScenario(t *testing.T) *scenario {
+	t.Helper()
+	w := newScenario(t, oneRegion)
+	w.nodes.Start().WaitHealthy()
+	return w
+}
+
+func (w *scenario) randomNode() *harness.Node {
+	running := w.nodes.Running()
+	return running[w.random.IntN(len(running))]
+}
+
+// heal removes all network faults. It fails the test if they dropped no packet.
+func (w *scenario) heal() {
+	w.t.Helper()
+	w.net.Heal()
+	w.setLoss(0)
+	if w.net.Dropped() == 0 {
+		w.t.Error("the fault dropped no packet")
 	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { story(t, seed) })
-	}
+}
+
+// setLoss sets the packet loss of all links, and realistic delays between regions.
+func (w *scenario) setLoss(loss float64) {
+	rtt := map[string]time.Duration{"us eu": 80 * time.Millisecond, "eu ap": 150 * time.Millisecond, "us ap": 220 * time.Millisecond}
+	w.net.SetPaths(func(from, to *faultnet.Host) netsim.Path {
+		return netsim.Path{Delay: max(rtt[from.Region+" "+to.Region], rtt[to.Region+" "+from.Region]) / 2, Loss: loss}
+	})
+}
+
+func runCLI(t *testing.T, n *harness.Node, args ...string) {
+	t.Helper()
+	_, err := n.CLI(args...)
+	harness.Check(t, err)
+}
+
+// hasNewLeader reports whether a node knows a leader other than old.
+func hasNewLeader(n, old *harness.Node) bool {
+	leader := n.Peers().Leader
+	return leader != "" && leader != old.Name
 }

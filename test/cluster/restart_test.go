@@ -1,112 +1,107 @@
 package cluster
 
 import (
-	"fmt"
 	"net/netip"
-	"syscall"
+	"os"
+	"strings"
 	"testing"
-	"time"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// A follower is killed and starts again, a few times.
-func TestFollowersDieAndComeBack(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		l := w.work(plan{backends: 2, players: 9})
-		w.voters(3)
-		leader := w.leader()
-		for range longer(2, 8) {
-			follower := w.any(w.others(leader))
-			before := follower.session()
-			follower.kill()
-			l.creatable(t, leader)
-			took := follower.restart()
-			if s := follower.session(); s <= before {
-				t.Errorf("%s, which started again, has session %d and had %d", follower.name, s, before)
-			}
-			t.Logf("%s serves again after %v", follower.name, took.Round(time.Millisecond))
-			l.everybody(time.Now())
-		}
-		if now := w.leader(); now != leader {
-			t.Errorf("%s leads, and %s, which led, never died", now.name, leader.name)
-		}
-		w.settle()
-	})
-}
-
-// All nodes are killed at once and start again: the table is what it was, and goes on.
+// All nodes are killed at once. They restart with the complete table.
 func TestAllDieAtOnce(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		l := w.work(plan{backends: 3, players: 9})
-		w.voters(3)
-		for range longer(1, 5) {
-			var before uint64
-			for _, n := range w.nodes {
-				before = max(before, n.index())
-				n.kill()
-			}
-			at := time.Now()
-			for _, n := range w.nodes {
-				n.start()
-			}
-			for _, n := range w.nodes {
-				w.ready(n)
-				if index := n.index(); index < before {
-					t.Errorf("the table of %s is at %d and was at %d before", n.name, index, before)
-				}
-			}
-			served := l.everybody(at)
-			t.Logf("all players are served again %v after the start", served.Round(time.Millisecond))
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 3, players: 9, kills: true})
+	for range testenv.Scale(1, 5) {
+		var before uint64
+		for _, n := range w.nodes {
+			before = max(before, n.Status().TableIndex)
+			n.Kill()
 		}
-		w.settle()
-	})
-}
-
-// A node comes back with its data on another address. Nobody is told.
-func TestNodeComesBackOnAnotherAddress(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, "us", "us", "us")
-		l := w.work(plan{backends: 2, players: 6, hosts: 2})
-		w.voters(3)
-		for i := range longer(1, 4) {
-			moved := w.nodes[2]
-			before := moved.members()[moved.name]
-			moved.kill()
-			if err := moved.host.Readdress(netip.AddrFrom4([4]byte{10, 77, 9, byte(i + 1)})); err != nil {
-				t.Fatal(err)
-			}
-			moved.restart()
-			took := w.together(30 * time.Second)
-			w.voters(3)
-			for _, n := range w.nodes {
-				m := n.members()[moved.name]
-				if want := fmt.Sprintf("%v:7947", moved.host.Addr); m.NodeAddr != want {
-					t.Errorf("%s has %s for %s, want %s", n.name, m.NodeAddr, moved.name, want)
-				}
-				if m.Number != before.Number {
-					t.Errorf("%s counts %s as node %d, it was %d", n.name, moved.name, m.Number, before.Number)
-				}
-			}
-			t.Logf("a member again %v after it served", took.Round(time.Millisecond))
+		w.nodes.StartTogether()
+		if !w.nodes.All(func(n *harness.Node) bool { return n.Status().TableIndex >= before }) {
+			t.Errorf("a node is ready with a table older than index %d", before)
 		}
-		if err := w.nodes[1].drains(); err != nil { // so that the moved node is needed
-			t.Fatal(err)
-		}
-		l.creatable(t, w.nodes[2])
-		w.nodes[1].restart()
-		w.settle()
-	})
-}
-
-// drains ends the node as a supervisor does, with SIGTERM.
-func (n *node) drains() error {
-	n.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-n.ended:
-		n.world.load.note(event{Op: "stopped", Node: n.name})
-		return nil
-	case <-time.After(patience):
-		return fmt.Errorf("%s does not end %v after SIGTERM", n.name, patience)
+		l.waitServed()
 	}
+	l.verify()
+}
+
+// A restarted node detects and advertises its machine's new address.
+func TestNodeAdvertisesItsNewAddress(t *testing.T) {
+	w := startScenario(t)
+	moved := w.nodes[2]
+	before := moved.Members()[moved.Name]
+	moved.Kill()
+	moved.Host.SetAddr(netip.MustParseAddr("10.77.9.1"))
+	moved.SetIP(moved.Host.Addr.String())
+	moved.Start()
+	w.nodes.WaitAll("the new address", func(n *harness.Node) bool {
+		m := n.Members()[moved.Name]
+		return m.NodeAddr == moved.Node && m.Number == before.Number
+	})
+}
+
+// Three nodes bootstrap with identical flags, and then the leader loses its disk twice. With those flags it rejoins.
+// Without them it forms a second cluster, and the other members keep running.
+func TestRebuiltMachine(t *testing.T) {
+	w := newScenario(t, oneRegion)
+	bootstrap := []string{"--join", w.nodes[0].IP + "," + w.nodes[1].IP + "," + w.nodes[2].IP, "--bootstrap-expect", "3"}
+	for _, n := range w.nodes {
+		n.Join = nil
+	}
+	w.nodes.AddFlags(bootstrap...)
+	w.nodes.StartTogether()
+	w.nodes.WaitHealthy()
+	rebuild := func(n *harness.Node) {
+		n.Kill()
+		harness.Check(t, os.RemoveAll(n.DataDir))
+		n.Start()
+	}
+	rebuild(w.nodes.Leader())
+	w.nodes.WaitHealthy()
+
+	n := w.nodes.Leader()
+	members, before := w.nodes.Running(n), n.ClusterStatus().Incarnation
+	n.Args = n.Args[:len(n.Args)-len(bootstrap)]
+	rebuild(n)
+	if !strings.Contains(n.Log(), "formed a NEW cluster") {
+		t.Error("the node did not log that it formed a new cluster")
+	}
+	members.Leader()
+	for _, m := range members {
+		m.WaitReady()
+		if after := m.ClusterStatus().Incarnation; after != before {
+			t.Errorf("%s moved from cluster %s to %s", m.Name, before, after)
+		}
+	}
+}
+
+// `trunkline recover` turns one of three voters into a new cluster. The other two return later and adopt its table.
+func TestRecoverCommandRestoresService(t *testing.T) {
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 2, players: 6, moves: true})
+	l.stopRequests() // the survivor may lack entries that are still in flight
+	l.checkTablesMatch()
+	survivor := w.randomNode()
+	before, lost := survivor.ClusterStatus(), w.nodes.Running(survivor)
+	for _, n := range w.nodes {
+		n.Kill()
+		n.Join = survivor
+	}
+	runCLI(t, survivor, "recover", "--data-dir", survivor.DataDir, "--yes")
+	survivor.Join = nil
+	l.waitCreate(survivor.Start())
+	if after := survivor.ClusterStatus(); after.Incarnation == before.Incarnation || after.Generation <= before.Generation {
+		t.Errorf("incarnation %s and generation %d became %s and %d", before.Incarnation, before.Generation, after.Incarnation, after.Generation)
+	}
+	l.startRequests()
+	lost.Start()
+	w.nodes.WaitHealthy()
+	survivor.Kill()
+	survivor.Join = lost[0]
+	survivor.Start()
+	l.verify()
 }

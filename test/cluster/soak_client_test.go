@@ -15,93 +15,85 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/sdk"
-	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// silenceLimit is how long a client of a soak may wait for an answer while it keeps sending.
+// silenceLimit is the longest time that a sending client may go without a reply.
 const silenceLimit = 90 * time.Second
 
-// soakCrowd is a process with many SDK clients. Each client sends numbered messages and checks the answers as they come.
-// After a while a client leaves and another one takes its place. SIGUSR1 stops the replacement: every client then finishes.
-type soakCrowd struct {
-	Name    string
-	App     string
-	Clients int
-	Rooms   []string
-	Hosts   []string // addresses of the nodes
-	Pace    time.Duration
-	Stay    time.Duration // average life of a client
-	Seed    uint64
+// soakClients is a role with many SDK clients that send numbered messages and check the replies. Each client leaves after
+// a while and is replaced. After SIGUSR1 all clients finish without replacement.
+type soakClients struct {
+	Name     string
+	App      string
+	Clients  int
+	Rooms    []string
+	Hosts    []string // addresses of the nodes
+	Pace     time.Duration
+	Lifetime time.Duration // a client's average lifetime
+	Seed     uint64
 
 	number atomic.Uint32
 }
 
-func (r *soakCrowd) run() error {
+func (r *soakClients) Run() error {
 	closing, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
 	defer stop()
 	var all sync.WaitGroup
 	for i := range r.Clients {
-		dice := rand.New(rand.NewPCG(r.Seed, uint64(i)))
+		random := rand.New(rand.NewPCG(r.Seed, uint64(i)))
 		all.Go(func() {
-			pause := time.Duration(dice.Int64N(int64(r.Pace)))
+			time.Sleep(time.Duration(random.Int64N(int64(r.Pace))))
 			for closing.Err() == nil {
-				wait(closing, pause)
-				c := &soakClient{crowd: r, dice: dice, name: fmt.Sprintf("%s-%d", r.Name, r.number.Add(1))}
-				if err := c.live(closing); err != nil {
-					say(event{Op: "broken", User: c.name, Room: c.room, Text: err.Error()})
+				c := &soakClient{group: r, random: random, name: fmt.Sprintf("%s-%d", r.Name, r.number.Add(1))}
+				if err := c.run(closing); err != nil {
+					harness.Emit(event{Op: "broken", User: c.name, Room: c.room, Text: err.Error()})
 				}
-				pause = 0
 			}
 		})
 	}
 	all.Wait()
-	say(event{Op: "left", User: r.Name})
-	// The process keeps running, so that its connections are closed by the clients and not by the end of the process.
-	signal.Reset(syscall.SIGTERM)
-	select {}
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	harness.Emit(event{Op: "left", User: r.Name})
+	// Keep the process alive, because its exit would hide connections that the clients have leaked.
+	process.WaitForParent(context.Background())
+	return nil
 }
 
 // soakClient is one client with the record of its messages.
 type soakClient struct {
-	crowd *soakCrowd
-	dice  *rand.Rand
-	name  string
-	room  string
+	group  *soakClients
+	random *rand.Rand
+	name   string
+	room   string
 
-	mu       sync.Mutex
-	sent     int            // number of the last message
-	answered int            // highest number that was answered
-	last     time.Time      // time of the last answer, or of the first message
-	gapped   bool           // OnGap was called since the last answer
-	missed   bool           // OnGap was called since the last broadcast
-	heard    map[string]int // by id of a soakRoom: number of its last broadcast
-	gaps     int            // calls of OnGap
-	lost     int            // messages that the SDK reported as lost
-	where    string         // node of the last connection
+	mu         sync.Mutex
+	sent       int            // number of the last message
+	answered   int            // highest number that was answered
+	last       time.Time      // time of the last answer, or of the first message
+	gapped     bool           // OnGap was called since the last answer
+	missed     bool           // OnGap was called since the last broadcast
+	broadcasts map[string]int // the last broadcast number, by soakRoom ID
+	gaps       int            // calls of OnGap
+	lost       int            // messages that the SDK reported as lost
+	addr       string         // node of the last connection
 }
 
-// live runs one client from its login until it has left. An error means that a guarantee was broken.
-func (c *soakClient) live(closing context.Context) error {
-	c.room = c.crowd.Rooms[c.dice.IntN(len(c.crowd.Rooms))]
-	c.heard = map[string]int{}
+// run runs one client from login to departure. It returns an error if a guarantee was violated.
+func (c *soakClient) run(closing context.Context) error {
+	c.room = c.group.Rooms[c.random.IntN(len(c.group.Rooms))]
+	c.broadcasts = map[string]int{}
 	token, err := c.login()
 	if err != nil {
 		return err
 	}
 	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: c.addrs(), App: c.crowd.App, Room: c.room, Token: token, OnMessage: c.onMessage, OnGap: c.onGap,
+		Addrs: c.addrs(), App: c.group.App, Room: c.room, Token: token, OnMessage: c.onMessage, OnGap: c.onGap,
 		OnConnected: func(on sdk.Connected) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.where = on.Addr
+			c.addr = on.Addr
 		},
 	})
 	if err != nil {
@@ -113,15 +105,15 @@ func (c *soakClient) live(closing context.Context) error {
 	go func() { ended <- client.Run(ctx) }()
 
 	c.last = time.Now()
-	life := time.Duration((0.5 + c.dice.Float64()) * float64(c.crowd.Stay))
-	leaving, stop := context.WithTimeout(closing, life)
+	lifetime := time.Duration((0.5 + c.random.Float64()) * float64(c.group.Lifetime))
+	leaving, stop := context.WithTimeout(closing, lifetime)
 	defer stop()
 	for {
 		if err := c.send(client); err != nil {
 			return err
 		}
 		select {
-		case <-time.After(time.Duration((0.5 + c.dice.Float64()) * float64(c.crowd.Pace))):
+		case <-time.After(time.Duration((0.5 + c.random.Float64()) * float64(c.group.Pace))):
 		case err := <-ended:
 			return fmt.Errorf("closed after %d messages: %w", c.sent, err)
 		}
@@ -129,7 +121,7 @@ func (c *soakClient) live(closing context.Context) error {
 		done, late := c.answered == c.sent, time.Since(c.last)
 		c.mu.Unlock()
 		if late > silenceLimit {
-			return fmt.Errorf("no answer for %v at %s: sent %d, answered up to %d", late.Round(time.Second), c.where, c.sent, c.answered)
+			return fmt.Errorf("no answer for %v at %s: sent %d, answered up to %d", late.Round(time.Second), c.addr, c.sent, c.answered)
 		}
 		if done && leaving.Err() != nil {
 			break
@@ -137,13 +129,13 @@ func (c *soakClient) live(closing context.Context) error {
 	}
 	cancel()
 	<-ended
-	say(event{Op: "done", User: c.name, Room: c.room, N: c.sent, Gaps: c.gaps, Lost: c.lost})
+	harness.Emit(event{Op: "done", User: c.name, Room: c.room, N: c.sent, Gaps: c.gaps, Lost: c.lost})
 	return nil
 }
 
 func (c *soakClient) addrs() (addrs []string) {
-	for _, host := range c.crowd.Hosts {
-		if c.dice.IntN(3) == 0 {
+	for _, host := range c.group.Hosts {
+		if c.random.IntN(3) == 0 {
 			addrs = append(addrs, "tcp://"+host+":7148")
 		} else {
 			addrs = append(addrs, "ws://"+host+":8080")
@@ -152,38 +144,35 @@ func (c *soakClient) addrs() (addrs []string) {
 	return addrs
 }
 
-// login tries random nodes until one of them answers.
+// login tries random nodes until one succeeds.
 func (c *soakClient) login() (token string, err error) {
-	for began := time.Now(); time.Since(began) < patience; {
-		host := c.crowd.Hosts[c.dice.IntN(len(c.crowd.Hosts))]
-		api := legacyclient.API{Base: "http://" + host + ":8080", HTTP: &http.Client{Timeout: 5 * time.Second, Transport: shortLived}}
-		if token, err = api.Anonymous(context.Background(), c.crowd.App); err == nil {
+	for began := time.Now(); time.Since(began) < harness.Timeout; {
+		host := c.group.Hosts[c.random.IntN(len(c.group.Hosts))]
+		api := sdk.API{URL: "http://" + host + ":8080", App: c.group.App, HTTPClient: &http.Client{Timeout: 5 * time.Second, Transport: shortLived}}
+		if token, err = api.LoginAnonymous(context.Background()); err == nil {
 			return token, nil
 		}
-		time.Sleep(time.Duration(c.dice.Int64N(int64(time.Second))))
+		time.Sleep(time.Duration(c.random.Int64N(int64(time.Second))))
 	}
 	return "", fmt.Errorf("log in: %w", err)
 }
 
 var shortLived = &http.Transport{DisableKeepAlives: true}
 
-// send sends the next message: 64 bytes, and one in a hundred up to 100 KiB.
+// send sends the next message. Most have 64 bytes, and 1% have up to 100 KiB.
 func (c *soakClient) send(client *sdk.Client) error {
 	c.mu.Lock()
-	n := c.sent + 1
+	c.sent++ // before Send, because the reply may arrive before Send returns
+	n := c.sent
 	c.mu.Unlock()
 	message := fmt.Appendf(nil, "%s %d ", c.name, n)
 	size := 64
-	if c.dice.IntN(100) == 0 {
-		size = 1 + c.dice.IntN(100<<10)
+	if c.random.IntN(100) == 0 {
+		size = 1 + c.random.IntN(100<<10)
 	}
 	if len(message) < size {
 		message = append(message, bytes.Repeat([]byte{'.'}, size-len(message))...)
 	}
-	// The number is stored first, because the answer may arrive before Send returns.
-	c.mu.Lock()
-	c.sent = n
-	c.mu.Unlock()
 	if err := client.Send(message); err != nil {
 		return fmt.Errorf("send message %d: %w", n, err)
 	}
@@ -198,13 +187,13 @@ func (c *soakClient) onGap(g sdk.Gap) {
 	c.lost += g.Lost
 }
 
-// onMessage checks one message of a backend: "answer LIFE NAME NUMBER ..." or "news LIFE NUMBER".
+// onMessage checks a message of the form "answer ROOM CLIENT NUMBER ..." or "broadcast ROOM NUMBER".
 func (c *soakClient) onMessage(data []byte) {
 	words := strings.SplitN(string(data[:min(len(data), 200)]), " ", 5)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wrong := func(what string) {
-		say(event{Op: "wrong", User: c.name, Room: c.room, Text: fmt.Sprintf("%s: %.80q, answered %d of %d, at %s", what, data, c.answered, c.sent, c.where)})
+		harness.Emit(event{Op: "wrong", User: c.name, Room: c.room, Text: fmt.Sprintf("%s: %.80q, answered %d of %d, at %s", what, data, c.answered, c.sent, c.addr)})
 	}
 	switch {
 	case len(words) >= 4 && words[0] == "answer":
@@ -220,59 +209,59 @@ func (c *soakClient) onMessage(data []byte) {
 			c.last = time.Now()
 		}
 		c.gapped = false
-	case len(words) == 3 && words[0] == "news":
+	case len(words) == 3 && words[0] == "broadcast":
 		n, _ := strconv.Atoi(words[2])
-		before, known := c.heard[words[1]]
+		before, known := c.broadcasts[words[1]]
 		switch {
 		case known && n <= before:
-			wrong("broadcast came twice or out of order")
+			wrong("duplicate or reordered broadcast")
 		case known && n > before+1 && !c.missed:
 			wrong(fmt.Sprintf("broadcasts after %d are missing and no gap was reported", before))
 		}
-		c.heard[words[1]] = n
+		c.broadcasts[words[1]] = n
 		c.missed = false
 	default:
-		wrong("not a message of this soak")
+		wrong("unexpected message")
 	}
 }
 
-// soakBackend is a backend process that answers every message, and sends a numbered broadcast for every tenth one.
+// soakBackend is a role that replies to every message and sends a numbered broadcast for every tenth.
 type soakBackend struct {
-	Store  string
+	Name   string
 	Addrs  []string
 	Secret string
 }
 
-// soakRoom is the data of a room at one backend. A room that was released and loaded again gets a new id.
+// soakRoom is a backend's state for a room. Each load of the room gets a new ID.
 type soakRoom struct {
-	id   string
-	news int // broadcasts so far
+	id         string
+	broadcasts int // broadcasts so far
 }
 
-func (r *soakBackend) run() error {
-	life := fmt.Sprintf("%s/%d", r.Store, os.Getpid())
+func (r *soakBackend) Run() error {
+	instance := fmt.Sprintf("%s/%d", r.Name, os.Getpid())
 	var rooms atomic.Uint32
 	b, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: r.Addrs, Secret: sdk.Secret(r.Secret), BackendName: r.Store, Plain: true,
-		OnAttached: func(addr string) { say(event{Op: "attached", Store: life, Addr: addr}) },
+		Addrs: r.Addrs, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Plain: true,
+		OnAttached: func(addr string) { harness.Emit(event{Op: "attached", Backend: instance, Addr: addr}) },
 	}, sdk.Handlers{
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
 			words := strings.SplitN(string(data[:min(len(data), 100)]), " ", 3)
 			if len(words) != 3 {
-				say(event{Op: "wrong", Store: life, Text: fmt.Sprintf("%.80q", data)})
+				harness.Emit(event{Op: "wrong", Backend: instance, Text: fmt.Sprintf("%.80q", data)})
 				return
 			}
 			room, known := r.Data.(*soakRoom)
 			if !known {
-				room = &soakRoom{id: fmt.Sprintf("%s/%d", life, rooms.Add(1))}
+				room = &soakRoom{id: fmt.Sprintf("%s/%d", instance, rooms.Add(1))}
 				r.Data = room
 			}
 			n, _ := strconv.Atoi(words[1])
-			say(event{Op: "got", Store: room.id, User: words[0], N: n})
+			harness.Emit(event{Op: "handled", Backend: room.id, User: words[0], N: n})
 			from.Send(fmt.Appendf(nil, "answer %s %s", room.id, data))
 			if n%10 == 0 {
-				room.news++
-				r.Broadcast(fmt.Appendf(nil, "news %s %d", room.id, room.news))
+				room.broadcasts++
+				r.Broadcast(fmt.Appendf(nil, "broadcast %s %d", room.id, room.broadcasts))
 			}
 		},
 		// Empty rooms are released, so that rooms are created and removed during the whole soak.
@@ -287,14 +276,6 @@ func (r *soakBackend) run() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	go r.count(ctx, b, life)
+	go harness.Repeat(ctx, time.Second, func(int) { harness.Emit(event{Op: "holds", Backend: instance, N: b.Rooms(), Sessions: b.Sessions()}) })
 	return b.Run(ctx)
-}
-
-// count reports every second how many rooms and sessions the backend has.
-func (r *soakBackend) count(ctx context.Context, b *sdk.Backend, life string) {
-	for ctx.Err() == nil {
-		say(event{Op: "holds", Store: life, N: b.Rooms(), Sessions: b.Sessions()})
-		wait(ctx, time.Second)
-	}
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -10,13 +11,14 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 // soakPlan is the size of a soak.
 type soakPlan struct {
 	clients, backends int
-	pace, stay        time.Duration
-	during            time.Duration
+	pace, lifetime    time.Duration
+	duration          time.Duration
 	long              bool
 }
 
@@ -24,95 +26,72 @@ type soakPlan struct {
 func planSoak(t *testing.T) soakPlan {
 	text := os.Getenv("TRUNKLINE_SOAK_TIME")
 	if text == "" {
-		return soakPlan{clients: 200, backends: 8, pace: 300 * time.Millisecond, stay: 10 * time.Second, during: 25 * time.Second}
+		return soakPlan{clients: 200, backends: 8, pace: 300 * time.Millisecond, lifetime: 10 * time.Second, duration: 25 * time.Second}
 	}
 	during, err := time.ParseDuration(text)
 	if err != nil {
 		t.Fatalf("TRUNKLINE_SOAK_TIME: %v", err)
 	}
-	return soakPlan{clients: 2000, backends: 50, pace: 3 * time.Second, stay: 3 * time.Minute, during: during, long: true}
+	return soakPlan{clients: 2000, backends: 50, pace: 3 * time.Second, lifetime: 3 * time.Minute, duration: during, long: true}
 }
 
-// soak is a world with SDK clients and SDK backends on hosts of their own.
+// soak is a scenario with SDK clients and SDK backends on separate hosts.
 type soak struct {
-	*world
-	plan     soakPlan
-	app      app
-	ledger   *soakLedger
-	backends []*process
-	stores   []*faultnet.Host // hosts of backends
-	crowds   []*faultnet.Host // hosts of clients
+	*scenario
+	plan         soakPlan
+	app          harness.App
+	ledger       *soakLedger
+	backends     []*harness.Process
+	backendHosts []*faultnet.Host
+	clientHosts  []*faultnet.Host
 
 	mu     sync.Mutex
-	faults map[string]int // how often each kind happened
+	faults map[string]int // counts by kind
 }
 
-// TestNoMessageIsLostWhileEverythingBreaks breaks connections, nodes and backends at random while clients connect, send and
-// leave. Every message in either direction arrives, or the client gets a gap. When all clients have left, no session and no room
-// remains.
+// Connections, nodes and backends fail at random while clients connect, send and leave. Every message in either
+// direction arrives, or the client gets a gap. After all clients have left, no session or room remains.
 func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
-	tell(t, func(t *testing.T, seed uint64) {
-		s := startSoak(t, seed)
-		before := s.heaps()
-		crowds := s.join()
+	s := startSoak(t)
+	before := s.heaps()
+	groups := s.join()
 
-		over := make(chan struct{})
-		var network sync.WaitGroup
-		network.Go(func() { s.breakConnections(over) })
-		s.breakProcesses(time.Now().Add(s.plan.during))
-		close(over)
-		network.Wait()
+	stop := harness.Go(t, func(ctx context.Context) { s.breakConnections(ctx.Done()) })
+	s.breakProcesses(time.Now().Add(s.plan.duration))
+	stop()
 
-		for _, n := range s.nodes {
-			if !n.up() {
-				n.restart()
-			}
-		}
-		s.together(patience)
-		for _, c := range crowds {
-			c.cmd.Process.Signal(syscall.SIGUSR1)
-		}
-		until(t, "all clients to be answered and to leave", silenceLimit+patience, func() bool {
-			s.ledger.mu.Lock()
-			defer s.ledger.mu.Unlock()
-			return s.ledger.left == len(crowds)
-		})
-		s.ledger.judge(time.Now())
-		s.nothingRemains()
-		if s.plan.long {
-			s.memoryIsBack(before)
-		}
-		t.Logf("faults: %v", s.faults)
-		t.Log(s.ledger)
-		s.ledger.report(t)
+	for _, c := range groups {
+		c.Signal(syscall.SIGUSR1)
+	}
+	harness.Within(t, silenceLimit+harness.Timeout, "all clients to finish", func() bool {
+		s.ledger.mu.Lock()
+		defer s.ledger.mu.Unlock()
+		return s.ledger.left == len(groups)
 	})
+	s.ledger.check(time.Now())
+	s.waitEmpty()
+	if s.plan.long {
+		s.waitMemoryReleased(before)
+	}
+	t.Logf("faults: %v", s.faults)
+	t.Log(s.ledger)
+	s.ledger.report(t)
 }
 
 // startSoak starts the nodes and the backends.
-func startSoak(t *testing.T, seed uint64) *soak {
+func startSoak(t *testing.T) *soak {
 	t.Helper()
-	var others []string
-	for i := range 5 {
-		others = append(others, fmt.Sprintf("b%d:us", i+1))
-	}
-	for i := range 4 {
-		others = append(others, fmt.Sprintf("c%d:us", i+1))
-	}
 	s := &soak{
-		world: plannedWorldWith(t, seed, others, "us", "us", "us"), plan: planSoak(t), app: newApp(), ledger: newSoakLedger(),
-		faults: map[string]int{},
+		scenario: newScenario(t, oneRegion, "b1", "b2", "b3", "b4", "b5", "c1", "c2", "c3", "c4"),
+		plan:     planSoak(t), app: harness.NewApp("soak"), ledger: newSoakLedger(), faults: map[string]int{},
 	}
-	s.stores, s.crowds = s.net.Hosts()[3:8], s.net.Hosts()[8:]
-	for _, n := range s.nodes {
-		n.flags = append(n.flags, "--limit-conns-per-ip", "0", "--limit-logins-per-ip", "100000")
-		n.start()
-		s.ready(n)
-	}
-	s.together(patience)
+	s.backendHosts, s.clientHosts = s.net.Hosts[3:8], s.net.Hosts[8:]
+	s.nodes.AddFlags("--limit-conns-per-ip", "0", "--limit-logins-per-ip", "100000")
+	s.nodes.Start().WaitHealthy()
 	for i := range s.plan.backends {
 		s.backends = append(s.backends, s.startBackend(i))
 	}
-	until(t, "all backends to attach", patience, func() bool {
+	harness.Until(t, "all backends to attach", func() bool {
 		s.ledger.mu.Lock()
 		defer s.ledger.mu.Unlock()
 		return len(s.ledger.attached) == s.plan.backends
@@ -120,88 +99,79 @@ func startSoak(t *testing.T, seed uint64) *soak {
 	return s
 }
 
-func (s *soak) startBackend(i int) *process {
-	r := soakBackend{Store: fmt.Sprintf("store-%d", i+1), Secret: s.app.secret}
-	for _, n := range s.nodes {
-		r.Addrs = append(r.Addrs, n.host.Addr.String()+":7147")
-	}
-	return startRole(s.t, s.ledger.take, s.stores[i%len(s.stores)], r.Store, role{SoakBackend: &r})
+func (s *soak) startBackend(i int) *harness.Process {
+	r := soakBackend{Name: fmt.Sprint("backend-", i+1), Secret: s.app.Secret, Addrs: s.nodes.Tunnels()}
+	return harness.StartRole(s.t, s.backendHosts[i%len(s.backendHosts)], r.Name, &r, s.ledger.record)
 }
 
 // join starts the clients, ten for each room.
-func (s *soak) join() (crowds []*process) {
+func (s *soak) join() (groups []*harness.Process) {
 	var rooms, hosts []string
 	for i := range s.plan.clients / 10 {
 		rooms = append(rooms, fmt.Sprintf("soak%d", i+1))
 	}
 	for _, n := range s.nodes {
-		hosts = append(hosts, n.host.Addr.String())
+		hosts = append(hosts, n.IP)
 	}
-	for i, host := range s.crowds {
-		r := soakCrowd{
-			Name: host.Name, App: s.app.id, Clients: s.plan.clients / len(s.crowds), Rooms: rooms, Hosts: hosts,
-			Pace: s.plan.pace, Stay: s.plan.stay, Seed: s.seed<<8 | uint64(i),
+	for i, host := range s.clientHosts {
+		r := soakClients{
+			Name: host.Name, App: s.app.ID, Clients: s.plan.clients / len(s.clientHosts), Rooms: rooms, Hosts: hosts,
+			Pace: s.plan.pace, Lifetime: s.plan.lifetime, Seed: s.seed<<8 | uint64(i),
 		}
-		crowds = append(crowds, startRole(s.t, s.ledger.take, host, host.Name, role{SoakCrowd: &r}))
+		groups = append(groups, harness.StartRole(s.t, host, host.Name, &r, s.ledger.record))
 	}
-	return crowds
+	return groups
 }
 
-func (s *soak) happened(what string) {
+func (s *soak) countFault(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.faults[what]++
 }
 
-// terminate stops a process with SIGTERM.
-func (s *soak) terminate(p *process) {
-	p.cmd.Process.Signal(syscall.SIGTERM)
-	if !within(patience, func() bool { return !p.runs() }) {
-		s.t.Errorf("%s did not stop within %v of SIGTERM", p.name, patience)
-		p.kill()
+// killOrStop ends a process with a random choice of SIGKILL or SIGTERM.
+func (s *soak) killOrStop(what string, p *harness.Process) {
+	if s.random.IntN(2) == 0 {
+		p.Kill()
+		s.countFault(what + " killed")
+	} else {
+		p.Stop()
+		s.countFault(what + " stopped")
 	}
 }
 
-// nothingRemains waits until no node and no backend has a session or a room.
-func (s *soak) nothingRemains() {
-	remains := ""
-	if !within(2*patience, func() bool {
+// waitEmpty waits until no node and no backend has a session or a room.
+func (s *soak) waitEmpty() {
+	harness.Retry(s.t, 2*harness.Timeout, func() error {
 		for _, n := range s.nodes {
-			ctx, cancel := call()
-			status, err := n.operator().Status(ctx)
-			cancel()
-			if err != nil || status.Sessions > 0 || status.Rooms > 0 {
-				remains = fmt.Sprintf("%s has %d sessions and %d rooms (%v)", n.name, status.Sessions, status.Rooms, err)
-				return false
+			if status, err := n.AdminAPI().Status(s.t.Context()); err != nil || status.Sessions > 0 || status.Rooms > 0 {
+				return fmt.Errorf("%s still has %d sessions and %d rooms (%v)", n.Name, status.Sessions, status.Rooms, err)
 			}
 		}
 		s.ledger.mu.Lock()
 		defer s.ledger.mu.Unlock()
-		for store, h := range s.ledger.holds {
+		for backend, h := range s.ledger.holds {
 			if h.N > 0 || h.Sessions > 0 {
-				remains = fmt.Sprintf("%s has %d rooms and %d sessions", store, h.N, h.Sessions)
-				return false
+				return fmt.Errorf("%s still has %d rooms and %d sessions", backend, h.N, h.Sessions)
 			}
 		}
-		return true
-	}) {
-		s.t.Errorf("all clients have left, but %s", remains)
-	}
+		return nil
+	})
 }
 
 // heaps returns the size of each node's heap in bytes, including garbage.
 func (s *soak) heaps() (all []int) {
 	for _, n := range s.nodes {
-		all = append(all, int(n.metric(s.t, "go_memstats_heap_alloc_bytes")))
+		all = append(all, int(n.Metric("go_memstats_heap_alloc_bytes")))
 	}
 	return all
 }
 
-// memoryIsBack waits until every node uses about as much memory as before the clients connected. An idle node collects garbage
+// waitMemoryReleased waits until every node uses about as much memory as before the clients connected. An idle node collects garbage
 // every two minutes.
-func (s *soak) memoryIsBack(before []int) {
+func (s *soak) waitMemoryReleased(before []int) {
 	var now []int
-	if !within(5*time.Minute, func() bool {
+	if !harness.Poll(5*time.Minute, func() bool {
 		now = s.heaps()
 		for i := range now {
 			if now[i] > before[i]*3/2+16<<20 {
@@ -215,75 +185,63 @@ func (s *soak) memoryIsBack(before []int) {
 	s.t.Logf("heaps before the clients connected: %v, after they left: %v", before, now)
 }
 
-// breakConnections breaks connections of backends, clients and nodes until over is closed. Packets between two hosts are lost for a
-// moment, then the connections between them are reset.
+// breakConnections repeatedly cuts the link between two random hosts for a moment, and then resets their connections.
 func (s *soak) breakConnections(over <-chan struct{}) {
-	dice := rand.New(rand.NewPCG(s.seed, 7))
-	pick := func(of []*faultnet.Host) *faultnet.Host { return of[dice.IntN(len(of))] }
+	random := rand.New(rand.NewPCG(s.seed, 7))
+	pick := func(of []*faultnet.Host) *faultnet.Host { return of[random.IntN(len(of))] }
 	between := func(least, most time.Duration) bool {
 		select {
-		case <-time.After(least + time.Duration(dice.Int64N(int64(most-least)))):
+		case <-time.After(least + time.Duration(random.Int64N(int64(most-least)))):
 			return true
 		case <-over:
 			return false
 		}
 	}
-	nodes := s.net.Hosts()[:len(s.nodes)]
+	nodes := s.net.Hosts[:len(s.nodes)]
 	for between(500*time.Millisecond, 3*time.Second) {
 		a, b := pick(nodes), pick(nodes)
 		what := "link"
-		switch dice.IntN(3) {
+		switch random.IntN(3) {
 		case 0:
-			what, a = "tunnels", pick(s.stores)
+			what, a = "tunnels", pick(s.backendHosts)
 		case 1:
-			what, a = "clients", pick(s.crowds)
+			what, a = "clients", pick(s.clientHosts)
 		}
 		if a == b {
 			continue
 		}
-		s.happened(what)
-		s.net.Link(a, b, func(q *faultnet.Quality) { q.Cut = true })
+		s.countFault(what)
+		s.net.Cut(a, b)
 		between(10*time.Millisecond, 400*time.Millisecond)
-		s.net.Link(a, b, func(q *faultnet.Quality) { q.Cut, q.Reset = false, true })
+		s.net.Heal()
+		s.net.Reset(a, b)
 		between(100*time.Millisecond, 300*time.Millisecond)
-		s.net.Link(a, b, func(q *faultnet.Quality) { q.Reset = false })
+		s.net.Heal()
 	}
 }
 
-// breakProcesses kills or stops one backend or node after another until a time, and starts it again.
+// breakProcesses stops and restarts random backends and nodes, one at a time, until the given time.
 func (s *soak) breakProcesses(until time.Time) {
 	report := time.Now()
-	rest := func(least, most time.Duration) { pause(s.t, least+time.Duration(s.dice.Int64N(int64(most-least)))) }
+	rest := func(least, most time.Duration) { time.Sleep(least + time.Duration(s.random.Int64N(int64(most-least)))) }
 	for rest(time.Second, 3*time.Second); time.Now().Before(until); rest(time.Second, 4*time.Second) {
 		if time.Since(report) > 30*time.Second {
 			report = time.Now()
-			s.ledger.judge(report.Add(-10 * time.Second))
+			s.ledger.check(report.Add(-10 * time.Second))
 			s.t.Logf("%v; heaps: %v", s.ledger, s.heaps())
 			s.ledger.report(s.t)
 		}
-		if s.dice.IntN(4) > 0 {
-			i := s.dice.IntN(len(s.backends))
-			if s.dice.IntN(2) == 0 {
-				s.backends[i].kill()
-				s.happened("backend killed")
-			} else {
-				s.terminate(s.backends[i])
-				s.happened("backend stopped")
-			}
+		if s.random.IntN(4) > 0 {
+			i := s.random.IntN(len(s.backends))
+			s.killOrStop("backend", s.backends[i])
 			rest(10*time.Millisecond, 3*time.Second)
 			s.backends[i] = s.startBackend(i)
 			continue
 		}
-		n := s.any(s.nodes)
-		if s.dice.IntN(2) == 0 {
-			n.kill()
-			s.happened("node killed")
-		} else {
-			s.terminate(n.process)
-			s.happened("node stopped")
-		}
+		n := s.randomNode()
+		s.killOrStop("node", n.Process)
 		rest(10*time.Millisecond, 5*time.Second)
-		n.restart()
-		s.together(patience)
+		n.Start()
+		harness.Until(s.t, "all nodes to be live", s.nodes.AllLive)
 	}
 }

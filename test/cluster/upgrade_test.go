@@ -8,63 +8,57 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Three nodes of the last release are upgraded to this tree under load, one after the other, and back.
+// Three nodes of the last release are upgraded to this tree under load, one at a time, and then downgraded.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
-	released, commit := buildRelease(t) // before tell, so that the compiler delays no other test
-	tell(t, func(t *testing.T, seed uint64) {
-		w := plannedWorld(t, seed, "us", "us", "us")
-		for _, n := range w.nodes {
-			n.binary = released
-			n.restart()
+	released, commit := buildRelease(t) // before the parallel tests start, so that the compiler does not slow them down
+	w := newScenario(t, oneRegion)
+	for _, n := range w.nodes {
+		n.Binary = released
+	}
+	w.nodes.Start().WaitHealthy()
+	l := w.startLoad(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, moves: true})
+	for _, binary := range []string{"", released} {
+		leader := w.nodes.Leader() // goes last, so that each version leads the other one
+		for _, n := range append(w.nodes.Running(leader), leader) {
+			n.Stop()
+			n.Binary = binary
+			n.Start()
+			w.nodes.WaitAll("the new version of "+n.Name, func(asked *harness.Node) bool {
+				m := asked.Members()[n.Name]
+				return m.Status == "live" && strings.HasSuffix(m.Version, commit[:12]) == (binary == released)
+			})
+			l.waitCreate(n)
+			l.waitServed()
+			l.stopRequests()
+			l.checkTablesMatch()
+			l.startRequests()
 		}
-		l := w.work(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, moves: true})
-		w.voters(3)
-		for _, binary := range []string{"", released} {
-			leader := w.leader() // it is last, so each version leads the other one
-			for _, n := range append(w.others(leader), leader) {
-				if err := n.drains(); err != nil {
-					t.Fatal(err)
-				}
-				n.binary = binary
-				n.restart()
-				until(t, "every node to list the version of "+n.name, patience, func() bool {
-					for _, asked := range w.nodes {
-						if m := asked.members()[n.name]; m.Status != "live" || strings.HasSuffix(m.Version, commit[:12]) != (binary == released) {
-							return false
-						}
-					}
-					return true
-				})
-				l.creatable(t, n)
-				l.everybody(time.Now())
-				l.busy.Store(false) // so that the tables come to one index
-				w.sameTables()
-				l.busy.Store(true)
-			}
-		}
-		end := time.Now()
-		w.settle()
-		l.checkHandled(end)
-	})
+	}
+	end := time.Now()
+	l.verify()
+	l.checkHandled(end)
 }
 
 // checkHandled checks that a backend has handled every message that an SDK client accepted before a time.
 func (l *load) checkHandled(before time.Time) {
-	t := l.w.t
+	t := l.t
 	t.Helper()
 	var sent int
 	var lost map[event]bool
-	if !within(patience, func() bool { // the events of a backend may be read later than those of its clients
+	if !harness.Poll(harness.Timeout, func() bool { // the events of a backend may be read later than those of its clients
 		lost = map[event]bool{}
-		for _, e := range l.of("sent") {
-			if l.kindOf(e.User) == native && e.at().Before(before) {
+		for _, e := range l.events("sent") {
+			if l.players[e.User].Kind == native && e.Time().Before(before) {
 				lost[event{User: e.User, N: e.N}] = true
 			}
 		}
 		sent = len(lost)
-		for _, e := range l.of("got") {
+		for _, e := range l.events("handled") {
 			delete(lost, event{User: e.User, N: e.N})
 		}
 		return sent > 0 && len(lost) == 0
@@ -77,17 +71,13 @@ func (l *load) checkHandled(before time.Time) {
 // newestRelease matches the first heading of a version in the changelog, and the commit below it.
 var newestRelease = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
 
-// buildRelease builds the newest version in the changelog. It uses the flags of `make build`, and so shares its cache.
+// buildRelease builds the newest version in the changelog. It uses the flags of `make build` to share the build cache.
 func buildRelease(t *testing.T) (binary, commit string) {
 	t.Helper()
 	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 	text, err := os.ReadFile(filepath.Join(root, "CHANGELOG.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 	if m := newestRelease.FindSubmatch(text); m != nil {
 		commit = string(m[1])
 	}
@@ -98,7 +88,7 @@ func buildRelease(t *testing.T) (binary, commit string) {
 		return exec.Command("git", append([]string{"-c", "safe.directory=" + root, "-C", root}, args...)...)
 	}
 	if out, err := git("cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("commit %s of the last release is not here: the test needs a git clone with its history (%v: %s)", commit, err, out)
+		testenv.Unavailable(t, "find release commit %s (needs a full git clone): %v: %s", commit, err, out)
 	}
 	dir, began := t.TempDir(), time.Now()
 	for _, cmd := range []*exec.Cmd{

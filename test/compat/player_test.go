@@ -2,60 +2,41 @@ package compat
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
-	"strings"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/compat/legacybackend"
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// app is a tenant of a test's own.
-type app struct{ secret, id string }
+type app struct{ harness.App }
 
-func newApp() app {
-	secret := plant(marker + "-secret-" + rand.Text())
-	sum := sha256.Sum256([]byte(secret))
-	return app{secret: secret, id: hex.EncodeToString(sum[:])}
-}
+func newApp() app { return app{harness.NewApp("compat")} }
 
-// backend starts a backend on the published server SDK and waits until the node has it: that its register() has
-// resolved says only that it reached a port.
-func (a app) backend(t *testing.T, n *node, store string, env ...string) *program {
+// startBackend starts a backend with the published server SDK and waits until the node lists it. The SDK's register()
+// resolves as soon as the socket connects.
+func (a app) startBackend(t *testing.T, n *target, store string, env ...string) *program {
 	t.Helper()
-	base := []string{"COORDINATOR_HOST=" + n.tunnels.host, "APP_SECRET=" + a.secret, "STORE_ID=" + store}
-	p := startNode(t, store, "backend.mjs", append(base, env...)...)
+	base := []string{"COORDINATOR_HOST=" + n.tunnels.IP, "APP_SECRET=" + a.Secret, "STORE_ID=" + store}
+	p := startScript(t, "backend.mjs", append(base, env...)...)
 	p.await(t, "register() to resolve", is("registered"))
 	a.awaitBackend(t, n, named(store))
 	return p
 }
 
-// awaitBackend asks the operators' port until a backend is as match wants it.
-func (a app) awaitBackend(t *testing.T, n *node, match func(admin.Backend) bool) {
+// awaitBackend waits until the admin API lists a matching backend.
+func (a app) awaitBackend(t *testing.T, n *target, match func(admin.Backend) bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
-	for {
-		backends, err := n.operator(t).Backends(ctx, a.id)
-		if slices.ContainsFunc(backends, match) {
-			return
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			t.Fatalf("no backend is as it should be (%v); there are: %+v", err, backends)
-		}
-	}
+	harness.Until(t, "the backend's status", func() bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(n.tunnels.Backends(a.App))), match)
+	})
 }
 
 func connected(i admin.Backend) bool { return i.Connected }
@@ -64,80 +45,49 @@ func named(store string) func(admin.Backend) bool {
 	return func(i admin.Backend) bool { return i.Connected && i.BackendName == store }
 }
 
-// registration is what server-sdk 0.5.1 writes first.
-func (a app) registration(t *testing.T, store string) []byte {
+// attachBackend calls dialBackend for store-1 and waits until the node lists it.
+func (a app) attachBackend(t *testing.T, n *target, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
 	t.Helper()
-	first, err := json.Marshal(struct {
-		AppSecret   string         `json:"appSecret"`
-		BackendName string         `json:"storeId"`
-		AuthInfo    map[string]any `json:"authInfo"`
-	}{a.secret, store, map[string]any{"anonymous": map[string]string{"separator": "-"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return first
-}
-
-// attached starts a backend in this process as store-1 and waits until the node has it.
-func (a app) attached(t *testing.T, n *node, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
-	t.Helper()
-	b := a.raw(t, n, a.registration(t, "store-1"), on)
+	b := a.dialBackend(t, n, a.Registration("store-1"), on)
 	a.awaitBackend(t, n, named("store-1"))
 	return b
 }
 
-// raw starts a backend in this process that shows every frame. It may be refused.
-func (a app) raw(t *testing.T, n *node, first []byte, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
+// dialBackend connects an in-process backend with the given registration, which the node may reject.
+func (a app) dialBackend(t *testing.T, n *target, first []byte, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	b, err := legacybackend.Dial(ctx, n.tunnel(), first, on)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b, err := legacybackend.Dial(harness.Context(t), n.tunnels.Tunnel, first, on)
+	harness.Check(t, err)
 	t.Cleanup(b.Close)
 	return b
 }
 
-// login logs in anonymously and returns the token and the user's id in it.
-func (a app) login(t *testing.T, n *node) (token, user string) {
+// awaitFrame waits until a backend has received a frame of the given type for a user in a room.
+func awaitFrame(t *testing.T, b *legacybackend.Backend, kind byte, room, user string) {
 	t.Helper()
-	token, err := n.api().Anonymous(t.Context(), a.id)
-	if err != nil {
-		t.Fatalf("log in: %v", err)
-	}
-	plant(token)
-	return token, claims(t, token)["id"].(string)
+	_, _, err := b.Frames.Wait(harness.Context(t), 0, func(f legacybackend.Frame) bool {
+		return f.Type == kind && f.User == user && strconv.FormatUint(f.Room, 36) == room
+	})
+	harness.Check(t, err)
 }
 
-func claims(t *testing.T, token string) map[string]any {
+// awaitRejection waits until the node closes a backend's connection without sending a frame.
+func awaitRejection(t *testing.T, b *legacybackend.Backend) {
 	t.Helper()
-	parts := strings.Split(token, ".")
-	if len(parts) != 3 {
-		t.Fatalf("a token of %d parts", len(parts))
+	harness.Within(t, 15*time.Second, "the node to close the tunnel", func() bool { return b.Frames.Err() != nil })
+	if frames := b.Frames.All(); len(frames) > 0 {
+		t.Errorf("a rejected backend received %v", frames)
 	}
-	body, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil {
-		t.Fatalf("decode a token: %v", err)
-	}
-	var all map[string]any
-	if err := json.Unmarshal(body, &all); err != nil {
-		t.Fatalf("decode a token: %v", err)
-	}
-	return all
 }
 
-// create makes a room.
-func (a app) create(t *testing.T, n *node, token string, data []byte) (room string) {
+// newRoom logs a user in and creates a room.
+func (a app) newRoom(t *testing.T, n *target) (room, token, user string) {
 	t.Helper()
-	room, err := n.api().Create(t.Context(), a.id, token, data)
-	if err != nil || room == "" {
-		t.Fatalf("create %q: %v", room, err)
-	}
-	return room
+	token, user = a.Login(t, n.web, "")
+	return a.Create(t, n.web, token, nil), token, user
 }
 
-// conn is what both kinds of old connections can do.
+// conn is a legacy WebSocket or TCP connection.
 type conn interface {
 	Send([]byte) error
 	Next(context.Context) (legacyclient.Message, error)
@@ -151,27 +101,27 @@ type player struct {
 }
 
 // join logs in and joins by revision D.
-func (a app) join(t *testing.T, n *node, room string) *player {
+func (a app) join(t *testing.T, n *target, room string) *player {
 	t.Helper()
-	token, user := a.login(t, n)
+	token, user := a.Login(t, n.web, "")
 	return a.joinAs(t, n, room, token, user)
 }
 
-func (a app) joinAs(t *testing.T, n *node, room, token, user string) *player {
+func (a app) joinAs(t *testing.T, n *target, room, token, user string) *player {
 	t.Helper()
 	p := player{user: user, token: token}
-	c, err := n.ws().JoinD(t.Context(), a.id, token, room)
+	c, err := n.ws().JoinD(t.Context(), a.ID, token, room)
 	if err != nil {
 		t.Fatalf("join: %v", err)
 	}
 	p.conn = c
 	t.Cleanup(c.Close)
-	p.acknowledged(t)
+	p.expectAck(t)
 	return &p
 }
 
-// acknowledged takes the acknowledgement of revision D: one empty binary message.
-func (p *player) acknowledged(t *testing.T) {
+// expectAck reads the acknowledgement of revision D, which is an empty binary message.
+func (p *player) expectAck(t *testing.T) {
 	t.Helper()
 	if m := p.next(t, "the acknowledgement"); m.Text || len(m.Data) > 0 {
 		t.Fatalf("the acknowledgement is %+v, want an empty binary message", m)
@@ -180,33 +130,28 @@ func (p *player) acknowledged(t *testing.T) {
 
 func (p *player) next(t *testing.T, what string) legacyclient.Message {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	m, err := p.Next(ctx)
+	m, err := p.Next(harness.Context(t))
 	if err != nil {
 		t.Fatalf("wait for %s: %v", what, err)
 	}
 	return m
 }
 
-// say sends a text as one message.
-func (p *player) say(t *testing.T, text string) {
+func (p *player) send(t *testing.T, text string) {
 	t.Helper()
-	if err := p.Send([]byte(text)); err != nil {
-		t.Fatalf("send: %v", err)
-	}
+	harness.Check(t, p.Send([]byte(text)))
 }
 
-// hear takes the next message and compares it.
-func (p *player) hear(t *testing.T, want string) {
+// expect checks the next message.
+func (p *player) expect(t *testing.T, want string) {
 	t.Helper()
 	if m := p.next(t, "\""+want+"\""); string(m.Data) != want || m.Text {
-		t.Fatalf("heard %q (text %v), want %q as binary", m.Data, m.Text, want)
+		t.Fatalf("received %q (text: %v), want %q as binary", m.Data, m.Text, want)
 	}
 }
 
-// hearPast takes messages up to one, past others that accept names.
-func (p *player) hearPast(t *testing.T, want string, other func(string) bool) {
+// expectAfter is like expect, but skips the messages that other accepts.
+func (p *player) expectAfter(t *testing.T, want string, other func(string) bool) {
 	t.Helper()
 	for {
 		m := p.next(t, "\""+want+"\"")
@@ -214,30 +159,29 @@ func (p *player) hearPast(t *testing.T, want string, other func(string) bool) {
 			return
 		}
 		if !other(string(m.Data)) {
-			t.Fatalf("heard %q, want %q", m.Data, want)
+			t.Fatalf("received %q, want %q", m.Data, want)
 		}
 	}
 }
 
-// asks sends "echo TEXT" and hears TEXT: the way there and back works.
-func (p *player) asks(t *testing.T, text string) {
+// checkEcho checks one round trip through the backend.
+func (p *player) checkEcho(t *testing.T, text string) {
 	t.Helper()
-	p.say(t, "echo "+text)
-	p.hear(t, text)
+	p.send(t, "echo "+text)
+	p.expect(t, text)
 }
 
-// where returns the storeId of the backend that has this player's room.
-func (p *player) where(t *testing.T) string {
+// backendName returns the storeId of the backend that has this player's room.
+func (p *player) backendName(t *testing.T) string {
 	t.Helper()
-	p.say(t, "who")
+	p.send(t, "who")
 	return string(p.next(t, "the storeId").Data)
 }
 
-// closed waits for the end of the connection, past messages that were on their way.
-func closed(t *testing.T, c conn) *legacyclient.Closed {
+// awaitClose discards messages until the connection ends.
+func awaitClose(t *testing.T, c conn) *legacyclient.Closed {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+	ctx := harness.Context(t)
 	for {
 		_, err := c.Next(ctx)
 		var end *legacyclient.Closed
@@ -250,10 +194,10 @@ func closed(t *testing.T, c conn) *legacyclient.Closed {
 	}
 }
 
-// closesWith checks a close code, and that there is a reason: old SDKs reject with the reason as text.
-func closesWith(t *testing.T, c conn, code int) {
+// expectClose checks the close code. It also requires a reason, which old SDKs use as their error text.
+func expectClose(t *testing.T, c conn, code int) {
 	t.Helper()
-	end := closed(t, c)
+	end := awaitClose(t, c)
 	if end.Code != code {
 		t.Errorf("closed with %d %q (%v), want %d", end.Code, end.Reason, end.Err, code)
 	}
@@ -262,14 +206,14 @@ func closesWith(t *testing.T, c conn, code int) {
 	}
 }
 
-// Matches for events of a backend.
+// These functions match the events of a program.
 
 func is(kind string) func(event) bool { return func(e event) bool { return e.Event == kind } }
 
-func of(kind, room, user string) func(event) bool {
+func isFor(kind, room, user string) func(event) bool {
 	return func(e event) bool { return e.Event == kind && e.Room == room && e.User == user }
 }
 
-func said(text string) func(event) bool {
+func isMessage(text string) func(event) bool {
 	return func(e event) bool { return e.Event == "message" && e.Hex == hex.EncodeToString([]byte(text)) }
 }

@@ -7,31 +7,30 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// What the suite takes for granted of the published SDK, seen without a node: it finds one by a bare host at port
-// 7147, says who it is in one object without an end mark, and, when it reconnects by name while its program talks, sends
-// frames first. If this fails, TestServerSDKFramesBeforeTheRegistration proves nothing.
+// TestServerSDKFramesBeforeTheRegistration relies on this behaviour of the published SDK. It registers with one JSON
+// object without a delimiter. When it reconnects by host name, it may send frames before that object.
 func TestThePublishedSDKTalksBeforeItRegisters(t *testing.T) {
 	t.Parallel()
-	at := host()
+	at := harness.NewIP()
 	ln, err := net.Listen("tcp", at+":7147")
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 	defer ln.Close()
-	a := app{secret: "s3cr3t"}
-	backend := startNode(t, "store-1", "backend.mjs", "COORDINATOR_HOST=node.invalid", "APP_SECRET="+a.secret, "STORE_ID=store-1",
+	a := harness.App{Secret: "s3cr3t"}
+	backend := startScript(t, "backend.mjs", "COORDINATOR_HOST=node.invalid", "APP_SECRET="+a.Secret, "STORE_ID=store-1",
 		"CHATTER_MS=1", "LOOKUP=node.invalid="+at, "LOOKUP_MS=40")
 
-	const want = `{"appSecret":"s3cr3t","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"},"nickname":{}}}`
+	want := string(a.Registration("store-1"))
 	conn := accept(t, ln)
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
 		t.Fatalf("the SDK registered with %q (%v), want %q", got, err, want)
 	}
 	conn.Write([]byte("\x00\x00\x00\x0f\x01\x01\x23\x45\x67\x89\xab\xcd\xef\x05alice"))
-	backend.await(t, "subscribeUser", of("subscribe", "mf9g063v08f", "alice"))
+	backend.await(t, "subscribeUser", isFor("subscribe", "mf9g063v08f", "alice"))
 	conn.Close()
 
 	conn = accept(t, ln)
@@ -44,11 +43,9 @@ func TestThePublishedSDKTalksBeforeItRegisters(t *testing.T) {
 
 func accept(t *testing.T, ln net.Listener) net.Conn {
 	t.Helper()
-	ln.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	ln.(*net.TCPListener).SetDeadline(time.Now().Add(harness.Timeout))
 	conn, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	conn.SetDeadline(time.Now().Add(patience))
+	harness.Check(t, err)
+	conn.SetDeadline(time.Now().Add(harness.Timeout))
 	return conn
 }

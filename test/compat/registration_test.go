@@ -5,191 +5,157 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/compat/legacybackend"
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// echo answers every message with itself.
+// echo sends every message back.
 func echo(b *legacybackend.Backend, f legacybackend.Frame) {
 	if f.Type == legacybackend.Message {
 		b.Send(f.Room, f.User, f.Data)
 	}
 }
 
-// Every registration that a published backend ever wrote in JSON is taken.
+// The node accepts the JSON registration of every published backend version.
 func TestRegistrationsOfEveryYear(t *testing.T) {
 	t.Parallel()
-	n := startDev(t)
+	n := start(t, harness.NewDev)
 	for name, form := range map[string]string{
-		"builder of 2021":        `{"appSecret":"SECRET","authInfo":{"anonymous":{"separator":"-"}}}`,
-		"builder of May 2022":    `{"appSecret":"SECRET","storeRegion":"unknown","authInfo":{}}`,
-		"builder of July 2022":   `{"appSecret":"SECRET","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"},"nickname":{}}}`,
-		"server-sdk 0.0.3":       `{"appSecret":"SECRET","storeRegion":"0.123456789","authInfo":{"anonymous":{"separator":"-"}}}`,
-		"server-sdk 0.4.1":       `{"appId":"APPID","appSecret":"SECRET","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"}}}`,
-		"server-sdk 0.5.1":       `{"appSecret":"SECRET","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"}}}`,
-		"no authInfo":            `{"appSecret":"SECRET","storeId":"store-1"}`,
-		"a key of another world": `{"appSecret":"SECRET","storeId":"store-1","color":{"of":["}","{"]}}`,
+		"builder of 2021":      `{"appSecret":"SECRET","authInfo":{"anonymous":{"separator":"-"}}}`,
+		"builder of May 2022":  `{"appSecret":"SECRET","storeRegion":"unknown","authInfo":{}}`,
+		"builder of July 2022": `{"appSecret":"SECRET","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"},"nickname":{}}}`,
+		"server-sdk 0.0.3":     `{"appSecret":"SECRET","storeRegion":"0.123456789","authInfo":{"anonymous":{"separator":"-"}}}`,
+		"server-sdk 0.4.1":     `{"appId":"APPID","appSecret":"SECRET","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"}}}`,
+		"server-sdk 0.5.1":     `{"appSecret":"SECRET","storeId":"store-1","authInfo":{"anonymous":{"separator":"-"}}}`,
+		"no authInfo":          `{"appSecret":"SECRET","storeId":"store-1"}`,
+		"an unknown key":       `{"appSecret":"SECRET","storeId":"store-1","color":{"of":["}","{"]}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newApp()
-			first := strings.NewReplacer("SECRET", a.secret, "APPID", a.id).Replace(form)
-			b := a.raw(t, n, []byte(first), echo)
-			a.awaitBackend(t, n, connected)
-			token, user := a.login(t, n)
-			room := a.create(t, n, token, []byte("data"))
-			p := a.joinAs(t, n, room, token, user)
-			p.say(t, "hello")
-			p.hear(t, "hello")
-			if kind := b.Frames()[0].Type; kind != legacybackend.NewState {
-				t.Errorf("the first frame is of type %d, want NEW_STATE", kind)
-			}
+			first := strings.NewReplacer("SECRET", a.Secret, "APPID", a.ID).Replace(form)
+			a.checkRoom(t, n, a.dialBackend(t, n, []byte(first), echo))
 		})
 	}
 }
 
-// Some registrations are refused, by closing: there is no other way to say so.
+// The node rejects a registration by closing the connection, because the protocol has no error frame.
 func TestRegistrationsThatAreRefused(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
+	n, a := start(t, harness.NewDev), newApp()
 	other := newApp()
 	for name, first := range map[string]string{
-		"bare text of 2021":        a.secret,
-		"an appId of another":      `{"appId":"` + other.id + `","appSecret":"` + a.secret + `","storeId":"store-1"}`,
-		"no secret":                `{"storeId":"store-1"}`,
-		"a frame of the first era": "\x00\x00\x00\x10\x01\x02\x03\x04\x05\x06\x07\x08\x00\x00\x00\x05alice",
-		"not JSON":                 `{appSecret}`,
-		"64 KiB and more of JSON":  `{"appSecret":"` + a.secret + `","storeId":"` + strings.Repeat("x", 70_000) + `"}`,
-		"something else":           "GET / HTTP/1.1\r\n\r\n",
+		"bare text of 2021":              a.Secret,
+		"another app's ID":               `{"appId":"` + other.ID + `","appSecret":"` + a.Secret + `","storeId":"store-1"}`,
+		"no secret":                      `{"storeId":"store-1"}`,
+		"a frame of the oldest protocol": "\x00\x00\x00\x10\x01\x02\x03\x04\x05\x06\x07\x08\x00\x00\x00\x05alice",
+		"not JSON":                       `{appSecret}`,
+		"64 KiB and more of JSON":        `{"appSecret":"` + a.Secret + `","storeId":"` + strings.Repeat("x", 70_000) + `"}`,
+		"something else":                 "GET / HTTP/1.1\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := a.raw(t, n, []byte(first), nil)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			if err := b.Ended(ctx); err != nil {
-				t.Errorf("not closed: %v", err)
-			}
-			if frames := b.Frames(); len(frames) > 0 {
-				t.Errorf("got frames: %v", frames)
-			}
+			awaitRejection(t, a.dialBackend(t, n, []byte(first), nil))
 		})
 	}
 }
 
-// Nothing in the old protocol marks where a registration ends: frames may share its segment, or it comes byte by byte.
+// A registration has no delimiter. It may share a TCP segment with frames, or arrive one byte at a time.
 func TestRegistrationHasNoEndMark(t *testing.T) {
 	t.Parallel()
-	n := startDev(t)
+	n := start(t, harness.NewDev)
 	frame := func(f string) []byte {
 		b, err := hex.DecodeString(f)
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Check(t, err)
 		return b
 	}
 	ping, send := frame("0000000102"), frame("00000011000123456789abcdef05616c696365797b")
-	t.Run("frames behind it", func(t *testing.T) {
+	t.Run("frames after it", func(t *testing.T) {
 		t.Parallel()
 		a := newApp()
-		b := a.raw(t, n, append(append(a.registration(t, "store-1"), ping...), send...), echo)
-		a.works(t, n, b)
+		b := a.dialBackend(t, n, slices.Concat(a.Registration("store-1"), ping, send), echo)
+		a.checkRoom(t, n, b)
 	})
 	t.Run("frames before it", func(t *testing.T) {
 		t.Parallel()
 		a := newApp()
-		first := append(append(append([]byte{}, send...), ping...), send...)
-		b := a.raw(t, n, append(append(first, a.registration(t, "store-1")...), send...), echo)
-		a.works(t, n, b)
+		b := a.dialBackend(t, n, slices.Concat(send, ping, send, a.Registration("store-1"), send), echo)
+		a.checkRoom(t, n, b)
 	})
 	t.Run("byte by byte", func(t *testing.T) {
 		t.Parallel()
 		a := newApp()
-		all := append(append(append([]byte{}, send...), a.registration(t, "store-1")...), ping...)
-		b := a.raw(t, n, all[:1], echo)
+		all := slices.Concat(send, a.Registration("store-1"), ping)
+		b := a.dialBackend(t, n, all[:1], echo)
 		for i := range all[1:] {
-			if err := b.Write(all[1+i : 2+i]); err != nil {
-				t.Fatal(err)
-			}
+			harness.Check(t, b.Write(all[1+i:2+i]))
 		}
-		a.works(t, n, b)
+		a.checkRoom(t, n, b)
 	})
 }
 
-// works creates a room and talks to it.
-func (a app) works(t *testing.T, n *node, b *legacybackend.Backend) {
+// checkRoom creates a room, checks one round trip, and checks that the backend receives no unsolicited frames.
+func (a app) checkRoom(t *testing.T, n *target, b *legacybackend.Backend) {
 	t.Helper()
 	a.awaitBackend(t, n, connected)
-	token, user := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	room, token, user := a.newRoom(t, n)
 	p := a.joinAs(t, n, room, token, user)
-	p.say(t, "hello")
-	p.hear(t, "hello")
-	for _, f := range b.Frames() {
+	p.send(t, "hello")
+	p.expect(t, "hello")
+	if first := b.Frames.All()[0]; first.Type != legacybackend.NewState {
+		t.Errorf("the first frame is %v, want NEW_STATE", first)
+	}
+	for _, f := range b.Frames.All() {
 		if f.Type == legacybackend.Connected {
-			t.Errorf("a greeting was sent: the SDKs before 0.5.0 crash on it")
+			t.Errorf("the node sent a greeting, which crashes SDKs before 0.5.0")
 		}
 	}
 }
 
-// A PING is not answered, by anything: the SDK would take the answer for a frame.
+// The node does not reply to a PING, because the SDK would misread the reply.
 func TestPingsAreNotAnswered(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	b := a.attached(t, n, echo)
+	n, a := start(t, harness.NewDev), newApp()
+	b := a.attachBackend(t, n, echo)
 	for range 5 {
-		if err := b.Ping(); err != nil {
-			t.Fatal(err)
-		}
+		harness.Check(t, b.Ping())
 	}
-	a.works(t, n, b)
-	for i, f := range b.Frames() {
-		if i == 0 && f.Type != legacybackend.NewState {
-			t.Errorf("the first frame is %v, want NEW_STATE", f)
-		}
-	}
+	a.checkRoom(t, n, b)
 }
 
-// The order of a room: NEW_STATE, SUBSCRIBE, MESSAGE as sent, UNSUBSCRIBE, for many rooms and users at once.
+// In each of many concurrent rooms, the backend receives NEW_STATE, SUBSCRIBE, the messages in order, and UNSUBSCRIBE.
 func TestOrderInEveryRoom(t *testing.T) {
 	t.Parallel()
 	const roomsCount, messages = 40, 50
-	n, a := startDev(t), newApp()
-	b := a.attached(t, n, nil)
-	token, user := a.login(t, n)
-	a.create(t, n, token, nil)
+	n, a := start(t, harness.NewDev), newApp()
+	b := a.attachBackend(t, n, nil)
+	token, user := a.Login(t, n.web, "")
+	a.Create(t, n.web, token, nil)
 
-	type room struct {
-		id  uint64
-		err error
+	rooms := make([]uint64, roomsCount)
+	var g errgroup.Group
+	for i := range rooms {
+		g.Go(func() (err error) {
+			rooms[i], err = a.runSession(harness.Context(t), n, token, messages)
+			return err
+		})
 	}
-	done := make(chan room, roomsCount)
-	for range roomsCount {
-		go func() {
-			id, err := a.talk(t.Context(), n, token, messages)
-			done <- room{id, err}
-		}()
-	}
-	for range roomsCount {
-		r := <-done
-		if r.err != nil {
-			t.Fatal(r.err)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		if _, _, err := b.Await(ctx, 0, func(f legacybackend.Frame) bool {
-			return f.Room == r.id && f.Type == legacybackend.Unsubscribe
-		}); err != nil {
-			t.Fatal(err)
-		}
+	harness.Check(t, g.Wait())
+	for _, id := range rooms {
+		awaitFrame(t, b, legacybackend.Unsubscribe, strconv.FormatUint(id, 36), user)
 		var got []string
-		for _, f := range b.Frames() {
-			if f.Room == r.id {
+		for _, f := range b.Frames.All() {
+			if f.Room == id {
 				got = append(got, fmt.Sprintf("%d %s %s", f.Type, f.User, f.Data))
 			}
 		}
@@ -199,14 +165,14 @@ func TestOrderInEveryRoom(t *testing.T) {
 		}
 		want = append(want, fmt.Sprintf("%d %s ", legacybackend.Unsubscribe, user))
 		if strings.Join(got, "\n") != strings.Join(want, "\n") {
-			t.Fatalf("room %x saw\n%s\nwant\n%s", r.id, strings.Join(got, "\n"), strings.Join(want, "\n"))
+			t.Fatalf("room %x saw\n%s\nwant\n%s", id, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }
 
-// talk creates a room, joins it, says some numbers and leaves.
-func (a app) talk(ctx context.Context, n *node, token string, messages int) (uint64, error) {
-	room, err := n.api().Create(ctx, a.id, token, []byte("init"))
+// runSession creates a room, joins it, sends numbered messages and leaves.
+func (a app) runSession(ctx context.Context, n *target, token string, messages int) (uint64, error) {
+	room, err := n.web.API(a.App).Create(ctx, token, []byte("init"))
 	if err != nil {
 		return 0, err
 	}
@@ -214,7 +180,7 @@ func (a app) talk(ctx context.Context, n *node, token string, messages int) (uin
 	if err != nil {
 		return 0, err
 	}
-	c, err := n.ws().JoinD(ctx, a.id, token, room)
+	c, err := n.ws().JoinD(ctx, a.ID, token, room)
 	if err != nil {
 		return 0, err
 	}
@@ -231,66 +197,44 @@ func (a app) talk(ctx context.Context, n *node, token string, messages int) (uin
 	return id, nil
 }
 
-// After a reconnect the old SDK still lists who it knew: users who are there are subscribed again, users who left
-// meanwhile are unsubscribed.
+// The old SDK keeps its list of users across a reconnect. The node subscribes the remaining users again and unsubscribes
+// those who left.
 func TestUsersAfterAReconnect(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t, "--legacy-grace", "20s"), newApp()
-	b := a.attached(t, n, echo)
-	token, _ := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	n, a := start(t, harness.NewDev, "--legacy-grace", "20s"), newApp()
+	b := a.attachBackend(t, n, echo)
+	room, _, _ := a.newRoom(t, n)
 	stays, leaves := a.join(t, n, room), a.join(t, n, room)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for _, p := range []*player{stays, leaves} {
-		if _, _, err := b.Await(ctx, 0, func(f legacybackend.Frame) bool {
-			return f.Type == legacybackend.Subscribe && f.User == p.user
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	awaitFrame(t, b, legacybackend.Subscribe, room, stays.user)
+	awaitFrame(t, b, legacybackend.Subscribe, room, leaves.user)
 	b.Close()
 	a.awaitBackend(t, n, func(i admin.Backend) bool { return !i.Connected })
 	leaves.conn.(*legacyclient.WebSocket).Leave(1000)
 	a.awaitBackend(t, n, func(i admin.Backend) bool { return !i.Connected && i.Sessions == 1 })
 
-	b = a.attached(t, n, echo)
-	for kind, p := range map[byte]*player{legacybackend.Subscribe: stays, legacybackend.Unsubscribe: leaves} {
-		if _, _, err := b.Await(ctx, 0, func(f legacybackend.Frame) bool {
-			return f.Type == kind && f.User == p.user
-		}); err != nil {
-			t.Errorf("frame of type %d for %s after the reconnect: %v", kind, p.user, err)
-		}
-	}
-	for _, f := range b.Frames() {
+	b = a.attachBackend(t, n, echo)
+	awaitFrame(t, b, legacybackend.Subscribe, room, stays.user)
+	awaitFrame(t, b, legacybackend.Unsubscribe, room, leaves.user)
+	for _, f := range b.Frames.All() {
 		if f.Type == legacybackend.NewState || f.Type == legacybackend.Subscribe && f.User == leaves.user {
 			t.Errorf("%v after the reconnect", f)
 		}
 	}
-	stays.say(t, "hello")
-	stays.hear(t, "hello")
+	stays.send(t, "hello")
+	stays.expect(t, "hello")
 }
 
-// A slow registration does not hold a connection for ever.
+// An incomplete registration times out after 10 seconds.
 func TestARegistrationThatNeverComes(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	began := time.Now()
-	b := a.raw(t, n, []byte(`{"appSecret":"`), nil)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := b.Ended(ctx); err != nil {
-		t.Fatalf("not closed: %v", err)
-	}
-	if took := time.Since(began); took > 15*time.Second {
-		t.Errorf("closed after %v, want about 10 s", took)
-	}
+	n, a := start(t, harness.NewDev), newApp()
+	awaitRejection(t, a.dialBackend(t, n, []byte(`{"appSecret":"`), nil))
 }
 
-// Logins must take whatever the clients of each language post.
+// The login endpoints accept the request bodies of all published client SDKs.
 func TestLoginBodiesOfEveryLanguage(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
+	n, a := start(t, harness.NewDev), newApp()
 	for name, call := range map[string]struct{ path, kind, body string }{
 		"TypeScript, anonymous": {"/login/anonymous", "application/x-www-form-urlencoded", ""},
 		"C#, anonymous":         {"/login/anonymous", "", ""},
@@ -304,28 +248,17 @@ func TestLoginBodiesOfEveryLanguage(t *testing.T) {
 			if call.kind != "" {
 				header["Content-Type"] = []string{call.kind}
 			}
-			answer, err := n.api().Call(t.Context(), "POST", "/"+a.id+call.path, header, []byte(call.body))
-			if err != nil || answer.Status != 200 {
-				t.Fatalf("status %d (%v): %s", answer.Status, err, answer.Body)
+			status, body := n.web.Do(http.MethodPost, n.http()+"/"+a.ID+call.path, header, call.body)
+			if status != http.StatusOK {
+				t.Fatalf("status %d: %s", status, body)
 			}
 			var out struct{ Token string }
-			if err := json.Unmarshal(answer.Body, &out); err != nil {
-				t.Fatal(err)
-			}
-			everyReader(t, out.Token)
-			if id := claims(t, out.Token)["id"]; id == "" || id == nil {
-				t.Errorf("a token without an id")
+			harness.Check(t, json.Unmarshal([]byte(body), &out))
+			harness.UserOf(t, out.Token)
+			// The C# and Rust SDKs need a payload that is valid as both base64 and base64url.
+			if payload := strings.Split(out.Token, ".")[1]; strings.ContainsAny(payload, "-_+/=") {
+				t.Errorf("token payload %s has non-portable characters", payload)
 			}
 		})
-	}
-}
-
-// everyReader checks what the SDKs of all languages need of a token: three parts, an alphabet that base64 and base64url
-// share, ASCII in the payload.
-func everyReader(t *testing.T, token string) {
-	t.Helper()
-	parts := strings.Split(plant(token), ".")
-	if len(parts) != 3 || strings.ContainsAny(parts[1], "-_+/=") {
-		t.Fatalf("a token that C# or Rust cannot read: %d parts, payload %s", len(parts), parts[1])
 	}
 }

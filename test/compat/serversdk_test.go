@@ -5,161 +5,161 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// What every program on the server SDK does all day, with all of its calls, and in the order the SDK needs.
+// The test uses every call and callback of the server SDK.
 func TestServerSDKRunsARoom(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	backend := a.backend(t, n, "store-1")
-	token, creator := a.login(t, n)
+	n, a := start(t, harness.NewDev), newApp()
+	backend := a.startBackend(t, n, "store-1")
+	token, creator := a.Login(t, n.web, "")
 
-	secret := plant(marker + "-payload-" + a.id[:8])
-	room := a.create(t, n, token, []byte(secret))
+	const secret = "canary-payload-create"
+	room := a.Create(t, n.web, token, []byte(secret))
 	created := backend.await(t, "newState", is("newState"))
 	if created.Room != room || created.User != creator || created.Hex != hex.EncodeToString([]byte(secret)) {
 		t.Fatalf("newState was called with %+v, want room %s of %s", created, room, creator)
 	}
 
 	alice := a.joinAs(t, n, room, token, creator)
-	backend.await(t, "subscribeUser", of("subscribe", room, creator))
+	backend.await(t, "subscribeUser", isFor("subscribe", room, creator))
 	bob, carol := a.join(t, n, room), a.join(t, n, room)
-	backend.await(t, "bob", of("subscribe", room, bob.user))
-	backend.await(t, "carol", of("subscribe", room, carol.user))
+	backend.await(t, "bob", isFor("subscribe", room, bob.user))
+	backend.await(t, "carol", isFor("subscribe", room, carol.user))
 
-	alice.say(t, "echo to me alone")
-	backend.await(t, "onMessage", said("echo to me alone"))
-	alice.hear(t, "to me alone")
-	bob.say(t, "all together")
+	alice.send(t, "echo to me alone")
+	backend.await(t, "onMessage", isMessage("echo to me alone"))
+	alice.expect(t, "to me alone")
+	bob.send(t, "all together")
 	for _, p := range []*player{alice, bob, carol} {
-		p.hear(t, "together")
+		p.expect(t, "together")
 	}
 	backend.do(t, map[string]any{"do": "send", "room": room, "user": carol.user, "hex": ""})
-	carol.hear(t, "")
+	carol.expect(t, "")
 
 	bob.Close()
-	backend.await(t, "unsubscribeUser", of("unsubscribe", room, bob.user))
+	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, bob.user))
 	if users := backend.do(t, map[string]any{"do": "subscribers", "room": room}).Users; slices.Contains(users, bob.user) || len(users) != 2 {
 		t.Errorf("the SDK lists %v, want alice and carol", users)
 	}
-	carol.say(t, "all still here")
-	alice.hear(t, "still here")
-	carol.hear(t, "still here")
+	carol.send(t, "all still here")
+	alice.expect(t, "still here")
+	carol.expect(t, "still here")
 }
 
-// A kick is only a kick: the room stays where it is, with everybody else in it.
+// After a kick, the room stays on its backend and the other users stay connected.
 func TestServerSDKKickDoesNotMoveTheRoom(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
+	n, a := start(t, harness.NewDev), newApp()
 	stores := []string{"store-1", "store-2", "store-3"}
 	for _, store := range stores {
-		a.backend(t, n, store)
+		a.startBackend(t, n, store)
 	}
-	token, creator := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	room, token, creator := a.newRoom(t, n)
 	first := a.joinAs(t, n, room, token, creator)
-	before := first.where(t)
+	before := first.backendName(t)
 
 	players := []*player{first}
 	for range 19 {
 		players = append(players, a.join(t, n, room))
 	}
-	players[7].say(t, "kick")
-	closesWith(t, players[7], 4000)
+	players[7].send(t, "kick")
+	expectClose(t, players[7], 4000)
 
 	again := a.joinAs(t, n, room, players[7].token, players[7].user)
 	for _, late := range []*player{a.join(t, n, room), again} {
-		if where := late.where(t); where != before {
+		if where := late.backendName(t); where != before {
 			t.Errorf("after a kick the next joiner is at %s, the room was at %s", where, before)
 		}
 	}
 	for i, p := range players {
 		if i != 7 {
-			p.asks(t, "still here")
+			p.checkEcho(t, "still here")
 		}
 	}
 }
 
-// A backend of the old SDK is killed while it talks, and its clients do not notice more than a pause.
+// A backend is killed while it is sending. Its clients notice only a pause.
 func TestServerSDKKilledComesBackUnderTheSameName(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
+	n, a := start(t, harness.NewDev), newApp()
 	env := []string{"CHATTER_MS=2", "WELCOME=welcome"}
-	backend := a.backend(t, n, "store-1", env...)
-	token, user := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	backend := a.startBackend(t, n, "store-1", env...)
+	room, token, user := a.newRoom(t, n)
 	players := []*player{a.joinAs(t, n, room, token, user), a.join(t, n, room), a.join(t, n, room)}
 	for _, p := range players {
-		p.hearPast(t, "welcome store-1", isChatter)
+		p.expectAfter(t, "welcome store-1", isChatter)
 	}
 
-	backend.kill()
-	backend = a.backend(t, n, "store-1", env...)
+	backend.Kill()
+	backend = a.startBackend(t, n, "store-1", env...)
 	for _, p := range players {
-		backend.sees(t, "subscribeUser of who is still there", of("subscribe", room, p.user))
-		p.hearPast(t, "welcome store-1", isChatter)
-		p.say(t, "echo there you are")
-		p.hearPast(t, "there you are", isChatter)
+		backend.awaitFrom(t, 0, "subscribeUser", isFor("subscribe", room, p.user))
+		p.expectAfter(t, "welcome store-1", isChatter)
+		p.send(t, "echo there you are")
+		p.expectAfter(t, "there you are", isChatter)
 	}
 	if again := backend.events("newState"); len(again) > 0 {
 		t.Errorf("NEW_STATE was sent again for a room that exists: %+v", again)
 	}
 }
 
-// On reconnecting the old SDK sends what it was told to send while it connected, before it registers.
+// When the old SDK reconnects, it sends its queued frames before the registration.
 func TestServerSDKFramesBeforeTheRegistration(t *testing.T) {
 	t.Parallel()
-	n, a := startServe(t, "--legacy-grace", "10s"), newApp()
+	n, a := start(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
 	const name = "node.invalid"
-	backend := a.backend(t, n, "store-1", "CHATTER_MS=1", "COORDINATOR_HOST="+name, "LOOKUP="+name+"="+n.tunnels.host, "LOOKUP_MS=40")
-	token, user := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	backend := a.startBackend(t, n, "store-1", "CHATTER_MS=1", "COORDINATOR_HOST="+name, "LOOKUP="+name+"="+n.tunnels.IP, "LOOKUP_MS=40")
+	room, token, user := a.newRoom(t, n)
 	a.joinAs(t, n, room, token, user)
-	backend.await(t, "subscribeUser", of("subscribe", room, user))
+	backend.await(t, "subscribeUser", isFor("subscribe", room, user))
 
-	n.stop(t)
+	n.stop(syscall.SIGTERM)
 	backend.await(t, "the SDK to notice", is("unsubscribe"))
-	n.run(t)
+	n.nodes.StartTogether()
 	backend.await(t, "the SDK to reconnect", func(e event) bool { return e.Text == "Reconnected to coordinator" })
 
 	p := a.joinAs(t, n, room, token, user)
-	backend.await(t, "subscribeUser after the restart", of("subscribe", room, user))
-	p.say(t, "echo again")
-	p.hearPast(t, "again", isChatter)
+	backend.await(t, "subscribeUser after the restart", isFor("subscribe", room, user))
+	p.send(t, "echo again")
+	p.expectAfter(t, "again", isChatter)
 }
 
-// The node is restarted under live clients: tokens, logins, rows and backends are all good afterwards.
+// Tokens, logins, rooms and backends survive a restart of the node.
 func TestCoordinatorRestartedUnderLiveClients(t *testing.T) {
 	t.Parallel()
-	t.Run("asked to stop", func(t *testing.T) { restart(t, (*node).stop) })
-	t.Run("killed", func(t *testing.T) { restart(t, func(n *node, _ *testing.T) { n.kill() }) })
+	t.Run("stopped", func(t *testing.T) { restart(t, syscall.SIGTERM) })
+	t.Run("killed", func(t *testing.T) { restart(t, syscall.SIGKILL) })
 }
 
-func restart(t *testing.T, end func(*node, *testing.T)) {
-	n, a := startServe(t, "--legacy-grace", "10s"), newApp()
-	backends := []*program{a.backend(t, n, "store-1"), a.backend(t, n, "store-2")}
+func restart(t *testing.T, signal syscall.Signal) {
+	n, a := start(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
+	backends := []*program{a.startBackend(t, n, "store-1"), a.startBackend(t, n, "store-2")}
 	type member struct {
 		token, user, room, backend string
 	}
 	var members []member
 	for i := range 6 {
-		token, user := a.login(t, n)
-		room := a.create(t, n, token, []byte{byte(i)})
+		token, user := a.Login(t, n.web, "")
+		room := a.Create(t, n.web, token, []byte{byte(i)})
 		p := a.joinAs(t, n, room, token, user)
-		members = append(members, member{token, user, room, p.where(t)})
+		members = append(members, member{token, user, room, p.backendName(t)})
 	}
 
-	end(n, t)
-	n.run(t)
+	n.stop(signal)
+	n.nodes.StartTogether()
 
-	// Clients are back at once, before the backends: the old SDK waits one to two seconds.
+	// The clients reconnect before the backends, which wait one to two seconds.
 	for _, s := range members {
 		p := a.joinAs(t, n, s.room, s.token, s.user)
-		if where := p.where(t); where != s.backend {
+		if where := p.backendName(t); where != s.backend {
 			t.Errorf("after a restart the room of %s is at %s, it was at %s", s.user, where, s.backend)
 		}
-		p.asks(t, "again")
+		p.checkEcho(t, "again")
 	}
 	for _, b := range backends {
 		creates := map[string]int{}
@@ -174,37 +174,36 @@ func restart(t *testing.T, end func(*node, *testing.T)) {
 	}
 }
 
-// Two processes with one storeId: the first keeps everything as long as it lives, the second takes over when it is dead.
+// Two processes use the same storeId. The second takes over only after the first has died.
 func TestTwoProcessesWithOneBackendName(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	first := a.backend(t, n, "store-1")
-	token, user := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	n, a := start(t, harness.NewDev), newApp()
+	first := a.startBackend(t, n, "store-1")
+	room, token, user := a.newRoom(t, n)
 	p := a.joinAs(t, n, room, token, user)
-	p.asks(t, "before")
+	p.checkEcho(t, "before")
 
-	second := a.backend(t, n, "store-1")
-	second.await(t, "the second to be turned away", func(e event) bool {
+	second := a.startBackend(t, n, "store-1")
+	second.await(t, "the second process to be rejected", func(e event) bool {
 		return strings.HasPrefix(e.Text, "Coordinator connection closed")
 	})
-	p.asks(t, "during")
+	p.checkEcho(t, "during")
 	if stolen := second.events("subscribe"); len(stolen) > 0 {
-		t.Fatalf("the second process was given users while the first lives: %+v", stolen)
+		t.Fatalf("the second process received users while the first is running: %+v", stolen)
 	}
 
-	first.kill()
-	second.await(t, "the second to take over", of("subscribe", room, user))
-	p.asks(t, "after")
+	first.Kill()
+	second.await(t, "the second to take over", isFor("subscribe", room, user))
+	p.checkEcho(t, "after")
 }
 
-// One of three backends dies for good: its clients stay connected and their rooms answer from the others.
+// One of three backends dies. Its rooms move to the others, and their clients stay connected.
 func TestServerSDKKilledForGoodMovesItsRooms(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
+	n, a := start(t, harness.NewDev), newApp()
 	stores := map[string]*program{}
 	for _, store := range []string{"store-1", "store-2", "store-3"} {
-		stores[store] = a.backend(t, n, store, "WELCOME=at")
+		stores[store] = a.startBackend(t, n, store, "WELCOME=at")
 	}
 	type member struct {
 		*player
@@ -216,32 +215,31 @@ func TestServerSDKKilledForGoodMovesItsRooms(t *testing.T) {
 	}
 	var members []member
 	for range 12 {
-		token, user := a.login(t, n)
-		p := a.joinAs(t, n, a.create(t, n, token, nil), token, user)
+		token, user := a.Login(t, n.web, "")
+		p := a.joinAs(t, n, a.Create(t, n.web, token, nil), token, user)
 		members = append(members, member{p, welcome(p)})
 	}
 	dead := members[0].backend
-	stores[dead].kill()
+	stores[dead].Kill()
 	for _, s := range members {
 		if s.backend == dead {
-			// The next backend hears of the user and welcomes it; what was on its way to the dead one may be lost.
+			// The new backend receives SUBSCRIBE and sends its welcome message.
 			if now := welcome(s.player); now == dead || stores[now] == nil {
 				t.Errorf("a room of %s was welcomed by %q", dead, now)
 			}
-		} else if where := s.where(t); where != s.backend {
-			t.Errorf("a room moved from %s to %s although its backend lives", s.backend, where)
+		} else if where := s.backendName(t); where != s.backend {
+			t.Errorf("a room moved from the live backend %s to %s", s.backend, where)
 		}
-		s.asks(t, "still connected")
+		s.checkEcho(t, "still connected")
 	}
 }
 
-// Create bodies arrive as they were posted, whatever they are.
 func TestCreateBodiesArriveVerbatim(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	backend := a.backend(t, n, "store-1")
-	token, user := a.login(t, n)
-	a.create(t, n, token, []byte("first, so that the backend is there"))
+	n, a := start(t, harness.NewDev), newApp()
+	backend := a.startBackend(t, n, "store-1")
+	token, user := a.Login(t, n.web, "")
+	a.Create(t, n.web, token, []byte("first, so that the backend is there"))
 	backend.await(t, "newState", is("newState"))
 
 	for kind, want := range map[string]string{
@@ -250,13 +248,13 @@ func TestCreateBodiesArriveVerbatim(t *testing.T) {
 		"writer": "010203" + strings.Repeat("00", 61),
 	} {
 		t.Run(kind, func(t *testing.T) {
-			poster := startNode(t, "axios", "create.mjs", "API_BASE="+n.http(), "APP_ID="+a.id, "TOKEN="+token, "KIND="+kind)
+			poster := startScript(t, "create.mjs", "API_BASE="+n.http(), "APP_ID="+a.ID, "TOKEN="+token, "KIND="+kind)
 			answer := poster.await(t, "the answer", is("created"))
 			if answer.Status != 200 {
-				t.Fatalf("create answered %d", answer.Status)
+				t.Fatalf("create returned status %d", answer.Status)
 			}
 			if id, err := strconv.ParseUint(answer.StateID, 36, 64); err != nil || id == 0 {
-				t.Errorf("create answered the id %q (%v)", answer.StateID, err)
+				t.Errorf("create returned the ID %q (%v)", answer.StateID, err)
 			}
 			created := backend.await(t, "newState", func(e event) bool { return e.Event == "newState" && e.Room == answer.StateID })
 			if created.Hex != want || created.User != user {
@@ -266,37 +264,36 @@ func TestCreateBodiesArriveVerbatim(t *testing.T) {
 	}
 }
 
-// Two tabs of one user: what is for the user goes to both, and the user has left when both have.
+// Both tabs receive the user's messages. The user leaves when the last tab closes.
 func TestTwoTabsOfOneUser(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	backend := a.backend(t, n, "store-1", "WELCOME=snapshot")
-	token, user := a.login(t, n)
-	room := a.create(t, n, token, nil)
+	n, a := start(t, harness.NewDev), newApp()
+	backend := a.startBackend(t, n, "store-1", "WELCOME=snapshot")
+	room, token, user := a.newRoom(t, n)
 
 	one := a.joinAs(t, n, room, token, user)
-	one.hear(t, "snapshot store-1")
+	one.expect(t, "snapshot store-1")
 	two := a.joinAs(t, n, room, token, user)
-	two.hear(t, "snapshot store-1")
-	one.hear(t, "snapshot store-1") // the backend knows users, not tabs
+	two.expect(t, "snapshot store-1")
+	one.expect(t, "snapshot store-1") // the backend knows users, not tabs
 
-	one.say(t, "echo both")
-	one.hear(t, "both")
-	two.hear(t, "both")
+	one.send(t, "echo both")
+	one.expect(t, "both")
+	two.expect(t, "both")
 
 	one.Close()
-	two.asks(t, "alone")
+	two.checkEcho(t, "alone")
 	if left := backend.events("unsubscribe"); len(left) > 0 {
 		t.Errorf("the user was unsubscribed with a tab open: %+v", left)
 	}
 	two.Close()
-	backend.await(t, "unsubscribeUser", of("unsubscribe", room, user))
+	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, user))
 
 	both := []*player{a.joinAs(t, n, room, token, user), a.joinAs(t, n, room, token, user)}
-	backend.await(t, "the user to be back", of("subscribe", room, user))
+	backend.await(t, "the user to be back", isFor("subscribe", room, user))
 	backend.do(t, map[string]any{"do": "kick", "room": room, "user": user})
 	for _, p := range both {
-		closesWith(t, p, 4000)
+		expectClose(t, p, 4000)
 	}
 }
 

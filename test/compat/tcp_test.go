@@ -5,117 +5,107 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// tcp joins on port 7148 with a token longer than 127 bytes, as every real one is.
-func (a app) tcp(t *testing.T, n *node, room string) *player {
+// joinTCP joins a room over TCP. Real tokens are longer than 127 bytes, so their length takes two bytes.
+func (a app) joinTCP(t *testing.T, n *target, room string) *player {
 	t.Helper()
-	token, user := a.login(t, n)
+	token, user := a.Login(t, n.web, "")
 	if len(token) <= 127 {
-		t.Fatalf("a token of %d bytes would not show how its length is written", len(token))
+		t.Fatalf("a token of %d bytes is too short to test the length encoding", len(token))
 	}
 	id, err := legacyclient.ParseState(room)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := legacyclient.DialTCP(t.Context(), n.tcp(), token, a.id, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
+	c, err := legacyclient.DialTCP(t.Context(), n.tcp.TCP, token, a.ID, id)
+	harness.Check(t, err)
 	t.Cleanup(c.Close)
 	return &player{conn: c, user: user}
 }
 
-// The first message begins with 0x00, as builder's snapshots do: it is the first chunk, raw and alone.
+// A first message that begins with 0x00, like a builder snapshot, arrives unframed and in its own chunk.
 func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	backend := a.backend(t, n, "store-1")
-	token, _ := a.login(t, n)
-	room := a.create(t, n, token, nil)
-	p := a.tcp(t, n, room)
-	backend.await(t, "subscribeUser", of("subscribe", room, p.user))
-	// Three at once: only time may keep the second from the chunk of the first.
+	n, a := start(t, harness.NewDev), newApp()
+	backend := a.startBackend(t, n, "store-1")
+	room, _, _ := a.newRoom(t, n)
+	p := a.joinTCP(t, n, room)
+	backend.await(t, "subscribeUser", isFor("subscribe", room, p.user))
+	// Send three at once. The node must delay the second to keep it out of the first chunk.
 	for _, message := range []string{"00736e6170", "6f6e65", "74776f"} {
 		backend.do(t, map[string]any{"do": "send", "room": room, "user": p.user, "hex": message})
 	}
-	p.hear(t, "\x00snap")
-	p.hear(t, "one")
-	p.hear(t, "two")
-	p.asks(t, "and back")
+	p.expect(t, "\x00snap")
+	p.expect(t, "one")
+	p.expect(t, "two")
+	p.checkEcho(t, "and back")
 }
 
-// Any other first message has a lone 0x00 before it.
+// The node sends a single 0x00 before any other first message.
 func TestTCPFirstMessageThatBeginsOtherwise(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	a.backend(t, n, "store-1", "WELCOME=welcome")
-	token, _ := a.login(t, n)
-	p := a.tcp(t, n, a.create(t, n, token, nil))
-	p.hear(t, "\x00")
-	p.hear(t, "welcome store-1")
-	p.asks(t, "hello")
+	n, a := start(t, harness.NewDev), newApp()
+	a.startBackend(t, n, "store-1", "WELCOME=welcome")
+	token, _ := a.Login(t, n.web, "")
+	p := a.joinTCP(t, n, a.Create(t, n.web, token, nil))
+	p.expect(t, "\x00")
+	p.expect(t, "welcome store-1")
+	p.checkEcho(t, "hello")
 }
 
-// An application that never speaks first must not leave connect() hanging.
+// The client's connect() returns even if the backend sends nothing.
 func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	backend := a.backend(t, n, "store-1")
-	token, _ := a.login(t, n)
-	room := a.create(t, n, token, nil)
-	p := a.tcp(t, n, room)
+	n, a := start(t, harness.NewDev), newApp()
+	backend := a.startBackend(t, n, "store-1")
+	room, _, _ := a.newRoom(t, n)
+	p := a.joinTCP(t, n, room)
 	asked := time.Now()
-	p.hear(t, "\x00")
+	p.expect(t, "\x00")
 	if waited := time.Since(asked); waited > 5*time.Second {
 		t.Errorf("connect() would have hung for %v", waited)
 	}
-	p.asks(t, "hello")
-	if err := p.conn.(*legacyclient.TCP).Pong(); err != nil {
-		t.Fatal(err)
-	}
-	p.asks(t, "a pong is no message")
-	backend.await(t, "the message behind the pong", said("echo a pong is no message"))
+	p.checkEcho(t, "hello")
+	harness.Check(t, p.conn.(*legacyclient.TCP).Pong())
+	p.checkEcho(t, "a pong is no message")
+	backend.await(t, "the message after the pong", isMessage("echo a pong is no message"))
 	if messages := backend.events("message"); len(messages) != 2 {
 		t.Errorf("the backend got %d messages, want the 2 that were sent", len(messages))
 	}
 	p.Close()
-	backend.await(t, "unsubscribeUser", of("unsubscribe", room, p.user))
+	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, p.user))
 }
 
-// Clients write with the handshake: what comes before anything was answered is kept, in order.
+// Messages that directly follow the handshake are delivered in order.
 func TestTCPWritesRightAfterTheHandshake(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	a.backend(t, n, "store-1")
-	token, _ := a.login(t, n)
-	p := a.tcp(t, n, a.create(t, n, token, nil))
-	p.say(t, "echo one")
-	p.say(t, "echo two")
-	p.hear(t, "\x00")
-	p.hear(t, "one")
-	p.hear(t, "two")
+	n, a := start(t, harness.NewDev), newApp()
+	a.startBackend(t, n, "store-1")
+	token, _ := a.Login(t, n.web, "")
+	p := a.joinTCP(t, n, a.Create(t, n.web, token, nil))
+	p.send(t, "echo one")
+	p.send(t, "echo two")
+	p.expect(t, "\x00")
+	p.expect(t, "one")
+	p.expect(t, "two")
 }
 
-// TCP has no close codes: the connection just ends.
+// The TCP protocol has no close codes, so the node only closes the connection.
 func TestTCPRefusalsEndTheConnection(t *testing.T) {
 	t.Parallel()
-	n, a := startDev(t), newApp()
-	backend := a.backend(t, n, "store-1")
-	token, _ := a.login(t, n)
-	room := a.create(t, n, token, nil)
-	p := a.tcp(t, n, room)
-	p.hear(t, "\x00")
-	p.say(t, "kick")
-	closed(t, p)
-	backend.await(t, "unsubscribeUser", of("unsubscribe", room, p.user))
+	n, a := start(t, harness.NewDev), newApp()
+	backend := a.startBackend(t, n, "store-1")
+	room, token, _ := a.newRoom(t, n)
+	p := a.joinTCP(t, n, room)
+	p.expect(t, "\x00")
+	p.send(t, "kick")
+	awaitClose(t, p)
+	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, p.user))
 
 	for _, bad := range []string{"no token", token[:len(token)-4] + "AAAA"} {
-		c, err := legacyclient.DialTCP(t.Context(), n.tcp(), bad, a.id, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		closed(t, c)
+		c, err := legacyclient.DialTCP(t.Context(), n.tcp.TCP, bad, a.ID, 1)
+		harness.Check(t, err)
+		awaitClose(t, c)
 		c.Close()
 	}
 }

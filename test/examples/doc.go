@@ -1,3 +1,2 @@
-// Package examples has no code of its own: its tests build trunkline and the
-// programs of sdk/examples, run them together, and play.
+// Package examples runs the programs in sdk/examples against a development node.
 package examples

@@ -42,7 +42,7 @@ func reset(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
 	return p
 }
 
-// checksum is the one of RFC 1071, over an even number of bytes and what was added up before.
+// checksum returns the RFC 1071 checksum of an even number of bytes, starting from sum.
 func checksum(data []byte, sum uint32) uint16 {
 	for i := 0; i < len(data); i += 2 {
 		sum += uint32(binary.BigEndian.Uint16(data[i:]))

@@ -1,4 +1,3 @@
-// Package gate has no code of its own: its tests hold what must be true of the project as a whole. Some judge files of
-// the tree; the others judge what an earlier step of `make test` left behind (coverage profiles in TRUNKLINE_COVER, logs
-// in TRUNKLINE_LOGS) and are skipped without it, except in CI.
+// Package gate checks the repository as a whole: documents, fuzz targets, coverage and logs. The last two need the
+// results of `make test` in TRUNKLINE_COVER and TRUNKLINE_LOGS.
 package gate

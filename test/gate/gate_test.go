@@ -16,16 +16,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// root is the module, seen from this folder.
+// root is the module's directory.
 const root = "../.."
 
-// floors are percentages of statements that the tests of a folder, and of what is below it, have to reach.
+// floors is the minimum statement coverage of each directory tree, in percent.
 var floors = map[string]float64{"wire": 90, "placement": 90, "auth": 90}
 
 func TestStatementsAreCovered(t *testing.T) {
-	dir := left(t, "TRUNKLINE_COVER", "make cover")
+	dir := resultsDir(t, "TRUNKLINE_COVER", "make cover")
 	for folder, floor := range floors {
 		covered, all := statements(t, filepath.Join(dir, "cover-"+folder+".out"))
 		if all == 0 {
@@ -35,12 +37,12 @@ func TestStatementsAreCovered(t *testing.T) {
 		percent := 100 * float64(covered) / float64(all)
 		t.Logf("%s: %.1f %% of %d statements", folder, percent, all)
 		if percent < floor {
-			t.Errorf("the tests of %s reach %.1f %% of its statements, the floor is %.0f %%", folder, percent, floor)
+			t.Errorf("coverage of %s is %.1f%%, want at least %.0f%%", folder, percent, floor)
 		}
 	}
 }
 
-// statements sums up a profile. With -coverpkg each test binary reports every block, so a block counts once.
+// statements counts the statements in a coverage profile. It merges the blocks that several test binaries report.
 func statements(t *testing.T, profile string) (covered, all int) {
 	t.Helper()
 	f, err := os.Open(profile)
@@ -73,12 +75,8 @@ func statements(t *testing.T, profile string) (covered, all int) {
 	return covered, all
 }
 
-// Secrets that must not be in any log of the suite: what tests planted, and whatever has the look of a token or a key.
-// The last is a line of a key file.
-var secrets = regexp.MustCompile(`canary-(secret|payload|token)|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]{16,}|BEGIN [A-Z ]*PRIVATE KEY|[\w-]{43} primary|trunkline-invite-[\w-]{20}`)
-
 func TestNoLogShowsASecret(t *testing.T) {
-	dir := left(t, "TRUNKLINE_LOGS", "make unit node compat compat-clustered cluster")
+	dir := resultsDir(t, "TRUNKLINE_LOGS", "make unit node compat compat-clustered cluster")
 	files := 0
 	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -92,7 +90,7 @@ func TestNoLogShowsASecret(t *testing.T) {
 		number := 0
 		for line := range strings.Lines(string(data)) {
 			number++
-			if found := secrets.FindString(line); found != "" {
+			if found := testenv.SecretPattern.FindString(line); found != "" {
 				t.Errorf("%s:%d shows %.24s…", name, number, found)
 			}
 		}
@@ -101,18 +99,17 @@ func TestNoLogShowsASecret(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Each suite leaves what it printed, and those that start processes what each process printed (cluster only where it may).
+	// Make sure that the logs of every suite were checked.
 	for _, suite := range []string{
 		"unit.log", "node.log", "node/*.log", "compat.log", "compat/*.log", "compat-clustered.log", "compat-clustered/*.log", "cluster.log",
 	} {
 		if found, _ := filepath.Glob(filepath.Join(dir, suite)); len(found) == 0 {
-			t.Errorf("%s has no %s: nothing of it was checked", dir, suite)
+			t.Errorf("%s has no logs that match %s", dir, suite)
 		}
 	}
 	t.Logf("%d logs", files)
 }
 
-// The check above must be able to fail.
 func TestSecretsAreRecognised(t *testing.T) {
 	for _, line := range []string{
 		"level=INFO msg=login token=eyJhbGciOiJFZERTQSJ9.eyJpZCI6ImFsaWNlIn0.c2lnbmF0dXJlc2lnbmF0dXJl",
@@ -121,16 +118,16 @@ func TestSecretsAreRecognised(t *testing.T) {
 		"AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA primary",
 		"join=trunkline-invite-AQRzaG9wAAAAAAAAAAAAAAAA",
 	} {
-		if !secrets.MatchString(line) {
+		if !testenv.SecretPattern.MatchString(line) {
 			t.Errorf("not recognised: %s", line)
 		}
 	}
-	if line := "level=INFO msg=registered app=4e738ca5 backend=7 secret=***"; secrets.MatchString(line) {
-		t.Errorf("taken for a secret: %s", line)
+	if line := "level=INFO msg=registered app=4e738ca5 backend=7 secret=***"; testenv.SecretPattern.MatchString(line) {
+		t.Errorf("false positive: %s", line)
 	}
 }
 
-// Each rule of these documents names the tests that hold it, and they exist.
+// Every rule in these documents names at least one test, and all named tests exist.
 func TestGuaranteesNameTheirTests(t *testing.T) {
 	tests := testNames(t)
 	named := regexp.MustCompile("`((?:Test|Fuzz|Example|Benchmark)[A-Za-z0-9_]+)")
@@ -144,7 +141,7 @@ func TestGuaranteesNameTheirTests(t *testing.T) {
 			head, _, _ := strings.Cut(strings.TrimSpace(rule), "\n")
 			names := named.FindAllStringSubmatch(rule, -1)
 			if len(names) == 0 {
-				t.Errorf("%s: no test is named by the rule %q", document, head)
+				t.Errorf("%s: rule %q names no test", document, head)
 			}
 			for _, name := range names {
 				if !tests[name[1]] {
@@ -153,7 +150,7 @@ func TestGuaranteesNameTheirTests(t *testing.T) {
 			}
 		}
 		if len(rules) == 0 {
-			t.Errorf("%s has no rule: lists and tables of it are read as rules", document)
+			t.Errorf("%s has no list items or table rows", document)
 		}
 		t.Logf("%s: %d rules", document, len(rules))
 	}
@@ -165,8 +162,8 @@ var (
 	tableBar = regexp.MustCompile(`^\|[-:| ]+\|\s*$`)
 )
 
-// rulesOf cuts the document into its rules: top-level list items and rows of tables. Sections whose heading begins with
-// "What" or "Words" explain and hold none.
+// rulesOf returns a document's top-level list items and table rows. It skips sections whose heading begins with "What"
+// or "Words".
 func rulesOf(text string) []string {
 	var rules []string
 	for _, section := range regexp.MustCompile(`(?m)^#+ `).Split(text, -1)[1:] {
@@ -180,7 +177,7 @@ func rulesOf(text string) []string {
 	return rules
 }
 
-// itemsOf are the items of the lists, each up to an empty line, a table or the next item.
+// itemsOf returns list items. An item ends at an empty line, a table or the next item.
 func itemsOf(body string) []string {
 	var items []string
 	in := false
@@ -218,7 +215,7 @@ func TestRulesOfADocument(t *testing.T) {
 	}
 }
 
-// testNames are the names of all tests, fuzz targets, benchmarks and examples of the module.
+// testNames returns the names of all functions in the module's test files.
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()
 	names := map[string]bool{}
@@ -230,7 +227,7 @@ func testNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// declared are the functions of a test file, nothing for another file.
+// declared returns the functions in a test file, or nil for other files.
 func declared(t *testing.T, name string) []*ast.FuncDecl {
 	t.Helper()
 	if !strings.HasSuffix(name, "_test.go") {
@@ -249,10 +246,9 @@ func declared(t *testing.T, name string) []*ast.FuncDecl {
 	return functions
 }
 
-// Every parser of strangers' bytes is fuzzed, in CI for seconds. Each target has something to start from, seeds of its own
-// (f.Add) or files in testdata/fuzz, and all of them together leave CI its time.
+// Every fuzz target has seeds, from f.Add or in testdata/fuzz. Together the targets fit the time budget of CI.
 func TestFuzzTargetsHaveACorpus(t *testing.T) {
-	// What all targets may take together on one core; `make fuzz` runs one for each core at a time.
+	// The budget is in CPU time. `make fuzz` runs one target per core.
 	const most = 100 * time.Second
 	targets := 0
 	walk(t, func(name string) {
@@ -263,7 +259,7 @@ func TestFuzzTargetsHaveACorpus(t *testing.T) {
 			}
 			targets++
 			corpus, _ := filepath.Glob(filepath.Join(root, path.Dir(name), "testdata/fuzz", target, "*"))
-			if len(corpus) == 0 && !adds(function) {
+			if len(corpus) == 0 && !addsSeeds(function) {
 				t.Errorf("%s in %s has no seed and no corpus in testdata/fuzz", target, name)
 			}
 		}
@@ -275,8 +271,8 @@ func TestFuzzTargetsHaveACorpus(t *testing.T) {
 	t.Logf("%d fuzz targets, %v each", targets, each)
 }
 
-// adds says whether a fuzz target adds seeds.
-func adds(target *ast.FuncDecl) bool {
+// addsSeeds reports whether a fuzz target calls f.Add.
+func addsSeeds(target *ast.FuncDecl) bool {
 	found := false
 	ast.Inspect(target.Body, func(n ast.Node) bool {
 		if call, ok := n.(*ast.SelectorExpr); ok && call.Sel.Name == "Add" {
@@ -289,7 +285,7 @@ func adds(target *ast.FuncDecl) bool {
 	return found
 }
 
-// fuzzTime is how long the Makefile fuzzes each target unless it is told otherwise.
+// fuzzTime returns the Makefile's default FUZZTIME.
 func fuzzTime(t *testing.T) time.Duration {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, "Makefile"))
@@ -307,7 +303,7 @@ func fuzzTime(t *testing.T) time.Duration {
 	return each
 }
 
-// The lock file has to work anywhere, so it names the public registry or none.
+// The lock file must work on any machine, so it may refer only to the public registry.
 func TestLockFileNamesNoMirror(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join(root, "test/compat/node/package-lock.json"))
 	if err != nil {
@@ -334,8 +330,7 @@ func TestLockFileNamesNoMirror(t *testing.T) {
 
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
-// Documents link to files that exist.
-func TestDocumentsLinkToWhatExists(t *testing.T) {
+func TestDocumentLinksResolve(t *testing.T) {
 	walk(t, func(name string) {
 		if path.Ext(name) != ".md" {
 			return
@@ -356,7 +351,7 @@ func TestDocumentsLinkToWhatExists(t *testing.T) {
 	})
 }
 
-// walk calls visit with each file of the module, by its path from the root.
+// walk calls visit with the path of each file, relative to the module.
 func walk(t *testing.T, visit func(name string)) {
 	t.Helper()
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
@@ -377,16 +372,12 @@ func walk(t *testing.T, visit func(name string)) {
 	}
 }
 
-// left is the folder that an earlier step left its results in.
-func left(t *testing.T, variable, step string) string {
+// resultsDir returns the directory with the results of an earlier make target.
+func resultsDir(t *testing.T, variable, step string) string {
 	t.Helper()
 	dir := os.Getenv(variable)
-	if dir != "" {
-		return dir
+	if dir == "" {
+		testenv.Unavailable(t, "%s is not set; run `%s` first", variable, step)
 	}
-	if os.Getenv("CI") != "" {
-		t.Fatalf("%s is not set: run `%s` first", variable, step)
-	}
-	t.Skipf("%s is not set: run `%s` first", variable, step)
-	return ""
+	return dir
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The test uses an empty repository, so that it needs no clone and sees no other rules than those of .gitignore.
+// The test uses an empty repository, so it works without a clone and sees only the rules in .gitignore.
 func TestGitIgnoresKeysAndDataFolders(t *testing.T) {
 	rules, err := filepath.Abs(filepath.Join(root, ".gitignore"))
 	if err != nil {

@@ -1,49 +1,28 @@
 package node
 
 import (
-	"context"
-	"crypto/tls"
 	"errors"
-	"sync"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A client is told the same code and reason by whatever transport it has come.
+// A client receives the same close code and reason on every transport.
 func TestCodesReachClientsOnEveryTransport(t *testing.T) {
 	t.Parallel()
-	c, a := startDev(t, withTLS(t)...), newApp("codes")
-	b, err := sdk.NewBackend(sdk.BackendConfig{Addrs: []string{c.tunnel()}, Secret: sdk.Secret(a.secret), Plain: true}, sdk.Handlers{
-		Load:    func(*sdk.Room) error { return nil },
-		Message: func(_ *sdk.Room, from *sdk.Session, reason []byte) { _ = from.Close(4600, string(reason)) },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(within(t))
-	var running sync.WaitGroup
-	running.Go(func() { _ = b.Run(ctx) })
-	defer running.Wait()
-	defer cancel()
-	for _, addr := range []string{"ws://" + c.web(), "wss://" + c.web(), "tcp://" + c.tcp(), "tls://" + c.tcp(), "quic://" + c.web()} {
+	c, a := harness.NewDev(t).Start(), harness.NewApp("codes")
+	a.Serve(t, sdk.Handlers{Message: func(_ *sdk.Room, from *sdk.Session, reason []byte) { _ = from.Close(4600, string(reason)) }}, c.Tunnel)
+	for _, addr := range []string{"ws://" + c.Client, "wss://" + c.Client, "tcp://" + c.TCP, "tls://" + c.TCP, "quic://" + c.Client} {
 		for token, want := range map[string]sdk.CloseError{
-			a.token(t, c, "eve"): {Code: 4600, Reason: "Banned"},
+			a.Token(t, c, "eve"): {Code: 4600, Reason: "Banned"},
 			"bad":                {Code: wire.CodeBadToken, Reason: "Invalid token"},
 		} {
-			client, err := sdk.NewClient(sdk.ClientConfig{
-				Addrs: []string{addr}, App: a.id, Room: "codes", Token: token, TLS: &tls.Config{InsecureSkipVerify: true},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := client.Send([]byte("Banned")); err != nil {
-				t.Fatal(err)
-			}
-
+			client := a.Connect(t, sdk.ClientConfig{Addrs: []string{addr}, Room: "codes", Token: token, RootCAs: c.RootCAs()})
+			_ = client.Send([]byte("Banned")) // fails if the token was already rejected
 			var closed *sdk.CloseError
-			if err := client.Run(ctx); !errors.As(err, &closed) || *closed != want {
+			if err := client.Messages.WaitClosed(harness.Context(t)); !errors.As(err, &closed) || *closed != want {
 				t.Errorf("%s: the client ended with %v, want %v", addr, err, &want)
 			}
 		}

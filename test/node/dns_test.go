@@ -1,34 +1,66 @@
 package node
 
 import (
+	"encoding/json"
 	"net/netip"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 const zone = "play.example.com"
 
-// resolve asks the node for a name, and returns the addresses.
-func (c *node) resolve(t *testing.T, name string) (out []string) {
+var dnsClient = &dns.Client{Net: "tcp", Timeout: harness.Timeout}
+
+// query returns the values of a name's records at a node.
+func query(t *testing.T, c *harness.Node, name string, kind uint16) (values []string) {
 	t.Helper()
-	m := new(dns.Msg)
-	m.SetQuestion(dns.Fqdn(name), dns.TypeA)
-	answer, _, err := (&dns.Client{Net: "tcp", Timeout: patience}).Exchange(m, c.host+":5353")
-	if err != nil {
-		t.Fatal(err)
+	response, _, err := dnsClient.Exchange(new(dns.Msg).SetQuestion(name+".", kind), c.IP+":5353")
+	harness.Check(t, err)
+	for _, record := range response.Answer {
+		values = append(values, dns.Field(record, 1))
 	}
-	for _, rr := range answer.Answer {
-		out = append(out, rr.(*dns.A).A.String())
-	}
-	return out
+	return values
 }
 
-// TestDNSLeadsClientsToNodesThatAreReady: a node that drains leaves the answers of all nodes at once, one that died within ten seconds.
+// offeredRegions returns the regions that a node lists for clients, each as "REGION HOST".
+func offeredRegions(t *testing.T, c *harness.Node) (regions []string) {
+	t.Helper()
+	var list []struct{ Region, Host string }
+	_, body := c.Get("/discovery/v2/ping", "")
+	harness.Check(t, json.Unmarshal([]byte(body), &list))
+	for _, r := range list {
+		regions = append(regions, r.Region+" "+r.Host)
+	}
+	return regions
+}
+
+func startRegions(t *testing.T, regions []string, flags ...string) (nodes harness.Cluster) {
+	for _, region := range regions {
+		nodes.Add(harness.NewServe(t, "--region", region))
+	}
+	nodes.AddFlags(flags...)
+	return nodes.Start()
+}
+
+// Nodes ignore clients with private addresses, so each region has measured only the other node.
+func TestNodesShareRoundTripTimes(t *testing.T) {
+	t.Parallel()
+	nodes := startRegions(t, []string{"eu", "us"})
+	nodes.WaitAll("the measurements of both regions", func(c *harness.Node) bool {
+		return c.Metric(`trunkline_measured_networks{region="eu"}`) == 1 && c.Metric(`trunkline_measured_networks{region="us"}`) == 1
+	})
+	nodes.WaitAll("a node of each region", func(c *harness.Node) bool {
+		return slices.Equal(offeredRegions(t, c), []string{"eu " + nodes[0].IP, "us " + nodes[1].IP})
+	})
+}
+
+// A draining node disappears from all DNS answers immediately, and a dead node within ten seconds.
 func TestDNSLeadsClientsToNodesThatAreReady(t *testing.T) {
 	t.Parallel()
 	for _, profile := range []string{"one-region", "multi-region"} {
@@ -44,47 +76,39 @@ func leadsToReadyNodes(t *testing.T, profile string) {
 	nodes := startRegions(t, regions, "--profile", profile, "--drain", "1m", "--dns-zone", zone, "--dns-addr", ":5353", "--dns-region", "10.0.0.0/8=ap")
 	for _, c := range nodes {
 		for i, region := range regions {
-			until(t, "every node to know all regions", func() bool { return slices.Equal(c.resolve(t, region+"."+zone), []string{nodes[i].host}) })
+			harness.Until(t, "every node to know all regions", func() bool { return slices.Equal(query(t, c, region+"."+zone, dns.TypeA), []string{nodes[i].IP}) })
 		}
-		if got := c.resolve(t, zone); !slices.Equal(got, []string{c.host}) {
-			t.Errorf("%s leads clients that nothing is known of to %v", c.host, got)
+		if got := query(t, c, zone, dns.TypeA); !slices.Equal(got, []string{c.IP}) {
+			t.Errorf("%s directs unknown clients to %v, want itself", c.IP, got)
 		}
 	}
-	route, err := nodes[0].operator(t).At("us-1").Route(t.Context(), netip.MustParseAddr("10.1.2.3"))
-	if err != nil || !slices.Equal(route.Nodes, []string{"ap-1"}) || route.Network.String() != "10.0.0.0/8" || !strings.Contains(route.Why[0], "--dns-region") {
-		t.Errorf("10.1.2.3 is led to %+v, %v", route, err)
+	route, err := nodes[0].AdminAPI().At("n2").Route(t.Context(), netip.MustParseAddr("10.1.2.3"))
+	if err != nil || !slices.Equal(route.Nodes, []string{"n3"}) || route.Network.String() != "10.0.0.0/8" || !strings.Contains(route.Why[0], "--dns-region") {
+		t.Errorf("route of 10.1.2.3 = %+v, %v", route, err)
 	}
 	offers := []string{"ap ap." + zone, "eu eu." + zone, "us us." + zone}
-	until(t, "the names of all regions to be offered", func() bool { return slices.Equal(nodes[2].offered(t), offers) })
+	harness.Until(t, "the names of all regions to be offered", func() bool { return slices.Equal(offeredRegions(t, nodes[2]), offers) })
 
-	// away waits until some nodes neither lead to a node nor offer its region.
-	away := func(what string, i int, limit time.Duration, asked []*node) {
-		begun, name := time.Now(), regions[i]+"."+zone
-		for _, c := range asked {
-			until(t, "another node in the answers", func() bool {
-				got := c.resolve(t, name)
-				return len(got) == 1 && got[0] != nodes[i].host && !slices.Contains(c.offered(t), regions[i]+" "+name)
+	checkWithdrawn := func(i int, limit time.Duration) {
+		t.Helper()
+		name := regions[i] + "." + zone
+		harness.Within(t, limit, nodes[i].Name+" to leave the answers", func() bool {
+			return nodes.All(func(c *harness.Node) bool {
+				got := query(t, c, name, dns.TypeA)
+				return len(got) == 1 && got[0] != nodes[i].IP && !slices.Contains(offeredRegions(t, c), regions[i]+" "+name)
 			})
-		}
-		took := time.Since(begun)
-		t.Logf("%s is in the answers for %v", what, took.Round(time.Millisecond))
-		if took > limit {
-			t.Errorf("want at most %v", limit)
-		}
+		})
 	}
-	a := newApp("dns")
-	a.startBackend(t, nodes[1], backendRole{Kind: native, Store: "store-1"})
-	a.crowd(t, nodes[1], 1, a.create(t, nodes[1], 1)) // a node without clients ends at once
-	if err := nodes[1].cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	away("a draining node", 1, 4*time.Second, nodes) // it drains for 30 s
-	nodes[1].kill()
-	nodes[1].run(t)
+	a := startApp(t, nodes[1], "dns", native, 1)
+	joinMany(t, nodes[1], a, 1, createRooms(t, nodes[1], a, 1)) // a node without clients would exit without draining
+	nodes[1].Terminate()
+	checkWithdrawn(1, 4*time.Second)
+	nodes[1].Kill()
+	nodes[1].Start()
 	for _, c := range nodes {
-		until(t, "the node to be back in the answers", func() bool { return slices.Contains(c.resolve(t, "us."+zone), nodes[1].host) })
+		harness.Until(t, "the node to be back in the answers", func() bool { return slices.Contains(query(t, c, "us."+zone, dns.TypeA), nodes[1].IP) })
 	}
 
-	nodes[2].kill()
-	away("a dead node", 2, 10*time.Second, nodes[:2])
+	nodes[2].Kill()
+	checkWithdrawn(2, 10*time.Second)
 }

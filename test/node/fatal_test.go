@@ -1,71 +1,30 @@
 package node
 
 import (
-	"context"
-	"fmt"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// A message that crashes its backend crashes two of them. Then the message is dropped, and its client gets a gap and goes on.
+// The node drops a message after it has crashed two backends. Its client gets a gap and continues.
 func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
-	c := startDev(t, "--grace", "100ms")
-	a := newApp("fatal")
-	var backends []*backend
-	for i := range 4 {
-		backends = append(backends, a.startBackend(t, c, backendRole{Kind: native, Store: fmt.Sprintf("store-%d", i+1)}))
-	}
-	answers, gaps := make(chan string, 10), make(chan sdk.Gap, 10)
-	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: []string{"ws://" + c.web()}, App: a.id, Room: "room", Token: a.token(t, c, "ann"),
-		OnMessage: func(data []byte) { answers <- string(data) },
-		OnGap: func(g sdk.Gap) {
-			if g.Lost > 0 {
-				gaps <- g
-			}
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- client.Run(ctx) }()
-	defer func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}()
+	c := harness.NewDev(t, "--grace", "100ms").Start()
+	a := harness.NewApp("fatal")
+	backends := attachMany(t, c, 4, harness.Backend{App: a})
+	client := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + c.Client}, Room: "room", Token: a.Token(t, c, "ann")})
 	for _, text := range []string{"one", "exit", "two", "three"} {
-		if err := client.Send([]byte(text)); err != nil {
-			t.Fatal(err)
-		}
+		client.SendText(t, text)
 	}
-	for heard := ""; !strings.HasSuffix(heard, " three"); {
-		select {
-		case heard = <-answers:
-			t.Log(heard)
-		case <-time.After(patience):
-			t.Fatal("no answer to the last message")
-		}
+	for !strings.HasSuffix(harness.Next(t, "the last reply", &client.Messages), " three") {
 	}
-	if len(gaps) != 1 || (<-gaps).Lost != 1 {
-		t.Error("the client did not get a gap with one lost message")
+	if gaps := client.Gaps.Filter(func(g sdk.Gap) bool { return g.Lost > 0 }); len(gaps) != 1 || gaps[0].Lost != 1 {
+		t.Errorf("gaps = %+v, want one lost message", gaps)
 	}
-	over := 0
-	for _, b := range backends {
-		select {
-		case <-b.ended:
-			over++
-		default:
-		}
-	}
-	if over != 2 {
-		t.Errorf("%d backends have ended, want 2", over)
+	if crashed := len(slices.DeleteFunc(backends, (*harness.Process).Running)); crashed != 2 {
+		t.Errorf("%d backends crashed, want 2", crashed)
 	}
 }

@@ -2,49 +2,105 @@ package node
 
 import (
 	"fmt"
-	"math/rand/v2"
+	"maps"
+	"net"
 	"os"
-	"regexp"
-	"sync/atomic"
+	"syscall"
 	"testing"
-	"time"
 
-	"github.com/trunkline-edge/trunkline/test/suite"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// patience is how long a test waits for anything before it fails; nothing takes that long when all is well.
-const patience = 30 * time.Second
+const legacy, native = harness.Legacy, harness.Native
 
-// slack is what a machine busy with other tests may add to a time that is promised.
-const slack = 2 * time.Second
-
-// canary begins every secret of this suite, canaryPayload many of its messages, so that a log which shows one can be found.
-const (
-	canary        = "canary-secret-"
-	canaryPayload = "canary-payload-"
-)
-
-var (
-	hosts  atomic.Uint32
-	secret = regexp.MustCompile(canary + `|` + canaryPayload + `|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+|BEGIN [A-Z ]*PRIVATE KEY`)
-)
+var kinds = []string{legacy, native}
 
 func TestMain(m *testing.M) {
-	if r := os.Getenv(roleVariable); r != "" {
-		os.Exit(play(r))
+	os.Setenv("PEBBLE_VA_NOSLEEP", "1")
+	os.Setenv("PEBBLE_WFE_NONCEREJECT", "0")
+	os.Setenv("PEBBLE_AUTHZREUSE", "0") // every renewal must solve a new challenge
+	harness.Main(m, new(connectionHolder))
+}
+
+// forEachKind runs a parallel subtest for each backend protocol.
+func forEachKind(t *testing.T, test func(t *testing.T, kind string)) {
+	t.Parallel()
+	for _, kind := range kinds {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			test(t, kind)
+		})
 	}
-	hosts.Store(rand.Uint32())
-	os.Exit(suite.Run(m, secret.MatchString))
 }
 
-// newHost returns an address in 127.192/11 that nothing else of this run has.
-func newHost() string {
-	n := hosts.Add(1)
-	return fmt.Sprintf("127.%d.%d.%d", 192+n>>16%32, n>>8%256, 1+n%254)
+// attachMany starts copies of a backend, named backend-1, backend-2, ...
+func attachMany(t *testing.T, c *harness.Node, count int, b harness.Backend) (all []*harness.Process) {
+	t.Helper()
+	for i := range count {
+		b.Name = fmt.Sprint("backend-", i+1)
+		all = append(all, b.Attach(t, c))
+	}
+	return all
 }
 
-// newSource returns an address in 127.224/11 for a client to come from.
-func newSource() string {
-	n := hosts.Add(1)
-	return fmt.Sprintf("127.%d.%d.%d", 224+n>>16%31, n>>8%256, 1+n%254)
+// startApp returns a new app with the given number of backends.
+func startApp(t *testing.T, c *harness.Node, name, kind string, backends int) harness.App {
+	t.Helper()
+	a := harness.NewApp(name)
+	attachMany(t, c, backends, harness.Backend{App: a, Kind: kind})
+	return a
+}
+
+func createRooms(t *testing.T, c *harness.Node, a harness.App, count int) []string {
+	t.Helper()
+	token, ids := a.Token(t, c, "creator"), make([]string, count)
+	var g errgroup.Group
+	g.SetLimit(16)
+	for i := range ids {
+		g.Go(func() (err error) {
+			ids[i], err = c.API(a).Create(t.Context(), token, nil)
+			return err
+		})
+	}
+	harness.Check(t, g.Wait())
+	return ids
+}
+
+// checkRoomsUnchanged checks that an app still has exactly the given rooms, with the same assignments.
+func checkRoomsUnchanged(t *testing.T, c *harness.Node, a harness.App, before map[string]admin.Room) {
+	t.Helper()
+	same := func(x, y admin.Room) bool {
+		return x.Backend == y.Backend && x.Epoch == y.Epoch && x.Status == y.Status
+	}
+	if after := c.Rooms(a); !maps.EqualFunc(before, after, same) {
+		t.Errorf("the rooms changed from\n%+v to\n%+v", before, after)
+	}
+}
+
+// dialFrom connects from a local IP address. The small receive buffer fills quickly if the caller stops reading.
+func dialFrom(source, addr string) (net.Conn, error) {
+	d := net.Dialer{
+		Timeout:   harness.Timeout,
+		LocalAddr: &net.TCPAddr{IP: net.ParseIP(source)},
+		Control: func(_, _ string, raw syscall.RawConn) error {
+			return raw.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 8<<10) })
+		},
+	}
+	return d.Dial("tcp", addr)
+}
+
+// checkSequence checks that numbers counts up from first to last.
+func checkSequence(t *testing.T, user string, numbers []int, first, last int) {
+	t.Helper()
+	for i, n := range numbers {
+		if n != first+i {
+			t.Fatalf("%s: the backend handled message %d, want %d", user, n, first+i)
+		}
+	}
+	if len(numbers) != last-first+1 {
+		t.Errorf("%s: the backend handled %d messages, want numbers %d to %d", user, len(numbers), first, last)
+	}
 }

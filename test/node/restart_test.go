@@ -8,127 +8,67 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// A development node keeps nothing. Its backends go on after a restart, and still have rooms that the new table does not know.
+// A dev node loses its table when it restarts, while its backends still have their rooms.
 func TestRoomsAnswerAfterADevelopmentNodeRestarts(t *testing.T) {
-	t.Parallel()
-	c := startDev(t)
-	for _, kind := range kinds {
-		a := newApp(kind)
-		a.startBackend(t, c, backendRole{Kind: kind, Store: "store-1"})
-		rooms := a.create(t, c, 5)
-		for _, when := range []string{"before", "after", "after the second restart"} {
+	forEachKind(t, func(t *testing.T, kind string) {
+		c := harness.NewDev(t).Start()
+		a := startApp(t, c, kind, kind, 1)
+		rooms := createRooms(t, c, a, 5)
+		for range 3 {
 			for i, room := range rooms {
-				if _, err := a.join(t, c, kind, userName(i), room).ask(within(t), when); err != nil {
-					t.Fatalf("%s room %s: %s: %v", kind, room, when, err)
-				}
+				join(t, c, a, kind, userName(i), room).checkServedBy(t, "backend-1")
 			}
-			c.kill()
-			c.run(t)
-			until(t, "the backend to be back", func() bool { return c.backends(t, a)["store-1"].Connected })
+			c.Kill()
+			c.Start()
+			harness.Until(t, "the backend to reconnect", func() bool { return c.Backends(a)["backend-1"].Connected })
 		}
-	}
+	})
 }
 
-// A node is killed and started again with its data directory, under a legacy and a native app whose backends go on: apps,
-// rows and logins are what they were, tokens are still good, and every room answers from the backend it was on.
+// A killed node restarts with its data directory. Apps, rooms, logins and tokens remain valid, and no room moves.
 func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
-	t.Parallel()
-	const rooms, players = 12, 24
-	c := startServe(t, "--apps", "listed", "--grace", "3s", "--legacy-grace", "4s")
-	operator := c.operator(t)
-	apps := map[string]app{}
-	users, tokens, ids := map[string]string{}, map[string]string{}, map[string][]string{}
-	backends := map[string]map[string]*backend{}
-	for _, kind := range kinds {
-		a := newApp(kind)
-		if _, err := operator.CreateApp(t.Context(), admin.CreateApp{Secret: a.secret}); err != nil {
-			t.Fatal(err)
+	forEachKind(t, func(t *testing.T, kind string) {
+		c, a := harness.NewServe(t, "--apps", "listed", "--grace", "3s", "--legacy-grace", "4s").Start(), harness.NewApp(kind)
+		created, err := c.AdminAPI().CreateApp(t.Context(), admin.CreateApp{Secret: a.Secret})
+		harness.Check(t, err)
+		attachMany(t, c, 3, harness.Backend{App: a, Kind: kind})
+		players := joinMany(t, c, a, 24, createRooms(t, c, a, 12))
+		rooms := c.Rooms(a)
+		for _, p := range players {
+			p.checkServedBy(t, rooms[p.room].BackendName)
 		}
-		apps[kind] = a
-		backends[kind] = a.threeBackends(t, c, kind, false)
-		ids[kind] = a.create(t, c, rooms)
-		tokens[kind], users[kind] = a.login(t, c, "nick-of-"+kind)
-	}
-	listed, err := operator.Apps(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := map[string]map[string]admin.Room{}
-	for kind, a := range apps {
-		rows[kind] = c.rooms(t, a)
-		for _, p := range a.crowd(t, c, players, ids[kind]) {
-			if got, err := p.ask(within(t), "before"); err != nil || got.backend != a.name+"/"+rows[kind][p.room].BackendName {
-				t.Fatalf("before the restart %s was answered by %q (%v)", p.user, got.backend, err)
-			}
-		}
-	}
-	// Logins are written behind the answers; those that the restart must keep are on the disk.
-	for kind, user := range users {
-		until(t, "the login of "+kind+" to be on the disk", func() bool { return c.onDisk(t, user) })
-	}
+		token, user := a.Login(t, c, "Annabel")
+		waitLoginWritten(t, c, user)
+		_, next := a.Login(t, c, "Bob")
+		waitLoginWritten(t, c, next) // a later write shows that the first transaction is committed
 
-	at := c.kill()
-	c.run(t)
-	up := time.Since(at)
+		c.Kill()
+		c.Start()
 
-	if again, err := c.operator(t).Apps(t.Context()); err != nil || !slices.EqualFunc(listed, again, sameApp) {
-		t.Errorf("the apps are %+v (%v), they were %+v", again, err, listed)
-	}
-	var silence times
-	for kind, a := range apps {
-		answer, err := c.api().Call(t.Context(), http.MethodGet, "/"+a.id+"/users/"+users[kind], http.Header{"Authorization": {tokens[kind]}}, nil)
-		if err != nil || answer.Status != http.StatusOK || !strings.Contains(string(answer.Body), "nick-of-"+kind) {
-			t.Errorf("the login of %s reads %d %s (%v) after the restart", kind, answer.Status, answer.Body, err)
+		apps, err := c.AdminAPI().Apps(t.Context())
+		if len(apps) != 1 || apps[0].ID != a.ID || !apps[0].Listed || !slices.Equal(apps[0].Secrets, created.Secrets) {
+			t.Errorf("apps = %+v (%v), want the created app", apps, err)
 		}
-		for _, id := range ids[kind] {
-			p := a.joinWith(t, c, legacy, users[kind], id, tokens[kind])
-			got, err := p.ask(within(t), "after")
-			if err != nil {
-				t.Fatal(err)
-			}
-			silence.add(got.at.Sub(at))
-			if want := a.name + "/" + rows[kind][id].BackendName; got.backend != want {
-				t.Errorf("%s is answered by %s after the restart, want %s", id, got.backend, want)
-			}
+		if status, body := c.Get("/"+a.ID+"/users/"+user, token); status != http.StatusOK || !strings.Contains(body, "Annabel") {
+			t.Errorf("look up the login: %d %s", status, body)
 		}
-		for id, row := range c.rooms(t, a) {
-			if before := rows[kind][id]; row.Backend != before.Backend || row.Epoch != before.Epoch || row.Status != before.Status {
-				t.Errorf("the row of %s is %+v after the restart, it was %+v", id, row, before)
-			}
+		for id, room := range rooms {
+			p := &player{app: a, user: user, room: id, kind: legacy}
+			harness.Check(t, p.connect(t, c, token))
+			p.checkServedBy(t, room.BackendName)
 		}
-		if got := len(c.rooms(t, a)); got != rooms {
-			t.Errorf("%s has %d rooms after the restart, want %d", kind, got, rooms)
-		}
-	}
-	t.Logf("up again after %v; from the kill to the answers of %d rooms of two apps: %v", up.Round(time.Millisecond), 2*rooms, &silence)
+		checkRoomsUnchanged(t, c, a, rooms)
+	})
 }
 
-// login logs a nickname in and returns the token with the user's id.
-func (a app) login(t *testing.T, c *node, nick string) (token, user string) {
-	t.Helper()
-	token, err := c.api().Nickname(t.Context(), a.id, nick)
-	if err != nil {
-		t.Fatalf("log in: %v", err)
-	}
-	return token, userOf(t, token)
-}
-
-// onDisk says whether the data directory's login store holds the text.
-func (c *node) onDisk(t *testing.T, text string) bool {
-	t.Helper()
-	dir := c.args[slices.Index(c.args, "--data-dir")+1]
-	data, err := os.ReadFile(filepath.Join(dir, "logins.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return bytes.Contains(data, []byte(text))
-}
-
-func sameApp(a, b admin.App) bool {
-	return a.ID == b.ID && a.Listed == b.Listed && slices.Equal(a.Secrets, b.Secrets)
+func waitLoginWritten(t *testing.T, c *harness.Node, user string) {
+	harness.Until(t, "the asynchronous write of the login", func() bool {
+		data, _ := os.ReadFile(filepath.Join(c.DataDir, "logins.db"))
+		return bytes.Contains(data, []byte(user))
+	})
 }

@@ -1,234 +1,178 @@
 package node
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// witness is a player who did nothing wrong and asks again and again, and another one on a node that nothing happens to,
-// whose answers show how slow the machine itself is meanwhile.
-type witness struct{ here, elsewhere *asker }
+const backpressureWaits = `trunkline_edge_reader_waits_total{reason="backpressure"}`
 
-// bear starts a witness in p's place.
-func bear(t *testing.T, p *player) *witness {
-	t.Helper()
-	c, a := startDev(t), newApp("elsewhere")
-	a.startBackend(t, c, backendRole{Kind: legacy, Store: "store-1"})
-	q := a.join(t, c, legacy, "witness", a.create(t, c, 1)[0])
-	return &witness{here: askOn(t, p), elsewhere: askOn(t, q)}
+// probe continuously measures a player's round-trip times.
+type probe struct {
+	*player
+	stop  func()
+	times []time.Duration
 }
 
-// enough is how many answers a judgement takes.
-const enough = 30
+func startProbe(t *testing.T, of *player) *probe {
+	p := &probe{player: of}
+	p.stop = harness.Every(t, 10*time.Millisecond, func(n int) {
+		began := time.Now()
+		if _, err := p.roundTrip(fmt.Sprint("canary-payload-", n)); err != nil {
+			p.replies.Close(err)
+		}
+		p.times = append(p.times, time.Since(began))
+	})
+	return p
+}
 
-// unharmed judges what the witness has seen so far. Without other tests on the machine half the answers take less than a
-// millisecond.
-func (w *witness) unharmed(t *testing.T, while string) {
+// finish stops the probe after 30 more round trips, and checks that all have succeeded.
+func (p *probe) finish(t *testing.T) (median, worst time.Duration) {
 	t.Helper()
-	until(t, "the witness to have seen enough", func() bool { return len(w.here.p.heard()) >= enough })
-	half, most := w.here.stop()
-	halfElsewhere, mostElsewhere := w.elsewhere.stop()
-	t.Logf("%s: of %d answers to others half took %v, the slowest %v; on an idle node beside it half %v, the slowest %v", while,
-		len(w.here.p.heard()), half.Round(10*time.Microsecond), most.Round(time.Millisecond),
-		halfElsewhere.Round(10*time.Microsecond), mostElsewhere.Round(time.Millisecond))
-	if half > 100*time.Millisecond+5*halfElsewhere || most > slack+2*mostElsewhere {
-		t.Errorf("%s: others waited %v, at worst %v", while, half, most)
+	_, _, err := p.replies.Wait(harness.Context(t), len(p.replies.All())+30, func(harness.Reply) bool { return true })
+	harness.Check(t, err)
+	p.stop()
+	p.checkUndisturbed(t)
+	slices.Sort(p.times)
+	return p.times[len(p.times)/2], slices.Max(p.times)
+}
+
+// bystander probes the node under test. A second probe at an idle node measures how busy the machine is.
+type bystander struct {
+	*probe
+	baseline *probe
+}
+
+func startBystander(t *testing.T, c *harness.Node, a harness.App, kind string) bystander {
+	start := func(c *harness.Node, a harness.App) *probe {
+		return startProbe(t, join(t, c, a, kind, "bystander", createRooms(t, c, a, 1)[0]))
 	}
-	w.here.p.undisturbed(t)
+	idle := harness.NewDev(t).Start()
+	return bystander{baseline: start(idle, startApp(t, idle, "idle", legacy, 1)), probe: start(c, a)}
 }
 
-// asker has a player ask all the time; stop ends that and says how long half the answers took at most, and all.
-type asker struct {
-	p    *player
-	stop func() (half, most time.Duration)
-}
-
-func askOn(t *testing.T, p *player) *asker {
+func (b bystander) checkUnaffected(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	var took []time.Duration
-	var failed error
-	var asking sync.WaitGroup
-	asking.Go(func() {
-		tick := time.NewTicker(10 * time.Millisecond)
-		defer tick.Stop()
-		for i := 0; ctx.Err() == nil && failed == nil; i++ {
-			began := time.Now()
-			patient, done := context.WithTimeout(context.Background(), patience)
-			_, failed = p.ask(patient, fmt.Sprintf(canaryPayload+"%d", i))
-			done()
-			took = append(took, time.Since(began))
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-			}
-		}
-	})
-	a := &asker{p: p, stop: sync.OnceValues(func() (half, most time.Duration) {
-		cancel()
-		asking.Wait()
-		slices.Sort(took)
-		return took[len(took)/2], took[len(took)-1]
-	})}
-	t.Cleanup(func() {
-		a.stop()
-		if failed != nil {
-			t.Error(failed)
-		}
-	})
-	return a
+	median, worst := b.finish(t)
+	idleMedian, idleWorst := b.baseline.finish(t)
+	t.Logf("round trips: median %v, worst %v; at an idle node: %v, %v", median, worst, idleMedian, idleWorst)
+	if median > 100*time.Millisecond+5*idleMedian || worst > harness.Slack+2*idleWorst {
+		t.Error("an unrelated client was slowed down")
+	}
 }
 
-// Clients that never read are cut, each with a counted reason, before they cost memory; nobody else notices.
+// pausableConn blocks new reads while pause is locked.
+type pausableConn struct {
+	net.Conn
+	pause sync.Mutex
+}
+
+func (c *pausableConn) Read(b []byte) (int, error) {
+	c.pause.Lock()
+	conn := c.Conn
+	c.pause.Unlock()
+	return conn.Read(b)
+}
+
+// joinFrom connects a legacy client from the given IP address, without waiting for the acknowledgement.
+func joinFrom(t *testing.T, source string, c *harness.Node, a harness.App, token, room string) (*legacyclient.WebSocket, *pausableConn, error) {
+	conn := new(pausableConn)
+	ws, err := legacyclient.Dialer{Base: "ws://" + c.Client, NetDial: func(context.Context, string, string) (_ net.Conn, err error) {
+		conn.Conn, err = dialFrom(source, c.Client)
+		return conn, err
+	}}.JoinD(harness.Context(t), a.ID, token, room)
+	return ws, conn, err
+}
+
+// The node disconnects clients that never read before they use much memory, and counts the reason.
 func TestClientThatNeverReadsIsCut(t *testing.T) {
-	t.Parallel()
-	for _, kind := range kinds {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			const clients, messages, size = 20, 250, 32 << 10
-			c := startDev(t, "--buffer-memory", "16MiB")
-			good, bad := newApp("good"), newApp("bad")
-			good.startBackend(t, c, backendRole{Kind: kind, Store: "store-1"})
-			bad.startBackend(t, c, backendRole{Kind: kind, Store: "store-1"})
-			w := bear(t, good.join(t, c, kind, "witness", good.create(t, c, 1)[0]))
-			ids := bad.create(t, c, clients)
-			before, _ := c.memory(t)
-			for i := range clients {
-				v, err := bad.connects(c, newSource(), bad.token(t, c, userName(i)), ids[i])
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer v.hangUp()
-				if err := v.acknowledged(); err != nil {
-					t.Fatal(err)
-				}
-				if err := v.send(fmt.Appendf(nil, "flood %d %d", messages, size)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			const slow, memory = `trunkline_client_closed_total{reason="slow"}`, `trunkline_client_closed_total{reason="memory"}`
-			until(t, "the clients that do not read to be cut", func() bool { return c.metric(t, slow)+c.metric(t, memory) == clients })
-			_, most := c.memory(t)
-			t.Logf("%d clients that do not read were sent %d MiB each: resident memory %d MiB before, %d MiB at most", clients, messages*size/mebi, before/mebi, most/mebi)
-			if most-before > roomy(64*mebi) {
-				t.Errorf("clients that do not read cost %d MiB", (most-before)/mebi)
-			}
-			w.unharmed(t, "while clients do not read")
-		})
-	}
+	forEachKind(t, func(t *testing.T, kind string) {
+		const clients = 20
+		c := harness.NewDev(t, "--buffer-memory", "16MiB").Start()
+		a := startApp(t, c, "bad", kind, 1)
+		w := startBystander(t, c, startApp(t, c, "good", kind, 1), kind)
+		checkMemory := c.LimitMemory(64)
+		for i, room := range createRooms(t, c, a, clients) {
+			ws, conn, err := joinFrom(t, harness.NewIP(), c, a, a.Token(t, c, userName(i)), room)
+			harness.Check(t, err)
+			defer ws.Close()
+			_, err = ws.Next(harness.Context(t))
+			harness.Check(t, err)
+			conn.pause.Lock()
+			defer conn.pause.Unlock()
+			harness.Check(t, ws.Send([]byte("flood 250 32768")))
+		}
+		const slow, memory = `trunkline_client_closed_total{reason="slow"}`, `trunkline_client_closed_total{reason="memory"}`
+		harness.Within(t, 30*time.Second, "the clients to be disconnected", func() bool { return c.Metric(slow)+c.Metric(memory) == clients })
+		checkMemory()
+		w.checkUnaffected(t)
+	})
 }
 
-// A legacy backend that never reads stops its own clients only, and is cut after --tunnel-stall with a counted reason; its
-// clients stay.
+// A legacy backend that never reads blocks only its own clients. The node closes its tunnel after --tunnel-stall and
+// keeps the clients.
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	t.Parallel()
-	const clients, size = 20, 64 << 10
 	const stall = 3 * time.Second
-	c := startDev(t, "--tunnel-stall", stall.String())
-	good, bad := newApp("good"), newApp("bad")
-	good.startBackend(t, c, backendRole{Kind: legacy, Store: "store-1"})
-	w := bear(t, good.join(t, c, legacy, "witness", good.create(t, c, 1)[0]))
-	deaf := bad.deafBackend(t, c)
-	defer deaf.Close()
-	players := bad.crowd(t, c, clients, bad.create(t, c, clients/2))
+	c, a := harness.NewDev(t, "--tunnel-stall", stall.String()).Start(), harness.NewApp("bad")
+	w := startBystander(t, c, startApp(t, c, "good", legacy, 1), legacy)
+	conn, err := dialFrom(harness.NewIP(), c.Tunnel)
+	harness.Check(t, err)
+	defer conn.Close()
+	_, err = conn.Write(a.Registration("stalled"))
+	harness.Check(t, err)
+	harness.Until(t, "the backend to attach", func() bool { return c.Backends(a)["stalled"].Connected })
+	players := joinMany(t, c, a, 20, createRooms(t, c, a, 10))
 
-	before, _ := c.memory(t)
-	stop := pour(players, size)
-	until(t, "the backend's tunnel to be full", func() bool { return c.backends(t, bad)["store-1"].Queued > 0 })
-	began := time.Now()
-	const ended = `trunkline_edge_tunnels_ended_total{reason="stalled"}`
-	until(t, "the backend that does not read to be cut", func() bool { return c.metric(t, ended) == 1 })
-	took := time.Since(began)
-	waits := c.metric(t, `trunkline_edge_reader_waits_total{reason="backpressure"}`)
-	_, most := c.memory(t)
-	t.Logf("a backend that does not read was cut after %v (limit %v); readers of its clients waited %v times; resident memory %d MiB before, %d MiB at most",
-		took.Round(time.Millisecond), stall, waits, before/mebi, most/mebi)
-	if took > 2*stall+slack {
-		t.Errorf("a backend that does not read was cut after %v only", took)
+	checkMemory := c.LimitMemory(64)
+	flood(t, players)
+	harness.Until(t, "the tunnel to fill up", func() bool { return c.Backends(a)["stalled"].Queued > 0 })
+	harness.Within(t, 2*stall+harness.Slack, "the tunnel to be closed", func() bool {
+		return c.Metric(`trunkline_edge_tunnels_ended_total{reason="stalled"}`) == 1
+	})
+	if c.Metric(backpressureWaits) == 0 {
+		t.Error("the node applied no backpressure")
 	}
-	if waits == 0 {
-		t.Error("no client of the backend that does not read was held back")
-	}
-	if most-before > roomy(64*mebi) {
-		t.Errorf("a backend that does not read costs %d MiB", (most-before)/mebi)
-	}
-	w.unharmed(t, "while a backend does not read")
+	checkMemory()
+	w.checkUnaffected(t)
 	for _, p := range players {
-		p.undisturbed(t)
+		p.checkUndisturbed(t)
 	}
-	stop(players)
 }
 
-// A handler of a native backend that never returns stops its own room only, not the others of the same backend.
+// A blocked handler of a native backend does not affect the backend's other rooms.
 func TestRoomThatNeverReadsStopsNoOther(t *testing.T) {
 	t.Parallel()
-	const clients, size = 10, 64 << 10
-	c := startDev(t)
-	a := newApp("stuck")
-	a.startBackend(t, c, backendRole{Kind: native, Store: "store-1"})
-	ids := a.create(t, c, 2)
-	w := bear(t, a.join(t, c, native, "witness", ids[0]))
-	players := a.crowd(t, c, clients, ids[1:])
-	if err := players[0].send([]byte("block")); err != nil {
-		t.Fatal(err)
-	}
-	before, _ := c.memory(t)
-	stop := pour(players, size)
-	const waits = `trunkline_edge_reader_waits_total{reason="backpressure"}`
-	until(t, "the clients of the stuck room to be held back", func() bool { return c.metric(t, waits) >= clients })
-	seen := len(w.here.p.heard())
-	until(t, "the witness to have seen enough", func() bool { return len(w.here.p.heard()) > seen+enough })
-	_, most := c.memory(t)
-	t.Logf("a room that does not read: readers of its clients waited %v times; resident memory %d MiB before, %d MiB at most",
-		c.metric(t, waits), before/mebi, most/mebi)
-	if most-before > roomy(64*mebi) {
-		t.Errorf("a room that does not read costs %d MiB", (most-before)/mebi)
-	}
-	w.unharmed(t, "while a room does not read")
-	stop(players)
+	const clients = 10
+	c := harness.NewDev(t).Start()
+	a := startApp(t, c, "stuck", native, 1)
+	w := startBystander(t, c, a, native)
+	players := joinMany(t, c, a, clients, createRooms(t, c, a, 1))
+	harness.Check(t, players[0].send([]byte("block")))
+	checkMemory := c.LimitMemory(64)
+	flood(t, players)
+	harness.Until(t, "backpressure", func() bool { return c.Metric(backpressureWaits) >= clients })
+	w.checkUnaffected(t)
+	checkMemory()
 }
 
-// pour has every player send without end. The returned function ends it; what blocks in a send ends with its connection.
-func pour(players []*player, size int) (stop func([]*player)) {
-	ctx, cancel := context.WithCancel(context.Background())
-	filler := []byte(strings.Repeat("x", size))
-	var pouring sync.WaitGroup
+// flood sends large messages from every player until the test ends.
+func flood(t *testing.T, players []*player) {
+	filler := bytes.Repeat([]byte("x"), 64<<10)
 	for _, p := range players {
-		pouring.Go(func() {
+		harness.Go(t, func(ctx context.Context) {
 			for ctx.Err() == nil && p.send(filler) == nil {
 			}
 		})
+		t.Cleanup(p.leave) // unblocks send
 	}
-	return func(players []*player) {
-		cancel()
-		for _, p := range players {
-			p.leave()
-		}
-		pouring.Wait()
-	}
-}
-
-// deafBackend registers a legacy backend that reads nothing, ever.
-func (a app) deafBackend(t *testing.T, c *node) net.Conn {
-	t.Helper()
-	conn, err := dialFrom(newSource(), c.tunnel())
-	if err != nil {
-		t.Fatal(err)
-	}
-	first, err := json.Marshal(map[string]string{"appSecret": a.secret, "storeId": "store-1"})
-	if err == nil {
-		_, err = conn.Write(first)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	until(t, "the deaf backend to be attached", func() bool { return c.backends(t, a)["store-1"].Connected })
-	return conn
 }

@@ -1,2 +1,2 @@
-// Package packages has no code of its own: its test installs the package for Debian on a copy of the machine, and starts the service.
+// Package packages installs the Debian package in an isolated copy of the machine and starts its service.
 package packages

@@ -6,27 +6,24 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The script works on an overlay of the machine's files, in namespaces of its own. So the machine stays as it is.
+// The script runs in its own namespaces on an overlay file system, so it does not change the machine.
 func TestServiceOfThePackageStarts(t *testing.T) {
 	dist := os.Getenv("TRUNKLINE_DIST")
 	if dist == "" {
-		t.Skip("TRUNKLINE_DIST is not set: run `make packages`")
+		testenv.Unavailable(t, "TRUNKLINE_DIST is not set; run `make packages`")
 	}
-	for _, tool := range []string{"dpkg", "unshare", "setpriv", "ip"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("there is no %s here", tool)
-		}
-	}
+	testenv.NeedTools(t, "dpkg", "unshare", "setpriv", "ip")
 	isolated := []string{"--mount", "--net", "--pid", "--fork", "--kill-child"}
 	if out, err := exec.CommandContext(t.Context(), "unshare", append(isolated, "true")...).CombinedOutput(); err != nil {
-		t.Skipf("no namespaces: %s", out)
+		testenv.Unavailable(t, "create namespaces (needs root): %s", out)
 	}
 	arch, err := exec.CommandContext(t.Context(), "dpkg", "--print-architecture").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 	found, err := filepath.Glob(filepath.Join(dist, "trunkline_*_"+strings.TrimSpace(string(arch))+".deb"))
 	if err != nil || len(found) != 1 {
 		t.Fatalf("packages in %s: %q, %v", dist, found, err)
@@ -35,7 +32,5 @@ func TestServiceOfThePackageStarts(t *testing.T) {
 	install.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	out, err := install.CombinedOutput()
 	t.Logf("%s", out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 }

@@ -13,21 +13,23 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 type object = map[string]any
 
 var locations = []string{"BHS5", "GRA11", "SGP1"}
 
-// subnet returns the first three numbers of the addresses in a location.
+// subnet returns the first three octets of a location's addresses.
 func subnet(location string) string {
 	return fmt.Sprintf("198.19.%d", slices.Index(locations, location))
 }
 
-// cloud is the part of OpenStack's API that the module uses. Routing rules enforce its security groups.
+// cloud implements the part of the OpenStack API that the module uses. Routing rules enforce its security groups.
 type cloud struct {
 	t                         *testing.T
-	cgroups, empty, reachable string // folders
+	cgroups, empty, reachable string // directories
 
 	mu       sync.Mutex
 	count    int
@@ -35,7 +37,7 @@ type cloud struct {
 	objects  map[string]object   // by location/kind/id
 	machines map[string]*machine // by name
 	userData []string            // of all machines so far
-	doomed   string              // the location that fails at its next request for a machine
+	failNext string              // the location that fails at its next request for a machine
 	down     string
 }
 
@@ -55,13 +57,13 @@ func newCloud(t *testing.T) *cloud {
 	for _, protocol := range []string{"tcp", "udp"} { // replies go to higher ports
 		c.ip("rule add pref 30000 to 198.19.0.0/16 ipproto %s dport 1-32767 blackhole", protocol)
 	}
-	check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
+	harness.Check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
 	mux := http.NewServeMux()
 	mux.Handle("/dist/", http.StripPrefix("/dist", http.FileServer(http.Dir(os.Getenv("TRUNKLINE_DIST")))))
 	mux.HandleFunc("/v3/auth/tokens", login)
 	mux.Handle("/api/{location}/{version}/{path...}", c)
 	listener, err := net.Listen("tcp", gateway+":80")
-	check(t, err)
+	harness.Check(t, err)
 	server := &http.Server{Handler: mux}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() {
@@ -85,10 +87,10 @@ func (c *cloud) running() (machines map[string]*machine) {
 	return machines
 }
 
-// setDown cuts the API and the machines of a location off, or connects them again. The caller holds the lock.
+// setDown disconnects or reconnects a location's API and machines. The caller holds the lock.
 func (c *cloud) setDown(location string, down bool) {
 	verb := "delete"
-	if c.down, c.doomed = "", ""; down {
+	if c.down, c.failNext = "", ""; down {
 		verb, c.down = "add", location
 	}
 	c.ip("rule %s pref 1 from %s.0/24 blackhole\nrule %[1]s pref 2 to %[2]s.0/24 blackhole", verb, subnet(location))
@@ -132,7 +134,7 @@ func (c *cloud) answer(r *http.Request, body map[string]object) (int, object) {
 	location, kind, id := r.PathValue("location"), strings.ReplaceAll(strings.TrimPrefix(path[0], "os-"), "-", "_"), path[1]
 	one, key := strings.TrimSuffix(kind, "s"), location+"/"+kind+"/"+id
 	found := c.objects[key]
-	if location == c.doomed && kind == "servers" && r.Method == http.MethodPost {
+	if location == c.failNext && kind == "servers" && r.Method == http.MethodPost {
 		c.setDown(location, true)
 	}
 	named := func(name string) object { return object{"id": name, "name": name} }

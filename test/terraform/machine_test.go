@@ -11,15 +11,16 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/trunkline-edge/trunkline/test/suite"
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// gateway is the address of the test, which routes between the machines.
+// gateway is the address of the test process's namespace, which routes between the machines.
 const gateway = "198.18.0.1"
 
 type machine struct {
 	name, addr, cgroup string
-	init               *exec.Cmd
+	init               *process.Process
 }
 
 // ip runs commands of iproute2, one per line.
@@ -40,36 +41,34 @@ func (c *cloud) boot(name, addr, userData string) (*machine, error) {
 	cmd := exec.Command("testdata/boot.sh", c.empty, cgroup, addr, gateway)
 	cmd.Env, cmd.Stderr = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Pdeathsig:  syscall.SIGKILL,
 		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
-	}
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		return nil, err
 	}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
-	if err := suite.Start(cmd); err != nil {
+	p, err := process.Start(cmd)
+	if err != nil {
 		return nil, err
 	}
-	c.ip("link add m%[1]d up type veth peer name eth0 netns %[1]d\naddress add %s peer %s dev m%[1]d", cmd.Process.Pid, gateway, addr)
-	_, _ = io.WriteString(in, userData)
-	_ = in.Close()
-	// Before this byte, a command on the machine would see the real files.
+	c.ip("link add m%[1]d up type veth peer name eth0 netns %[1]d\naddress add %s peer %s dev m%[1]d", p.PID(), gateway, addr)
+	_, _ = io.WriteString(p.Stdin, userData)
+	_ = p.Stdin.Close()
+	// The script prints a byte once the machine is isolated from the host's files.
 	if _, err := out.Read(make([]byte, 1)); err != nil {
-		return nil, fmt.Errorf("boot %s: %w", name, errors.Join(cmd.Wait(), os.Remove(cgroup)))
+		return nil, fmt.Errorf("boot %s: %w", name, errors.Join(p.Wait(), os.Remove(cgroup)))
 	}
-	return &machine{name, addr, cgroup, cmd}, nil
+	return &machine{name, addr, cgroup, p}, nil
 }
 
-func (m *machine) pid() string { return strconv.Itoa(m.init.Process.Pid) }
+func (m *machine) pid() string { return strconv.Itoa(m.init.PID()) }
 
 func (m *machine) run(args ...string) ([]byte, error) {
 	return exec.Command("nsenter", append([]string{"--all", "--target", m.pid()}, args...)...).Output()
 }
 
-// setSSH makes a machine reachable or unreachable for testdata/ssh.
+// setSSH sets whether testdata/ssh can reach a machine.
 func (c *cloud) setSSH(m *machine, reachable bool) {
 	file := filepath.Join(c.reachable, m.addr)
 	if !reachable {
@@ -83,11 +82,14 @@ func (c *cloud) setSSH(m *machine, reachable bool) {
 func (c *cloud) kill(m *machine) {
 	c.setSSH(m, false)
 	log, _ := m.run("sh", "-c", "cat /var/log/trunkline-setup.log; journalctl --no-pager")
+	if hasSecret(string(log)) {
+		c.t.Errorf("the log of %s contains a secret", m.name)
+	}
 	c.ip("link delete m%s", m.pid())
-	_ = m.init.Process.Kill()
+	m.init.Kill()
 	_ = m.init.Wait()
 	if err := errors.Join(
-		os.WriteFile(filepath.Join(suite.Logs, m.name+"-"+m.pid()+".log"), log, 0o644),
+		os.WriteFile(harness.LogPath(c.t, m.name+".log"), log, 0o644),
 		exec.Command("find", m.cgroup, "-type", "d", "-delete").Run(),
 	); err != nil {
 		c.t.Errorf("clean up %s: %v", m.name, err)

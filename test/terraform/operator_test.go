@@ -8,51 +8,31 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/test/suite"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const (
-	zone     = "play.example.com"
-	patience = 2 * time.Minute
-	nodesSh  = "../../nodes.sh"
+	zone        = "play.example.com"
+	stepTimeout = 2 * time.Minute
+	nodesSh     = "../../nodes.sh"
 )
 
-// secrets are the beginnings of an invite and of a key file. The test adds the cluster's secret.
+// secrets holds the prefixes of invites and key files. The test adds the cluster's secret.
 var secrets = []string{"trunkline-invite-", "trunkline-key "}
 
 func hasSecret(text string) bool {
-	for _, secret := range secrets {
-		if strings.Contains(text, secret) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(secrets, func(secret string) bool { return strings.Contains(text, secret) })
 }
 
-func TestMain(m *testing.M) { os.Exit(suite.Run(m, hasSecret)) }
+func TestMain(m *testing.M) { harness.Main(m) }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	end, tick := time.Now().Add(patience), time.Tick(250*time.Millisecond)
-	for err := try(); err != nil; err = try() {
-		if (<-tick).After(end) {
-			t.Fatal(err)
-		}
-	}
-}
-
-// operator runs commands in a folder of a copy of deploy/terraform.
+// operator runs commands in a copy of deploy/terraform.
 type operator struct {
 	dir  string
 	env  []string
@@ -62,16 +42,16 @@ type operator struct {
 func newOperator(t *testing.T, folder string) *operator {
 	providers := os.Getenv("TRUNKLINE_PROVIDERS")
 	if providers == "" {
-		t.Skip("TRUNKLINE_PROVIDERS is not set: run `make terraform-test`")
+		testenv.Unavailable(t, "TRUNKLINE_PROVIDERS is not set; run `make terraform-test`")
 	}
 	root := t.TempDir()
-	// A clone may have the state and the variables of a real cluster. Those stay out of the copy.
-	check(t, exec.Command("sh", "-c", `tar -C ../../deploy/terraform --exclude='.terraform*' --exclude='*.tfstate*' --exclude='*.tfvars*' `+
+	// Exclude the state and variables of any real cluster in this clone.
+	harness.Check(t, exec.Command("sh", "-c", `tar -C ../../deploy/terraform --exclude='.terraform*' --exclude='*.tfstate*' --exclude='*.tfvars*' `+
 		`--exclude='*.key' -c . | tar -C "$0" -x`, root).Run())
 	testdata, err := filepath.Abs("testdata")
-	check(t, err)
+	harness.Check(t, err)
 	o := &operator{dir: filepath.Join(root, folder), vars: object{}, env: []string{
-		"PATH=" + testdata + ":" + os.Getenv("PATH"), "HOME=" + root, "TF_CLI_ARGS=-no-color", fmt.Sprint("WAIT=", patience.Seconds()),
+		"PATH=" + testdata + ":" + os.Getenv("PATH"), "HOME=" + root, "TF_CLI_ARGS=-no-color", fmt.Sprint("WAIT=", stepTimeout.Seconds()),
 		"TF_CLI_ARGS_apply=-parallelism=100", // the provider sleeps for most resources
 		"OS_AUTH_URL=http://" + gateway + "/v3", "OS_USERNAME=ann", "OS_PASSWORD=password", "OS_PROJECT_NAME=shop",
 	}}
@@ -82,8 +62,8 @@ func newOperator(t *testing.T, folder string) *operator {
 func (o *operator) try(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	vars, err := json.Marshal(o.vars)
-	check(t, err)
-	check(t, os.WriteFile(filepath.Join(o.dir, "terraform.tfvars.json"), vars, 0o600))
+	harness.Check(t, err)
+	harness.Check(t, os.WriteFile(filepath.Join(o.dir, "terraform.tfvars.json"), vars, 0o600))
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	cmd.Dir, cmd.Env = o.dir, o.env
 	out, err := cmd.CombinedOutput()
@@ -102,7 +82,7 @@ func (o *operator) run(t *testing.T, args ...string) string {
 	return out
 }
 
-// fails runs a command that has to fail with a message.
+// fails checks that a command fails with the given message.
 func (o *operator) fails(t *testing.T, message string, args ...string) {
 	t.Helper()
 	if out, err := o.try(t, args...); err == nil || !strings.Contains(out, message) {
@@ -110,7 +90,7 @@ func (o *operator) fails(t *testing.T, message string, args ...string) {
 	}
 }
 
-// setNodes sets the variable nodes. The beginning of a name chooses the location.
+// setNodes sets the Terraform variable "nodes". A name's prefix selects the location.
 func (o *operator) setNodes(names ...string) map[string]object {
 	nodes := map[string]object{}
 	for _, name := range names {
@@ -122,13 +102,13 @@ func (o *operator) setNodes(names ...string) map[string]object {
 	return nodes
 }
 
-// debianPackage returns the variable package.
+// debianPackage returns the value for the Terraform variable "package".
 func debianPackage(t *testing.T) object {
 	found, _ := filepath.Glob(filepath.Join(os.Getenv("TRUNKLINE_DIST"), "*_"+runtime.GOARCH+".deb"))
 	if len(found) != 1 {
 		t.Fatalf("packages in TRUNKLINE_DIST: %q, want one", found)
 	}
 	data, err := os.ReadFile(found[0])
-	check(t, err)
+	harness.Check(t, err)
 	return object{"url": "http://" + gateway + "/dist/" + filepath.Base(found[0]), "sha256": fmt.Sprintf("%x", sha256.Sum256(data))}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/test/suite"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 func TestModules(t *testing.T) {
@@ -29,9 +29,9 @@ func TestModules(t *testing.T) {
 
 type deployment struct {
 	*operator
-	cloud    *cloud
-	app      admin.CreatedApp
-	resident *client
+	cloud       *cloud
+	app         admin.CreatedApp
+	firstClient *harness.Client // stays connected through all steps
 }
 
 // The steps follow deploy/terraform/README.md, and each builds on the previous one.
@@ -55,7 +55,7 @@ func TestThreeRegionsFromApplyToDestroy(t *testing.T) {
 		{"replace a dead machine", d.replaceDead, 5},
 		{"add two while a region fails", d.addTwo, 7},
 		{"remove three voters at once", d.removeThree, 4},
-		{"a region is gone for good", d.abandonRegion, 3},
+		{"a region is lost permanently", d.abandonRegion, 3},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(t); d.healthy(t, step.nodes) }) {
 			return
@@ -72,34 +72,33 @@ func TestThreeRegionsFromApplyToDestroy(t *testing.T) {
 }
 
 func (d *deployment) create(t *testing.T) {
-	binary, err := suite.Binary()
-	check(t, err)
+	binary := harness.Binary(t)
 	d.run(t, "tofu", "apply", "-auto-approve")
 	d.run(t, binary, "keygen", "shop", "-o", "cluster.key")
 	key, err := os.ReadFile(filepath.Join(d.dir, "cluster.key"))
-	check(t, err)
+	harness.Check(t, err)
 	secrets = append(secrets, slices.MaxFunc(strings.Fields(string(key)), func(a, b string) int { return len(a) - len(b) }))
 	d.fails(t, "is not a key file", nodesSh, "init", "main.tf")
 	if out := d.run(t, nodesSh, "init", "cluster.key"); !strings.Contains(out, "multi-region") {
 		t.Errorf("init prints no status with the profile multi-region:\n%s", out)
 	}
 	d.fails(t, "exists already", nodesSh, "init", "cluster.key")
-	check(t, os.Remove(filepath.Join(d.dir, "cluster.key"))) // later nodes need invites
+	harness.Check(t, os.Remove(filepath.Join(d.dir, "cluster.key"))) // later nodes need invites
 }
 
 func (d *deployment) names() []string { return slices.Sorted(maps.Keys(d.cloud.running())) }
 
 func (d *deployment) status(t *testing.T) admin.ClusterStatus {
 	out, err := d.cloud.running()[d.names()[0]].run("trunkline", "status", "--json")
-	check(t, err)
+	harness.Check(t, err)
 	var status struct{ Cluster admin.ClusterStatus }
-	check(t, json.Unmarshal(out, &status))
+	harness.Check(t, json.Unmarshal(out, &status))
 	return status.Cluster
 }
 
 // healthy checks that all machines are one cluster, that rooms are reachable, and that no secret is in user data or in the state.
 func (d *deployment) healthy(t *testing.T, nodes int) {
-	eventually(t, func() error {
+	harness.Retry(t, stepTimeout, func() error {
 		s := d.status(t)
 		unwell := slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return !n.LeaseHeld || n.Leader != s.Leader })
 		if unwell || len(s.Nodes) != nodes || len(d.names()) != nodes || len(s.Voters) != min(5, (nodes-1)|1) || len(s.Unreachable) > 0 {
@@ -109,7 +108,7 @@ func (d *deployment) healthy(t *testing.T, nodes int) {
 	})
 	d.roomsAreReachable(t, d.names()...)
 	state, err := os.ReadFile(filepath.Join(d.dir, "terraform.tfstate"))
-	check(t, err)
+	harness.Check(t, err)
 	d.cloud.locked(func() {
 		if hasSecret(string(state)) || slices.ContainsFunc(d.cloud.userData, hasSecret) {
 			t.Error("a secret is in the state or in user data")
@@ -117,18 +116,19 @@ func (d *deployment) healthy(t *testing.T, nodes int) {
 	})
 }
 
-// roomsAreReachable checks the first client, and the first room and a new one at each node. A new room needs a majority of the voters.
+// roomsAreReachable checks the first client, and then an old and a new room at each node. Creating the new room requires
+// a quorum.
 func (d *deployment) roomsAreReachable(t *testing.T, nodes ...string) {
-	d.resident.echo(t)
+	checkEcho(t, d.firstClient)
 	for _, name := range nodes {
 		addr := d.cloud.running()[name].addr
 		old, fresh := connect(t, d.app, "lobby", "wss://"+addr), connect(t, d.app, rand.Text(), "quic://"+addr+":443")
-		old.echo(t)
-		fresh.echo(t)
+		checkEcho(t, old)
+		checkEcho(t, fresh)
 	}
 }
 
-// servesDelegation returns an error unless a name server has exactly the records of the output delegation.
+// servesDelegation checks that a name server has exactly the records of the Terraform output "delegation".
 func servesDelegation(addr, delegation string) error {
 	answer, _, err := (&dns.Client{Net: "tcp"}).Exchange(new(dns.Msg).SetQuestion(zone+".", dns.TypeNS), addr+":53")
 	if err != nil {
@@ -150,10 +150,10 @@ func servesDelegation(addr, delegation string) error {
 
 func (d *deployment) delegation(t *testing.T) {
 	var addresses map[string]string
-	check(t, json.Unmarshal([]byte(d.run(t, "tofu", "output", "-json", "addresses")), &addresses))
+	harness.Check(t, json.Unmarshal([]byte(d.run(t, "tofu", "output", "-json", "addresses")), &addresses))
 	delegation := d.run(t, "tofu", "output", "-raw", "delegation")
 	for _, name := range d.names() {
-		eventually(t, func() error { return servesDelegation(addresses[name], delegation) })
+		harness.Retry(t, stepTimeout, func() error { return servesDelegation(addresses[name], delegation) })
 	}
 }
 
@@ -194,9 +194,7 @@ func (d *deployment) wrongPackage(t *testing.T) {
 
 // The new machine of bhs-1 has the changed variables, so it announces the anycast address.
 func (d *deployment) replace(t *testing.T) {
-	router := exec.Command("bird", "-f", "-c", "testdata/router.conf", "-s", filepath.Join(suite.Work, "bird.ctl"))
-	check(t, suite.Start(router))
-	defer func() { _, _ = router.Process.Kill(), router.Wait() }()
+	harness.Start(t, "bird", exec.Command("bird", "-f", "-c", "testdata/router.conf", "-s", filepath.Join(harness.WorkDir, "bird.ctl")), nil)
 	before, leader, other := d.cloud.running(), d.status(t).Leader, "bhs-1"
 	if leader == other {
 		other = "gra-1"
@@ -207,14 +205,14 @@ func (d *deployment) replace(t *testing.T) {
 	}
 	d.replaced(t, before, leader, other)
 	delegation := d.run(t, "tofu", "output", "-raw", "delegation")
-	eventually(t, func() error { return servesDelegation("203.0.113.53", delegation) })
+	harness.Retry(t, stepTimeout, func() error { return servesDelegation("203.0.113.53", delegation) })
 }
 
 func (d *deployment) replaceDead(t *testing.T) {
 	before := d.cloud.running()
 	d.cloud.setSSH(before["gra-1"], false)
 	_, err := before["gra-1"].run("ip", "link", "set", "eth0", "down")
-	check(t, err)
+	harness.Check(t, err)
 	d.fails(t, "the cluster is not healthy", "env", "WAIT=1", nodesSh, "replace", "sgp-1")
 	d.run(t, nodesSh, "replace", "gra-1")
 	d.replaced(t, before, "gra-1")
@@ -223,9 +221,9 @@ func (d *deployment) replaceDead(t *testing.T) {
 	}
 }
 
-// The region has two of the five voters. It fails when the apply asks it for the new machine.
+// A region with two of the five voters fails while Terraform creates a machine in it.
 func (d *deployment) addTwo(t *testing.T) {
-	d.cloud.locked(func() { d.cloud.doomed = "GRA11" })
+	d.cloud.locked(func() { d.cloud.failNext = "GRA11" })
 	delete(d.vars, "anycast")
 	d.setNodes(append(d.names(), "bhs-3", "gra-3")...)
 	d.fails(t, "Run 'nodes.sh apply' to continue", nodesSh, "apply", "--yes")
@@ -235,10 +233,10 @@ func (d *deployment) addTwo(t *testing.T) {
 	d.run(t, nodesSh, "apply", "--yes")
 }
 
-// Three of five voters are the majority, which a plain apply would destroy.
+// A plain apply would destroy three of five voters at once and lose the quorum.
 func (d *deployment) removeThree(t *testing.T) {
 	voters := slices.Sorted(slices.Values(d.status(t).Voters))
-	// The last of the five is sgp-1. Of the others, a first node stays for the backend and the first client.
+	// Keep sgp-1, which sorts last, and one initial node for the backend and the first client.
 	going := voters[1:4]
 	d.setNodes(slices.DeleteFunc(d.names(), func(name string) bool { return slices.Contains(going, name) })...)
 	want := "DELETES the machines of: " + strings.Join(going, " ") + "\nnodes.sh: nothing was done"
@@ -263,7 +261,7 @@ func (d *deployment) abandonRegion(t *testing.T) {
 // An operator with a new address has no SSH until the firewall has changed. No machine may be deleted without SSH.
 func TestApplyChangesTheFirewallWithoutSSH(t *testing.T) {
 	o := newOperator(t, "examples")
-	check(t, os.WriteFile(filepath.Join(o.dir, "main.tf"), []byte(`
+	harness.Check(t, os.WriteFile(filepath.Join(o.dir, "main.tf"), []byte(`
 		variable "operators" { default = "old" }
 		variable "nodes" { default = ["a", "b"] }
 		resource "terraform_data" "firewall" { input = var.operators }

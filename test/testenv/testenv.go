@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"regexp"
 	"strconv"
 	"testing"
 )
@@ -64,4 +65,19 @@ func NeedTools(t testing.TB, programs ...string) {
 			Unavailable(t, "%s is not installed; .ci/run lists the required packages", program)
 		}
 	}
+}
+
+// SecretPattern matches text that must never be logged: the tests' canaries, tokens, private keys, key files and invites.
+var SecretPattern = regexp.MustCompile(
+	`canary-(secret|payload|token)|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]{16,}|BEGIN [A-Z ]*PRIVATE KEY|[\w-]{43} primary|trunkline-invite-[\w-]{20}`)
+
+// HasTools reports whether all programs are on the PATH. It records missing ones in a subtest that calls NeedTools.
+func HasTools(t *testing.T, programs ...string) bool {
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Run(program, func(t *testing.T) { NeedTools(t, program) })
+			return false
+		}
+	}
+	return true
 }

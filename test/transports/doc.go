@@ -1,6 +1,5 @@
-// Package transports has one table of cases that every client passes over every transport. Each case runs three times, side by side: with
-// the backend at the client's node, with the backend at another node, and with only one node. Cases that end a node need the other nodes.
+// Package transports runs one table of cases with every client on every transport. The backend is at the client's node,
+// at another node, or at a standalone node.
 //
-// A driver hides which client it drives: package sdk in this process, sdk/js in Chromium, or a program with sdk/c or sdk/godot. Cases of a
-// client skip where its program is missing.
+// A driver hides which client is in use: package sdk, sdk/js in Chromium, or a program with sdk/c or sdk/godot.
 package transports

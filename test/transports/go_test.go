@@ -3,45 +3,36 @@ package transports
 import (
 	"bytes"
 	"context"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
 	"slices"
+	"testing"
 
-	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 // goClient drives a client of package sdk.
 type goClient struct {
-	*events
-	client *sdk.Client
-	end    func()
+	events
+	client *harness.Client
 }
 
-// inGo is the client of package sdk at the addresses that addr returns.
-func inGo(name, transport string, addr func(*process.Dev) string) kind {
-	return kind{name: name, transport: transport, open: func(w *world, at place) (driver, error) {
+// inGo returns the client of package sdk. The addr function selects the transport.
+func inGo(name, transport string, addr func(*harness.Node) string) kind {
+	return kind{name: name, transport: transport, open: func(w *fixture, at destination) driver {
 		var addrs []string
-		roots := x509.NewCertPool()
 		for _, n := range at.nodes {
 			addrs = append(addrs, addr(n))
-			ca, err := os.ReadFile(n.CAFile)
-			if err != nil || !roots.AppendCertsFromPEM(ca) {
-				return nil, fmt.Errorf("read the CA of a node: %w", err)
-			}
 		}
-		return openInGo(w, at, addrs, roots)
+		return openInGo(w.t, at, addrs)
 	}}
 }
 
-func openInGo(w *world, at place, addrs []string, roots *x509.CertPool) (*goClient, error) {
-	c := &goClient{events: newEvents()}
-	var err error
-	c.client, err = sdk.NewClient(sdk.ClientConfig{
-		Addrs: addrs, InOrder: true, App: at.app, Room: at.room, Token: at.token, RootCAs: roots, Keep: 4 << 20, Log: slog.New(slog.DiscardHandler),
+func openInGo(t *testing.T, at destination, addrs []string) *goClient {
+	c := new(goClient)
+	c.client = at.app.Connect(t, sdk.ClientConfig{
+		Addrs: addrs, InOrder: true, Room: at.room, Token: at.token, RootCAs: at.nodes[0].RootCAs(), Keep: 4 << 20, Log: slog.New(slog.DiscardHandler),
 		OnConnected: func(to sdk.Connected) { c.add(event{What: "connected", Node: slices.Index(addrs, to.Addr)}) },
 		OnMessage:   func(data []byte) { c.add(event{What: "message", Data: bytes.Clone(data)}) },
 		OnGap: func(g sdk.Gap) {
@@ -53,23 +44,12 @@ func openInGo(w *world, at place, addrs []string, roots *x509.CertPool) (*goClie
 			}
 		},
 	})
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if closed, ok := errors.AsType[*sdk.CloseError](c.client.Run(ctx)); ok {
+	harness.Go(t, func(ctx context.Context) {
+		if closed, ok := errors.AsType[*sdk.CloseError](c.client.Messages.WaitClosed(ctx)); ok {
 			c.add(event{What: "closed", Code: int(closed.Code), Reason: closed.Reason})
 		}
-	}()
-	c.end = func() {
-		cancel()
-		<-ended
-	}
-	w.t.Cleanup(c.end)
-	return c, nil
+	})
+	return c
 }
 
 func (c *goClient) send(messages ...[]byte) error {
@@ -84,6 +64,6 @@ func (c *goClient) send(messages ...[]byte) error {
 func (c *goClient) sendUnreliable(message []byte) error { return c.client.SendUnreliable(message) }
 
 func (c *goClient) leave(ctx context.Context) error {
-	defer c.end()
+	defer c.client.Stop()
 	return c.client.Flush(ctx)
 }

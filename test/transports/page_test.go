@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/test/chromium"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 //go:embed testdata/player.js
@@ -15,41 +15,32 @@ var playerJS string
 
 // pageClient drives a client of sdk/js in Chromium.
 type pageClient struct {
-	*events
-	page *chromium.Page
-	id   string // the expression of the client in the page
+	events
+	page *harness.Page
+	id   string // a JavaScript expression for the client
 }
 
 var lastPageClient atomic.Int32
 
-// inPage is the client of sdk/js. On WebTransport it has datagrams.
+// inPage returns the client of sdk/js.
 func inPage(name, transport string) kind {
-	return kind{name: name, transport: transport, missing: chromium.Missing(), open: func(w *world, at place) (driver, error) {
-		nodes := make([]string, len(at.nodes))
-		for i, n := range at.nodes {
-			nodes[i] = "http://" + n.Client
-		}
-		options, err := json.Marshal(map[string]any{
-			"nodes": nodes, "app": at.app, "room": at.room, "token": at.token, "unreliable": transport == "webtransport",
+	return kind{name: name, transport: transport, tools: []string{"chromium"}, open: func(w *fixture, at destination) driver {
+		options, _ := json.Marshal(map[string]any{
+			"nodes": at.nodes.URLs(), "app": at.app.ID, "room": at.room, "token": at.token, "unreliable": transport == "webtransport",
 		})
-		if err != nil {
-			return nil, err
-		}
 		id := lastPageClient.Add(1)
-		c := &pageClient{events: newEvents(), page: w.page, id: fmt.Sprintf("players[%d]", id)}
-		if err := c.page.Run(w.t.Context(), fmt.Sprintf("const id = %d, options = %s;\n%s", id, options, playerJS), nil); err != nil {
-			return nil, err
-		}
-		go c.listen(w.t.Context())
-		return c, nil
+		c := &pageClient{page: w.page, id: fmt.Sprintf("players[%d]", id)}
+		harness.Check(w.t, c.page.Eval(harness.Context(w.t), fmt.Sprintf("const id = %d, options = %s;\n%s", id, options, playerJS), nil))
+		harness.Go(w.t, c.listen)
+		return c
 	}}
 }
 
-// listen takes what the client tells until it is closed.
+// listen collects the client's events until it is closed.
 func (c *pageClient) listen(ctx context.Context) {
 	for {
 		var notes []event
-		if err := c.page.Run(ctx, "return "+c.id+".take()", &notes); err != nil {
+		if err := c.page.Eval(ctx, "return "+c.id+".take()", &notes); err != nil {
 			return
 		}
 		c.add(notes...)
@@ -64,13 +55,13 @@ func (c *pageClient) send(messages ...[]byte) error {
 	if err != nil {
 		return err
 	}
-	return c.page.Run(context.Background(), fmt.Sprintf("for (const m of %s) %s.room.send(Uint8Array.fromBase64(m))", text, c.id), nil)
+	return c.page.Eval(context.Background(), fmt.Sprintf("for (const m of %s) %s.room.send(Uint8Array.fromBase64(m))", text, c.id), nil)
 }
 
 func (c *pageClient) sendUnreliable(message []byte) error {
-	return c.page.Run(context.Background(), fmt.Sprintf("%s.room.send(%q, { unreliable: true })", c.id, message), nil)
+	return c.page.Eval(context.Background(), fmt.Sprintf("%s.room.send(%q, { unreliable: true })", c.id, message), nil)
 }
 
 func (c *pageClient) leave(ctx context.Context) error {
-	return c.page.Run(ctx, "await "+c.id+".room.close()", nil)
+	return c.page.Eval(ctx, "await "+c.id+".room.close()", nil)
 }

@@ -7,32 +7,45 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// pace is the pause between the messages of a client that talks while something breaks.
+// pace is the interval between a client's messages during a fault.
 const pace = 20 * time.Millisecond
 
-// player plays one case with one client. In every case it checks that the backend handles each message once and in order. It also checks
-// that the client gets each reply at most once and in order, and a gap when one is missing.
+// player runs one case with one client. It checks that the backend handles each message once and in order. It also
+// checks that replies arrive in order, with a gap for any that are missing.
 type player struct {
 	kind
 	driver
 	backend *backend
 	user    string
-	ready   func()          // tells the test that what it breaks may break now
-	broken  <-chan struct{} // closed when it has broken
+	ready   func()          // signals that the fault may be injected
+	broken  <-chan struct{} // closed after the fault
 
-	sent    []string
-	replies int      // how many of sent have come back, or are missing
-	gap     bool     // the last event was a gap
-	room    []string // messages to the whole room
-	loose   []string // unreliable messages
-	node    int      // the client is connected to this node
-	closed  *event
+	joins   eventlog.Log[sdk.Info] // as seen by the backend
+	handled eventlog.Log[string]   // reliable messages that the backend has handled
+
+	sent       []string
+	replies    int      // the number of replies received or skipped
+	gap        bool     // the last event was a gap
+	broadcasts []string // messages to the whole room
+	unreliable []string // unreliable messages
+	node       int      // the client is connected to this node
+	closed     *event
 }
 
-// say sends messages that must arrive.
-func (p *player) say(messages ...string) error {
+func (p *player) connect(w *fixture, nodes harness.Cluster, room string) {
+	token, err := sdk.IssueToken(sdk.Secret(p.backend.app.Secret), sdk.UserToken{User: p.user})
+	harness.Check(w.t, err)
+	p.driver = p.open(w, destination{nodes, p.backend.app, room, token})
+}
+
+// sendText sends reliable messages.
+func (p *player) sendText(messages ...string) error {
 	data := make([][]byte, len(messages))
 	for i, m := range messages {
 		data[i] = []byte(m)
@@ -41,12 +54,12 @@ func (p *player) say(messages ...string) error {
 	return p.send(data...)
 }
 
-// until takes events until one matches.
+// until processes events until one matches.
 func (p *player) until(ctx context.Context, what string, match func(event) bool) (event, error) {
 	for {
-		e, err := p.next(ctx)
+		e, err := p.Next(ctx)
 		if err == nil {
-			err = p.take(e)
+			err = p.record(e)
 		}
 		if err != nil {
 			return e, fmt.Errorf("wait for %s: %w", what, err)
@@ -60,15 +73,15 @@ func (p *player) until(ctx context.Context, what string, match func(event) bool)
 	}
 }
 
-// take records an event and checks it.
-func (p *player) take(e event) error {
+// record records an event and checks it.
+func (p *player) record(e event) error {
 	switch e.What {
 	case "connected":
 		p.node = e.Node
 	case "closed":
 		p.closed = &e
 	case "lost":
-		return errors.New("the client reports messages as lost, but the backend lives")
+		return errors.New("the client reported lost messages although the backend is running")
 	case "gap":
 		p.gap = true
 	case "message":
@@ -79,11 +92,11 @@ func (p *player) take(e event) error {
 
 func (p *player) reply(m string) error {
 	if strings.HasPrefix(m, "~") {
-		p.loose = append(p.loose, m)
+		p.unreliable = append(p.unreliable, m)
 		return nil
 	}
 	if strings.HasPrefix(m, "*") {
-		p.room = append(p.room, m)
+		p.broadcasts = append(p.broadcasts, m)
 		if !strings.HasPrefix(m, "*"+p.user+" ") {
 			return nil
 		}
@@ -93,47 +106,47 @@ func (p *player) reply(m string) error {
 	})
 	switch {
 	case skipped < 0:
-		return fmt.Errorf("the reply %.40q came twice or in a wrong place, after %d others", m, p.replies)
+		return fmt.Errorf("duplicate or reordered reply %.40q after %d others", m, p.replies)
 	case skipped > 0 && !p.gap:
-		return fmt.Errorf("%d replies are missing before %.40q, and the client did not say so", skipped, m)
+		return fmt.Errorf("%d replies are missing before %.40q without a gap", skipped, m)
 	}
 	p.replies += skipped + 1
 	p.gap = false
 	return nil
 }
 
-// hears waits for the reply to a message.
-func (p *player) hears(ctx context.Context, m string) error {
+// awaitReply waits for the reply to a message.
+func (p *player) awaitReply(ctx context.Context, m string) error {
 	_, err := p.until(ctx, fmt.Sprintf("the reply to %.40q", m), func(e event) bool { return e.What == "message" && string(e.Data) == m })
 	return err
 }
 
-// asks sends a message and waits for its reply.
-func (p *player) asks(ctx context.Context, m string) error {
-	if err := p.say(m); err != nil {
+// roundTrip sends a message and waits for its reply.
+func (p *player) roundTrip(ctx context.Context, m string) error {
+	if err := p.sendText(m); err != nil {
 		return err
 	}
-	return p.hears(ctx, m)
+	return p.awaitReply(ctx, m)
 }
 
-// talks sends numbered messages before, while and after something breaks.
-func (p *player) talks(ctx context.Context) error {
+// sendThroughFault sends numbered messages before, during and after the fault.
+func (p *player) sendThroughFault(ctx context.Context) error {
 	tick := time.NewTicker(pace)
 	defer tick.Stop()
 	broken := p.broken
 	for i, more := 0, 10; more > 0; i++ {
-		if err := p.say(fmt.Sprint("message ", i)); err != nil {
+		if err := p.sendText(fmt.Sprint("message ", i)); err != nil {
 			return err
 		}
 		if i == 0 {
-			if err := p.hears(ctx, "message 0"); err != nil {
+			if err := p.awaitReply(ctx, "message 0"); err != nil {
 				return err
 			}
 		}
 		if i == 10 {
 			p.ready()
 		}
-		if i == 100 && broken != nil { // the machine is busy, and other clients need it to get ready
+		if i == 100 && broken != nil { // slow down so that the other clients can get ready
 			tick.Reset(10 * pace)
 		}
 		if broken == nil {
@@ -144,20 +157,20 @@ func (p *player) talks(ctx context.Context) error {
 			broken = nil
 		case <-tick.C:
 		case <-ctx.Done():
-			return errors.New("nothing broke")
+			return errors.New("timed out waiting for the fault")
 		}
 	}
 	return nil
 }
 
-// accounts ends the client and compares what the backend has handled with what the client has sent.
-func (p *player) accounts(ctx context.Context) error {
+// finish stops the client and checks that the backend has handled exactly the sent messages.
+func (p *player) finish(ctx context.Context) error {
 	if p.closed == nil {
 		if err := p.leave(ctx); err != nil {
 			return fmt.Errorf("leave: %w", err)
 		}
 	}
-	handled := p.backend.handledOf(p.user)
+	handled := p.handled.All()
 	for i, m := range handled {
 		if i >= len(p.sent) || m != p.sent[i] {
 			return fmt.Errorf("the backend has handled %.40q as message %d of %d", m, i+1, len(p.sent))

@@ -1,7 +1,6 @@
 package transports
 
 import (
-	"bufio"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -12,144 +11,70 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
+	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/test/suite"
+	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// program drives a client that is a program of its own. It gets the room, the token and the ports of the nodes as arguments. It prints an
-// event a line, and reads commands: "send DATA", "loose DATA" and "leave". DATA is in base64.
+// program drives a client in a separate process. Its arguments are the room, the token and the nodes' ports. It prints
+// one event per line, and reads the commands "send BASE64", "loose BASE64" (unreliable) and "leave".
 type program struct {
-	*events
-	in    io.Writer
-	ended chan struct{}
+	events
+	process *harness.Process
+	in      io.Writer
 }
 
-// playerC compiles the program once.
-var playerC = sync.OnceValues(func() (string, error) {
-	program := filepath.Join(suite.Work, "player")
-	out, err := exec.Command("gcc", "-O1", "-Wall", "-Wextra", "-Werror", "testdata/player.c", "-o", program, "-lssl", "-lcrypto").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("compile player.c: %w\n%s", err, out)
-	}
-	return program, nil
-})
-
-// inC is the client of sdk/c.
+// inC returns the client of sdk/c.
 func inC(name, transport string) kind {
-	k := kind{name: name, transport: transport, largest: 32 << 10, open: func(w *world, at place) (driver, error) {
-		path, err := playerC()
-		if err != nil {
-			return nil, err
-		}
-		return openProgram(w, at, path)
+	return kind{name: name, transport: transport, tools: []string{"gcc"}, largest: 32 << 10, open: func(w *fixture, at destination) driver {
+		return openProgram(w.t, at, harness.BuildC(w.t, "gcc", "testdata/player.c"))
 	}}
-	if _, err := exec.LookPath("gcc"); err != nil {
-		k.missing = "the C compiler is missing: apt-get install gcc"
-	} else if _, err := os.Stat("/usr/include/openssl/ssl.h"); err != nil {
-		k.missing = "OpenSSL is missing: apt-get install libssl-dev"
-	}
-	return k
 }
 
-// inGodot is the client of sdk/godot, in a game with less than 20 frames a second.
+// inGodot returns the client of sdk/godot, running at less than 20 frames per second. It reads its commands from a
+// socket.
 func inGodot(name, transport string) kind {
 	const engine = "godot3-server"
-	k := kind{name: name, transport: transport, largest: 32 << 10, open: func(w *world, at place) (driver, error) {
+	return kind{name: name, transport: transport, tools: []string{engine}, largest: 32 << 10, open: func(w *fixture, at destination) driver {
 		script, err := filepath.Abs("testdata/player.gd")
-		if err != nil {
-			return nil, err
-		}
+		harness.Check(w.t, err)
 		commands, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-		if err != nil {
-			return nil, err
-		}
+		harness.Check(w.t, err)
 		defer commands.Close()
-		_ = commands.SetDeadline(time.Now().Add(patience))
-		p, err := openProgram(w, at, engine, "--frame-delay", "50", "--path", "../../sdk/godot", "-s", script, fmt.Sprint(commands.Addr().(*net.TCPAddr).Port))
-		if err != nil {
-			return nil, err
-		}
+		_ = commands.SetDeadline(time.Now().Add(harness.Timeout))
+		p := openProgram(w.t, at, engine, "--frame-delay", "50", "--path", "../../sdk/godot", "-s", script, fmt.Sprint(commands.Addr().(*net.TCPAddr).Port))
 		p.in, err = commands.Accept()
-		return p, err
+		harness.Check(w.t, err)
+		return p
 	}}
-	if _, err := exec.LookPath(engine); err != nil {
-		k.missing = "Godot is missing: apt-get install godot3-server"
-	}
-	return k
 }
 
-func openProgram(w *world, at place, path string, args ...string) (*program, error) {
-	args = append(args, at.room, at.token)
-	var roots []byte
+func openProgram(t *testing.T, at destination, path string, args ...string) *program {
+	cmd := exec.Command(path, append(args, at.room, at.token)...)
 	for _, n := range at.nodes {
-		_, port, err := net.SplitHostPort(n.UDP)
-		if err != nil {
-			return nil, err
-		}
-		ca, err := os.ReadFile(n.CAFile)
-		if err != nil {
-			return nil, err
-		}
-		args, roots = append(args, port), append(roots, ca...)
+		_, port, _ := net.SplitHostPort(n.UDP)
+		cmd.Args = append(cmd.Args, port)
 	}
-	home, err := os.MkdirTemp(suite.Work, "program-")
-	if err != nil {
-		return nil, err
-	}
-	file := filepath.Join(home, "roots.pem")
-	if err := os.WriteFile(file, roots, 0o600); err != nil {
-		return nil, err
-	}
-	cmd := exec.Command(path, args...)
-	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+file, "HOME="+home)
-	var said strings.Builder
-	cmd.Stderr = &said
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		return nil, err
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := suite.Start(cmd); err != nil {
-		return nil, err
-	}
-	p := &program{events: newEvents(), in: in, ended: make(chan struct{})}
-	go func() {
-		defer close(p.ended)
-		p.listen(out)
-		_ = cmd.Wait()
-	}()
-	w.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-p.ended
-		if w.t.Failed() {
-			w.t.Logf("%s: %s", path, &said)
-		}
-	})
-	return p, nil
+	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+at.nodes[0].CAFile, "HOME="+t.TempDir())
+	p := new(program)
+	p.process = harness.Start(t, filepath.Base(path), cmd, p.onLine)
+	p.in = p.process.Stdin
+	return p
 }
 
-// listen reads events: a word, and what belongs to it.
-func (p *program) listen(out io.Reader) {
-	lines := bufio.NewScanner(out)
-	lines.Buffer(nil, 4*mebi)
-	for lines.Scan() {
-		what, more, _ := strings.Cut(lines.Text(), " ")
-		e := event{What: what}
-		switch what {
-		case "connected":
-			_, _ = fmt.Sscan(more, &e.Node)
-		case "message":
-			e.Data, _ = base64.StdEncoding.DecodeString(more)
-		case "closed":
-			_, _ = fmt.Sscan(more, &e.Code)
-		}
-		p.add(e)
+func (p *program) onLine(line string) {
+	what, value, _ := strings.Cut(line, " ")
+	e := event{What: what}
+	switch what {
+	case "connected":
+		_, _ = fmt.Sscan(value, &e.Node)
+	case "message":
+		e.Data, _ = base64.StdEncoding.DecodeString(value)
+	case "closed":
+		_, _ = fmt.Sscan(value, &e.Code)
 	}
+	p.add(e)
 }
 
 func (p *program) send(messages ...[]byte) error {
@@ -171,9 +96,9 @@ func (p *program) leave(ctx context.Context) error {
 		return err
 	}
 	select {
-	case <-p.ended:
+	case <-p.process.Done():
 		return nil
 	case <-ctx.Done():
-		return errors.New("the program does not end")
+		return errors.New("timed out waiting for the program to exit")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The bytes were recorded from a coordinator of the time.
+// The bytes were recorded from a Hathora coordinator.
 func TestParseFramesOfACoordinator(t *testing.T) {
 	const room = 0x0123456789abcdef
 	for _, c := range []struct {

@@ -1,12 +1,7 @@
-// Package legacyclient is a client of the old protocols, written from their description and apart from the coordinator's
-// own codec: a mistake in that codec cannot hide behind itself here.
+// Package legacyclient implements the Hathora client protocols, independently of the node's codec.
 //
-// It speaks WebSocket revisions A to E and the TCP protocol of port 7148, and the HTTP calls that come before them. Where
-// the published clients had a habit that a server must live with (the whole first TCP chunk taken for a message, data
-// sent before the acknowledgement), it has the habit too.
+// It supports WebSocket revisions A to E and the TCP protocol. It reproduces the quirks of the published clients, such
+// as treating the first TCP read as one message. It leaves the validation of messages to the tests.
 //
-// It refuses nothing on a server's behalf: what arrives is handed on as it came, for the test to judge.
-//
-// Each connection has one goroutine that reads, owned by the connection: it ends with the socket, at the latest when
-// Close is called.
+// Each connection owns one reading goroutine, which ends when the connection closes.
 package legacyclient

@@ -19,7 +19,7 @@ func appendString(b []byte, s string) []byte {
 	return append(appendUVarint(b, uint64(len(s))), s...)
 }
 
-// FirstB is the first message of revision B: create is byte 0, join byte 1.
+// FirstB returns the first message of revision B. Its first byte is 0 to create a room and 1 to join one.
 func FirstB(token string, create bool, state uint64) []byte {
 	if create {
 		return appendString([]byte{0}, token)
@@ -27,12 +27,12 @@ func FirstB(token string, create bool, state uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString([]byte{1}, token), state)
 }
 
-// FirstC is the first message of revision C.
+// FirstC returns the first message of revision C.
 func FirstC(token string, state uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString([]byte{0}, token), state)
 }
 
-// Handshake is what a client writes first on port 7148.
+// Handshake returns the first bytes of the TCP protocol.
 func Handshake(token, app string, state uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString(appendString(nil, token), app), state)
 }

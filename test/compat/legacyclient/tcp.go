@@ -7,26 +7,18 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
 )
 
-// ErrFirstByte is what connect failed with in the published client when the first chunk did not begin with 0x00.
+// ErrFirstByte reports a first chunk that does not begin with 0x00, which the published client rejects.
 var ErrFirstByte = errors.New("unknown message type in the first chunk")
 
-// firstChunk is how much the published client could take as one chunk.
+// firstChunk is the size of the published client's read buffer.
 const firstChunk = 64 << 10
 
 // TCP is one connection on port 7148. Writing is safe for concurrent use.
-type TCP struct {
-	conn net.Conn
-	in   *queue
-	read sync.WaitGroup
+type TCP struct{ connection }
 
-	mu sync.Mutex // serialises frames
-}
-
-// DialTCP connects and writes the handshake. Like the published client it takes the whole first chunk that it reads for
-// the first message, without framing, and refuses one that does not begin with 0x00.
+// DialTCP connects and sends the handshake. Like the published client, it treats the first read as one unframed message.
 func DialTCP(ctx context.Context, addr, token, app string, state uint64) (*TCP, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)
@@ -37,15 +29,15 @@ func DialTCP(ctx context.Context, addr, token, app string, state uint64) (*TCP, 
 		conn.Close()
 		return nil, fmt.Errorf("write the handshake: %w", err)
 	}
-	c := &TCP{conn: conn, in: newQueue()}
-	c.read.Go(func() { c.in.finish(&Closed{Err: c.readAll()}) })
+	c := &TCP{connection{conn: conn}}
+	c.read.Go(func() { c.in.Close(&Closed{Err: c.readAll()}) })
 	return c, nil
 }
 
 // Send sends one message.
 func (c *TCP) Send(data []byte) error { return c.write(0, data) }
 
-// Pong answers an application's ping.
+// Pong replies to an application-level ping.
 func (c *TCP) Pong() error { return c.write(1, nil) }
 
 func (c *TCP) write(kind byte, data []byte) error {
@@ -59,18 +51,6 @@ func (c *TCP) write(kind byte, data []byte) error {
 	return nil
 }
 
-// Next returns the oldest message that was not asked for yet. After the last one its error is a *Closed.
-func (c *TCP) Next(ctx context.Context) (Message, error) { return c.in.next(ctx) }
-
-// Waiting is how many messages have arrived that nobody asked for.
-func (c *TCP) Waiting() int { return c.in.waiting() }
-
-// Close ends the connection and waits for the reader.
-func (c *TCP) Close() {
-	c.conn.Close()
-	c.read.Wait()
-}
-
 func (c *TCP) readAll() error {
 	chunk := make([]byte, firstChunk)
 	n, err := c.conn.Read(chunk)
@@ -80,7 +60,7 @@ func (c *TCP) readAll() error {
 	if chunk[0] != 0 {
 		return fmt.Errorf("%w: %d", ErrFirstByte, chunk[0])
 	}
-	c.in.put(Message{Data: chunk[:n]})
+	c.in.Add(Message{Data: chunk[:n]})
 	for {
 		var head [4]byte
 		if _, err := io.ReadFull(c.conn, head[:]); err != nil {
@@ -90,6 +70,6 @@ func (c *TCP) readAll() error {
 		if _, err := io.ReadFull(c.conn, data); err != nil {
 			return err
 		}
-		c.in.put(Message{Data: data})
+		c.in.Add(Message{Data: data})
 	}
 }

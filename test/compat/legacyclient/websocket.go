@@ -5,49 +5,27 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"strconv"
-	"sync"
 
 	"github.com/gobwas/ws"
 )
 
-// Dialer says where a WebSocket server is.
+// Dialer opens WebSocket connections to a node.
 type Dialer struct {
-	Base   string      // "ws://host:port" or "wss://host:port"
-	TLS    *tls.Config // for wss
-	Origin string      // sent when not empty, as browsers do
+	Base    string                                                            // "ws://host:port" or "wss://host:port"
+	TLS     *tls.Config                                                       // for wss
+	NetDial func(ctx context.Context, network, addr string) (net.Conn, error) // optional
 }
 
 // WebSocket is one open WebSocket connection. Writing is safe for concurrent use.
-type WebSocket struct {
-	conn net.Conn
-	in   *queue
-	read sync.WaitGroup
-
-	mu sync.Mutex // serialises frames
-}
-
-// Refused is the answer of a server that did not upgrade.
-type Refused struct{ Status int }
-
-func (r *Refused) Error() string { return fmt.Sprintf("refused with status %d", r.Status) }
+type WebSocket struct{ connection }
 
 // Open connects to a path and sends nothing.
 func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
-	dialer := ws.Dialer{TLSConfig: d.TLS}
-	if d.Origin != "" {
-		dialer.Header = ws.HandshakeHeaderHTTP(http.Header{"Origin": {d.Origin}})
-	}
-	conn, early, _, err := dialer.Dial(ctx, d.Base+path)
-	var status ws.StatusError
-	if errors.As(err, &status) {
-		return nil, &Refused{Status: int(status)}
-	}
+	conn, early, _, err := ws.Dialer{TLSConfig: d.TLS, NetDial: d.NetDial}.Dial(ctx, d.Base+path)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", d.Base, err)
 	}
@@ -55,8 +33,8 @@ func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 	if early != nil {
 		r = io.MultiReader(early, conn)
 	}
-	w := &WebSocket{conn: conn, in: newQueue()}
-	w.read.Go(func() { w.in.finish(w.readAll(bufio.NewReader(r))) })
+	w := &WebSocket{connection{conn: conn}}
+	w.read.Go(func() { w.in.Close(w.readAll(bufio.NewReader(r))) })
 	return w, nil
 }
 
@@ -85,8 +63,7 @@ func (d Dialer) JoinC(ctx context.Context, app, token string, state uint64) (*We
 	return d.open(ctx, "/"+app, binaryFrame(FirstC(token, state)))
 }
 
-// JoinD joins by revision D. The first message of the server is its acknowledgement, which is left for the caller: some
-// of the published clients swallowed it and some handed it to the application.
+// JoinD joins by revision D. The caller receives the node's acknowledgement as the first message.
 func (d Dialer) JoinD(ctx context.Context, app, token, state string) (*WebSocket, error) {
 	first, err := json.Marshal(struct {
 		State string `json:"stateId"`
@@ -145,13 +122,7 @@ func (w *WebSocket) SendParts(parts ...[]byte) error {
 	return nil
 }
 
-// Next returns the oldest message that was not asked for yet. After the last one its error is a *Closed.
-func (w *WebSocket) Next(ctx context.Context) (Message, error) { return w.in.next(ctx) }
-
-// Waiting is how many messages have arrived that nobody asked for.
-func (w *WebSocket) Waiting() int { return w.in.waiting() }
-
-// Leave says goodbye with a code, 0 for none, and closes the connection.
+// Leave sends a close frame and closes the connection. Code 0 sends an empty frame.
 func (w *WebSocket) Leave(code int) {
 	var body []byte
 	if code != 0 {
@@ -159,12 +130,6 @@ func (w *WebSocket) Leave(code int) {
 	}
 	w.write(ws.NewCloseFrame(body))
 	w.Close()
-}
-
-// Close ends the connection without a word, as a lost network does, and waits for the reader.
-func (w *WebSocket) Close() {
-	w.conn.Close()
-	w.read.Wait()
 }
 
 func (w *WebSocket) write(f ws.Frame) error {
@@ -176,7 +141,7 @@ func (w *WebSocket) write(f ws.Frame) error {
 	return nil
 }
 
-// readAll queues messages until the connection ends and says how it ended.
+// readAll records messages until the connection ends, and returns the reason.
 func (w *WebSocket) readAll(r io.Reader) *Closed {
 	var message []byte
 	var kind ws.OpCode
@@ -199,14 +164,14 @@ func (w *WebSocket) readAll(r io.Reader) *Closed {
 			}
 			message = append(message, f.Payload...)
 			if f.Header.Fin {
-				w.in.put(Message{Text: kind == ws.OpText, Data: message})
+				w.in.Add(Message{Text: kind == ws.OpText, Data: message})
 				message = nil
 			}
 		}
 	}
 }
 
-// maxPayload is the most that a test lets a server send in one frame.
+// maxPayload is the size limit of a received frame.
 const maxPayload = 64 << 20
 
 func readFrame(r io.Reader) (ws.Frame, error) {
@@ -215,12 +180,12 @@ func readFrame(r io.Reader) (ws.Frame, error) {
 		return ws.Frame{}, err
 	}
 	if h.Length > maxPayload || h.Masked {
-		return ws.Frame{}, fmt.Errorf("a frame that no server may send: %+v", h)
+		return ws.Frame{}, fmt.Errorf("oversized or masked frame: %+v", h)
 	}
 	f := ws.Frame{Header: h, Payload: make([]byte, h.Length)}
 	_, err = io.ReadFull(r, f.Payload)
 	return f, err
 }
 
-// ParseState reads a state id the way the published clients did: base 36, any case, leading zeros allowed.
+// ParseState parses a room ID like the published clients: base 36, in any case, with optional leading zeros.
 func ParseState(s string) (uint64, error) { return strconv.ParseUint(s, 36, 64) }

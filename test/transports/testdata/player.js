@@ -1,4 +1,4 @@
-// Connects a client and keeps what it tells until the test takes it. The test puts its options before this.
+// Connects a client and queues its events for the test. The test defines `id` and `options` before this script.
 const { connect } = await import(options.nodes[0] + "/trunkline.js"), room = connect(options), notes = [];
 let wake = () => {};
 const note = (what, more) => {

@@ -1,0 +1,126 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"sync"
+	"time"
+)
+
+// ErrEnded is returned by Group.Start after the group has stopped.
+var ErrEnded = errors.New("process group has stopped")
+
+// killAfter is the time between SIGTERM and SIGKILL when a group stops.
+const killAfter = 3 * time.Second
+
+// Command describes a child process of a Group.
+type Command struct {
+	Name  string   // identifies the child in errors
+	Path  string   // the program; defaults to the group's program
+	Args  []string // without the program name
+	Env   []string // added to the parent's environment
+	Dir   string   // the working directory; defaults to the parent's
+	Ready bool     // whether Start waits for the first line of standard output
+}
+
+// Group starts child processes and stops them together.
+type Group struct {
+	*children
+	path string // the default program; empty means the current executable
+}
+
+type children struct {
+	mu      sync.Mutex
+	all     []*Process
+	stopped bool
+}
+
+// NewGroup returns an empty group whose default program is the current executable.
+func NewGroup() *Group { return &Group{children: new(children)} }
+
+// Program returns a view of the group with another default program.
+func (g *Group) Program(path string) *Group { return &Group{g.children, path} }
+
+// Run waits for ctx to end and then calls Stop.
+func (g *Group) Run(ctx context.Context) error {
+	<-ctx.Done()
+	g.Stop()
+	return nil
+}
+
+// Stop terminates all children and waits for them. It kills children that take more than 3 seconds.
+func (g *Group) Stop() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.stopped = true
+	for _, p := range g.all {
+		p.Terminate()
+		defer time.AfterFunc(killAfter, p.Kill).Stop()
+	}
+	for _, p := range g.all {
+		<-p.done
+	}
+}
+
+// Start starts a child. If the child does not become ready, the error includes its last output.
+func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
+	ready := make(chan string, 1)
+	p, err := g.add(c, func(line string) {
+		select {
+		case ready <- line:
+		default:
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("start %s: %w", c.Name, err)
+	}
+	if !c.Ready {
+		return p, nil
+	}
+	select {
+	case p.line = <-ready:
+	case <-p.done:
+		if len(ready) == 0 {
+			return nil, fmt.Errorf("start %s: exited before it was ready: %v%s", c.Name, p.cmd.ProcessState, p.tail.quoted())
+		}
+		p.line = <-ready
+	case <-ctx.Done():
+		p.Kill()
+		return nil, fmt.Errorf("start %s: not ready: %w%s", c.Name, ctx.Err(), p.tail.quoted())
+	}
+	return p, nil
+}
+
+func (g *Group) add(c Command, onLine func(string)) (p *Process, err error) {
+	path := cmp.Or(c.Path, g.path)
+	if path == "" {
+		if path, err = os.Executable(); err != nil {
+			return nil, err
+		}
+	}
+	p = new(Process)
+	cmd := exec.Command(path, c.Args...)
+	cmd.Dir, cmd.Env = c.Dir, append(os.Environ(), c.Env...)
+	cmd.Stdout, cmd.Stderr = io.MultiWriter(&p.tail, LineWriter(onLine)), &p.tail
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.stopped {
+		return nil, ErrEnded
+	}
+	if err := p.start(cmd); err != nil {
+		return nil, err
+	}
+	g.all = append(g.all, p)
+	return p, nil
+}
+
+// Line returns the first line of standard output if Command.Ready was set.
+func (p *Process) Line() string { return p.line }
+
+// Tail returns the last 4 KiB of output from a child of a Group.
+func (p *Process) Tail() string { return p.tail.String() }

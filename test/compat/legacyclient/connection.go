@@ -1,0 +1,44 @@
+package legacyclient
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+)
+
+// Message is a message from the node.
+type Message struct {
+	Text bool // a WebSocket text message; never on TCP
+	Data []byte
+}
+
+// Closed is the error for a closed connection. Code is 0 if the node sent no close code.
+type Closed struct {
+	Code   int
+	Reason string
+	Err    error // the read error, if there was no close frame
+}
+
+func (c *Closed) Error() string {
+	return fmt.Sprintf("closed: code %d reason %q: %v", c.Code, c.Reason, c.Err)
+}
+
+// connection holds the state that TCP and WebSocket share.
+type connection struct {
+	conn net.Conn
+	in   eventlog.Log[Message]
+	read sync.WaitGroup
+	mu   sync.Mutex // serializes writes
+}
+
+// Next waits for the next message. After the last message it returns a *Closed.
+func (c *connection) Next(ctx context.Context) (Message, error) { return c.in.Next(ctx) }
+
+// Close closes the socket without sending a close frame, and waits for the reader.
+func (c *connection) Close() {
+	c.conn.Close()
+	c.read.Wait()
+}

@@ -1,0 +1,123 @@
+package faultnet
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/netsim"
+)
+
+// Network connects hosts in 10.77.0.0/16.
+type Network struct {
+	Hosts []*Host
+
+	links  map[[2]*Host]*link // by sender and receiver
+	routes sync.Map           // from netip.Addr to *Host
+}
+
+type link struct {
+	*netsim.Link
+	reset atomic.Bool
+}
+
+// New creates a network of hosts, each given as "name:region". The seed determines which packets are lost.
+func New(t testing.TB, seed uint64, hosts ...string) *Network {
+	t.Helper()
+	n := &Network{links: map[[2]*Host]*link{}}
+	var readers sync.WaitGroup
+	t.Cleanup(readers.Wait)
+	for i, text := range hosts {
+		h := &Host{t: t, network: n, Addr: netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)})}
+		h.Name, h.Region, _ = strings.Cut(text, ":")
+		h.create()
+		n.Hosts = append(n.Hosts, h)
+	}
+	for _, from := range n.Hosts {
+		for _, to := range n.Hosts {
+			n.links[[2]*Host{from, to}] = &link{Link: netsim.NewLink(seed + uint64(len(n.links)))}
+		}
+	}
+	for _, h := range n.Hosts {
+		readers.Go(func() { n.forward(h) })
+	}
+	return n
+}
+
+// forward routes the IPv4 packets of a host until its device is closed.
+func (n *Network) forward(from *Host) {
+	buf := make([]byte, 64<<10)
+	for {
+		size, err := from.tun.Read(buf)
+		if err != nil {
+			return
+		}
+		if size < ipHeader || buf[0]>>4 != 4 {
+			continue
+		}
+		to := n.hostAt(netip.AddrFrom4([4]byte(buf[16:20])))
+		if to == nil {
+			continue
+		}
+		packet, link := bytes.Clone(buf[:size]), n.links[[2]*Host{from, to}]
+		if link.reset.Load() && isTCP(packet) {
+			toSender, toReceiver := resets(packet)
+			_, _ = from.tun.Write(toSender)
+			_, _ = to.tun.Write(toReceiver)
+			continue
+		}
+		link.Send(func() { _, _ = to.tun.Write(packet) })
+	}
+}
+
+func (n *Network) hostAt(addr netip.Addr) *Host {
+	found, _ := n.routes.Load(addr)
+	h, _ := found.(*Host)
+	return h
+}
+
+// Host returns the named host, which must exist.
+func (n *Network) Host(name string) *Host {
+	return n.Hosts[slices.IndexFunc(n.Hosts, func(h *Host) bool { return h.Name == name })]
+}
+
+// SetPaths sets the delay and loss of every link.
+func (n *Network) SetPaths(path func(from, to *Host) netsim.Path) {
+	for pair, l := range n.links {
+		l.SetPath(path(pair[0], pair[1]))
+	}
+}
+
+// Cut drops all packets between a host and the others, in both directions.
+func (n *Network) Cut(h *Host, others ...*Host) {
+	for _, other := range others {
+		n.links[[2]*Host{h, other}].SetCut(true)
+		n.links[[2]*Host{other, h}].SetCut(true)
+	}
+}
+
+// Reset resets every TCP connection that sends a packet between two hosts, until Heal is called.
+func (n *Network) Reset(a, b *Host) {
+	n.links[[2]*Host{a, b}].reset.Store(true)
+	n.links[[2]*Host{b, a}].reset.Store(true)
+}
+
+// Heal undoes Cut and Reset. Delay and loss remain.
+func (n *Network) Heal() {
+	for _, l := range n.links {
+		l.SetCut(false)
+		l.reset.Store(false)
+	}
+}
+
+// Dropped returns the number of packets that all links have dropped.
+func (n *Network) Dropped() (packets int) {
+	for _, l := range n.links {
+		packets += l.Dropped()
+	}
+	return packets
+}

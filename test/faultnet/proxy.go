@@ -1,0 +1,175 @@
+package faultnet
+
+import (
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/netsim"
+)
+
+// proxy holds the state that TCPProxy and UDPProxy share.
+type proxy struct {
+	Addr     string       // the address for clients
+	Up, Down *netsim.Link // towards the target, and back
+
+	wg sync.WaitGroup
+	mu sync.Mutex
+}
+
+// start runs serve until the test ends, and then closes the socket.
+func (p *proxy) start(t *testing.T, addr net.Addr, socket io.Closer, serve func()) {
+	p.Addr, p.Up, p.Down = addr.String(), netsim.NewLink(1), netsim.NewLink(2)
+	p.wg.Go(serve)
+	t.Cleanup(func() {
+		socket.Close()
+		p.wg.Wait()
+	})
+}
+
+// TCPProxy forwards connections to a target. Its links support only cuts. A cut link discards data, so call Reset before
+// restoring it.
+type TCPProxy struct {
+	proxy
+	conns []net.Conn
+}
+
+// StartTCPProxy starts a proxy that runs until the test ends.
+func StartTCPProxy(t *testing.T, target string) *TCPProxy {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := new(TCPProxy)
+	p.start(t, ln.Addr(), ln, func() { p.accept(ln, target) })
+	return p
+}
+
+func (p *TCPProxy) accept(ln net.Listener, target string) {
+	defer p.Reset()
+	for {
+		client, err := ln.Accept()
+		if err != nil {
+			return
+		}
+		server, err := net.Dial("tcp", target)
+		if err != nil {
+			client.Close()
+			continue
+		}
+		p.mu.Lock()
+		p.conns = append(p.conns, client, server)
+		p.mu.Unlock()
+		p.wg.Go(func() { copyStream(client, server, p.Up) })
+		p.wg.Go(func() { copyStream(server, client, p.Down) })
+	}
+}
+
+func copyStream(from, to net.Conn, link *netsim.Link) {
+	defer from.Close()
+	defer to.Close()
+	buf := make([]byte, 64<<10)
+	for {
+		n, err := from.Read(buf)
+		if err == nil && !link.IsCut() {
+			_, err = to.Write(buf[:n])
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+// Reset resets all open connections.
+func (p *TCPProxy) Reset() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.conns {
+		c.(*net.TCPConn).SetLinger(0)
+		c.Close()
+	}
+	p.conns = nil
+}
+
+// UDPProxy is a NAT router in front of a target. It uses a separate source port for each client.
+type UDPProxy struct {
+	proxy
+	mappings map[netip.AddrPort]net.Conn // by client address; nil if the client is blocked
+}
+
+// StartUDPProxy starts a proxy that runs until the test ends.
+func StartUDPProxy(t *testing.T, target string) *UDPProxy {
+	t.Helper()
+	in, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &UDPProxy{mappings: map[netip.AddrPort]net.Conn{}}
+	p.start(t, in.LocalAddr(), in, func() { p.forwardUp(in, target) })
+	return p
+}
+
+const maxDatagram = 2000
+
+func (p *UDPProxy) forwardUp(in *net.UDPConn, target string) {
+	defer p.Rebind()
+	for {
+		buf := make([]byte, maxDatagram)
+		n, client, err := in.ReadFromUDPAddrPort(buf)
+		if err != nil {
+			return
+		}
+		p.mu.Lock()
+		out, known := p.mappings[client]
+		if !known {
+			if out, err = net.Dial("udp", target); err == nil {
+				p.mappings[client] = out
+				p.wg.Go(func() { p.forwardDown(out, in, client) })
+			}
+		}
+		p.mu.Unlock()
+		if out != nil {
+			p.Up.Send(func() { _, _ = out.Write(buf[:n]) })
+		}
+	}
+}
+
+func (p *UDPProxy) forwardDown(out net.Conn, in *net.UDPConn, client netip.AddrPort) {
+	for {
+		buf := make([]byte, maxDatagram)
+		n, err := out.Read(buf)
+		if err != nil {
+			return
+		}
+		p.Down.Send(func() { _, _ = in.WriteToUDPAddrPort(buf[:n], client) })
+	}
+}
+
+// SetPath sets the delay and loss of both directions.
+func (p *UDPProxy) SetPath(path netsim.Path) {
+	p.Up.SetPath(path)
+	p.Down.SetPath(path)
+}
+
+// Rebind gives every client a new source port.
+func (p *UDPProxy) Rebind() { p.closeMappings(false) }
+
+// Block permanently drops the packets of all current client sockets, as if they had left their network.
+func (p *UDPProxy) Block() { p.closeMappings(true) }
+
+func (p *UDPProxy) closeMappings(block bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for client, out := range p.mappings {
+		if out == nil {
+			continue
+		}
+		out.Close()
+		if p.mappings[client] = nil; !block {
+			delete(p.mappings, client)
+		}
+	}
+}

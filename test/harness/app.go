@@ -1,0 +1,74 @@
+package harness
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// App is a tenant.
+type App struct{ Name, Secret, ID string }
+
+// NewApp returns an app with a random secret that matches testenv.SecretPattern.
+func NewApp(name string) App {
+	secret := "canary-secret-" + rand.Text()
+	return App{name, secret, wire.AppIDOf(secret).String()}
+}
+
+// DevApp is the app that the examples use by default.
+var DevApp = App{"dev", "dev-secret", wire.AppIDOf("dev-secret").String()}
+
+// Token mints a token for a user through the admin API.
+func (a App) Token(t *testing.T, n *Node, user string) string {
+	t.Helper()
+	token, err := n.AdminAPI().MintToken(t.Context(), a.ID, admin.TestToken{User: user})
+	Check(t, err)
+	return token.Token
+}
+
+// Login logs a user in through the public API, anonymously if nickname is empty.
+func (a App) Login(t *testing.T, n *Node, nickname string) (token, user string) {
+	t.Helper()
+	provider := "nickname"
+	if nickname == "" {
+		provider = "anonymous"
+	}
+	token, err := n.API(a).Login(t.Context(), provider, sdk.Credentials{Nickname: nickname})
+	Check(t, err)
+	return token, UserOf(t, token)
+}
+
+// Create creates a room and returns its ID.
+func (a App) Create(t *testing.T, n *Node, token string, data []byte) string {
+	t.Helper()
+	room, err := n.API(a).Create(t.Context(), token, data)
+	Check(t, err)
+	return room
+}
+
+// Registration returns the first bytes that a backend with @hathora/server-sdk 0.5.1 sends.
+func (a App) Registration(backend string) []byte {
+	return fmt.Appendf(nil, `{"appSecret":%q,"storeId":%q,"authInfo":{"anonymous":{"separator":"-"},"nickname":{}}}`, a.Secret, backend)
+}
+
+// UserOf returns the user ID in a token.
+func UserOf(t *testing.T, token string) string {
+	t.Helper()
+	var claims struct{ ID string }
+	if parts := strings.Split(token, "."); len(parts) == 3 {
+		payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+		Check(t, errors.Join(err, json.Unmarshal(payload, &claims)))
+	}
+	if claims.ID == "" {
+		t.Fatal("token has no user ID")
+	}
+	return claims.ID
+}

@@ -1,0 +1,182 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/compat/legacybackend"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Backends and clients speak one of two protocols.
+const (
+	Legacy = "legacy"
+	Native = "native"
+)
+
+// Backend is the role of a backend that sends a Reply for every message. These messages are commands instead:
+//
+//	kick USER     closes the user's sessions
+//	flood N SIZE  sends N messages of SIZE bytes
+//	block         blocks the handler forever
+//	exit          exits the process
+//
+// The backend emits the events attached, detached, created, loaded, handled, left and gone.
+type Backend struct {
+	App          App
+	Name, Region string
+	Kind         string      // defaults to Native
+	Addrs        []string    // tunnel addresses; a legacy backend uses only the first
+	RejectAll    bool        // whether the backend rejects every room
+	OnEvent      func(Event) `json:"-"` // called in the test process; may be nil
+}
+
+// Reply is a Backend's response to a message.
+type Reply struct {
+	App, Backend, Room, User, Text string
+	At                             time.Time // when it was received
+}
+
+// ParseReply parses a message from a Backend. The names are empty if the message is malformed.
+func ParseReply(data []byte) Reply {
+	if f := strings.SplitN(string(data), " ", 5); len(f) == 5 {
+		return Reply{f[0], f[1], f[2], f[3], f[4], time.Now()}
+	}
+	return Reply{Text: string(data), At: time.Now()}
+}
+
+// Attach starts the backend and waits until the node has its tunnel. Addrs defaults to that node.
+func (b Backend) Attach(t *testing.T, n *Node) *Process {
+	t.Helper()
+	if b.Addrs == nil {
+		b.Addrs = []string{n.Tunnel}
+	}
+	before := n.Backends(b.App)[b.Name]
+	p := b.StartOn(t, n.Host)
+	Until(t, b.Name+" to attach", func() bool {
+		now := n.Backends(b.App)[b.Name]
+		return now.Connected && now.Gen != before.Gen
+	})
+	return p
+}
+
+// StartOn starts the backend on a host without waiting for it.
+func (b Backend) StartOn(t *testing.T, host *faultnet.Host) *Process {
+	t.Helper()
+	return StartRole(t, host, b.Name, &b, b.OnEvent)
+}
+
+// Run implements Role.
+func (b Backend) Run() error {
+	if b.Kind != Legacy {
+		return b.runNative()
+	}
+	for {
+		b.emit(Event{Op: "detached", Text: b.runLegacyTunnel().Error()})
+		time.Sleep(time.Second) // the published SDK waits one to two seconds
+	}
+}
+
+func (b Backend) emit(e Event) {
+	e.Backend = b.Name
+	Emit(e)
+}
+
+func (b Backend) handle(room, user string, data []byte, send func([]byte) error, kick func(user string)) {
+	switch command, args, _ := strings.Cut(string(data), " "); command {
+	case "kick":
+		kick(args)
+	case "flood":
+		var count, size int
+		fmt.Sscan(args, &count, &size)
+		filler := make([]byte, size)
+		for range count {
+			send(filler)
+		}
+	case "block":
+		select {}
+	case "exit":
+		os.Exit(1)
+	default:
+		if n, err := strconv.Atoi(command); err == nil {
+			b.emit(Event{Op: "handled", Room: room, User: user, N: n})
+		}
+		send(fmt.Appendf(nil, "%s %s %s %s %s", b.App.Name, b.Name, room, user, data))
+	}
+}
+
+func (b Backend) runNative() error {
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: b.Addrs, Secret: sdk.Secret(b.App.Secret), BackendName: b.Name, Region: b.Region, Plain: true,
+		Login:      &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}, Nickname: &sdk.NicknameLogin{}},
+		Log:        slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		OnAttached: func(addr string) { b.emit(Event{Op: "attached", Addr: addr}) },
+		OnDetached: func(err error) { b.emit(Event{Op: "detached", Text: fmt.Sprint(err)}) },
+	}, sdk.Handlers{
+		NewRoom: func(r *sdk.Room, user string, data []byte) error {
+			b.emit(Event{Op: "created", Room: r.ID().String(), User: user, Key: string(data)})
+			return nil
+		},
+		Load: func(r *sdk.Room) error {
+			if b.RejectAll {
+				return errors.New("no such room")
+			}
+			b.emit(Event{Op: "loaded", Room: r.ID().String()})
+			return nil
+		},
+		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
+			b.handle(r.ID().String(), from.User(), data, from.Send, func(user string) {
+				for _, s := range r.Sessions() {
+					if s.User() == user {
+						s.Close(wire.CodeRoomNotFound, "kicked")
+					}
+				}
+			})
+		},
+		Leave: func(r *sdk.Room, s *sdk.Session) { b.emit(Event{Op: "left", Room: r.ID().String(), User: s.User()}) },
+		Gone:  func(r *sdk.Room) { b.emit(Event{Op: "gone", Room: r.ID().String()}) },
+	})
+	if err != nil {
+		return err
+	}
+	return backend.Run(context.Background())
+}
+
+// runLegacyTunnel serves one connection and returns the error that ended it.
+func (b Backend) runLegacyTunnel() error {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	conn, err := legacybackend.Dial(ctx, b.Addrs[0], b.App.Registration(b.Name), b.onLegacyFrame)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	b.emit(Event{Op: "attached", Addr: b.Addrs[0]})
+	// Pings provoke a reset if the node's address has moved to another host.
+	pinging, stop := context.WithCancel(context.Background())
+	defer stop()
+	go Repeat(pinging, time.Second, func(int) { conn.Ping() })
+	return conn.Frames.WaitClosed(context.Background())
+}
+
+func (b Backend) onLegacyFrame(conn *legacybackend.Backend, f legacybackend.Frame) {
+	room := wire.RoomID(f.Room).String()
+	kick := func(user string) { conn.Kick(f.Room, user) }
+	switch {
+	case f.Type == legacybackend.NewState:
+		b.emit(Event{Op: "created", Room: room, User: f.User, Key: string(f.Data)})
+	case f.Type == legacybackend.Subscribe && b.RejectAll:
+		kick(f.User)
+	case f.Type == legacybackend.Message:
+		b.handle(room, f.User, f.Data, func(data []byte) error { return conn.Send(f.Room, f.User, data) }, kick)
+	}
+}

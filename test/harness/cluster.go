@@ -1,0 +1,152 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// Cluster is a list of nodes that belong to one cluster.
+type Cluster []*Node
+
+// NewCluster configures a cluster without starting it. newNode is NewDev, NewLocalDev or NewServe.
+func NewCluster(t *testing.T, size int, newNode func(*testing.T, ...string) *Node, flags ...string) Cluster {
+	t.Helper()
+	var c Cluster
+	for range size {
+		c.Add(newNode(t, flags...))
+	}
+	return c
+}
+
+// Add names a node n1, n2, ... and gives it a copy of the cluster's key file. Later nodes join the first one.
+func (c *Cluster) Add(n *Node) {
+	n.t.Helper()
+	n.Name, n.KeyFile = fmt.Sprint("n", len(*c)+1), filepath.Join(n.t.TempDir(), "cluster.key")
+	n.Args = append(n.Args, "--node-id", n.Name, "--key-file", n.KeyFile)
+	if len(*c) == 0 {
+		n.GenerateKey()
+	} else {
+		n.Join = (*c)[0]
+		n.SetKey(n.Join.Key())
+	}
+	*c = append(*c, n)
+}
+
+// GenerateKey writes a new secret to the node's key file.
+func (n *Node) GenerateKey() {
+	key, err := n.CLI("keygen", "test")
+	Check(n.t, err)
+	n.SetKey(key)
+}
+
+// Key returns the contents of the node's key file.
+func (n *Node) Key() []byte {
+	key, err := os.ReadFile(n.KeyFile)
+	Check(n.t, err)
+	return key
+}
+
+// SetKey replaces the node's key file.
+func (n *Node) SetKey(key []byte) { Check(n.t, os.WriteFile(n.KeyFile, key, 0o600)) }
+
+// AddFlags adds flags to every node.
+func (c Cluster) AddFlags(flags ...string) {
+	for _, n := range c {
+		n.Args = append(n.Args, flags...)
+	}
+}
+
+// Start starts the nodes one at a time, and waits until each is ready.
+func (c Cluster) Start() Cluster {
+	for _, n := range c {
+		n.Start()
+	}
+	return c
+}
+
+// StartTogether launches all nodes before waiting for them. Use it if the nodes need each other for a quorum.
+func (c Cluster) StartTogether() {
+	for _, n := range c {
+		n.Launch()
+	}
+	for _, n := range c {
+		n.WaitReady()
+	}
+}
+
+// Running returns the running nodes, except the given ones.
+func (c Cluster) Running(except ...*Node) Cluster {
+	return slices.DeleteFunc(slices.Clone(c), func(n *Node) bool {
+		return n.Process == nil || !n.Running() || slices.Contains(except, n)
+	})
+}
+
+// Named returns the node with the given name, or nil.
+func (c Cluster) Named(name string) *Node {
+	for _, n := range c {
+		if n.Name == name {
+			return n
+		}
+	}
+	return nil
+}
+
+// Tunnels returns the tunnel addresses of all nodes.
+func (c Cluster) Tunnels() (addrs []string) {
+	for _, n := range c {
+		addrs = append(addrs, n.Tunnel)
+	}
+	return addrs
+}
+
+// URLs returns the HTTP addresses of all nodes.
+func (c Cluster) URLs() (urls []string) {
+	for _, n := range c {
+		urls = append(urls, "http://"+n.Client)
+	}
+	return urls
+}
+
+// All reports whether ok is true for every running node.
+func (c Cluster) All(ok func(*Node) bool) bool {
+	return !slices.ContainsFunc(c.Running(), func(n *Node) bool { return !ok(n) })
+}
+
+// WaitAll waits until ok is true for every running node.
+func (c Cluster) WaitAll(what string, ok func(*Node) bool) {
+	c[0].t.Helper()
+	Until(c[0].t, what, func() bool { return c.All(ok) })
+}
+
+// Leader waits until the running nodes agree that one of them leads, and returns that node.
+func (c Cluster) Leader() (leader *Node) {
+	c[0].t.Helper()
+	running := c.Running()
+	Until(c[0].t, "a leader", func() bool {
+		leader = running.Named(running[0].Peers().Leader)
+		return leader != nil && c.All(func(n *Node) bool { return n.Peers().Leader == leader.Name })
+	})
+	return leader
+}
+
+// AllLive reports whether the running nodes list each other as live.
+func (c Cluster) AllLive() bool {
+	return c.All(func(n *Node) bool {
+		members := n.Members()
+		return c.All(func(other *Node) bool { return members[other.Name].Status == "live" })
+	})
+}
+
+// WaitHealthy waits until every node is a live voter. The cluster must have an odd size.
+func (c Cluster) WaitHealthy() {
+	c[0].t.Helper()
+	Until(c[0].t, "all nodes to be live", c.AllLive)
+	c.WaitAll("all nodes to be voters", func(n *Node) bool {
+		return len(slices.DeleteFunc(n.Peers().Peers, func(p admin.Peer) bool { return !p.Voter })) == len(c)
+	})
+}

@@ -1,0 +1,107 @@
+// Package harness runs real processes for tests: nodes, clusters, backends, clients and browsers. It observes nodes only
+// from outside, and it works only on Linux.
+//
+//	func TestMain(m *testing.M) { harness.Main(m) }
+//
+//	func TestSomething(t *testing.T) {
+//		nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
+//		app := harness.NewApp("chat")
+//		harness.Backend{App: app, Name: "backend-1"}.Attach(t, nodes[0])
+//		room := app.Create(t, nodes[1], app.Token(t, nodes[1], "ann"), nil)
+//		...
+//	}
+//
+// Every process and goroutine ends with the test that started it. A failed test prints the end of each process's log.
+//
+// These variables apply in addition to those of package testenv:
+//
+//	TRUNKLINE_BINARY=PATH  an existing trunkline binary; by default the harness builds one
+//	TRUNKLINE_RACE=1       that binary has the race detector
+//	TRUNKLINE_LOGS=DIR     the directory in which to keep the logs
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+var (
+	// WorkDir is a temporary directory that exists until all tests have finished.
+	WorkDir string
+	// Race reports whether the trunkline binary has the race detector.
+	Race = os.Getenv("TRUNKLINE_RACE") != ""
+
+	logDir  string
+	lastLog atomic.Uint32
+	builds  sync.Map // from a program's name to the function that builds it once
+)
+
+// Main runs the tests of a package, or a role if StartRole started this process. Pass a zero value of each role that the
+// package defines.
+func Main(m *testing.M, roles ...Role) {
+	runRole(append(roles, new(Backend)))
+	var err error
+	if WorkDir, err = os.MkdirTemp("", "trunkline-test-"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(WorkDir)
+	logDir = cmp.Or(os.Getenv("TRUNKLINE_LOGS"), WorkDir)
+	if err := os.MkdirAll(logDir, 0o755); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+// LogPath returns a unique path in the log directory that ends in name.
+func LogPath(t *testing.T, name string) string {
+	file := fmt.Sprintf("%s-%d-%s", t.Name(), lastLog.Add(1), name)
+	return filepath.Join(logDir, strings.NewReplacer("/", "_", " ", "_").Replace(file))
+}
+
+// Binary returns the path of the trunkline binary.
+func Binary(t *testing.T) string {
+	t.Helper()
+	if path := os.Getenv("TRUNKLINE_BINARY"); path != "" {
+		return path
+	}
+	return BuildGo(t, "cmd/trunkline")
+}
+
+// BuildGo builds the program in a directory of this module once, and returns its path.
+func BuildGo(t *testing.T, dir string) string {
+	t.Helper()
+	return build(t, dir, fmt.Sprintf("go build -race=%t -o OUT github.com/trunkline-edge/trunkline/%s", Race, dir))
+}
+
+// BuildC compiles a C file with OpenSSL once, and returns the program's path. The compiler may include flags.
+func BuildC(t *testing.T, compiler, file string) string {
+	t.Helper()
+	name := strings.Fields(compiler)[0]
+	testenv.NeedTools(t, name)
+	if _, err := os.Stat("/usr/include/openssl/ssl.h"); err != nil {
+		testenv.Unavailable(t, "the OpenSSL headers are missing; install libssl-dev")
+	}
+	return build(t, file+"."+name, compiler+" -O1 -Wall -Wextra -Werror -o OUT "+file+" -lssl -lcrypto")
+}
+
+// build runs a command once per name, with the argument OUT replaced by the returned path.
+func build(t *testing.T, name, command string) string {
+	t.Helper()
+	path, args := filepath.Join(WorkDir, filepath.Base(name)+".bin"), strings.Fields(command)
+	args[slices.Index(args, "OUT")] = path
+	once, _ := builds.LoadOrStore(name, sync.OnceValues(exec.Command(args[0], args[1:]...).CombinedOutput))
+	if out, err := once.(func() ([]byte, error))(); err != nil {
+		t.Fatalf("build %s: %v\n%s", name, err, out)
+	}
+	return path
+}

@@ -1,0 +1,296 @@
+package harness
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+)
+
+// Node is a trunkline process that can be restarted. Changes to its fields apply at the next start.
+type Node struct {
+	*Process
+	process.Ports
+
+	Name, IP  string
+	Host      *faultnet.Host // nil on loopback
+	Args, Env []string
+	Join      *Node
+	Binary    string // defaults to the binary of this source tree
+	DataDir   string // empty for `trunkline dev`
+	KeyFile   string // empty outside a cluster
+
+	t         *testing.T
+	portsFile string
+}
+
+// The random offset keeps concurrent test binaries apart.
+var (
+	firstIP = rand.Uint32()
+	usedIPs atomic.Uint32
+)
+
+// NewIP returns an unused loopback address.
+func NewIP() string {
+	n := firstIP + usedIPs.Add(1)
+	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256%190, n/254%256, 1+n%254)
+}
+
+// SetIP points the node's addresses at the default ports of ip.
+func (n *Node) SetIP(ip string) {
+	n.IP = ip
+	n.Ports = process.Ports{
+		Client: ip + ":8080", Tunnel: ip + ":7147", TCP: ip + ":7148", UDP: ip + ":7149", Admin: ip + ":7180", Node: ip + ":7947",
+	}
+	if n.Host != nil {
+		n.Admin = "127.0.0.1:7180"
+	}
+}
+
+// NewDev configures `trunkline dev` with the default ports on its own loopback address.
+func NewDev(t *testing.T, flags ...string) *Node {
+	ip, file := NewIP(), filepath.Join(t.TempDir(), "ports.json")
+	n := &Node{t: t, Name: "node", portsFile: file}
+	n.Args = append([]string{"dev", "--bind-addr", ip, "--admin-addr", ip + ":7180", "--ports-file", file}, flags...)
+	n.SetIP(ip)
+	return n
+}
+
+// NewLocalDev configures `trunkline dev` with free ports on 127.0.0.1, for clients that expect localhost.
+func NewLocalDev(t *testing.T, flags ...string) *Node {
+	file := filepath.Join(t.TempDir(), "ports.json")
+	return &Node{t: t, Name: "node", IP: "127.0.0.1", Args: append(process.DevArgs(file), flags...), portsFile: file}
+}
+
+// NewServe configures `trunkline serve` on its own loopback address. The node has a data directory, accepts any app and
+// uses no TLS.
+func NewServe(t *testing.T, flags ...string) *Node {
+	ip := NewIP()
+	return newServe(t, nil, ip, append([]string{"--bind-addr", ip, "--admin-addr", ip + ":7180"}, flags...))
+}
+
+// NewServeOn is like NewServe, on a host of a simulated network.
+func NewServeOn(t *testing.T, host *faultnet.Host) *Node {
+	return newServe(t, host, host.Addr.String(), []string{"--region", host.Region})
+}
+
+func newServe(t *testing.T, host *faultnet.Host, ip string, flags []string) *Node {
+	n := &Node{t: t, Name: "node", Host: host, DataDir: filepath.Join(t.TempDir(), "data")}
+	n.Args = append([]string{"serve", "--tls", "off", "--apps", "open", "--client-addr", ":8080", "--drain", "1s", "--data-dir", n.DataDir}, flags...)
+	n.SetIP(ip)
+	return n
+}
+
+func (n *Node) command(args ...string) *exec.Cmd {
+	cmd := n.Host.Command(cmp.Or(n.Binary, Binary(n.t)), args...)
+	// The node would read the variables of the tests as its own settings.
+	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TRUNKLINE_") })
+	cmd.Env = slices.Concat(inherited, n.Env, []string{"XDG_CACHE_HOME=" + WorkDir}) // all dev nodes share one CA
+	return cmd
+}
+
+// CLI runs a trunkline command on the node's host and returns its output.
+func (n *Node) CLI(args ...string) ([]byte, error) {
+	out, err := n.command(args...).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("trunkline %s: %w: %s", args[0], err, exit.Stderr)
+	}
+	return out, err
+}
+
+// Launch starts the node without waiting for it.
+func (n *Node) Launch() {
+	n.t.Helper()
+	cmd := n.command(n.Args...)
+	if n.Join != nil {
+		cmd.Args = append(cmd.Args, "--join", n.Join.Node)
+	}
+	n.Process = Start(n.t, n.Name, cmd, nil)
+	n.dumpStacks = true
+}
+
+// Start starts or restarts the node and waits until it is ready.
+func (n *Node) Start() *Node {
+	n.t.Helper()
+	n.Launch()
+	n.WaitReady()
+	return n
+}
+
+// WaitReady waits until the node is ready. It stops the test if the node exits.
+func (n *Node) WaitReady() {
+	n.t.Helper()
+	Until(n.t, n.Name+" to be ready", func() bool {
+		if !n.Running() {
+			n.t.Fatalf("%s exited: %v", n.Name, n.Wait())
+		}
+		if n.portsFile != "" {
+			ports, err := process.ReadPorts(n.portsFile)
+			if err != nil {
+				return false
+			}
+			n.Ports = ports
+		}
+		return n.Ready()
+	})
+}
+
+// Ready reports whether the node passes a load balancer's health check.
+func (n *Node) Ready() bool {
+	status, _ := n.Get("/readyz", "")
+	return status == http.StatusOK
+}
+
+// HTTP returns a client that connects from the node's own host, so network faults do not affect it.
+func (n *Node) HTTP() *http.Client {
+	if n.Host == nil {
+		return &http.Client{Transport: loopback}
+	}
+	return &http.Client{Transport: &http.Transport{DialContext: n.Host.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 12 * time.Second}}
+}
+
+var loopback = &http.Transport{MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Second, ResponseHeaderTimeout: Timeout}
+
+// Do sends a request and returns the response. If the request fails, the status is 0 and the body is the error.
+func (n *Node) Do(method, url string, header http.Header, body string) (status int, response string) {
+	req, err := http.NewRequest(method, url, strings.NewReader(body))
+	Check(n.t, err)
+	maps.Copy(req.Header, header)
+	req.Host = header.Get("Host")
+	res, err := n.HTTP().Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer res.Body.Close()
+	data, err := io.ReadAll(res.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return res.StatusCode, string(data)
+}
+
+// Get calls Do for a path on the client port. The token may be empty.
+func (n *Node) Get(path, token string) (status int, body string) {
+	return n.Do(http.MethodGet, "http://"+n.Client+path, http.Header{"Authorization": strings.Fields(token)}, "")
+}
+
+// API returns a client for the node's public HTTP API.
+func (n *Node) API(app App) sdk.API {
+	return sdk.API{URL: "http://" + n.Client, App: app.ID, HTTPClient: n.HTTP()}
+}
+
+// AdminAPI returns a client for the node's admin port.
+func (n *Node) AdminAPI() *admin.Client {
+	client, err := admin.NewClient("http://"+n.Admin, "", n.HTTP().Transport)
+	Check(n.t, err)
+	return client
+}
+
+// RootCAs returns the CA of a dev node.
+func (n *Node) RootCAs() *x509.CertPool {
+	pem, err := os.ReadFile(n.CAFile)
+	Check(n.t, err)
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(pem)
+	return pool
+}
+
+// Metric returns the sum of the matching series. The name may include labels, as in `name{key="value"}`.
+func (n *Node) Metric(name string) (sum float64) {
+	n.t.Helper()
+	status, body := n.Do(http.MethodGet, "http://"+n.Admin+"/metrics", nil, "")
+	if status != http.StatusOK {
+		n.t.Fatalf("read metrics: status %d: %s", status, body)
+	}
+	for line := range strings.Lines(body) {
+		if strings.HasPrefix(line, name+" ") || strings.HasPrefix(line, name+"{") {
+			value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndex(line, " "):]), 64)
+			Check(n.t, err)
+			sum += value
+		}
+	}
+	return sum
+}
+
+// Rooms returns an app's rooms by ID.
+func (n *Node) Rooms(app App) map[string]admin.Room {
+	n.t.Helper()
+	rooms := map[string]admin.Room{}
+	for after := ""; ; {
+		var page admin.RoomList
+		Retry(n.t, Timeout, func() (err error) {
+			page, err = n.AdminAPI().Rooms(n.t.Context(), app.ID, after, admin.MaxPage)
+			return err
+		})
+		for _, r := range page.Rooms {
+			rooms[r.Room] = r
+		}
+		if after = page.Next; after == "" {
+			return rooms
+		}
+	}
+}
+
+// Backends returns an app's backends by name.
+func (n *Node) Backends(app App) map[string]admin.Backend {
+	n.t.Helper()
+	backends := map[string]admin.Backend{}
+	Retry(n.t, Timeout, func() error {
+		list, err := n.AdminAPI().Backends(n.t.Context(), app.ID)
+		for _, b := range list {
+			backends[b.BackendName] = b
+		}
+		return err
+	})
+	return backends
+}
+
+// Members returns the cluster's members by name, or an empty map if the request fails.
+func (n *Node) Members() map[string]admin.Member {
+	list, _ := n.AdminAPI().Members(n.t.Context())
+	members := map[string]admin.Member{}
+	for _, m := range list {
+		members[m.NodeID] = m
+	}
+	return members
+}
+
+// Peers returns the node's view of Raft, or the zero value if the request fails.
+func (n *Node) Peers() admin.Peers {
+	peers, _ := n.AdminAPI().Peers(n.t.Context())
+	return peers
+}
+
+// Status returns the node's status, or the zero value if the request fails.
+func (n *Node) Status() admin.Status {
+	status, _ := n.AdminAPI().Status(n.t.Context())
+	return status
+}
+
+// ClusterStatus returns the status of all nodes, as collected by this node.
+func (n *Node) ClusterStatus() (status admin.ClusterStatus) {
+	n.t.Helper()
+	Retry(n.t, Timeout, func() (err error) {
+		status, err = n.AdminAPI().ClusterStatus(n.t.Context())
+		return err
+	})
+	return status
+}

@@ -1,0 +1,116 @@
+package harness
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+//go:embed page.html
+var pageHTML string
+
+// Page is a page in headless Chromium that runs JavaScript for a test. page.html defines its helper functions.
+type Page struct {
+	t       *testing.T
+	mux     *http.ServeMux
+	scripts eventlog.Log[script]
+	results eventlog.Log[scriptResult]
+	lastID  atomic.Int64
+}
+
+type script struct {
+	ID   int64  `json:"id"`
+	Code string `json:"code"`
+}
+
+type scriptResult struct {
+	ID    int64
+	Value json.RawMessage
+	Error string
+}
+
+// OpenPage starts Chromium on the local machine.
+func OpenPage(t *testing.T) *Page {
+	t.Helper()
+	return OpenPageOn(t, nil, "chromium")
+}
+
+// OpenPageOn starts Chromium on a host. It appends Chromium's arguments to the given command.
+func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...string) *Page {
+	t.Helper()
+	testenv.NeedTools(t, "chromium")
+	p := &Page{t: t, mux: http.NewServeMux()}
+	p.ServeHTML("/{$}", pageHTML)
+	p.mux.HandleFunc("GET /script/{position}", func(w http.ResponseWriter, r *http.Request) {
+		position, _ := strconv.Atoi(r.PathValue("position"))
+		if s, _, err := p.scripts.Wait(t.Context(), position, func(script) bool { return true }); err == nil {
+			_ = json.NewEncoder(w).Encode(s)
+		}
+	})
+	p.mux.HandleFunc("POST /result", func(_ http.ResponseWriter, r *http.Request) {
+		var result scriptResult
+		if json.NewDecoder(r.Body).Decode(&result) == nil {
+			p.results.Add(result)
+		}
+	})
+	ln, err := host.Listen("127.0.0.1:0")
+	Check(t, err)
+	server := &httptest.Server{Listener: ln, Config: &http.Server{Handler: p.mux}}
+	server.Start()
+	t.Cleanup(server.Close)
+
+	profile, err := os.MkdirTemp(WorkDir, "") // Chromium's helper processes may still write to it after the test
+	Check(t, err)
+	args = append(args, "--headless", "--no-first-run", "--disable-background-networking", "--disable-component-update",
+		"--disable-sync", "--disable-gpu", "--user-data-dir="+profile)
+	if os.Getuid() == 0 {
+		args = append(args, "--no-sandbox")
+	}
+	cmd := host.Command(program, append(args, server.URL)...)
+	cmd.Env = append(os.Environ(), "TMPDIR="+WorkDir) // a killed Chromium leaves temporary files behind
+	Start(t, "chromium", cmd, nil)
+	return p
+}
+
+// ServeHTML serves a document from the page's origin.
+func (p *Page) ServeHTML(path, html string) {
+	p.mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		_, _ = io.WriteString(w, html)
+	})
+}
+
+// Eval runs code as the body of an async function, and decodes the result into value unless value is nil. It is safe for
+// concurrent use.
+func (p *Page) Eval(ctx context.Context, code string, value any) error {
+	id, from := p.lastID.Add(1), len(p.results.All())
+	p.scripts.Add(script{id, code})
+	result, _, err := p.results.Wait(ctx, from, func(r scriptResult) bool { return r.ID == id })
+	switch {
+	case err != nil:
+		return fmt.Errorf("wait for script: %w", err)
+	case result.Error != "":
+		return fmt.Errorf("script failed: %s", result.Error)
+	case value == nil:
+		return nil
+	}
+	return json.Unmarshal(result.Value, value)
+}
+
+// Run is like Eval, but stops the test on an error or after Timeout.
+func (p *Page) Run(code string, value any) {
+	p.t.Helper()
+	Check(p.t, p.Eval(Context(p.t), code, value))
+}

@@ -1,0 +1,115 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+// Process is a child process that logs to a file.
+type Process struct {
+	*process.Process
+	t          *testing.T
+	name, log  string
+	dumpStacks bool // whether a failed test appends the goroutine stacks to the log
+}
+
+// Start starts a process and kills it when the test ends. If onLine is not nil, it receives the standard output instead
+// of the log. The test fails if the log contains a secret or a data race.
+func Start(t *testing.T, name string, cmd *exec.Cmd, onLine func(string)) *Process {
+	t.Helper()
+	p := &Process{t: t, name: name, log: LogPath(t, name+".log")}
+	file, err := os.Create(p.log)
+	Check(t, err)
+	defer file.Close()
+	cmd.Stdout, cmd.Stderr = file, file
+	if onLine != nil {
+		cmd.Stdout = process.LineWriter(onLine)
+	}
+	p.Process, err = process.Start(cmd)
+	Check(t, err)
+	t.Cleanup(p.cleanUp)
+	return p
+}
+
+func (p *Process) cleanUp() {
+	if p.t.Failed() {
+		log := p.Log()
+		p.t.Logf("log of %s:\n%s", p.name, log[max(0, len(log)-6<<10):])
+		if p.dumpStacks {
+			p.Signal(syscall.SIGQUIT)
+			Poll(Slack, func() bool { return !p.Running() })
+		}
+	}
+	p.Kill()
+	log := p.Log()
+	if i := strings.Index(log, "DATA RACE"); i >= 0 {
+		p.t.Errorf("%s: %.6000s", p.name, log[i:])
+	}
+	if secret := testenv.SecretPattern.FindString(log); secret != "" {
+		p.t.Errorf("%s contains the secret %.24s", p.log, secret)
+	}
+}
+
+// Log returns the output of the process so far.
+func (p *Process) Log() string {
+	data, err := os.ReadFile(p.log)
+	Check(p.t, err)
+	return string(data)
+}
+
+// Kill sends SIGKILL and waits for the exit. It returns the time just before the signal.
+func (p *Process) Kill() time.Time {
+	at := time.Now()
+	p.Process.Kill()
+	<-p.Done()
+	return at
+}
+
+// Stop sends SIGTERM and waits for the exit.
+func (p *Process) Stop() {
+	p.t.Helper()
+	p.Terminate()
+	_ = p.Wait()
+}
+
+// Wait returns the exit error of the process. It stops the test after Timeout.
+func (p *Process) Wait() error {
+	p.t.Helper()
+	Until(p.t, p.name+" to exit", func() bool { return !p.Running() })
+	return p.Process.Wait()
+}
+
+// LimitMemory returns a function that checks the peak memory use of the process. The peak may exceed the current use by
+// the given MiB.
+func (p *Process) LimitMemory(mib int) (check func()) {
+	if Race {
+		mib *= 8
+	}
+	before := p.memoryMiB("VmRSS:")
+	return func() {
+		p.t.Helper()
+		growth := p.memoryMiB("VmHWM:") - before
+		p.t.Logf("%s grew by %d MiB", p.name, growth)
+		if growth > mib {
+			p.t.Errorf("%s may grow by at most %d MiB", p.name, mib)
+		}
+	}
+}
+
+func (p *Process) memoryMiB(field string) int {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	Check(p.t, err)
+	_, value, _ := strings.Cut(string(status), field)
+	var kib int
+	_, err = fmt.Sscan(value, &kib)
+	Check(p.t, err)
+	return kib >> 10
+}

@@ -1,0 +1,79 @@
+package harness
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+)
+
+// Role is test code that runs in its own process, so that it can be killed or placed on another host. A role is a
+// pointer to a struct. The child process receives its exported fields.
+type Role interface{ Run() error }
+
+const roleVariable = "HARNESS_ROLE"
+
+// Event is one entry in the history of a test. Op determines which other fields are set.
+type Event struct {
+	At                              int64 // Unix time in nanoseconds; all hosts share one clock
+	Op                              string
+	Ret                             int64  `json:",omitempty"` // when a request returned
+	User, Room, Backend, Node, Addr string `json:",omitempty"`
+	N                               int    `json:",omitempty"` // a message number or a count
+	Key, Text                       string `json:",omitempty"`
+	Epoch, BackendID                uint64 `json:",omitempty"`
+	Sessions, Gaps, Lost            int    `json:",omitempty"`
+	Result                          string `json:",omitempty"` // ok, missing, exists or unknown
+}
+
+// Time returns e.At as a time.
+func (e Event) Time() time.Time { return time.Unix(0, e.At) }
+
+// Emit sends an event from a role to its test. The write is unbuffered, so the event survives a kill.
+func Emit(e Event) {
+	e.At = time.Now().UnixNano()
+	_ = json.NewEncoder(os.Stdout).Encode(e)
+}
+
+// StartRole runs a role in a new process of the test binary. The host and onEvent may be nil.
+func StartRole(t *testing.T, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
+	t.Helper()
+	fields, err := json.Marshal(role)
+	Check(t, err)
+	self, err := os.Executable()
+	Check(t, err)
+	cmd := host.Command(self)
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%T %s", roleVariable, role, fields))
+	return Start(t, name, cmd, func(line string) {
+		var e Event
+		if onEvent != nil && json.Unmarshal([]byte(line), &e) == nil {
+			onEvent(e)
+		}
+	})
+}
+
+// runRole returns only if this process was not started by StartRole.
+func runRole(roles []Role) {
+	name, fields, ok := strings.Cut(os.Getenv(roleVariable), " ")
+	if !ok {
+		return
+	}
+	err := errors.New("role was not passed to harness.Main")
+	for _, role := range roles {
+		if fmt.Sprintf("%T", role) == name {
+			if err = json.Unmarshal([]byte(fields), role); err == nil {
+				err = role.Run()
+			}
+		}
+	}
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}

@@ -1,0 +1,88 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+)
+
+// SDKBackend is a backend in the test process.
+type SDKBackend struct {
+	Attached eventlog.Log[string] // the address of each new tunnel
+	Stop     func()
+}
+
+// Serve runs a backend with the given handlers and waits for its first tunnel. It tries the addresses in order. By
+// default it loads any room.
+func (a App) Serve(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBackend {
+	t.Helper()
+	if handlers.Load == nil && handlers.NewRoom == nil {
+		handlers.Load = func(*sdk.Room) error { return nil }
+	}
+	b := new(SDKBackend)
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: addrs, InOrder: true, Plain: true, Secret: sdk.Secret(a.Secret), OnAttached: b.Attached.Add,
+	}, handlers)
+	Check(t, err)
+	b.Stop = Go(t, func(ctx context.Context) {
+		if err := backend.Run(ctx); err != nil && ctx.Err() == nil {
+			t.Errorf("run backend: %v", err)
+		}
+	})
+	Next(t, "the backend to attach", &b.Attached)
+	return b
+}
+
+// Client is an SDK client in the test process. If it fails, its logs are closed with the error.
+type Client struct {
+	*sdk.Client
+	Connects eventlog.Log[sdk.Connected]
+	Messages eventlog.Log[string]
+	Gaps     eventlog.Log[sdk.Gap]
+	Stop     func()
+}
+
+// Connect starts a client without waiting for its connection. The client records the events for which cfg has no
+// callback.
+func (a App) Connect(t *testing.T, cfg sdk.ClientConfig) *Client {
+	t.Helper()
+	c := new(Client)
+	cfg.App = a.ID
+	if cfg.OnConnected == nil {
+		cfg.OnConnected = c.Connects.Add
+	}
+	if cfg.OnMessage == nil {
+		cfg.OnMessage = func(data []byte) { c.Messages.Add(string(data)) }
+	}
+	if cfg.OnGap == nil {
+		cfg.OnGap = c.Gaps.Add
+	}
+	var err error
+	c.Client, err = sdk.NewClient(cfg)
+	Check(t, err)
+	c.Stop = Go(t, func(ctx context.Context) {
+		if err := c.Run(ctx); err != nil {
+			c.Connects.Close(err)
+			c.Messages.Close(err)
+			c.Gaps.Close(err)
+		}
+	})
+	return c
+}
+
+// SendText sends one message.
+func (c *Client) SendText(t *testing.T, text string) {
+	t.Helper()
+	Check(t, c.Send([]byte(text)))
+}
+
+// Expect checks the next message.
+func (c *Client) Expect(t *testing.T, want string) {
+	t.Helper()
+	if got := Next(t, fmt.Sprintf("message %.40q", want), &c.Messages); got != want {
+		t.Fatalf("received %.80q, want %.80q", got, want)
+	}
+}

@@ -1,0 +1,106 @@
+package harness
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+)
+
+const (
+	// Timeout is how long a test waits for an event that must happen.
+	Timeout = time.Minute
+	// Slack is the delay that a busy machine may add to a promised time.
+	Slack = 2 * time.Second
+)
+
+// Check stops the test if err is not nil.
+func Check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Context returns a context that expires after Timeout.
+func Context(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// Poll reports whether done returns true within the timeout.
+func Poll(timeout time.Duration, done func() bool) bool {
+	for deadline := time.Now().Add(timeout); !done(); time.Sleep(25 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// Until polls done until it returns true. It stops the test after Timeout.
+func Until(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	Within(t, Timeout, what, done)
+}
+
+// Within is like Until, for a timeout that is part of the tested behaviour.
+func Within(t *testing.T, timeout time.Duration, what string, done func() bool) {
+	t.Helper()
+	if !Poll(timeout, done) {
+		t.Fatalf("timed out after %v waiting for %s", timeout, what)
+	}
+}
+
+// Retry calls try until it succeeds. After the timeout it stops the test with the last error.
+func Retry(t *testing.T, timeout time.Duration, try func() error) {
+	t.Helper()
+	var err error
+	Poll(timeout, func() bool {
+		err = try()
+		return err == nil
+	})
+	Check(t, err)
+}
+
+// Next waits for the next event of a log. It stops the test after Timeout.
+func Next[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
+	t.Helper()
+	event, err := log.Next(Context(t))
+	if err != nil {
+		t.Fatalf("wait for %s: %v", what, err)
+	}
+	return event
+}
+
+// Go runs f in a goroutine until the test ends or stop is called. Stop cancels the context and waits for f.
+func Go(t *testing.T, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { f(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+// Repeat calls f with 1, 2, 3, ... at an interval until ctx ends.
+func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
+	for n, tick := 1, time.Tick(interval); ctx.Err() == nil; n++ {
+		select {
+		case <-tick:
+			f(n)
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Every runs Repeat with Go.
+func Every(t *testing.T, interval time.Duration, f func(n int)) (stop func()) {
+	return Go(t, func(ctx context.Context) { Repeat(ctx, interval, f) })
+}
