@@ -1,14 +1,16 @@
-# Everything that is built, checked and measured in this project. `make test` is what CI runs.
+# Builds, tests and benchmarks. CI runs `make test`, and `make help` lists all targets.
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
 .DELETE_ON_ERROR:
+MAKEFLAGS += --no-print-directory
 
-# A clone that belongs to another user (containers) must build as well. There the go command fails to ask git for the
-# revision, so make asks, and trusts this one folder.
-# `make lint` vets, so go test does not.
-export GOFLAGS += -buildvcs=false -vet=off
+# All targets use the same flags, so dependencies compile only twice: with and without the race detector.
+export GOFLAGS += -trimpath -buildvcs=false -vet=off
+export CGO_ENABLED = 0
+
+# The go command cannot read the revision of a clone that belongs to another user, so make passes it in.
 GIT     := git -c safe.directory='$(CURDIR)'
 STAMPS  := -s -w -X main.revision=$(shell $(GIT) describe --always --exclude '*' --abbrev=40 --dirty 2>/dev/null)
 
@@ -29,18 +31,18 @@ FUZZTIME ?= 3s
 SOAK     ?= 20
 BENCH    ?= echo
 
-# Packages whose statements must be covered to the percentage that test/gate asks for.
+# test/gate requires a minimum coverage for these packages.
 COVERED := wire placement auth
 
-.PHONY: help build fmt lint test js unit node compat compat-clustered browser transports cluster faults cover fuzz gate npm tools build-bench bench bench-docs bench-peers soak soak-messages demo release packages terraform-modules terraform-test clean
+.PHONY: $(shell sed -nE 's/^([a-z-]+):.*/\1/p' Makefile)
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
 
-# Releases and images are built by this target too, with GOOS, GOARCH and BIN.
+# Releases and images use this target too, and set GOOS, GOARCH and BIN.
 BIN ?= bin
-build: ## the binary, as bin/trunkline
-	CGO_ENABLED=0 go build -trimpath -ldflags "$(STAMPS)" -o $(BIN)/ ./cmd/trunkline
+build: ## build bin/trunkline
+	go build -ldflags "$(STAMPS)" -o $(BIN)/ ./cmd/trunkline
 
 demo: ## crash a backend and a node of a small cluster, and count every message
 	go run ./cmd/trunkline demo
@@ -48,65 +50,85 @@ demo: ## crash a backend and a node of a small cluster, and count every message
 fmt: $(GOFUMPT) ## format the tree
 	$(GOFUMPT) -w .
 
-# ---------------------------------------------------------------- what CI runs
+# ---------------------------------------------------------------- tests
 
-# The order: what fails in seconds first, what judges the logs of everything else last. The last lines are go test's. Tests of processes mostly
-# wait, so two of their suites run at a time. Those of `cluster` measure times and run alone.
-test: lint npm js cover fuzz unit ## install and run everything that CI runs
-	$(MAKE) --no-print-directory -j 2 node compat compat-clustered browser transports faults packages
-	$(MAKE) --no-print-directory cluster
-	$(MAKE) --no-print-directory gate
+# The gate comes last, because it checks the logs of all other steps.
+test: build npm js ## install the tools and run all checks of CI
+	$(MAKE) -j 2 test-foreground test-background
+	$(MAKE) cover unit
+	$(MAKE) -j 2 node compat-clustered compat faults examples packages
+	$(MAKE) gate
 
-lint: $(GOFUMPT) $(STATICCHECK) ## formatting, go vet, staticcheck, import law, and whether Windows and macOS compile
+# These suites check time limits and mostly wait. Steps without time limits use the idle processor time.
+test-foreground:
+	MAKEFLAGS= $(MAKE) -s cluster browser transports
+
+test-background:
+	MAKEFLAGS= nice -n 19 $(MAKE) -s lint build-race compile-unit tools fuzz
+
+lint: $(GOFUMPT) $(STATICCHECK) ## check formatting, vet, staticcheck, the import rules, and the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
-	if [ -n "$$unformatted" ]; then echo "gofumpt wants changes (make fmt):"; echo "$$unformatted"; exit 1; fi
+	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet ./...
 	$(STATICCHECK) ./...
 	go test -count=1 .
 
-# Each run leaves its whole output in .build/logs, where `make gate` looks for secrets; the terminal gets the lines that
-# go test prints without -v, and everything of a package that failed.
-unit: ## every Go test that needs no process, with the race detector; those of the root run in lint
-	@$(call logged,unit,go test -race -count=1 -timeout 20m -v $$(go list ./... | grep -v -e /test/browser -e /test/transports -e /test/compat -e /test/node -e /test/cluster -e /test/faults -e /test/gate -e /test/packages -e /test/terraform -e edge/trunkline$$))
+UNIT     = $$(go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
+GO_TEST := go test -count=1 -timeout 20m -v
 
-node: ## whole nodes as processes: deaths, order, restarts, hostile peers
-	@$(call logged,node,$(PROCESSES)/node go test -count=1 -timeout 12m -v ./test/node)
+build-race:
+	CGO_ENABLED=1 go build -race -o $(BUILD)/race/ ./cmd/trunkline
 
-js: $(JS)/node_modules/.package-lock.json ## types and tests of the JavaScript packages, and the package for npm
+compile-unit:
+	CGO_ENABLED=1 go list -race -test -export $(UNIT) >/dev/null
+
+# Tests that measure memory skip under the race detector, so the second command runs the skipped tests without it.
+unit: ## run the tests of each package with the race detector
+	@$(call logged,unit,env CGO_ENABLED=1 $(GO_TEST) -race -exec 'env CGO_ENABLED=0' $(UNIT))
+	@skipped=$$(sed -nE 's/^--- SKIP: ([^ ]+).*/\1/p' $(BUILD)/logs/unit.log | paste -sd '|' -); [ -z "$$skipped" ] || \
+	go test -count=1 -run "^($$skipped)$$" $$(grep -rlE "^func ($$skipped)\(" --include='*_test.go' ./* | sed 's,/[^/]*$$,,' | sort -u)
+
+js: $(JS)/node_modules/.package-lock.json ## type-check, test and pack the JavaScript packages
 	cd $(JS) && npm run --silent check && npm test --silent
 	cd $(JS)/client && npm pack --dry-run --silent
 
-browser: ## the JavaScript client in Chromium against whole nodes; skips without Chromium
-	@$(call logged,browser,go test -count=1 -timeout 12m -v ./test/browser)
+faults: ## test the control plane in memory, with network and disk faults
+	@$(call logged,$@,$(GO_TEST) -parallel 4 ./test/faults)
 
-transports: ## one table of cases with every client on every transport; those in JavaScript skip without Chromium
-	@$(call logged,transports,go test -count=1 -timeout 5m -v ./test/transports)
+# Suites with tight time limits use the binary without the race detector.
+WITH_BINARY = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline
+WITH_RACE   = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(BUILD)/race/trunkline TRUNKLINE_RACE=1
 
-compat: npm ## the published npm packages and old protocols against a real process
-	@$(call logged,compat,$(PROCESSES)/compat go test -count=1 -timeout 12m -v ./test/compat/...)
+node: build-race ## test node processes: failover, ordering, restarts and hostile peers
+	@$(call logged,$@,$(WITH_RACE) $(GO_TEST) ./test/node)
 
-compat-clustered: npm ## the same, every node being three, with clients and backends each at another one
-	@$(call logged,compat-clustered,$(PROCESSES)/compat-clustered TRUNKLINE_CLUSTERED=1 go test -count=1 -timeout 12m -v ./test/compat)
+compat: build-race npm ## test the published Hathora packages and the old protocols
+	@$(call logged,$@,$(WITH_RACE) $(GO_TEST) ./test/compat)
 
-# Without the race detector: what it asks for are times. Where namespaces are not allowed its tests skip and say why.
-cluster: ## several nodes as processes in networks and on disks that break (wants root)
-	@$(call logged,cluster,env TRUNKLINE_LOGS=$(BUILD)/logs/cluster go test -count=1 -parallel 2 -timeout 12m -v ./test/cluster)
+compat-clustered: build-race npm ## run the compat tests against three nodes
+	@$(call logged,$@,$(WITH_RACE) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat)
 
-faults: ## the control plane of several nodes in one process, on a network and disks in memory that break
-	@$(call logged,faults,go test -count=1 -parallel 4 -timeout 12m -v ./test/faults)
+cluster: build ## test clusters of processes with network and disk faults (needs root)
+	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) -parallel 2 ./test/cluster)
 
-# The binary that node and compat start has the race detector, and what it logs is kept.
-PROCESSES := env TRUNKLINE_RACE=1 TRUNKLINE_LOGS=$(BUILD)/logs
+browser: build ## test the JavaScript client in Chromium
+	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/browser)
 
-cover: ## statement coverage of the packages that have a floor
+transports: build ## test every client on every transport
+	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/transports)
+
+examples: build ## test the programs in sdk/examples
+	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/examples)
+
+cover: ## measure the coverage of the packages in COVERED
 	@mkdir -p $(BUILD)
 	@for group in $(COVERED); do \
 	  go test -count=1 -coverpkg=./$$group/... -coverprofile=$(BUILD)/cover-$$group.out ./$$group/...; \
 	done
 
-# Only this module is instrumented, so the build shares everything else with the other steps. Go's fuzzer may report "context deadline
-# exceeded" when its time ends while a worker is busy. That is no finding: a finding names the input it wrote.
-fuzz: ## every fuzz target, FUZZTIME (3s) each, one for each core at a time
+# Only this module is instrumented, so the dependencies come from the build cache. The fuzzer may report "context deadline
+# exceeded" when its time ends. The recipe ignores that error unless the fuzzer also wrote a failing input.
+fuzz: ## run each fuzz target for FUZZTIME (3s)
 	@mkdir -p $(BUILD)/fuzz; \
 	targets=$$(grep -rE '^func Fuzz[A-Z]' --include='*_test.go' --exclude-dir=node_modules --exclude-dir='.*' * | sed -E 's,/[^/]+:func (\w+).*, \1,'); \
 	go test -c -gcflags='./...=-d=libfuzzer' -o $(BUILD)/fuzz/ $$(sed 's,^,./,; s, .*,,' <<<"$$targets" | sort -u); \
@@ -115,10 +137,10 @@ fuzz: ## every fuzz target, FUZZTIME (3s) each, one for each core at a time
 	    -test.parallel 1 -test.fuzzcachedir $(BUILD)/fuzz/$$0 2>&1) && exit; \
 	  echo "$$out"; ! grep -q "Failing input written" <<<"$$out" && grep -q "context deadline exceeded" <<<"$$out"' <<<"$$targets"
 
-gate: ## what must hold of the project itself: coverage floors, guarantees and their tests, no secret in any log
+gate: ## check coverage, documents, and the logs for secrets
 	TRUNKLINE_LOGS=$(BUILD)/logs TRUNKLINE_COVER=$(BUILD) go test -count=1 ./test/gate
 
-# $(call logged,NAME,COMMAND): see `unit`.
+# $(call logged,NAME,COMMAND) saves the output of a test run in .build/logs. It prints a summary, and details after a failure.
 define logged
 mkdir -p $(BUILD)/logs; rm -rf $(BUILD)/logs/$(1).log $(BUILD)/logs/$(1); \
 if ! $(2) 2>&1 | tee $(BUILD)/logs/$(1).log | grep --line-buffered -E '^(ok|FAIL|\?|panic:|--- FAIL|\s+--- FAIL)'; then \
@@ -127,10 +149,10 @@ if ! $(2) 2>&1 | tee $(BUILD)/logs/$(1).log | grep --line-buffered -E '^(ok|FAIL
 fi
 endef
 
-# ---------------------------------------------------------------- what is run by hand
+# ---------------------------------------------------------------- benchmarks and soaks
 
-build-bench: build ## the load generator, as bin/trunkline-bench
-	CGO_ENABLED=0 go build -trimpath -o $(BIN)/ ./cmd/trunkline-bench
+build-bench: build ## build the load generator, bin/trunkline-bench
+	go build -o $(BIN)/ ./cmd/trunkline-bench
 
 bench: build-bench ## run one benchmark: make bench BENCH="echo --conns 100"
 	bin/trunkline-bench $(BENCH)
@@ -143,7 +165,7 @@ bench-docs: build-bench ## run the benchmarks of docs/performance.md; needs an i
 	bin/trunkline-bench echo --native --window 8 --nodes 2 --size 1024
 	bin/trunkline-bench isolation --rounds 6
 
-bench-peers: build-bench ## the same beside HAProxy and nginx (installs Debian's packages)
+bench-peers: build-bench ## compare with HAProxy and nginx (installs their Debian packages)
 	@missing=; for peer in haproxy nginx; do command -v $$peer >/dev/null || missing="$$missing $$peer"; done; \
 	if [ -n "$$missing" ]; then \
 	  if [ "$$(id -u)" = 0 ]; then apt-get install -y --no-install-recommends $$missing; \
@@ -151,38 +173,38 @@ bench-peers: build-bench ## the same beside HAProxy and nginx (installs Debian's
 	fi
 	bin/trunkline-bench $(BENCH) --peers
 
-soak: npm ## the compatibility suite and every story of test/cluster and test/faults SOAK (20) times over, stories longer and each with another seed
-	TRUNKLINE_RACE=1 go test -count=$(SOAK) -timeout 0 ./test/compat/...
-	TRUNKLINE_SOAK=$(SOAK) go test -count=1 -parallel 2 -timeout 0 ./test/cluster
-	TRUNKLINE_SOAK=$(SOAK) go test -count=1 -parallel 4 -timeout 0 ./test/faults
+soak: build npm ## run the randomized and process tests SOAK (20) times, longer and with random seeds
+	TRUNKLINE_SOAK=1 go test -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults
+	TRUNKLINE_SOAK=1 $(WITH_BINARY) go test -count=$(SOAK) -timeout 0 -p 1 -parallel 2 ./test/cluster ./test/node
+	CGO_ENABLED=1 TRUNKLINE_RACE=1 go test -count=$(SOAK) -timeout 0 ./test/compat
 
 SOAK_TIME ?= 60m
-soak-messages: ## account for every message of 2,000 clients and 50 backends while everything breaks, for SOAK_TIME (60m; wants root)
-	TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -count=1 -timeout 0 -v -run TestNoMessageIsLostWhileEverythingBreaks ./test/cluster
+soak-messages: ## account for every message of 2,000 clients under random faults, for SOAK_TIME (60m; needs root)
+	TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -count=1 -timeout 0 -v -run TestNoMessageIsLostWhileEverythingBreaks ./test/cluster
 
 # ---------------------------------------------------------------- releases
 
 PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
-release: build $(NFPM) ## archives, packages and checksums of the version in VERSION, in dist
+release: build $(NFPM) ## build archives, packages and checksums in dist
 	deploy/package/release.sh "$$(cat VERSION)" $(NFPM) $(PLATFORMS)
 
-packages: ## the packages of this machine's architecture, and the service of the one for Debian (wants root)
-	$(MAKE) --no-print-directory release PLATFORMS=$(HOST)
+packages: ## build the Linux packages and test the Debian service (needs root)
+	$(MAKE) release PLATFORMS=$(HOST)
 	@$(call logged,packages,env TRUNKLINE_DIST=$(CURDIR)/dist go test -count=1 -v ./test/packages)
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
-terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) ## format, validity and `tofu test` of deploy/terraform
+terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) ## check formatting, validate and run `tofu test` in deploy/terraform
 	@$(call logged,terraform-modules,$(TERRAFORM) go test -count=1 -v -run TestModules ./test/terraform)
 
-terraform-test: terraform-modules ## the same, then three regions in a fake cloud (wants root, Debian, systemd, bird2, curl and jq)
+terraform-test: terraform-modules ## also deploy three regions to a fake cloud (needs root, Debian, systemd, bird2, curl and jq)
 	@for tool in apt-get systemctl bird curl jq ip; do command -v $$tool >/dev/null || { echo "$$tool is missing: install it"; exit 1; }; done
-	$(MAKE) --no-print-directory release PLATFORMS=$(HOST)
+	$(MAKE) release PLATFORMS=$(HOST)
 	@$(call logged,terraform,$(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline \
 	  TRUNKLINE_LOGS=$(BUILD)/logs/terraform go test -count=1 -timeout 30m -v -exec 'unshare --net' -skip TestModules ./test/terraform)
 
-# ---------------------------------------------------------------- what the above needs
+# ---------------------------------------------------------------- tools
 
-tools: $(GOFUMPT) $(STATICCHECK) $(NFPM) ## the pinned tools, in .tools
+tools: $(GOFUMPT) $(STATICCHECK) $(NFPM) ## install the pinned tools in .tools
 
 $(GOFUMPT):
 	GOBIN=$(TOOLS) go install mvdan.cc/gofumpt@v0.12.0
@@ -206,11 +228,11 @@ $(OPENSTACK):
 $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 	go build -C test/terraform/testdata/hcloud -o $@ .
 
-npm: $(NODE)/node_modules/.package-lock.json ## the npm packages, exactly as locked
+npm: $(NODE)/node_modules/.package-lock.json ## install the locked npm packages
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund --ignore-scripts
 	touch $@
 
-clean: ## remove what make wrote
+clean: ## remove all generated files
 	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules $(JS)/node_modules

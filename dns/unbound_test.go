@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // startUnbound starts a resolver that sends the networks of its clients, and returns its address.
@@ -17,7 +19,7 @@ func startUnbound(t *testing.T, server string) string {
 	t.Helper()
 	path, err := exec.LookPath("unbound")
 	if err != nil {
-		t.Skip("unbound is not installed (Debian: apt-get install unbound)")
+		testenv.Unavailable(t, "unbound is not installed (Debian: apt-get install unbound)")
 	}
 	ln, packets := sockets(t)
 	addr := ln.Addr().String()

@@ -19,12 +19,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // cache is the cache directory that all tests share.
 var cache string
 
 func TestMain(m *testing.M) {
+	testenv.SeedRapid()
 	var err error
 	if cache, err = os.MkdirTemp("", "trunkline-test-"); err != nil {
 		panic(err)

@@ -4,13 +4,15 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestBashCompletion(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
-		t.Skip("bash is not installed")
+		testenv.Unavailable(t, "bash is not installed")
 	}
 	term := newTestCLI("")
 	if status := runCLI(t, term, "completion", "bash"); status != exitOK {

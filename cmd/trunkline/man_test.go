@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // The manual page has every setting, and groff formats it without a warning.
@@ -21,7 +23,7 @@ func TestManListsEverySetting(t *testing.T) {
 	}
 	groff, err := exec.LookPath("groff")
 	if err != nil {
-		t.Skip("groff is not installed")
+		testenv.Unavailable(t, "groff is not installed")
 	}
 	format := exec.CommandContext(t.Context(), groff, "-man", "-Tutf8", "-ww", "-z")
 	format.Stdin = strings.NewReader(page)

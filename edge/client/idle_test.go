@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -55,7 +56,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	join := func() {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		if err != nil {
-			t.Skipf("too few descriptors: %v", err)
+			testenv.Unavailable(t, "too few descriptors: %v", err)
 		}
 		t.Cleanup(func() { _ = syscall.Close(fd) })
 		if err := syscall.Connect(fd, addr); err != nil {

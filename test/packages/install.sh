@@ -3,7 +3,7 @@
 #
 #   unshare --mount --net --pid --fork --kill-child ./install.sh PACKAGE EMPTY-FOLDER
 #
-# The copy is an overlay: what is written goes to memory and ends with the namespace.
+# The copy is an overlay in memory, which disappears with the namespace.
 set -eux
 mount -t tmpfs none "$2"
 mkdir "$2/written" "$2/work" "$2/copy"
@@ -18,7 +18,7 @@ dpkg-deb --field package.deb Depends | grep -w ca-certificates
 dpkg --install --ignore-depends=ca-certificates package.deb
 unit() { sed -n "s/^$1=//p" /usr/lib/systemd/system/trunkline.service; }
 
-# The template says what is missing, and is valid with one of its choices.
+# The template configuration fails with a helpful error, and is valid once a TLS mode is chosen.
 if trunkline config check --config /etc/trunkline/trunkline.yaml; then exit 1; fi
 sed -i 's/^#tls: off/tls: off/' /etc/trunkline/trunkline.yaml
 

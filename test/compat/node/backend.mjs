@@ -1,21 +1,21 @@
-// A backend on the published @hathora/server-sdk. What it does is decided by what clients say to it:
+// A backend that uses the published @hathora/server-sdk. It reports every SDK callback to the test.
 //
-//   echo X   send X back to who said it          all X    broadcast X to the room
-//   who      send this backend's storeId back    kick     close the connection of who said it
+// Clients send these commands:
 //
-// and by the environment:
+//   echo X   reply with X              all X    broadcast X to the room
+//   who      reply with the storeId    kick     close the sender's connection
 //
-//   COORDINATOR_HOST  bare host name or address; the SDK adds port 7147
+// The environment has these settings:
+//
+//   COORDINATOR_HOST  host name or address; the SDK adds port 7147
 //   APP_SECRET, STORE_ID
-//   WELCOME           send "WELCOME storeId" to a user who subscribes
-//   CHATTER_MS        broadcast a numbered message to every room, so often
-//   LOOKUP            HOST=ADDRESS: let HOST take LOOKUP_MS to resolve, as a name on the Internet does
-//
-// Every call of the SDK into the store is told to the test, and the test can make the SDK's calls itself.
+//   WELCOME           text to send, with the storeId, to each new subscriber
+//   CHATTER_MS        interval between numbered broadcasts to every room
+//   LOOKUP            HOST=ADDRESS: a name that takes LOOKUP_MS to resolve
 
 import dns from "node:dns";
 import { register } from "@hathora/server-sdk";
-import { hex, obey, tell, unhex } from "./talk.mjs";
+import { hex, runCommands, emit, unhex } from "./talk.mjs";
 
 const { COORDINATOR_HOST, APP_SECRET, STORE_ID, WELCOME, CHATTER_MS, LOOKUP, LOOKUP_MS } = process.env;
 
@@ -34,24 +34,24 @@ const decode = (data) => Buffer.from(data).toString();
 const encode = (text) => new Uint8Array(Buffer.from(text));
 const named = (roomId, userId, more) => ({ room: roomId.toString(36), user: userId, ...more });
 
-// The SDK calls the store only after register() has resolved, or so late that the promise has: at first nobody is there.
+// The SDK calls the store only after register() has resolved.
 let coordinator;
 
 const store = {
   newState(roomId, userId, data) {
     rooms.add(roomId);
-    tell("newState", named(roomId, userId, { hex: hex(data) }));
+    emit("newState", named(roomId, userId, { hex: hex(data) }));
   },
   subscribeUser(roomId, userId) {
     rooms.add(roomId);
-    tell("subscribe", named(roomId, userId));
+    emit("subscribe", named(roomId, userId));
     if (WELCOME !== undefined) coordinator.sendMessage(roomId, userId, encode(`${WELCOME} ${STORE_ID}`));
   },
   unsubscribeUser(roomId, userId) {
-    tell("unsubscribe", named(roomId, userId));
+    emit("unsubscribe", named(roomId, userId));
   },
   onMessage(roomId, userId, data) {
-    tell("message", named(roomId, userId, { hex: hex(data) }));
+    emit("message", named(roomId, userId, { hex: hex(data) }));
     const [verb, ...rest] = decode(data).split(" ");
     const text = encode(rest.join(" "));
     if (verb === "echo") coordinator.sendMessage(roomId, userId, text);
@@ -61,11 +61,11 @@ const store = {
   },
 };
 
-// What the SDK says about its connection goes to the console; the test wants to know too.
+// The SDK logs its connection status to the console. Forward those lines to the test.
 for (const level of ["log", "error"]) {
   const original = console[level];
   console[level] = (...args) => {
-    tell("sdk", { text: String(args[0]) });
+    emit("sdk", { text: String(args[0]) });
     if (level === "error") original(...args);
   };
 }
@@ -77,20 +77,20 @@ coordinator = await register({
   authInfo: { anonymous: { separator: "-" }, nickname: {} },
   store,
 });
-tell("registered", { store: STORE_ID });
+emit("registered", { store: STORE_ID });
 
 if (CHATTER_MS !== undefined) {
   let n = 0;
   setInterval(() => {
     n++;
-    // The payload holds a brace: whoever searches for the registration by its first character is led astray.
+    // The brace in the payload misleads a parser that looks for the registration's first character.
     rooms.forEach((roomId) => coordinator.broadcastMessage(roomId, encode(`chatter {${n}}`)));
   }, Number(CHATTER_MS));
 }
 
 const room = (command) => [...command.room].reduce((r, c) => r * 36n + BigInt(parseInt(c, 36)), 0n);
 
-obey({
+runCommands({
   send: (c) => coordinator.sendMessage(room(c), c.user, unhex(c.hex)),
   broadcast: (c) => coordinator.broadcastMessage(room(c), unhex(c.hex)),
   kick: (c) => coordinator.closeConnection(room(c), c.user, "kicked"),

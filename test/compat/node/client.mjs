@@ -1,17 +1,17 @@
-// A player on the published @hathora/client-sdk: logs in, opens a lobby, asks where its room is, talks to it.
+// A client that uses the published @hathora/client-sdk to log in, create lobbies and exchange messages.
 //
-//   API_BASE   what https://api.hathora.dev becomes; the SDK has that address built in
+//   API_BASE   replaces https://api.hathora.dev, which is built into the SDK
 //   APP_ID
 
 import { HathoraClient } from "@hathora/client-sdk";
-import { hex, obey, tell, unhex } from "./talk.mjs";
+import { hex, runCommands, emit, unhex } from "./talk.mjs";
 
 const { API_BASE, APP_ID } = process.env;
 
 const original = globalThis.fetch;
 globalThis.fetch = async (url, options) => {
   const response = await original(String(url).replace("https://api.hathora.dev", API_BASE), options);
-  tell("fetched", { path: new URL(url).pathname, status: response.status });
+  emit("fetched", { path: new URL(url).pathname, status: response.status });
   return response;
 };
 
@@ -19,8 +19,8 @@ const client = new HathoraClient(APP_ID);
 let token;
 let connection;
 
-tell("ready");
-obey({
+emit("ready");
+runCommands({
   async login({ nickname }) {
     token = nickname === undefined ? await client.loginAnonymous() : await client.loginNickname(nickname);
     return { token, claims: HathoraClient.getUserFromToken(token) };
@@ -39,8 +39,8 @@ obey({
   },
   async connect({ room, token: other }) {
     connection = await client.newConnection(room);
-    connection.onMessage((data) => tell("received", { hex: hex(data) }));
-    connection.onClose(({ code, reason }) => tell("closed", { code, reason }));
+    connection.onMessage((data) => emit("received", { hex: hex(data) }));
+    connection.onClose(({ code, reason }) => emit("closed", { code, reason }));
     await connection.connect(other ?? token);
   },
   write: ({ hex: bytes }) => connection.write(unhex(bytes)),

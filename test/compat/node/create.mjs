@@ -1,12 +1,12 @@
-// Creates a state the way builder clients did: axios 0.27 posts the whole buffer behind a typed array, so that what was
-// written by bin-serde arrives with the rest of its 64 bytes. Prints what was answered.
+// Creates a room like a builder client and prints the response. axios 0.27 posts the whole buffer behind a typed array, so a
+// bin-serde body is padded to 64 bytes.
 //
 //   API_BASE, APP_ID, TOKEN
 //   KIND   writer: three bytes by a bin-serde Writer; empty: no body; plain: three bytes that own their buffer
 
 import axios from "axios";
 import { Writer } from "bin-serde";
-import { tell } from "./talk.mjs";
+import { emit } from "./talk.mjs";
 
 const { API_BASE, APP_ID, TOKEN, KIND } = process.env;
 
@@ -19,4 +19,4 @@ const bodies = {
 const { status, data } = await axios.post(`${API_BASE}/${APP_ID}/create`, bodies[KIND](), {
   headers: { Authorization: TOKEN, "Content-Type": "application/octet-stream" },
 });
-tell("created", { status, stateId: data.stateId });
+emit("created", { status, stateId: data.stateId });

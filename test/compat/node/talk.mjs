@@ -1,14 +1,14 @@
-// How a test talks with a program of this folder: one JSON object per line, events out on stdout, commands in on stdin.
+// The scripts in this directory read commands from stdin and write events to stdout, one JSON object per line.
 
 import readline from "node:readline";
 
-/** Tells the test that something happened. */
-export function tell(event, fields = {}) {
+/** Sends an event to the test. */
+export function emit(event, fields = {}) {
   process.stdout.write(JSON.stringify({ event, ...fields }) + "\n");
 }
 
-/** Runs commands of the test, one after the other: {"do": name, ...} calls actions[name]. Ends with its stdin. */
-export function obey(actions) {
+/** Runs the test's commands in order until stdin ends. {"do": name, ...} calls actions[name]. */
+export function runCommands(actions) {
   const lines = readline.createInterface({ input: process.stdin });
   let before = Promise.resolve();
   lines.on("line", (line) => {
@@ -16,9 +16,9 @@ export function obey(actions) {
     before = before.then(async () => {
       try {
         const result = await actions[command.do](command);
-        tell("done", { did: command.do, ...result });
+        emit("done", { did: command.do, ...result });
       } catch (err) {
-        tell("failed", { did: command.do, error: String(err?.message ?? err) });
+        emit("failed", { did: command.do, error: String(err?.message ?? err) });
       }
     });
   });

@@ -9,12 +9,12 @@ mount -t tmpfs none "$1"
 mkdir "$1/written" "$1/work" "$1/copy"
 mount -t overlay none -o "lowerdir=/,upperdir=$1/written,workdir=$1/work" "$1/copy"
 cd "$1/copy"
-install /dev/stdin user-data # its end means that eth0 exists
+install /dev/stdin user-data # the test closes stdin once eth0 exists
 ip link set eth0 up
 ip address add "$3" peer "$4" dev eth0
 ip route add default via "$4"
 
-# The kernel's settings and devices are out of reach.
+# Protect the host's kernel settings and devices.
 mount -t proc proc proc
 mount --bind -o ro proc/sys proc/sys
 mount -t sysfs -o ro sysfs sys

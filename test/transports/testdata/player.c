@@ -28,8 +28,8 @@ static void say_gap(void *user) {
 	printf("gap\n");
 }
 
-/* obey runs a command. It returns -1 if the client has no space for the message yet. */
-static int obey(tl_client *c, char *line) {
+/* run_command runs a command. It returns -1 if the client has no space for the message yet. */
+static int run_command(tl_client *c, char *line) {
 	static uint8_t data[TL_LARGEST + 2]; /* decodes to a multiple of 3 bytes */
 	size_t n;
 	char *text = strchr(line, ' ');
@@ -67,7 +67,7 @@ int main(int argc, char **argv) {
 		while ((end = (char *)memchr(in, '\n', size)) != NULL) {
 			size_t line = (size_t)(end + 1 - in);
 			*end = 0;
-			if (obey(&c, in)) {
+			if (run_command(&c, in)) {
 				*end = '\n';
 				break;
 			}
