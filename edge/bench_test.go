@@ -31,18 +31,18 @@ func (*nullOut) Registered()          {}
 func (*nullOut) Deliver([]byte, bool) {}
 func (*nullOut) Flush()               {}
 
-func (nullTunnel) Line(wire.RoomID, wire.Epoch) tunnel.Line { return nullLine{} }
-func (nullTunnel) Flush()                                   {}
-func (nullLine) New(string, []byte)                         {}
-func (nullLine) Open(*tunnel.Session)                       {}
-func (nullLine) Data(*tunnel.Session, uint64, []byte, bool) {}
-func (nullLine) Close(*tunnel.Session, uint64, wire.Code)   {}
-func (nullLine) Admit(int) <-chan struct{}                  { return nil }
-func (nullLine) Released()                                  {}
-func (nullLine) NotOwner()                                  {}
-func (nullLine) End()                                       {}
+func (nullTunnel) Downlink(wire.RoomID, wire.Epoch) tunnel.Downlink { return nullDownlink{} }
+func (nullTunnel) Flush()                                           {}
+func (nullDownlink) New(string, []byte)                             {}
+func (nullDownlink) Open(*tunnel.Session)                           {}
+func (nullDownlink) Data(*tunnel.Session, uint64, []byte, bool)     {}
+func (nullDownlink) Close(*tunnel.Session, uint64, wire.Code)       {}
+func (nullDownlink) Admit(int) <-chan struct{}                      { return nil }
+func (nullDownlink) Released()                                      {}
+func (nullDownlink) NotOwner()                                      {}
+func (nullDownlink) End()                                           {}
 
-type nullLine struct{}
+type nullDownlink struct{}
 
 // benchRoom returns a Router with one room on a null tunnel, the tunnel's sink and the room's sessions.
 func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
@@ -70,7 +70,7 @@ func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Si
 			a.SessionAccepted(uint32(i + 1))
 		}
 	}
-	a.Drained()
+	a.Flush()
 	return r, a, joined
 }
 
@@ -82,7 +82,7 @@ func BenchmarkFrame(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			_ = joined[0].Down(payload)
-			joined[0].Drained()
+			joined[0].Flush()
 		}
 	})
 	b.Run("up/user", func(b *testing.B) {
@@ -91,7 +91,7 @@ func BenchmarkFrame(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			a.ToUser(7, 0, user, payload)
-			a.Drained()
+			a.Flush()
 		}
 	})
 	b.Run("up/all of 100", func(b *testing.B) {
@@ -100,7 +100,7 @@ func BenchmarkFrame(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			a.ToAll(7, epoch, 0, payload, false)
-			a.Drained()
+			a.Flush()
 		}
 	})
 }
@@ -119,7 +119,7 @@ func BenchmarkRemoteFrame(b *testing.B) {
 		for b.Loop() {
 			seq++
 			in.Data(1, seq, payload, false)
-			in.Drained()
+			in.Flush()
 		}
 	})
 	b.Run("up", func(b *testing.B) {
@@ -129,9 +129,9 @@ func BenchmarkRemoteFrame(b *testing.B) {
 		credit := wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 7, Size: window * uint32(len(payload)+64)})
 		for i := 0; b.Loop(); i++ {
 			a.ToUser(7, 0, user, payload)
-			a.Drained()
+			a.Flush()
 			if i%window == window-1 {
-				_ = in.Take(credit)
+				_ = in.Receive(credit)
 			}
 		}
 	})

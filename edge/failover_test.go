@@ -363,7 +363,7 @@ func TestLegacyOwnerAcknowledgesToNativeClients(t *testing.T) {
 		if err := session.Down([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		session.Drained()
+		session.Flush()
 		want(t, "client", out.take(), "registered; ack 5")
 		session.Leave()
 	})

@@ -98,7 +98,7 @@ func (f *fakeTunnel) take() string {
 }
 
 func (f *fakeTunnel) Kind() tunnel.Kind { return f.kind }
-func (f *fakeTunnel) Line(id wire.RoomID, epoch wire.Epoch) tunnel.Line {
+func (f *fakeTunnel) Downlink(id wire.RoomID, epoch wire.Epoch) tunnel.Downlink {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.lines == nil {
@@ -107,7 +107,7 @@ func (f *fakeTunnel) Line(id wire.RoomID, epoch wire.Epoch) tunnel.Line {
 	if over := f.lines[id]; over == nil || over.Load() {
 		f.lines[id] = new(atomic.Bool)
 	}
-	return &fakeLine{f, id, epoch, f.lines[id]}
+	return &fakeDownlink{f, id, epoch, f.lines[id]}
 }
 func (f *fakeTunnel) Confirm(wire.BackendID, wire.Gen) { f.note("confirm") }
 func (f *fakeTunnel) Greet(string)                     { f.note("greet") }
@@ -140,7 +140,7 @@ func (f *fakeTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 		select {
 		case g := <-f.calls:
 			g(sink)
-			sink.Drained()
+			sink.Flush()
 		case reason := <-f.done:
 			return &tunnel.Error{Reason: reason}
 		case <-ctx.Done():
@@ -149,22 +149,23 @@ func (f *fakeTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 	}
 }
 
-type fakeLine struct {
+type fakeDownlink struct {
 	t     *fakeTunnel
 	room  wire.RoomID
 	epoch wire.Epoch
 	over  *atomic.Bool
 }
 
-func (l *fakeLine) New(user string, data []byte) { l.t.note("new %s %s %q", l.room, user, data) }
-func (l *fakeLine) Open(s *tunnel.Session) {
+func (l *fakeDownlink) New(user string, data []byte) { l.t.note("new %s %s %q", l.room, user, data) }
+
+func (l *fakeDownlink) Open(s *tunnel.Session) {
 	l.t.mu.Lock()
 	l.t.join = s.Join
 	l.t.mu.Unlock()
 	l.t.note("open %s %s", l.room, s.User)
 }
 
-func (l *fakeLine) Data(s *tunnel.Session, seq uint64, p []byte, unreliable bool) {
+func (l *fakeDownlink) Data(s *tunnel.Session, seq uint64, p []byte, unreliable bool) {
 	if l.over.Load() {
 		return
 	}
@@ -178,11 +179,11 @@ func (l *fakeLine) Data(s *tunnel.Session, seq uint64, p []byte, unreliable bool
 	}
 }
 
-func (l *fakeLine) Close(s *tunnel.Session, _ uint64, _ wire.Code) {
+func (l *fakeDownlink) Close(s *tunnel.Session, _ uint64, _ wire.Code) {
 	l.t.note("close %s %s", l.room, s.User)
 }
 
-func (l *fakeLine) Admit(int) <-chan struct{} {
+func (l *fakeDownlink) Admit(int) <-chan struct{} {
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()
 	if l.t.only != 0 && l.t.only != l.room {
@@ -194,15 +195,15 @@ func (l *fakeLine) Admit(int) <-chan struct{} {
 	}
 	return l.t.full
 }
-func (l *fakeLine) Released() { l.t.note("released %s", l.room) }
-func (l *fakeLine) NotOwner() { l.t.note("not-owner %s", l.room) }
-func (l *fakeLine) End()      { l.over.Store(l.t.kind == tunnel.Native) }
+func (l *fakeDownlink) Released() { l.t.note("released %s", l.room) }
+func (l *fakeDownlink) NotOwner() { l.t.note("not-owner %s", l.room) }
+func (l *fakeDownlink) End()      { l.over.Store(l.t.kind == tunnel.Native) }
 
 // fakeOut records the frames for a client.
 type fakeOut struct {
 	flush  func() // optional hook for each Flush
 	closed atomic.Bool
-	alive  atomic.Int32 // calls of Alive
+	alive  atomic.Int32 // calls of Heartbeat
 
 	mu     sync.Mutex
 	frames []string
@@ -229,7 +230,7 @@ func (o *fakeOut) Lost(from, to uint64)                 { o.note(fmt.Sprintf("lo
 func (o *fakeOut) Gap()                                 { o.note("gap") }
 func (o *fakeOut) Repeat(next uint64)                   { o.note(fmt.Sprintf("repeat %d", next)) }
 func (o *fakeOut) Repeats() bool                        { return false }
-func (o *fakeOut) Alive()                               { o.alive.Add(1) }
+func (o *fakeOut) Heartbeat()                           { o.alive.Add(1) }
 func (o *fakeOut) Queued() int                          { return 0 }
 func (o *fakeOut) Flush() {
 	if o.flush != nil {
@@ -375,7 +376,7 @@ func (p *player) send(msg string) {
 	p.w.r.env.Go(func(context.Context) {
 		defer p.busy.Store(false)
 		_ = p.session.Down([]byte(msg)) // some tests close the session on purpose
-		p.session.Drained()
+		p.session.Flush()
 	})
 	synctest.Wait()
 }

@@ -88,7 +88,7 @@ func (c *repeater) run(session client.Session, messages []string, stop <-chan st
 	defer session.Leave()
 	for next := uint64(1); ; next++ {
 		for next > uint64(len(messages)) && !c.Repeats() {
-			session.Drained()
+			session.Flush()
 			select {
 			case <-c.woken:
 			case <-stop:

@@ -26,7 +26,7 @@ func BenchmarkFlowThereAndBack(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
-		near.Line(s.Room, 9).Data(s, uint64(i), payload, false)
+		near.Downlink(s.Room, 9).Data(s, uint64(i), payload, false)
 		near.Flush()
 		<-back
 	}

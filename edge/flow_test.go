@@ -60,14 +60,14 @@ type carriedEnd struct {
 	ended   chan error
 }
 
-func (e *carriedEnd) Take(batch []byte) error {
+func (e *carriedEnd) Receive(batch []byte) error {
 	if e.near != nil {
-		return e.near.Take(batch, e.sink)
+		return e.near.Receive(batch, e.sink)
 	}
-	return e.far.Take(batch, e.handler)
+	return e.far.Receive(batch, e.handler)
 }
 
-func (e *carriedEnd) Drained() { e.Writable() }
+func (e *carriedEnd) Flush() { e.Writable() }
 
 func (e *carriedEnd) Writable() {
 	if e.near != nil {
@@ -84,10 +84,10 @@ func (e *carriedEnd) Ended(err error) { e.ended <- err }
 // late forwards to the near end, which is created after its flow.
 type late struct{ r *nearAndFar }
 
-func (l late) Take(batch []byte) error { return l.r.near.Load().Take(batch) }
-func (l late) Drained()                { l.r.near.Load().Drained() }
-func (l late) Ended(err error)         { l.r.near.Load().Ended(err) }
-func (l late) Resumed()                {}
+func (l late) Receive(batch []byte) error { return l.r.near.Load().Receive(batch) }
+func (l late) Flush()                     { l.r.near.Load().Flush() }
+func (l late) Ended(err error)            { l.r.near.Load().Ended(err) }
+func (l late) Resumed()                   {}
 
 func (l late) Writable() {
 	if e := l.r.near.Load(); e != nil {
@@ -127,7 +127,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	cfg := link.Default()
-	cfg.Redial, cfg.RedialMost = time.Millisecond, 20*time.Millisecond
+	cfg.Redial, cfg.MaxRedial = time.Millisecond, 20*time.Millisecond
 	r.links[0], err = link.New(cfg, link.Deps{
 		Self: 1, Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *link.Flow) link.Receiver { return nil },
 		Dial: func(ctx context.Context, _ wire.LeaseID) (net.Conn, error) {
@@ -198,7 +198,7 @@ func (r *nearAndFar) sessions(t testing.TB, n int, opened <-chan struct{}) []*tu
 	near := r.near.Load().near
 	for i := range n {
 		s := &tunnel.Session{Channel: uint32(i + 1), Room: wire.RoomID(i + 1), Epoch: 9, User: fmt.Sprint("u", i)}
-		near.Line(s.Room, 9).Open(s)
+		near.Downlink(s.Room, 9).Open(s)
 		out = append(out, s)
 	}
 	near.Flush()
@@ -265,7 +265,7 @@ func TestMessagesCrossTheLinkInOrderWhateverBreaks(t *testing.T) {
 		var senders sync.WaitGroup
 		for i, s := range r.sessions(t, rooms, opened) {
 			senders.Go(func() {
-				l := near.Line(s.Room, 9)
+				l := near.Downlink(s.Room, 9)
 				for seq := 1; seq <= each; seq++ {
 					b := make([]byte, 20+(seq*(i+1)*997)%60_000)
 					copy(b, fmt.Sprint(seq, " "))
@@ -314,7 +314,7 @@ func TestFramesOnTheLinkDoNotAllocate(t *testing.T) {
 	})
 	near, s, payload := r.near.Load().near, r.sessions(t, 1, opened)[0], make([]byte, 64)
 	send := func() {
-		l := near.Line(s.Room, 9)
+		l := near.Downlink(s.Room, 9)
 		for i := range frames {
 			for wait := l.Admit(len(payload)); wait != nil; wait = l.Admit(len(payload)) {
 				near.Flush()
@@ -361,7 +361,7 @@ func BenchmarkFlow(b *testing.B) {
 			b.ResetTimer()
 			for i := range b.N {
 				s := all[i%len(all)]
-				l := near.Line(s.Room, 9)
+				l := near.Downlink(s.Room, 9)
 				for wait := l.Admit(size); wait != nil; wait = l.Admit(size) {
 					near.Flush()
 					<-wait
@@ -381,4 +381,4 @@ func BenchmarkFlow(b *testing.B) {
 // uncounted is a flow without a memory budget.
 type uncounted struct{ *link.Flow }
 
-func (uncounted) Hold(int) {}
+func (uncounted) Charge(int) {}

@@ -19,7 +19,7 @@ func (w *testNode) acceptSessions(b *fakeTunnel, all []*player) {
 		for _, p := range all {
 			s.SessionAccepted(p.session.(*room.Session).Info.Channel)
 		}
-		s.Drained()
+		s.Flush()
 	})
 }
 
@@ -53,13 +53,13 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 		toAll := func(text string) {
 			w.fromBackend(b, func(s tunnel.Sink) {
 				s.ToAll(7, row7.Epoch, 0, []byte(text), false)
-				s.Drained()
+				s.Flush()
 			})
 		}
 		toAll("first")
 		w.fromBackend(b, func(s tunnel.Sink) {
 			s.ToUser(8, row8.Epoch, []byte("one"), []byte("answer"))
-			s.Drained()
+			s.Flush()
 		})
 		if n := written.Load(); answered.Load() != 1 || n != room.InlineFlushes+1 {
 			t.Errorf("%d answers were written while the broadcast had reached %d of %d clients", answered.Load(), n, clients)
@@ -100,7 +100,7 @@ func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 		w.fromBackend(b, func(s tunnel.Sink) {
 			for range 24 {
 				s.ToAll(7, row.Epoch, 0, make([]byte, 32<<10), false)
-				s.Drained()
+				s.Flush()
 				read += 32 << 10
 			}
 		})
@@ -149,7 +149,7 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
 			s.SessionAccepted(2)
-			s.Drained()
+			s.Flush()
 		})
 		synctest.Wait()
 		here.take()
@@ -158,7 +158,7 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 		here.flush = func() { <-gate }
 		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.ToAll(7, row.Epoch, 0, []byte("hello"), false)
-			s.Drained()
+			s.Flush()
 		})
 		want(t, "a client at the other node", there.take(), "hello")
 		close(gate)

@@ -260,7 +260,7 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 		w[0].fromBackend(b, func(s tunnel.Sink) {
 			for i := range all {
 				s.ToSession(uint32(i+1), 1, make([]byte, 6<<20), false)
-				s.Drained()
+				s.Flush()
 			}
 		})
 		time.Sleep(10 * time.Second)
@@ -286,7 +286,7 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 		owner.fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
 		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.ToSession(1, 2, make([]byte, 15<<20), false)
-			s.Drained()
+			s.Flush()
 			s.ToSession(1, 3, make([]byte, 15<<20), false)
 			s.ToSession(1, 4, []byte("last"), false)
 		})

@@ -20,11 +20,11 @@ import (
 // noReceiver is a link.Receiver that ignores all calls.
 type noReceiver struct{}
 
-func (noReceiver) Take([]byte) error { return nil }
-func (noReceiver) Drained()          {}
-func (noReceiver) Writable()         {}
-func (noReceiver) Resumed()          {}
-func (noReceiver) Ended(error)       {}
+func (noReceiver) Receive([]byte) error { return nil }
+func (noReceiver) Flush()               {}
+func (noReceiver) Writable()            {}
+func (noReceiver) Resumed()             {}
+func (noReceiver) Ended(error)          {}
 
 // inboundFlow returns an inbound flow on which the test plays the peer.
 func inboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inbound {
@@ -105,7 +105,7 @@ func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
 		_, in, _ := hostRoom7(w[0], w[1], tunnel.Legacy)
 		synctest.Wait()
 		before := runtime.NumGoroutine()
-		in.Ended(link.ErrOver)
+		in.Ended(link.ErrLeaseEnded)
 		if n := runtime.NumGoroutine(); n > before {
 			t.Errorf("%d goroutines were started", n-before)
 		}
@@ -249,7 +249,7 @@ func TestClientWithALongBacklogIsPaused(t *testing.T) {
 				if ann.session.Down(nil) != nil {
 					return
 				}
-				ann.session.Drained()
+				ann.session.Flush()
 			}
 		})
 		awaitTimers()
@@ -275,7 +275,7 @@ func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
 		want(t, "backend", b.take(), "open 7 ann")
-		in.Ended(link.ErrOver)
+		in.Ended(link.ErrLeaseEnded)
 		again := w[1].backend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * syncTimeout)
 		if received := again.take(); !strings.Contains(received, "close 7 ann") {

@@ -36,7 +36,7 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 					if p.session.Down(bytes.Repeat([]byte("x"), 128<<10)) != nil {
 						return
 					}
-					p.session.Drained()
+					p.session.Flush()
 				}
 			})
 		}
@@ -120,7 +120,7 @@ func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 		w[0].placer.hold(false)
 		awaitTimers()
 		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // waits, because the backend has no tunnel
-		if w[0].r.env.Memory.Take(app.Hash(), 1) {
+		if w[0].r.env.Memory.Reserve(app.Hash(), 1) {
 			t.Error("the app got more than a quarter")
 		}
 		ann.leave()

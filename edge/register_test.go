@@ -149,7 +149,7 @@ func TestDrainingNodeRefusesTunnels(t *testing.T) {
 // strictHandler is a tunnel.Handler that panics on any frame.
 type strictHandler struct{ tunnel.Handler }
 
-func (strictHandler) Drained() {}
+func (strictHandler) Flush() {}
 
 // A close code stops a native backend from retrying if its secret is unknown or a newer tunnel has replaced it.
 func TestNativeBackendsAreToldToStop(t *testing.T) {

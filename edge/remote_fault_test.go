@@ -92,7 +92,7 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 				if ann.session.Down(bytes.Repeat([]byte("x"), 64<<10)) != nil {
 					return
 				}
-				ann.session.Drained()
+				ann.session.Flush()
 				sent <- i
 			}
 		})
@@ -130,7 +130,7 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 		w[1].r.env.Go(func(context.Context) {
 			for i := range messages {
 				_ = ann.session.Down(fmt.Append(nil, i))
-				ann.session.Drained()
+				ann.session.Flush()
 				time.Sleep(time.Millisecond)
 			}
 		})
@@ -415,7 +415,7 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 				if ann.session.Down(fmt.Appendf(nil, "%d", i)) != nil {
 					return
 				}
-				ann.session.Drained()
+				ann.session.Flush()
 				spoken <- i
 			}
 		})
@@ -469,7 +469,7 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 				spoken := speak(w[1], ann)
 				time.Sleep(100 * time.Millisecond)
 				bob := w[1].join(secret, 7, "bob")
-				bob.session.Drained()
+				bob.session.Flush()
 				b = w[0].backend(kind, secret, "s1")
 				awaitLoad()
 				if got := b.take(); !strings.Contains(got, strings.TrimPrefix(all(2), "; ")) {

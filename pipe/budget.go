@@ -29,9 +29,9 @@ func NewBudget(max int64) *Budget {
 	return &Budget{max: max, byOwner: make(map[uint64]int64), conns: make(map[*Conn]struct{})}
 }
 
-// Take reserves n bytes for an owner and reports whether it succeeded. It may close connections of owners that use more
+// Reserve reserves n bytes for an owner and reports whether it succeeded. It may close connections of owners that use more
 // memory. Reservations cannot be evicted, so they are limited to a quarter of the Budget per owner and half in total.
-func (b *Budget) Take(owner uint64, n int) bool {
+func (b *Budget) Reserve(owner uint64, n int) bool {
 	if b == nil {
 		return true
 	}
@@ -46,8 +46,8 @@ func (b *Budget) Take(owner uint64, n int) bool {
 	return true
 }
 
-// Give cancels a reservation of n bytes.
-func (b *Budget) Give(owner uint64, n int) {
+// Unreserve cancels a reservation of n bytes.
+func (b *Budget) Unreserve(owner uint64, n int) {
 	if b == nil {
 		return
 	}
@@ -130,9 +130,9 @@ const (
 // weight returns how many bytes closing the connection would free at most.
 func (c *Conn) weight() int64 { return c.charged + c.backlogged.Load() }
 
-// Hold charges n bytes to the connection's Budget, or returns them if n is negative. The Budget may then close this
+// Charge adds n bytes to the connection's Budget, or returns them if n is negative. The Budget may then close this
 // connection or another.
-func (c *Conn) Hold(n int) {
+func (c *Conn) Charge(n int) {
 	b := c.budget
 	if b == nil || n == 0 {
 		return

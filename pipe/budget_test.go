@@ -33,7 +33,7 @@ func TestSharedMessageIsKeptOnce(t *testing.T) {
 	var got []<-chan []byte
 	var peers []net.Conn
 	for range 20 {
-		c, peer := memoryConn(Options{Patience: time.Minute, Budget: budget})
+		c, peer := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
 		w := NewWriter(c)
 		w.Release(w.Append(append(w.Acquire(), "head"...), m.Bytes(), m))
 		if err := w.Flush(); err != nil {
@@ -100,7 +100,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 // A peer that reads more slowly than it is sent data is disconnected when its oldest unread byte is too old.
 func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, peer := memoryConn(Options{Stall: time.Minute, Patience: 30 * time.Second})
+		c, peer := memoryConn(Options{Stall: time.Minute, MaxDelay: 30 * time.Second})
 		w := NewWriter(c)
 		start := time.Now()
 		for c.Err() == nil {
@@ -123,10 +123,10 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	})
 }
 
-// A large message may take longer than Patience, and so may the small ones behind it.
+// A large message may take longer than MaxDelay, and so may the small ones behind it.
 func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, peer := memoryConn(Options{Stall: 10 * time.Second, Patience: 30 * time.Second})
+		c, peer := memoryConn(Options{Stall: 10 * time.Second, MaxDelay: 30 * time.Second})
 		w := NewWriter(c)
 		m := (*Budget)(nil).Share(0, make([]byte, 4<<20))
 		w.Release(w.Append(w.Acquire(), m.Bytes(), m))
@@ -154,7 +154,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 		a, _ := net.Pipe()
 		c := NewConn(a, Options{Budget: budget})
 		c.SetOwner(owner)
-		c.Hold(holds)
+		c.Charge(holds)
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
@@ -170,20 +170,20 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	if used, cuts := budget.Used(); used != 750 || cuts != 1 {
 		t.Errorf("%d bytes are used after %d cuts", used, cuts)
 	}
-	if budget.Take(4, 251) {
+	if budget.Reserve(4, 251) {
 		t.Error("one owner got more than a quarter")
 	}
-	late.Hold(100)
-	if !budget.Take(4, 250) { // closes the connection with 400
+	late.Charge(100)
+	if !budget.Reserve(4, 250) { // closes the connection with 400
 		t.Error("a request was refused, though another owner uses more")
 	}
 	eventually(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
 	last := conn(6, 200)
-	if budget.Take(5, 250) {
+	if budget.Reserve(5, 250) {
 		t.Error("a request got memory, though no other owner uses more")
 	}
-	budget.Give(4, 250)
-	small.Hold(-250)
+	budget.Unreserve(4, 250)
+	small.Charge(-250)
 	for _, c := range []*Conn{late, small, last} {
 		_ = c.Close()
 	}
@@ -214,7 +214,7 @@ func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	for name, size := range map[string]int{"small": 100, "large": 100 << 10} {
 		t.Run(name, func(t *testing.T) {
 			budget := NewBudget(4 << 20)
-			c, _ := memoryConn(Options{Stall: time.Minute, Patience: time.Minute, Budget: budget})
+			c, _ := memoryConn(Options{Stall: time.Minute, MaxDelay: time.Minute, Budget: budget})
 			w := NewWriter(c)
 			message := make([]byte, size)
 			sent, most := 0, int64(0)
@@ -241,20 +241,20 @@ func TestReservationsEvictNoIdleConnections(t *testing.T) {
 	var idle []*Conn
 	for owner := range uint64(3) {
 		for range 5 {
-			c, _ := memoryConn(Options{Patience: time.Minute, Budget: budget})
+			c, _ := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
 			c.SetOwner(owner)
-			c.Hold(1)
-			c.Hold(-1)
+			c.Charge(1)
+			c.Charge(-1)
 			idle = append(idle, c)
 		}
 	}
 	for owner := range uint64(2) {
-		for budget.Take(owner, 64<<10) {
+		for budget.Reserve(owner, 64<<10) {
 		}
 	}
-	busy, _ := memoryConn(Options{Patience: time.Minute, Budget: budget})
+	busy, _ := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
 	busy.SetOwner(2)
-	busy.Hold(32 << 10)
+	busy.Charge(32 << 10)
 	if _, cuts := budget.Used(); cuts > 0 {
 		t.Errorf("%d connections were cut", cuts)
 	}
@@ -268,9 +268,9 @@ func TestBudgetCountsNothingForEndedConnections(t *testing.T) {
 	budget := NewBudget(1 << 20)
 	for _, before := range []int{0, 100} {
 		c, _ := memoryConn(Options{Budget: budget})
-		c.Hold(before)
+		c.Charge(before)
 		_ = c.Close()
-		c.Hold(1000)
+		c.Charge(1000)
 		if used, _ := budget.Used(); used != 0 || len(budget.conns) != 0 {
 			t.Errorf("%d bytes of %d connections are counted, after %d before the end", used, len(budget.conns), before)
 		}

@@ -21,9 +21,9 @@ type Options struct {
 	MaxPending int
 	// Stall is the timeout for a peer that reads nothing while bytes are pending.
 	Stall time.Duration
-	// Patience limits how long a byte may wait in a Writer. Large messages get more time. If it is positive, unsent bytes
+	// MaxDelay limits how long a byte may wait in a Writer. Large messages get more time. If it is positive, unsent bytes
 	// wait in the Writer instead of the Conn.
-	Patience time.Duration
+	MaxDelay time.Duration
 	// Budget limits the memory of all connections that share it. Nil means unlimited.
 	Budget *Budget
 }
@@ -60,7 +60,7 @@ type Conn struct {
 	linger     *time.Timer
 	maxPending int32
 	stall      int32 // Stall in milliseconds; never changes
-	maxDelay   int32 // Patience in milliseconds; never changes
+	maxDelay   int32 // MaxDelay in milliseconds; never changes
 
 	// The reading goroutine owns the next three fields.
 	rawFD     int32 // if not negative, Read is one non-blocking system call on this descriptor
@@ -82,7 +82,7 @@ func NewConn(nc net.Conn, opt Options) *Conn {
 		opt.Stall = defaultStall
 	}
 	c := &Conn{Conn: nc, rawFD: -1, peeked: -1, budget: opt.Budget}
-	c.maxDelay = int32(min(opt.Patience.Milliseconds(), math.MaxInt32))
+	c.maxDelay = int32(min(opt.MaxDelay.Milliseconds(), math.MaxInt32))
 	c.maxPending = int32(min(opt.MaxPending, math.MaxInt32))
 	c.stall = int32(min(max(opt.Stall, time.Millisecond).Milliseconds(), math.MaxInt32))
 	if sc, ok := nc.(syscall.Conn); ok && rawSockets {
@@ -129,7 +129,7 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	before := chargedSize(c.pending)
 	if c.writing {
 		c.pending = append(Grow(c.pending, len(p)), p...)
-		c.Hold(chargedSize(c.pending) - before)
+		c.Charge(chargedSize(c.pending) - before)
 		c.mu.Unlock()
 		return total, nil
 	}
@@ -139,7 +139,7 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 		joined = append(joined, c.pending...)
 		ReturnBuffer(c.pending)
 		c.pending = joined
-		c.Hold(chargedSize(c.pending) - before)
+		c.Charge(chargedSize(c.pending) - before)
 	}
 	c.writing = true
 	c.mu.Unlock()
@@ -176,7 +176,7 @@ func (c *Conn) drain() {
 		c.pending = nil
 		c.mu.Unlock()
 		err := c.writeAll(out)
-		c.Hold(-chargedSize(out))
+		c.Charge(-chargedSize(out))
 		ReturnBuffer(out)
 		if err != nil {
 			c.fail(err)

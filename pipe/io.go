@@ -54,7 +54,7 @@ func (rd *Reader) Close() {
 	ReturnBuffer(rd.buf)
 	rd.buf, rd.r, rd.w = nil, 0, 0
 	if rd.charged > 0 {
-		rd.budgetConn.Hold(-rd.charged)
+		rd.budgetConn.Charge(-rd.charged)
 		rd.charged = 0
 	}
 }
@@ -74,7 +74,7 @@ func (rd *Reader) makeSpace() {
 		ReturnBuffer(rd.buf)
 		rd.buf = b[:cap(b)]
 		if rd.budgetConn != nil {
-			rd.budgetConn.Hold(cap(b) - rd.charged)
+			rd.budgetConn.Charge(cap(b) - rd.charged)
 			rd.charged = cap(b)
 		}
 	}
@@ -349,7 +349,7 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	out := c.pending
 	c.pending = nil
 	c.queued.Add(-int64(len(out)))
-	c.Hold(-chargedSize(out))
+	c.Charge(-chargedSize(out))
 	c.mu.Unlock()
 	if _, writeErr := c.writeNow(out); err == nil {
 		err = writeErr
@@ -414,7 +414,7 @@ func (c *Conn) writeSocket(fd uintptr) bool {
 }
 
 // resumeLater reports whether w has to pause because the Conn still has pending bytes. The Conn calls w.resume when they are
-// written. Without Patience a Writer never pauses.
+// written. Without MaxDelay a Writer never pauses.
 func (c *Conn) resumeLater(w *Writer) bool {
 	if c.maxDelay == 0 || c.queued.Load() == 0 {
 		return false

@@ -89,7 +89,7 @@ func (w *Writer) pauseAndUnlock() error {
 	pending := len(w.buf) + int(w.base.backlogged.Load())
 	// The first call registers the Conn with its Budget.
 	if held := backlogSize + cap(w.buf) + cap(l.own); held != l.charged {
-		w.base.Hold(held - l.charged)
+		w.base.Charge(held - l.charged)
 		l.charged = held
 	}
 	before := w.err
@@ -130,7 +130,7 @@ func (w *Writer) releaseBacklog() {
 	release(l.gathered)
 	l.finish()
 	if l.charged > 0 {
-		w.base.Hold(-l.charged)
+		w.base.Charge(-l.charged)
 	}
 	*l = backlog{ins: l.ins, gathered: l.gathered[:0]}
 	backlogs.Put(l)

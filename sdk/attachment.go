@@ -20,7 +20,7 @@ type attachment struct {
 	flushTimer *time.Timer   // flushes the output of slow handlers
 	armed      atomic.Bool   // flushTimer is running
 	inputs     map[uint32]*input
-	dirty      []*Room // rooms with new events since the last call to Drained
+	dirty      []*Room // rooms with new events since the last call to Flush
 }
 
 // input is the receiving side of one channel.
@@ -105,7 +105,7 @@ func (att *attachment) sweep() {
 	}
 }
 
-// enqueue queues an event for r. The room's handlers start at the next call to Drained.
+// enqueue queues an event for r. The room's handlers start at the next call to Flush.
 func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	e.att = att
 	first, queued := r.push(e, payload)
@@ -115,8 +115,8 @@ func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	return queued
 }
 
-// Drained starts the handlers of every room that has new events.
-func (att *attachment) Drained() {
+// Flush starts the handlers of every room that has new events.
+func (att *attachment) Flush() {
 	for i, r := range att.dirty {
 		att.dirty[i] = nil
 		r.start()

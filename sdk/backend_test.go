@@ -62,7 +62,7 @@ func TestRoomLifecycle(t *testing.T) {
 		string(a.reg.Login) != `{"anonymous":{"separator":"-"}}` || a.reg.Incarnation == [16]byte{} {
 		t.Fatalf("registration %+v", a.reg)
 	}
-	l := a.Line(5, 9)
+	l := a.Downlink(5, 9)
 	alice := &tunnel.Session{Channel: 1, User: "alice", Client: clientID(1), Next: 1}
 	bob := &tunnel.Session{Channel: 2, User: "bob", Client: clientID(2), Next: 5}
 	l.New("alice", []byte("map"))
@@ -114,11 +114,11 @@ func TestHandlerErrorRejectsTheRoom(t *testing.T) {
 	h.Load = func(*Room) error { return errors.New("no such file") }
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	a.Line(1, 1).New("u", nil)
+	a.Downlink(1, 1).New("u", nil)
 	a.Flush()
 	c.expect(t, "refused 1 1 1013 full")
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	l.Open(s)
 	l.Data(s, 1, []byte("hi"), false)
 	a.Flush()
@@ -142,7 +142,7 @@ func TestJoinErrorClosesTheSession(t *testing.T) {
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	l.Open(&tunnel.Session{Channel: 1, User: "bob", Client: clientID(1), Next: 1})
 	l.Open(&tunnel.Session{Channel: 2, User: "eve", Client: clientID(2), Next: 1})
 	a.Flush()
@@ -167,7 +167,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		OnDetached: func(error) { detached <- struct{}{} },
 	}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	v := &tunnel.Session{Channel: 2, User: "v", Client: clientID(2), Next: 1}
 	l.Open(u)
@@ -188,7 +188,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	}
 	j.expect(t, "load 2", "join 2 u", "join 2 v", "message u block")
 	// Session u resumes and resends message 1, which was handled but not acknowledged. Session v never resumes.
-	l = again.Line(2, 1)
+	l = again.Downlink(2, 1)
 	u2 := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1, Resumed: true}
 	l.Open(u2)
 	l.Data(u2, 1, []byte("block"), false)
@@ -203,7 +203,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	// The room moves to another backend during the next disconnect.
 	again.cut()
 	third := c.nextTunnel(t)
-	third.Line(2, 1).NotOwner()
+	third.Downlink(2, 1).NotOwner()
 	third.Flush()
 	j.expect(t, "gone 2")
 	if b.Rooms() != 0 || b.Sessions() != 0 {
@@ -219,10 +219,10 @@ func TestLaterEpochReplacesTheRoom(t *testing.T) {
 	h.Gone = func(*Room) { <-release; j.record("gone") }
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
+	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u")
-	a.Line(2, 7).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1})
+	a.Downlink(2, 7).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	close(release)
 	j.expect(t, "gone", "load 2", "join 2 u")
@@ -332,11 +332,11 @@ func TestManyRoomsAtOnce(t *testing.T) {
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
 	for id := 1; id <= rooms; id++ {
-		a.Line(wire.RoomID(id), 1).Open(&tunnel.Session{Channel: uint32(id), User: "u", Client: clientID(byte(id)), Next: 1})
+		a.Downlink(wire.RoomID(id), 1).Open(&tunnel.Session{Channel: uint32(id), User: "u", Client: clientID(byte(id)), Next: 1})
 	}
 	for seq := 1; seq <= each; seq++ {
 		for id := 1; id <= rooms; id++ {
-			l := a.Line(wire.RoomID(id), 1)
+			l := a.Downlink(wire.RoomID(id), 1)
 			l.Data(&tunnel.Session{Channel: uint32(id)}, uint64(seq), fmt.Append(nil, seq), false)
 		}
 		a.Flush()
@@ -366,7 +366,7 @@ func TestLargeMessages(t *testing.T) {
 		},
 	})
 	a := c.nextTunnel(t)
-	l := a.Line(1, 1)
+	l := a.Downlink(1, 1)
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	for i := range 5 {
@@ -397,7 +397,7 @@ func TestBackendUsesTLSByDefault(t *testing.T) {
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, RootCAs: roots}, recordingHandlers(j))
 	a := c.nextTunnel(t)
-	l, s := a.Line(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+	l, s := a.Downlink(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	l.Data(s, 1, make([]byte, 1<<20), false)
 	a.Flush()
@@ -413,7 +413,7 @@ func TestMessagesOfAClosedSessionAreDropped(t *testing.T) {
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l, s := a.Line(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+	l, s := a.Downlink(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	l.Data(s, 1, []byte("one"), false)
 	l.Data(s, 2, []byte("two"), false)
@@ -440,7 +440,7 @@ func TestNewRoomRunsIfLoadIsNil(t *testing.T) {
 	h.Load = nil
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
+	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "new 2  ", "join 2 u")
 }

@@ -24,7 +24,7 @@ func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 	}
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	ann := &tunnel.Session{Channel: 1, User: "ann", Client: clientID(1), Next: 1}
 	l.Open(ann)
 	l.Data(ann, 1, []byte("hang"), false)
@@ -43,7 +43,7 @@ func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 		a.Flush()
 	}
 	l.Open(&tunnel.Session{Channel: clients + 2, User: "bob", Client: clientID(3), Next: 1})
-	a.Line(3, 1).New("x", nil)
+	a.Downlink(3, 1).New("x", nil)
 	a.Flush()
 	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
 	s := b.find(2, 1)

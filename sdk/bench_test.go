@@ -60,9 +60,9 @@ func BenchmarkAnswer(b *testing.B) {
 	t.Confirm(7, 1)
 	in := &replyCounter{sink: sink{&tunnelNode{eventLog: newEventLog()}}, due: sessions, all: make(chan struct{}, 1)}
 	go func() { ended <- t.Run(ctx, in) }()
-	lines, open := make([]tunnel.Line, rooms), make([]tunnel.Session, sessions)
+	lines, open := make([]tunnel.Downlink, rooms), make([]tunnel.Session, sessions)
 	for i := range lines {
-		lines[i] = t.Line(wire.RoomID(i+1), 1)
+		lines[i] = t.Downlink(wire.RoomID(i+1), 1)
 	}
 	for i := range open {
 		open[i] = tunnel.Session{

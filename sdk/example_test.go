@@ -224,7 +224,7 @@ func (c *exampleTunnelNode) serve(user string, messages ...string) {
 		panic(err)
 	}
 	t.Confirm(1, 1)
-	line := t.Line(5, 1)
+	line := t.Downlink(5, 1)
 	s := &tunnel.Session{Channel: 1, Room: 5, Epoch: 1, User: user, Next: 1}
 	line.Open(s)
 	for i, m := range messages {
@@ -257,7 +257,7 @@ func (c *exampleTunnelNode) SessionAccepted(uint32)               { c.joined = t
 func (c *exampleTunnelNode) Acked(uint32, uint64)                 {}
 func (c *exampleTunnelNode) Load(tunnel.Load)                     {}
 func (c *exampleTunnelNode) Leaving()                             {}
-func (c *exampleTunnelNode) Drained()                             {}
+func (c *exampleTunnelNode) Flush()                               {}
 
 // listenForClient starts a fake node that prints the first message and replies to it.
 func listenForClient(reply string) (addr string) {

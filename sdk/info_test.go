@@ -24,7 +24,7 @@ func TestBackendReceivesSessionInfo(t *testing.T) {
 		Room: []byte("Café №7"), Name: []byte("Alice"), Data: []byte("team red"), Addr: []byte("192.0.2.7"), Transport: []byte("websocket"),
 		RTTMs: 20, Version: []byte("2.0"),
 	}
-	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1, Join: body.Append(nil)})
+	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1, Join: body.Append(nil)})
 	a.Flush()
 	if name := <-loaded; name != "Café №7" {
 		t.Errorf("the room is called %q while it loads", name)
@@ -35,7 +35,7 @@ func TestBackendReceivesSessionInfo(t *testing.T) {
 	if got := <-infos; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	a.Line(3, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(2), Next: 1})
+	a.Downlink(3, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(2), Next: 1})
 	a.Flush()
 	if name := <-loaded; name != "3" {
 		t.Errorf("a room without a name is called %q", name)

@@ -25,7 +25,7 @@ func TestManyLeaveAtOnce(t *testing.T) {
 		},
 	})
 	a := c.nextTunnel(t)
-	line := a.Line(5, 1)
+	line := a.Downlink(5, 1)
 	sessions := make([]tunnel.Session, n)
 	for i := range sessions {
 		sessions[i] = tunnel.Session{Channel: uint32(i + 1), Room: 5, Epoch: 1, User: "u", Next: 1, Client: wire.ClientID{byte(i), byte(i >> 8), byte(i >> 16), 1}}

@@ -148,7 +148,7 @@ func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	broken, other := a.Line(1, 1), a.Line(2, 1)
+	broken, other := a.Downlink(1, 1), a.Downlink(2, 1)
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	v := &tunnel.Session{Channel: 2, User: "v", Client: clientID(2), Next: 1}
 	broken.Open(u)
@@ -197,7 +197,7 @@ func TestJoiningSessionIsListedAndReceivesBroadcasts(t *testing.T) {
 		Leave: func(r *Room, session *Session) { j.record("%s left, %d stay", session.User(), len(r.Sessions())) },
 	})
 	a := c.nextTunnel(t)
-	l := a.Line(5, 1)
+	l := a.Downlink(5, 1)
 	alice := &tunnel.Session{Channel: 1, User: "alice", Client: clientID(1), Next: 1}
 	l.Open(alice)
 	l.Open(&tunnel.Session{Channel: 2, User: "eve", Client: clientID(2), Next: 1})
@@ -238,7 +238,7 @@ func TestPanicInJoinClosesTheSession(t *testing.T) {
 		Join: func(*Room, *Session) error { panic("out of luck") },
 	})
 	a := c.nextTunnel(t)
-	a.Line(1, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
+	a.Downlink(1, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	logs.await(t, "panic in Join of room 1: out of luck")
 	c.expect(t, "accepted 1 1", "close 1 1011 ", "released 1 1")

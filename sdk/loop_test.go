@@ -43,7 +43,7 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	}, h)
 	t.Cleanup(func() { close(mayAttach) })
 	a := c.nextTunnel(t)
-	a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
+	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "join 2 u")
 	c.awaitLine(t, "joined 1") // otherwise Join would run again after the reconnect
@@ -53,12 +53,12 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	j.expect(t, "tick: "+ErrDetached.Error())
 	mayAttach <- struct{}{}
 	a = c.nextTunnel(t)
-	a.Line(2, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true})
+	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true})
 	a.Flush()
 	c.awaitLine(t, "joined 2")
 	turn()
 	j.expect(t, "tick: <nil>")
-	a.Line(2, 1).NotOwner()
+	a.Downlink(2, 1).NotOwner()
 	a.Flush()
 	j.expect(t, "loop ended")
 }
@@ -74,12 +74,12 @@ func TestDoRunsBetweenHandlers(t *testing.T) {
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-	a.Line(2, 1).Open(u)
+	a.Downlink(2, 1).Open(u)
 	a.Flush()
 	room := <-rooms
 	const each = 100
 	for i := range each {
-		a.Line(2, 1).Data(u, uint64(i+1), []byte("x"), false)
+		a.Downlink(2, 1).Data(u, uint64(i+1), []byte("x"), false)
 		a.Flush()
 		if err := room.Do(func() { count++ }); err != nil {
 			t.Fatal(err)
@@ -90,7 +90,7 @@ func TestDoRunsBetweenHandlers(t *testing.T) {
 		t.Errorf("Do returned %v after a panic", err)
 	}
 	c.awaitLine(t, "released 2 1") // as after a panic in a handler
-	a.Line(2, 1).Released()
+	a.Downlink(2, 1).Released()
 	a.Flush()
 	j.expect(t, "load 2", fmt.Sprint(2*each), "gone 2")
 	if err := room.Do(func() { t.Error("Do runs a function in a room that has left") }); !errors.Is(err, ErrGone) {

@@ -22,7 +22,7 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 	}}
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	ann := &tunnel.Session{Channel: 1, User: "ann", Client: clientID(1), Next: 1}
 	l.Open(ann)
 	l.Data(ann, 1, []byte("hang"), false)
@@ -32,7 +32,7 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 	for seq := range uint64(messages) {
 		l.Data(ann, 2+seq, nil, false)
 	}
-	a.Line(3, 1).New("x", nil)
+	a.Downlink(3, 1).New("x", nil)
 	a.Flush()
 	c.awaitLine(t, "accepted 3 1") // the backend has read all earlier frames
 	close(unblock)

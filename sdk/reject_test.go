@@ -26,7 +26,7 @@ func TestRefusedClientsAreForgotten(t *testing.T) {
 	b.mu.Unlock()
 	for i := range uint32(100) {
 		room := wire.RoomID(i + 2)
-		l := a.Line(room, 1)
+		l := a.Downlink(room, 1)
 		s := &tunnel.Session{Channel: i + 1, User: "eve", Client: clientID(1), Next: 1}
 		l.Open(s)
 		a.Flush()
@@ -56,8 +56,8 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	}}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
-	open := func(l tunnel.Line, channel uint32) *tunnel.Session {
+	l := a.Downlink(2, 1)
+	open := func(l tunnel.Downlink, channel uint32) *tunnel.Session {
 		s := &tunnel.Session{Channel: channel, User: "eve", Client: clientID(byte(channel)), Next: 1}
 		l.Open(s)
 		a.Flush()
@@ -76,6 +76,6 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	l.Close(two, 1, wire.CodeRoomNotFound)
 	a.Flush()
 	l.End()
-	open(a.Line(2, 1), 3)
+	open(a.Downlink(2, 1), 3)
 	c.awaitLine(t, "joined 3")
 }

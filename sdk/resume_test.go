@@ -25,7 +25,7 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	}
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	before := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(before)
 	l.Data(before, 1, []byte("out"), false)
@@ -37,7 +37,7 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	l.Open(again)
 	l.Data(again, 1, []byte("out"), false)
 	l.Data(again, 2, []byte("back"), false)
-	a.Line(3, 1).New("x", nil)
+	a.Downlink(3, 1).New("x", nil)
 	a.Flush()
 	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
 	close(unblock)
@@ -56,7 +56,7 @@ func TestUsersWithOneClientIDAreTwoSessions(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	ann := &tunnel.Session{Channel: 1, User: "ann", Client: clientID(1), Next: 1}
 	eve := &tunnel.Session{Channel: 2, User: "eve", Client: clientID(1), Next: 100}
 	l.Open(ann)
@@ -100,16 +100,16 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 			}
 			runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 			a := c.nextTunnel(t)
-			a.Line(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
+			a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 			a.Flush()
 			epoch := wire.Epoch(2)
 			switch how {
 			case "released":
 				j.awaitLine(t, "join 2 u")
-				a.Line(2, 1).Released()
+				a.Downlink(2, 1).Released()
 			case "moved away":
 				j.awaitLine(t, "join 2 u")
-				a.Line(2, 1).NotOwner()
+				a.Downlink(2, 1).NotOwner()
 			default:
 				j.awaitLine(t, "storing")
 				a.cut()
@@ -117,8 +117,8 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 			}
 			a.Flush()
 			j.awaitLine(t, "storing")
-			a.Line(2, epoch).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1})
-			a.Line(3, 1).New("x", nil)
+			a.Downlink(2, epoch).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1})
+			a.Downlink(3, 1).New("x", nil)
 			a.Flush()
 			j.awaitLine(t, "new 3 x ")
 			time.Sleep(20 * time.Millisecond) // gives a premature Load time to run
@@ -148,7 +148,7 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	a := c.nextTunnel(t)
 	open := func(a *nodeTunnel) {
 		for id := range wire.RoomID(4) {
-			a.Line(id+2, 1).Open(&tunnel.Session{Channel: uint32(id + 2), Room: id + 2, User: "u", Client: clientID(1), Next: 1})
+			a.Downlink(id+2, 1).Open(&tunnel.Session{Channel: uint32(id + 2), Room: id + 2, User: "u", Client: clientID(1), Next: 1})
 		}
 		a.Flush()
 	}
@@ -198,15 +198,15 @@ func TestLeaveFollowsAJoinDuringWhichTheTunnelBroke(t *testing.T) {
 		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, RejoinWait: 100 * time.Millisecond}, h)
 		a := c.nextTunnel(t)
 		session := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-		a.Line(2, 1).Open(session)
+		a.Downlink(2, 1).Open(session)
 		a.Flush()
 		<-joining
 		a.cut()
 		a = c.nextTunnel(t)
 		want := []string{"load 2", "join 2 u", "leave 2 u"}
 		if back {
-			a.Line(2, 1).Open(session)
-			a.Line(2, 1).Data(session, 1, []byte("hi"), false)
+			a.Downlink(2, 1).Open(session)
+			a.Downlink(2, 1).Data(session, 1, []byte("hi"), false)
 			want = append(want, "join 2 u", "message u hi")
 		}
 		a.Flush()
@@ -226,8 +226,8 @@ func joinAndBreakTunnel(t *testing.T, c *tunnelNode, j *eventLog, h Handlers) (r
 		"v": {Channel: 2, User: "v", Client: clientID(2), Conn: wire.ConnID{Node: 1, Seq: 2}, Next: 1},
 	}
 	a := c.nextTunnel(t)
-	a.Line(2, 1).Open(sessions["u"])
-	a.Line(2, 1).Open(sessions["v"])
+	a.Downlink(2, 1).Open(sessions["u"])
+	a.Downlink(2, 1).Open(sessions["v"])
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u", "join 2 v")
 	c.awaitLine(t, "joined 2")
@@ -236,8 +236,8 @@ func joinAndBreakTunnel(t *testing.T, c *tunnelNode, j *eventLog, h Handlers) (r
 	return func(user string) {
 		s := sessions[user]
 		s.Channel, s.Resumed = 7, true
-		a.Line(2, 1).Open(s)
-		a.Line(2, 1).Data(s, 1, []byte("back"), false)
+		a.Downlink(2, 1).Open(s)
+		a.Downlink(2, 1).Data(s, 1, []byte("back"), false)
 		a.Flush()
 	}
 }

@@ -15,7 +15,7 @@ func TestBackendTracksClientSequenceNumbers(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	l.Data(s, 1, []byte("one"), false)
@@ -58,7 +58,7 @@ func TestLateOpenFromTheOldNodeKeepsTheSession(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	here := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	late := &tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true}
 	l.Open(here)
@@ -84,7 +84,7 @@ func TestRepliesGoToTheClientsCurrentNode(t *testing.T) {
 		_ = from.Send(data)
 	}})
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	here := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 8, Resumed: true}
 	l.Open(here)
 	l.Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 5, Resumed: true})
@@ -105,7 +105,7 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	}
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l := a.Line(2, 1)
+	l := a.Downlink(2, 1)
 	left := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	here := &tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true}
 	l.Open(left)
@@ -115,7 +115,7 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	l.Data(here, 1, []byte("one"), false)
 	l.Data(here, 2, []byte("two"), false)
 	l.Data(here, 3, []byte("three"), false)
-	a.Line(3, 1).New("x", nil)
+	a.Downlink(3, 1).New("x", nil)
 	a.Flush()
 	j.awaitPrefix(t, "new 3") // the backend has read all earlier frames
 	close(opened)
@@ -142,8 +142,8 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	}})
 	a := c.nextTunnel(t)
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-	a.Line(2, 1).Open(s)
-	a.Line(2, 1).Data(s, 1, []byte("go"), false)
+	a.Downlink(2, 1).Open(s)
+	a.Downlink(2, 1).Data(s, 1, []byte("go"), false)
 	a.Flush()
 	c.awaitPrefix(t, "session 1 ")
 	for n := 0; ; n++ {
@@ -170,8 +170,8 @@ func TestQuietSessionsMissNothing(t *testing.T) {
 	quiet := &tunnel.Session{Channel: 1, Room: 2, User: "quiet", Client: clientID(1), Next: 1}
 	busy := &tunnel.Session{Channel: 2, Room: 3, User: "busy", Client: clientID(2), Next: 1}
 	open := func(a *nodeTunnel) {
-		a.Line(2, 1).Open(quiet)
-		a.Line(3, 1).Open(busy)
+		a.Downlink(2, 1).Open(quiet)
+		a.Downlink(3, 1).Open(busy)
 		a.Flush()
 	}
 	open(a)
@@ -179,7 +179,7 @@ func TestQuietSessionsMissNothing(t *testing.T) {
 	for range 4 { // the node acknowledges each heartbeat before the next one
 		<-c.beats
 	}
-	a.Line(3, 1).Data(busy, 1, []byte("hi"), false)
+	a.Downlink(3, 1).Data(busy, 1, []byte("hi"), false)
 	a.Flush()
 	c.awaitLine(t, "session 2 1 hi")
 	a.cut()
@@ -196,7 +196,7 @@ func TestQuietSessionsMissNothingWhenTheTunnelFlaps(t *testing.T) {
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
 	for i := range 3 {
 		a := c.nextTunnel(t)
-		a.Line(2, 1).Open(&tunnel.Session{Channel: 1, Room: 2, User: "quiet", Client: clientID(1), Next: 1, Resumed: i > 0})
+		a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, Room: 2, User: "quiet", Client: clientID(1), Next: 1, Resumed: i > 0})
 		a.Flush()
 		joined := func(lines []string) (n int) {
 			for _, l := range lines {

@@ -256,7 +256,7 @@ func (s *sink) Repeat(ch uint32, seq uint64) { s.record("repeat %d %d", ch, seq)
 func (s *sink) Gap(ch uint32)                { s.record("gap %d", ch) }
 func (s *sink) Load(tunnel.Load)             { s.beats <- struct{}{} }
 func (s *sink) Leaving()                     { s.record("leaving") }
-func (s *sink) Drained()                     {}
+func (s *sink) Flush()                       {}
 
 // runBackend runs a backend until the test ends. stop ends it early and returns the result of Run.
 func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop func() error) {

@@ -23,7 +23,7 @@ func TestBackendHandlesUnreliableMessages(t *testing.T) {
 	}
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	l, s := a.Line(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+	l, s := a.Downlink(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	l.Data(s, 1, []byte("one"), false)
 	l.Data(s, 0, []byte("here"), true)
@@ -49,7 +49,7 @@ func TestUnreliableMessagesDoNotPileUpInABackend(t *testing.T) {
 		Message: func(_ *Room, _ *Session, data []byte) { handled <- len(data) },
 	})
 	a := c.nextTunnel(t)
-	l, s := a.Line(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+	l, s := a.Downlink(2, 1), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	l.Open(s)
 	a.Flush()
 	<-joined

@@ -106,7 +106,7 @@ func (n *node) extraStatus() json.RawMessage {
 func (n *node) links() []admin.Link {
 	var out []admin.Link
 	for _, p := range n.router.Peers() {
-		s, ok := n.cluster.Table().Lease(p.Session)
+		s, ok := n.cluster.Table().Lease(p.Lease)
 		if !ok {
 			continue // the peer's lease has expired
 		}

@@ -30,8 +30,8 @@ type Handler interface {
 	NotOwner(room wire.RoomID, epoch wire.Epoch)
 	// GoAway asks the backend to reconnect to another node.
 	GoAway()
-	// Drained writes the output of earlier calls. It is called when no more input is buffered.
-	Drained()
+	// Flush writes the output of earlier calls. It is called when no more input is buffered.
+	Flush()
 }
 
 // Attachment is the backend's end of one native tunnel.
@@ -162,7 +162,7 @@ func (a *Attachment) Gen() wire.Gen { return a.gen }
 // Run passes incoming frames to h until the tunnel ends. It always returns an *[Error].
 func (a *Attachment) Run(ctx context.Context, h Handler) error {
 	return a.c.run(ctx, func() error {
-		return a.readLoop(func(f *wire.Frame) error { return a.handleFrame(f, h) }, h.Drained)
+		return a.readLoop(func(f *wire.Frame) error { return a.handleFrame(f, h) }, h.Flush)
 	}, a.runTimers)
 }
 

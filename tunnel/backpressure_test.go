@@ -14,7 +14,7 @@ func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	p.handler.onData = func(uint32, []byte) {}
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
-	l := p.near.Line(5, 9)
+	l := p.near.Downlink(5, 9)
 	l.Open(s)
 	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
 		l.Data(s, seq, make([]byte, 30<<10), false)
@@ -50,9 +50,9 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	cfg.TunnelMark = cfg.RoomMark
 	c := &drainingCarrier{memoryCarrier: newMemoryCarrier()}
 	c.near = NewNear(c, cfg)
-	open := func(room wire.RoomID) (Line, *Session) {
+	open := func(room wire.RoomID) (Downlink, *Session) {
 		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
-		l := c.near.Line(room, 9)
+		l := c.near.Downlink(room, 9)
 		l.Open(s)
 		return l, s
 	}
@@ -96,9 +96,9 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 		}
 	}
 	chunk := make([]byte, 30<<10)
-	open := func(room wire.RoomID) (Line, *Session) {
+	open := func(room wire.RoomID) (Downlink, *Session) {
 		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
-		l := p.near.Line(room, 9)
+		l := p.near.Downlink(room, 9)
 		l.Open(s)
 		return l, s
 	}
@@ -136,12 +136,12 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 	var ends []*Near
 	for range 200 {
 		near := NewNear(down, testConfig())
-		near.Line(s.Room, s.Epoch).Open(s)
+		near.Downlink(s.Room, s.Epoch).Open(s)
 		ends = append(ends, near)
 	}
 	for seq := range uint64(5) {
 		for _, near := range ends {
-			near.Line(s.Room, s.Epoch).Data(s, seq+1, chunk, false)
+			near.Downlink(s.Room, s.Epoch).Data(s, seq+1, chunk, false)
 			near.Flush()
 		}
 	}
@@ -171,7 +171,7 @@ func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
 	begun := time.Now()
 	for room := wire.RoomID(1); room <= rooms; room++ {
 		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
-		l := p.near.Line(room, 9)
+		l := p.near.Downlink(room, 9)
 		l.Open(s)
 		for seq := uint64(1); ; seq++ {
 			wait := l.Admit(len(chunk))
@@ -194,7 +194,7 @@ func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
 		}
 	}
 	s := &Session{Channel: rooms + 1, Room: rooms + 1, Epoch: 9}
-	l := p.near.Line(s.Room, 9)
+	l := p.near.Downlink(s.Room, 9)
 	l.Open(s)
 	for seq := range uint64(200) {
 		if seq == 190 {

@@ -47,7 +47,7 @@ type discardCarrier struct{}
 
 func (discardCarrier) Send([]byte) error { return nil }
 func (discardCarrier) Pending() int      { return 0 }
-func (discardCarrier) Hold(int)          {}
+func (discardCarrier) Charge(int)        {}
 
 // quietNear is silentSink for a Near.
 type quietNear struct{ silentSink }
@@ -66,7 +66,7 @@ func forwarders() map[string]func() func(n int) {
 		}
 		return all
 	}
-	out := func(l Line, flush func()) func(n int) {
+	out := func(l Downlink, flush func()) func(n int) {
 		return func(n int) {
 			for i := range n {
 				if l.Admit(len(payload)) == nil {
@@ -82,19 +82,19 @@ func forwarders() map[string]func() func(n int) {
 		"carried/out": func() func(n int) {
 			near := NewNear(discardCarrier{}, Default())
 			near.peerWindow = 1 << 62
-			near.Line(5, 9).(*muxRoom).credit = near.peerWindow
-			near.Line(5, 9).Open(session)
-			return out(near.Line(5, 9), near.Flush)
+			near.Downlink(5, 9).(*muxRoom).credit = near.peerWindow
+			near.Downlink(5, 9).Open(session)
+			return out(near.Downlink(5, 9), near.Flush)
 		},
 		"carried/in": func() func(n int) {
 			near := NewNear(discardCarrier{}, Default())
-			near.Line(5, 9).Open(session)
+			near.Downlink(5, 9).Open(session)
 			frame := wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: payload})
 			frame = wire.AppendFrame(frame, &wire.Frame{Type: wire.Ack, Channel: 1, Seq: 1})
 			batch, quiet := repeat(frame), NearSink(quietNear{silentSink{newRecorder()}})
 			return func(n int) {
 				for ; n > 0; n -= 100 {
-					_ = near.Take(batch, quiet)
+					_ = near.Receive(batch, quiet)
 					near.Flush()
 				}
 			}
@@ -102,13 +102,13 @@ func forwarders() map[string]func() func(n int) {
 		"legacy/out": func() func(n int) {
 			_, c := open(Legacy, nil)
 			t := newLegacy(c)
-			return out(t.Line(5, 9), t.Flush)
+			return out(t.Downlink(5, 9), t.Flush)
 		},
 		"native/out": func() func(n int) {
 			_, c := open(Native, nil)
 			t := newNative(c, wire.OurHello(), 1<<62)
-			t.Line(5, 9).Open(session)
-			return out(t.Line(5, 9), t.Flush)
+			t.Downlink(5, 9).Open(session)
+			return out(t.Downlink(5, 9), t.Flush)
 		},
 		"legacy/in": func() func(n int) {
 			frame := hathora.AppendSendMessage(nil, 5, "alice", payload)
@@ -121,11 +121,11 @@ func forwarders() map[string]func() func(n int) {
 			frame = wire.AppendFrame(frame, &wire.Frame{Type: wire.Ack, Channel: 1, Seq: 1})
 			nc, c := open(Native, repeat(frame))
 			t := newNative(c, wire.OurHello(), window)
-			t.Line(5, 9).Open(session)
+			t.Downlink(5, 9).Open(session)
 			sink := silentSink{}.withRecorder()
 			return func(n int) {
 				nc.left = n * len(frame)
-				_ = t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Drained)
+				_ = t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Flush)
 			}
 		},
 	}

@@ -16,8 +16,8 @@ type Carrier interface {
 	// Pending returns the number of bytes queued or in transit. After a result of 64 KiB or more, the Carrier's owner must
 	// call Flush once there is space. It must hold no lock during that call.
 	Pending() int
-	// Hold charges n bytes of queues and unfinished messages to the memory budget, or returns them if n is negative.
-	Hold(n int)
+	// Charge adds n bytes of queues and unfinished messages to the memory budget, or returns them if n is negative.
+	Charge(n int)
 }
 
 // carrierMux is a mux whose frames go through a Carrier.
@@ -40,7 +40,7 @@ func (c carrierTransport) Close() error { return nil }
 // link.
 func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
-func (c carrierTransport) charge(n int) { c.Hold(n) }
+func (c carrierTransport) charge(n int) { c.Charge(n) }
 
 func (c carrierTransport) pending() int { return c.Pending() }
 
@@ -87,8 +87,8 @@ func (c *carrierMux) FlushUrgent() (later bool) {
 	return later
 }
 
-// Over ends the tunnel without notifying the peer, and wakes blocked senders. Only the first call has an effect.
-func (c *carrierMux) Over(err error) {
+// Fail ends the tunnel without notifying the peer, and wakes blocked senders. Only the first call has an effect.
+func (c *carrierMux) Fail(err error) {
 	var e *Error
 	if !errors.As(err, &e) {
 		e = fail(ReasonPeer, err)
@@ -107,10 +107,10 @@ func (c *carrierMux) Queued() int {
 }
 
 // Near is the end of a flow at the client's node. It acts like the node's end of a native tunnel, without registration or
-// heartbeats. All methods except Take are safe for concurrent use.
+// heartbeats. All methods except Receive are safe for concurrent use.
 type Near struct{ carrierMux }
 
-// NearSink handles the frames that a Near receives. A Near never calls Load, Leaving, CloseUser or Drained.
+// NearSink handles the frames that a Near receives. A Near never calls Load, Leaving, CloseUser or Flush.
 type NearSink interface {
 	Sink
 	// NotOwner is called when the peer does not have the room. The sink must look the room up again.
@@ -126,8 +126,8 @@ func NewNear(c Carrier, cfg Config) *Near {
 	return &Near{newCarrierMux(c, cfg)}
 }
 
-// Line implements [End].
-func (n *Near) Line(room wire.RoomID, epoch wire.Epoch) Line {
+// Downlink implements [End].
+func (n *Near) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	return n.room(room, epoch)
 }
 
@@ -144,8 +144,8 @@ func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {
 	return idle
 }
 
-// Take passes a batch of frames to sink. The caller must flush afterwards, or close the Carrier after an error.
-func (n *Near) Take(batch []byte, sink NearSink) error {
+// Receive passes a batch of frames to sink. The caller must flush afterwards, or close the Carrier after an error.
+func (n *Near) Receive(batch []byte, sink NearSink) error {
 	return n.decodeBatch(batch, func(f *wire.Frame) error { return n.handleFrame(f, sink) })
 }
 
@@ -167,10 +167,10 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 func (n *Near) Close(reason string) {
 	n.sendControl(&wire.Frame{Type: wire.Close, Code: codeOf(reason), Payload: []byte(reason)})
 	_ = n.w.Flush()
-	n.Over(fail(reason, nil))
+	n.Fail(fail(reason, nil))
 }
 
-// Far is the end of a flow at the owner node. It acts like the backend's end of a native tunnel. All methods except Take are
+// Far is the end of a flow at the owner node. It acts like the backend's end of a native tunnel. All methods except Receive are
 // safe for concurrent use.
 type Far struct{ carrierMux }
 
@@ -189,7 +189,7 @@ func (a *Far) NotOwner(room wire.RoomID, epoch wire.Epoch) {
 	a.room(room, epoch).NotOwner()
 }
 
-// Take passes a batch of frames to h. The caller must flush afterwards, or close the Carrier after an error.
-func (a *Far) Take(batch []byte, h Handler) error {
+// Receive passes a batch of frames to h. The caller must flush afterwards, or close the Carrier after an error.
+func (a *Far) Receive(batch []byte, h Handler) error {
 	return a.decodeBatch(batch, func(f *wire.Frame) error { return a.handleNodeFrame(f, h) })
 }

@@ -41,7 +41,7 @@ func (m *memoryCarrier) Send(batch []byte) error {
 	return nil
 }
 
-func (m *memoryCarrier) Hold(int) {}
+func (m *memoryCarrier) Charge(int) {}
 
 func (m *memoryCarrier) Pending() int {
 	m.mu.Lock()
@@ -105,13 +105,13 @@ func carrierPair(t testing.TB, cfg Config) *pair {
 	near, far := NewNear(down, cfg), NewFar(up, cfg)
 	p.near, p.far, p.nearMux = near, far, near.mux
 	p.backendRun = start(t, func(ctx context.Context) error {
-		err := down.run(ctx, func(b []byte) error { return far.Take(b, p.handler) }, far.Flush, near.Flush)
-		far.Over(err)
+		err := down.run(ctx, func(b []byte) error { return far.Receive(b, p.handler) }, far.Flush, near.Flush)
+		far.Fail(err)
 		return err
 	})
 	p.nodeRun = start(t, func(ctx context.Context) error {
-		err := up.run(ctx, func(b []byte) error { return near.Take(b, nearRecorder{p.sink}) }, near.Flush, far.Flush)
-		near.Over(err)
+		err := up.run(ctx, func(b []byte) error { return near.Receive(b, nearRecorder{p.sink}) }, near.Flush, far.Flush)
+		near.Fail(err)
 		return err
 	})
 	return p
@@ -119,7 +119,7 @@ func carrierPair(t testing.TB, cfg Config) *pair {
 
 func TestFarReportsNotOwner(t *testing.T) {
 	p := carrierPair(t, testConfig())
-	l := p.near.Line(5, 9)
+	l := p.near.Downlink(5, 9)
 	l.Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
 	p.near.Flush()
 	expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false")
@@ -133,7 +133,7 @@ func TestFarReportsNotOwner(t *testing.T) {
 		t.Errorf("%d channels of it are left", n)
 	}
 	l.End()
-	p.near.Line(5, 10).Open(&Session{Channel: 2, Room: 5, Epoch: 10, User: "u"})
+	p.near.Downlink(5, 10).Open(&Session{Channel: 2, Room: 5, Epoch: 10, User: "u"})
 	p.near.Flush()
 	expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false", "open 2 5 10 u next 0 resumed false")
 }
@@ -151,18 +151,18 @@ func TestNearAndFarRejectInvalidFrames(t *testing.T) {
 		{"half a frame", frame(wire.Frame{Type: wire.Ack, Channel: 1})[:7], ReasonFrame},
 	} {
 		sink, handler := newRecorder(), newRecorder()
-		err := NewNear(newMemoryCarrier(), testConfig()).Take([]byte(c.data), nearRecorder{sink})
+		err := NewNear(newMemoryCarrier(), testConfig()).Receive([]byte(c.data), nearRecorder{sink})
 		if ReasonOf(err) != c.reason {
 			t.Errorf("near, %s: %v", c.name, err)
 		}
-		if err := NewFar(newMemoryCarrier(), testConfig()).Take([]byte(c.data), handler); ReasonOf(err) != c.reason {
+		if err := NewFar(newMemoryCarrier(), testConfig()).Receive([]byte(c.data), handler); ReasonOf(err) != c.reason {
 			t.Errorf("far, %s: %v", c.name, err)
 		}
 		if data := append(sink.all(), handler.all()...); len(data) > 0 {
 			t.Errorf("%s: %q", c.name, data)
 		}
 	}
-	if err := NewFar(newMemoryCarrier(), testConfig()).Take([]byte(frame(wire.Frame{Type: wire.NotOwner, Room: 1})), newRecorder()); err != nil {
+	if err := NewFar(newMemoryCarrier(), testConfig()).Receive([]byte(frame(wire.Frame{Type: wire.NotOwner, Room: 1})), newRecorder()); err != nil {
 		t.Errorf("not owner is for both ends: %v", err)
 	}
 }
@@ -171,10 +171,10 @@ func TestChannelIsOpenedOnce(t *testing.T) {
 	f := wire.Frame{Type: wire.Open, Channel: 1, Room: 5, Epoch: 9, User: []byte("u"), Payload: new(wire.JoinBody).Append(nil)}
 	open := wire.AppendFrame(nil, &f)
 	far, handler := NewFar(newMemoryCarrier(), testConfig()), newRecorder()
-	if err := far.Take(open, handler); err != nil {
+	if err := far.Receive(open, handler); err != nil {
 		t.Fatal(err)
 	}
-	if err := far.Take(open, handler); ReasonOf(err) != ReasonFrame {
+	if err := far.Receive(open, handler); ReasonOf(err) != ReasonFrame {
 		t.Errorf("a second open of a channel: %v", err)
 	}
 	if data := handler.all(); len(data) != 1 {
@@ -199,7 +199,7 @@ func TestClosingNearEndsFar(t *testing.T) {
 func TestEndedNearSendsNothing(t *testing.T) {
 	down := newMemoryCarrier()
 	near := NewNear(down, testConfig())
-	l := near.Line(5, 9)
+	l := near.Downlink(5, 9)
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
 	l.Open(s)
 	var wait <-chan struct{}
@@ -207,8 +207,8 @@ func TestEndedNearSendsNothing(t *testing.T) {
 		l.Data(s, 1, make([]byte, 30<<10), false)
 		near.Flush()
 	}
-	near.Over(io.ErrUnexpectedEOF)
-	near.Over(errors.New("again"))
+	near.Fail(io.ErrUnexpectedEOF)
+	near.Fail(errors.New("again"))
 	select {
 	case <-wait:
 	case <-time.After(testTimeout):
@@ -220,7 +220,7 @@ func TestEndedNearSendsNothing(t *testing.T) {
 	if down.sends != sends || l.Admit(1<<20) != nil {
 		t.Error("the ended tunnel sent a frame or blocked a sender")
 	}
-	err := near.Take(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})
+	err := near.Receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})
 	if !errors.Is(err, io.ErrUnexpectedEOF) || ReasonOf(err) != ReasonPeer {
 		t.Errorf("taken after the end: %v", err)
 	}
@@ -231,7 +231,7 @@ func TestRoomsShareACarrierFairly(t *testing.T) {
 	down := newMemoryCarrier()
 	near := NewNear(down, testConfig())
 	near.peerWindow = 16 << 20
-	big, small := near.Line(1, 1), near.Line(2, 1)
+	big, small := near.Downlink(1, 1), near.Downlink(2, 1)
 	a, b := &Session{Channel: 1, Room: 1, Epoch: 1}, &Session{Channel: 2, Room: 2, Epoch: 1}
 	big.Open(a)
 	small.Open(b)
@@ -293,9 +293,9 @@ func FuzzCarried(f *testing.F) {
 		cfg := Default()
 		cfg.MaxMessage, cfg.MaxAssembly = 1<<20, 1<<20
 		near, far := NewNear(newMemoryCarrier(), cfg), NewFar(newMemoryCarrier(), cfg)
-		near.Line(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
-		_ = near.Take(data, nearRecorder{newRecorder()})
-		_ = far.Take(data, newRecorder())
+		near.Downlink(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
+		_ = near.Receive(data, nearRecorder{newRecorder()})
+		_ = far.Receive(data, newRecorder())
 		for _, l := range slices.Concat(near.partial, far.partial) { // the declared size must not drive allocation
 			if n := cap(l.part.buf); n > 2*wire.MaxFragment+2*len(data) {
 				t.Fatalf("%d bytes are held for %d that came", n, len(data))

@@ -87,7 +87,7 @@ func newConn(kind Kind, nc net.Conn, r *pipe.Reader, cfg Config) *conn {
 
 func (c *conn) charge(n int) {
 	if c.base != nil {
-		c.base.Hold(n)
+		c.base.Charge(n)
 	}
 }
 

@@ -12,7 +12,7 @@
 // Unreliable messages are dropped instead of queued.
 //
 // Each room has a window of 1 MiB. A message costs its payload plus 64 bytes of credit, which the receiver returns after
-// consuming it. Legacy tunnels limit queued bytes instead. With either kind, senders must respect [Line.Admit].
+// consuming it. Legacy tunnels limit queued bytes instead. With either kind, senders must respect [Downlink.Admit].
 //
 // # Errors
 //

@@ -41,7 +41,7 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 	}
 	for i := uint32(1); i <= stuck+rooms; i++ {
 		s := &Session{Channel: i, Room: wire.RoomID(i), Epoch: 1, User: "u"}
-		l := p.near.Line(s.Room, 1)
+		l := p.near.Downlink(s.Room, 1)
 		l.Open(s)
 		l.Data(s, 1, large, false)
 		if i <= stuck {
@@ -80,7 +80,7 @@ func TestTooManyUnfinishedMessagesEndTheTunnel(t *testing.T) {
 	p := nativePair(t, cfg, Registration{})
 	var b []byte
 	for i := range wire.RoomID(5) {
-		p.node.Line(i, 9)
+		p.node.Downlink(i, 9)
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Broadcast, Flags: wire.More, Room: i, Epoch: 9, Size: 1 << 20, Payload: []byte("x")})
 	}
 	if _, err := p.rawBackend.Write(b); err != nil {

@@ -65,7 +65,7 @@ func FuzzNativeReader(f *testing.F) {
 		nc := &scriptConn{data: data}
 		c := newConn(Native, nc, pipe.NewReader(nc, 4096), cfg)
 		tun := newNative(c, wire.OurHello(), window)
-		tun.Line(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
+		tun.Downlink(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
 		err := tun.Run(context.Background(), limitSink{newRecorder(), t, cfg.MaxMessage})
 		if reason := ReasonOf(err); reason == ReasonPanic {
 			t.Fatal(err)

@@ -89,7 +89,7 @@ func (t *legacy) read(sink Sink) error {
 		need = max(len(b)-used+1, size)
 		t.r.Discard(used)
 		t.cfg.Counters.in(Legacy, frames)
-		sink.Drained()
+		sink.Flush()
 		t.Flush()
 		if now := t.elapsed(); pinged && (armed == 0 || now-armed > time.Second) {
 			armed = now
@@ -176,8 +176,8 @@ func (t *legacy) RTT() time.Duration {
 	return 0
 }
 
-// Line implements [End]. The legacy protocol has no epochs, so the sender of an older epoch keeps working until it is ended.
-func (t *legacy) Line(room wire.RoomID, epoch wire.Epoch) Line {
+// Downlink implements [End]. The legacy protocol has no epochs, so the sender of an older epoch keeps working until it is ended.
+func (t *legacy) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
 	if r := t.rooms[room]; r != nil && r.epoch == epoch {
@@ -188,7 +188,7 @@ func (t *legacy) Line(room wire.RoomID, epoch wire.Epoch) Line {
 	return r
 }
 
-// legacyRoom implements [Line] on a legacy tunnel.
+// legacyRoom implements [Downlink] on a legacy tunnel.
 type legacyRoom struct {
 	t     *legacy
 	id    wire.RoomID

@@ -31,7 +31,7 @@ func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
 	tun, theirs, _, _ := legacyTunnel(t, testConfig())
 	tun.Confirm(1, 1)
 	tun.GoAway()
-	l := tun.Line(room1, 5)
+	l := tun.Downlink(room1, 5)
 	alice := &Session{User: "alice", Room: room1}
 	l.New("alice", []byte{1, 2, 3})
 	l.Open(alice)
@@ -124,7 +124,7 @@ func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 }
 
 // fillSocket sends messages for one room until atLeast bytes are queued.
-func fillSocket(t *testing.T, tun Tunnel, l Line, s *Session, atLeast int) {
+func fillSocket(t *testing.T, tun Tunnel, l Downlink, s *Session, atLeast int) {
 	t.Helper()
 	chunk := make([]byte, 64<<10)
 	for i := 0; tun.Queued() < atLeast; i++ {
@@ -139,7 +139,7 @@ func fillSocket(t *testing.T, tun Tunnel, l Line, s *Session, atLeast int) {
 func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, run := legacyTunnel(t, cfg)
-	loud, quiet := tun.Line(1, 1), tun.Line(2, 1)
+	loud, quiet := tun.Downlink(1, 1), tun.Downlink(2, 1)
 	if loud.Admit(1000) != nil {
 		t.Fatal("an idle tunnel does not admit")
 	}
@@ -177,7 +177,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, _ := legacyTunnel(t, cfg)
-	l := tun.Line(1, 1)
+	l := tun.Downlink(1, 1)
 	if l.Admit(cfg.MaxMessage) != nil {
 		t.Error("an idle tunnel does not admit it")
 	}
@@ -200,7 +200,7 @@ func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
 func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, run := legacyTunnel(t, cfg)
-	l := tun.Line(1, 1)
+	l := tun.Downlink(1, 1)
 	fillSocket(t, tun, l, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
 	wait := l.Admit(1)
 	theirs.SetLinger(0)
@@ -227,7 +227,7 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	fillSocket(t, tun, tun.Line(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
+	fillSocket(t, tun, tun.Downlink(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
 	if reason := run.ended(t); reason != ReasonStalled {
 		t.Fatal(reason)
 	}
@@ -249,7 +249,7 @@ func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	pipe.Base(nc).Hold(2 << 10)
+	pipe.Base(nc).Charge(2 << 10)
 	if reason := run.ended(t); reason != ReasonStalled {
 		t.Error(reason)
 	}
@@ -257,7 +257,7 @@ func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 
 func TestLegacyCloseCutsNoFrameInHalf(t *testing.T) {
 	tun, theirs, _, run := legacyTunnel(t, testConfig())
-	l := tun.Line(1, 1)
+	l := tun.Downlink(1, 1)
 	payload := make([]byte, 10_007)
 	for range 400 {
 		l.Data(&Session{User: "u", Room: 1}, 0, payload, false)
@@ -292,7 +292,7 @@ func TestLegacyCloseCutsNoFrameInHalf(t *testing.T) {
 func TestOversizedLegacyMessageIsDropped(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, _ := legacyTunnel(t, cfg)
-	l := tun.Line(room1, 1)
+	l := tun.Downlink(room1, 1)
 	l.Data(&Session{User: "u"}, 0, make([]byte, 16<<20), false)
 	l.Close(&Session{User: "alice"}, 0, 0)
 	tun.Flush()
@@ -361,7 +361,7 @@ func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
 func TestLegacyTunnelDropsUnreliableMessagesInsteadOfQueueing(t *testing.T) {
 	cfg := testConfig()
 	tun, raw, _, _ := legacyTunnel(t, cfg)
-	l, s := tun.Line(5, 1), &Session{Room: 5, User: "u"}
+	l, s := tun.Downlink(5, 1), &Session{Room: 5, User: "u"}
 	l.Data(s, 0, []byte("position"), true)
 	tun.Flush()
 	readExactly(t, raw, hathora.AppendMessage(nil, 5, "u", []byte("position")))

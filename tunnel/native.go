@@ -74,6 +74,6 @@ func (t *native) GoAway() {
 	t.Flush()
 }
 
-func (t *native) Line(room wire.RoomID, epoch wire.Epoch) Line {
+func (t *native) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	return t.room(room, epoch)
 }

@@ -35,7 +35,7 @@ func onBoth(t *testing.T, test func(t *testing.T, p *pair)) {
 func TestNativeConversation(t *testing.T) { onBoth(t, nativeConversation) }
 
 func nativeConversation(t *testing.T, p *pair) {
-	l := p.near.Line(5, 9)
+	l := p.near.Downlink(5, 9)
 	alice := &Session{Channel: 1, Room: 5, Epoch: 9, Gen: 3, User: "alice", Next: 1}
 	bob := &Session{Channel: 2, Room: 5, Epoch: 9, User: "bob", Next: 8, Resumed: true}
 	l.New("alice", []byte("map"))
@@ -118,7 +118,7 @@ func nativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T, p *pair) {
 		mu.Unlock()
 		all <- struct{}{}
 	}
-	l := p.near.Line(5, 9)
+	l := p.near.Downlink(5, 9)
 	s := &Session{Channel: 1, Room: 5, Epoch: 9, User: "u"}
 	uplink := p.far.Uplink(5, 9)
 	p.handler.onData = func(_ uint32, b []byte) { keep(&down, b); uplink.Consumed(len(b)) }
@@ -156,7 +156,7 @@ func (m *mux) creditOf(room wire.RoomID) int {
 
 // awaitAdmission waits until room 1 admits n bytes, and returns nil. If the room's credit falls below cost, it returns the
 // channel from Admit.
-func (p *pair) awaitAdmission(l Line, n, cost int) (wait <-chan struct{}) {
+func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 	for {
 		if wait = l.Admit(n); wait == nil || p.nearMux.creditOf(1) < cost {
 			return wait
@@ -183,7 +183,7 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 		got <- len(b)
 		p.far.Uplink(2, 9).Consumed(len(b))
 	}
-	stuck, other := p.near.Line(1, 9), p.near.Line(2, 9)
+	stuck, other := p.near.Downlink(1, 9), p.near.Downlink(2, 9)
 	a, b := &Session{Channel: 1, Room: 1, Epoch: 9}, &Session{Channel: 2, Room: 2, Epoch: 9}
 	stuck.Open(a)
 	other.Open(b)
@@ -242,7 +242,7 @@ func TestRoomsTakeTurns(t *testing.T) {
 	c := newConn(Native, wrap(ours, cfg), nil, cfg)
 	tun := newNative(c, wire.OurHello(), 16<<20)
 	defer c.nc.Close()
-	big, small := tun.Line(1, 1), tun.Line(2, 1)
+	big, small := tun.Downlink(1, 1), tun.Downlink(2, 1)
 	a, b := &Session{Channel: 1, Room: 1, Epoch: 1}, &Session{Channel: 2, Room: 2, Epoch: 1}
 	big.Open(a)
 	small.Open(b)
@@ -316,7 +316,7 @@ func TestNativeFramesThatEndTheTunnel(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := nativePair(t, testConfig(), Registration{})
-			p.node.Line(5, 9)
+			p.node.Downlink(5, 9)
 			p.rawBackend.Write([]byte(c.data))
 			p.rawBackend.CloseWrite()
 			if reason := p.nodeRun.ended(t); reason != c.reason {
@@ -330,7 +330,7 @@ func TestNativeFramesThatEndTheTunnel(t *testing.T) {
 func TestNativeFramesThatAreDropped(t *testing.T) {
 	cfg := testConfig()
 	p := nativePair(t, cfg, Registration{})
-	p.node.Line(5, 9)
+	p.node.Downlink(5, 9)
 	var b []byte
 	emit := func(f wire.Frame) { b = wire.AppendFrame(b, &f) }
 	emit(wire.Frame{Type: wire.Data, Channel: 77, Seq: 1})
@@ -402,7 +402,7 @@ func TestNotOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T) {
 }
 
 func notOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T, p *pair) {
-	old := p.near.Line(5, 8)
+	old := p.near.Downlink(5, 8)
 	s := &Session{Channel: 1, Room: 5, Epoch: 8, User: "u"}
 	old.Open(s)
 	p.near.Flush()
@@ -411,13 +411,13 @@ func notOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T, p *pair) {
 		old.Data(s, 1, make([]byte, 32<<10), false) // exceeds the window, so some frames are queued
 	}
 	old.NotOwner()
-	next := p.near.Line(5, 9)
-	p.near.Line(5, 8).NotOwner() // a late reply to a frame of the old epoch
+	next := p.near.Downlink(5, 9)
+	p.near.Downlink(5, 8).NotOwner() // a late reply to a frame of the old epoch
 	n := &Session{Channel: 2, Room: 5, Epoch: 9, User: "u"}
 	next.Open(n)
 	next.Data(n, 1, []byte("new"), false)
 	p.near.Flush()
-	if p.near.Line(5, 9) != next {
+	if p.near.Downlink(5, 9) != next {
 		t.Error("the line of the new epoch was replaced")
 	}
 	var lines []string
@@ -453,7 +453,7 @@ func TestCloseSendsItsReason(t *testing.T) {
 
 func TestEndedTunnelQueuesNothing(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
-	l := p.node.Line(5, 9)
+	l := p.node.Downlink(5, 9)
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
 	l.Open(s)
 	p.nodeRun.cancel()
@@ -496,7 +496,7 @@ func nativeUnderConcurrency(t *testing.T, p *pair) {
 	var wg sync.WaitGroup
 	for i := 1; i <= rooms; i++ {
 		wg.Go(func() {
-			l := p.near.Line(wire.RoomID(i), 1)
+			l := p.near.Downlink(wire.RoomID(i), 1)
 			s := &Session{Channel: uint32(i), Room: wire.RoomID(i), Epoch: 1, User: "u"}
 			l.Open(s)
 			for seq := 1; seq <= each; seq++ {
@@ -541,7 +541,7 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 			}
 		}
 	}
-	line, s := p.near.Line(1, 9), &Session{Channel: 1, Room: 1, Epoch: 9}
+	line, s := p.near.Downlink(1, 9), &Session{Channel: 1, Room: 1, Epoch: 9}
 	line.Open(s)
 	sent := 0
 	for ; sent < 4*limit && p.awaitAdmission(line, 0, messageCost) == nil; sent++ {

@@ -136,7 +136,7 @@ func (n *recorder) SessionAccepted(ch uint32)                { n.record("joined 
 func (n *recorder) Acked(ch uint32, seq uint64)              { n.record("acked %d %d", ch, seq) }
 func (n *recorder) Load(l Load)                              { n.record("load %d %d", l.Permille, l.Sessions) }
 func (n *recorder) Leaving()                                 { n.record("leaving") }
-func (n *recorder) Drained()                                 {}
+func (n *recorder) Flush()                                   {}
 func (n *recorder) Gap(ch uint32)                            { n.record("gap %d", ch) }
 func (n *recorder) Repeat(ch uint32, seq uint64)             { n.record("repeat %d %d", ch, seq) }
 func (n *recorder) Pause(ch uint32)                          { n.record("pause %d", ch) }

@@ -14,7 +14,7 @@ import (
 
 func (t *native) Run(ctx context.Context, sink Sink) error {
 	return t.c.run(ctx, func() error {
-		return t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Drained)
+		return t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Flush)
 	}, t.runTimers)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// muxRoom holds a room's send queue, credit and partly received message on a native tunnel. It implements [Line].
+// muxRoom holds a room's send queue, credit and partly received message on a native tunnel. It implements [Downlink].
 type muxRoom struct {
 	m     *mux
 	id    wire.RoomID

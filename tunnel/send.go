@@ -10,7 +10,7 @@ import (
 
 // This file holds the sending side of a native tunnel: admit a message, append it to the batch or queue it, and flush.
 
-// Admit implements [Line].
+// Admit implements [Downlink].
 func (r *muxRoom) Admit(n int) <-chan struct{} {
 	wait := r.waitFor(n)
 	if wait != nil && !r.m.transport.flushWhenWritable() { // the transport has drained in the meantime

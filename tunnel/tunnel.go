@@ -65,9 +65,9 @@ type Registration struct {
 // Any goroutine may call the methods.
 type End interface {
 	Kind() Kind
-	// Line returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces
+	// Downlink returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces
 	// it.
-	Line(room wire.RoomID, epoch wire.Epoch) Line
+	Downlink(room wire.RoomID, epoch wire.Epoch) Downlink
 	// Flush writes the queued frames. It does not block.
 	Flush()
 	// Queued returns the number of unsent bytes.
@@ -95,9 +95,9 @@ type Tunnel interface {
 	GoAway()
 }
 
-// Line queues one room's frames for the backend, in call order. [Uplink] is the opposite direction. Its methods copy their
+// Downlink queues one room's frames for the backend, in call order. [Uplink] is the opposite direction. Its methods copy their
 // payloads and never block. [End.Flush] writes the frames.
-type Line interface {
+type Downlink interface {
 	// New asks the backend to create the room (NEW_STATE).
 	New(user string, data []byte)
 	// Open announces a session (SUBSCRIBE_USER on a legacy tunnel).
@@ -157,7 +157,7 @@ type Sink interface {
 	CloseUser(room wire.RoomID, user []byte)
 	// CloseSession closes one session (native only).
 	CloseSession(channel uint32, code wire.Code, reason []byte)
-	// RoomAccepted and RoomRefused report the result of Line.New (native only).
+	// RoomAccepted and RoomRefused report the result of Downlink.New (native only).
 	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
 	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
 	// RoomReleased is called when the backend releases a room.
@@ -174,6 +174,6 @@ type Sink interface {
 	Load(load Load)
 	// Leaving is called when a native backend announces its shutdown.
 	Leaving()
-	// Drained writes the output of earlier calls. It is called when no more input is buffered.
-	Drained()
+	// Flush writes the output of earlier calls. It is called when no more input is buffered.
+	Flush()
 }

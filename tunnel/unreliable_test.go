@@ -13,7 +13,7 @@ import (
 func TestUnreliableMessagesNeedNoCredit(t *testing.T) { onBoth(t, unreliableMessagesNeedNoCredit) }
 
 func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
-	l, s := p.near.Line(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}
+	l, s := p.near.Downlink(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}
 	l.Open(s)
 	for i := range uint64(40) {
 		l.Data(s, i+1, make([]byte, 32<<10), false)
@@ -48,7 +48,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 func TestUnreliableMessagesAreDroppedWhereTheyWouldWait(t *testing.T) {
 	cfg := testConfig()
 	near := NewNear(newMemoryCarrier(), cfg)
-	l, s := near.Line(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}
+	l, s := near.Downlink(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}
 	l.Open(s)
 	for range 20 {
 		l.Data(s, 1, make([]byte, 32<<10), false)

@@ -94,7 +94,7 @@ func (u Uplink) Pause(channel uint32) {
 // Consumed returns the credit for a reliable message of n bytes that Handler.Data delivered.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageCost) }
 
-// Admit applies backpressure like [Line.Admit].
+// Admit applies backpressure like [Downlink.Admit].
 func (u Uplink) Admit(n int) (wait <-chan struct{}) { return u.room.Admit(n) }
 
 // End removes the room from the tunnel and drops its queued frames.

@@ -27,13 +27,13 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 	}
 	size := 0
 	grow := func(to int) bool {
-		if !a.deps.Memory.Take(app.Hash(), to-size) {
+		if !a.deps.Memory.Reserve(app.Hash(), to-size) {
 			return false
 		}
 		body, size = append(make([]byte, 0, to), body...), to
 		return true
 	}
-	give := func() { a.deps.Memory.Give(app.Hash(), size) }
+	give := func() { a.deps.Memory.Unreserve(app.Hash(), size) }
 	paced := newPaced(w, r)
 	defer paced.done()
 	for {

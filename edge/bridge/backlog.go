@@ -111,7 +111,7 @@ func (rr *remoteRoom) dequeue() (next request, ok bool) {
 func (in *Inbound) charge(bytes, requests int) {
 	in.backlogBytes.Add(int64(bytes))
 	in.backlogRequests.Add(int64(requests))
-	in.flow.Hold(bytes + requests*requestOverhead)
+	in.flow.Charge(bytes + requests*requestOverhead)
 }
 
 // Queued returns the bytes that wait in the flow's own queues, in each direction.

@@ -235,7 +235,7 @@ func (b *Bridge) meter(flow Flow, cut func()) meteredFlow {
 	return meteredFlow{flow, pipe.NewConn(closerConn{close: cut}, pipe.Options{Budget: b.env.Memory})}
 }
 
-func (f meteredFlow) Hold(n int) { f.memory.Hold(n) }
+func (f meteredFlow) Charge(n int) { f.memory.Charge(n) }
 
 // closerConn is a net.Conn that supports only Close.
 type closerConn struct {

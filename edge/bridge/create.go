@@ -15,14 +15,14 @@ import (
 // Create implements owner.Creator.
 func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
 	out.creates.Add(id, epoch, done)
-	out.near.Line(id, epoch).New(user, data)
+	out.near.Downlink(id, epoch).New(user, data)
 	out.near.Flush()
 }
 
 // Disown implements owner.Creator.
 func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
 	out.creates.Finish(id, epoch, wire.CodeTryLater)
-	out.near.Line(id, epoch).NotOwner()
+	out.near.Downlink(id, epoch).NotOwner()
 	out.near.Flush()
 }
 

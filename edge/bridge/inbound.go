@@ -49,10 +49,10 @@ type Inbound struct {
 	sessions map[uint32]*remoteSession // by channel
 }
 
-// Take handles a batch of frames from the peer.
-func (in *Inbound) Take(batch []byte) error {
+// Receive handles a batch of frames from the peer.
+func (in *Inbound) Receive(batch []byte) error {
 	in.env.Stats.BatchesToOwner.Add(1)
-	return in.far.Take(batch, in)
+	return in.far.Receive(batch, in)
 }
 
 func (in *Inbound) session(channel uint32) *remoteSession {
@@ -93,13 +93,13 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 	if !s.joined || s.member.Obsolete(seq) {
 		return true
 	}
-	line := s.member.Line()
-	if !r.Admit(line, payload, a) {
+	downlink := s.member.Downlink()
+	if !r.Admit(downlink, payload, a) {
 		return false
 	}
 	s.member.Send(seq, payload, false)
-	f.addTunnel(line.Conn)
-	if line.NoAcks {
+	f.addTunnel(downlink.Conn)
+	if downlink.NoAcks {
 		f.addAck(s, seq)
 	}
 	return true
@@ -157,8 +157,8 @@ func (f *forwarded) flush() {
 	f.tunnels, f.acks = f.tunnels[:0], f.acks[:0]
 }
 
-// Drained flushes the tunnel and the flow. If the flow holds only acknowledgements, they wait for ackDelay.
-func (in *Inbound) Drained() {
+// Flush flushes the tunnel and the flow. If the flow holds only acknowledgements, they wait for ackDelay.
+func (in *Inbound) Flush() {
 	in.forwarded.flush()
 	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
 		in.ackTimer.Reset(ackDelay)

@@ -80,7 +80,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	}
 	if out := b.Connect(entry.ID); out != nil {
 		for _, s := range sessions {
-			out.mu.Lock() // keeps leaveIfUnused from ending the line in between
+			out.mu.Lock() // keeps leaveIfUnused from ending the downlink in between
 			owner.SendNativeLeave(out.near, entry.Gen, out.channels.Add(nil), &s)
 			out.leaving[s.Room] = s.Epoch
 			out.mu.Unlock()

@@ -64,8 +64,8 @@ type channel struct {
 	unreportedGap bool
 }
 
-// Line implements room.Channel. It holds messages back while the link is disconnected, because the peer may be dead.
-func (c *channel) Line() *room.Line {
+// Downlink implements room.Channel. It holds messages back while the link is disconnected, because the peer may be dead.
+func (c *channel) Downlink() *room.Downlink {
 	out := c.route.out
 	if !c.ready.Load() {
 		return nil
@@ -76,7 +76,7 @@ func (c *channel) Line() *room.Line {
 			return nil
 		}
 	}
-	return &c.route.line
+	return &c.route.downlink
 }
 
 // Send implements room.Channel.
@@ -84,17 +84,17 @@ func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		c.next = seq + 1
 	}
-	c.route.line.Data(&c.session.Info, seq, payload, unreliable)
+	c.route.downlink.Data(&c.session.Info, seq, payload, unreliable)
 }
 
-// Take handles a batch of frames from the owner node.
-func (out *Outbound) Take(batch []byte) error {
+// Receive handles a batch of frames from the owner node.
+func (out *Outbound) Receive(batch []byte) error {
 	out.env.Stats.BatchesFromOwner.Add(1)
-	return out.near.Take(batch, out)
+	return out.near.Receive(batch, out)
 }
 
-// Drained flushes the clients that received messages, and returns credit to the owner node.
-func (out *Outbound) Drained() {
+// Flush flushes the clients that received messages, and returns credit to the owner node.
+func (out *Outbound) Flush() {
 	out.batch.Flush()
 	out.near.Flush()
 }

@@ -84,7 +84,7 @@ func (in *Inbound) Ended(err error) {
 	b := in.bridge
 	b.inbound.Delete(in)
 	in.ackTimer.Stop()
-	in.far.Over(err)
+	in.far.Fail(err)
 	_ = in.flow.memory.Close()
 	if len(in.allRooms()) == 0 {
 		return

@@ -97,7 +97,7 @@ func (out *Outbound) close() {
 	wasOpen := out.state.CompareAndSwap(flowOpen, flowClosed)
 	out.unregister()
 	if wasOpen {
-		out.shutDown(link.ErrOver)
+		out.shutDown(link.ErrLeaseEnded)
 	}
 }
 
@@ -126,7 +126,7 @@ func (out *Outbound) Ended(err error) {
 func (out *Outbound) shutDown(err error) {
 	out.updateRooms()
 	out.flow.Close()
-	out.near.Over(err)
+	out.near.Fail(err)
 	_ = out.flow.memory.Close()
 	close(out.done)
 	out.env.Stats.OutboundFlows.Add(-1)
@@ -201,7 +201,7 @@ type route struct {
 	out      *Outbound
 	room     *room.Room
 	row      room.Row
-	line     room.Line
+	downlink room.Downlink
 	channels map[*channel]struct{}
 	rejected bool // the peer has replied NOT_OWNER
 	closed   atomic.Bool
@@ -216,7 +216,7 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	out.mu.Lock()
 	defer out.mu.Unlock()
 	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
-	rt.line = room.Line{Line: out.near.Line(r.ID, row.Epoch), Conn: out.near}
+	rt.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
 	out.routes[r.ID] = rt
 	return rt
 }
@@ -240,7 +240,7 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	rt.channels[c] = struct{}{}
 	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
 	out.bridge.owner.Accounts.Enter(out.Process, &s.Info)
-	rt.line.Open(&s.Info)
+	rt.downlink.Open(&s.Info)
 	rt.room.FlushLater(out.near)
 	return c
 }
@@ -257,7 +257,7 @@ func (rt *route) Close() {
 		c.session.RouteLost(out.stalled.Load())
 	}
 	if rt.rejected || len(rt.channels) > 0 {
-		rt.line.End()
+		rt.downlink.End()
 	}
 	out.mu.Lock()
 	delete(out.routes, rt.room.ID)
@@ -280,8 +280,8 @@ func (c *channel) Close(code wire.Code) {
 }
 
 func (c *channel) sendClose(code wire.Code) {
-	c.route.line.Close(&c.session.Info, c.next, code)
-	c.route.room.FlushLater(c.route.line.Conn)
+	c.route.downlink.Close(&c.session.Info, c.next, code)
+	c.route.room.FlushLater(c.route.downlink.Conn)
 }
 
 // Discard implements room.Channel.

@@ -20,7 +20,7 @@ type countingSession struct{ messages int }
 
 func (b *countingSession) Down([]byte) error { b.messages++; return nil }
 func (b *countingSession) Datagram([]byte)   {}
-func (b *countingSession) Drained()          {}
+func (b *countingSession) Flush()            {}
 func (b *countingSession) Leave()            {}
 
 // kinds are the transports of the benchmarks.
@@ -51,7 +51,7 @@ func pair(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	hs := &handshake{srv: srv, pc: pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, Patience: cfg.Patience})}
+	hs := &handshake{srv: srv, pc: pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, MaxDelay: cfg.MaxDelay})}
 	hs.nc = hs.pc
 	hs.rd = pipe.NewReader(hs.nc, headBuffer)
 	cl := hs.newClient(kind, sessionBuffer)

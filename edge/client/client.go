@@ -13,13 +13,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room. Only the connection's reader calls Down, Drained and Leave.
+// Session is a client's membership of a room. Only the connection's reader calls Down, Flush and Leave.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
 	Down(payload []byte) error
-	// Drained writes the messages passed to Down. It is called when no more input is buffered.
-	Drained()
+	// Flush writes the messages passed to Down. It is called when no more input is buffered.
+	Flush()
 	// Datagram forwards an unreliable message or drops it. It must not block or retain payload. Any goroutine may call it,
 	// even during Down or after Leave.
 	Datagram(payload []byte)
@@ -48,8 +48,8 @@ type Out interface {
 	Repeat(next uint64)
 	// Repeats reports whether the client will resend the message that is being forwarded, because a Repeat is pending.
 	Repeats() bool
-	// Alive sends a heartbeat to a native client. Call it every second while the reader is blocked.
-	Alive()
+	// Heartbeat sends a heartbeat to a native client. Call it every second while the reader is blocked.
+	Heartbeat()
 	// Flush writes the queued frames. If the socket is full, writing continues in the background.
 	Flush()
 	// Close sends the queued messages and then closes the connection with code and reason. An empty reason means the default
@@ -183,8 +183,8 @@ type Config struct {
 	Ping time.Duration
 	// Stall is the timeout for a client that reads nothing while bytes are pending.
 	Stall time.Duration
-	// Patience is how long a byte may wait for a client that reads slowly. Large messages may take longer.
-	Patience time.Duration
+	// MaxDelay is how long a byte may wait for a client that reads slowly. Large messages may take longer.
+	MaxDelay time.Duration
 	// Linger is how long the server waits for the client's close after sending its own.
 	Linger time.Duration
 	// FirstWait is how long the server waits for a room's first message before it confirms a legacy TCP join without one.
@@ -207,7 +207,7 @@ func Default() Config {
 
 		Ping:       15 * time.Second,
 		Stall:      10 * time.Second,
-		Patience:   30 * time.Second,
+		MaxDelay:   30 * time.Second,
 		Linger:     2 * time.Second,
 		FirstWait:  2 * time.Second,
 		FirstPause: 50 * time.Millisecond,
@@ -217,7 +217,7 @@ func Default() Config {
 // Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case min(c.Handshake, c.Ping, c.Stall, c.Patience, c.Linger, c.FirstWait, c.FirstPause) <= 0:
+	case min(c.Handshake, c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.FirstPause) <= 0:
 		return errors.New("client timeouts and intervals must be positive")
 	case c.MinRate <= 0 || c.MaxHalfOpen <= 0:
 		return errors.New("client MinRate and MaxHalfOpen must be positive")

@@ -70,7 +70,7 @@ func (s *fakeSession) Down(payload []byte) error {
 
 func (s *fakeSession) Datagram(payload []byte) { s.got <- "datagram " + string(payload) }
 
-func (s *fakeSession) Drained() { s.rt.flushes.Add(1) }
+func (s *fakeSession) Flush() { s.rt.flushes.Add(1) }
 
 func (s *fakeSession) Leave() {
 	left := true

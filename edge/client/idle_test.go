@@ -19,7 +19,7 @@ type idleSession struct{}
 
 func (idleSession) Down([]byte) error { return nil }
 func (idleSession) Datagram([]byte)   {}
-func (idleSession) Drained()          {}
+func (idleSession) Flush()            {}
 func (idleSession) Leave()            {}
 
 func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) {

@@ -71,7 +71,7 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 // A slow client is disconnected when its oldest byte is too old, even if no new message comes.
 func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	clock := newManualClock()
-	w := newFixture(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.Patience = time.Millisecond })
+	w := newFixture(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay = time.Millisecond })
 	c, s := w.joinD(origin)
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {
@@ -86,7 +86,7 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 
 // The deadline for slow clients still applies after Close.
 func TestClosedClientIsCutWhenItIsSlow(t *testing.T) {
-	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Patience, c.Linger = time.Millisecond, 100*time.Millisecond })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay, c.Linger = time.Millisecond, 100*time.Millisecond })
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {

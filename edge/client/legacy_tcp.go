@@ -117,7 +117,7 @@ func (t *legacyTCP) finish(b []byte) []byte {
 }
 
 func (t *legacyTCP) releaseDelayed() {
-	t.c.pc.Hold(-cap(t.delayed))
+	t.c.pc.Charge(-cap(t.delayed))
 	pipe.ReturnBuffer(t.delayed)
 	t.delayed = nil
 }
@@ -131,7 +131,7 @@ func (t *legacyTCP) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []b
 	if !sent {
 		before := cap(t.delayed)
 		t.delayed = hathora.AppendServerFrame(pipe.Grow(t.delayed, 4+len(payload)), payload)
-		t.c.pc.Hold(cap(t.delayed) - before)
+		t.c.pc.Charge(cap(t.delayed) - before)
 	}
 	return b
 }

@@ -353,7 +353,7 @@ func (c *client) forward(payload []byte) bool {
 func (c *client) flushAfterRead() {
 	if c.forwarded {
 		c.forwarded = false
-		c.session.Drained()
+		c.session.Flush()
 	}
 	if c.replied {
 		c.replied = false
@@ -368,7 +368,7 @@ func (c *client) chargePartial() {
 		n = 0
 	}
 	if n != c.charged {
-		c.pc.Hold(int(n - c.charged))
+		c.pc.Charge(int(n - c.charged))
 		c.charged = n
 	}
 }
@@ -413,7 +413,7 @@ func (c *client) pause(wait time.Duration) {
 	c.srv.count.paced.Add(1)
 	for ; wait > 0 && c.closed.Load() == 0; wait -= time.Second {
 		c.srv.sleep(context.Background(), min(wait, time.Second))
-		c.Alive()
+		c.Heartbeat()
 	}
 }
 

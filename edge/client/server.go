@@ -210,7 +210,7 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s}
 	hs.pc = pipe.NewConn(nc, pipe.Options{
-		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, Patience: s.cfg.Patience, Budget: s.deps.Memory,
+		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory,
 	})
 	hs.nc = hs.pc
 	s.mu.Lock()

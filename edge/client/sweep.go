@@ -77,7 +77,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
 	if c.midMessage.Swap(false) {
-		c.Alive() // the client's own heartbeats are stuck behind its large message
+		c.Heartbeat() // the client's own heartbeats are stuck behind its large message
 	}
 	if c.pc.Pending() > 0 {
 		c.Flush() // disconnects a client that reads too slowly, even if no new message comes
@@ -97,7 +97,7 @@ func (s *Server) handleSilence(c *client) {
 	if c.keepAliveOnly {
 		return
 	}
-	if c.pc.Pending() > 0 { // a ping would wait behind those bytes, and Stall and Patience apply to them
+	if c.pc.Pending() > 0 { // a ping would wait behind those bytes, and Stall and MaxDelay apply to them
 		c.missedPings = 0
 		return
 	}

@@ -314,9 +314,9 @@ func TestNewRejectsInvalidServerConfig(t *testing.T) {
 		t.Error("no ping interval was accepted")
 	}
 	cfg = Default()
-	cfg.Patience = -1
+	cfg.MaxDelay = -1
 	if cfg.Validate() == nil {
-		t.Error("a negative patience is accepted")
+		t.Error("a negative MaxDelay is accepted")
 	}
 	cfg = Default()
 	cfg.ConnsPerIP = -1

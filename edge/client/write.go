@@ -132,7 +132,7 @@ func (c *client) Repeats() bool { return c.transport.repeats() }
 
 func (n *native) repeats() bool { return n.repeatFrom.Load() != 0 }
 
-func (c *client) Alive() {
+func (c *client) Heartbeat() {
 	c.control(wire.Frame{Type: wire.Heartbeat})
 	c.Flush()
 }

@@ -31,7 +31,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 			}
 		} else if err := s.connect(ctx); err == nil {
 			continue
-		} else if errors.Is(err, ErrLost) || errors.Is(err, ErrElsewhere) {
+		} else if errors.Is(err, ErrLost) || errors.Is(err, ErrWrongLease) {
 			s.fail(err)
 			return
 		} else {
@@ -42,7 +42,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 		case <-s.done:
 		case <-ctx.Done():
 		}
-		backoff = min(2*backoff, s.links.cfg.RedialMost)
+		backoff = min(2*backoff, s.links.cfg.MaxRedial)
 		if ctx.Err() != nil || s.ended() != nil {
 			return
 		}
@@ -86,7 +86,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	case status == statusUnknown:
 		return ErrLost
 	case status == statusWrongLease:
-		return ErrElsewhere
+		return ErrWrongLease
 	case status != statusOK:
 		return errProtocol
 	}
@@ -124,7 +124,7 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 		return fmt.Errorf("link number %d is out of range for %d links", h.link, l.cfg.Links)
 	case h.to != l.self:
 		_, err := nc.Write(answer(statusWrongLease, 0))
-		return errors.Join(ErrElsewhere, err)
+		return errors.Join(ErrWrongLease, err)
 	}
 	s, fresh := l.streamOf(&h)
 	if s == nil {

@@ -30,7 +30,7 @@
 //
 // # Errors
 //
-// A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Take ends only
+// A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Receive ends only
 // its flow. The package neither authenticates peers nor interprets frames.
 //
 // # Goroutines

@@ -57,7 +57,7 @@ func (w *network) node(self wire.LeaseID, change func(*Config)) *node {
 func (w *network) newNode(self wire.LeaseID, change func(*Config), deps Deps) *node {
 	w.t.Helper()
 	cfg := Default()
-	cfg.Redial, cfg.RedialMost = time.Millisecond, 20*time.Millisecond
+	cfg.Redial, cfg.MaxRedial = time.Millisecond, 20*time.Millisecond
 	if change != nil {
 		change(&cfg)
 	}

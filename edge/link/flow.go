@@ -25,15 +25,15 @@ const MaxNotice = 1 << 10
 
 // Receiver handles the events of a flow. All flows of a link share one reader goroutine, so the methods must not block.
 type Receiver interface {
-	// Take handles a batch of complete frames and must not retain it. An error closes the flow.
-	Take(batch []byte) error
-	// Drained writes the output of Take. It is called when no more input is buffered, even if the flow has ended.
-	Drained()
+	// Receive handles a batch of complete frames and must not retain it. An error closes the flow.
+	Receive(batch []byte) error
+	// Flush writes the output of Receive. It is called when no more input is buffered, even if the flow has ended.
+	Flush()
 	// Writable resumes a sender that Flow.Pending has paused. It may run concurrently with the other methods.
 	Writable()
 	// Resumed is called when the link has reconnected. It may run concurrently with the other methods.
 	Resumed()
-	// Ended is called once when the flow ends, unless this end closed it. Only Drained, Writable or Resumed may follow.
+	// Ended is called once when the flow ends, unless this end closed it. Only Flush, Writable or Resumed may follow.
 	Ended(err error)
 }
 

@@ -46,7 +46,7 @@ func (i *inbox) record(text string) {
 	i.grown = make(chan struct{})
 }
 
-func (i *inbox) Take(batch []byte) error {
+func (i *inbox) Receive(batch []byte) error {
 	if i.handle != nil {
 		return i.handle(batch)
 	}
@@ -62,7 +62,7 @@ func (i *inbox) Take(batch []byte) error {
 	return nil
 }
 
-func (i *inbox) Drained() {}
+func (i *inbox) Flush() {}
 
 func (i *inbox) Writable() {
 	select {
@@ -266,7 +266,7 @@ func TestFlowsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 	e.End(2)
 	o.End(1)
 	for _, i := range []*inbox{in, far.inbox} {
-		if err := i.end(t); !errors.Is(err, ErrOver) && !errors.Is(err, io.EOF) {
+		if err := i.end(t); !errors.Is(err, ErrLeaseEnded) && !errors.Is(err, io.EOF) {
 			t.Errorf("%s: %v", i.name, err)
 		}
 	}

@@ -132,7 +132,7 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 	for name, deps := range map[string]Deps{
 		"Notified": {Notified: func(wire.LeaseID, []byte) { panic("a bug") }},
 		"Accept":   {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { panic("a bug") }},
-		"Drained": {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver {
+		"Flush": {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver {
 			return panicOnFlush{newInbox("bug")}
 		}},
 	} {
@@ -144,7 +144,7 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 			writeItem(t, nc, itemNotice, 0, nil)
 		default:
 			writeItem(t, nc, itemOpen, 1, openBody(7))
-			if name == "Drained" {
+			if name == "Flush" {
 				writeItem(t, nc, itemFrames, 1, frame("x"))
 			}
 		}
@@ -160,7 +160,7 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 // panicOnFlush is a Receiver that panics when it is flushed.
 type panicOnFlush struct{ *inbox }
 
-func (panicOnFlush) Drained() { panic("a bug") }
+func (panicOnFlush) Flush() { panic("a bug") }
 
 func TestDialerBacksOffIfThePeerClosesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

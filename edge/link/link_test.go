@@ -219,7 +219,7 @@ func TestAnotherLeaseEndsTheStream(t *testing.T) {
 	w.ports[2] = w.ports[3]
 	w.mu.Unlock()
 	out := a.open(2, 0)
-	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrElsewhere) {
+	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrWrongLease) {
 		t.Errorf("the port of node lease 2 is that of node lease 3: %v", err)
 	}
 }
@@ -229,7 +229,7 @@ func TestStreamsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 	a.End(2)
 	b.End(1)
 	for name, s := range map[string]*stream{"out": out, "in": in} {
-		if _, err := s.Read(make([]byte, 1)); !errors.Is(err, ErrOver) {
+		if _, err := s.Read(make([]byte, 1)); !errors.Is(err, ErrLeaseEnded) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -256,7 +256,7 @@ func TestMoreThanTheRingEndsTheStream(t *testing.T) {
 // The dialer replaces a silent connection, even without a socket error.
 func TestSilentConnectionIsReplaced(t *testing.T) {
 	w := newNetwork(t)
-	a := w.node(1, func(c *Config) { c.Beat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
+	a := w.node(1, func(c *Config) { c.Heartbeat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
 	// Node 2 completes the handshake and then stays silent.
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -372,7 +372,9 @@ func TestBadHellosAreRefused(t *testing.T) {
 // An accepted stream expires if its dialer never reconnects.
 func TestOrphanedStreamsEnd(t *testing.T) {
 	w := newNetwork(t)
-	_, _, _, in := pair(t, w, func(c *Config) { c.Beat, c.Silence, c.Orphan = 5*time.Millisecond, time.Second, 20*time.Millisecond })
+	_, _, _, in := pair(t, w, func(c *Config) {
+		c.Heartbeat, c.Silence, c.Orphan = 5*time.Millisecond, time.Second, 20*time.Millisecond
+	})
 	w.mu.Lock()
 	w.cut = true
 	w.mu.Unlock()

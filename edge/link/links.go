@@ -26,10 +26,10 @@ type Config struct {
 	// AckBytes and AckDelay are the size and age of unacknowledged input that trigger a standalone acknowledgement.
 	AckBytes int
 	AckDelay time.Duration
-	// Beat is the ping interval of an idle connection, and Silence is its read timeout.
-	Beat, Silence time.Duration
-	// Redial and RedialMost are the initial and maximum reconnect backoff.
-	Redial, RedialMost time.Duration
+	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout.
+	Heartbeat, Silence time.Duration
+	// Redial and MaxRedial are the initial and maximum reconnect backoff.
+	Redial, MaxRedial time.Duration
 	// Handshake is the timeout for one connection attempt.
 	Handshake time.Duration
 	// Orphan is how long an accepted link may stay disconnected before it ends.
@@ -39,8 +39,8 @@ type Config struct {
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
-		Links: 2, Ring: 8 << 20, AckBytes: 64 << 10, AckDelay: 20 * time.Millisecond, Beat: 2 * time.Second, Silence: 6 * time.Second,
-		Redial: 50 * time.Millisecond, RedialMost: 2 * time.Second, Handshake: 10 * time.Second, Orphan: 2 * time.Minute,
+		Links: 2, Ring: 8 << 20, AckBytes: 64 << 10, AckDelay: 20 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
+		Redial: 50 * time.Millisecond, MaxRedial: 2 * time.Second, Handshake: 10 * time.Second, Orphan: 2 * time.Minute,
 	}
 }
 
@@ -51,10 +51,10 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("link: %d links, want 1 to 255", c.Links)
 	case c.Ring < maxRecord || c.AckBytes < 1 || c.AckBytes > c.Ring/2:
 		return errors.New("link: Ring must be at least 256 KiB, and AckBytes between 1 and half of Ring")
-	case c.AckDelay <= 0 || c.Beat <= 0 || c.Redial <= 0 || c.RedialMost < c.Redial || c.Handshake <= 0 || c.Orphan <= 0:
-		return errors.New("link: timeouts must be positive, and Redial must not exceed RedialMost")
-	case c.Silence < 2*c.Beat:
-		return errors.New("link: Silence must be at least twice Beat")
+	case c.AckDelay <= 0 || c.Heartbeat <= 0 || c.Redial <= 0 || c.MaxRedial < c.Redial || c.Handshake <= 0 || c.Orphan <= 0:
+		return errors.New("link: timeouts must be positive, and Redial must not exceed MaxRedial")
+	case c.Silence < 2*c.Heartbeat:
+		return errors.New("link: Silence must be at least twice Heartbeat")
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (l *Links) open(to wire.LeaseID, link int) *stream {
 func (l *Links) End(peer wire.LeaseID) {
 	for _, s := range l.streams() {
 		if s.peer == peer {
-			s.fail(ErrOver)
+			s.fail(ErrLeaseEnded)
 		}
 	}
 	l.mu.Lock()

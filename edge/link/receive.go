@@ -169,7 +169,7 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 
 // extendDeadline extends the read deadline. It skips the update if the last one is recent.
 func (s *stream) extendDeadline(c *connection) {
-	if now := time.Now(); now.Sub(c.deadlineSet) >= min(time.Second, s.links.cfg.Beat) {
+	if now := time.Now(); now.Sub(c.deadlineSet) >= min(time.Second, s.links.cfg.Heartbeat) {
 		c.deadlineSet = now
 		_ = c.nc.SetReadDeadline(now.Add(s.links.cfg.Silence))
 	}
@@ -290,14 +290,14 @@ func (l *link) find(id uint32) (*Flow, Receiver) {
 	return f, f.receiver
 }
 
-// deliver calls Receiver.Take. It turns a panic into an error, so that only this flow ends.
+// deliver calls Receiver.Receive. It turns a panic into an error, so that only this flow ends.
 func (l *link) deliver(receiver Receiver, batch []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = l.logPanic("the receiver of a flow", p)
 		}
 	}()
-	return receiver.Take(batch)
+	return receiver.Receive(batch)
 }
 
 // flushReceivers flushes every flow that has received frames since the last call, including flows that have ended. A panic
@@ -316,6 +316,6 @@ func (l *link) flushReceivers() {
 		l.unflushed[last], l.unflushed = nil, l.unflushed[:last]
 		receiver := f.toFlush
 		f.toFlush = nil
-		receiver.Drained()
+		receiver.Flush()
 	}
 }

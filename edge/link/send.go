@@ -138,7 +138,7 @@ func (s *stream) wakeWriter() {
 
 // writeLoop flushes queued items, delayed acknowledgements and heartbeats until the stream ends.
 func (s *stream) writeLoop(ctx context.Context) {
-	beat := time.NewTicker(s.links.cfg.Beat)
+	beat := time.NewTicker(s.links.cfg.Heartbeat)
 	defer beat.Stop()
 	for {
 		select {

@@ -15,7 +15,7 @@ type counts struct {
 
 // Peer describes the links to and from another node.
 type Peer struct {
-	Session wire.LeaseID
+	Lease wire.LeaseID
 	// Links counts the links in both directions, and Connected those with a connection. Since is the start of the longest
 	// current disconnection.
 	Links, Connected int
@@ -32,7 +32,7 @@ type Peer struct {
 
 func (c *counts) peer(lease wire.LeaseID) *Peer {
 	return &Peer{
-		Session: lease, BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), FramesOut: c.framesOut.Load(),
+		Lease: lease, BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), FramesOut: c.framesOut.Load(),
 		FramesIn: c.framesIn.Load(), Breaks: c.breaks.Load(), Resumed: c.resumed.Load(),
 	}
 }

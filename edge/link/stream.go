@@ -19,10 +19,10 @@ var (
 	ErrOverflow = errors.New("link: too many unacknowledged bytes")
 	// ErrLost means that the peer no longer has the stream. Unacknowledged bytes may not have arrived.
 	ErrLost = errors.New("link: peer lost the stream")
-	// ErrElsewhere means that the dialed node holds a different lease.
-	ErrElsewhere = errors.New("link: peer has a different lease")
-	// ErrOver means that the peer's lease has ended.
-	ErrOver = errors.New("link: peer's lease has ended")
+	// ErrWrongLease means that the dialed node holds a different lease.
+	ErrWrongLease = errors.New("link: peer has a different lease")
+	// ErrLeaseEnded means that the peer's lease has ended.
+	ErrLeaseEnded = errors.New("link: peer's lease has ended")
 )
 
 var errEnd = errors.New("peer closed the stream")

@@ -216,9 +216,9 @@ func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
 			SendNativeLeave(t.Conn, t.Gen, t.channels.Add(nil), s)
 			return
 		}
-		line := t.Conn.Line(s.Room, s.Epoch)
-		line.Close(s, s.Next, wire.CodeGoingAway)
-		line.End()
+		downlink := t.Conn.Downlink(s.Room, s.Epoch)
+		downlink.Close(s, s.Next, wire.CodeGoingAway)
+		downlink.End()
 	})
 	if sent {
 		t.Conn.Flush()
@@ -246,9 +246,9 @@ func (as *Accounts) sendUnsent(p Process, only *wire.RoomID, to Attachment, send
 // SendNativeLeave ends a session that was open on an earlier connection. CLOSE needs a channel, so it reopens the session first.
 func SendNativeLeave(conn tunnel.End, gen wire.Gen, channel uint32, s *tunnel.Session) {
 	s.Gen, s.Channel, s.Resumed = gen, channel, true
-	line := conn.Line(s.Room, s.Epoch)
-	line.Open(s)
-	line.Close(s, s.Next, wire.CodeGoingAway)
+	downlink := conn.Downlink(s.Room, s.Epoch)
+	downlink.Open(s)
+	downlink.Close(s, s.Next, wire.CodeGoingAway)
 }
 
 // sweep retries the pending leaves and drops the expired ones.

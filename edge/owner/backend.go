@@ -76,7 +76,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 // detach pauses the backend's rooms after the reader of t has returned, and starts the grace.
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
-	e.Try(t.Drained)
+	e.Try(t.Flush)
 	if !b.Native && reason == tunnel.ReasonPeer && !e.Stopped() {
 		t.recordCrash()
 	}

@@ -41,13 +41,13 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 		return
 	}
 	t.creates.Add(id, epoch, done)
-	line := t.Conn.Line(id, epoch)
-	line.New(user, data)
+	downlink := t.Conn.Downlink(id, epoch)
+	downlink.New(user, data)
 	t.Conn.Flush()
 	if t.backend.tunnel.Load() != t {
 		t.creates.Finish(id, epoch, wire.CodeNoBackend)
 	} else if !t.backend.Native {
-		line.End()
+		downlink.End()
 		t.creates.Finish(id, epoch, 0)
 	}
 }
@@ -62,10 +62,10 @@ func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 // Disown implements Creator.
 func (t *Tunnel) Disown(id wire.RoomID, epoch wire.Epoch) {
 	t.creates.Finish(id, epoch, wire.CodeTryLater)
-	line := t.Conn.Line(id, epoch)
-	line.NotOwner()
+	downlink := t.Conn.Downlink(id, epoch)
+	downlink.NotOwner()
 	t.Conn.Flush()
-	line.End()
+	downlink.End()
 }
 
 // Done implements Creator.

@@ -19,9 +19,9 @@ type Host struct {
 	tentative atomic.Bool // the backend has not confirmed the room yet
 	ended     atomic.Bool
 
-	tunnel    *Tunnel    // nil while the members are paused
-	line      *room.Line // nil while the members are paused
-	load      *load      // not nil while a legacy backend loads the room
+	tunnel    *Tunnel        // nil while the members are paused
+	downlink  *room.Downlink // nil while the members are paused
+	load      *load          // not nil while a legacy backend loads the room
 	members   map[memberKey]*Member
 	audiences []Audience // one for each other node with members
 	local     bool       // this node's own sessions are routed through the host
@@ -84,7 +84,7 @@ func (h *Host) SwitchTunnel() {
 		return
 	}
 	h.tunnel = t
-	h.line = &room.Line{Line: t.Conn.Line(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
+	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
 	members := h.inJoinOrder()
 	if h.backend.Native {
 		for _, m := range members {
@@ -103,10 +103,10 @@ func (h *Host) leaveTunnel() {
 		m.pause()
 	}
 	h.endLoad()
-	if !h.backend.Native { // a native line keeps its credit for as long as the backend has the room
-		h.line.End()
+	if !h.backend.Native { // a native downlink keeps its credit for as long as the backend has the room
+		h.downlink.End()
 	}
-	h.tunnel, h.line = nil, nil
+	h.tunnel, h.downlink = nil, nil
 }
 
 func (h *Host) inJoinOrder() []*Member {

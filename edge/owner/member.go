@@ -114,8 +114,8 @@ func (m *Member) open(sendFrame bool) {
 		m.resume()
 	}
 	if sendFrame {
-		h.line.Open(m.info)
-		h.room.FlushLater(h.line.Conn)
+		h.downlink.Open(m.info)
+		h.room.FlushLater(h.downlink.Conn)
 	}
 }
 
@@ -163,8 +163,8 @@ func (m *Member) Close(code wire.Code) {
 	case !wasOpen || h.load != nil || h.tunnel.syncing.Load():
 		accounts.LeaveLater(h.room, p, m.info)
 	case accounts.Leave(p, m.info, h.tunnel.Attachment):
-		h.line.Close(m.info, m.progress.Sent+1, code)
-		h.room.FlushLater(h.line.Conn)
+		h.downlink.Close(m.info, m.progress.Sent+1, code)
+		h.room.FlushLater(h.downlink.Conn)
 	}
 }
 

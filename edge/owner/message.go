@@ -18,12 +18,12 @@ type Audience interface {
 	Evict()
 }
 
-// Line implements room.Channel.
-func (m *Member) Line() *room.Line {
+// Downlink implements room.Channel.
+func (m *Member) Downlink() *room.Downlink {
 	if m.state != memberOpen {
 		return nil
 	}
-	return m.host.line
+	return m.host.downlink
 }
 
 // Obsolete reports whether the member will never accept message seq. After Repeat, that holds for all messages still in flight.
@@ -36,7 +36,7 @@ func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		m.progress.Sent, m.repeating = seq, false
 	}
-	m.host.line.Data(m.info, seq, payload, unreliable)
+	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }
 
 // Acked forwards the backend's acknowledgement to a client.
@@ -107,8 +107,8 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 	t.batch.Count(payload, n)
 }
 
-// Drained flushes all clients that have received messages since the last call.
-func (t *Tunnel) Drained() { t.batch.Flush() }
+// Flush flushes all clients that have received messages since the last call.
+func (t *Tunnel) Flush() { t.batch.Flush() }
 
 // lockHost returns the host that a frame addresses, with its room locked. It returns nil if the caller must drop the frame.
 func (t *Tunnel) lockHost(id wire.RoomID, epoch wire.Epoch) *Host {

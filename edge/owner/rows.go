@@ -142,7 +142,7 @@ func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) 
 		return
 	}
 	t.env.Stats.RoomsReleased.Add(1)
-	t.Conn.Line(id, epoch).Released()
+	t.Conn.Downlink(id, epoch).Released()
 	t.Conn.Flush()
 }
 

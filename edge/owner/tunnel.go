@@ -53,7 +53,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	for _, h := range holds {
 		// After the loss of a table, a backend may hold a later epoch. It ignores earlier epochs until it drops the room.
 		if row := t.row(h.Room); row.Backend != b.id || row.Epoch < h.Epoch {
-			t.Conn.Line(h.Room, h.Epoch).NotOwner()
+			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
 	}
 	t.Conn.Flush()
@@ -169,9 +169,9 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 		if h := hostOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
 			notFound = h.tentative.Load()
 			h.KickAll(code, cmp.Or(string(reason), code.Reason()))
-			h.leaveTunnel() // later sessions get a new line
+			h.leaveTunnel() // later sessions get a new downlink
 		}
-		t.Conn.Line(id, epoch).End() // frees the queued messages
+		t.Conn.Downlink(id, epoch).End() // frees the queued messages
 	})
 	if notFound {
 		t.owner.removeUnknownRoom(t.key(id), epoch)

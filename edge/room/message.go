@@ -36,8 +36,8 @@ var errClosed = errors.New("session is closed")
 
 // A Channel carries one session's messages to the backend. Callers hold the room's lock.
 type Channel interface {
-	// Line returns the room's line to the backend, or nil while the channel is not ready.
-	Line() *Line
+	// Downlink returns the room's downlink to the backend, or nil while the channel is not ready.
+	Downlink() *Downlink
 	// Send queues a message on a ready channel.
 	Send(seq uint64, payload []byte, unreliable bool)
 	// Close ends the channel and notifies the backend as soon as it is reachable. Later calls do nothing.
@@ -49,21 +49,23 @@ type Channel interface {
 // A Flusher writes queued frames to a connection without blocking.
 type Flusher interface{ Flush() }
 
-// Line is a room's queue on a tunnel or flow. Its fields never change.
-type Line struct {
-	tunnel.Line
+// Downlink is a room's queue on a tunnel or flow. Its fields never change.
+type Downlink struct {
+	tunnel.Downlink
 	Conn       Flusher
 	MaxMessage int  // the largest message that the backend accepts, or 0 if unknown
-	NoAcks     bool // the line ends at a legacy backend, so the sender acknowledges messages after flushing them
+	NoAcks     bool // the downlink ends at a legacy backend, so the sender acknowledges messages after flushing them
 }
 
-func (l *Line) tooBig(payload []byte) bool { return l.MaxMessage > 0 && len(payload) > l.MaxMessage }
+func (l *Downlink) tooBig(payload []byte) bool {
+	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
+}
 
 // Attempt holds the state of one message across calls of Room.Admit.
 type Attempt struct {
 	Since   time.Time       // when the message started waiting for space
 	Refusal *client.Refusal // if not nil, the caller must close the session
-	Space   <-chan struct{} // closed when the line has space; nil if the channel is not ready
+	Space   <-chan struct{} // closed when the downlink has space; nil if the channel is not ready
 
 	timeout   time.Duration // how long to wait before the next attempt, or 0 for no limit
 	isolation chan struct{} // the semaphore to acquire before the next attempt
@@ -80,7 +82,7 @@ func (s *Session) Down(payload []byte) error {
 			s.out.Close(why.Code, why.Reason) // the caller would close the connection without a reason
 			return errClosed
 		}
-		s.Drained()
+		s.Flush()
 		s.wait(&a)
 	}
 	return nil
@@ -91,19 +93,19 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	r := s.room
 	r.Lock()
 	defer r.Unlock()
-	line := s.channel.Line()
+	downlink := s.channel.Downlink()
 	switch {
 	case s.closed != nil:
 		a.Refusal = s.closed
-	case line != nil && s.sdk && s.out.Repeats():
+	case downlink != nil && s.sdk && s.out.Repeats():
 		return true // the client will resend this message after the lost ones
-	case line != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.isolated != r.route.Isolation():
+	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.isolated != r.route.Isolation():
 		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
-	case r.Admit(line, payload, a):
+	case r.Admit(downlink, payload, a):
 		s.progress.Sent++
 		s.channel.Send(s.progress.Sent, payload, false)
-		s.unflushed = line.Conn
-		if line.NoAcks && s.sdk {
+		s.unflushed = downlink.Conn
+		if downlink.NoAcks && s.sdk {
 			s.ackDue = s.progress.Sent
 		}
 		return true
@@ -114,20 +116,20 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	return false
 }
 
-// Admit reports whether the caller may send a reliable message on line now. Otherwise it stores the reason in a. The same rules
+// Admit reports whether the caller may send a reliable message on downlink now. Otherwise it stores the reason in a. The same rules
 // apply to the clients of every node.
-func (r *Room) Admit(line *Line, payload []byte, a *Attempt) bool {
+func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	stats := &r.env.Stats
-	if line == nil {
+	if downlink == nil {
 		stats.WaitsForBackend.Add(1)
 		a.Since, a.Space = time.Time{}, nil
 		return false
 	}
-	if line.tooBig(payload) {
+	if downlink.tooBig(payload) {
 		a.Refusal = Refusal(wire.CodeTooBig)
 		return false
 	}
-	if a.Space = line.Admit(len(payload)); a.Space == nil {
+	if a.Space = downlink.Admit(len(payload)); a.Space == nil {
 		r.stuckSince = time.Time{}
 		stats.FramesDown.Add(1)
 		return true
@@ -154,7 +156,7 @@ func (s *Session) wait(a *Attempt) {
 	for {
 		select {
 		case <-heartbeat.C:
-			s.out.Alive()
+			s.out.Heartbeat()
 			continue
 		case a.isolation <- struct{}{}:
 			s.beginIsolation(a.isolation)
@@ -169,8 +171,8 @@ func (s *Session) wait(a *Attempt) {
 	}
 }
 
-// Drained flushes the messages that Down has queued.
-func (s *Session) Drained() {
+// Flush flushes the messages that Down has queued.
+func (s *Session) Flush() {
 	if conn := s.unflushed; conn != nil {
 		s.unflushed = nil
 		conn.Flush()
@@ -197,15 +199,15 @@ func (s *Session) Datagram(payload []byte) {
 
 // SendUnreliable queues an unreliable message and returns the connection to flush. It returns nil if it dropped the message.
 func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
-	switch line := ch.Line(); {
-	case line == nil:
+	switch downlink := ch.Downlink(); {
+	case downlink == nil:
 		r.env.Stats.DroppedNotReady.Add(1)
-	case line.tooBig(payload):
+	case downlink.tooBig(payload):
 		r.env.Stats.DroppedTooBig.Add(1)
 	default:
 		ch.Send(0, payload, true)
 		r.env.Stats.FramesDown.Add(1)
-		return line.Conn
+		return downlink.Conn
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ type Session struct {
 	delivery
 
 	// Only the client's reader uses these fields.
-	unflushed Flusher // has received messages since the last Drained
+	unflushed Flusher // has received messages since the last Flush
 	ackDue    uint64  // the message to acknowledge on behalf of a legacy backend, or 0
 }
 
@@ -175,7 +175,7 @@ func (s *Session) Resume() { env.Wake(s.wake) }
 
 // Leave ends the session after the client has disconnected.
 func (s *Session) Leave() {
-	s.Drained()
+	s.Flush()
 	s.endIsolation()
 	s.room.Update(func() { s.remove(Refusal(wire.CodeNormal)) })
 	s.room.env.Stats.Sessions.Add(-1)
