@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/dns/nearest"
@@ -106,7 +105,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		return err
 	}
 	cfg.DNS = s.DNSZone != ""
-	cfg.Network = boundNetwork{nodeport.OS(), n.sockets}
+	cfg.Network = n.sockets.network()
 	if n.dev != nil && n.dev.rtt != nil {
 		own := net.ParseIP(s.BindAddr[0])
 		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
@@ -242,21 +243,33 @@ func (b sockets) addresses() map[string][]string {
 	return out
 }
 
-// boundNetwork gives package cluster the gossip and node sockets that listenAll has already bound.
+// boundNetwork gives package cluster the gossip and node sockets that listenAll has bound. It returns each socket only
+// once, because gossip may close its sockets and bind them again after a join.
 type boundNetwork struct {
 	nodeport.Network
-	sockets sockets
+	tcp, udp sync.Map // unclaimed sockets by address
 }
 
-func (n boundNetwork) Listen(addr string) (net.Listener, error) {
-	if addr == n.sockets.addr("gossip") {
-		return n.sockets.tcp["gossip"][0], nil
+func (b sockets) network() *boundNetwork {
+	n := &boundNetwork{Network: nodeport.OS()}
+	n.tcp.Store(b.addr("node"), b.tcp["node"][0])
+	n.tcp.Store(b.addr("gossip"), b.tcp["gossip"][0])
+	n.udp.Store(b.addr("gossip"), b.udp["gossip"][0])
+	return n
+}
+
+func (n *boundNetwork) Listen(addr string) (net.Listener, error) {
+	if ln, ok := n.tcp.LoadAndDelete(addr); ok {
+		return ln.(net.Listener), nil
 	}
-	return n.sockets.tcp["node"][0], nil
+	return n.Network.Listen(addr)
 }
 
-func (n boundNetwork) ListenPacket(string) (net.PacketConn, error) {
-	return n.sockets.udp["gossip"][0], nil
+func (n *boundNetwork) ListenPacket(addr string) (net.PacketConn, error) {
+	if conn, ok := n.udp.LoadAndDelete(addr); ok {
+		return conn.(net.PacketConn), nil
+	}
+	return n.Network.ListenPacket(addr)
 }
 
 // writePorts atomically writes the process ID, the bound addresses and the path of the dev CA to a JSON file.

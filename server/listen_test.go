@@ -2,10 +2,12 @@ package server
 
 import (
 	"encoding/json"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -157,5 +159,26 @@ func TestUDPCanBeTurnedOff(t *testing.T) {
 			t.Errorf("%+v: UDP on %v", c, at)
 		}
 		b.close()
+	}
+}
+
+// The second call must try a real bind, which fails here because the first socket is still open.
+func TestBoundSocketsAreHandedOutOnce(t *testing.T) {
+	b, err := loopbackConfig().listenAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.close()
+	n := b.network()
+	for _, want := range []error{nil, syscall.EADDRINUSE} {
+		for name, err := range map[string]error{
+			"node":       errOf(n.Listen(b.addr("node"))),
+			"gossip TCP": errOf(n.Listen(b.addr("gossip"))),
+			"gossip UDP": errOf(n.ListenPacket(b.addr("gossip"))),
+		} {
+			if !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", name, err, want)
+			}
+		}
 	}
 }
