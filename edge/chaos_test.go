@@ -3,12 +3,12 @@ package edge
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -32,10 +32,7 @@ type chaosRun struct {
 
 func TestRandomFaultsLeaveNoState(t *testing.T) {
 	const seeds = 12
-	first := rand.Uint64() % 1_000_000
-	if again := os.Getenv("TRUNKLINE_SEED"); again != "" {
-		fmt.Sscan(again, &first)
-	}
+	first := testenv.Seed(t)
 	t.Logf("seeds %d to %d", first, first+seeds-1)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

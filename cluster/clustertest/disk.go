@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"cmp"
 	"os"
 	"sync"
 	"syscall"
@@ -14,8 +13,7 @@ import (
 type Disk struct {
 	mu      sync.Mutex
 	slow    time.Duration
-	err     error // returned by writes and syncs
-	syncErr error // returned by syncs only
+	syncErr error // returned by syncs
 	full    bool
 	stuck   chan struct{} // blocks syncs until it is closed; may be nil
 	syncs   int
@@ -27,13 +25,6 @@ func (d *Disk) Slow(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.slow = by
-}
-
-// Fail sets the error that all writes and syncs return.
-func (d *Disk) Fail(err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.err = err
 }
 
 // FailSync sets the error that all syncs return. Writes still succeed.
@@ -70,7 +61,7 @@ func (d *Disk) Hang() {
 func (d *Disk) Heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.slow, d.err, d.syncErr, d.full = 0, nil, nil, false
+	d.slow, d.syncErr, d.full = 0, nil, false
 	if d.stuck != nil {
 		close(d.stuck)
 		d.stuck = nil
@@ -112,7 +103,7 @@ func (d *Disk) openError(path string) error {
 		d.refused++
 		return &os.PathError{Op: "open", Path: path, Err: syscall.ENOSPC}
 	}
-	return d.err
+	return nil
 }
 
 // faultyFile is a file on a Disk.
@@ -121,19 +112,9 @@ type faultyFile struct {
 	disk *Disk
 }
 
-func (f faultyFile) WriteAt(p []byte, at int64) (int, error) {
-	f.disk.mu.Lock()
-	err := f.disk.err
-	f.disk.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	return f.File.WriteAt(p, at)
-}
-
 func (f faultyFile) Sync() error {
 	f.disk.mu.Lock()
-	err, slow, stuck := cmp.Or(f.disk.err, f.disk.syncErr), f.disk.slow, f.disk.stuck
+	err, slow, stuck := f.disk.syncErr, f.disk.slow, f.disk.stuck
 	f.disk.syncs++
 	f.disk.mu.Unlock()
 	if stuck != nil {

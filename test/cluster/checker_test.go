@@ -254,7 +254,7 @@ func (l *load) checkPlayers() {
 	replied, handled := map[session]int{}, map[session]int{}
 	mayLose := l.plan.moves || l.plan.kills
 	for _, e := range l.history.All() {
-		s := session{e.Backend, e.Room, e.User}
+		s := session{backend: e.Backend, room: e.Room, user: e.User}
 		switch e.Op {
 		case "error":
 			l.t.Errorf("%s in room %s: %s", e.User, e.Room, e.Text)

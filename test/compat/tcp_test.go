@@ -67,8 +67,8 @@ func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 	}
 	p.checkEcho(t, "hello")
 	harness.Check(t, p.conn.(*legacyclient.TCP).Pong())
-	p.checkEcho(t, "a pong is no message")
-	backend.await(t, "the message after the pong", isMessage("echo a pong is no message"))
+	p.checkEcho(t, "after the pong")
+	backend.await(t, "the message after the pong", isMessage("echo after the pong"))
 	if messages := backend.events("message"); len(messages) != 2 {
 		t.Errorf("the backend got %d messages, want the 2 that were sent", len(messages))
 	}

@@ -74,7 +74,7 @@ func TestFullDiskAtTheLeader(t *testing.T) {
 		leader.Disk.Full(true)
 		w.Until("the disk is full", func() bool {
 			if at := findLeader(w.All()...); at != nil {
-				_, _, _ = w.holder.proposeMany(at, bulk())
+				_, _, _ = w.impostor.propose(at, bulk())
 			}
 			return leader.Disk.Refused() > 0
 		})

@@ -15,30 +15,29 @@ import (
 )
 
 var (
-	statusVerb    = rpc.Raw{Name: "status"}
+	methodStatus  = rpc.Raw{Name: "status"}
 	methodPropose = rpc.Raw{Name: "propose"}
 	methodRenew   = rpc.Raw{Name: "renew"}
 	methodJoin    = rpc.Raw{Name: "join", Join: true}
 	methodLeave   = rpc.Raw{Name: "leave"}
 )
 
-// denied says whether a node has answered that it will not do it.
+// denied reports whether a node rejected a call.
 func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
-// askRefused reports whether the leader has rejected a single ask. Its answer is u64 index, u16 count and the fate of each ask, which is
-// 6 for a rejected one.
-func askRefused(answer []byte) bool { return len(answer) > 10 && answer[10] == 6 }
+// proposalRejected reports whether the leader rejected a single proposal. The response has a u64 index, a u16 count and a
+// status per proposal, where 6 means rejected.
+func proposalRejected(answer []byte) bool { return len(answer) > 10 && answer[10] == 6 }
 
-// TestHolderOfACertificate: of a node without a vote. Who has it speaks for other nodes, forges proposals and sends what is
-// too long: that is refused, whoever is asked, and the cluster goes on.
+// An attacker has the key of a non-voter. The nodes reject its impersonations and forged proposals, and keep working.
 func TestHolderOfACertificate(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.stopLoad()
-		extra := w.Add("n4", "eu").Start() // the fourth has no vote
+		extra := w.Add("n4", "eu").Start() // the fourth node is a non-voter
 		extra.Joined()
 		w.load = newLoad(w)
 		before := w.leases()
-		h := newHolder(w.t, w.Cluster, "n4")
+		h := newImpostor(w.t, w.Cluster, "n4")
 		leader := w.Leader()
 		victim := w.others(leader)[0]
 		if victim == extra {
@@ -46,20 +45,20 @@ func TestHolderOfACertificate(t *testing.T) {
 		}
 		for name, attack := range h.impersonations(before, victim) {
 			for _, to := range []*clustertest.Node{leader, victim} {
-				if answer, err := h.call(to, attack.verb, attack.body); !denied(err) && !(attack.verb == methodPropose && askRefused(answer)) {
+				if answer, err := h.call(to, attack.verb, attack.body); !denied(err) && !(attack.verb == methodPropose && proposalRejected(answer)) {
 					w.t.Errorf("%s, at the leader %v: %v", name, to == leader, err)
 				}
 			}
 		}
 		for name, body := range forgeries(w.Rand) {
-			if answer, err := h.call(leader, methodPropose, body); !denied(err) && !askRefused(answer) {
+			if answer, err := h.call(leader, methodPropose, body); !denied(err) && !proposalRejected(answer) {
 				w.t.Errorf("%s: %v", name, err)
 			}
 		}
-		h.nonsense(w, leader)
+		h.sendCorrupted(w, leader)
 		for _, p := range leader.Get().Peers() {
 			if p.Node == "n4" && p.Voter {
-				w.t.Error("it has a vote")
+				w.t.Error("n4 became a voter")
 			}
 		}
 		w.waitAcks(50)
@@ -74,8 +73,8 @@ type attack struct {
 
 func text(dst []byte, s string) []byte { return append(append(dst, byte(len(s))), s...) }
 
-// impersonations are what a node may ask for itself, asked for another.
-func (h *holder) impersonations(leases map[string]wire.LeaseID, victim *clustertest.Node) map[string]attack {
+// impersonations returns requests that act on behalf of another node.
+func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *clustertest.Node) map[string]attack {
 	lease := binary.BigEndian.AppendUint64(nil, uint64(leases[victim.Name]))
 	server := victim.Get().OwnStatus().Server
 	open := &placement.OpenLease{NodeID: victim.Name, NodeAddr: "10.9.9.4:7947", Key: [32]byte{1}, Level: 1}
@@ -86,7 +85,7 @@ func (h *holder) impersonations(leases map[string]wire.LeaseID, victim *clustert
 		for _, cmd := range cmds {
 			b = placement.AppendCommand(b, cmd)
 		}
-		return attack{methodPropose, asks(q, len(cmds), b)}
+		return attack{methodPropose, encodeProposal(q, len(cmds), b)}
 	}
 	return map[string]attack{
 		"renewing another's lease":           {methodRenew, text(binary.BigEndian.AppendUint64(append([]byte(nil), lease...), 1), server)},
@@ -96,11 +95,11 @@ func (h *holder) impersonations(leases map[string]wire.LeaseID, victim *clustert
 		"opening one with another key":       ask(placement.Request{}, mine),
 		"opening another's behind one's own": ask(placement.Request{}, put, open),
 		"a request of another's lease":       ask(placement.Request{Lease: leases[victim.Name], Counter: 1 << 40}, put),
-		"a call that nobody knows":           {rpc.Raw{Name: "unknown"}, nil},
+		"an unknown method":                  {rpc.Raw{Name: "unknown"}, nil},
 	}
 }
 
-// forgeries are proposals that no node makes.
+// forgeries returns invalid proposals.
 func forgeries(r *rand.Rand) map[string][]byte {
 	one := placement.AppendCommand(nil, &placement.Firm{App: app, Room: 1, Epoch: 1})
 	long := make([]byte, 0, 300<<10)
@@ -112,22 +111,22 @@ func forgeries(r *rand.Rand) map[string][]byte {
 	request := placement.AppendCommand(nil, &placement.Request{Lease: 1, Counter: 1})
 	unknown := append([]byte{250}, one[1:]...)
 	return map[string][]byte{
-		"300 KiB of commands":      asks(placement.Request{}, count, long),
-		"300 KiB of one command":   asks(placement.Request{}, 1, append(one, make([]byte, 300<<10)...)),
-		"an unknown command":       asks(placement.Request{}, 1, unknown),
-		"fewer commands than said": asks(placement.Request{}, 2, one),
-		"no command":               asks(placement.Request{}, 0, nil),
-		"a request among commands": asks(placement.Request{}, 2, append(request, one...)),
-		"a cluster formed anew":    asks(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Form{Generation: 1 << 20, Name: "x"})),
-		"a new generation":         asks(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Recover{Generation: 1 << 20})),
-		"more asks than there are": {255, 255, 3},
+		"300 KiB of commands":      encodeProposal(placement.Request{}, count, long),
+		"300 KiB of one command":   encodeProposal(placement.Request{}, 1, append(one, make([]byte, 300<<10)...)),
+		"an unknown command":       encodeProposal(placement.Request{}, 1, unknown),
+		"too few commands":         encodeProposal(placement.Request{}, 2, one),
+		"no command":               encodeProposal(placement.Request{}, 0, nil),
+		"a request among commands": encodeProposal(placement.Request{}, 2, append(request, one...)),
+		"a second formation":       encodeProposal(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Form{Generation: 1 << 20, Name: "x"})),
+		"a new generation":         encodeProposal(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Recover{Generation: 1 << 20})),
+		"too few proposals":        {255, 255, 3},
 		"bytes":                    binary.BigEndian.AppendUint64(nil, r.Uint64()),
 	}
 }
 
-// nonsense sends proposals of which some bytes were changed. What happens to be one is one; no node stops.
-func (h *holder) nonsense(w *scenario, to *clustertest.Node) {
-	good := asks(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1}))
+// sendCorrupted sends randomly corrupted proposals. Some may be valid, but none may stop a node.
+func (h *impostor) sendCorrupted(w *scenario, to *clustertest.Node) {
+	good := encodeProposal(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1}))
 	for range testenv.Scale(300, 5000) {
 		b := append([]byte(nil), good...)
 		for range 1 + w.Rand.IntN(4) {

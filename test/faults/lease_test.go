@@ -139,8 +139,8 @@ func TestRevokedNodeIsOut(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()
 		n := w.Node("n3") // the workload uses the key of n1
-		thief := newHolder(w.t, w.Cluster, n.Name)
-		if _, err := thief.call(w.Node("n1"), statusVerb, nil); err != nil {
+		thief := newImpostor(w.t, w.Cluster, n.Name)
+		if _, err := thief.call(w.Node("n1"), methodStatus, nil); err != nil {
 			w.t.Fatalf("call before the revocation: %v", err)
 		}
 		began := time.Now()
@@ -161,7 +161,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 			w.t.Errorf("removed after %v, want at most 5s", took)
 		}
 		for _, to := range rest {
-			if _, err := thief.call(to, statusVerb, nil); err == nil {
+			if _, err := thief.call(to, methodStatus, nil); err == nil {
 				w.t.Errorf("%s accepted a revoked key", to.Name)
 			}
 		}

@@ -195,7 +195,7 @@ func (a *actor) moveOne() {
 	}
 	e := entry{kind: move, room: room, expect: expect, client: a.client, call: a.history.now()}
 	to := list[a.rand.IntN(len(list))].ID
-	epoch, err := a.holder.move(leader, &placement.Move{App: app, Room: room, Expect: expect, To: to})
+	epoch, err := a.impostor.move(leader, &placement.Move{App: app, Room: room, Expect: expect, To: to})
 	e.epoch = epoch
 	a.history.add(e, err)
 }

@@ -15,11 +15,11 @@ import (
 // scenario is a cluster with a workload.
 type scenario struct {
 	*clustertest.Cluster
-	t       *testing.T
-	history *history
-	load    *load
-	loads   int // workloads started so far
-	holder  *holder
+	t        *testing.T
+	history  *history
+	load     *load
+	loads    int // workloads started so far
+	impostor *impostor
 	// attached counts acknowledged registrations.
 	attached atomic.Int64
 }
@@ -48,7 +48,7 @@ func (w *scenario) waitJoined(voters int) {
 // startLoad starts the workload and waits for its first results.
 func (w *scenario) startLoad() {
 	w.t.Helper()
-	w.holder = newHolder(w.t, w.Cluster, "n1")
+	w.impostor = newImpostor(w.t, w.Cluster, "n1")
 	w.load = newLoad(w)
 	w.waitAcks(50)
 }

@@ -18,22 +18,22 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// holder has the key of a node, and is somebody else, on another host: what it sends, no node would.
-type holder struct {
+// impostor calls nodes from its own host with a stolen node key. It can send requests that a real node never would.
+type impostor struct {
 	as     string
 	host   *clustertest.Host
 	port   *nodeport.Port
 	client *rpc.Client
 }
 
-// newHolder steals the key of a node that is a member.
-func newHolder(t *testing.T, c *clustertest.Cluster, of string) *holder {
+// newImpostor copies the key of a member.
+func newImpostor(t *testing.T, c *clustertest.Cluster, of string) *impostor {
 	t.Helper()
 	id, err := trust.OpenIdentity(filepath.Join(c.Node(of).Dir, "node", "node.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &holder{as: of, host: c.Net.Host("holder-of-"+of, fmt.Sprintf("10.9.9.%s", of[1:]))}
+	h := &impostor{as: of, host: c.Net.Host("impostor-of-"+of, fmt.Sprintf("10.9.9.%s", of[1:]))}
 	node := c.Node(of).Get()
 	claims := nodeport.Claims{NodeID: of, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.Node())}
 	cfg := nodeport.Config{
@@ -54,15 +54,14 @@ func newHolder(t *testing.T, c *clustertest.Cluster, of string) *holder {
 	return h
 }
 
-// call asks a node.
-func (h *holder) call(to *clustertest.Node, verb rpc.Raw, body []byte) ([]byte, error) {
+func (h *impostor) call(to *clustertest.Node, verb rpc.Raw, body []byte) ([]byte, error) {
 	ctx, cancel := timeoutContext(2 * time.Second)
 	defer cancel()
 	return verb.Call(ctx, h.client, to.Host.Addr(clustertest.NodePort), to.Name, body)
 }
 
-// asks is the body that proposes commands, as package cluster writes it.
-func asks(request placement.Request, count int, commands []byte) []byte {
+// encodeProposal encodes a proposal in the format of package cluster.
+func encodeProposal(request placement.Request, count int, commands []byte) []byte {
 	b := []byte{0, 1, 3}
 	b = binary.BigEndian.AppendUint64(b, uint64(request.Lease))
 	b = binary.BigEndian.AppendUint64(b, request.Counter)
@@ -71,36 +70,31 @@ func asks(request placement.Request, count int, commands []byte) []byte {
 	return append(b, commands...)
 }
 
-// propose has one command committed by a node that leads.
-func (h *holder) propose(to *clustertest.Node, cmd placement.Command) (placement.Outcome, wire.Epoch, error) {
-	return h.proposeMany(to, []placement.Command{cmd})
-}
-
-// proposeMany has commands committed, and returns the result of the first.
-func (h *holder) proposeMany(to *clustertest.Node, cmds []placement.Command) (placement.Outcome, wire.Epoch, error) {
+// propose sends commands to the leader and returns the result of the first.
+func (h *impostor) propose(to *clustertest.Node, cmds []placement.Command) (placement.Outcome, wire.Epoch, error) {
 	var body []byte
 	for _, cmd := range cmds {
 		body = placement.AppendCommand(body, cmd)
 	}
-	b, err := h.call(to, methodPropose, asks(placement.Request{}, len(cmds), body))
+	b, err := h.call(to, methodPropose, encodeProposal(placement.Request{}, len(cmds), body))
 	var no *rpc.Error
 	switch {
-	case errors.As(err, &no) && no.Code == "not-leader": // it does not lead
+	case errors.As(err, &no) && no.Code == "not-leader":
 		return 0, 0, placement.ErrStopped
 	case err != nil && errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, rpc.ErrUnknown):
 		return 0, 0, placement.ErrStopped
 	case err != nil:
 		return 0, 0, fmt.Errorf("%w: %w", placement.ErrUnknown, err)
 	case len(b) != 8+2+19+30*len(cmds):
-		return 0, 0, fmt.Errorf("an answer of %d bytes", len(b))
+		return 0, 0, fmt.Errorf("unexpected response of %d bytes", len(b))
 	}
 	result := b[8+2+19:]
 	return placement.Outcome(result[0]), wire.Epoch(binary.BigEndian.Uint64(result[2:])), nil
 }
 
-// move has a room moved.
-func (h *holder) move(to *clustertest.Node, m *placement.Move) (wire.Epoch, error) {
-	outcome, epoch, err := h.propose(to, m)
+// move proposes a move and returns the new epoch.
+func (h *impostor) move(to *clustertest.Node, m *placement.Move) (wire.Epoch, error) {
+	outcome, epoch, err := h.propose(to, []placement.Command{m})
 	switch {
 	case err != nil:
 		return 0, err

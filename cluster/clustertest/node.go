@@ -1,0 +1,265 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+// Node is a member of a Cluster. It stays valid across restarts.
+type Node struct {
+	Name, Region, Dir string
+	Host              *Host
+	Disk              *Disk
+	// Join lists the addresses to join at the next start.
+	Join []string
+
+	c     *Cluster
+	keys  *trust.Keys
+	moves int
+
+	mu   sync.Mutex
+	proc *nodeProcess
+}
+
+// nodeProcess is one simulated process. It replaces its cluster.Node whenever the node lease expires.
+type nodeProcess struct {
+	cancel context.CancelFunc
+	ended  chan struct{}
+
+	mu  sync.Mutex
+	now *cluster.Node
+	err error // the reason for the exit
+}
+
+// Start starts the node. Like the real program, it restarts automatically if its lease expires.
+func (n *Node) Start() *Node {
+	n.c.t.Helper()
+	n.Host.Start()
+	first, err := n.open()
+	if err != nil {
+		n.c.t.Fatalf("start %s: %v", n.Name, err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &nodeProcess{cancel: cancel, ended: make(chan struct{}), now: first}
+	n.mu.Lock()
+	n.proc = l
+	n.mu.Unlock()
+	go n.run(ctx, l, first)
+	return n
+}
+
+// Open opens the node without running it. The caller must close it.
+func (n *Node) Open() (*cluster.Node, error) { return n.open() }
+
+// Keys returns the node's secrets.
+func (n *Node) Keys() *trust.Keys {
+	if !n.c.OwnKeys {
+		return n.c.Keys
+	}
+	if n.keys == nil {
+		n.keys = n.ownKeys()
+	}
+	return n.keys
+}
+
+// ownKeys copies the cluster's primary secret into a new key file.
+func (n *Node) ownKeys() *trust.Keys {
+	path := filepath.Join(n.c.t.TempDir(), "cluster.key")
+	text := fmt.Sprintf("trunkline-key 1 %s\n%s primary\n", n.c.Keys.Name(), n.c.Keys.Primary().Reveal())
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		n.c.t.Fatal(err)
+	}
+	keys, err := trust.LoadKeys(path)
+	if err != nil {
+		n.c.t.Fatal(err)
+	}
+	return keys
+}
+
+// Move gives a stopped node another address.
+func (n *Node) Move(addr string) {
+	n.moves++
+	n.Host = n.c.Net.Host(fmt.Sprintf("%s-%d", n.Name, n.moves), addr)
+}
+
+// Has reports whether a file in the node's Raft directory matches the pattern.
+func (n *Node) Has(pattern string) bool {
+	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))
+	return err == nil && len(files) > 0
+}
+
+// FlipBit corrupts the newest matching file in a stopped node's Raft directory, at the given offset.
+func (n *Node) FlipBit(pattern string, at int64) {
+	n.c.t.Helper()
+	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))
+	if err != nil || len(files) == 0 {
+		n.c.t.Fatalf("no file %s of %s: %v", pattern, n.Name, err)
+	}
+	f, err := os.OpenFile(newest(files), os.O_RDWR, 0)
+	if err != nil {
+		n.c.t.Fatal(err)
+	}
+	defer f.Close()
+	var b [1]byte
+	_, err = f.ReadAt(b[:], at)
+	if err == nil {
+		b[0] ^= 4
+		_, err = f.WriteAt(b[:], at)
+	}
+	if err != nil {
+		n.c.t.Fatal(err)
+	}
+}
+
+func newest(files []string) string {
+	return slices.MaxFunc(files, func(a, b string) int { return modified(a).Compare(modified(b)) })
+}
+
+func modified(path string) time.Time {
+	st, err := os.Lstat(path)
+	if err != nil {
+		return time.Time{}
+	}
+	return st.ModTime()
+}
+
+func (n *Node) open() (*cluster.Node, error) {
+	cfg := cluster.Default()
+	cfg.DataDir, cfg.NodeID, cfg.Region, cfg.Keys, cfg.Join = n.Dir, n.Name, n.Region, n.Keys(), n.Join
+	cfg.Network, cfg.NodeAddr, cfg.GossipAddr = n.Host, n.Host.Addr(NodePort), n.Host.Addr(GossipPort)
+	cfg.OpenFile, cfg.Version = n.Disk.open, "test"
+	cfg.Log = slog.New(slog.NewTextHandler(n.c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.Name)
+	if n.c.Change != nil {
+		n.c.Change(n.Name, &cfg)
+	}
+	return cluster.Open(cfg)
+}
+
+func (n *Node) run(ctx context.Context, l *nodeProcess, node *cluster.Node) {
+	defer close(l.ended)
+	for {
+		err := node.Run(ctx)
+		if errors.Is(err, cluster.ErrLeaseOver) && ctx.Err() == nil {
+			if node, err = n.open(); err == nil {
+				l.mu.Lock()
+				l.now = node
+				l.mu.Unlock()
+				continue
+			}
+		}
+		l.mu.Lock()
+		l.err = err
+		l.mu.Unlock()
+		return
+	}
+}
+
+func (n *Node) current() *nodeProcess {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.proc == nil {
+		return nil
+	}
+	select {
+	case <-n.proc.ended:
+		return nil
+	default:
+		return n.proc
+	}
+}
+
+// Get returns the current cluster.Node, which changes when its lease expires. It fails the test if the node is stopped.
+func (n *Node) Get() *cluster.Node {
+	n.c.t.Helper()
+	node := n.Now()
+	if node == nil {
+		n.c.t.Fatalf("node %s is not running: %v", n.Name, n.Err())
+	}
+	return node
+}
+
+// Now is like Get, but returns nil if the node is stopped. Any goroutine may call it.
+func (n *Node) Now() *cluster.Node {
+	l := n.current()
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.now
+}
+
+// Err returns the error with which the node exited, or nil.
+func (n *Node) Err() error {
+	n.mu.Lock()
+	l := n.proc
+	n.mu.Unlock()
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
+// Ended waits until the node exits, and returns its error.
+func (n *Node) Ended() error {
+	n.c.t.Helper()
+	n.c.Until("node "+n.Name+" has ended", func() bool { return n.current() == nil })
+	return n.Err()
+}
+
+// Joined waits until the node is a member, and returns it.
+func (n *Node) Joined() *cluster.Node {
+	n.c.t.Helper()
+	var node *cluster.Node
+	n.c.Until("node "+n.Name+" is a member", func() bool {
+		node = n.Get()
+		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		defer cancel()
+		return node.Joined(ctx) == nil
+	})
+	return node
+}
+
+// Kill powers the node's host off without notifying its peers. The data directory remains.
+func (n *Node) Kill() {
+	n.Host.Kill()
+	n.halt()
+}
+
+// Crash kills the node's process, which resets its connections.
+func (n *Node) Crash() {
+	n.Host.Crash()
+	n.halt()
+}
+
+func (n *Node) halt() {
+	n.mu.Lock()
+	l := n.proc
+	n.proc = nil
+	n.mu.Unlock()
+	if l != nil {
+		l.cancel()
+		<-l.ended
+	}
+}
+
+// Restart crashes the node if it is running, and starts it again.
+func (n *Node) Restart() *Node {
+	n.c.t.Helper()
+	if n.current() != nil {
+		n.Crash()
+	}
+	return n.Start()
+}
