@@ -44,7 +44,7 @@ func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 }
 
 // A follower that serves only clients is killed. Its clients reconnect to other nodes.
-func TestPlayersGoOnAtAnotherNode(t *testing.T) {
+func TestClientsFailOverToAnotherNode(t *testing.T) {
 	w := startScenario(t)
 	l := w.startLoad(plan{backends: 2, players: 12, tunnels: w.nodes[:2].Tunnels(), kills: true})
 	victim := w.nodes[2]
@@ -61,7 +61,7 @@ func TestPlayersGoOnAtAnotherNode(t *testing.T) {
 }
 
 // An owner node is killed. Its native backends reconnect to another node and keep their rooms.
-func TestTunnelsGoOnAtAnotherNode(t *testing.T) {
+func TestTunnelsFailOverToAnotherNode(t *testing.T) {
 	w := startScenario(t)
 	leader := w.nodes.Leader()
 	l := w.startLoad(plan{backends: 2, players: 9, tunnels: w.nodes.Running(leader).Tunnels(), edges: harness.Cluster{leader}, kills: true})

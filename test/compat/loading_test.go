@@ -63,7 +63,7 @@ func (g *builderBackend) subscribed(b *legacybackend.Backend, f legacybackend.Fr
 }
 
 // A builder-style backend restarts, and later another one takes over its rooms. All players continue.
-func TestAllPlayersOfABuilderGameGoOn(t *testing.T) {
+func TestBuilderGameSurvivesRestartAndMove(t *testing.T) {
 	t.Parallel()
 	const rooms, players = 20, 5
 	n, a := start(t, harness.NewDev, "--legacy-grace", "2s"), newApp()

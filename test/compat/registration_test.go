@@ -27,7 +27,7 @@ func echo(b *legacybackend.Backend, f legacybackend.Frame) {
 }
 
 // The node accepts the JSON registration of every published backend version.
-func TestRegistrationsOfEveryYear(t *testing.T) {
+func TestRegistrationsOfEveryVersion(t *testing.T) {
 	t.Parallel()
 	n := start(t, harness.NewDev)
 	for name, form := range map[string]string{
@@ -225,7 +225,7 @@ func TestUsersAfterAReconnect(t *testing.T) {
 }
 
 // An incomplete registration times out after 10 seconds.
-func TestARegistrationThatNeverComes(t *testing.T) {
+func TestIncompleteRegistrationTimesOut(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()
 	awaitRejection(t, a.dialBackend(t, n, []byte(`{"appSecret":"`), nil))

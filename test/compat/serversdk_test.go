@@ -130,7 +130,7 @@ func TestServerSDKFramesBeforeTheRegistration(t *testing.T) {
 }
 
 // Tokens, logins, rooms and backends survive a restart of the node.
-func TestCoordinatorRestartedUnderLiveClients(t *testing.T) {
+func TestNodeRestartsUnderLiveClients(t *testing.T) {
 	t.Parallel()
 	t.Run("stopped", func(t *testing.T) { restart(t, syscall.SIGTERM) })
 	t.Run("killed", func(t *testing.T) { restart(t, syscall.SIGKILL) })
@@ -198,7 +198,7 @@ func TestTwoProcessesWithOneBackendName(t *testing.T) {
 }
 
 // One of three backends dies. Its rooms move to the others, and their clients stay connected.
-func TestServerSDKKilledForGoodMovesItsRooms(t *testing.T) {
+func TestRoomsOfADeadServerSDKMove(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()
 	stores := map[string]*program{}

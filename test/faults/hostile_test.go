@@ -30,7 +30,7 @@ func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
 func proposalRejected(answer []byte) bool { return len(answer) > 10 && answer[10] == 6 }
 
 // An attacker has the key of a non-voter. The nodes reject its impersonations and forged proposals, and keep working.
-func TestHolderOfACertificate(t *testing.T) {
+func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.stopLoad()
 		extra := w.Add("n4", "eu").Start() // the fourth node is a non-voter

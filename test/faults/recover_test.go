@@ -13,7 +13,7 @@ import (
 
 // Two of three voters are lost, along with entries that only they had. The third starts a new generation. The two return
 // with their data and adopt the new table, although they are a majority of the old voters.
-func TestRecoverAndTheOldOnesComeBack(t *testing.T) {
+func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.waitAcks(100)
 		w.stopLoad()

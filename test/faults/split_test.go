@@ -170,7 +170,7 @@ func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 
 // The leader applies a proposal, but the connection breaks before the response arrives. The retry must not apply it
 // again.
-func TestAnswersLost(t *testing.T) {
+func TestLostResponseIsNotAppliedTwice(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, broken := w.leases(), 0
 		for range testenv.Scale(60, 400) {

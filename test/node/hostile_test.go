@@ -58,7 +58,7 @@ func (h *connectionHolder) Run() error {
 
 // Ten thousand connections stall during their handshake. They use little memory and time out. Existing clients are
 // unaffected, and new ones succeed after retrying.
-func TestHalfOpenConnectionsStopNobody(t *testing.T) {
+func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 	t.Parallel()
 	const conns = 10_000
 	for _, port := range []struct {
@@ -194,7 +194,7 @@ func TestRefusedRegistrationsAreLoggedOnce(t *testing.T) {
 }
 
 // The admin port accepts only local host names, which prevents DNS rebinding attacks.
-func TestOperatorsPortRefusesForeignNames(t *testing.T) {
+func TestAdminPortRejectsForeignHostNames(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t).Start()
 	for _, path := range []string{"/metrics", "/readyz?verbose", "/v1/status", "/v1/apps", "/v1/backends", "/v1/rooms"} {

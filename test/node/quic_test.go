@@ -89,7 +89,7 @@ func (r *recorder) sendDuring(t *testing.T, client *harness.Client, fault func()
 }
 
 // UDP has no reset, so the client must detect the dead node itself.
-func TestQUICClientGoesOnAtAnotherNode(t *testing.T) {
+func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	all := harness.NewCluster(t, 3, harness.NewServe, withTLS(t)...).Start()
 	r := startRecorder(t, all[1])
