@@ -62,7 +62,7 @@ func TestDestructiveCommandsRequireConfirmation(t *testing.T) {
 		}
 		return report.Generation
 	}
-	for _, tc := range []struct{ args, word string }{
+	cases := []struct{ args, word string }{
 		{"leave --admin " + address, "n1"},
 		{"force-remove n3 --admin " + address, "n3"},
 		{"revoke n3 --admin " + address, "n3"},
@@ -71,18 +71,23 @@ func TestDestructiveCommandsRequireConfirmation(t *testing.T) {
 		{"snapshot restore " + snap + " --data-dir " + dir, "restore"},
 		{"recover --data-dir " + dir, "n1"},
 		{"recover --json --data-dir " + dir, "n1"},
-	} {
-		for typed, want := range map[string]int{tc.word + "\n": exitOK, "y\n": exitFailed, "": exitFailed} {
-			before, term := generation(), newTestCLI(typed)
-			if status := runCLI(t, term, strings.Fields(tc.args)...); status != want {
-				t.Errorf("%s, typed %q: status %d, want %d: %s", tc.args, typed, status, want, term.err.String())
+	}
+	before := generation()
+	for _, tc := range cases {
+		for typed, want := range map[string]string{"y\n": "trunkline: canceled", "": "to continue: \ntrunkline: canceled"} {
+			term := newTestCLI(typed)
+			if status := runCLI(t, term, strings.Fields(tc.args)...); status != exitFailed || !strings.Contains(term.err.String(), want) {
+				t.Errorf("%s, typed %q: status %d: %s", tc.args, typed, status, term.err.String())
 			}
-			if want == exitFailed && (generation() != before || !strings.Contains(term.err.String(), "canceled")) {
-				t.Errorf("%s, typed %q: not canceled: %s", tc.args, typed, term.err.String())
-			}
-			if typed == "" && !strings.Contains(term.err.String(), "to continue: \ntrunkline: ") {
-				t.Errorf("%s: missing newline after the prompt: %s", tc.args, term.err.String())
-			}
+		}
+	}
+	if generation() != before {
+		t.Error("a canceled command changed the data directory")
+	}
+	for _, tc := range cases {
+		term := newTestCLI(tc.word + "\n")
+		if status := runCLI(t, term, strings.Fields(tc.args)...); status != exitOK {
+			t.Errorf("%s, confirmed: status %d: %s", tc.args, status, term.err.String())
 		}
 	}
 }
