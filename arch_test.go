@@ -206,7 +206,7 @@ var rooms = []room{
 	},
 	{
 		"cmd/trunkline",
-		[]string{"admin", "cluster", "cluster/trust", "cmd/trunkline/demo", "sdk", "server", "wire"},
+		[]string{"admin", "cluster", "cluster/trust", "cmd/trunkline/demo", "osfile", "sdk", "server", "wire"},
 		"the command line parses flags and prints results; package server runs the node",
 	},
 	{
