@@ -74,6 +74,8 @@ type Config struct {
 	// Extra returns additional data for the node's status. It may be nil.
 	Extra func() json.RawMessage
 
+	// SweepInterval is the time between the leader's checks of RaiseAfter, ForgetAfter, FreeRows and KeyRetention.
+	SweepInterval time.Duration
 	// ForgetAfter is how long a node may be without a lease before the leader removes it. Zero disables the removal.
 	ForgetAfter time.Duration
 	// FreeRows is how long the table keeps an unused row whose backend is gone.
@@ -100,7 +102,7 @@ const defaultNodePort = "7947"
 func Default() Config {
 	return Config{
 		ForgetAfter: 24 * time.Hour, FreeRows: 10 * time.Minute, KeyRetention: 48 * time.Hour, SnapshotBytes: 64 << 20, MaxVoters: 5,
-		Level: placement.MaxLevel, RaiseAfter: time.Hour,
+		Level: placement.MaxLevel, RaiseAfter: time.Hour, SweepInterval: time.Minute,
 	}
 }
 
@@ -108,6 +110,7 @@ func (c *Config) setDefaults() {
 	d := Default()
 	c.Level = cmp.Or(c.Level, d.Level)
 	c.RaiseAfter = cmp.Or(c.RaiseAfter, d.RaiseAfter)
+	c.SweepInterval = cmp.Or(c.SweepInterval, d.SweepInterval)
 	c.FreeRows = cmp.Or(c.FreeRows, d.FreeRows)
 	c.KeyRetention = cmp.Or(c.KeyRetention, d.KeyRetention)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, d.SnapshotBytes)

@@ -13,8 +13,11 @@ func AskNewer(ctx context.Context, n *Node) error {
 	return err
 }
 
-// HoldAdmitting takes the turn in which a leader changes the servers, and returns what gives it back.
-func HoldAdmitting(n *Node) (done func()) { return n.leader.serversLock.take() }
+// LockServers blocks changes of the Raft configuration until unlock is called.
+func LockServers(n *Node) (unlock func()) {
+	unlock, _ = n.leader.serversLock.await(context.Background())
+	return unlock
+}
 
 // PutRaw stores a record without encrypting it.
 func (n *Node) PutRaw(ctx context.Context, name string, data []byte) error {

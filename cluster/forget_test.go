@@ -10,6 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
+// sweepInterval replaces the default of a minute, because simulating idle nodes costs processor time.
+const sweepInterval = 10 * time.Second
+
 // serverOf is the replica of a node as the leader has it, "" if it has none.
 func serverOf(c *clustertest.Cluster, node string) string {
 	for _, p := range c.Leader().Get().Peers() {
@@ -26,9 +29,9 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 }
 
 func nodeThatIsGoneForLongIsRemoved(t *testing.T) {
-	const limit = 8 * time.Minute
+	const limit = time.Minute
 	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.ForgetAfter = limit }
+	c.Change = func(_ string, cfg *cluster.Config) { cfg.ForgetAfter, cfg.SweepInterval = limit, time.Second }
 	for _, name := range []string{"n1", "n2", "n3", "n4"} {
 		c.Add(name, "eu").Start().Joined()
 	}
@@ -43,6 +46,9 @@ func nodeThatIsGoneForLongIsRemoved(t *testing.T) {
 		t.Fatal("it was removed before its time")
 	}
 	c.Until("it is removed", func() bool { return serverOf(c, n.Name) == "" })
+	if took := time.Since(began); took >= limit+limit/3 {
+		t.Errorf("removed after %v: the new leader has restarted the count", took)
+	}
 	if s := statusOf(c.Leader().Get().Members(), n.Name); s != "" {
 		t.Errorf("a node that was removed is listed as %s", s)
 	}
@@ -79,15 +85,16 @@ func nodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 		n.Kill()
 	}
 	time.Sleep(48 * time.Hour)
+	c.Change = func(_ string, cfg *cluster.Config) { cfg.SweepInterval = sweepInterval }
 	for _, n := range voters[:2] {
 		n.Start()
 	}
 	c.Leader()
-	time.Sleep(4 * time.Minute)
+	time.Sleep(4 * sweepInterval)
 	if got := serverOf(c, late.Name); got != server {
 		t.Fatalf("its replica is %q, was %q", got, server)
 	}
-	time.Sleep(3 * time.Minute) // it had five, and the leader looks once a minute
+	time.Sleep(3 * sweepInterval) // the leader waits for five sweeps after the first one
 	if got := serverOf(c, late.Name); got != "" {
 		t.Errorf("%s was not removed", got)
 	}

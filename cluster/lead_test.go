@@ -16,7 +16,7 @@ func leasesEndWhileVotersCannotBeChanged(t *testing.T) {
 	c := clustertest.Form(t, 3)
 	c.Voters(3)
 	leader, n := c.Leader(), c.Follower()
-	defer cluster.HoldAdmitting(leader.Get())()
+	defer cluster.LockServers(leader.Get())()
 	lease := n.Get().Node()
 	n.Kill()
 	c.Until("its lease is over", func() bool {

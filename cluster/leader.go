@@ -16,7 +16,6 @@ import (
 const (
 	checkInterval  = time.Second     // time between checks of leases and voters
 	pauseThreshold = 3 * time.Second // a longer gap between checks means that the process was paused
-	sweepInterval  = time.Minute
 )
 
 // Leader does the work of the Raft leader. It commits proposals, grants and expires leases, chooses the voters and sweeps the table.
@@ -87,7 +86,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	tasks.Go(func() { l.tickLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
 	tasks.Go(func() { l.repeat(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters) })
-	tasks.Go(func() { l.repeat(ctx, sweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep) })
+	tasks.Go(func() { l.repeat(ctx, l.cfg.SweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep) })
 	for r := l.replica(); ctx.Err() == nil; {
 		changed := r.Changed()
 		if !r.Leading() || r.Term() != term {

@@ -32,7 +32,7 @@ func askLater(t *testing.T, c *clustertest.Cluster) error {
 func versions(c *clustertest.Cluster, snapshotBytes int64) func(*clustertest.Node, uint16) *clustertest.Node {
 	var levels sync.Map
 	c.Change = func(node string, cfg *cluster.Config) {
-		cfg.RaiseAfter, cfg.SnapshotBytes = time.Second, snapshotBytes
+		cfg.RaiseAfter, cfg.SweepInterval, cfg.SnapshotBytes = time.Second, sweepInterval, snapshotBytes
 		if level, ok := levels.Load(node); ok {
 			cfg.Level = level.(uint16)
 		}
@@ -52,13 +52,13 @@ func levelIsRaisedWhenEveryNodeKnowsIt(t *testing.T) {
 	start, leader, other := versions(c, 0), c.Leader(), c.Follower()
 	stays := func(why string, sweeps time.Duration) {
 		t.Helper()
-		time.Sleep(sweeps * time.Minute) // of the test's clock
+		time.Sleep(sweeps * sweepInterval)
 		if err := askLater(t, c); err == nil || !strings.Contains(err.Error(), "needs feature level") {
 			t.Fatalf("a command of the next level while %s: %v", why, err)
 		}
 	}
 	start(leader, newLevel).Joined()
-	time.Sleep(10 * time.Second) // so that the steps lie between sweeps
+	time.Sleep(sweepInterval / 10) // places the following steps between sweeps
 	stays("a node is old", 2)
 	other.Kill()
 	stays("a node is down", 2)
@@ -125,7 +125,6 @@ func TestSnapshotLeadsBackToTheOldVersion(t *testing.T) {
 		if _, err := start(n, newLevel).Joined().SnapshotSave(&saved); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // of the test's clock
 		c.Until("the level is raised", func() bool { return other.Get().Table().Level() == newLevel })
 		other.Crash()
 		n.Crash()

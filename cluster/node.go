@@ -20,9 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Node is this node's part in the cluster: one replica of the table, and what gets commands committed, here or by whoever
-// leads. Its methods may be called by any number of goroutines; those that change the table wait for Run, and answer
-// placement.ErrStopped after it.
+// Node is this process's membership in a cluster. It owns the replica, the node port, gossip and the node lease. The
+// embedded Proposer changes the table. All methods are safe for concurrent use.
 type Node struct {
 	*Proposer
 	leader *Leader
@@ -38,16 +37,16 @@ type Node struct {
 	identity *trust.Identity
 	port     *nodeport.Port
 	client   *rpc.Client
-	gossip   atomic.Pointer[gossip.Gossip] // another one once a node that joins has learned the times of its cluster
-	raft     net.Listener                  // connections of other replicas, which wait until this one runs
-	nodeAddr string                        // as other nodes dial it
+	gossip   atomic.Pointer[gossip.Gossip] // replaced once if the node joins a cluster with another profile
+	raft     net.Listener                  // inbound Raft connections, which wait until the replica runs
+	nodeAddr string                        // advertised address of the node port
 
 	holder leaseHolder
 	loads  loads
 	counts counts
 
-	replica atomic.Pointer[consensus.Replica] // nil until the node has a place
-	lease   atomic.Pointer[placement.Lease]   // nil until it is open
+	replica atomic.Pointer[consensus.Replica] // nil until the node has a server ID
+	lease   atomic.Pointer[placement.Lease]   // nil until the lease is open
 
 	draining atomic.Bool // set by AnnounceStop
 	leaving  atomic.Bool // set by HandOver and Leave
@@ -86,51 +85,44 @@ func newNode(cfg Config) *Node {
 	return n
 }
 
-// Errors of operators' requests that callers branch on.
+// Errors of membership operations.
 var (
-	// ErrNoNode: nobody knows a node of that name.
+	// ErrNoNode means that the cluster has no node with the given name.
 	ErrNoNode error = coded(codeNoNode, "no such node")
-	// ErrNotHere: this node cannot do that to itself.
-	ErrNotHere = errors.New("not by this node itself")
-	// ErrOnlyVoter: the table would leave with this node.
-	ErrOnlyVoter = errors.New("this node is the only voter, and there is no other that has been up for some seconds to take over: " +
-		"start one and try again, or, if there is to be no cluster any more, stop this node")
-	// ErrNotYet: other nodes have to take the step before first.
+	// ErrNotHere means that a node was asked to remove or revoke itself.
+	ErrNotHere = errors.New("a node cannot do this to itself")
+	// ErrOnlyVoter means that the node cannot leave, because no other node can take over its vote.
+	ErrOnlyVoter = errors.New("this node is the only voter and no other node is ready to take over: " +
+		"start another node and try again, or stop this node to shut down the cluster")
+	// ErrNotYet means that some nodes have not completed the previous step of a key rotation.
 	ErrNotYet = errors.New("not yet")
-	// ErrNotMember: the node has not joined its cluster yet, so its table may be old or empty.
+	// ErrNotMember means that the node has not joined yet, so its table may be stale or empty.
 	ErrNotMember = errors.New("this node has not joined its cluster yet: ask another one")
-	// ErrNoLeader: nobody leads the cluster, as far as this node can reach it, and nothing was done.
+	// ErrNoLeader means that a request reached no leader and had no effect.
 	ErrNoLeader error = coded(codeNotLeader, "no node leads the cluster")
 )
 
-// ErrLeaseOver is returned by Run when the cluster has ended this life of the node, or has removed its replica: it was
-// not heard of for too long, or an operator said so. Whoever runs nodes opens a new one, in the same process if it likes.
+// ErrLeaseOver is returned by Run when the cluster has ended the node's lease or removed its replica. The caller can open a
+// new Node to rejoin.
 var ErrLeaseOver error = coded(codeLeaseOver, "the cluster has ended this node's lease")
 
-// turn lets one goroutine after the other do something that waits for a disk or for others.
+// turn is a mutex whose waiters can give up when their context ends.
 type turn chan struct{}
 
-// take waits for the turn, and returns what gives it back.
-func (t turn) take() (done func()) {
-	t <- struct{}{}
-	return func() { <-t }
-}
-
-// await is take, unless ctx ends before.
-func (t turn) await(ctx context.Context) (done func(), err error) {
+func (m turn) await(ctx context.Context) (unlock func(), err error) {
 	select {
-	case t <- struct{}{}:
-		return func() { <-t }, nil
+	case m <- struct{}{}:
+		return func() { <-m }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// Table returns the table, to be read only. It is empty until the node has caught up: see Joined.
+// Table returns the local table for reading. It may be stale or empty until Joined returns.
 func (n *Node) Table() *placement.Table { return n.table }
 
-// Joined waits until this node is a member: its own table has its own lease, and with it all that was committed before,
-// and it holds its lease. From then on Node, Lease and MACKey return valid results.
+// Joined waits until the node holds a lease and its table has applied that lease. Node, Lease and MACKey are valid
+// afterwards.
 func (n *Node) Joined(ctx context.Context) error {
 	select {
 	case <-n.joined:
@@ -142,7 +134,7 @@ func (n *Node) Joined(ctx context.Context) error {
 	}
 }
 
-// Node returns this node's lease, 0 before it is open.
+// Node returns the ID of this node's lease, or 0 before the lease is open.
 func (n *Node) Node() wire.LeaseID {
 	if s := n.lease.Load(); s != nil {
 		return s.ID
@@ -150,7 +142,7 @@ func (n *Node) Node() wire.LeaseID {
 	return 0
 }
 
-// Lease returns this node's lease with its number and boot.
+// Lease returns this node's lease, or the zero value before the lease is open.
 func (n *Node) Lease() placement.Lease {
 	if s := n.lease.Load(); s != nil {
 		return *s
@@ -158,22 +150,22 @@ func (n *Node) Lease() placement.Lease {
 	return placement.Lease{}
 }
 
-// MACKey returns the secret made with the table.
+// MACKey returns the cluster's key for signing anonymous IDs.
 func (n *Node) MACKey() [32]byte { return n.table.MACKey() }
 
 // Secrets returns the secrets of the cluster.
 func (n *Node) Secrets() *trust.Keys { return n.keys }
 
-// NodeAddr is where other nodes reach this one's node port, GossipAddr its gossip.
+// NodeAddr returns the advertised address of the node port.
 func (n *Node) NodeAddr() string { return n.nodeAddr }
 
-// GossipAddr is where other nodes reach this one's gossip.
+// GossipAddr returns the advertised gossip address.
 func (n *Node) GossipAddr() string { return n.gossip.Load().AdvertiseAddr().String() }
 
-// LeaseUntil returns until when this node holds its lease, and whether it does now.
+// LeaseUntil returns the deadline of this node's lease, and whether the lease is still valid.
 func (n *Node) LeaseUntil() (until time.Time, held bool) { return n.holder.deadline(n.cfg.Now()) }
 
-// Leader returns the node that leads, as far as this one knows.
+// Leader returns the name of the current leader, if this node knows one.
 func (n *Node) Leader() (node string, ok bool) {
 	node, _, ok = n.leaderAddr()
 	return node, ok
@@ -199,7 +191,7 @@ func (n *Node) remoteLeader() (node, addr string, ok bool) {
 
 func (n *Node) rpcClient() *rpc.Client { return n.client }
 
-// leaderChanged returns a channel that is closed at the next change of leadership. Take it before looking.
+// leaderChanged returns a channel that is closed at the next change of leader. Call it before reading the leader.
 func (n *Node) leaderChanged() <-chan struct{} {
 	if r := n.replica.Load(); r != nil {
 		return r.Changed()
@@ -207,7 +199,7 @@ func (n *Node) leaderChanged() <-chan struct{} {
 	return nil
 }
 
-// Close gives up a Node that was never run. Run does so itself when it returns.
+// Close releases the resources of a Node that was never run. Run releases them itself.
 func (n *Node) Close() error {
 	var err error
 	if r := n.replica.Load(); r != nil {
@@ -225,7 +217,7 @@ func (n *Node) Close() error {
 	return err
 }
 
-// end tells whoever waits, and unlocks the data directory.
+// end wakes all waiting callers and unlocks the data directory.
 func (n *Node) end() {
 	n.stop.Do(func() {
 		close(n.stopped)
@@ -233,13 +225,12 @@ func (n *Node) end() {
 	})
 }
 
-// counts are plain counters.
 type counts struct {
 	renewals, renewalsFailed atomic.Uint64
 	joins, joinsRejected     atomic.Uint64
 }
 
-// Collect emits what the table holds and what this node did.
+// Collect emits the metrics of the table and of this node.
 func (n *Node) Collect(emit func(name string, value float64, labels ...string)) {
 	st := n.table.Stats()
 	emit("table_rooms", float64(st.Rows))

@@ -19,40 +19,39 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// statusTime is how long a node may take to say how it is.
 const statusTime = 2 * time.Second
 
-// NodeStatus is how a node is, as it says itself.
+// NodeStatus is a node's report of its own state.
 type NodeStatus struct {
 	Node    string       `json:"node"`
 	Lease   wire.LeaseID `json:"lease"`
 	Region  string       `json:"region"`
 	Version string       `json:"version"`
-	Level   uint16       `json:"level"` // the highest feature level that it knows
-	// Error is why nothing more is known: it did not answer.
+	Level   uint16       `json:"level"` // highest supported feature level
+	// Error is set if the node did not respond. Only Node, Lease and Region are valid then.
 	Error string `json:"error,omitempty"`
 
 	Draining bool `json:"draining"`
 
 	Server string `json:"server,omitempty"`
 	Role   string `json:"role,omitempty"`
-	Leader string `json:"leader,omitempty"` // node; "" knows none
+	Leader string `json:"leader,omitempty"` // empty if the node knows no leader
 	Term   uint64 `json:"term,omitempty"`
-	// Of raft's log and of the table.
+	// LastIndex and CommitIndex refer to the Raft log, and AppliedIndex to the table.
 	LastIndex    uint64 `json:"last_index,omitempty"`
 	CommitIndex  uint64 `json:"commit_index,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
-	// LastContact is how long ago it heard of its leader, LeaseLeft how long its lease lasts, in milliseconds; negative:
-	// unknown, over.
+	// LastContact is the time since the last contact with the leader, and LeaseLeft is the remaining lease time. Both are in
+	// milliseconds, and negative if unknown or expired.
 	LastContact int64 `json:"last_contact_ms"`
 	LeaseLeft   int64 `json:"lease_left_ms"`
 
 	Keys []trust.KeyInfo `json:"keys,omitempty"`
-	// Extra is what other parts of the node add: links.
+	// Extra is the result of Config.Extra.
 	Extra json.RawMessage `json:"extra,omitempty"`
 }
 
-// OwnStatus returns how this node is.
+// OwnStatus returns the status of this node.
 func (n *Node) OwnStatus() NodeStatus {
 	now := n.cfg.Now()
 	until, _ := n.LeaseUntil()
@@ -81,7 +80,7 @@ func (n *Node) handleStatus(context.Context, nodeport.Peer, struct{}) (NodeStatu
 	return n.OwnStatus(), nil
 }
 
-// Status asks every node with a lease how it is, in the order of their leases.
+// Status queries every node that has a lease. The results are ordered by lease.
 func (n *Node) Status(ctx context.Context) []NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
@@ -126,7 +125,7 @@ func (n *Node) Spread(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// unreachable describes in a few words why a node did not answer.
+// unreachable returns a short description of a failed call.
 func unreachable(err error) string {
 	var errno syscall.Errno
 	switch {
@@ -138,7 +137,7 @@ func unreachable(err error) string {
 	return err.Error()
 }
 
-// WaitingFor describes which other nodes this node needs before it can be a member, "" if none.
+// WaitingFor describes the nodes that this node needs before it can join. It returns "" if none is missing.
 func (n *Node) WaitingFor() string {
 	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
 		return "waiting to form the cluster: " + b.waitingFor
@@ -166,18 +165,18 @@ func (n *Node) WaitingFor() string {
 	return fmt.Sprintf("waiting for %d more of %s; nothing is lost", more, strings.Join(others, ", "))
 }
 
-// Peer is one of raft's servers.
+// Peer is a server in the Raft configuration.
 type Peer struct {
 	Server string `json:"server"`
 	Node   string `json:"node"`
 	Addr   string `json:"addr"`
 	Voter  bool   `json:"voter"`
 	Leader bool   `json:"leader"`
-	// LastContact is how long ago the leader heard of it, in milliseconds; negative where this node does not lead.
+	// LastContact is the time since the leader's last contact with the server, in milliseconds. It is negative on followers.
 	LastContact int64 `json:"last_contact_ms"`
 }
 
-// Peers returns raft's servers, as this node has them.
+// Peers returns the servers in this node's Raft configuration.
 func (n *Node) Peers() []Peer {
 	r := n.replica.Load()
 	if r == nil {

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// minAbsence is how long a leader must see a node without a lease before it removes the node.
+	// minAbsentSweeps is the number of sweeps for which a leader must see a node without a lease before removing it.
 	// It lets nodes return after the whole cluster was stopped.
-	minAbsence = 5 * time.Minute
+	minAbsentSweeps = 5
 	// minLiveVoters is the number of live voters required to remove a dead one.
 	minLiveVoters = 3
 )
@@ -139,7 +139,7 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 			ended = time.Unix(info.Ended, 0)
 		}
 		keep := voter && liveVoters < minLiveVoters || info.Revoked // removing a revoked node would let it join again
-		if keep || now.Sub(ended) < s.cfg.ForgetAfter || now.Sub(since[node]) < minAbsence {
+		if keep || now.Sub(ended) < s.cfg.ForgetAfter || now.Sub(since[node]) < minAbsentSweeps*s.cfg.SweepInterval {
 			continue
 		}
 		s.log.Warn("a node is removed from the cluster, since it has had no lease for too long",
