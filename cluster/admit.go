@@ -124,7 +124,7 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 
 // admit checks a join request on the leader and commits it. A repeated request returns the same admission.
 func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
-	unlock, err := n.leader.serversLock.await(ctx)
+	unlock, err := n.leader.serversLock.lock(ctx)
 	if err != nil {
 		return admission{}, err
 	}

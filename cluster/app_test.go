@@ -15,7 +15,7 @@ func TestAppsAndSecrets(t *testing.T) {
 	l.want(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
 	l.want(placement.ErrNoApp, l.AddSecret(ctx, app, two))
 	l.want(placement.ErrNoApp, l.DeleteApp(ctx, app))
-	l.legacy("a") // known now, but not listed
+	l.legacy("a") // the app is now known but unlisted
 	l.want(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
 	l.ok(l.PutApp(ctx, app, one, placement.AppSettings{Name: "game"}))
 	l.want(placement.ErrAppExists, l.PutApp(ctx, app, two, placement.AppSettings{}))
@@ -68,13 +68,13 @@ func TestDeleteApp(t *testing.T) {
 	}
 	_, err := l.Create(ctx, placement.CreateRequest{App: app})
 	l.want(placement.ErrNoBackend, err)
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{2}}, placement.AppSettings{})) // made anew
+	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{2}}, placement.AppSettings{})) // recreates the app
 	if a, _ := l.Table().App(app); a.HasSecret([32]byte{1}) {
-		t.Fatal("an app made anew has an old secret")
+		t.Fatal("a recreated app has an old secret")
 	}
 }
 
-// TestDeletionInterrupted: an app that is being deleted takes nothing new, and the sweeper finishes the work.
+// An app that is being deleted rejects new backends, and the sweeper finishes the deletion.
 func TestDeletionInterrupted(t *testing.T) {
 	l := start(t, Config{})
 	ctx := t.Context()
@@ -114,7 +114,7 @@ func TestKeys(t *testing.T) {
 		t.Errorf("keys %+v", ks)
 	}
 	if _, ok := l.Key("x"); ok {
-		t.Error("a key nobody put")
+		t.Error("found an unknown key")
 	}
 }
 
@@ -152,7 +152,7 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// A client that has logged in at a node which has just started may show its token to a node that is a moment behind.
+// A token from a node that has just started may reach a node whose table lacks the key.
 func TestKeyOfANodeThatHasJustStartedIsAwaited(t *testing.T) {
 	l := start(t, Config{})
 	public, _, err := ed25519.GenerateKey(nil)

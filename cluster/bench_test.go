@@ -11,17 +11,16 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// BenchmarkCreateForwarded256 creates rooms at a node that does not lead, 256 at a time, in a cluster of three with real
-// logs: what one node gets out of the leader.
+// BenchmarkCreateForwarded256 runs 256 concurrent creates on a follower, in a cluster of three with logs on disk.
 func BenchmarkCreateForwarded256(b *testing.B) { benchmarkCreate(b, 256, 0, false) }
 
-// BenchmarkCreateForwardedPaced asks for 5,000 rooms a second, whether or not the ones before have been answered.
+// BenchmarkCreateForwardedPaced starts 5,000 creates per second on a follower.
 func BenchmarkCreateForwardedPaced(b *testing.B) { benchmarkCreate(b, 256, 5000, false) }
 
-// BenchmarkCreateForwarded1 is one at a time: the time of a create that another node leads.
+// BenchmarkCreateForwarded1 measures the latency of a single create on a follower.
 func BenchmarkCreateForwarded1(b *testing.B) { benchmarkCreate(b, 1, 0, false) }
 
-// BenchmarkCreateLeader256 is the same at the leader.
+// BenchmarkCreateLeader256 runs 256 concurrent creates on the leader.
 func BenchmarkCreateLeader256(b *testing.B) { benchmarkCreate(b, 256, 0, true) }
 
 func benchmarkCreate(b *testing.B, inFlight, perSecond int, leader bool) {
@@ -49,7 +48,7 @@ func benchmarkCreate(b *testing.B, inFlight, perSecond int, leader bool) {
 					return
 				}
 				from := time.Now()
-				if perSecond > 0 { // counted from when it was due
+				if perSecond > 0 { // latency counts from the scheduled start
 					from = began.Add(time.Duration(i) * time.Second / time.Duration(perSecond))
 					time.Sleep(time.Until(from))
 				}

@@ -1,8 +1,13 @@
 package cluster_test
 
 import (
+	"errors"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -31,25 +36,94 @@ func create(t testing.TB, n *clustertest.Node) placement.Placed {
 	return p
 }
 
-// TestThreeNodesFormAndJoin: a cluster of three, in which every node creates rooms and sees those of the others.
+// Every node creates rooms and sees the rooms of the other nodes.
 func TestThreeNodesFormAndJoin(t *testing.T) {
-	clustertest.Bubble(t, threeNodesFormAndJoin)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		register(t, c.Node("n2"), "a")
+		for _, n := range c.All() {
+			create(t, n)
+		}
+		c.Same()
+		for name, table := range c.Tables() {
+			if rows := table.Stats().Rows; rows != 3 {
+				t.Errorf("%s has %d rows", name, rows)
+			}
+			if len(table.Leases()) != 3 {
+				t.Errorf("%s has leases %v", name, table.Leases())
+			}
+		}
+		c.Voters(3)
+	})
 }
 
-func threeNodesFormAndJoin(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	register(t, c.Node("n2"), "a")
-	for _, n := range c.All() {
-		create(t, n)
-	}
-	c.Same()
-	for name, table := range c.Tables() {
-		if rows := table.Stats().Rows; rows != 3 {
-			t.Errorf("%s has %d rows", name, rows)
+// A stuck change of the Raft configuration must not keep overdue leases open.
+func TestLeasesEndWhileVotersCannotBeChanged(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		leader, n := c.Leader(), c.Follower()
+		defer cluster.LockServers(leader.Get())()
+		lease := n.Get().Node()
+		n.Kill()
+		c.Until("its lease has ended", func() bool {
+			_, open := leader.Get().Table().Lease(lease)
+			return !open
+		})
+	})
+}
+
+// A backend retries at another node after 3 s without a leader. Its first registration must not be committed after that.
+func TestAbandonedRegistrationDoesNotReplaceTheNextOne(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		for _, other := range c.All() {
+			if other != n {
+				other.Kill()
+			}
 		}
-		if len(table.Leases()) != 3 {
-			t.Errorf("%s has leases %v", name, table.Leases())
+		c.Until("no node leads", func() bool {
+			_, led := n.Get().Leader()
+			return !led
+		})
+		began := time.Now()
+		_, err := n.Get().Register(t.Context(), placement.RegisterRequest{App: app, BackendName: "a", Native: true, Incarnation: [16]byte{1}})
+		if took := time.Since(began); err == nil || took >= 3*time.Second {
+			t.Errorf("%v after %v", err, took)
 		}
-	}
-	c.Voters(3)
+	})
+}
+
+// An invalid proposal fails at once with the leader's reason. Creates in the same batch succeed.
+func TestRejectedProposalFailsAloneAndAtOnce(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		register(t, c.Leader(), "a")
+		n := c.Node("n2").Get()
+		var wg sync.WaitGroup
+		for range 20 {
+			wg.Go(func() {
+				err := cluster.ProposeUnknown(t.Context(), n)
+				if err == nil || errors.Is(err, placement.ErrUnknown) || !strings.Contains(err.Error(), "200") {
+					t.Errorf("a command of a later version: %v", err)
+				}
+			})
+			wg.Go(func() { create(t, c.Node("n2")) })
+		}
+		wg.Wait()
+	})
+}
+
+func TestBarrierUpdatesTheLocalTable(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		leader, follower := c.Leader(), c.Follower().Get()
+		register(t, leader, "a")
+		before := leader.Get().Table().Index()
+		if err := follower.Barrier(t.Context()); err != nil || follower.Table().Index() <= before {
+			t.Errorf("index %d, %v, want an index above %d", follower.Table().Index(), err, before)
+		}
+	})
 }

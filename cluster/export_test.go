@@ -7,15 +7,15 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// AskNewer asks for a command that only a later version knows.
-func AskNewer(ctx context.Context, n *Node) error {
+// ProposeUnknown proposes a command that only a later version knows.
+func ProposeUnknown(ctx context.Context, n *Node) error {
 	_, err := n.submit(ctx, &proposal{Kind: proposeCommands, Commands: []byte{200, 0, 0, 0}})
 	return err
 }
 
 // LockServers blocks changes of the Raft configuration until unlock is called.
 func LockServers(n *Node) (unlock func()) {
-	unlock, _ = n.leader.serversLock.await(context.Background())
+	unlock, _ = n.leader.serversLock.lock(context.Background())
 	return unlock
 }
 
@@ -24,19 +24,19 @@ func (n *Node) PutRaw(ctx context.Context, name string, data []byte) error {
 	return n.commitRecord(ctx, &placement.PutRecord{Name: name, Data: data})
 }
 
-// OpenLease opens another lease of a node, as its next life would.
+// OpenLease opens another lease for a node, as a restart would.
 func OpenLease(ctx context.Context, n *Node) (placement.Result, error) {
 	s := n.Lease()
 	return n.commit(ctx, &placement.OpenLease{NodeID: s.Node, NodeAddr: s.NodeAddr, GossipAddr: s.GossipAddr, Key: s.Key, Level: s.Level})
 }
 
-// Commit has a command committed.
+// Commit commits a command.
 func Commit(ctx context.Context, n *Node, cmd placement.Command) error {
 	_, err := n.commit(ctx, cmd)
 	return err
 }
 
-// HandTo gives the leadership to a replica.
+// HandTo transfers the leadership to a replica.
 func HandTo(ctx context.Context, n *Node, server string) error {
 	return n.replica.Load().TransferLeadership(ctx, server)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// load creates rooms at some nodes until it is stopped, and knows which were acknowledged.
+// load creates rooms on some nodes until it is stopped, and records the acknowledged ones.
 type load struct {
 	stop context.CancelFunc
 	all  sync.WaitGroup
@@ -25,7 +25,7 @@ type load struct {
 	mu      sync.Mutex
 	acked   map[wire.RoomID]wire.Epoch
 	unknown int
-	before  int // rows
+	before  int // row count at the start
 }
 
 func startLoad(t testing.TB, callers int, nodes ...*clustertest.Node) *load {
@@ -37,7 +37,7 @@ func startLoad(t testing.TB, callers int, nodes ...*clustertest.Node) *load {
 			l.all.Go(func() {
 				for ctx.Err() == nil {
 					l.create(ctx, node)
-					time.Sleep(20 * time.Millisecond) // so that the bubble's clock goes on
+					time.Sleep(20 * time.Millisecond) // lets the fake clock advance
 				}
 			})
 		}
@@ -65,8 +65,8 @@ func (l *load) count() int {
 	return len(l.acked)
 }
 
-// end stops the load and looks for every acknowledged room in every table. There are no more rows than that, but for
-// those of which nobody knew.
+// end stops the load and checks that every table has every acknowledged room. Only creates with an unknown outcome may add
+// further rows.
 func (l *load) end(t testing.TB, c *clustertest.Cluster) {
 	t.Helper()
 	l.stop()
@@ -78,308 +78,290 @@ func (l *load) end(t testing.TB, c *clustertest.Cluster) {
 				t.Fatalf("%s: room %s was acknowledged with epoch %d and is %+v, %v", name, room, epoch, row, ok)
 			}
 		}
-		// Each caller's last create was cut off by the end of the load.
+		// Stopping the load interrupts the last create of each caller.
 		if rows, most := table.Stats().Rows-l.before, len(l.acked)+l.unknown+200; rows < len(l.acked) || rows > most {
-			t.Errorf("%s has %d rows, %d were acknowledged and of %d nobody knows", name, rows, len(l.acked), l.unknown)
+			t.Errorf("%s has %d rows, %d were acknowledged and %d have an unknown outcome", name, rows, len(l.acked), l.unknown)
 		}
 	}
 	t.Logf("%d creates acknowledged, %d unknown", len(l.acked), l.unknown)
 }
 
-// grow waits until more was acknowledged.
+// grow waits for more acknowledged creates.
 func (l *load) grow(c *clustertest.Cluster, by int) {
 	want := l.count() + by
 	c.Until("creates go on", func() bool { return l.count() >= want })
 }
 
-// TestLeaderKilledUnderLoad: nothing acknowledged is lost, and the others go on.
+// The remaining nodes keep every acknowledged room and continue to create rooms.
 func TestLeaderKilledUnderLoad(t *testing.T) {
-	clustertest.Bubble(t, leaderKilledUnderLoad)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		for round := range 2 {
+			leader := c.Leader()
+			var others []*clustertest.Node
+			for _, n := range c.All() {
+				if n != leader {
+					others = append(others, n)
+				}
+			}
+			// A backend at the leader would be gone with its lease.
+			register(t, others[0], fmt.Sprintf("a%d", round))
+			l := startLoad(t, 8, others...)
+			l.grow(c, 200)
+			leader.Kill()
+			l.grow(c, 200)
+			leader.Start().Joined()
+			l.grow(c, 50)
+			l.end(t, c)
+		}
+	})
 }
 
-func leaderKilledUnderLoad(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	for round := range 2 {
+// The table survives a restart of all nodes, and its index keeps increasing.
+func TestAllKilledAndRestarted(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Node("n1"), "a")
+		l := startLoad(t, 4, c.All()...)
+		l.grow(c, 200)
+		for _, n := range c.All() {
+			n.Kill()
+		}
+		l.stop()
+		l.all.Wait()
+		for _, n := range c.All() {
+			n.Start()
+		}
+		for _, n := range c.All() {
+			n.Joined()
+		}
+		register(t, c.Node("n1"), "b") // the lease of backend a may have expired
+		p := create(t, c.Node("n2"))
+		for _, epoch := range l.acked {
+			if p.Epoch <= epoch {
+				t.Fatalf("epoch %d after epoch %d", p.Epoch, epoch)
+			}
+		}
+		l.end(t, c)
+	})
+}
+
+// A silent node loses its lease and its backends, and rejoins with a new lease.
+func TestSilentNodeLosesItsLease(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		before := n.Get().Node()
+		at := register(t, n, "a")
+		p := create(t, n)
+		c.Net.Partition([]string{n.Name})
 		leader := c.Leader()
+		c.Until("its lease has ended", func() bool {
+			_, open := leader.Get().Table().Lease(before)
+			return !open
+		})
+		if _, held := n.Get().LeaseUntil(); held {
+			t.Error("a node holds a lease that has ended")
+		}
+		if row, _ := leader.Get().Table().Lookup(app, p.Room); !row.Free || row.Backend != at.Backend {
+			t.Errorf("row of a backend whose node is gone: %+v", row)
+		}
+		c.Heal()
+		c.Until("it has another lease", func() bool { s := n.Joined().Node(); return s != before && s != 0 })
+	})
+}
+
+// A revoked node stops and cannot rejoin.
+func TestRevokedNodeIsOut(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		began := time.Now()
+		if err := c.Leader().Get().Revoke(t.Context(), n.Name); err != nil {
+			t.Fatal(err)
+		}
+		c.Until("its replica is removed", func() bool { return len(c.Leader().Get().Peers()) == 2 })
+		t.Logf("out after %v", time.Since(began))
+		if err := n.Ended(); !errors.Is(err, cluster.ErrRevoked) || strings.Contains(err.Error(), "force") {
+			t.Fatalf("ended with %v", err)
+		}
+		t.Logf("ended by itself after %v", time.Since(began))
+	})
+}
+
+// A node that leaves is removed at once, and needs --join at its next start.
+func TestLeaveShrinksTheVoters(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Leader()
+		lease := n.Get().Node()
+		if err := n.Get().Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.Crash()
+		c.Voters(1)
+		leader := c.Leader().Get()
+		if _, open := leader.Table().Lease(lease); open {
+			t.Error("the lease of a node that has left is open")
+		}
+		for _, m := range leader.Members() {
+			if m.Node == n.Name && m.Status == "live" {
+				t.Errorf("a node that has left is listed as %+v", m)
+			}
+		}
+		join := n.Join
+		n.Join = nil
+		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "--join") {
+			t.Fatalf("started again: %v", err)
+		}
+		n.Join = append(join, c.Leader().Host.Addr(clustertest.NodePort))
+		n.Start().Joined()
+		c.Voters(3)
+	})
+}
+
+// The node rejoins with a new replica and a new lease.
+func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		before := n.Get().OwnStatus()
+		n.Kill()
+		if err := c.Leader().Get().ForceRemove(t.Context(), n.Name); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range c.Leader().Get().Peers() {
+			if p.Node == n.Name {
+				t.Errorf("its replica is still there: %+v", p)
+			}
+		}
+		n.Start().Joined()
+		c.Until("it is another replica", func() bool {
+			now := n.Joined().OwnStatus()
+			return now.Server != before.Server && now.Lease != before.Lease && now.Lease != 0
+		})
+		c.Voters(3)
+	})
+}
+
+// A leader with a stuck disk steps down or stops. Every acknowledged room survives.
+func TestLeaderWithAStuckDisk(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Follower(), "a")
+		old := c.Leader()
 		var others []*clustertest.Node
 		for _, n := range c.All() {
-			if n != leader {
+			if n != old {
 				others = append(others, n)
 			}
 		}
-		// A backend at the leader would be gone with its lease.
-		register(t, others[0], fmt.Sprintf("a%d", round))
 		l := startLoad(t, 8, others...)
-		l.grow(c, 200)
-		leader.Kill()
-		l.grow(c, 200)
-		leader.Start().Joined()
-		l.grow(c, 50)
+		l.grow(c, 100)
+		began := time.Now()
+		old.Disk.Hang()
+		c.Until("another node leads", func() bool {
+			name, ok := others[0].Get().Leader()
+			return ok && name != old.Name
+		})
+		t.Logf("another node leads after %v", time.Since(began))
+		l.grow(c, 100)
+		old.Disk.Heal()
+		old.Restart().Joined()
 		l.end(t, c)
-	}
-}
-
-// TestAllKilledAndRestarted: the same table, and the index goes on.
-func TestAllKilledAndRestarted(t *testing.T) {
-	clustertest.Bubble(t, allKilledAndRestarted)
-}
-
-func allKilledAndRestarted(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Node("n1"), "a")
-	l := startLoad(t, 4, c.All()...)
-	l.grow(c, 200)
-	for _, n := range c.All() {
-		n.Kill()
-	}
-	l.stop()
-	l.all.Wait()
-	for _, n := range c.All() {
-		n.Start()
-	}
-	for _, n := range c.All() {
-		n.Joined()
-	}
-	register(t, c.Node("n1"), "b") // the lease that held a may be over by now
-	p := create(t, c.Node("n2"))
-	for _, epoch := range l.acked {
-		if p.Epoch <= epoch {
-			t.Fatalf("epoch %d after epoch %d", p.Epoch, epoch)
-		}
-	}
-	l.end(t, c)
-}
-
-// TestSilentNodeLosesItsLease: and comes back with another one, its backends being gone.
-func TestSilentNodeLosesItsLease(t *testing.T) {
-	clustertest.Bubble(t, silentNodeLosesItsLease)
-}
-
-func silentNodeLosesItsLease(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Follower()
-	before := n.Get().Node()
-	at := register(t, n, "a")
-	p := create(t, n)
-	c.Net.Partition([]string{n.Name})
-	leader := c.Leader()
-	c.Until("its lease is over", func() bool {
-		_, open := leader.Get().Table().Lease(before)
-		return !open
 	})
-	if _, held := n.Get().LeaseUntil(); held {
-		t.Error("a node holds a lease that has ended")
-	}
-	if row, _ := leader.Get().Table().Lookup(app, p.Room); !row.Free || row.Backend != at.Backend {
-		t.Errorf("row of a backend whose node is gone: %+v", row)
-	}
-	c.Heal()
-	c.Until("it has another lease", func() bool { s := n.Joined().Node(); return s != before && s != 0 })
 }
 
-// TestRevokedNodeIsOut for good, and its Run returns.
-func TestRevokedNodeIsOut(t *testing.T) {
-	clustertest.Bubble(t, revokedNodeIsOut)
-}
-
-func revokedNodeIsOut(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Follower()
-	began := time.Now()
-	if err := c.Leader().Get().Revoke(t.Context(), n.Name); err != nil {
-		t.Fatal(err)
-	}
-	c.Until("its replica is removed", func() bool { return len(c.Leader().Get().Peers()) == 2 })
-	t.Logf("out after %v", time.Since(began))
-	if err := n.Ended(); !errors.Is(err, cluster.ErrRevoked) || strings.Contains(err.Error(), "force") {
-		t.Fatalf("ended with %v", err)
-	}
-	t.Logf("ended by itself after %v", time.Since(began))
-}
-
-// TestLeaveShrinksTheVoters: a node that leaves is gone at once, and asks for --join when it is started again.
-func TestLeaveShrinksTheVoters(t *testing.T) {
-	clustertest.Bubble(t, leaveShrinksTheVoters)
-}
-
-func leaveShrinksTheVoters(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Leader()
-	lease := n.Get().Node()
-	if err := n.Get().Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	n.Crash()
-	c.Voters(1)
-	leader := c.Leader().Get()
-	if _, open := leader.Table().Lease(lease); open {
-		t.Error("the lease of a node that has left is open")
-	}
-	for _, m := range leader.Members() {
-		if m.Node == n.Name && m.Status == "live" {
-			t.Errorf("a node that has left is listed as %+v", m)
-		}
-	}
-	join := n.Join
-	n.Join = nil
-	if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "--join") {
-		t.Fatalf("started again: %v", err)
-	}
-	n.Join = append(join, c.Leader().Host.Addr(clustertest.NodePort))
-	n.Start().Joined()
-	c.Voters(3)
-}
-
-// TestForceRemovedNodeComesBackAsANewOne with another replica and another lease.
-func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
-	clustertest.Bubble(t, forceRemovedNodeComesBackAsANewOne)
-}
-
-func forceRemovedNodeComesBackAsANewOne(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Follower()
-	before := n.Get().OwnStatus()
-	n.Kill()
-	if err := c.Leader().Get().ForceRemove(t.Context(), n.Name); err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range c.Leader().Get().Peers() {
-		if p.Node == n.Name {
-			t.Errorf("its replica is still there: %+v", p)
-		}
-	}
-	n.Start().Joined()
-	c.Until("it is another replica", func() bool {
-		now := n.Joined().OwnStatus()
-		return now.Server != before.Server && now.Lease != before.Lease && now.Lease != 0
-	})
-	c.Voters(3)
-}
-
-// TestLeaderWithAStuckDisk hands over or gives up, and nothing acknowledged is lost.
-func TestLeaderWithAStuckDisk(t *testing.T) {
-	clustertest.Bubble(t, leaderWithAStuckDisk)
-}
-
-func leaderWithAStuckDisk(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Follower(), "a")
-	old := c.Leader()
-	var others []*clustertest.Node
-	for _, n := range c.All() {
-		if n != old {
-			others = append(others, n)
-		}
-	}
-	l := startLoad(t, 8, others...)
-	l.grow(c, 100)
-	began := time.Now()
-	old.Disk.Hang()
-	c.Until("another node leads", func() bool {
-		name, ok := others[0].Get().Leader()
-		return ok && name != old.Name
-	})
-	t.Logf("another node leads after %v", time.Since(began))
-	l.grow(c, 100)
-	old.Disk.Heal()
-	old.Restart().Joined()
-	l.end(t, c)
-}
-
-// TestSnapshotIsSavedAndRestored into a stopped node, of which the others then get it.
+// A snapshot is restored on a stopped node, which then replicates it to the others.
 func TestSnapshotIsSavedAndRestored(t *testing.T) {
-	clustertest.Bubble(t, snapshotIsSavedAndRestored)
-}
-
-func snapshotIsSavedAndRestored(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	for range 20 {
-		create(t, c.Leader())
-	}
-	c.Same()
-	var saved bytes.Buffer
-	if _, err := c.Follower().Get().SnapshotSave(&saved); err != nil {
-		t.Fatal(err)
-	}
-	info, err := cluster.InspectSnapshot(bytes.NewReader(saved.Bytes()))
-	if err != nil || info.Stats.Rows != 20 {
-		t.Fatalf("%+v, %v", info, err)
-	}
-	for range 5 {
-		create(t, c.Leader())
-	}
-	n := c.Node("n3")
-	if err := n.Get().Revoke(t.Context(), "n2"); err != nil {
-		t.Fatal(err)
-	}
-	c.Until("n3 knows that n2 was revoked", func() bool {
-		info, _ := n.Get().Table().NodeInfo("n2")
-		return info.Revoked
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		for range 20 {
+			create(t, c.Leader())
+		}
+		c.Same()
+		var saved bytes.Buffer
+		if _, err := c.Follower().Get().SnapshotSave(&saved); err != nil {
+			t.Fatal(err)
+		}
+		info, err := cluster.InspectSnapshot(bytes.NewReader(saved.Bytes()))
+		if err != nil || info.Stats.Rows != 20 {
+			t.Fatalf("%+v, %v", info, err)
+		}
+		for range 5 {
+			create(t, c.Leader())
+		}
+		n := c.Node("n3")
+		if err := n.Get().Revoke(t.Context(), "n2"); err != nil {
+			t.Fatal(err)
+		}
+		c.Until("n3 knows that n2 was revoked", func() bool {
+			info, _ := n.Get().Table().NodeInfo("n2")
+			return info.Revoked
+		})
+		for _, n := range c.All() {
+			n.Kill()
+		}
+		if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes()[:saved.Len()-1])); err == nil {
+			t.Fatal("half a snapshot was restored")
+		}
+		report, err := cluster.RestoreSnapshot(n.Dir, &saved)
+		if err != nil || len(report.Revoked) > 0 || !slices.Equal(report.Readmitted, []string{"n2"}) {
+			t.Fatalf("%+v, %v", report, err)
+		}
+		n.Start().Joined()
+		if rows := n.Get().Table().Stats().Rows; rows != 20 {
+			t.Fatalf("%d rows", rows)
+		}
+		generation := n.Get().Table().Generation()
+		if generation != report.Generation {
+			t.Errorf("generation %d, not %d as the restore said", generation, report.Generation)
+		}
+		for _, name := range []string{"n1", "n2"} {
+			other := c.Node(name)
+			other.Join = []string{n.Host.Addr(clustertest.NodePort)} // otherwise the old cluster's only voter would continue alone
+			other.Start()
+			c.Until(name+" follows", func() bool { return other.Joined().Table().Generation() == generation })
+		}
+		c.Same()
 	})
-	for _, n := range c.All() {
-		n.Kill()
-	}
-	if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes()[:saved.Len()-1])); err == nil {
-		t.Fatal("half a snapshot was restored")
-	}
-	report, err := cluster.RestoreSnapshot(n.Dir, &saved)
-	if err != nil || len(report.Revoked) > 0 || !slices.Equal(report.Readmitted, []string{"n2"}) {
-		t.Fatalf("%+v, %v", report, err)
-	}
-	n.Start().Joined()
-	if rows := n.Get().Table().Stats().Rows; rows != 20 {
-		t.Fatalf("%d rows", rows)
-	}
-	generation := n.Get().Table().Generation()
-	if generation != report.Generation {
-		t.Errorf("generation %d, not %d as the restore said", generation, report.Generation)
-	}
-	for _, name := range []string{"n1", "n2"} {
-		other := c.Node(name)
-		other.Join = []string{n.Host.Addr(clustertest.NodePort)} // or it is the only voter of what there was, and goes on alone
-		other.Start()
-		c.Until(name+" follows", func() bool { return other.Joined().Table().Generation() == generation })
-	}
-	c.Same()
 }
 
-// TestSnapshotIsRestoredOnANodeThatHasLeft: it may be the only machine that is there.
+// A node that has left may be the only machine available for a restore.
 func TestSnapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
-	clustertest.Bubble(t, snapshotIsRestoredOnANodeThatHasLeft)
-}
-
-func snapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	p := create(t, c.Leader())
-	var saved bytes.Buffer
-	if _, err := c.Leader().Get().SnapshotSave(&saved); err != nil {
-		t.Fatal(err)
-	}
-	n := c.Node("n3")
-	if err := n.Get().Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range c.All() {
-		n.Crash()
-	}
-	if _, err := cluster.RestoreSnapshot(n.Dir, &saved); err != nil {
-		t.Fatal(err)
-	}
-	n.Join = nil
-	if _, ok := n.Start().Joined().Table().Lookup(app, p.Room); !ok {
-		t.Error("a room is lost")
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		p := create(t, c.Leader())
+		var saved bytes.Buffer
+		if _, err := c.Leader().Get().SnapshotSave(&saved); err != nil {
+			t.Fatal(err)
+		}
+		n := c.Node("n3")
+		if err := n.Get().Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.All() {
+			n.Crash()
+		}
+		if _, err := cluster.RestoreSnapshot(n.Dir, &saved); err != nil {
+			t.Fatal(err)
+		}
+		n.Join = nil
+		if _, ok := n.Start().Joined().Table().Lookup(app, p.Room); !ok {
+			t.Error("a room is lost")
+		}
+	})
 }
 
 func registered(t testing.TB, c *clustertest.Cluster, n *clustertest.Node) *clustertest.Node {
@@ -387,181 +369,170 @@ func registered(t testing.TB, c *clustertest.Cluster, n *clustertest.Node) *clus
 	return n
 }
 
-// TestStatusOfEveryNodeFromAnyNode, also if two nodes cannot reach each other. The leader reaches all three, so every lease stays
+// Status lists every node even if two of them cannot reach each other. The leader reaches all three, so every lease stays
 // open.
 func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
-	clustertest.Bubble(t, statusOfEveryNodeFromAnyNode)
-}
-
-func statusOfEveryNodeFromAnyNode(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	leader := c.Leader()
-	others := slices.DeleteFunc(c.All(), func(n *clustertest.Node) bool { return n == leader })
-	c.Net.Cut(others[0].Name, others[1].Name)
-	for _, n := range c.All() {
-		silent := map[*clustertest.Node]string{others[0]: others[1].Name, others[1]: others[0].Name}[n]
-		c.Until(n.Name+" knows how every node is", func() bool {
-			list := n.Get().Status(t.Context())
-			return len(list) == 3 && !slices.ContainsFunc(list, func(st cluster.NodeStatus) bool {
-				if st.Node == silent {
-					return st.Error == ""
-				}
-				return st.Error != "" || st.Leader == "" || st.LeaseLeft <= 0 || st.Role != "voter"
-			})
-		})
-	}
-}
-
-// TestKeyIsRotatedUnderLoad: no create fails, and every step waits for all nodes.
-func TestKeyIsRotatedUnderLoad(t *testing.T) {
-	clustertest.Bubble(t, keyIsRotatedUnderLoad)
-}
-
-func keyIsRotatedUnderLoad(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	c.OwnKeys = true
-	for _, name := range []string{"n1", "n2", "n3"} {
-		c.Add(name, "eu").Start().Joined()
-	}
-	c.Voters(3)
-	register(t, c.Node("n1"), "a")
-	l := startLoad(t, 4, c.All()...)
-	at, ctx := c.Node("n2").Get(), t.Context()
-	first := c.Node("n1").Keys().Primary().ID()
-	id, err := at.KeyAdd(ctx, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := at.KeyDrop(ctx, first); err == nil {
-		t.Error("a key was dropped that all encrypt with")
-	}
-	if err := at.KeyUse(ctx, id); err != nil {
-		t.Fatal(err)
-	}
-	if err := at.KeyDrop(ctx, first); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range c.All() {
-		if list := n.Keys().List(); len(list) != 1 || list[0].ID != id || !list[0].Primary {
-			t.Errorf("%s has %v", n.Name, list)
-		}
-	}
-	l.grow(c, 200)
-	if l.unknown > 0 {
-		t.Errorf("%d creates of which nobody knows", l.unknown)
-	}
-	l.end(t, c)
-	c.Until("gossip knows all", func() bool {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		leader := c.Leader()
+		others := slices.DeleteFunc(c.All(), func(n *clustertest.Node) bool { return n == leader })
+		c.Net.Cut(others[0].Name, others[1].Name)
 		for _, n := range c.All() {
-			for _, m := range n.Get().Members() {
-				if m.Status != "live" {
-					return false
-				}
-			}
+			silent := map[*clustertest.Node]string{others[0]: others[1].Name, others[1]: others[0].Name}[n]
+			c.Until(n.Name+" knows how every node is", func() bool {
+				list := n.Get().Status(t.Context())
+				return len(list) == 3 && !slices.ContainsFunc(list, func(st cluster.NodeStatus) bool {
+					if st.Node == silent {
+						return st.Error == ""
+					}
+					return st.Error != "" || st.Leader == "" || st.LeaseLeft <= 0 || st.Role != "voter"
+				})
+			})
 		}
-		return true
 	})
 }
 
-// TestTwoClustersRefuseEachOther: formed apart with one name and one key file, they stay apart, and a node with data that
-// is told to join the other one says what to do.
+// No create fails during a key rotation, and every step waits for all nodes.
+func TestKeyIsRotatedUnderLoad(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		c.OwnKeys = true
+		for _, name := range []string{"n1", "n2", "n3"} {
+			c.Add(name, "eu").Start().Joined()
+		}
+		c.Voters(3)
+		register(t, c.Node("n1"), "a")
+		l := startLoad(t, 4, c.All()...)
+		at, ctx := c.Node("n2").Get(), t.Context()
+		first := c.Node("n1").Keys().Primary().ID()
+		id, err := at.KeyAdd(ctx, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := at.KeyDrop(ctx, first); err == nil {
+			t.Error("a key was dropped that all encrypt with")
+		}
+		if err := at.KeyUse(ctx, id); err != nil {
+			t.Fatal(err)
+		}
+		if err := at.KeyDrop(ctx, first); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.All() {
+			if list := n.Keys().List(); len(list) != 1 || list[0].ID != id || !list[0].Primary {
+				t.Errorf("%s has %v", n.Name, list)
+			}
+		}
+		l.grow(c, 200)
+		if l.unknown > 0 {
+			t.Errorf("%d creates have an unknown outcome", l.unknown)
+		}
+		l.end(t, c)
+		c.Until("gossip knows all", func() bool {
+			for _, n := range c.All() {
+				for _, m := range n.Get().Members() {
+					if m.Status != "live" {
+						return false
+					}
+				}
+			}
+			return true
+		})
+	})
+}
+
+// Two clusters with the same name and key file never merge. A member of one that tries to join the other fails with
+// instructions.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
-	clustertest.Bubble(t, twoClustersRefuseEachOther)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		a, b := c.Add("a1", "eu"), c.Add("b1", "eu")
+		b.Join = nil
+		a.Start().Joined()
+		b.Start().Joined()
+		incarnation := b.Get().Table().Incarnation()
+		if incarnation == a.Get().Table().Incarnation() {
+			t.Fatal("one incarnation for two clusters")
+		}
+		b.Crash()
+		b.Join = []string{a.Host.Addr(clustertest.NodePort)}
+		b.Start()
+		err := b.Ended()
+		if err == nil || !strings.Contains(err.Error(), "--join") || !strings.Contains(err.Error(), "empty data directory") {
+			t.Fatalf("ended with %v", err)
+		}
+		b.Crash()
+		if _, known := a.Get().Table().NodeInfo("b1"); known {
+			t.Error("the name of a node that was refused is bound to its key")
+		}
+		join := b.Join
+		b.Join = nil
+		if b.Start().Joined().Table().Incarnation() != incarnation {
+			t.Error("it has another table now")
+		}
+		b.Crash()
+		b.Join, b.Dir = join, t.TempDir()
+		if b.Start().Joined().Table().Incarnation() == incarnation {
+			t.Error("with an empty directory it has not joined")
+		}
+	})
 }
 
-func twoClustersRefuseEachOther(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	a, b := c.Add("a1", "eu"), c.Add("b1", "eu")
-	b.Join = nil
-	a.Start().Joined()
-	b.Start().Joined()
-	incarnation := b.Get().Table().Incarnation()
-	if incarnation == a.Get().Table().Incarnation() {
-		t.Fatal("one incarnation for two clusters")
-	}
-	b.Crash()
-	b.Join = []string{a.Host.Addr(clustertest.NodePort)}
-	b.Start()
-	err := b.Ended()
-	if err == nil || !strings.Contains(err.Error(), "--join") || !strings.Contains(err.Error(), "empty data directory") {
-		t.Fatalf("ended with %v", err)
-	}
-	b.Crash()
-	if _, known := a.Get().Table().NodeInfo("b1"); known {
-		t.Error("the name of a node that was refused is bound to its key")
-	}
-	join := b.Join
-	b.Join = nil
-	if b.Start().Joined().Table().Incarnation() != incarnation {
-		t.Error("it has another table now")
-	}
-	b.Crash()
-	b.Join, b.Dir = join, t.TempDir()
-	if b.Start().Joined().Table().Incarnation() == incarnation {
-		t.Error("with an empty directory it has not joined")
-	}
-}
-
-// TestFlippedBitIsFetchedAnew: a damaged log is never served in a cluster of several; the node gets everything from the
-// others, as a new replica.
-func TestFlippedBitIsFetchedAnew(t *testing.T) {
-	clustertest.Bubble(t, flippedBitIsFetchedAnew)
-}
-
-func flippedBitIsFetchedAnew(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	for range 50 {
-		create(t, c.Leader())
-	}
-	n := c.Follower()
-	before := n.Get().OwnStatus().Server
-	n.Kill()
-	n.FlipBit("log-*", 200)
-	n.Start().Joined()
-	if now := n.Get().OwnStatus().Server; now == before {
-		t.Errorf("it is still replica %s", now)
-	}
-	c.Same()
-	c.Voters(3)
-}
-
-// TestRecoverAfterTwoOfThreeVoters: the third begins a new generation; the others, when they are back, follow it.
-func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
-	clustertest.Bubble(t, recoverAfterTwoOfThreeVoters)
-}
-
-func recoverAfterTwoOfThreeVoters(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	register(t, c.Leader(), "a")
-	for range 20 {
-		create(t, c.Leader())
-	}
-	c.Same()
-	for _, n := range c.All() {
+// A node with a corrupt log rejoins as a new replica and fetches the table from its peers.
+func TestCorruptLogIsRefetched(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		for range 50 {
+			create(t, c.Leader())
+		}
+		n := c.Follower()
+		before := n.Get().OwnStatus().Server
 		n.Kill()
-	}
-	kept := c.Node("n2")
-	report, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir})
-	if err != nil || report.NewGeneration != 0 || report.Index == 0 {
-		t.Fatalf("%+v, %v", report, err)
-	}
-	if report, err = cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil || report.NewGeneration <= report.Generation {
-		t.Fatalf("%+v, %v", report, err)
-	}
-	kept.Start().Joined()
-	table := kept.Get().Table()
-	if table.Generation() != report.NewGeneration || table.Stats().Rows != 20 {
-		t.Fatalf("generation %d with %d rows", table.Generation(), table.Stats().Rows)
-	}
-	for _, name := range []string{"n1", "n3"} {
-		n := c.Node(name)
-		n.Start()
-		c.Until(name+" follows", func() bool { return n.Joined().Table().Generation() == report.NewGeneration })
-	}
-	c.Same()
-	c.Voters(3)
+		n.FlipBit("log-*", 200)
+		n.Start().Joined()
+		if now := n.Get().OwnStatus().Server; now == before {
+			t.Errorf("it is still replica %s", now)
+		}
+		c.Same()
+		c.Voters(3)
+	})
+}
+
+// The surviving voter starts a new generation, and the others join it when they return.
+func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		register(t, c.Leader(), "a")
+		for range 20 {
+			create(t, c.Leader())
+		}
+		c.Same()
+		for _, n := range c.All() {
+			n.Kill()
+		}
+		kept := c.Node("n2")
+		report, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir})
+		if err != nil || report.NewGeneration != 0 || report.Index == 0 {
+			t.Fatalf("%+v, %v", report, err)
+		}
+		if report, err = cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil || report.NewGeneration <= report.Generation {
+			t.Fatalf("%+v, %v", report, err)
+		}
+		kept.Start().Joined()
+		table := kept.Get().Table()
+		if table.Generation() != report.NewGeneration || table.Stats().Rows != 20 {
+			t.Fatalf("generation %d with %d rows", table.Generation(), table.Stats().Rows)
+		}
+		for _, name := range []string{"n1", "n3"} {
+			n := c.Node(name)
+			n.Start()
+			c.Until(name+" follows", func() bool { return n.Joined().Table().Generation() == report.NewGeneration })
+		}
+		c.Same()
+		c.Voters(3)
+	})
 }

@@ -13,7 +13,7 @@ import (
 // sweepInterval replaces the default of a minute, because simulating idle nodes costs processor time.
 const sweepInterval = 10 * time.Second
 
-// serverOf is the replica of a node as the leader has it, "" if it has none.
+// serverOf returns a node's server ID in the leader's configuration, or "".
 func serverOf(c *clustertest.Cluster, node string) string {
 	for _, p := range c.Leader().Get().Peers() {
 		if p.Node == node {
@@ -23,84 +23,79 @@ func serverOf(c *clustertest.Cluster, node string) string {
 	return ""
 }
 
-// TestNodeThatIsGoneForLongIsRemoved. A new leader continues to count where the last one was.
+// A change of leader does not restart the time until the removal.
 func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
-	clustertest.Bubble(t, nodeThatIsGoneForLongIsRemoved)
-}
-
-func nodeThatIsGoneForLongIsRemoved(t *testing.T) {
-	const limit = time.Minute
-	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.ForgetAfter, cfg.SweepInterval = limit, time.Second }
-	for _, name := range []string{"n1", "n2", "n3", "n4"} {
-		c.Add(name, "eu").Start().Joined()
-	}
-	c.Voters(3)
-	n := c.Follower()
-	n.Kill()
-	began := time.Now()
-	time.Sleep(limit / 3)
-	c.Leader().Restart().Joined()
-	time.Sleep(time.Until(began.Add(limit)))
-	if serverOf(c, n.Name) == "" {
-		t.Fatal("it was removed before its time")
-	}
-	c.Until("it is removed", func() bool { return serverOf(c, n.Name) == "" })
-	if took := time.Since(began); took >= limit+limit/3 {
-		t.Errorf("removed after %v: the new leader has restarted the count", took)
-	}
-	if s := statusOf(c.Leader().Get().Members(), n.Name); s != "" {
-		t.Errorf("a node that was removed is listed as %s", s)
-	}
-	if !strings.Contains(c.Log(), "has had no lease for too long") {
-		t.Error("the log does not say why")
-	}
-	n.Start().Joined() // as a new replica
-}
-
-// TestNodesMayComeBackAfterTheClusterWasStopped for days: those that were gone before have some minutes. One of three voters is never
-// removed.
-func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
-	clustertest.Bubble(t, nodesMayComeBackAfterTheClusterWasStopped)
-}
-
-func nodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
-	c := clustertest.Form(t, 4)
-	c.Voters(3)
-	var voters, others []*clustertest.Node
-	for _, n := range c.All() {
-		if isVoter(c, n.Name) {
-			voters = append(voters, n)
-		} else {
-			others = append(others, n)
+	clustertest.Bubble(t, func(t *testing.T) {
+		const limit = time.Minute
+		c := clustertest.NewCluster(t)
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.ForgetAfter, cfg.SweepInterval = limit, time.Second }
+		for _, name := range []string{"n1", "n2", "n3", "n4"} {
+			c.Add(name, "eu").Start().Joined()
 		}
-	}
-	late, voter := others[0], voters[2]
-	for _, n := range []*clustertest.Node{late, voter} { // in this order, so that the voter is not replaced
+		c.Voters(3)
+		n := c.Follower()
 		n.Kill()
-		c.Until("its lease is over", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
-	}
-	server := serverOf(c, late.Name)
-	for _, n := range voters[:2] {
-		n.Kill()
-	}
-	time.Sleep(48 * time.Hour)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.SweepInterval = sweepInterval }
-	for _, n := range voters[:2] {
-		n.Start()
-	}
-	c.Leader()
-	time.Sleep(4 * sweepInterval)
-	if got := serverOf(c, late.Name); got != server {
-		t.Fatalf("its replica is %q, was %q", got, server)
-	}
-	time.Sleep(3 * sweepInterval) // the leader waits for five sweeps after the first one
-	if got := serverOf(c, late.Name); got != "" {
-		t.Errorf("%s was not removed", got)
-	}
-	if !isVoter(c, voter.Name) {
-		t.Error("one of three voters was removed")
-	}
+		began := time.Now()
+		time.Sleep(limit / 3)
+		c.Leader().Restart().Joined()
+		time.Sleep(time.Until(began.Add(limit)))
+		if serverOf(c, n.Name) == "" {
+			t.Fatal("it was removed before its time")
+		}
+		c.Until("it is removed", func() bool { return serverOf(c, n.Name) == "" })
+		if took := time.Since(began); took >= limit+limit/3 {
+			t.Errorf("removed after %v: the new leader has restarted the count", took)
+		}
+		if s := statusOf(c.Leader().Get().Members(), n.Name); s != "" {
+			t.Errorf("a node that was removed is listed as %s", s)
+		}
+		if !strings.Contains(c.Log(), "has had no lease for too long") {
+			t.Error("the log does not say why")
+		}
+		n.Start().Joined() // as a new replica
+	})
+}
+
+// After a stop of two days, absent nodes get five sweeps to return. The leader never removes one of only three voters.
+func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 4)
+		c.Voters(3)
+		var voters, others []*clustertest.Node
+		for _, n := range c.All() {
+			if isVoter(c, n.Name) {
+				voters = append(voters, n)
+			} else {
+				others = append(others, n)
+			}
+		}
+		late, voter := others[0], voters[2]
+		for _, n := range []*clustertest.Node{late, voter} { // in this order, so that the voter is not replaced
+			n.Kill()
+			c.Until("its lease has ended", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
+		}
+		server := serverOf(c, late.Name)
+		for _, n := range voters[:2] {
+			n.Kill()
+		}
+		time.Sleep(48 * time.Hour)
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.SweepInterval = sweepInterval }
+		for _, n := range voters[:2] {
+			n.Start()
+		}
+		c.Leader()
+		time.Sleep(4 * sweepInterval)
+		if got := serverOf(c, late.Name); got != server {
+			t.Fatalf("its replica is %q, was %q", got, server)
+		}
+		time.Sleep(3 * sweepInterval) // the leader waits for five sweeps after the first one
+		if got := serverOf(c, late.Name); got != "" {
+			t.Errorf("%s was not removed", got)
+		}
+		if !isVoter(c, voter.Name) {
+			t.Error("one of three voters was removed")
+		}
+	})
 }
 
 func isVoter(c *clustertest.Cluster, node string) bool {

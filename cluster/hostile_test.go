@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// other is a node that holds a certificate of the cluster, and does not mean well.
+// other is an authenticated but malicious node.
 var other = nodeport.Peer{Claims: nodeport.Claims{NodeID: "n2"}, KeyHash: [32]byte{2}}
 
 func TestANodeSpeaksForItselfOnly(t *testing.T) {
@@ -52,7 +52,7 @@ func TestANodeSpeaksForItselfOnly(t *testing.T) {
 	}
 }
 
-// refusesLinkOf says that a lease is the peer's, which it is not.
+// refusesLinkOf checks that the node rejects a link from a peer that claims another node's lease.
 func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 	r.t.Helper()
 	here, there := net.Pipe()
@@ -116,10 +116,10 @@ func TestAClusterIsFormedOnce(t *testing.T) {
 	}
 }
 
-// filesOf returns the files of a data directory, and those of them that others than their owner could open.
+// filesOf returns the files of a data directory, and those that other users could open.
 func filesOf(t *testing.T, dir string) (files, open []string) {
 	t.Helper()
-	shut := map[string]bool{} // folders that others cannot look into
+	shut := map[string]bool{} // directories that other users cannot enter
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -143,10 +143,10 @@ func filesOf(t *testing.T, dir string) (files, open []string) {
 	return files, open
 }
 
-// TestFilesOfTheClusterArePrivate: what a node writes is for its owner alone, and what is not, or is a link, is refused.
+// A node's files are accessible only to their owner. Open rejects wider permissions and symbolic links.
 func TestFilesOfTheClusterArePrivate(t *testing.T) {
 	dir, _ := kept(t)
-	if err := os.Chmod(dir, 0o755); err != nil { // as an operator may have made it
+	if err := os.Chmod(dir, 0o755); err != nil { // an operator may create the directory with this mode
 		t.Fatal(err)
 	}
 	files, open := filesOf(t, dir)

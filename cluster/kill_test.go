@@ -16,7 +16,7 @@ import (
 
 const childEnv = "TRUNKLINE_TEST_TABLE_DIR"
 
-// child creates rooms for ever and prints each one that was answered. It is the test binary, started again.
+// child runs in a subprocess. It creates rooms until it is killed, and prints each acknowledged one.
 func child(dir string) error {
 	l, err := Open(Config{DataDir: dir, NodeID: "n1", SnapshotBytes: 64 << 10})
 	if err != nil {
@@ -54,16 +54,15 @@ func child(dir string) error {
 	return nil
 }
 
-// TestKilledProcessKeepsWhatItAnswered: kill -9 in the middle of writing, five times over, with snapshots all the time.
-// Every create that was answered is there afterwards, with its epoch.
-func TestKilledProcessKeepsWhatItAnswered(t *testing.T) {
+// Every acknowledged create survives five SIGKILLs during writes and snapshots, and keeps its epoch.
+func TestKilledProcessKeepsAcknowledgedRooms(t *testing.T) {
 	if dir := os.Getenv(childEnv); dir != "" {
 		t.Fatal(child(dir))
 	}
 	dir := t.TempDir()
 	answered := map[wire.RoomID]wire.Epoch{}
 	for round := range 5 {
-		cmd := exec.Command(os.Args[0], "-test.run=^TestKilledProcessKeepsWhatItAnswered$")
+		cmd := exec.Command(os.Args[0], "-test.run=^TestKilledProcessKeepsAcknowledgedRooms$")
 		cmd.Env = append(os.Environ(), childEnv+"="+dir)
 		cmd.Stderr = os.Stderr
 		out, err := cmd.StdoutPipe()
@@ -84,7 +83,7 @@ func TestKilledProcessKeepsWhatItAnswered(t *testing.T) {
 			room, err := wire.ParseRoomID(text)
 			var epoch wire.Epoch
 			if _, serr := fmt.Sscan(number, &epoch); !ok || err != nil || serr != nil {
-				continue // a line that the kill cut off, or what the test runner says
+				continue // a truncated line, or output of the test runner
 			}
 			answered[room] = epoch
 		}

@@ -36,7 +36,7 @@ type Leader struct {
 	announce chan uint64 // passes the number of a committed batch to tickLoop
 	granter  granter
 
-	serversLock turn                 // serializes changes of the Raft configuration, and guards stableSince
+	serversLock contextMutex         // serializes changes of the Raft configuration, and guards stableSince
 	stableSince map[string]time.Time // start of uninterrupted contact, by server ID
 
 	batchesStarted, batches, commands, commandsRefused, leasesExpired atomic.Uint64

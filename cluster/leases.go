@@ -64,8 +64,8 @@ func (t Times) Validate() error {
 
 func (n *Node) times() Times { return TimesOf(n.state().Cluster.Profile) }
 
-// renewTime limits one renewal.
-const renewTime = 2 * time.Second
+// renewTimeout limits one renewal.
+const renewTimeout = 2 * time.Second
 
 type renewRequest struct {
 	Lease   wire.LeaseID `json:"lease"`
@@ -89,7 +89,7 @@ func (n *Node) renew(ctx context.Context, id wire.LeaseID) error {
 
 // renewOnce sends one renewal. It returns an error only if the lease has ended.
 func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, renewTime)
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	sent := n.cfg.Now()
 	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server}
@@ -120,7 +120,7 @@ func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.M
 	}
 	addrs := n.peerAddrs()
 	for _, i := range rand.Perm(len(addrs)) {
-		ctx, cancel := context.WithTimeout(ctx, renewTime)
+		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 		resp, err := method.Call(ctx, n.client, addrs[i], "", req)
 		cancel()
 		if err == nil || errors.Is(err, ErrLeaseOver) {

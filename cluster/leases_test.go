@@ -31,7 +31,7 @@ func TestUnsafeTimesAreRefused(t *testing.T) {
 		times := good
 		change(&times)
 		if err := times.Validate(); err == nil {
-			t.Errorf("%s: %+v is taken", name, times)
+			t.Errorf("%s: %+v is accepted", name, times)
 		}
 	}
 }
@@ -43,9 +43,8 @@ func leases(ids ...wire.LeaseID) (out []placement.Lease) {
 	return out
 }
 
-// TestHolderIsOverBeforeGranter: whatever is lost or late between them, a lease is not ended while its node holds it,
-// also when their clocks differ in rate.
-func TestHolderIsOverBeforeGranter(t *testing.T) {
+// The leader never ends a lease that its node still holds, despite delays and clock drift.
+func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 	times := TimesOf(placement.OneRegion)
 	start := time.Unix(0, 0)
 	for _, late := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second} {
@@ -56,7 +55,7 @@ func TestHolderIsOverBeforeGranter(t *testing.T) {
 		received := sent.Add(late)
 		r := g.receive(renewRequest{Lease: 1}, received)
 		if r == nil {
-			t.Fatal("a leader takes no renewal")
+			t.Fatal("the leader rejected a renewal")
 		}
 		resolveRenewals(g.takePending(), true)
 		if !<-r {
@@ -78,8 +77,8 @@ func TestHolderIsOverBeforeGranter(t *testing.T) {
 	}
 }
 
-// TestLateAnswerDoesNotShortenALease: answers overtake each other.
-func TestLateAnswerDoesNotShortenALease(t *testing.T) {
+// Responses to renewals may arrive out of order.
+func TestLateResponseDoesNotShortenALease(t *testing.T) {
 	var h leaseHolder
 	start := time.Unix(0, 0)
 	h.extend(start.Add(time.Second), time.Minute, 0)
@@ -89,12 +88,12 @@ func TestLateAnswerDoesNotShortenALease(t *testing.T) {
 	}
 }
 
-// TestNewLeaderExpiresNobodyAtOnce: it does not know when others were heard of.
-func TestNewLeaderExpiresNobodyAtOnce(t *testing.T) {
+// A new leader has no record of earlier renewals.
+func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
 	if g.receive(renewRequest{Lease: 1}, start) != nil {
-		t.Error("a renewal was taken before leading")
+		t.Error("a renewal was accepted before leading")
 	}
 	g.startTerm(leases(1, 2), start)
 	g.receive(renewRequest{Lease: 1}, start.Add(5*time.Second))
@@ -114,7 +113,7 @@ func TestNewLeaderExpiresNobodyAtOnce(t *testing.T) {
 	}
 }
 
-// TestLeaseThatIsBeingEndedIsGrantedNothing, even if its node is back before the entry that ends it is committed.
+// The leader rejects a renewal that arrives while it is committing the end of the lease.
 func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
@@ -124,9 +123,9 @@ func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 	if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 		t.Fatalf("ended %v, not the one that is silent", over)
 	}
-	for _, when := range []string{"once it is to be ended", "when the leader was held up"} {
+	for _, when := range []string{"once it is to be ended", "when the leader was paused"} {
 		if g.receive(renewRequest{Lease: 1}, now) != nil || g.receive(renewRequest{Lease: 2}, now) == nil {
-			t.Errorf("%s: a renewal was taken for lease 1, or none for lease 2", when)
+			t.Errorf("%s: a renewal was accepted for lease 1, or none for lease 2", when)
 		}
 		if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 			t.Errorf("%s: ended %v", when, over)
@@ -134,13 +133,13 @@ func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 		now = now.Add(time.Minute)
 		g.renewAll(now)
 	}
-	g.startTerm(leases(1, 2), now) // in another term it is known whether it was ended
+	g.startTerm(leases(1, 2), now) // by the next term the table shows whether the lease has ended
 	if g.receive(renewRequest{Lease: 1}, now) == nil {
 		t.Error("a lease that was not ended cannot be renewed")
 	}
 }
 
-// TestDeadLeasesEndTogether in one entry, so that none waits for the commits of the others.
+// Overdue leases end in one entry, so that none waits for the commits of the others.
 func TestDeadLeasesEndTogether(t *testing.T) {
 	n := start(t, Config{})
 	var ids []wire.LeaseID
@@ -157,7 +156,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 		n.leader.granter.leases[id] = leaseState{renewed: n.cfg.Now().Add(-n.times().Dead)}
 	}
 	n.leader.granter.mu.Unlock()
-	for open := true; open; { // the leader looks once a second
+	for open := true; open; { // the leader checks once a second
 		changed := n.table.Changed()
 		_, first := n.table.Lease(ids[0])
 		_, last := n.table.Lease(ids[len(ids)-1])
@@ -170,7 +169,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 	}
 }
 
-// TestLeaseOpenedWhileLeading counts from when the leader first sees it.
+// A new lease counts from the leader's first check that sees it.
 func TestLeaseOpenedWhileLeading(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
@@ -184,7 +183,7 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 	}
 }
 
-// TestRenewalsOfALostLeadershipAreNotGranted, nor those received after a tick was proposed.
+// A tick grants only the renewals received before it. The end of the term rejects the rest.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
@@ -203,12 +202,12 @@ func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	}
 	g.endTerm()
 	if <-late {
-		t.Error("granted by who does not lead any more")
+		t.Error("granted after the term ended")
 	}
 }
 
-// A renewal that came in just before its lease was ended must not be granted by the tick behind that.
-func TestARenewalIsNotGrantedOnceItsLeaseIsOver(t *testing.T) {
+// A tick must not grant a pending renewal whose lease has ended meanwhile.
+func TestRenewalOfAnEndedLeaseIsRejected(t *testing.T) {
 	n := start(t, Config{NodeID: "a"})
 	for range 20 {
 		opened, err := n.commit(t.Context(), &placement.OpenLease{NodeID: "b"})

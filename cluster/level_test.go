@@ -23,11 +23,11 @@ type laterCommand struct{ placement.PutRecord }
 
 func (*laterCommand) NeedsLevel() uint16 { return newLevel }
 
-func askLater(t *testing.T, c *clustertest.Cluster) error {
+func commitLater(t *testing.T, c *clustertest.Cluster) error {
 	return cluster.Commit(t.Context(), c.Leader().Get(), &laterCommand{placement.PutRecord{Name: "later"}})
 }
 
-// versions returns a function that starts a node, or restarts it, with a program of some level. The leader raises the level at its
+// versions returns a function that starts or restarts a node with a given feature level. The leader raises the level at its
 // second sweep.
 func versions(c *clustertest.Cluster, snapshotBytes int64) func(*clustertest.Node, uint16) *clustertest.Node {
 	var levels sync.Map
@@ -44,30 +44,28 @@ func versions(c *clustertest.Cluster, snapshotBytes int64) func(*clustertest.Nod
 }
 
 func TestLevelIsRaisedWhenEveryNodeKnowsIt(t *testing.T) {
-	clustertest.Bubble(t, levelIsRaisedWhenEveryNodeKnowsIt)
-}
-
-func levelIsRaisedWhenEveryNodeKnowsIt(t *testing.T) {
-	c := clustertest.Form(t, 2)
-	start, leader, other := versions(c, 0), c.Leader(), c.Follower()
-	stays := func(why string, sweeps time.Duration) {
-		t.Helper()
-		time.Sleep(sweeps * sweepInterval)
-		if err := askLater(t, c); err == nil || !strings.Contains(err.Error(), "needs feature level") {
-			t.Fatalf("a command of the next level while %s: %v", why, err)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		start, leader, other := versions(c, 0), c.Leader(), c.Follower()
+		stays := func(why string, sweeps time.Duration) {
+			t.Helper()
+			time.Sleep(sweeps * sweepInterval)
+			if err := commitLater(t, c); err == nil || !strings.Contains(err.Error(), "needs feature level") {
+				t.Fatalf("a command of the next level while %s: %v", why, err)
+			}
 		}
-	}
-	start(leader, newLevel).Joined()
-	time.Sleep(sweepInterval / 10) // places the following steps between sweeps
-	stays("a node is old", 2)
-	other.Kill()
-	stays("a node is down", 2)
-	start(other, newLevel).Joined()
-	stays("the operator may still go back", 1)
-	c.Until("the level is raised", func() bool { return other.Get().Table().Level() == newLevel })
-	if err := askLater(t, c); err != nil {
-		t.Error(err)
-	}
+		start(leader, newLevel).Joined()
+		time.Sleep(sweepInterval / 10) // places the following steps between sweeps
+		stays("a node is old", 2)
+		other.Kill()
+		stays("a node is down", 2)
+		start(other, newLevel).Joined()
+		stays("the operator may still go back", 1)
+		c.Until("the level is raised", func() bool { return other.Get().Table().Level() == newLevel })
+		if err := commitLater(t, c); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestOldVersionCannotJoin(t *testing.T) {
@@ -86,7 +84,7 @@ func TestOldVersionCannotJoin(t *testing.T) {
 	})
 }
 
-// TestOldVersionLeavesNewerDataAlone: neither a start nor `recover` changes it, whether the level is in the log or in a snapshot.
+// An old version changes newer data neither at its start nor in Recover. This holds for logs and for snapshots.
 func TestOldVersionLeavesNewerDataAlone(t *testing.T) {
 	for name, snapshotBytes := range map[string]int64{"log": 0, "snapshot": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -113,7 +111,7 @@ func oldVersionLeavesNewerDataAlone(t *testing.T, snapshotBytes int64) {
 	}
 }
 
-// TestSnapshotLeadsBackToTheOldVersion, also one that the new version has saved before it raised the level.
+// The old version can restore a snapshot that the new version saved before raising the level.
 func TestSnapshotLeadsBackToTheOldVersion(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

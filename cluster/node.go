@@ -77,7 +77,7 @@ func newNode(cfg Config) *Node {
 	p := &Proposer{node: n, table: n.table, log: n.log, stopped: n.stopped}
 	l := &Leader{
 		cfg: &n.cfg, log: n.log, node: n, table: n.table, replica: n.replica.Load, proposer: p,
-		announce: make(chan uint64, 1), serversLock: make(turn, 1),
+		announce: make(chan uint64, 1), serversLock: make(contextMutex, 1),
 	}
 	p.forwards = batcher{flush: p.forward, slots: maxForwards, maxBytes: maxForwardBytes}
 	l.commits = batcher{flush: l.commitBatch, slots: 1, maxBytes: maxBatchBytes}
@@ -106,10 +106,10 @@ var (
 // new Node to rejoin.
 var ErrLeaseOver error = coded(codeLeaseOver, "the cluster has ended this node's lease")
 
-// turn is a mutex whose waiters can give up when their context ends.
-type turn chan struct{}
+// contextMutex is a mutex whose waiters can give up when their context ends.
+type contextMutex chan struct{}
 
-func (m turn) await(ctx context.Context) (unlock func(), err error) {
+func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
 	select {
 	case m <- struct{}{}:
 		return func() { <-m }, nil

@@ -15,17 +15,17 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// memberlist gives nothing to wait for its last probe by.
+// The last probe of memberlist outlives its shutdown.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
 var app = wire.AppIDOf("secret")
 
-// node is Node under a name that leaves its method Node to be called where it is embedded.
+// node is an alias for embedding. A field named Node would hide the method Node.
 type node = Node
 
-// running is a Node that is being run until the test ends, or stop is called.
+// running is a Node that runs until the test ends or stop is called.
 type running struct {
 	*node
 	t    testing.TB
@@ -155,7 +155,7 @@ func TestCreatePlaceAndForget(t *testing.T) {
 		t.Fatalf("row of a created room: %+v", row)
 	}
 	l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
-	l.ok(l.Firm(ctx, app, p.Room, p.Epoch)) // twice is fine
+	l.ok(l.Firm(ctx, app, p.Room, p.Epoch)) // idempotent
 	l.want(placement.ErrStale, l.Firm(ctx, app, p.Room, p.Epoch+1))
 	l.want(placement.ErrStale, l.Remove(ctx, app, p.Room, p.Epoch)) // a firm row stays
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
@@ -164,7 +164,7 @@ func TestCreatePlaceAndForget(t *testing.T) {
 		t.Fatalf("placing a room that has an owner gave %+v", row)
 	}
 	l.ok(l.Release(ctx, app, p.Room, p.Epoch))
-	l.ok(l.Release(ctx, app, p.Room, p.Epoch)) // gone already
+	l.ok(l.Release(ctx, app, p.Room, p.Epoch)) // idempotent
 
 	row, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
 	l.ok(err)
@@ -186,7 +186,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 	b := l.legacy("b")
 	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, a.Gen+1))
 	l.ok(l.Gone(ctx, a.Backend, a.Gen))
-	l.ok(l.Gone(ctx, a.Backend, a.Gen)) // twice is fine
+	l.ok(l.Gone(ctx, a.Backend, a.Gen)) // idempotent
 	if row := l.row(p.Room); !row.Free {
 		t.Fatalf("row of a backend that is gone: %+v", row)
 	}
@@ -196,7 +196,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 		t.Fatalf("moved row: %+v", row)
 	}
 
-	// Back under its name it is another backend, and tainted for the room: not chosen while c lives.
+	// The returning backend gets a new ID. Its name is the room's taint, so the leader prefers c.
 	again := l.legacy("a")
 	if again.Backend == a.Backend {
 		t.Fatal("a backend that was gone came back as itself")
@@ -221,7 +221,7 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	a := l.legacy("a")
 	p := l.create()
 
-	// A legacy newcomer needs to know whom it replaces.
+	// A legacy backend must name the attachment that it replaces.
 	req := placement.RegisterRequest{App: app, BackendName: "a"}
 	_, err := l.Register(ctx, req)
 	l.want(placement.ErrHeld, err)
@@ -238,11 +238,11 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	if row := l.row(p.Room); row.Gen != 2 || row.Epoch != p.Epoch || row.Free {
 		t.Fatalf("row after its backend attached again: %+v", row)
 	}
-	_, err = l.Register(ctx, req) // an older expectation
+	_, err = l.Register(ctx, req) // names a stale attachment
 	l.want(placement.ErrHeld, err)
-	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // the old attachment's end
+	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // names a stale attachment
 
-	// Native: the same incarnation is the same process, another one another backend.
+	// The incarnation identifies a native backend.
 	n := l.native("a", 1)
 	if m := l.native("a", 1); m.Backend != n.Backend || m.Gen != 2 || !m.Again {
 		t.Fatalf("same incarnation attached as %+v, was %+v", m, n)
@@ -252,18 +252,18 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	}
 }
 
-func TestRegisterRefusesNonsense(t *testing.T) {
+func TestRegisterRejectsInvalidRequests(t *testing.T) {
 	l := start(t, Config{})
 	for name, r := range map[string]placement.RegisterRequest{
-		"no name":              {App: app},
-		"a long name":          {App: app, BackendName: strings.Repeat("x", placement.MaxBackendName+1)},
-		"long region":          {App: app, BackendName: "a", Region: strings.Repeat("x", placement.MaxRegion+1)},
-		"native, no life":      {App: app, BackendName: "a", Native: true},
-		"legacy with a life":   {App: app, BackendName: "a", Incarnation: [16]byte{1}},
-		"login not an object":  {App: app, BackendName: "a", Login: []byte(`[1]`)},
-		"login not JSON":       {App: app, BackendName: "a", Login: []byte(`{`)},
-		"login of 1 MiB":       {App: app, BackendName: "a", Login: []byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`)},
-		"login of 16 KiB and1": {App: app, BackendName: "a", Login: []byte(`{"a":"` + strings.Repeat("x", 16<<10-7) + `"}`)},
+		"no name":                    {App: app},
+		"a long name":                {App: app, BackendName: strings.Repeat("x", placement.MaxBackendName+1)},
+		"long region":                {App: app, BackendName: "a", Region: strings.Repeat("x", placement.MaxRegion+1)},
+		"native without incarnation": {App: app, BackendName: "a", Native: true},
+		"legacy with incarnation":    {App: app, BackendName: "a", Incarnation: [16]byte{1}},
+		"login not an object":        {App: app, BackendName: "a", Login: []byte(`[1]`)},
+		"login not JSON":             {App: app, BackendName: "a", Login: []byte(`{`)},
+		"login of 1 MiB":             {App: app, BackendName: "a", Login: []byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`)},
+		"login of 16 KiB and1":       {App: app, BackendName: "a", Login: []byte(`{"a":"` + strings.Repeat("x", 16<<10-7) + `"}`)},
 	} {
 		if _, err := l.Register(t.Context(), r); err == nil {
 			t.Errorf("%s was registered", name)
@@ -286,11 +286,11 @@ func TestNativeClaimsWhatItHolds(t *testing.T) {
 	l.ok(err)
 	older := wire.MakeEpoch(l.Table().Generation()-1, 99)
 	again := l.native("a", 1,
-		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // free, nobody had it since
-		wire.Held{Room: moved.Room, Epoch: moved.Epoch},      // b has it
-		wire.Held{Room: 70, Epoch: older},                    // of a table that is lost
-		wire.Held{Room: 71, Epoch: kept.Epoch},               // of this one, and removed
-		wire.Held{Room: kept.Room + 1, Epoch: older + 1<<40}, // of this generation: nonsense
+		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // free and unchanged
+		wire.Held{Room: moved.Room, Epoch: moved.Epoch},      // moved to b
+		wire.Held{Room: 70, Epoch: older},                    // from an earlier generation
+		wire.Held{Room: 71, Epoch: kept.Epoch},               // removed in this generation
+		wire.Held{Room: kept.Room + 1, Epoch: older + 1<<40}, // never existed in this generation
 	)
 	if row := l.row(kept.Room); row.Backend != again.Backend || row.Epoch <= kept.Epoch || row.Taint != "" {
 		t.Errorf("room it held: %+v", row)
@@ -318,13 +318,13 @@ func TestCapPerApp(t *testing.T) {
 	l.want(placement.ErrTooManyRooms, err)
 	_, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 10})
 	l.want(placement.ErrTooManyRooms, err)
-	_, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 9}) // a known room is no new one
+	_, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 9}) // the limit applies only to new rooms
 	l.ok(err)
 	l.ok(l.SetApp(ctx, app, func(s *placement.AppSettings) { s.MaxRooms = 3 }))
 	l.create()
 }
 
-// TestCapHoldsInABatch: creates of one batch see each other.
+// The room limit counts earlier creates in the same batch.
 func TestCapHoldsInABatch(t *testing.T) {
 	l := start(t, Config{})
 	l.ok(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 10}))
@@ -350,7 +350,7 @@ func TestCapHoldsInABatch(t *testing.T) {
 	}
 }
 
-// TestBalance: 3,000 creates over three backends leave none above 1.15 times the mean, also when hundreds share a batch.
+// After 3,000 batched creates on three backends, none has more than 1.15 times the mean.
 func TestBalance(t *testing.T) {
 	l := start(t, Config{})
 	for _, s := range []string{"a", "b", "c"} {
@@ -410,7 +410,7 @@ func TestReportsCountAndFade(t *testing.T) {
 	l.want(placement.ErrStale, l.Drain(t.Context(), 4711))
 }
 
-// clock is a clock that a test moves.
+// clock is a fake clock that the test advances.
 type clock struct {
 	mu sync.Mutex
 	at time.Time

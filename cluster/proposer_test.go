@@ -200,7 +200,7 @@ func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	})
 }
 
-// TestWindowKeepsCountersNear: none is given that would make the table forget one under way.
+// The window withholds a counter that would evict a request in flight from the table.
 func TestWindowKeepsCountersNear(t *testing.T) {
 	var w requestWindow
 	ctx := t.Context()

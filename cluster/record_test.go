@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestRecordIsReadAtEveryNodeAndNowhereElse: a node that has caught up has the record, and a snapshot does not reveal it.
+// Every node can read a record after CatchUp, and a snapshot does not reveal it.
 func TestRecordIsReadAtEveryNodeAndNowhereElse(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -39,7 +39,7 @@ func TestRecordIsReadAtEveryNodeAndNowhereElse(t *testing.T) {
 	})
 }
 
-// TestSpreadRecordIsAtEveryNode, also while one of them is cut off and cannot be asked.
+// Spread waits for all reachable nodes and skips an unreachable one.
 func TestSpreadRecordIsAtEveryNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -84,7 +84,7 @@ func TestRecordsBeyondTheLimitsAreRejected(t *testing.T) {
 	})
 }
 
-// TestLockOfADeadNodeEndsWithItsLease while another node waits for it.
+// A waiting node acquires the lock when the holder's lease expires.
 func TestLockOfADeadNodeEndsWithItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -94,7 +94,7 @@ func TestLockOfADeadNodeEndsWithItsLease(t *testing.T) {
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		for _, n := range []*cluster.Node{dead.Get(), other} { // also the node that has it: its goroutines exclude each other
+		for _, n := range []*cluster.Node{dead.Get(), other} { // includes the holder, because locks are not reentrant
 			if err := n.Lock(short, "issue"); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("a lock that is taken: %v", err)
 			}
@@ -118,7 +118,6 @@ func TestLockOfADeadNodeEndsWithItsLease(t *testing.T) {
 	})
 }
 
-// TestRecordsOutliveTheSecretThatTheyWereEncryptedWith.
 func TestRecordsOutliveTheSecretThatTheyWereEncryptedWith(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		n := clustertest.Form(t, 1).Leader()
@@ -156,7 +155,7 @@ func TestDamagedRecordCountsAsMissingAndIsLogged(t *testing.T) {
 	})
 }
 
-// An order of a certificate cleans up while the node stops. The stop fails if that takes long.
+// A certificate order releases its records and locks during shutdown, which must not block.
 func TestNodeThatHasLeftDoesNotWaitForRecordsOrLocks(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -167,7 +166,7 @@ func TestNodeThatHasLeftDoesNotWaitForRecordsOrLocks(t *testing.T) {
 		if err := errors.Join(gone.Lock(ctx, "issue"), gone.Leave(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("its lease is over", func() bool { // then it knows no leader either
+		c.Until("its lease has ended", func() bool { // by then the node has also lost its leader
 			_, held := gone.LeaseUntil()
 			return !held
 		})

@@ -11,175 +11,167 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestThreeRegions: voters far apart, with loss, keep their leader and their leases, and lose the leader once.
+// Distant voters on a lossy network keep their leader and their leases, and survive one failover.
 func TestThreeRegions(t *testing.T) {
-	clustertest.Bubble(t, threeRegions)
-}
-
-func threeRegions(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	c.Change = func(node string, cfg *cluster.Config) {
-		if node == "us1" { // the others learn it
-			cfg.Profile = placement.MultiRegion
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		c.Change = func(node string, cfg *cluster.Config) {
+			if node == "us1" { // the other nodes adopt the profile
+				cfg.Profile = placement.MultiRegion
+			}
 		}
-	}
-	for _, region := range []string{"us", "eu", "ap"} {
-		c.Add(region+"1", region)
-	}
-	far := func(a, b string, rtt time.Duration) {
-		c.Net.SetBoth(a, b, clustertest.Path{Delay: rtt / 2, Jitter: rtt / 10, Loss: 0.01})
-	}
-	far("us1", "eu1", 80*time.Millisecond)
-	far("us1", "ap1", 150*time.Millisecond)
-	far("eu1", "ap1", 220*time.Millisecond)
-	for _, n := range c.All() {
-		n.Start().Joined()
-	}
-	c.Voters(3)
-	if info := c.Node("ap1").Get().Table().Cluster(); info.Profile != placement.MultiRegion || info.Region != "us" {
-		t.Errorf("cluster %+v", info)
-	}
-	leases := len(c.Leader().Get().Table().Leases())
-	register(t, c.Node("eu1"), "a")
-	for _, n := range c.All() {
+		for _, region := range []string{"us", "eu", "ap"} {
+			c.Add(region+"1", region)
+		}
+		far := func(a, b string, rtt time.Duration) {
+			c.Net.SetBoth(a, b, clustertest.Path{Delay: rtt / 2, Jitter: rtt / 10, Loss: 0.01})
+		}
+		far("us1", "eu1", 80*time.Millisecond)
+		far("us1", "ap1", 150*time.Millisecond)
+		far("eu1", "ap1", 220*time.Millisecond)
+		for _, n := range c.All() {
+			n.Start().Joined()
+		}
+		c.Voters(3)
+		if info := c.Node("ap1").Get().Table().Cluster(); info.Profile != placement.MultiRegion || info.Region != "us" {
+			t.Errorf("cluster %+v", info)
+		}
+		leases := len(c.Leader().Get().Table().Leases())
+		register(t, c.Node("eu1"), "a")
+		for _, n := range c.All() {
+			began := time.Now()
+			create(t, n)
+			t.Logf("create at %s took %v", n.Name, time.Since(began))
+		}
+		leader := c.Leader()
 		began := time.Now()
-		create(t, n)
-		t.Logf("create at %s took %v", n.Name, time.Since(began))
-	}
-	leader := c.Leader()
-	began := time.Now()
-	leader.Kill()
-	other := c.Leader()
-	t.Logf("another leader after %v", time.Since(began))
-	if _, held := other.Get().LeaseUntil(); !held {
-		t.Error("the loss of a leader ends leases")
-	}
-	leader.Start().Joined()
-	if now := len(c.Leader().Get().Table().Leases()); now < leases {
-		t.Errorf("%d leases, %d before", now, leases)
-	}
-}
-
-// TestFarNodeKeepsUp with a client near the leader that creates one room after another.
-func TestFarNodeKeepsUp(t *testing.T) {
-	clustertest.Bubble(t, farNodeKeepsUp)
-}
-
-func farNodeKeepsUp(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
-	near, far := c.Add("us1", "us"), c.Add("ap1", "ap")
-	c.Net.SetBoth("us1", "ap1", clustertest.Path{Delay: 100 * time.Millisecond})
-	near.Start().Joined()
-	far.Start().Joined()
-	register(t, near, "a")
-	first, began := near.Get().Table().Index(), time.Now()
-	for range 3000 {
-		create(t, near)
-	}
-	last, took := near.Get().Table().Index(), time.Since(began)
-	behind := last - far.Get().Table().Index()
-	began = time.Now()
-	if err := far.Get().Table().WaitIndex(t.Context(), last); err != nil {
-		t.Fatal(err)
-	}
-	late := time.Since(began)
-	t.Logf("%.0f entries a second; the far node was %d entries behind, and had them %v later", float64(last-first)/took.Seconds(), behind, late)
-	if late > 2*time.Second {
-		t.Errorf("the far node was %v behind", late)
-	}
-}
-
-// TestSevenNodesHaveFiveVoters, those at home first, and a dead one is replaced.
-func TestSevenNodesHaveFiveVoters(t *testing.T) {
-	clustertest.Bubble(t, sevenNodesHaveFiveVoters)
-}
-
-func sevenNodesHaveFiveVoters(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	// Long timeouts: seven nodes perform handshakes with each other, and the race detector is slow.
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
-	for i := range 7 {
-		region := "eu"
-		if i == 1 || i == 2 {
-			region = "us"
+		leader.Kill()
+		other := c.Leader()
+		t.Logf("another leader after %v", time.Since(began))
+		if _, held := other.Get().LeaseUntil(); !held {
+			t.Error("the loss of a leader ends leases")
 		}
-		c.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
-	}
-	atHome := func(want int) func() bool {
-		return func() bool {
-			voters, home := 0, 0
-			for _, p := range c.Leader().Get().Peers() {
-				if p.Voter {
-					voters++
-					if c.Node(p.Node).Region == "eu" {
-						home++
+		leader.Start().Joined()
+		if now := len(c.Leader().Get().Table().Leases()); now < leases {
+			t.Errorf("%d leases, %d before", now, leases)
+		}
+	})
+}
+
+// A distant node keeps up while a client near the leader creates rooms continuously.
+func TestFarNodeKeepsUp(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		near, far := c.Add("us1", "us"), c.Add("ap1", "ap")
+		c.Net.SetBoth("us1", "ap1", clustertest.Path{Delay: 100 * time.Millisecond})
+		near.Start().Joined()
+		far.Start().Joined()
+		register(t, near, "a")
+		first, began := near.Get().Table().Index(), time.Now()
+		for range 3000 {
+			create(t, near)
+		}
+		last, took := near.Get().Table().Index(), time.Since(began)
+		behind := last - far.Get().Table().Index()
+		began = time.Now()
+		if err := far.Get().Table().WaitIndex(t.Context(), last); err != nil {
+			t.Fatal(err)
+		}
+		late := time.Since(began)
+		t.Logf("%.0f entries a second; the far node was %d entries behind, and had them %v later", float64(last-first)/took.Seconds(), behind, late)
+		if late > 2*time.Second {
+			t.Errorf("the far node was %v behind", late)
+		}
+	})
+}
+
+// The leader prefers voters in the first node's region, and replaces a dead voter.
+func TestSevenNodesHaveFiveVoters(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		// Long timeouts: seven nodes perform handshakes with each other, and the race detector is slow.
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		for i := range 7 {
+			region := "eu"
+			if i == 1 || i == 2 {
+				region = "us"
+			}
+			c.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
+		}
+		atHome := func(want int) func() bool {
+			return func() bool {
+				voters, home := 0, 0
+				for _, p := range c.Leader().Get().Peers() {
+					if p.Voter {
+						voters++
+						if c.Node(p.Node).Region == "eu" {
+							home++
+						}
 					}
 				}
+				return voters == 5 && home == want
 			}
-			return voters == 5 && home == want
 		}
-	}
-	c.Until("five at home vote", atHome(5))
-	var dead *clustertest.Node
-	for _, n := range c.All() {
-		if n != c.Leader() && n.Region == "eu" {
-			dead = n
+		c.Until("five at home vote", atHome(5))
+		var dead *clustertest.Node
+		for _, n := range c.All() {
+			if n != c.Leader() && n.Region == "eu" {
+				dead = n
+			}
 		}
-	}
-	dead.Kill()
-	c.Until("one abroad votes instead", atHome(4))
-	dead.Start().Joined()
-	c.Until("five at home vote again", atHome(5))
+		dead.Kill()
+		c.Until("one abroad votes instead", atHome(4))
+		dead.Start().Joined()
+		c.Until("five at home vote again", atHome(5))
+	})
 }
 
-// TestLossOfARegion with the leader in it: the others elect one of theirs, at any time and without an operator.
+// If the leader's region fails, the other regions elect a new leader without an operator.
 func TestLossOfARegion(t *testing.T) {
-	clustertest.Bubble(t, lossOfARegion)
-}
-
-func lossOfARegion(t *testing.T) {
-	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
-	for _, name := range []string{"eu1", "eu2", "eu3", "us1", "us2", "ap1", "ap2"} {
-		c.Add(name, name[:2])
-	}
-	for _, a := range c.All() {
-		for _, b := range c.All() {
-			if a.Region < b.Region {
-				c.Net.SetBoth(a.Name, b.Name, clustertest.Path{Delay: 50 * time.Millisecond})
-			}
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.NewCluster(t)
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		for _, name := range []string{"eu1", "eu2", "eu3", "us1", "us2", "ap1", "ap2"} {
+			c.Add(name, name[:2])
 		}
-	}
-	for _, n := range c.All() {
-		n.Start().Joined()
-	}
-	for range 2 {
-		c.Until("all know of five voters, at most two in a region", func() bool {
-			return !slices.ContainsFunc(c.Running(), func(n *clustertest.Node) bool { return !spread(c, n) })
-		})
-		lost := c.Leader().Region
-		var rest []*clustertest.Node
-		for _, n := range c.All() {
-			if n.Region == lost {
-				n.Kill()
-			} else {
-				rest = append(rest, n)
+		for _, a := range c.All() {
+			for _, b := range c.All() {
+				if a.Region < b.Region {
+					c.Net.SetBoth(a.Name, b.Name, clustertest.Path{Delay: 50 * time.Millisecond})
+				}
 			}
-		}
-		began := time.Now()
-		leader := c.Leader()
-		t.Logf("%s is lost, and %s leads after %v", lost, leader.Name, time.Since(began))
-		register(t, rest[0], "a-"+lost)
-		for _, n := range rest {
-			create(t, n)
 		}
 		for _, n := range c.All() {
-			if n.Region == lost {
-				n.Start().Joined()
+			n.Start().Joined()
+		}
+		for range 2 {
+			c.Until("all know of five voters, at most two in a region", func() bool {
+				return !slices.ContainsFunc(c.Running(), func(n *clustertest.Node) bool { return !spread(c, n) })
+			})
+			lost := c.Leader().Region
+			var rest []*clustertest.Node
+			for _, n := range c.All() {
+				if n.Region == lost {
+					n.Kill()
+				} else {
+					rest = append(rest, n)
+				}
+			}
+			began := time.Now()
+			leader := c.Leader()
+			t.Logf("%s is lost, and %s leads after %v", lost, leader.Name, time.Since(began))
+			register(t, rest[0], "a-"+lost)
+			for _, n := range rest {
+				create(t, n)
+			}
+			for _, n := range c.All() {
+				if n.Region == lost {
+					n.Start().Joined()
+				}
 			}
 		}
-	}
+	})
 }
 
 // spread reports whether a node knows of five voters, at most two of them in the same region.

@@ -13,66 +13,59 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestNodeThatHasLeftStaysOut: what it leaves running until it is stopped, as for its clients to go, does not bring it back.
+// A node that has left does not rejoin while it keeps running to drain its clients.
 func TestNodeThatHasLeftStaysOut(t *testing.T) {
-	clustertest.Bubble(t, nodeThatHasLeftStaysOut)
-}
-
-func nodeThatHasLeftStaysOut(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Follower()
-	life := n.Get()
-	if err := life.Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	c.Until("its lease is over", func() bool {
-		if n.Err() != nil || n.Get() != life {
-			t.Fatalf("it did not wait to be stopped: %v", n.Err())
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		life := n.Get()
+		if err := life.Leave(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		_, held := life.LeaseUntil()
-		return !held
+		c.Until("its lease has ended", func() bool {
+			if n.Err() != nil || n.Get() != life {
+				t.Fatalf("it did not wait to be stopped: %v", n.Err())
+			}
+			_, held := life.LeaseUntil()
+			return !held
+		})
+		n.Crash()
 	})
-	n.Crash()
 }
 
-// TestOneOfTwoNodesLeaves, though it is the only voter: the other one takes over.
+// If the only voter leaves, the other node takes over.
 func TestOneOfTwoNodesLeaves(t *testing.T) {
-	clustertest.Bubble(t, oneOfTwoNodesLeaves)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 2)
+		c.Voters(1)
+		n := c.Leader()
+		register(t, c.Node("n2"), "a")
+		create(t, n)
+		c.Until("it may leave", func() bool { return n.Get().Leave(t.Context()) == nil })
+		n.Crash()
+		c.Voters(1)
+		create(t, c.Leader())
+		if rows := c.Leader().Get().Table().Stats().Rows; rows != 2 {
+			t.Errorf("%d rows", rows)
+		}
+	})
 }
 
-func oneOfTwoNodesLeaves(t *testing.T) {
-	c := clustertest.Form(t, 2)
-	c.Voters(1)
-	n := c.Leader()
-	register(t, c.Node("n2"), "a")
-	create(t, n)
-	c.Until("it may leave", func() bool { return n.Get().Leave(t.Context()) == nil })
-	n.Crash()
-	c.Voters(1)
-	create(t, c.Leader())
-	if rows := c.Leader().Get().Table().Stats().Rows; rows != 2 {
-		t.Errorf("%d rows", rows)
-	}
-}
-
-// TestForcedRemovalLeavesAnOddNumber of voters, as a leave does.
 func TestForcedRemovalLeavesAnOddNumber(t *testing.T) {
-	clustertest.Bubble(t, forcedRemovalLeavesAnOddNumber)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		n := c.Follower()
+		n.Kill()
+		if err := c.Leader().Get().ForceRemove(t.Context(), n.Name); err != nil {
+			t.Fatal(err)
+		}
+		c.Voters(1)
+	})
 }
 
-func forcedRemovalLeavesAnOddNumber(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	n := c.Follower()
-	n.Kill()
-	if err := c.Leader().Get().ForceRemove(t.Context(), n.Name); err != nil {
-		t.Fatal(err)
-	}
-	c.Voters(1)
-}
-
-// TestRemovalKeepsTheQuorum: one of three voters has just died when another one goes. The last one must not need the vote of the dead one.
+// One of three voters fails just before another is removed. The last voter must not depend on the failed one.
 func TestRemovalKeepsTheQuorum(t *testing.T) {
 	for name, remove := range map[string]func(ctx context.Context, node, other *clustertest.Node) error{
 		"by force": func(ctx context.Context, node, other *clustertest.Node) error {
@@ -87,7 +80,7 @@ func TestRemovalKeepsTheQuorum(t *testing.T) {
 		},
 	} {
 		for _, leads := range []bool{true, false} {
-			for _, delay := range []time.Duration{0, 120 * time.Millisecond} { // the last answer of the dead one arrives after it has died
+			for _, delay := range []time.Duration{0, 120 * time.Millisecond} { // with a delay, the voter's last response arrives after its failure
 				t.Run(fmt.Sprintf("%s, leader=%v, delay=%v", name, leads, delay), func(t *testing.T) {
 					clustertest.Bubble(t, func(t *testing.T) { removalKeepsTheQuorum(t, leads, delay, remove) })
 				})
@@ -127,29 +120,29 @@ func removalKeepsTheQuorum(
 	create(t, other)
 }
 
-// TestTwoOfThreeNodesLeaveAtOnce, one of them the leader. It has become the only voter by the time it hands over.
-func TestTwoOfThreeNodesLeaveAtOnce(t *testing.T) { clustertest.Bubble(t, twoOfThreeNodesLeaveAtOnce) }
-
-func twoOfThreeNodesLeaveAtOnce(t *testing.T) {
-	c := clustertest.Form(t, 3)
-	c.Voters(3)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	var all sync.WaitGroup
-	for _, n := range []*clustertest.Node{c.Follower(), c.Leader()} {
-		all.Go(func() {
-			if err := n.Get().Leave(ctx); err != nil {
-				t.Errorf("%s: %v", n.Name, err)
-			}
-			n.Crash()
-		})
-		time.Sleep(time.Millisecond)
-	}
-	all.Wait()
-	register(t, c.Leader(), "a")
+// The leader and a follower leave together. The leader is the only voter by the time it hands over.
+func TestTwoOfThreeNodesLeaveAtOnce(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		var all sync.WaitGroup
+		for _, n := range []*clustertest.Node{c.Follower(), c.Leader()} {
+			all.Go(func() {
+				if err := n.Get().Leave(ctx); err != nil {
+					t.Errorf("%s: %v", n.Name, err)
+				}
+				n.Crash()
+			})
+			time.Sleep(time.Millisecond)
+		}
+		all.Wait()
+		register(t, c.Leader(), "a")
+	})
 }
 
-// TestLeaderIsRemovedByCommand while it runs, also if it is the only voter. Another node leads before, and completes the removal.
+// A leader that is asked to remove itself hands over first, even as the only voter. Its successor completes the removal.
 func TestLeaderIsRemovedByCommand(t *testing.T) {
 	for name, remove := range map[string]func(n *cluster.Node, ctx context.Context, node string) error{
 		"by force": (*cluster.Node).ForceRemove, "for good": (*cluster.Node).Revoke,
@@ -191,51 +184,46 @@ func (h atLine) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// TestLeaveThatTellsNobodyIsOne: once its replica and lease are gone the node has left, whether gossip hears of it or not.
-func TestLeaveThatTellsNobodyIsOne(t *testing.T) {
-	clustertest.Bubble(t, leaveThatTellsNobodyIsOne)
+// A node has left once its replica and lease are gone, even if the gossip announcement fails.
+func TestLeaveSucceedsWithoutGossip(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c := clustertest.NewCluster(t)
+		c.Change = func(_ string, cfg *cluster.Config) {
+			cfg.Log = slog.New(atLine{cfg.Log.Handler(), "this node has left the cluster", cancel})
+		}
+		for _, name := range []string{"n1", "n2", "n3"} {
+			c.Add(name, "eu").Start().Joined()
+		}
+		n := c.Node("n3")
+		life := n.Get()
+		if err := life.Leave(ctx); err != nil || ctx.Err() == nil || !life.Left() {
+			t.Errorf("%v, left %v", err, life.Left())
+		}
+		n.Crash()
+	})
 }
 
-func leaveThatTellsNobodyIsOne(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) {
-		cfg.Log = slog.New(atLine{cfg.Log.Handler(), "this node has left the cluster", cancel})
-	}
-	for _, name := range []string{"n1", "n2", "n3"} {
-		c.Add(name, "eu").Start().Joined()
-	}
-	n := c.Node("n3")
-	life := n.Get()
-	if err := life.Leave(ctx); err != nil || ctx.Err() == nil || !life.Left() {
-		t.Errorf("%v, left %v", err, life.Left())
-	}
-	n.Crash()
-}
-
-// TestInterruptedRemovalLeavesNoOldTable: an operator gives up between the steps of a removal. The node must not run on with a table that no
-// longer changes.
+// A removal is canceled between its steps. The node must not keep running with a table that no longer changes.
 func TestInterruptedRemovalLeavesNoOldTable(t *testing.T) {
-	clustertest.Bubble(t, interruptedRemovalLeavesNoOldTable)
-}
-
-func interruptedRemovalLeavesNoOldTable(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) {
-		cfg.Log = slog.New(atLine{cfg.Log.Handler(), "a replica was removed", cancel})
-	}
-	for _, name := range []string{"n1", "n2", "n3"} {
-		c.Add(name, "eu").Start().Joined()
-	}
-	c.Voters(3)
-	n := c.Follower()
-	life := n.Get()
-	if err := c.Leader().Get().Revoke(ctx, n.Name); err == nil {
-		t.Error("it was not interrupted")
-	}
-	c.Until("this life of the node has ended", func() bool { return n.Get() != life })
-	n.Joined()
+	clustertest.Bubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c := clustertest.NewCluster(t)
+		c.Change = func(_ string, cfg *cluster.Config) {
+			cfg.Log = slog.New(atLine{cfg.Log.Handler(), "a replica was removed", cancel})
+		}
+		for _, name := range []string{"n1", "n2", "n3"} {
+			c.Add(name, "eu").Start().Joined()
+		}
+		c.Voters(3)
+		n := c.Follower()
+		life := n.Get()
+		if err := c.Leader().Get().Revoke(ctx, n.Name); err == nil {
+			t.Error("it was not interrupted")
+		}
+		c.Until("this life of the node has ended", func() bool { return n.Get() != life })
+		n.Joined()
+	})
 }

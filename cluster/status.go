@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const statusTime = 2 * time.Second
+const statusTimeout = 2 * time.Second
 
 // NodeStatus is a node's report of its own state.
 type NodeStatus struct {
@@ -82,7 +82,7 @@ func (n *Node) handleStatus(context.Context, nodeport.Peer, struct{}) (NodeStatu
 
 // Status queries every node that has a lease. The results are ordered by lease.
 func (n *Node) Status(ctx context.Context) []NodeStatus {
-	ctx, cancel := context.WithTimeout(ctx, statusTime)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	leases := n.table.Leases()
 	out := make([]NodeStatus, len(leases))

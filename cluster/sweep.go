@@ -95,7 +95,7 @@ func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
 
 // raiseLevel raises the feature level once every node has supported a higher one for Config.RaiseAfter.
 func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
-	unlock, err := s.serversLock.await(ctx) // keeps nodes from joining between the check and the commit
+	unlock, err := s.serversLock.lock(ctx) // keeps nodes from joining between the check and the commit
 	if err != nil {
 		return err
 	}

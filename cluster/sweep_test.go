@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestFreeRowsAreSweptAfterTenMinutes: not before, and not those that somebody uses again.
+// The sweep keeps younger free rows, and rows that were placed again.
 func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})
@@ -42,8 +42,7 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	}
 }
 
-// TestSweepAfterRestart: earlier lives of the node end when nothing is attached to them, their keys are kept as long
-// as tokens may live, and rows that they left pending or tentative go.
+// The sweep removes the unconfirmed rows of an ended lease. It keeps the lease's key until its tokens have expired.
 func TestSweepAfterRestart(t *testing.T) {
 	dir, clock := t.TempDir(), newClock()
 	l := start(t, Config{DataDir: dir, Now: clock.now})
@@ -52,7 +51,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	a := l.legacy("a")
 	pending, firm := l.create(), l.create()
 	l.ok(l.Firm(ctx, app, firm.Room, firm.Epoch))
-	tentative, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
+	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
 	l.ok(err)
 	first := l.Node()
 	l.halt()
@@ -65,7 +64,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	}
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: a.Backend, ReplaceGen: a.Gen})
 	l.ok(err)
-	mine := l.create() // pending in this life
+	mine := l.create() // pending under the new lease
 	_, err = l.commit(ctx, &placement.EndLease{Lease: first, At: clock.now().Unix()})
 	l.ok(err)
 	l.ok(s.sweep(ctx))
@@ -79,21 +78,20 @@ func TestSweepAfterRestart(t *testing.T) {
 			t.Errorf("room %s is there: %v", room, ok)
 		}
 	}
-	_ = tentative
 	if _, ok := l.Key("old"); !ok {
-		t.Error("the key of a life that is just over is gone: its tokens are still good")
+		t.Error("the key of a lease that has just ended is gone")
 	}
 	clock.add(49 * time.Hour)
 	l.ok(s.sweep(ctx))
 	if _, ok := l.Key("old"); ok {
-		t.Error("the key of a life long over stays")
+		t.Error("the key of a lease that ended long ago remains")
 	}
 	if _, ok := l.Key("new"); !ok {
-		t.Error("the key of this life is gone")
+		t.Error("the key of the current lease is gone")
 	}
 }
 
-// TestSweepManyRows: more rows than one proposal removes.
+// The sweep removes more rows than fit in one proposal.
 func TestSweepManyRows(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})
@@ -117,7 +115,7 @@ func TestSweepManyRows(t *testing.T) {
 	}
 }
 
-// TestInvitesStayForADayAfterTheyExpire, so that a late node learns why it is refused. There are at most MaxInvites.
+// The table keeps an expired invite so that a late node learns why it is rejected. It holds at most MaxInvites.
 func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})

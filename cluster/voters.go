@@ -37,7 +37,7 @@ func (l *Leader) reconcileVoters(ctx context.Context) error {
 
 // adjustVoters applies the plan of consensus.PlanVoters. If leaving is set, that node loses its vote.
 func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
-	unlock, err := l.serversLock.await(ctx)
+	unlock, err := l.serversLock.lock(ctx)
 	if err != nil {
 		return err
 	}
