@@ -58,13 +58,9 @@ func (l *Leader) validate(from nodeport.Peer, p *proposal) (err error) {
 		}
 	}
 	for _, cmd := range p.decoded {
-		switch cmd := cmd.(type) {
-		case *placement.Form, *placement.Recover, *placement.Request, *placement.RaiseLevel:
+		switch cmd.Kind() {
+		case placement.KindForm, placement.KindRecover, placement.KindRequest, placement.KindRaiseLevel, placement.KindBindNode, placement.KindOpenLease:
 			return fmt.Errorf("command kind %d cannot be forwarded", cmd.Kind())
-		case *placement.OpenLease:
-			if cmd.NodeID != from.NodeID || cmd.Key != from.KeyHash {
-				return fmt.Errorf("node %s cannot open a lease for node %s", from.NodeID, cmd.NodeID)
-			}
 		}
 	}
 	return nil

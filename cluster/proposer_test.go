@@ -88,6 +88,7 @@ func TestLeaderRejectsInvalidProposals(t *testing.T) {
 		"recover":                newProposal(&placement.Recover{Generation: 1}),
 		"nested request":         newProposal(&placement.Request{Lease: 1, Counter: 1}),
 		"unknown command":        {Kind: proposeCommands, Commands: []byte{250, 0, 0, 0}},
+		"pinned key":             newProposal(&placement.BindNode{NodeID: "n3", Key: other.KeyHash}),
 		"no command":             newProposal(),
 		"barrier with a command": {Kind: proposeBarrier, Commands: one},
 		"unknown kind":           {Kind: 9},
