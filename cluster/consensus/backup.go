@@ -142,7 +142,7 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 		writer.CloseWithError(err)
 	}()
 	defer reader.Close()
-	err = r.ask(ctx, func(rf *raft.Raft) error {
+	err = r.callRaft(ctx, func(rf *raft.Raft) error {
 		r.restoring.Add(1) // raft panics if it is stopped during a restore
 		defer r.restoring.Add(-1)
 		return rf.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: snap.Index, Size: length}, reader, 0)

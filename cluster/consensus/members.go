@@ -56,7 +56,7 @@ func (r *Replica) Leader() (id string, ok bool) {
 
 // change changes the configuration and waits for the commit. Its error may wrap ErrNotLeader or ErrUnknown.
 func (r *Replica) change(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
-	err := r.ask(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
+	err := r.callRaft(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
 	if err != nil {
 		return fmt.Errorf("%s server %s: %w", what, id, err)
 	}
@@ -96,7 +96,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 	if to != "" && !r.HasServer(to) {
 		return fmt.Errorf("transfer leadership: unknown server %q", to)
 	}
-	err := r.ask(ctx, func(rf *raft.Raft) error {
+	err := r.callRaft(ctx, func(rf *raft.Raft) error {
 		if to == "" {
 			return rf.LeadershipTransfer().Error()
 		}

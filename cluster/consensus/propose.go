@@ -12,8 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// ask has raft do something and waits for its answer, ctx's end or the replica's.
-func (r *Replica) ask(ctx context.Context, do func(rf *raft.Raft) error) error {
+// callRaft runs a Raft operation and waits until it finishes, ctx ends or the replica stops. The operation gets its own
+// goroutine, because Raft's futures cannot be canceled and block forever on a stuck disk.
+func (r *Replica) callRaft(ctx context.Context, do func(rf *raft.Raft) error) error {
 	r.mu.Lock()
 	rf := r.raft.Load()
 	if rf == nil || r.closing {
@@ -23,9 +24,9 @@ func (r *Replica) ask(ctx context.Context, do func(rf *raft.Raft) error) error {
 	r.requests.Add(1)
 	r.mu.Unlock()
 	done := make(chan error, 1)
-	go func() { // shutting down waits for it
+	go func() { // shutdown waits for this goroutine
 		defer r.requests.Done()
-		done <- told(do(rf))
+		done <- translateError(do(rf))
 	}()
 	select {
 	case err := <-done:
@@ -42,9 +43,9 @@ func (r *Replica) ask(ctx context.Context, do func(rf *raft.Raft) error) error {
 	}
 }
 
-func told(err error) error {
+func translateError(err error) error {
 	switch {
-	case err == nil, errors.Is(err, errKnown), errors.Is(err, ErrUnknown), errors.Is(err, ErrNotLeader):
+	case err == nil, errors.Is(err, errRejected), errors.Is(err, ErrUnknown), errors.Is(err, ErrNotLeader):
 		return err
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return ErrNotLeader
@@ -52,10 +53,10 @@ func told(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// errKnown marks what told leaves alone.
-var errKnown = errors.New("not agreed")
+// errRejected marks a failure with a certain outcome, which translateError must not turn into ErrUnknown.
+var errRejected = errors.New("rejected")
 
-// Lead waits until this replica leads and has applied everything that was committed before, or until it has ended.
+// Lead waits until this replica is the leader and has applied all committed entries. It fails if the replica stops.
 func (r *Replica) Lead(ctx context.Context) error {
 	for {
 		changed := r.Changed()
@@ -76,26 +77,26 @@ func (r *Replica) Lead(ctx context.Context) error {
 	}
 }
 
-// Leading says whether this replica leads, by its own knowledge.
+// Leading reports whether this replica considers itself the leader.
 func (r *Replica) Leading() bool {
 	rf := r.raft.Load()
 	return rf != nil && rf.State() == raft.Leader
 }
 
-// Barrier waits until everything committed before has been applied here. ErrNotLeader, ErrUnknown, ctx's error.
+// Barrier waits until this leader has applied all earlier entries. It can return ErrNotLeader or ErrUnknown.
 func (r *Replica) Barrier(ctx context.Context) error {
-	return r.ask(ctx, func(rf *raft.Raft) error { return rf.Barrier(0).Error() })
+	return r.callRaft(ctx, func(rf *raft.Raft) error { return rf.Barrier(0).Error() })
 }
 
-// Propose has entries committed and applied, in order, and returns the results of all their commands. It
-// waits as long as this replica leads. One caller at a time, so that the entries follow each other.
+// Propose commits and applies entries in order, and returns the results of all their commands. It waits as long as this
+// replica leads. Entries of concurrent calls may interleave.
 func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err error) {
 	kept := make([][]byte, len(entries))
 	for i, e := range entries {
 		if len(e) > placement.MaxEntry {
-			return nil, fmt.Errorf("propose an entry of %d bytes, at most %d: %w", len(e), placement.MaxEntry, placement.ErrEntry)
+			return nil, fmt.Errorf("propose an entry of %d bytes, limit is %d: %w", len(e), placement.MaxEntry, placement.ErrEntry)
 		}
-		kept[i] = append([]byte(nil), e...) // raft keeps the bytes: a caller may use its buffer again
+		kept[i] = append([]byte(nil), e...) // Raft retains the bytes
 	}
 	results, _, err = r.propose(context.Background(), kept)
 	if err == nil {
@@ -104,38 +105,34 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 	return results, err
 }
 
-// Tick has an entry without commands committed and applied, and returns its index: whoever asks for something before a
-// Tick and is answered after it knows that this replica led in between. Beside a Propose it may be called by anybody.
+// Tick commits an empty entry and returns its index. Success proves that this replica was the leader during the call.
 func (r *Replica) Tick(ctx context.Context) (index uint64, err error) {
 	_, index, err = r.propose(ctx, [][]byte{placement.AppendEntry(nil)})
 	return index, err
 }
 
-// outcome is what became of entries.
-type outcome struct {
+type commitResult struct {
 	results []placement.Result
-	index   uint64 // of the last of them
+	index   uint64 // index of the last entry
 }
 
 func (r *Replica) propose(ctx context.Context, entries [][]byte) ([]placement.Result, uint64, error) {
-	got := make(chan outcome, 1)
-	err := r.ask(ctx, func(rf *raft.Raft) error {
+	var out commitResult // safe to read only after success
+	err := r.callRaft(ctx, func(rf *raft.Raft) (err error) {
 		r.progress.begin()
 		defer r.progress.end()
-		out, err := collect(rf, entries)
-		got <- out
+		out, err = applyEntries(rf, entries)
 		return err
 	})
 	if err != nil {
 		return nil, 0, err
 	}
-	out := <-got
 	return out.results, out.index, nil
 }
 
-// collect waits for all entries. It answers as raft does where none was taken, and otherwise that it is unknown what became of
-// them, since some may be committed.
-func collect(rf *raft.Raft, entries [][]byte) (out outcome, err error) {
+// applyEntries passes entries to Raft and waits for all of them. It returns ErrNotLeader only if Raft rejected every entry, and
+// ErrUnknown if some may have been committed.
+func applyEntries(rf *raft.Raft, entries [][]byte) (out commitResult, err error) {
 	futures := make([]raft.ApplyFuture, len(entries))
 	for i, e := range entries {
 		futures[i] = rf.ApplyLog(raft.Log{Data: e}, 0)
@@ -146,14 +143,14 @@ func collect(rf *raft.Raft, entries [][]byte) (out outcome, err error) {
 			if err == nil {
 				err = fmt.Errorf("%w: entry %d of %d: %w", ErrUnknown, i+1, len(futures), ferr)
 			}
-			if errors.Is(told(ferr), ErrNotLeader) {
+			if errors.Is(translateError(ferr), ErrNotLeader) {
 				refused++
 			}
 			continue
 		}
 		a := f.Response().(applyResult)
 		if a.err != nil {
-			return out, fmt.Errorf("%w: %w", errKnown, a.err)
+			return out, fmt.Errorf("%w: %w", errRejected, a.err)
 		}
 		out.results, out.index = append(out.results, a.results...), f.Index()
 	}
@@ -163,19 +160,19 @@ func collect(rf *raft.Raft, entries [][]byte) (out outcome, err error) {
 	return out, err
 }
 
-// CommitIndex returns the index up to which this replica knows entries to be committed.
-func (r *Replica) CommitIndex() uint64 { return r.number((*raft.Raft).CommitIndex) }
+// CommitIndex returns the highest index that this replica knows to be committed.
+func (r *Replica) CommitIndex() uint64 { return r.raftValue((*raft.Raft).CommitIndex) }
 
-// AppliedIndex returns the index up to which raft has handed entries to the table, which may be applying them still.
-func (r *Replica) AppliedIndex() uint64 { return r.number((*raft.Raft).AppliedIndex) }
+// AppliedIndex returns the last index that Raft has passed to the table. The table may still be applying that entry.
+func (r *Replica) AppliedIndex() uint64 { return r.raftValue((*raft.Raft).AppliedIndex) }
 
 // LastIndex returns the index of the last entry in the log, committed or not.
-func (r *Replica) LastIndex() uint64 { return r.number((*raft.Raft).LastIndex) }
+func (r *Replica) LastIndex() uint64 { return r.raftValue((*raft.Raft).LastIndex) }
 
-// Term returns the term that this replica is in.
-func (r *Replica) Term() uint64 { return r.number((*raft.Raft).CurrentTerm) }
+// Term returns this replica's current term.
+func (r *Replica) Term() uint64 { return r.raftValue((*raft.Raft).CurrentTerm) }
 
-func (r *Replica) number(of func(*raft.Raft) uint64) uint64 {
+func (r *Replica) raftValue(of func(*raft.Raft) uint64) uint64 {
 	rf := r.raft.Load()
 	if rf == nil {
 		return 0
@@ -183,7 +180,8 @@ func (r *Replica) number(of func(*raft.Raft) uint64) uint64 {
 	return of(rf)
 }
 
-// LastContact returns when this replica last heard of its leader; the present while it leads, zero for never.
+// LastContact returns the time of the last contact with a leader, or zero if there was none. On the leader it returns the
+// current time.
 func (r *Replica) LastContact() time.Time {
 	rf := r.raft.Load()
 	switch {
