@@ -7,8 +7,7 @@
 #   docker run -d --name trunkline --restart on-failure --stop-timeout 60 --ulimit nofile=1048576 \
 #     -v trunkline:/var/lib/trunkline -p 8080:8080 -p 7147:7147 -p 7148:7148 trunkline
 #
-# A node of a cluster also needs the key file, which lies in the volume, and the address under which other nodes reach
-# it (docs/operations/join.md):
+# A cluster node also needs the key file in its volume and an address that other nodes can reach (docs/operations/join.md):
 #
 #   docker run -d --name trunkline --restart on-failure --stop-timeout 60 --ulimit nofile=1048576 \
 #     -v trunkline:/var/lib/trunkline \
@@ -26,14 +25,14 @@ COPY . .
 ARG TARGETARCH
 RUN GOOS=linux GOARCH=$TARGETARCH make build BIN=/linux_$TARGETARCH
 
-# Certificates of public authorities, time zones and the user nonroot (65532); no shell.
+# The base image has CA certificates, time zones and the user nonroot (65532). It has no shell.
 FROM gcr.io/distroless/static-debian12:nonroot AS base
 
 FROM base
 ARG TARGETARCH
-# A release replaces the stage `build` by the folder with the binaries of its archives: --build-context build=.build/release
+# A release replaces the `build` stage with its prebuilt binaries: --build-context build=.build/release
 COPY --from=build /linux_$TARGETARCH/trunkline /usr/local/bin/trunkline
-# An empty folder that belongs to the user.
+# An empty data directory owned by nonroot.
 COPY --from=base --chown=65532:65532 /home/nonroot /var/lib/trunkline
 ENV TRUNKLINE_DATA_DIR=/var/lib/trunkline
 VOLUME /var/lib/trunkline

@@ -5,7 +5,7 @@
 #   docker compose -f deploy/compose.yaml exec node-1 trunkline apps create --name shop
 #
 # Clients connect to http://localhost:8081, :8082 or :8083, and backends to localhost:7141, :7142 or :7143.
-# One machine is one point of failure: docs/operations/join.md has clusters for production.
+# One machine is a single point of failure. For production, see docs/operations/join.md.
 name: trunkline
 
 x-node: &node
@@ -14,7 +14,7 @@ x-node: &node
   restart: on-failure
   stop_grace_period: 60s
 
-# The others have the key file of the first node, which forms the cluster.
+# The first node forms the cluster. The other nodes use its key file.
 x-others: &others
   <<: *node
   depends_on: {node-1: {condition: service_healthy}}

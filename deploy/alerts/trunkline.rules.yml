@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. Scrape the admin port of every node under one job whose name begins with "trunkline";
-# every node of one cluster needs the same job. docs/operations/alarms has a page for each rule.
+# Prometheus alert rules. Scrape the admin ports of a cluster's nodes under one job whose name starts with "trunkline". Each
+# rule has a runbook in docs/operations/alarms.
 groups:
   - name: trunkline-cluster
     rules:
@@ -15,14 +15,14 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The admin port of {{ $labels.instance }} does not answer.
+          summary: The admin port of {{ $labels.instance }} is unreachable.
           runbook: docs/operations/alarms/node-down.md
       - alert: TrunklineMemberGone
         expr: max by (job) (trunkline_members{status=~"gone|suspect"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes of {{ $labels.job }} do not answer."
+          summary: "{{ $value }} nodes of {{ $labels.job }} are unreachable."
           runbook: docs/operations/alarms/member-gone.md
       - alert: TrunklineLeaseNotHeld
         expr: trunkline_lease_seconds_left == 0
@@ -35,7 +35,7 @@ groups:
         expr: increase(trunkline_leases_expired_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: The leader ended {{ $value }} node leases that were not renewed.
+          summary: The leader expired {{ $value }} node leases that were not renewed.
           runbook: docs/operations/alarms/leases-expired.md
       - alert: TrunklineLeaderChanges
         expr: max by (job) (delta(trunkline_raft_term[15m])) > 3
@@ -55,7 +55,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} knows {{ $value }} nodes by gossip, others know more."
+          summary: "{{ $labels.instance }} sees only {{ $value }} gossip members, fewer than its peers."
           runbook: docs/operations/alarms/gossip-split.md
       - alert: TrunklineJoinsRejected
         expr: increase(trunkline_node_joins_rejected_total[15m]) > 5
@@ -72,7 +72,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync of the log.
+          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync the log.
           runbook: docs/operations/alarms/disk-slow.md
       - alert: TrunklineSnapshotFailing
         expr: increase(trunkline_raft_snapshot_failures_total[30m]) > 0
@@ -85,14 +85,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} changes of the table wait at {{ $labels.instance }}."
+          summary: "{{ $value }} proposals are pending at {{ $labels.instance }}."
           runbook: docs/operations/alarms/proposals-waiting.md
       - alert: TrunklineChangesFailed
         expr: increase(trunkline_edge_proposals_failed_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} changes of the table failed at {{ $labels.instance }}."
+          summary: "{{ $value }} table changes failed at {{ $labels.instance }}."
           runbook: docs/operations/alarms/changes-failed.md
       - alert: TrunklineLoginsNotKept
         expr: increase(trunkline_logins_not_kept_total[15m]) + increase(trunkline_login_store_write_failures_total[15m]) > 0
@@ -119,7 +119,7 @@ groups:
         expr: increase(trunkline_link_overflows_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} closed a link because too much data waited for the other node."
+          summary: "{{ $labels.instance }} closed a link because its send queue overflowed."
           runbook: docs/operations/alarms/link-overflow.md
   - name: trunkline-latency
     rules:
@@ -128,28 +128,28 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Joins are slow: 1 in 100 takes {{ $value | humanizeDuration }} in {{ $labels.job }}."
+          summary: "Joins are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
           runbook: docs/operations/alarms/joins-slow.md
       - alert: TrunklineCreatesSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_edge_create_seconds_bucket[5m]))) > 2.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Creates are slow: 1 in 100 takes {{ $value | humanizeDuration }} in {{ $labels.job }}."
+          summary: "Creates are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
           runbook: docs/operations/alarms/creates-slow.md
       - alert: TrunklineCommitsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_table_commit_seconds_bucket[5m]))) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Changes of the table are slow: 1 in 100 takes {{ $value | humanizeDuration }} in {{ $labels.job }}."
+          summary: "Commits are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
           runbook: docs/operations/alarms/commits-slow.md
       - alert: TrunklineForwardsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_link_forward_seconds_bucket[5m]))) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Messages between nodes are slow: 1 in 100 takes {{ $value | humanizeDuration }} in {{ $labels.job }}."
+          summary: "Messages between nodes are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
           runbook: docs/operations/alarms/forwards-slow.md
   - name: trunkline-service
     rules:
@@ -158,7 +158,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Clients at {{ $labels.instance }} find no backend of their app.
+          summary: No backend is available for clients at {{ $labels.instance }}.
           runbook: docs/operations/alarms/no-backend.md
       - alert: TrunklineHoldsOver
         expr: increase(trunkline_edge_holds_over_total[10m]) > 0
@@ -177,7 +177,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The certificate for clients of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          summary: The client-facing certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           runbook: docs/operations/alarms/certificate-expires.md
       - alert: TrunklineCertificateNotRead
         expr: increase(trunkline_certificate_reloads_total{result="failed"}[1h]) > 0
@@ -190,12 +190,12 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its descriptors."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
           runbook: docs/operations/alarms/descriptors-low.md
       - alert: TrunklineMetricsLeftOut
         expr: trunkline_metrics_refused{reason!="excess"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} leaves {{ $value }} values out of its metrics."
+          summary: "{{ $labels.instance }} omits {{ $value }} values from its metrics."
           runbook: docs/operations/alarms/metrics-left-out.md

@@ -1,5 +1,4 @@
 #!/bin/sh
-# Makes systemd read the unit. The node is not started: its settings are still to be written. After an upgrade the operator
-# restarts one node at a time.
+# Reloads systemd without starting the node. A new node needs its settings first, and upgraded nodes must restart one at a time.
 set -e
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -6,7 +6,7 @@ data-dir: /var/lib/trunkline
 
 # Clients connect with HTTPS at port 443. Choose one of these three.
 #
-# 1. A certificate from Let's Encrypt, for a name that leads to this node:
+# 1. A certificate from Let's Encrypt, for a name that resolves to this node:
 #acme-domain: edge.example.com
 #acme-email: ops@example.com
 #

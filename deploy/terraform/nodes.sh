@@ -36,7 +36,7 @@ await() {
 }
 
 read_machines() {
-	machines=$("$TF" output -json machines) || fail "there is no output 'machines' here: run '$TF apply' in the folder of your configuration"
+	machines=$("$TF" output -json machines) || fail "there is no output 'machines' here: run '$TF apply' in the directory of your configuration"
 	names=$(jq -r 'keys[]' <<<"$machines")
 }
 
@@ -65,7 +65,7 @@ find_member() {
 }
 
 need_member() {
-	find_member "$1" || fail "no node that stays is ready. Check 'operators' and 'nodes.sh ssh NODE trunkline status'. A new cluster needs 'nodes.sh init'"
+	find_member "$1" || fail "no remaining node is ready. Check 'operators' and 'nodes.sh ssh NODE trunkline status'. A new cluster needs 'nodes.sh init'"
 }
 
 # status FILTER prints a part of the cluster's status.
@@ -140,7 +140,7 @@ remove() {
 		has "$live" "$name" || continue
 		await_health
 		say "$name leaves the cluster"
-		# The machine is like a new one afterwards. If it is kept after a failed apply, it gets an invite.
+		# Reset the machine, so that it can be invited again if a failed apply keeps it.
 		on "$name" "
 			trunkline leave --yes >/dev/null
 			sed -i '/^join:/d; /^bootstrap-expect:/d; /^key-file:/d' $config
@@ -165,7 +165,7 @@ invite() {
 	done
 }
 
-# plan [OPTION] saves a plan, and sets changes to its list of resources and going to the nodes that it deletes.
+# plan [OPTION] saves a plan. It sets $changes to the changed resources and $going to the nodes to delete.
 plan() {
 	# sed drops the advice to apply the plan directly, which would delete nodes before they have left.
 	"$TF" plan -input=false -out="$work/plan" "$@" | sed '/Saved the plan to/,/ apply "/d' ||
@@ -207,7 +207,7 @@ replace() {
 	plan >/dev/null
 	jq -e 'all(.actions == ["no-op"] or .actions == ["read"])' <<<"$changes" >/dev/null ||
 		fail "the configuration has other changes: run 'nodes.sh apply' first"
-	# The order: nodes that do not answer, nodes without a vote, voters, the leader.
+	# Replace unreachable nodes first, then non-voters, voters and the leader.
 	order=$(status . | jq -r '. as $c | $ARGS.positional
 		| sort_by([IN($c.nodes[] | select(.error | not) | .nodeId), IN($c.voters[]), . == $c.leader])[]' --args "$@")
 	for name in $order; do

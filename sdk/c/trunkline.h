@@ -1,8 +1,8 @@
 /* trunkline.h: a client for Trunkline rooms over UDP, for C99 and C++.
  *
- * It has no sockets, no threads and no memory of its own. The program passes functions that carry datagrams, and calls tl_update often, such
- * as once a frame. Reliable messages arrive once and in order, also when the client had to connect again. An unreliable message is lost, or it
- * arrives at once. docs/udp.md describes the format, examples/ has programs for OpenSSL and for plain sockets.
+ * The library opens no sockets, starts no threads and allocates no memory. Supply callbacks that carry datagrams, and call
+ * tl_update often, for example once per frame. Reliable messages arrive once and in order, even across reconnects. Unreliable
+ * messages are never retransmitted. See docs/udp.md for the format, and examples/ for OpenSSL and plain sockets.
  *
  *	static tl_client c;                      // about 200 KiB
  *	tl_init(&c, &config);
@@ -23,41 +23,41 @@
 #define TL_MESSAGE 65536 /* the largest message from the room */
 #endif
 
-enum { TL_LARGEST = 32768, TL_UNRELIABLE = 1000 }; /* the largest messages of tl_send and tl_send_unreliable */
+enum { TL_LARGEST = 32768, TL_UNRELIABLE = 1000 }; /* size limits of tl_send and tl_send_unreliable */
 
 typedef enum {
-	TL_CONNECTING, /* also after the connection was lost */
+	TL_CONNECTING, /* connecting or reconnecting */
 	TL_JOINING,
 	TL_CONNECTED,
-	TL_CLOSED /* tl_client.code says why */
+	TL_CLOSED /* the reason is in tl_client.code */
 } tl_state;
 
-/* What a client needs. All functions are called by tl_update only, except send. They get user. */
+/* A client's configuration. Every callback receives user. All callbacks except send run only inside tl_update. */
 typedef struct {
 	void *user;
 	const char *room;   /* 1 to 64 bytes of UTF-8 */
 	uint8_t client_id[16]; /* random bytes, new for each client */
 	/* token returns a valid token. It is called for each connection, and again before the token expires. */
 	const char *(*token)(void *user);
-	/* connect opens a connection, from a new socket. It returns 1 when that is ready and -1 if it failed. As long as it returns 0, it is
-	   called again, with begin = 0. */
+	/* connect opens a connection from a new socket. It returns 1 when ready, -1 on failure and 0 while pending.
+	   After a 0 it is called again with begin = 0. */
 	int (*connect)(void *user, int begin);
 	/* send sends one datagram. It may fail. */
 	void (*send)(void *user, const void *data, size_t size);
-	/* receive copies the next datagram to data and returns its size: 0 if none is there, -1 if the connection has ended. */
+	/* receive copies the next datagram to data. It returns the size, 0 if none is pending, or -1 if the connection has ended. */
 	int (*receive)(void *user, void *data, size_t size);
-	/* message gets each message of the room. */
+	/* message is called for each message from the room. */
 	void (*message)(void *user, const void *data, size_t size, int unreliable);
-	/* gap is called when messages may be missing, in either direction. Load the room again. */
+	/* gap is called when messages may be missing, in either direction. Reload the room. */
 	void (*gap)(void *user);
 } tl_config;
 
-/* A client. The first part may be read. */
+/* A client. Callers may read the first group of fields. */
 typedef struct {
 	tl_state state;
 	int code;          /* the close code, see docs/close-codes.md */
 	size_t kept;       /* bytes of messages that the room has not acknowledged */
-	uint32_t trip;     /* milliseconds to the node and back */
+	uint32_t trip;     /* round-trip time in milliseconds */
 
 	tl_config config;
 	uint64_t now, heard, since, retry, began;
@@ -65,19 +65,19 @@ typedef struct {
 	int resumed, trying;
 	/* the session */
 	uint64_t last, seen; /* numbers of the last message sent and received */
-	size_t queued;       /* bytes of keep that are in out, or were */
+	size_t queued;       /* bytes of keep already copied to out */
 	uint8_t keep[TL_KEEP]; /* frames */
 	/* the connection */
 	uint64_t loose_sent, loose_seen;
-	uint64_t acked, got;       /* bytes of either stream that have arrived */
-	size_t size, next, sent;   /* of out, and positions in it */
+	uint64_t acked, got;       /* stream bytes acknowledged by the node, and received from it */
+	size_t size, next, sent;   /* length of out, and offsets into it */
 	size_t window, threshold, repair, timed;
 	uint64_t due, timed_at, owed_since;
 	int equal, timeouts, owed, greeted, closing;
-	uint8_t out[65536];        /* bytes from acked on */
+	uint8_t out[65536];        /* the outgoing stream, starting at acked */
 	size_t in_size, whole_size, whole_of;
 	uint8_t in[36864];         /* an unfinished frame */
-	uint8_t whole[TL_MESSAGE]; /* a message that comes in several frames */
+	uint8_t whole[TL_MESSAGE]; /* reassembly buffer for a fragmented message */
 } tl_client;
 
 enum { TL__PART = 1150, TL__HEAD = 17, TL__RESERVE = 8448, TL__SILENCE = 2000, TL__IDLE = 5000, TL__PATIENCE = 5000 };
@@ -102,7 +102,7 @@ static inline uint32_t tl__timeout(const tl_client *c) {
 	return t > 1000 ? 1000 : t;
 }
 
-/* tl__part sends size bytes of out, and with them the acknowledgement. */
+/* tl__part sends size bytes of out along with an acknowledgement. */
 static inline void tl__part(tl_client *c, size_t from, size_t size) {
 	uint8_t d[TL__HEAD + TL__PART];
 	d[0] = 1;
@@ -125,7 +125,7 @@ static inline void tl__flush(tl_client *c) {
 	}
 }
 
-/* tl__lost begins again after the last byte that the node has, with one datagram. */
+/* tl__lost retransmits one datagram, starting at the first unacknowledged byte. */
 static inline void tl__lost(tl_client *c) {
 	if (!c->repair) c->threshold = c->window / 2 > 2 * TL__PART ? c->window / 2 : 2 * TL__PART;
 	c->repair = c->sent;
@@ -169,7 +169,7 @@ static inline void tl__acked(tl_client *c, uint64_t ack, int bare) {
 	c->due = c->now + tl__timeout(c);
 }
 
-/* tl__frame puts a frame into the stream, if there is room. */
+/* tl__frame appends a frame to the stream if it fits. */
 static inline int tl__frame(tl_client *c, int type, int flags, const uint8_t *body, size_t size) {
 	if (c->size + 6 + size > sizeof c->out) return -1;
 	if (!c->size) c->since = c->now, c->due = c->now + tl__timeout(c);
@@ -180,7 +180,7 @@ static inline int tl__frame(tl_client *c, int type, int flags, const uint8_t *bo
 }
 
 static inline void tl__down(tl_client *c) {
-	c->state = c->closing ? TL_CLOSED : TL_CONNECTING; /* a client that leaves does not come back */
+	c->state = c->closing ? TL_CLOSED : TL_CONNECTING; /* a closing client does not reconnect */
 	c->trying = 0;
 	c->random = c->random * 1664525u + 1013904223u;
 	c->retry = c->now + c->pause / 2 + (c->random >> 8) % (c->pause / 2 + 1);
@@ -193,12 +193,12 @@ static inline void tl__closed(tl_client *c, int code) {
 	int never = code == 4000 || code == 4002 || code == 4003 || code == 4401;
 	int later = !now && !never && (code == 1011 || code == 1013 || (code >= 3000 && code < 3500) || (code >= 4000 && code < 4500));
 	c->code = code;
-	if (later && c->pause < 200) c->pause = 200; /* half of it is random */
+	if (later && c->pause < 200) c->pause = 200; /* half of the backoff is jitter */
 	if (now || later) tl__down(c);
 	else c->state = TL_CLOSED;
 }
 
-/* tl__find returns where the kept message with this number begins. */
+/* tl__find returns the offset of message seq in keep. */
 static inline size_t tl__find(const tl_client *c, uint64_t seq) {
 	size_t at = 0;
 	while (at < c->kept && tl__get(c->keep + at + 10, 8) < seq) at += 4 + (size_t)tl__get(c->keep + at, 4);
@@ -208,7 +208,7 @@ static inline size_t tl__find(const tl_client *c, uint64_t seq) {
 /* tl__first returns the number of the first kept message, or of the next one. */
 static inline uint64_t tl__first(const tl_client *c) { return c->kept ? tl__get(c->keep + 10, 8) : c->last + 1; }
 
-/* tl__forget drops the kept messages before seq, at most the first bytes of keep. The node has to get all numbers on each connection. */
+/* tl__forget drops kept messages before seq, up to most bytes. The node needs consecutive numbers on each connection. */
 static inline void tl__forget(tl_client *c, uint64_t seq, size_t most) {
 	size_t n = tl__find(c, seq);
 	if (n > most) n = most;
@@ -232,7 +232,7 @@ static inline void tl__begin(tl_client *c) {
 	memcpy(c->out, "TRK1\1\1\0\0\0\0", 10);
 	c->size = 10;
 	c->due = c->now + tl__timeout(c);
-	memset(p, 0, 32); /* the app is that of the token */
+	memset(p, 0, 32); /* the token identifies the app */
 	memcpy(p + 32, c->config.client_id, 16);
 	p = tl__put(tl__put(p + 48, tl__first(c), 8), c->seen, 8);
 	p = tl__put(p, room, 2);
@@ -268,7 +268,7 @@ static inline void tl__data(tl_client *c, int flags, uint64_t seq, const uint8_t
 	c->config.message(c->config.user, p, n, 0);
 }
 
-/* tl__handle handles a frame without its length: p has its fields. */
+/* tl__handle handles one frame. p points to its fields. */
 static inline void tl__handle(tl_client *c, int type, int flags, const uint8_t *p, size_t n) {
 	uint64_t seq = n >= 12 ? tl__get(p + 4, 8) : 0;
 	const char *token;
@@ -277,7 +277,7 @@ static inline void tl__handle(tl_client *c, int type, int flags, const uint8_t *
 	else if (type == TL__ACK) tl__forget(c, seq + 1, c->queued);
 	else if (type == TL__REPEAT && seq >= tl__first(c)) c->queued = tl__find(c, seq);
 	else if (type == TL__HEARTBEAT && n >= 12) tl__frame(c, TL__HEARTBEAT_ACK, 0, p, 12);
-	else if (type == TL__REPEAT || type == TL__GO_AWAY) c->pause = 0, tl__down(c); /* a new connection begins with the first kept one */
+	else if (type == TL__REPEAT || type == TL__GO_AWAY) c->pause = 0, tl__down(c); /* a reconnect resends all kept messages */
 	else if (type == TL__LOST) tl__forget(c, seq, c->queued), c->config.gap(c->config.user);
 	else if (type == TL__GAP && seq) c->seen = seq - 1, c->config.gap(c->config.user);
 	else if (type == TL__TOKEN && (token = c->config.token(c->config.user)) != NULL) {
@@ -294,7 +294,7 @@ static inline void tl__handle(tl_client *c, int type, int flags, const uint8_t *
 	}
 }
 
-/* tl__stream handles bytes of the node's stream. It takes the next ones only. */
+/* tl__stream consumes bytes of the node's stream. It drops out-of-order data. */
 static inline void tl__stream(tl_client *c, uint64_t offset, const uint8_t *p, size_t n) {
 	size_t used = 0, size;
 	if (!c->owed++) c->owed_since = c->now;
@@ -337,7 +337,7 @@ static inline void tl_init(tl_client *c, const tl_config *config) {
 	c->random = (uint32_t)tl__get(config->client_id, 4);
 }
 
-/* tl_update does all the work. now is a clock in milliseconds that never goes back. */
+/* tl_update sends, receives and reconnects. now is a monotonic time in milliseconds. */
 static inline tl_state tl_update(tl_client *c, uint64_t now) {
 	static const uint8_t zero[20] = {0};
 	c->now = now;
@@ -387,14 +387,14 @@ static inline int tl_send_unreliable(tl_client *c, const void *data, size_t size
 	return 0;
 }
 
-/* tl_close leaves the room. Call tl_update until it returns TL_CLOSED, then close the connection. To lose nothing, wait for kept = 0 before. */
+/* tl_close leaves the room. Call tl_update until it returns TL_CLOSED, then close the connection. To avoid loss, first wait until kept is 0. */
 static inline void tl_close(tl_client *c) {
 	static const uint8_t body[14] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1000 >> 8, 1000 & 255};
 	c->closing = 1, c->code = 1000;
 	if (c->state != TL_CONNECTED || tl__frame(c, TL__CLOSE, 0, body, sizeof body)) c->state = TL_CLOSED;
 }
 
-/* tl_reopen connects again after the codes 4002 and 4401. Call it when config.token returns a new token. Kept messages are sent. */
+/* tl_reopen reconnects after close code 4002 or 4401 and resends kept messages. Call it once config.token has a new token. */
 static inline void tl_reopen(tl_client *c) { c->closing = 0, tl__down(c); }
 
 #endif

@@ -1,5 +1,5 @@
-# Says hello to a room twice a second, and prints what the room sends. ~ marks unreliable messages. It replies to "ping ..." with "pong ...",
-# and leaves after "bye".
+# Greets a room twice a second and prints the room's messages, with ~ before unreliable ones. Replies to "ping ..." with "pong
+# ..." and leaves after "bye".
 #
 #	godot3-server --path sdk/godot -s example.gd HOST PORT ROOM TOKEN CA-FILE
 extends SceneTree
@@ -11,7 +11,7 @@ func _init():
 	a = a.slice(a.size() - 5, a.size() - 1)
 	room.certificate = X509Certificate.new()
 	room.certificate.load(a[4])
-	room.certificate_name = "localhost" # as in the certificate of dev
+	room.certificate_name = "localhost" # the name in the certificate of `trunkline dev`
 	for name in ["connected", "message", "gap", "closed"]:
 		room.connect(name, self, "on_" + name)
 	get_root().add_child(room)

@@ -1,18 +1,18 @@
-# A client for Trunkline rooms over UDP with DTLS, for Godot 3. It needs the classes of the engine only: no plugin.
+# A client for Trunkline rooms over UDP with DTLS, for Godot 3. It needs no plugin.
 #
 #	var room = preload("res://trunkline.gd").new()
 #	add_child(room)
 #	room.connect("message", self, "on_message")    # func on_message(data, unreliable)
 #	room.open("edge.example.com", 7149, "lobby", token)
 #	room.send("I take the key".to_utf8())          # arrives, once and in order
-#	room.send_unreliable(position_bytes)           # at once, or never
+#	room.send_unreliable(position_bytes)           # may be lost
 #
-# It connects again by itself, and sends again what the room has not acknowledged. docs/udp.md describes the format.
+# The client reconnects automatically and resends unacknowledged messages. See docs/udp.md for the format.
 extends Node
 
-signal connected()                # also after each break
+signal connected()                # also emitted after each reconnect
 signal message(data, unreliable)  # a PoolByteArray, and whether it was sent as unreliable
-signal gap()                      # messages may be missing, in either direction: load the room again
+signal gap()                      # messages may be missing, in either direction: reload the room
 signal closed(code)               # see docs/close-codes.md. After 4002 and 4401, call open with a new token
 
 enum State { IDLE, WAITING, HANDSHAKE, JOINING, CONNECTED, CLOSED }
@@ -24,17 +24,17 @@ const CONT = 2
 const UNRELIABLE = 4
 const RESUMED = 8
 const PART = 1150           # bytes of the stream in one datagram
-const PACKETS = 50          # handled in one frame, so that the game goes on
-const WINDOW = 65536        # bytes of the stream on the way
-const LARGEST = 32768       # bytes of a message
+const PACKETS = 50          # packets handled per frame, to keep the game responsive
+const WINDOW = 65536        # maximum stream bytes in flight
+const LARGEST = 32768       # maximum message size in bytes
 const LARGEST_UNRELIABLE = 1000
-const MOST_KEPT = 1000      # messages that the room has not acknowledged
-const SILENCE = 2000        # milliseconds after which a node that should answer is gone
-const IDLE = 5000           # milliseconds after which a silent node is asked
-const PATIENCE = 5000       # milliseconds for a handshake
+const MOST_KEPT = 1000      # maximum unacknowledged messages
+const SILENCE = 2000        # response timeout in milliseconds
+const IDLE = 5000           # idle milliseconds before a heartbeat
+const DIAL_TIMEOUT = 5000   # handshake timeout in milliseconds
 
 var token = ""              # may be replaced by a newer one at any time
-var certificate = null      # an X509Certificate to trust; null: those of the project
+var certificate = null      # an X509Certificate to trust, or null for the project's certificates
 var certificate_name = ""   # the name in the certificate, if that is not the host
 var validate = true         # whether to check the certificate
 var state = State.IDLE
@@ -44,7 +44,7 @@ var _port
 var _room
 var _id = Crypto.new().generate_random_bytes(16)
 var _kept = []              # [number, frame] of messages that are not acknowledged
-var _queued = 0             # how many of them are in _out, or were
+var _queued = 0             # entries of _kept already copied to _out
 var _last = 0
 var _seen = 0
 var _resumed = false
@@ -60,11 +60,11 @@ var _loose_sent
 var _loose_seen
 var _got                    # bytes of the node's stream that have arrived
 var _in                     # an unfinished frame
-var _whole                  # a message that comes in several frames
-var _owed                   # datagrams that are not acknowledged
+var _whole                  # reassembly buffer for a fragmented message
+var _owed                   # received datagrams that still need an acknowledgement
 var _owed_since
-var _acked                  # bytes of our stream that have arrived
-var _out                    # those after them
+var _acked                  # stream bytes acknowledged by the node
+var _out                    # the outgoing stream, starting at _acked
 var _next                   # positions in _out
 var _sent
 var _window
@@ -79,7 +79,7 @@ var _variance = 0
 var _timed_at
 var _timed
 
-# open connects to a room. After the signal closed it connects again, and sends what the room has not acknowledged.
+# open connects to a room. If called after the closed signal, it reconnects and resends unacknowledged messages.
 func open(host, port, room, new_token):
 	_host = host
 	_port = port
@@ -108,7 +108,7 @@ func send_unreliable(data):
 func unacknowledged():
 	return _kept.size()
 
-# leave ends the session. Then comes the signal closed.
+# leave ends the session. The closed signal follows.
 func leave():
 	_leaving = true
 	if state == State.CONNECTED:
@@ -128,12 +128,12 @@ func _process(_delta):
 		_dtls.poll()
 		if _dtls.get_status() == PacketPeerDTLS.STATUS_CONNECTED:
 			_begin(now)
-		elif _dtls.get_status() != PacketPeerDTLS.STATUS_HANDSHAKING or now - _began > PATIENCE:
+		elif _dtls.get_status() != PacketPeerDTLS.STATUS_HANDSHAKING or now - _began > DIAL_TIMEOUT:
 			_down()
 	for _i in range(PACKETS):
 		if not _joined():
 			break
-		_dtls.poll() # takes one packet
+		_dtls.poll() # reads one packet
 		if _dtls.get_status() != PacketPeerDTLS.STATUS_CONNECTED:
 			_down()
 		elif _dtls.get_available_packet_count() == 0:
@@ -147,7 +147,7 @@ func _joined():
 	return state == State.JOINING or state == State.CONNECTED
 
 func _dial(now):
-	var udp = PacketPeerUDP.new() # another socket for each connection
+	var udp = PacketPeerUDP.new() # each connection needs a new socket
 	var address = IP.resolve_hostname(_host)
 	_dtls = PacketPeerDTLS.new()
 	_began = now
@@ -179,7 +179,7 @@ func _begin(now):
 	_due = now + _timeout()
 	var b = _buffer()
 	for _i in range(4):
-		b.put_u64(0) # the app is that of the token
+		b.put_u64(0) # the token identifies the app
 	b.put_data(_id)
 	b.put_u64(_first())
 	b.put_u64(_seen)
@@ -188,7 +188,7 @@ func _begin(now):
 		b.put_data(text.to_utf8())
 	_stream(_frame(CONNECT, RESUMED if _resumed else 0, b.data_array))
 
-# _down ends the connection. The next one begins after a pause, unless the client leaves.
+# _down closes the connection and schedules a reconnect, unless the client is leaving.
 func _down():
 	if _leaving:
 		_closed(1000)
@@ -205,7 +205,7 @@ func _closed(code):
 	var never = code in [4000, 4002, 4003, 4401]
 	var later = not now and not never and (code in [1011, 1013] or code >= 3000 and code < 3500 or code >= 4000 and code < 4500)
 	if later:
-		_pause = int(max(_pause, 200)) # half of it is random
+		_pause = int(max(_pause, 200)) # half of the backoff is jitter
 	if now or later:
 		_down()
 		return
@@ -288,7 +288,7 @@ func _numbers(type, number):
 			_forget(number, _queued)
 			emit_signal("gap")
 
-# _forget drops the kept messages before number, and no more than most messages. The node has to get all numbers on each connection.
+# _forget drops up to most kept messages before number. The node needs consecutive numbers on each connection.
 func _forget(number, most):
 	while most > 0 and _kept and _kept[0][0] < number:
 		most -= 1
@@ -336,7 +336,7 @@ func _part(from, size):
 	_owed = 0
 
 func _work(now):
-	if state == State.CONNECTED and now - _began > PATIENCE:
+	if state == State.CONNECTED and now - _began > DIAL_TIMEOUT:
 		_pause = 0
 	if _out and now - max(_heard, _since) > SILENCE:
 		_down()
@@ -365,7 +365,7 @@ func _work(now):
 	if _owed and now - _owed_since >= 20:
 		_part(_next, 0)
 
-# _lost begins again after the last byte that the node has, with one datagram.
+# _lost retransmits one datagram, starting at the first unacknowledged byte.
 func _lost(now):
 	if not _repair:
 		_threshold = max(_window / 2, 2 * PART)
@@ -393,7 +393,7 @@ func _receive(packet, now):
 		_owed_since = now
 	_owed += 1
 	if offset > _got or offset + packet.size() - 17 <= _got:
-		_part(_next, 0) # what comes after a hole comes again
+		_part(_next, 0) # the node retransmits the data after a gap
 		return
 	_in.append_array(packet.subarray(17 + _got - offset, -1))
 	_got = offset + packet.size() - 17

@@ -1,8 +1,8 @@
-// The frames of Trunkline's native protocol: objects to bytes and back. `go doc ./wire` describes each of them.
+// Encodes and decodes the frames of Trunkline's native protocol. See `go doc ./wire` for the format.
 // The packages for clients and for backends share this file.
 
 /**
- * One frame. `layouts` says which fields a type has. Missing numbers are 0, and missing bytes are empty.
+ * One frame. `layouts` lists the fields of each type. Missing numbers are 0, and missing bytes are empty.
  * @typedef {object} Frame
  * @property {number} type
  * @property {number} [flags]
@@ -33,14 +33,14 @@ export const DATA = 2, CLOSE = 3, ACK = 4, REPEAT = 5, HEARTBEAT = 17, HEARTBEAT
 
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
-/** What the dialing end sends before its first frame: version 1, no features. */
+/** The preamble that the dialer sends before its first frame: version 1, no features. */
 export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 0, 0);
 
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;
 
-// Each field has a letter, a name and a size in bytes. 8n is an id, which is a BigInt. TEXT has its length in two bytes
-// before it, and REST is all that is left.
+// Each field has a letter, a name and a size in bytes. 8n is an ID, decoded as a BigInt. TEXT has a two-byte length prefix. REST
+// extends to the end of the frame.
 const TEXT = 0, REST = -1;
 /** @type {Record<string, [string, number | bigint]>} */
 const fields = {
@@ -49,13 +49,13 @@ const fields = {
   a: ["app", 32], x: ["next", 8], y: ["seen", 8], d: ["down", 8], m: ["name", TEXT], t: ["token", TEXT], v: ["version", TEXT],
 };
 
-// The fields of type 1, 2 and so on.
+// The fields of each frame type, starting with type 1.
 const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtv rxd cqi zp cqi c re resiu".split(" ");
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {
   let letters = layouts[type - 1];
-  if (!letters) throw new Error(`a frame has the unknown type ${type}`);
+  if (!letters) throw new Error(`frame has unknown type ${type}`);
   if (flags & EXCEPT) letters = "c" + letters;
   if (flags & TO_USER) letters = letters.replace("p", "up");
   if ((flags & (MORE | CONT)) === MORE) letters = letters.replace(/u?p/, "z$&"); // the first fragment has the whole size
@@ -85,7 +85,7 @@ export function encode(frame) {
 }
 
 /**
- * Reads one frame, without the four bytes of its length. Bytes in the result are views of `b`.
+ * Decodes one frame without its four-byte length prefix. Byte fields in the result alias `b`.
  * @param {Uint8Array} b
  * @returns {Required<Frame>}
  */

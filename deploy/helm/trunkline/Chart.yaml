@@ -3,6 +3,6 @@ name: trunkline
 description: A cluster of Trunkline nodes
 type: application
 home: https://github.com/trunkline-edge/trunkline
-# Both are the version in the file VERSION.
+# Both must match the VERSION file.
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,4 +1,4 @@
-# Number of nodes. One of three may fail, two of five.
+# Number of nodes. Three tolerate one failure, and five tolerate two.
 replicas: 3
 
 # Number of nodes that form the cluster: the number of replicas at the first installation. Keep it when you change `replicas`,
@@ -11,7 +11,7 @@ bootstrapExpect: 3
 #   kubectl create secret generic trunkline-key --from-file=cluster.key
 keySecret: trunkline-key
 
-# Settings of each node, by the names of the flags of `trunkline serve`. By default an Ingress or a load balancer terminates TLS.
+# Node settings, named like the flags of `trunkline serve`. By default an Ingress or a load balancer terminates TLS.
 # For certificates from Let's Encrypt instead, set acme-domain and acme-email, client-addr to ":443", tls to "on", and adapt
 # `probes` and `service.ports`.
 settings:
@@ -20,7 +20,7 @@ settings:
   client-addr: ":8080"
   log-format: json
 
-# Where Kubernetes asks for /livez and /readyz: the port of client-addr.
+# Target of the /livez and /readyz probes. Use the port of client-addr.
 probes:
   port: 8080
   scheme: HTTP
@@ -39,7 +39,7 @@ image:
   tag: "" # default: the version of the chart
   pullPolicy: IfNotPresent
 
-# Image with a shell that copies the key file: the node rewrites its copy when the secret is rotated.
+# Image with a shell, used to copy the key file. The node needs a writable copy for secret rotation.
 copyImage: busybox:1.37
 
 # Volume of each node, for the table, apps, keys and logins. Use a local SSD or another disk that never pauses.

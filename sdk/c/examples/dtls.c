@@ -15,7 +15,7 @@ static int begin(void) {
 	socklen_t size = sizeof peer;
 	BIO *bio;
 	if (fd < 0 || getpeername(fd, (struct sockaddr *)&peer, &size)) return -1;
-	SSL_free(ssl); /* closes the socket before */
+	SSL_free(ssl); /* closes the previous socket */
 	ssl = SSL_new(context);
 	bio = BIO_new_dgram(fd, BIO_CLOSE);
 	BIO_ctrl(bio, BIO_CTRL_DGRAM_SET_CONNECTED, 0, &peer);

@@ -1,5 +1,5 @@
-/* The part that the examples share: it sends the lines of the standard input to a room, and prints what the room sends. Lines that begin with
- * ~ are unreliable messages. At the end of the input it waits until the room has everything, and leaves. */
+/* Shared code of the examples. It sends lines from standard input to a room and prints the room's messages. Lines that start
+ * with ~ are sent unreliably. At the end of the input it waits for all acknowledgements and leaves. */
 #include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>

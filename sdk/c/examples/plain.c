@@ -3,7 +3,7 @@
 #include "lines.h"
 
 static int fd = -1;
-static uint8_t id[8]; /* of the connection; the node chooses it */
+static uint8_t id[8]; /* connection ID, chosen by the node */
 
 static int plain_connect(void *user, int first) {
 	static const uint8_t zero[8] = {0};

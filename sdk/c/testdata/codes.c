@@ -1,4 +1,4 @@
-/* Prints what the client does after each close code: test/node compares that with the table of codes. */
+/* Prints the reconnect policy for each close code. test/node compares the output with the Go table. */
 #include <stdio.h>
 
 #include "../trunkline.h"

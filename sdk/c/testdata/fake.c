@@ -1,4 +1,4 @@
-/* Tests of trunkline.h against a node that is made up: test/node compiles and runs them. */
+/* Tests trunkline.h against a fake node. test/node compiles and runs this file. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,8 +9,8 @@ static tl_client c;
 static uint8_t got[65536]; /* the client's stream */
 static uint8_t next[2048]; /* the datagram that the client gets next */
 static size_t next_size;
-static uint64_t offset; /* of our stream */
-static int left;        /* random datagrams until the client has read all */
+static uint64_t offset; /* position in the node's stream */
+static int left;        /* random datagrams left to deliver */
 static int connects;
 static uint64_t acknowledged; /* bytes of our stream */
 
@@ -60,13 +60,13 @@ static uint8_t *accept(void) {
 	return tl__put(tl__put(tl__put(p, 0, 8), 1, 8), 1, 8);
 }
 
-/* accept_and_close does both in one datagram. */
+/* accept_and_close accepts and closes the session in one datagram. */
 static void accept_and_close(uint64_t code) {
 	uint8_t *p = tl__put(tl__put(tl__put(accept(), 16, 4), TL__CLOSE, 1), 0, 1);
 	next_size = (size_t)(tl__put(tl__put(tl__put(p, 0, 4), 0, 8), code, 2) - next);
 }
 
-/* The room has had messages by an earlier connection and says so at once. The node wants them again, because it counts on each connection. */
+/* Messages acknowledged right after a reconnect are still resent, because the node needs consecutive numbers. */
 static int early_acknowledgement(const tl_config *config) {
 	uint8_t *p;
 	uint64_t i;
@@ -83,7 +83,7 @@ static int early_acknowledgement(const tl_config *config) {
 	return 0;
 }
 
-/* A backend that accepts the client and closes it each time gets fewer and fewer attempts. */
+/* The client backs off if the backend closes every session right after accepting it. */
 static int closed_each_time(const tl_config *config, uint64_t code) {
 	uint64_t now;
 	tl_init(&c, config);
@@ -96,7 +96,7 @@ static int closed_each_time(const tl_config *config, uint64_t code) {
 	return 0;
 }
 
-/* The node keeps a connection that it closes until the client has acknowledged the reason. */
+/* The client must acknowledge a Close frame, because the node holds the connection until then. */
 static int acknowledge_close(const tl_config *config, uint64_t code) {
 	tl_init(&c, config);
 	tl_update(&c, 1);
@@ -114,7 +114,7 @@ static const char *on_long_token(void *user) {
 	return token;
 }
 
-/* The room and the token have as many bytes as the node takes. */
+/* The room name and the token have the maximum length. */
 static int long_names(tl_config config) {
 	config.room = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 	config.token = on_long_token;
@@ -124,7 +124,7 @@ static int long_names(tl_config config) {
 	return 0;
 }
 
-/* The node dies before it has read that the client leaves. */
+/* The node fails before it reads the client's Close frame. */
 static int leave_dead_node(const tl_config *config) {
 	uint64_t now = 2;
 	tl_init(&c, config);
@@ -137,7 +137,7 @@ static int leave_dead_node(const tl_config *config) {
 	return 0;
 }
 
-/* A client that sends as much as it can still prolongs its session when its token is about to expire. */
+/* A client with a full send buffer still renews its token. */
 static int busy(tl_config config) {
 	static const uint8_t message[1000] = {0};
 	uint8_t *p;
@@ -165,11 +165,11 @@ static int new_token(const tl_config *config) {
 	tl_reopen(&c);
 	tl_update(&c, 3);
 	next_size = (size_t)(accept() - next);
-	if (tl_update(&c, 4) != TL_CONNECTED || !c.queued) return printf("the client does not go on with a new token\n");
+	if (tl_update(&c, 4) != TL_CONNECTED || !c.queued) return printf("the client does not resume with a new token\n");
 	return 0;
 }
 
-/* random_datagram makes something that is almost right. */
+/* random_datagram generates a nearly valid datagram. */
 static int random_datagram(void *user, void *data, size_t size) {
 	static const int types[] = {2, 2, 2, 2, 3, 4, 5, 17, 18, 24, 24, 25, 26, 27, 19, 99};
 	uint8_t *d = (uint8_t *)data, *p = d + 17;

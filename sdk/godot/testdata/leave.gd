@@ -1,4 +1,4 @@
-# Leaves a node that dies at the same time, and prints the state and the codes of the signal closed.
+# Leaves while the node fails, then prints the state and the codes of the closed signal.
 extends SceneTree
 
 var room = preload("res://trunkline.gd").new()

@@ -1,10 +1,10 @@
 // The HTTP API of a node: logins and new rooms.
 
 /**
- * Where an app is.
+ * The address of an app.
  * @typedef {object} App
  * @property {string | string[]} nodes one or more nodes, such as "https://eu.example.com". They are tried in turn
- * @property {string} app the id of the app, 64 hex digits
+ * @property {string} app the app ID, 64 hex digits
  */
 
 /** @param {string | string[]} nodes */
@@ -15,8 +15,8 @@ export const addresses = (nodes) => {
 };
 
 /**
- * Posts to the API of the first node that can be reached.
- * @param {App} app @param {string} path @param {number} time how long a node may take, in milliseconds
+ * Posts to the first reachable node.
+ * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}
  */
@@ -25,11 +25,11 @@ async function post({ nodes, app }, path, time, body, headers) {
   for (const node of addresses(nodes)) {
     try {
       const request = { method: "POST", headers, body: /** @type {BodyInit} */ (body), signal: AbortSignal.timeout(time) };
-      const answer = await fetch(`${node}/${app}/${path}`, request), said = await answer.json().catch(() => {});
-      if (answer.ok && said) return said;
-      const message = said?.message ?? `${node} is no node: it replies with status ${answer.status}, without JSON`;
-      failure = Object.assign(new Error(message), { code: said?.code, status: answer.status });
-      if (said && answer.status < 500) break;
+      const answer = await fetch(`${node}/${app}/${path}`, request), json = await answer.json().catch(() => {});
+      if (answer.ok && json) return json;
+      const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
+      failure = Object.assign(new Error(message), { code: json?.code, status: answer.status });
+      if (json && answer.status < 500) break;
     } catch {
       failure = new Error(node + " cannot be reached");
     }
@@ -38,7 +38,7 @@ async function post({ nodes, app }, path, time, body, headers) {
 }
 
 /**
- * Logs in, anonymously or with a nickname, and returns a token. Each call makes a new user.
+ * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user.
  * @param {App & { nickname?: string }} options
  * @returns {Promise<string>}
  */
@@ -47,11 +47,11 @@ export async function login({ nickname, ...app }) {
 }
 
 /**
- * Creates a room and returns its id. The backend gets `data`.
+ * Creates a room and returns its ID. The backend receives `data`.
  * @param {App & { token: string, data?: string | Uint8Array }} options
  * @returns {Promise<string>}
  */
 export async function createRoom({ token, data = "", ...app }) {
-  const key = crypto.getRandomValues(new Uint8Array(16)).join(""); // so that two nodes do not create two rooms
+  const key = crypto.getRandomValues(new Uint8Array(16)).join(""); // keeps a retry on another node from creating a second room
   return (await post(app, "create", 30_000, data, { Authorization: token, "Idempotency-Key": key })).stateId;
 }

@@ -1,35 +1,35 @@
 // Prefers the region of a cluster that is nearest to this client.
 
-const PATIENCE = 3000; // how long a node may take to answer
+const TIMEOUT = 3000; // per request, in milliseconds
 
-/** What was nearest, by node. Where there is no storage, it lasts as long as the page. @type {Record<string, string>} */
+/** The nearest region, keyed by node. Kept in memory if localStorage is unavailable. @type {Record<string, string>} */
 let nearest = {};
 try {
   nearest = localStorage;
 } catch {}
 
 /** @param {string} url */
-const ask = async (url) => (await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(PATIENCE) })).text();
+const get = async (url) => (await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) })).text();
 
-/** Returns the regions that answer, the nearest first. @param {string} node */
+/** Returns the reachable regions, nearest first. @param {string} node */
 async function measure(node) {
   const found = [];
-  for (const { host, port } of JSON.parse(await ask(node + "/discovery/v2/ping"))) {
+  for (const { host, port } of JSON.parse(await get(node + "/discovery/v2/ping"))) {
     const url = `${new URL(node).protocol}//${host}:${port}`;
     try {
-      await ask(url + "/livez"); // opens the connection
+      await get(url + "/livez"); // opens the connection
       const began = performance.now();
-      await ask(url + "/livez");
+      await get(url + "/livez");
       found.push({ url, rtt: performance.now() - began });
-    } catch {} // a region that cannot be reached
+    } catch {} // skip unreachable regions
   }
   return found.sort((a, b) => a.rtt - b.rtt).map(({ url }) => url);
 }
 
 /**
- * Returns a value for the option `nodes`: the node that was nearest when this client measured last, then `node`. Measures all
- * regions again in the background, and adds them after the first entry. A client that loses its node tries the nearest one next.
- * @param {string} node a node of the cluster, or the name by which DNS leads to one
+ * Returns a list for the `nodes` option: the nearest node of the last measurement, then `node`. It measures all regions again in
+ * the background and inserts them after the first entry, nearest first.
+ * @param {string} node the URL of a node, or of the cluster's DNS name
  * @returns {string[]}
  */
 export function auto(node) {

@@ -14,21 +14,21 @@ export { createRoom, login, Message, RoomError };
  * @property {string} room the name or the id of the room, 1 to 64 bytes
  * @property {string | ((renew: boolean) => string | Promise<string>)} [token] a token, or a function that returns one. It is
  *   called before each connect; `renew` is true if the node has rejected the last token, or the token is about to expire. All
- *   tokens must be of the same user. Without it the client logs in by itself, anonymously or with `nickname`
+ *   tokens must belong to the same user. If omitted, the client logs in anonymously or with `nickname`
  * @property {string} [nickname]
  * @property {boolean} [unreliable] use WebTransport if possible, so that `send` can send unreliable messages
- * @property {number} [keep] how many bytes of messages are kept until the backend has handled them; 4 MiB by default
+ * @property {number} [keep] the maximum bytes of unacknowledged messages; 4 MiB by default
  * @property {string} [version] the version of your program, for the backend
  * @property {string} [certificateHash] for WebTransport in development: the SHA-256 of the node's certificate in base64
- * @property {any} [WebSocket] a constructor, where the runtime has none
+ * @property {any} [WebSocket] a WebSocket constructor, for runtimes without one
  */
 
 const encoder = new TextEncoder(), decoder = new TextDecoder();
-const LARGEST = 16 << 20; // bytes of a message, and of messages that wait for a reader
-const COST = 64; // what a message that waits counts beside its bytes
-const DATAGRAM = 1000; // bytes of an unreliable message that fit into a datagram everywhere
+const LARGEST = 16 << 20; // byte limit for one message, and for all unread messages
+const COST = 64; // bytes of overhead counted per queued message
+const DATAGRAM = 1000; // the largest payload that fits into a datagram on any network
 const CLOSE_TIME = 5000; // how long `close` waits for the backend
-const STABLE = 5000; // after this time a connection counts as one that worked
+const STABLE = 5000; // a connection that lasts this long resets the backoff
 const EVENTS = ["online", "pageshow", "visibilitychange"]; // the network may be back
 /** @type {Why} */
 const CLOSED = { code: 1000, reason: "Closed", final: true };
@@ -39,7 +39,7 @@ const CLOSED = { code: 1000, reason: "Closed", final: true };
  */
 export const connect = (options) => new Room(options);
 
-/** A client in a room. `connect` makes one. */
+/** A client's session in a room. Create one with `connect`. */
 export class Room {
   /** @type {Status} */
   status = "connecting";
@@ -49,7 +49,7 @@ export class Room {
   transport = "";
   /** The id of the room. */
   id = "";
-  /** How many bytes of messages the backend has not handled yet. */
+  /** The bytes sent that the backend has not acknowledged. */
   buffered = 0;
   /** Resolves when the client has joined the room. Rejects with a RoomError if it cannot. @type {Promise<void>} */
   ready;
@@ -58,29 +58,29 @@ export class Room {
   #keep;
   /** @type {Record<keyof Events, Set<any>>} */
   #listeners = { message: new Set(), status: new Set(), gap: new Set(), lost: new Set(), moved: new Set() };
-  #id = crypto.getRandomValues(new Uint8Array(16)); // tells the backend that it is the same client
+  #id = crypto.getRandomValues(new Uint8Array(16)); // identifies this client across reconnects
   /** Messages that the backend has not acknowledged. @type {{ seq: number, bytes: Uint8Array }[]} */
   #kept = [];
-  #seq = 0; // the number of the last message of this client
-  #seen = 0; // the number of the last message from the backend
+  #seq = 0; // sequence number of the last message sent
+  #seen = 0; // sequence number of the last message received
   /** @type {Connection | undefined} */
   #current;
-  /** The connection that is to replace it. @type {Connection | undefined} */
+  /** The pending connection that will replace the current one. @type {Connection | undefined} */
   #next;
   #joined = false;
-  #tries = 0; // since a connection last worked
+  #tries = 0; // attempts since the last stable connection
   #since = Infinity; // when the client joined
   #renew = false; // the node has rejected the token
-  #token = ""; // of our own login
+  #token = ""; // set if the client logged in by itself
   #reason = "";
   #closing = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #lastCall; // when `close` gives up the messages that are left
+  #closeTimer; // limits how long `close` waits for acknowledgements
   #leaving = new AbortController();
   /** @type {Why | undefined} */
   #end;
-  #wake = () => {}; // ends the pause between two attempts
-  /** Messages without a reader, and their numbers. @type {[Message, { unreliable: boolean }, number][]} */
+  #wake = () => {}; // interrupts the backoff
+  /** Unread messages with their sequence numbers. @type {[Message, { unreliable: boolean }, number][]} */
   #unread = [];
   #unreadBytes = 0;
   #arrived = () => {}; // wakes the reader
@@ -88,23 +88,23 @@ export class Room {
   #settle = { resolve() {}, reject() {} };
   #closed = () => {};
   /** @type {Promise<void>} */
-  #over = new Promise((resolve) => this.#closed = resolve);
+  #done = new Promise((resolve) => this.#closed = resolve);
 
   /** @param {App & RoomOptions} options */
   constructor(options) {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    if (!WebSocket) throw new Error('there is no WebSocket here: use Node 22, start Node 20 with --experimental-websocket, or pass the one of the package "ws" as the option WebSocket');
-    if (!/^[0-9a-f]{64}$/.test(options.app)) throw new TypeError("the id of an app has 64 hex digits");
-    if (size < 1 || size > 64) throw new TypeError("the name of a room has 1 to 64 bytes");
+    if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, start Node 20 with --experimental-websocket, or set the WebSocket option from the "ws" package');
+    if (!/^[0-9a-f]{64}$/.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
+    if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
     this.#options = { ...options, nodes, WebSocket };
     this.#keep = options.keep ?? 4 << 20;
     this.ready = new Promise((resolve, reject) => this.#settle = { resolve, reject });
-    this.ready.catch(() => {}); // the status tells as well
-    for (const event of EVENTS) globalThis.addEventListener?.(event, this.#hurry);
+    this.ready.catch(() => {}); // the status event also reports the error
+    for (const event of EVENTS) globalThis.addEventListener?.(event, this.#retryNow);
     this.#run(options.nodes);
   }
 
-  /** The last round trip to the node in milliseconds, at first the time that joining took. NaN without a connection. */
+  /** The latest round-trip time to the node in milliseconds. It starts as the join time, and is NaN while disconnected. */
   get rtt() {
     return this.#current?.rtt ?? NaN;
   }
@@ -124,24 +124,24 @@ export class Room {
   }
 
   /**
-   * Sends a message and returns its number. While there is no connection the client keeps the message and sends it later. Throws
-   * if too many bytes wait already.
+   * Sends a message and returns its sequence number. Messages are queued while the client is disconnected. Throws if the queue is
+   * full.
    *
-   * An unreliable message is dropped rather than late. It is sent like any other if it has more than 1,000 bytes.
+   * An unreliable message is dropped if it cannot be sent immediately. Messages over 1,000 bytes are always sent reliably.
    * @param {string | ArrayBufferView} data @param {{ unreliable?: boolean }} [how]
    */
   send(data, { unreliable = false } = {}) {
     if (this.#closing) throw new Error("the room is closed");
-    if (typeof data !== "string" && !data?.buffer) throw new TypeError("send takes text or a typed array: use JSON.stringify or new Uint8Array");
+    if (typeof data !== "string" && !data?.buffer) throw new TypeError("data must be text or a typed array: use JSON.stringify or new Uint8Array");
     const bytes = typeof data === "string" ? encoder.encode(data) // `slice` of a Buffer would not copy it
       : new Uint8Array(data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength));
     if (unreliable && bytes.length <= DATAGRAM) {
       this.#current?.sendUnreliable(bytes);
       return 0;
     }
-    if (bytes.length > LARGEST) throw new RangeError("a message has at most 16 MiB");
+    if (bytes.length > LARGEST) throw new RangeError("message exceeds 16 MiB");
     if (this.#kept.length && this.buffered + bytes.length + COST * this.#kept.length > this.#keep) {
-      throw new DOMException(`${this.buffered} bytes wait for the backend: send less, or set the option keep`, "QuotaExceededError");
+      throw new DOMException(`${this.buffered} bytes are unacknowledged: send less, or raise the keep option`, "QuotaExceededError");
     }
     const message = { seq: ++this.#seq, bytes };
     this.#kept.push(message);
@@ -150,17 +150,17 @@ export class Room {
     return message.seq;
   }
 
-  /** Leaves the room when the backend has handled all messages, after 5 s at most. Resolves when that is done. */
+  /** Waits up to 5 s for the backend to handle all messages, then leaves the room. */
   close() {
     if (!this.#closing) {
       this.#closing = true;
-      if (this.#kept.length) this.#lastCall = setTimeout(() => this.#finish(CLOSED), CLOSE_TIME);
+      if (this.#kept.length) this.#closeTimer = setTimeout(() => this.#finish(CLOSED), CLOSE_TIME);
       else this.#finish(CLOSED);
     }
-    return this.#over;
+    return this.#done;
   }
 
-  /** The messages, for a loop instead of a listener. The loop ends when the room is closed. */
+  /** Yields incoming messages until the room is closed. */
   async *[Symbol.asyncIterator]() {
     for (;;) {
       for (let m; (m = this.#read());) yield m[0];
@@ -170,9 +170,9 @@ export class Room {
     }
   }
 
-  #hurry = () => {
+  #retryNow = () => {
     this.#wake();
-    this.#current?.ask();
+    this.#current?.ping();
   };
 
   #read() {
@@ -186,7 +186,7 @@ export class Room {
     for (const listener of this.#listeners[event]) {
       try {
         listener(...values);
-      } catch (error) { // is the application's and must not end the connection
+      } catch (error) { // an error in a listener must not close the connection
         queueMicrotask(() => {
           throw error;
         });
@@ -212,8 +212,8 @@ export class Room {
       if (this.#end) return;
       const node = nodes[turn % nodes.length];
       this.#tries++;
-      const then = await this.#connect(node).catch((error) => // what a token function throws may be anything
-        this.#judge({ code: codeOfStatus(error?.status), reason: error?.message ?? "There is no token: " + error }));
+      const then = await this.#connect(node).catch((error) => // a token function may throw any value
+        this.#handleEnd({ code: codeOfStatus(error?.status), reason: error?.message ?? "Cannot get a token: " + error }));
       if (Date.now() - this.#since > STABLE) this.#tries = 0;
       this.#since = Infinity;
       if (then === "now") turn--;
@@ -221,20 +221,20 @@ export class Room {
     }
   }
 
-  /** Waits before each round through all nodes: shortly after a connection that worked, then longer and longer. @param {number} nodes */
+  /** Backs off exponentially before each pass through the nodes. @param {number} nodes */
   async #pause(nodes) {
     if (this.#tries % nodes || !this.#tries && !this.#joined) return;
     const most = this.#tries ? Math.min(10_000, 250 * 2 ** (this.#tries / nodes)) : 100;
     let timer;
     await /** @type {Promise<void>} */ (new Promise((resolve) => {
       this.#wake = resolve;
-      timer = setTimeout(resolve, most * (0.5 + Math.random() / 2)); // clients that lost the same node must not return together
+      timer = setTimeout(resolve, most * (0.5 + Math.random() / 2)); // jitter spreads out the reconnects after a node fails
     }));
     clearTimeout(timer);
   }
 
   /**
-   * Connects to a node. Resolves with what to do next when the connection has ended, or when the node asks the client to leave.
+   * Connects to a node. Resolves with the reconnect policy when the connection ends or the node sends GoAway.
    * @param {string} node
    * @returns {Promise<Reconnect>}
    */
@@ -246,13 +246,13 @@ export class Room {
     return new Promise((resolve) => {
       const connection = new Connection(pipe, {
         frame: (frame) => {
-          if (frame.type === GO_AWAY) resolve("elsewhere"); // this connection is used until there is another
-          else this.#take(connection, frame, node);
+          if (frame.type === GO_AWAY) resolve("elsewhere"); // keep using this connection until the next one is ready
+          else this.#handleFrame(connection, frame, node);
         },
         end: (why) => {
           if (this.#next === connection) this.#next = undefined;
           if (this.#current === connection) this.#current = undefined;
-          resolve(this.#judge(why));
+          resolve(this.#handleEnd(why));
         },
         backlog: () => this.buffered,
       });
@@ -276,11 +276,11 @@ export class Room {
   }
 
   /**
-   * Decides after the end of a connection what to do next.
+   * Handles the end of a connection and returns the reconnect policy.
    * @param {{ code: number, reason: string }} why
    * @returns {Reconnect}
    */
-  #judge({ code, reason }) {
+  #handleEnd({ code, reason }) {
     if (this.#end) return "never";
     let then = reconnect(code);
     if ((code === 4002 || code === 4401) && typeof this.#options.token !== "string" && !this.#renew) {
@@ -295,14 +295,14 @@ export class Room {
   }
 
   /** @param {Connection} connection @param {Required<Frame>} frame @param {string} node */
-  #take(connection, { type, flags, seq, index, code, payload, next, down, room }, node) {
+  #handleFrame(connection, { type, flags, seq, index, code, payload, next, down, room }, node) {
     if (type === CLOSE) connection.end(code, decoder.decode(payload));
     else if (type === CONNECTED) this.#join(connection, node, next, down, room.toString(36));
     else if (type === DATA) this.#receive(new Message(payload), flags & UNRELIABLE ? 0 : seq);
     else if (type === GAP) this.#miss(index, seq);
-    else if (type === TOKEN) this.#prolong(connection);
+    else if (type === TOKEN) this.#renewToken(connection);
     else if (type === REPEAT) this.#kept.forEach((message) => message.seq >= seq && this.#write(connection, message));
-    else if (this.#next) return; // it has begun with a number that must not be forgotten
+    else if (this.#next) return; // the pending connection still needs every message from the number it announced
     else if (type === ACK) this.#forget(seq);
     else if (type === LOST) {
       this.#forget(seq - 1);
@@ -311,9 +311,9 @@ export class Room {
   }
 
   /**
-   * The node has joined the client to the room.
+   * Makes `connection` the current one after the node has accepted the join.
    * @param {Connection} connection @param {string} node
-   * @param {number} next what the node expects of this client @param {number} down what it will send first @param {string} id
+   * @param {number} next the next sequence number to send @param {number} down the next one to receive @param {string} id
    */
   #join(connection, node, next, down, id) {
     const before = this.#current, moved = this.#joined && (this.node !== node || this.transport !== connection.transport);
@@ -353,22 +353,22 @@ export class Room {
     this.#arrived();
   }
 
-  /** Messages of the backend from number `from` to `next` are missing. If these are equal, earlier ones may be. @param {number} from @param {number} next */
+  /** Reports messages `from` to `next - 1` as missing, or a possible gap if that range is empty. @param {number} from @param {number} next */
   #miss(from, next) {
     this.#seen = next - 1;
     this.#emit("gap", from < next ? { from, to: next - 1, certain: true } : { from: 0, to: 0, certain: false });
   }
 
-  /** The token is about to expire. @param {Connection} connection */
-  async #prolong(connection) {
+  /** Sends a new token before the current one expires. @param {Connection} connection */
+  async #renewToken(connection) {
     const { token } = this.#options;
     if (typeof token !== "function") return;
     try {
       connection.send({ type: TOKEN, payload: encoder.encode(await token(true)) });
-    } catch {} // the node will close the connection, and the next one needs a new token as well
+    } catch {} // the node closes the connection at expiry, and the reconnect retries
   }
 
-  /** Sends a message in pieces that one frame can hold. @param {Connection} connection @param {{ seq: number, bytes: Uint8Array }} message */
+  /** Sends a message, split into fragments if necessary. @param {Connection} connection @param {{ seq: number, bytes: Uint8Array }} message */
   #write(connection, { seq, bytes }) {
     const size = bytes.length;
     for (let at = 0, flags = 0; !at || at < size; at += FRAGMENT, flags = CONT) {
@@ -377,7 +377,7 @@ export class Room {
     }
   }
 
-  /** Forgets all messages up to number `seq`. @param {number} seq */
+  /** Drops the kept messages up to and including `seq`. @param {number} seq */
   #forget(seq) {
     while (this.#kept.length && this.#kept[0].seq <= seq) this.buffered -= this.#kept.shift()?.bytes.length ?? 0;
     if (this.#closing && !this.#kept.length) this.#finish(CLOSED);
@@ -388,9 +388,9 @@ export class Room {
     if (this.#end) return;
     this.#end = why;
     this.#closing = true;
-    clearTimeout(this.#lastCall);
+    clearTimeout(this.#closeTimer);
     this.#leaving.abort();
-    for (const event of EVENTS) globalThis.removeEventListener?.(event, this.#hurry);
+    for (const event of EVENTS) globalThis.removeEventListener?.(event, this.#retryNow);
     this.#current?.leave();
     this.#next?.leave();
     this.#current = this.#next = undefined;

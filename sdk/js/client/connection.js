@@ -2,40 +2,40 @@ import { CLOSE, CONNECTED, CONT, DATA, HEARTBEAT, HEARTBEAT_ACK, HELLO, MORE, UN
 /** @import { Frame } from "../codec.js" */
 /** @import { Pipe } from "./transport.js" */
 
-const JOIN_TIME = 10_000; // how long a node may take to join the client to its room
-const IDLE = 15_000; // after this silence the client sends a heartbeat
-const SILENCE = 2000; // how long the node may take to acknowledge it
-const CHECK = 500; // how often the above is checked
+const JOIN_TIME = 10_000; // timeout for joining the room
+const IDLE = 15_000; // idle time before a heartbeat
+const SILENCE = 2000; // timeout for a heartbeat's acknowledgement
+const CHECK = 500; // interval between timeout checks
 
-/** Frames on a pipe. It puts messages together, and ends when the node is silent. */
+/** Exchanges frames over a pipe. It reassembles messages and closes if the node stops responding. */
 export class Connection {
   /** The last round trip in milliseconds. */
   rtt = NaN;
 
   #pipe;
   #on;
-  #over = false;
+  #done = false;
   #joined = false;
   #began = Date.now();
-  #heard = 0; // when bytes came last
-  #asked = 0; // when the last heartbeat was sent, 0 when the node has acknowledged it
-  #used = false; // there were messages since then
+  #lastRead = 0; // time of the last read
+  #pingSent = 0; // send time of the pending heartbeat, or 0
+  #used = false; // a message was sent or received since the last heartbeat
   #checked = Date.now();
-  #late = false; // the clock has jumped, perhaps because the machine has slept, so the node got more time
+  #late = false; // the timeout was extended after a clock jump, such as a system sleep
   #timer = setInterval(() => this.#check(), CHECK);
-  #hello = HELLO; // before the first frame
-  #skip = HELLO.length; // of the node's hello
+  #hello = HELLO; // sent before the first frame
+  #skip = HELLO.length; // bytes of the node's hello to skip
   /** An unfinished frame. @type {Uint8Array} */
   #input = new Uint8Array();
   #message = new Uint8Array(); // an unfinished message
-  #filled = 0; // bytes of it that are there
-  #sent = 0; // the number of the last unreliable message, each way
-  #seen = 0;
+  #filled = 0; // bytes of #message received so far
+  #sent = 0; // last unreliable sequence number sent
+  #seen = 0; // last unreliable sequence number received
 
   /**
    * @param {Pipe} pipe
    * @param {object} on
-   * @param {(frame: Required<Frame>) => void} on.frame gets whole messages, and all other frames but heartbeats
+   * @param {(frame: Required<Frame>) => void} on.frame receives reassembled messages and all other frames except heartbeats
    * @param {(why: { code: number, reason: string }) => void} on.end is called once
    * @param {() => number} on.backlog returns how many bytes the node may have to read before it can answer
    */
@@ -44,14 +44,14 @@ export class Connection {
     this.#on = on;
     pipe.onend = (code, reason) => this.end(code, reason || "The connection to the node broke");
     pipe.onbytes = (b, datagram) => {
-      this.#heard = Date.now();
+      this.#lastRead = Date.now();
       this.#late = false;
       try {
-        if (this.#over) return;
-        if (datagram) this.#take(decode(b.subarray(4)));
+        if (this.#done) return;
+        if (datagram) this.#handleFrame(decode(b.subarray(4)));
         else this.#read(b);
       } catch (error) {
-        this.end(1006, `The node sent something unexpected: ${/** @type {Error} */ (error).message}`);
+        this.end(1006, `Invalid frame from the node: ${/** @type {Error} */ (error).message}`);
       }
     };
   }
@@ -64,7 +64,7 @@ export class Connection {
   send(frame) {
     this.#used ||= frame.type === DATA;
     const hello = this.#hello, b = encode(frame);
-    if (hello.length) { // goes with the first frame, since a message of a WebSocket holds whole frames
+    if (hello.length) { // send it with the first frame, because a WebSocket message must hold whole frames
       this.#hello = new Uint8Array();
       this.#pipe.write(Uint8Array.of(...hello, ...b));
     } else this.#pipe.write(b);
@@ -78,17 +78,17 @@ export class Connection {
     else if (this.#pipe.waiting() < 16384) this.#pipe.write(b);
   }
 
-  /** Sends a heartbeat, unless one is on the way. */
-  ask() {
-    if (!this.#joined || this.#asked) return;
-    this.#asked = Date.now();
+  /** Sends a heartbeat unless one is pending. */
+  ping() {
+    if (!this.#joined || this.#pingSent) return;
+    this.#pingSent = Date.now();
     this.#used = false;
     this.send({ type: HEARTBEAT });
   }
 
-  /** Ends the connection without another call of `on.end`. */
+  /** Closes the connection without calling `on.end`. */
   leave() {
-    if (this.#over) return;
+    if (this.#done) return;
     this.#on.end = () => {};
     this.send({ type: CLOSE, code: 1000 });
     this.end(1000, "");
@@ -96,8 +96,8 @@ export class Connection {
 
   /** @param {number} code @param {string} reason */
   end(code, reason) {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#done) return;
+    this.#done = true;
     clearInterval(this.#timer);
     this.#pipe.close();
     this.#on.end({ code, reason });
@@ -110,11 +110,11 @@ export class Connection {
       if (Math.abs(now - this.#began) > JOIN_TIME) this.end(1006, "The node does not answer");
     } else if (late && !this.#late) {
       this.#late = true;
-      this.#asked = this.#heard = 0;
-      this.ask();
-    } else if (!this.#asked) {
-      if (this.#used || now - this.#heard > IDLE) this.ask();
-    } else if (now - Math.max(this.#asked, this.#heard) > SILENCE + this.#on.backlog() / 16) { // 16 KB/s at least
+      this.#pingSent = this.#lastRead = 0;
+      this.ping();
+    } else if (!this.#pingSent) {
+      if (this.#used || now - this.#lastRead > IDLE) this.ping();
+    } else if (now - Math.max(this.#pingSent, this.#lastRead) > SILENCE + this.#on.backlog() / 16) { // assumes at least 16 KB/s
       this.end(1006, "The node does not answer");
     }
   }
@@ -128,29 +128,29 @@ export class Connection {
       b = whole;
     }
     let at = this.#skip;
-    while (!this.#over && b.length >= at + 4) {
+    while (!this.#done && b.length >= at + 4) {
       const end = at + 4 + new DataView(b.buffer, b.byteOffset + at).getUint32(0);
       if (b.length < end) break;
       this.#skip = 0;
-      this.#take(decode(b.subarray(at + 4, end)));
+      this.#handleFrame(decode(b.subarray(at + 4, end)));
       at = end;
     }
     this.#input = this.#skip ? b : b.subarray(at);
   }
 
   /** @param {Required<Frame>} frame */
-  #take(frame) {
+  #handleFrame(frame) {
     const { type, flags, payload, seq } = frame;
     if (type === HEARTBEAT) return this.send({ type: HEARTBEAT_ACK, seq });
     if (type === HEARTBEAT_ACK) {
-      if (this.#asked) this.rtt = Date.now() - this.#asked;
-      this.#asked = 0;
+      if (this.#pingSent) this.rtt = Date.now() - this.#pingSent;
+      this.#pingSent = 0;
       return;
     }
     if (type === CONNECTED) {
       this.#joined = true;
-      this.rtt = Date.now() - this.#began; // until the node has acknowledged this:
-      this.ask();
+      this.rtt = Date.now() - this.#began; // an estimate until the first heartbeat is acknowledged
+      this.ping();
     }
     if (type === DATA) {
       this.#used = true;

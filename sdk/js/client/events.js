@@ -1,9 +1,9 @@
-// What a client tells the application.
+// Events and errors that the client reports to the application.
 
 /** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
 
 /**
- * Why a connection ended or could not be made. `final` says that the client does not connect again.
+ * The reason a connection ended or failed. If `final` is true, the client does not reconnect.
  * @typedef {{ code: number, reason: string, final: boolean }} Why
  */
 
@@ -11,11 +11,11 @@
  * @typedef {object} Events
  * @property {(message: Message, info: { unreliable: boolean }) => void} message
  * @property {(status: Status, why?: Why) => void} status
- * @property {(gap: { from: number, to: number, certain: boolean }) => void} gap messages of the backend are missing, or may be if
- *   `certain` is false: load the room again. The numbers are those of the first and the last one, or 0 if they are not known
+ * @property {(gap: { from: number, to: number, certain: boolean }) => void} gap messages from the backend are missing, or may be if
+ *   `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
  * @property {(lost: { from: number, to: number }) => void} lost messages with these numbers, which `send` returned, will not be
  *   handled
- * @property {(to: { node: string, transport: string }) => void} moved the client is connected to another node, or in another way
+ * @property {(to: { node: string, transport: string }) => void} moved the client switched to another node or transport
  */
 
 /** The bytes of a message. `String(message)` is its text. */
@@ -25,7 +25,7 @@ export class Message extends Uint8Array {
   }
 }
 
-/** The room cannot be joined, or the node has closed it for good. docs/close-codes.md lists the codes. */
+/** A permanent failure to join or stay in a room. See docs/close-codes.md for the codes. */
 export class RoomError extends Error {
   /** @param {Why} why */
   constructor({ code, reason }) {
@@ -36,13 +36,13 @@ export class RoomError extends Error {
 }
 
 /**
- * What a client does after the end of a connection. It connects at once to the same node ("now") or to another one ("elsewhere"),
- * or after a growing pause ("later"), or not at all ("never").
+ * A reconnect policy: immediately to the same node ("now"), immediately to another node ("elsewhere"), after a backoff
+ * ("later"), or "never".
  * @typedef {"now" | "elsewhere" | "later" | "never"} Reconnect
  */
 
 /**
- * Returns what to do after a close code, as docs/close-codes.md says. Backends have codes of their own.
+ * Returns the reconnect policy for a close code, including codes defined by backends. See docs/close-codes.md.
  * @param {number} code
  * @returns {Reconnect}
  */
@@ -54,7 +54,7 @@ export const reconnect = (code) => {
 };
 
 /**
- * Returns the close code that means the same as an HTTP status.
+ * Maps an HTTP status to a close code.
  * @param {number} status
  */
 export const codeOfStatus = (status) => status === 401 ? 4002 : status === 429 || status === 503 ? 1013 : 1006;

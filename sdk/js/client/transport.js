@@ -1,4 +1,4 @@
-// How a client reaches a node: by WebSocket, or by WebTransport where the node and the browser have it.
+// The WebSocket and WebTransport transports.
 
 /**
  * An open connection: a stream of bytes and, on WebTransport, datagrams.
@@ -6,15 +6,15 @@
  * @property {"websocket" | "webtransport"} transport
  * @property {(b: Uint8Array) => void} write
  * @property {((b: Uint8Array) => void)} [datagram]
- * @property {() => number} waiting how many bytes wait to be sent
+ * @property {() => number} waiting returns the number of unsent bytes
  * @property {() => void} close closes after all bytes are sent
  * @property {(b: Uint8Array, datagram?: boolean) => void} onbytes
  * @property {(code: number, reason: string) => void} onend
  */
 
-const OPEN_TIME = 5000; // how long a node may take to open a connection
-const MOST_DATAGRAMS = 64; // may wait while the network takes none
-const AVOID_TIME = 300_000; // how long WebTransport is avoided after two failures, which browsers punish with long delays
+const OPEN_TIME = 5000; // timeout for opening a connection
+const MAX_DATAGRAMS = 64; // queue limit while the network is blocked
+const AVOID_TIME = 300_000; // how long to skip WebTransport after two failures, since browsers delay further attempts
 
 /**
  * Waits until a connection is open. Closes it if that takes too long, or if the client leaves meanwhile.
@@ -65,7 +65,7 @@ export async function openWebSocket(node, app, Socket, signal) {
 let failures = 0, avoidUntil = 0, /** @type {Promise<unknown>} */ attempt = Promise.resolve();
 
 /**
- * Opens WebTransport, one attempt at a time. Returns undefined if the browser or the node does not have it, and for five
+ * Opens a WebTransport session, one attempt at a time. Returns undefined if the browser or the node lacks support, and for five
  * minutes after two failures.
  * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash]
  * @returns {Promise<Pipe | undefined>}
@@ -74,7 +74,7 @@ export function openWebTransport(node, app, signal, hash) {
   const mine = attempt.then(async () => {
     if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
     const answer = await fetch(node + "/webtransport.json", { signal: AbortSignal.timeout(OPEN_TIME) }).catch(() => {});
-    if (!answer) return; // the node cannot be reached, so it is unknown whether it has WebTransport
+    if (!answer) return; // an unreachable node does not count as a WebTransport failure
     try {
       const pipe = await tryWebTransport(node, app, signal, answer, hash);
       failures = 0;
@@ -88,15 +88,15 @@ export function openWebTransport(node, app, signal, hash) {
 }
 
 /**
- * A node with WebTransport says where it listens, and in development the hash of its certificate.
+ * Opens a session. `answer` holds the node's WebTransport URL and, in development, its certificate hash.
  * @param {string} node @param {string} app @param {AbortSignal} signal @param {Response} answer @param {string} [hash]
  * @returns {Promise<Pipe>}
  */
 async function tryWebTransport(node, app, signal, answer, hash) {
-  if (!answer.ok) throw new Error("has no WebTransport");
-  const said = await answer.json();
-  hash ??= said.certificateHash;
-  const session = new WebTransport((said.url ?? node.replace(/^http:/, "https:")) + "/connect/" + app, /** @type {any} */ ({
+  if (!answer.ok) throw new Error("no WebTransport");
+  const json = await answer.json();
+  hash ??= json.certificateHash;
+  const session = new WebTransport((json.url ?? node.replace(/^http:/, "https:")) + "/connect/" + app, /** @type {any} */ ({
     protocols: ["trunkline.v1"],
     ...hash && { serverCertificateHashes: [{ algorithm: "sha-256", value: Uint8Array.from(atob(hash), (c) => c.charCodeAt(0)) }] },
   }));
@@ -113,7 +113,7 @@ async function tryWebTransport(node, app, signal, answer, hash) {
       stream.write(b).then(() => waiting -= b.length, () => {});
     },
     datagram(b) {
-      if (Number(datagrams.desiredSize) > -MOST_DATAGRAMS) datagrams.write(b).catch(() => {});
+      if (Number(datagrams.desiredSize) > -MAX_DATAGRAMS) datagrams.write(b).catch(() => {});
     },
     close: () => void stream.close().catch(() => {}).then(() => session.close()),
   };
@@ -124,8 +124,8 @@ async function tryWebTransport(node, app, signal, answer, hash) {
   };
   read(session.datagrams.readable, true).catch(() => {});
   read(readable, false).catch(() => {}).then(() => pipe.onend(1006, ""));
-  // Without the end of the stream, the node may notice only after 30 s that a tab was closed. It comes after all other listeners, since they
-  // may send a last message.
+  // Close the stream with the tab, or the node may need 30 s to notice. This listener runs last, because other listeners may send
+  // a final message.
   const leave = () => globalThis.addEventListener("pagehide", pipe.close, { once: true });
   globalThis.addEventListener?.("pagehide", leave, true);
   closed.then(() => {

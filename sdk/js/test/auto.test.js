@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { auto } from "../client/auto.js";
 
-/** Regions with round trips in milliseconds; a negative one cannot be reached. Returns what waits for the end of a measurement. */
+/** Fakes regions with round trips in milliseconds (negative: unreachable). Returns a function that awaits the measurement. */
 function world(t, regions) {
   let now = 0, left = 0, done;
   const asked = new Set();
@@ -36,7 +36,7 @@ test("the next connection prefers the region that was nearest", async (t) => {
   await measured();
 });
 
-test("a cluster that cannot be reached changes nothing", async (t) => {
+test("an unreachable cluster leaves the list unchanged", async (t) => {
   const fetched = t.mock.method(globalThis, "fetch", async () => {
     throw new TypeError("fetch failed");
   });

@@ -6,7 +6,7 @@ import { codeOfStatus, reconnect } from "../client/events.js";
 import { ACK, CLOSE, CONNECT, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "../codec.js";
 import { APP, FakeNode, join, text } from "./fake.js";
 
-test("a client says who it is and where it wants to go", async (t) => {
+test("the Connect frame identifies the client and the room", async (t) => {
   const { room, first, events } = join(t, { version: "1.2" });
   const socket = await first, connect = await socket.join();
   assert.deepEqual([socket.url, socket.protocol], [`ws://one/connect/${APP}`, "trunkline.v1"]);
@@ -27,7 +27,7 @@ test("a node that was added to the list is used for the next connection", async 
   assert.equal((await next).url, `ws://near/connect/${APP}`);
 });
 
-test("messages wait for the connection, and are sent again until the backend has them", async (t) => {
+test("messages are queued while disconnected and resent until acknowledged", async (t) => {
   const { node, room, first, events } = join(t);
   assert.deepEqual([room.send("one"), room.send("two"), room.buffered], [1, 2, 6]);
   const a = await first;
@@ -63,7 +63,7 @@ test("a large message is sent and received in fragments", async (t) => {
   assert.deepEqual(Buffer.from(heard[0]), Buffer.from(bytes));
 });
 
-test("a message is bytes and text, and waits for the first listener", async (t) => {
+test("a message converts to text and is buffered until a listener is added", async (t) => {
   const { room, first } = join(t);
   const socket = await first;
   await socket.join();
@@ -73,7 +73,7 @@ test("a message is bytes and text, and waits for the first listener", async (t) 
   assert.deepEqual([...message], [...Buffer.from("früh")]);
 });
 
-test("a loop gets the messages and ends with the room", async (t) => {
+test("the iterator yields messages until the room closes", async (t) => {
   const { room, first } = join(t), heard = [];
   const socket = await first;
   await socket.join();
@@ -87,7 +87,7 @@ test("a loop gets the messages and ends with the room", async (t) => {
   assert.equal((await socket.frame()).type, CLOSE);
 });
 
-test("messages that come twice are dropped, and missing ones are reported", async (t) => {
+test("duplicates are dropped and gaps are reported", async (t) => {
   const { room, first, events } = join(t), heard = [];
   const socket = await first;
   room.on("message", (m) => heard.push(String(m)));
@@ -105,15 +105,15 @@ test("messages that come twice are dropped, and missing ones are reported", asyn
   ]);
 });
 
-test("send fails when too much waits", async (t) => {
+test("send throws when the queue is full", async (t) => {
   const { room, first } = join(t, { keep: 1000 });
   room.send(new Uint8Array(2000)); // one message always fits
-  assert.throws(() => room.send("more"), { name: "QuotaExceededError", message: /2000 bytes wait/ });
+  assert.throws(() => room.send("more"), { name: "QuotaExceededError", message: /2000 bytes are unacknowledged/ });
   assert.throws(() => room.send(new Uint8Array(17 << 20)), RangeError);
   await (await first).join();
 });
 
-test("a node that wants its clients to leave is left when there is another", async (t) => {
+test("after GoAway the old connection stays open until the new one is ready", async (t) => {
   const { node, room, first, events } = join(t);
   const a = await first, heard = [];
   room.on("message", (m) => heard.push(String(m)));
@@ -155,7 +155,7 @@ test("a rejected token is replaced once", async (t) => {
   assert.equal(room.status, "closed");
 });
 
-test("a final code ends the client and says why", async (t) => {
+test("a final code closes the client with its reason", async (t) => {
   const { room, first, events } = join(t);
   const socket = await first, ready = assert.rejects(room.ready, { name: "RoomError", code: 4000, message: "Room not found" });
   await socket.refuse(4000, "Room not found");
@@ -179,7 +179,7 @@ test("close waits until the backend has all messages", async (t) => {
   assert.equal(room.status, "closed");
 });
 
-test("a silent node is left after two seconds, and one that holds messages is not", async (t) => {
+test("a silent node times out after two seconds, but one that applies backpressure does not", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval", "setTimeout", "Date"] });
   const { node, room, first, events } = join(t);
   const socket = await first;
@@ -191,7 +191,7 @@ test("a silent node is left after two seconds, and one that holds messages is no
   pass(500);
   assert.equal((await socket.frame()).type, HEARTBEAT);
   pass(1500);
-  socket.say({ type: HEARTBEAT, seq: 9 }); // a node that holds the client's messages does this
+  socket.say({ type: HEARTBEAT, seq: 9 }); // a node sends heartbeats while it applies backpressure
   assert.deepEqual((await socket.frame()).seq, 9);
   pass(1500);
   socket.say({ type: HEARTBEAT_ACK });
@@ -204,7 +204,7 @@ test("a silent node is left after two seconds, and one that holds messages is no
   assert.deepEqual(events.at(-1), ["status", "reconnecting", { code: 1006, reason: "The node does not answer", final: false }]);
 });
 
-test("a client that has joined knows its round trip", async (t) => {
+test("rtt is set after joining", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval", "setTimeout", "Date"] });
   const { node, room, first } = join(t), socket = await first, seen = [];
   room.on("status", () => seen.push(room.rtt));
@@ -218,7 +218,7 @@ test("a client that has joined knows its round trip", async (t) => {
   assert.deepEqual([...seen, room.rtt], [40, 30]);
 });
 
-test("unreliable messages have numbers of their own, and late ones are dropped", async (t) => {
+test("unreliable messages are numbered separately, and late ones are dropped", async (t) => {
   const { room, first } = join(t), heard = [];
   const socket = await first;
   room.on("message", (m, { unreliable }) => heard.push([String(m), unreliable]));
@@ -237,7 +237,7 @@ test("unreliable messages have numbers of their own, and late ones are dropped",
   assert.deepEqual(heard, [["u2", true], ["u3", true], ["r1", false]]);
 });
 
-test("a node that cannot be reached says nothing about WebTransport", async (t) => {
+test("an unreachable node does not count as a WebTransport failure", async (t) => {
   let asked = 0;
   t.mock.method(globalThis, "fetch", async () => {
     asked++;
@@ -255,7 +255,7 @@ test("a node that cannot be reached says nothing about WebTransport", async (t) 
   assert.equal(asked, 4);
 });
 
-test("a page that is closed closes its WebTransport at once", async (t) => {
+test("closing the page closes WebTransport immediately", async (t) => {
   const page = new EventTarget();
   for (const name of ["addEventListener", "removeEventListener"]) globalThis[name] = page[name].bind(page);
   t.mock.method(globalThis, "fetch", async () => ({ ok: true, json: async () => ({}) }));
@@ -279,7 +279,7 @@ test("a page that is closed closes its WebTransport at once", async (t) => {
   assert.ok(!session.over);
   page.dispatchEvent(new Event("pagehide"));
   await session.closed;
-  room.close(); // otherwise it connects again
+  room.close(); // prevents a reconnect
 });
 
 test("WebTransport is avoided after two failures", async (t) => {
@@ -299,11 +299,11 @@ test("WebTransport is avoided after two failures", async (t) => {
   assert.deepEqual(asked, ["http://one/webtransport.json", "http://two/webtransport.json"]);
 });
 
-test("without a WebSocket the error says what to do", () => {
+test("the error for a missing WebSocket suggests a fix", () => {
   assert.throws(() => connect({ nodes: "http://one", app: APP, room: "lobby" }), /Node 22.*--experimental-websocket.*"ws"/);
 });
 
-test("the console says why a client without a listener for its status is not connected", async (t) => {
+test("failures are logged if there is no status listener", async (t) => {
   const node = new FakeNode(), first = node.socket();
   const warned = new Promise((resolve) => t.mock.method(console, "warn", resolve));
   const room = connect({ nodes: "http://one", app: APP, room: "lobby", token: "t", WebSocket: node.WebSocket });
@@ -327,7 +327,7 @@ test("codes and HTTP statuses mean the same as in Go", async (t) => {
   }
 });
 
-test("a code says where and when the client connects again", async (t) => {
+test("the close code selects the reconnect policy", async (t) => {
   const { node, first } = join(t);
   t.mock.timers.enable({ apis: ["setInterval", "setTimeout", "Date"] });
   const next = async (code) => {
@@ -336,7 +336,7 @@ test("a code says where and when the client connects again", async (t) => {
     let came = false, waited = 0;
     again.then(() => came = true);
     for (;; waited += 50) {
-      for (let i = 0; i < 20; i++) await null; // lets the client go on
+      for (let i = 0; i < 20; i++) await null; // flush microtasks
       if (came) return { node: (await again).url.slice(5, 8), waited };
       t.mock.timers.tick(50);
     }
@@ -350,7 +350,7 @@ test("a code says where and when the client connects again", async (t) => {
   assert.ok((await next(1013)).waited >= 500, "the pause grows");
 });
 
-test("a login that is refused for good ends the client", async (t) => {
+test("a permanently rejected login closes the client", async (t) => {
   const asked = [];
   t.mock.method(globalThis, "fetch", async (url) => asked.push(url) && { ok: false, status: 401, json: async () => ({ message: "Not you" }) });
   const { room } = join(t, { token: undefined });

@@ -6,7 +6,7 @@ import { decode, encode } from "../codec.js";
 // Written by the Go tests of package wire.
 const goldens = JSON.parse(readFileSync(new URL("../../../wire/testdata/frames.json", import.meta.url), "utf8"));
 
-test("frames have the bytes that Go gives them", () => {
+test("frames match the Go encoding", () => {
   assert.ok(goldens.length > 30);
   for (const { name, frame, hex } of goldens) {
     const bytes = Buffer.from(hex, "hex"), got = decode(bytes.subarray(4)), want = { ...frame };
@@ -26,7 +26,7 @@ test("frames that are too short or too long are errors", () => {
     for (let size = 0; size < bytes.length; size++) {
       try {
         const cut = decode(bytes.subarray(0, size));
-        assert.ok("payload" in cut, name); // the payload is what is left
+        assert.ok("payload" in cut, name); // a payload has no length prefix, so truncation is undetectable
       } catch (error) {
         assert.ok(!(error instanceof assert.AssertionError), `${name}, ${size} bytes`);
       }

@@ -8,7 +8,7 @@ import { APP, join, text } from "./fake.js";
 test("a message is copied when it is sent", async (t) => {
   const { room, first } = join(t), bytes = Buffer.from("one");
   room.send(bytes);
-  bytes.write("two"); // the application uses its buffer again
+  bytes.write("two"); // the application reuses its buffer
   room.send(new Float32Array([1.5]));
   const socket = await first;
   await socket.join();
@@ -16,7 +16,7 @@ test("a message is copied when it is sent", async (t) => {
   assert.deepEqual([...(await socket.frame()).payload], [0, 0, 192, 63]);
 });
 
-test("data that is no message is refused, and the client goes on", async (t) => {
+test("send rejects invalid data and the client stays usable", async (t) => {
   const { room, first } = join(t), socket = await first;
   await socket.join();
   for (const data of [new ArrayBuffer(3), [1, 2], {}, undefined]) {
@@ -34,14 +34,14 @@ test("a token function may reject without an error", async (t) => {
   assert.deepEqual(events[0], ["status", "connecting", { code: 1006, reason: "There is no token: undefined", final: false }]);
 });
 
-test("nothing comes after the status closed", async (t) => {
+test("no event follows the closed status", async (t) => {
   const { node, room, first, events } = join(t), a = await first;
   await a.join();
   room.send("last");
   const second = node.socket();
   a.end();
   const b = await second, closed = room.close();
-  await b.join({ next: 2 }); // the backend had the message, but the client had not heard of it
+  await b.join({ next: 2 }); // the message arrived, but its acknowledgement was lost
   await closed;
   assert.deepEqual(events.map(([, value]) => value), ["connected", "reconnecting", "closed"]);
   assert.equal(room.status, "closed");
@@ -57,7 +57,7 @@ test("a listener may close the room when the client has moved", async (t) => {
   assert.deepEqual(events.map(([, value]) => value), ["connected", "reconnecting", "connected", "closed"]);
 });
 
-test("a slow reader is told which messages it misses", async (t) => {
+test("a slow reader gets gap events for dropped messages", async (t) => {
   const { room, first, events } = join(t), socket = await first, heard = [];
   await socket.join();
   for (let seq = 1; seq <= 17; seq++) socket.onmessage({ data: encode({ type: DATA, seq, payload: new Uint8Array(1 << 20).fill(seq) }) });
@@ -66,7 +66,7 @@ test("a slow reader is told which messages it misses", async (t) => {
   assert.deepEqual(events.slice(1), [1, 2].map((seq) => ["gap", { from: seq, to: seq, certain: true }]));
 });
 
-test("a reader that waits gets the largest message", async (t) => {
+test("a waiting reader receives a message of the maximum size", async (t) => {
   const { room, first } = join(t), socket = await first, message = room[Symbol.asyncIterator]().next();
   await socket.join();
   socket.onmessage({ data: encode({ type: DATA, seq: 1, payload: new Uint8Array(16 << 20) }) });
@@ -75,7 +75,7 @@ test("a reader that waits gets the largest message", async (t) => {
   assert.equal((await message).value.length, 16 << 20);
 });
 
-test("the first listener gets the messages in order, also if an event has added it", async (t) => {
+test("a listener added during an event receives messages in order", async (t) => {
   const { room, first } = join(t), socket = await first, heard = [];
   await socket.join();
   socket.message(1, "one");
@@ -85,13 +85,13 @@ test("the first listener gets the messages in order, also if an event has added 
   assert.deepEqual(heard, ["one", "two"]);
 });
 
-test("an address that is no URL is refused at once", (t) => {
+test("an invalid node URL throws immediately", (t) => {
   for (const nodes of [undefined, [], "localhost:8080", "wss://one", ["http://one", "two"]]) {
     assert.throws(() => join(t, { nodes }), { name: "TypeError", message: /must begin with http:/ });
   }
 });
 
-test("a room that is closed while it connects says nothing about WebTransport", async (t) => {
+test("closing during a connect does not count as a WebTransport failure", async (t) => {
   const sessions = [];
   t.mock.method(globalThis, "fetch", async () => Response.json({}));
   globalThis.WebTransport = class {
@@ -111,7 +111,7 @@ test("a room that is closed while it connects says nothing about WebTransport", 
   }
 });
 
-test("a room that is closed while it asks for WebTransport leaves no connection behind", async (t) => {
+test("closing during WebTransport discovery leaks no connection", async (t) => {
   let answer;
   const asked = new Promise((resolve) => t.mock.method(globalThis, "fetch", () => new Promise((reply) => resolve(answer = reply))));
   globalThis.WebTransport = class {};
@@ -125,7 +125,7 @@ test("a room that is closed while it asks for WebTransport leaves no connection 
   assert.ok(socket.closed);
 });
 
-test("a silent node is left also if the clock has been set back", async (t) => {
+test("the heartbeat timeout survives a backward clock jump", async (t) => {
   let now = 1e12;
   t.mock.timers.enable({ apis: ["setInterval", "setTimeout"] });
   t.mock.method(Date, "now", () => now);
@@ -137,7 +137,7 @@ test("a silent node is left also if the clock has been set back", async (t) => {
   assert.equal(room.status, "reconnecting");
 });
 
-test("a node that joins no client is left also if the clock has been set back", async (t) => {
+test("the join timeout survives a backward clock jump", async (t) => {
   let now = 1e12;
   t.mock.timers.enable({ apis: ["setInterval"] });
   t.mock.method(Date, "now", () => now);
@@ -149,16 +149,16 @@ test("a node that joins no client is left also if the clock has been set back", 
   assert.ok(socket.closed);
 });
 
-test("an address of another server is said to be no node", async (t) => {
+test("login reports a server that is not a Trunkline node", async (t) => {
   const replies = [new Response("<html>", { status: 404 }), new Response("<html>"), Response.json({ token: "t" })];
   t.mock.method(globalThis, "fetch", async () => replies.shift());
   const app = { nodes: "http://one", app: APP };
-  await assert.rejects(login(app), { status: 404, message: /^http:..one is no node: .* status 404/ });
-  await assert.rejects(login(app), { message: /^http:..one is no node: .* status 200/ });
+  await assert.rejects(login(app), { status: 404, message: /^http:..one is not a Trunkline node: status 404/ });
+  await assert.rejects(login(app), { message: /^http:..one is not a Trunkline node: status 200/ });
   assert.equal(await login(app), "t");
 });
 
-test("no datagram arrives after the end", (t) => {
+test("no datagram is delivered after close", (t) => {
   const heard = [], pipe = { datagram() {}, write() {}, close() {} };
   const connection = new Connection(pipe, { frame: (f) => heard.push(f.seq), end() {}, backlog: () => 0 });
   pipe.onbytes(encode({ type: DATA, flags: UNRELIABLE, seq: 1 }), true);
@@ -167,7 +167,7 @@ test("no datagram arrives after the end", (t) => {
   assert.deepEqual(heard, [1]);
 });
 
-test("unreliable messages do not pile up while the network takes none", async (t) => {
+test("the datagram queue is bounded while the network is blocked", async (t) => {
   let sent = 0, resume, said;
   const stalled = new Promise((resolve) => resume = resolve), node = new ReadableStream({ start: (controller) => said = controller });
   t.mock.method(globalThis, "fetch", async () => Response.json({}));
@@ -190,7 +190,7 @@ test("unreliable messages do not pile up while the network takes none", async (t
   assert.ok(sent > 50 && sent < 70, `${sent} messages`);
 });
 
-test("a silent node is left by a client that sends unreliable messages only", async (t) => {
+test("a client that sends only unreliable messages detects a silent node", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval", "setTimeout", "Date"], now: 1e12 });
   const { node, room, first } = join(t);
   await (await first).join();
@@ -200,7 +200,7 @@ test("a silent node is left by a client that sends unreliable messages only", as
   assert.equal(room.status, "reconnecting");
 });
 
-test("the round trip stays when a second heartbeat is acknowledged, as after a sleep", async (t) => {
+test("a second heartbeat acknowledgement leaves rtt unchanged", async (t) => {
   const { room, first } = join(t), socket = await first;
   await socket.join();
   const before = room.rtt;

@@ -1,11 +1,11 @@
-// A node without a network: it hands out a WebSocket class, and tests play the node's part.
+// An in-memory node. It provides a WebSocket class whose server side the test controls.
 import { connect } from "../client/client.js";
 import { ACK, CONNECTED, DATA, HEARTBEAT, HEARTBEAT_ACK, HELLO, decode, encode } from "../codec.js";
 
 export const APP = "ab".repeat(32);
 
 export class FakeNode {
-  /** Whether heartbeats are left to the test. */
+  /** Whether the test handles heartbeats itself. */
   silent = false;
   /** Sockets in the order in which clients opened them. */
   sockets = [];
@@ -24,7 +24,7 @@ export class FakeNode {
         node.#expected.shift()?.(this);
       }
 
-      /** The client's part. */
+      /** Called by the client. */
       send(bytes) {
         if (!this.hello) this.hello = bytes.slice(0, HELLO.length), bytes = bytes.slice(HELLO.length);
         for (let at = 0; at < bytes.length;) {
@@ -40,7 +40,7 @@ export class FakeNode {
         this.closed = true;
       }
 
-      /** The next frame of the client. */
+      /** Returns the client's next frame. */
       frame() {
         return this.frames.length ? Promise.resolve(this.frames.shift()) : new Promise((resolve) => this.#waiting.push(resolve));
       }
@@ -57,7 +57,7 @@ export class FakeNode {
         this.say({ type: CONNECTED, room: 36n, next: next ?? connect.next, down });
         return connect;
       }
-      /** Opens the connection and closes it when the client has said what it wants. */
+      /** Opens the connection and closes it after the Connect frame. */
       async refuse(code, reason = "") {
         this.onopen();
         await this.frame();
@@ -66,7 +66,7 @@ export class FakeNode {
       message(seq, text) {
         this.say({ type: DATA, seq, payload: new TextEncoder().encode(text) });
       }
-      /** The connection ends. */
+      /** Closes the connection. */
       end(code = 1006, reason = "") {
         this.onclose({ code, reason });
       }

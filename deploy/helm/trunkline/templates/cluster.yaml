@@ -6,7 +6,7 @@ metadata:
 data:
   trunkline.yaml: | {{- toYaml .Values.settings | nindent 4 }}
 ---
-# The name for --join. It has the addresses of nodes that are not ready, because the first ones look for each other before they are.
+# The DNS name for --join. It includes unready nodes, because the first nodes must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -14,10 +14,10 @@ spec:
     metadata:
       labels: {{- include "trunkline.labels" . | nindent 8 }}
       annotations:
-        # A node reads its settings at its start.
+        # Nodes read their settings only at startup, so a change must restart them.
         trunkline/settings: {{ toJson .Values.settings | sha256sum }}
     spec:
-      # Variables such as TRUNKLINE_PORT, which Kubernetes would set for the service, would be taken for settings.
+      # The node would mistake service variables such as TRUNKLINE_PORT for settings.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
       securityContext:
@@ -25,7 +25,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each start would make the node's secrets readable for the group, which the node refuses.
+        # The default policy makes the secrets group-readable on every start, and the node rejects such files.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       initContainers:
@@ -68,7 +68,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/trunkline}
             - {name: settings, mountPath: /etc/trunkline, readOnly: true}
-      # Nodes fail apart from each other where there is room.
+      # Spread the nodes over failure domains if possible.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

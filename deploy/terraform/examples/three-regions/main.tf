@@ -1,4 +1,4 @@
-# Five nodes in three regions of an OpenStack cloud, with the names of OVHcloud. ../../README.md has the steps.
+# Five nodes in three OpenStack regions, using OVHcloud's names. See ../../README.md for the steps.
 module "trunkline" {
   source  = "../../modules/openstack"
   nodes   = var.nodes

@@ -10,7 +10,7 @@ locals {
     {
       profile        = "multi-region"
       advertise-addr = node.address
-      # The addresses are named because systemd-resolved has port 53 of another one.
+      # List the addresses explicitly, because systemd-resolved holds port 53 on loopback.
       bind-addr = contains(keys(local.routers), name) ? [node.address, var.anycast.address] : [node.address]
     },
     var.zone == null ? {} : { dns-zone = var.zone },

@@ -31,7 +31,7 @@ variable "zone" {
 }
 
 variable "settings" {
-  description = "More settings of every node, by the names in docs/configuration.md. They are in user data and in the state."
+  description = "Extra settings for every node (see docs/configuration.md). They are stored in user data and in the Terraform state."
   type        = any
   default     = {}
   nullable    = false
