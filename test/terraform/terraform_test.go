@@ -271,7 +271,7 @@ func TestApplyChangesTheFirewallWithoutSSH(t *testing.T) {
 	`), 0o600))
 	o.run(t, "tofu", "apply", "-auto-approve")
 	for _, o.vars = range []object{{"operators": "new"}, {"operators": "newer", "nodes": []string{"a"}}} {
-		o.fails(t, "no node that stays is ready", "../nodes.sh", "apply", "--yes")
+		o.fails(t, "no remaining node is ready", "../nodes.sh", "apply", "--yes")
 		if got := o.run(t, "tofu", "output", "-raw", "operators"); got != "new" {
 			t.Fatalf("with %v the firewall allows %q", o.vars, got)
 		}

@@ -31,7 +31,7 @@ test("a token function may reject without an error", async (t) => {
   const tokens = [Promise.reject(), "t"];
   const { first, events } = join(t, { token: () => tokens.shift() });
   assert.equal(text((await (await first).join()).token), "t");
-  assert.deepEqual(events[0], ["status", "connecting", { code: 1006, reason: "There is no token: undefined", final: false }]);
+  assert.deepEqual(events[0], ["status", "connecting", { code: 1006, reason: "Cannot get a token: undefined", final: false }]);
 });
 
 test("no event follows the closed status", async (t) => {
