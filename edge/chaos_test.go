@@ -213,13 +213,13 @@ func (s *chaosRun) healAndCheck() {
 func (s *chaosRun) checkUsers(i int) {
 	last := make(map[string]string)
 	for _, h := range strings.Split(s.frames[i], "; ") {
-		if what, who, ok := strings.Cut(h, " "); ok && (what == "open" || what == "close") {
-			last[who] = what
+		if frame, user, ok := strings.Cut(h, " "); ok && (frame == "open" || frame == "close") {
+			last[user] = frame
 		}
 	}
-	for who, what := range last {
-		if what == "open" && s.kinds[i] == tunnel.Legacy {
-			s.t.Errorf("backend %d still lists %s", i, who)
+	for user, frame := range last {
+		if frame == "open" && s.kinds[i] == tunnel.Legacy {
+			s.t.Errorf("backend %d still lists %s", i, user)
 		}
 	}
 }

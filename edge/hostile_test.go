@@ -27,12 +27,12 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 		w.fromBackend(own, func(s tunnel.Sink) { s.SessionAccepted(1) })
 		before, _ := w.r.env.Table.Lookup(app, 7)
 		for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
-			strange := w.backend(kind, otherSecret, "s1")
+			foreign := w.backend(kind, otherSecret, "s1")
 			own.take()
 			p.take()
-			strange.take()
+			foreign.take()
 			dropped := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load()
-			w.fromBackend(strange, func(s tunnel.Sink) {
+			w.fromBackend(foreign, func(s tunnel.Sink) {
 				s.ToUser(7, before.Epoch, []byte("ann"), []byte("canary-payload to a user"))
 				s.ToAll(7, before.Epoch, 0, []byte("canary-payload to all"), false)
 				s.ToSession(1, 1, []byte("canary-payload to a session"), false)
@@ -53,7 +53,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 			if n := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load() - dropped; n < 4 {
 				t.Errorf("%v: %d frames were counted as dropped", kind, n)
 			}
-			w.breakTunnel(strange)
+			w.breakTunnel(foreign)
 			time.Sleep(10 * time.Second) // outlasts the grace
 		}
 		p.send("still here")
@@ -89,19 +89,19 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		stranger := w.backend(tunnel.Native, secret, "s2")
+		other := w.backend(tunnel.Native, secret, "s2")
 		b.take()
-		stranger.take()
+		other.take()
 		before := w.r.env.Table.Index()
 		const many = 100
-		w.fromBackend(stranger, func(s tunnel.Sink) {
+		w.fromBackend(other, func(s tunnel.Sink) {
 			for i := range many {
 				s.RoomReleased(wire.RoomID(1000+i), row.Epoch) // an unknown room
 				s.RoomReleased(7, row.Epoch)                   // another backend's room
 			}
 		})
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // a wrong epoch
-		if n := strings.Count(stranger.take(), "not-owner"); n != 2*many {
+		if n := strings.Count(other.take(), "not-owner"); n != 2*many {
 			t.Errorf("the backend received NOT_OWNER %d times, want %d", n, 2*many)
 		}
 		if after := w.r.env.Table.Index(); after != before {

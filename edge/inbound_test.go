@@ -106,6 +106,7 @@ func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
 		synctest.Wait()
 		before := runtime.NumGoroutine()
 		in.Ended(link.ErrLeaseEnded)
+		synctest.Wait()
 		if n := runtime.NumGoroutine(); n > before {
 			t.Errorf("%d goroutines were started", n-before)
 		}

@@ -170,7 +170,7 @@ func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
 		ann := w[1].join(secret, 7, "ann")
 		c.cut(1, 0, true)
 		time.Sleep(3 * time.Second)
-		if n := w[1].r.Unreachable(); len(n) != 1 || n[0] != w[0].placer.node {
+		if n := w[1].r.bridge.Unreachable(); len(n) != 1 || n[0] != w[0].placer.node {
 			t.Errorf("unreachable are %v, want node lease %d", n, w[0].placer.node)
 		}
 		ann.send("meanwhile")

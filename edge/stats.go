@@ -56,9 +56,6 @@ func (r *Router) Sessions() int { return int(r.env.Stats.Sessions.Load()) }
 // Peers returns the link statistics for each peer.
 func (r *Router) Peers() []link.Peer { return r.bridge.Links.Peers() }
 
-// Unreachable returns the peers that this node needs but cannot connect to.
-func (r *Router) Unreachable() []wire.LeaseID { return r.bridge.Unreachable() }
-
 // Collect emits the router's metrics. Labels alternate between keys and values. Names that end in _total are counters.
 func (r *Router) Collect(emit func(name string, value float64, labels ...string)) {
 	s := &r.env.Stats

@@ -39,8 +39,7 @@ type Outbound struct {
 	stalled atomic.Bool  // the peer is unreachable
 	blocked atomic.Bool  // a client waits for the link to reconnect
 
-	// Bridge.mu guards lastUsed.
-	lastUsed time.Time
+	lastUsed time.Time // guarded by Bridge.mu
 
 	mu      sync.Mutex
 	routes  map[wire.RoomID]*route

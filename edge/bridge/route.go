@@ -98,6 +98,8 @@ func (out *Outbound) close() {
 	out.unregister()
 	if wasOpen {
 		out.shutDown(link.ErrLeaseEnded)
+	} else {
+		out.updateRooms() // the shutdown of a broken flow may still be running
 	}
 }
 

@@ -99,7 +99,7 @@ func (l *ledger) record(a *account, key leaveKey, s *tunnel.Session, sentTo Atta
 	}
 }
 
-// endSession uncounts a session and reports whether it was the user's last.
+// endSession decrements a user's session count and reports whether it reached zero.
 func (a *account) endSession(user string) bool {
 	if a.sessions[user] > 1 {
 		a.sessions[user]--

@@ -88,15 +88,15 @@ func (h *Host) announceOtherUsers(l *load) {
 	if h.load != l {
 		return
 	}
-	h.endLoad()
+	defer h.endLoad() // deferred, so that leaves cannot precede the announcements
 	h.owner.crashes.Take(h.room.Key)
 	subscribed := make(map[string]bool)
 	for _, m := range h.inJoinOrder() {
-		switch m.state {
-		case memberWaiting:
+		if m.state == memberWaiting {
 			m.open(!subscribed[m.info.User])
 			subscribed[m.info.User] = true
-		case memberLoading:
+		}
+		if m.state == memberLoading {
 			m.resume()
 		}
 	}

@@ -21,6 +21,8 @@ const (
 // It depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {
 	row := r.registry.Row(r.Key)
+	staleHost := r.Host != nil && r.Host.Stale(row)
+	staleRoute := r.route != nil && r.route.Stale(row)
 	ready := r.route != nil && r.route.Ready()
 	unbound := r.route == nil && r.HasClients() && !r.frozen
 	held := len(r.sessions) > 0 && !ready
@@ -29,10 +31,12 @@ func (r *Room) reconcile() bool {
 	case r.removed:
 		return false
 
-	// Drop state that is stale or unused.
-	case r.Host != nil && (r.Host.Stale(row) || r.Host.Idle()):
+	// Drop stale or unused state. The room subscribes first, so that a backend change can find it between two routes.
+	case (staleHost || staleRoute) && !r.subscribed:
+		r.setSubscribed(true)
+	case staleHost || r.Host != nil && r.Host.Idle():
 		r.Host.End()
-	case r.route != nil && (r.route.Stale(row) || !r.HasClients()):
+	case staleRoute || r.route != nil && !r.HasClients():
 		r.route.Close()
 		r.route = nil
 
