@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,15 +20,14 @@ var (
 	methodPropose = rpc.Raw{Name: "propose"}
 	methodRenew   = rpc.Raw{Name: "renew"}
 	methodJoin    = rpc.Raw{Name: "join", Join: true}
-	methodLeave   = rpc.Raw{Name: "leave"}
+	methodRemove  = rpc.Raw{Name: "remove"}
 )
 
 // denied reports whether a node rejected a call.
 func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
-// proposalRejected reports whether the leader rejected a single proposal. The response has a u64 index, a u16 count and a
-// status per proposal, where 6 means rejected.
-func proposalRejected(answer []byte) bool { return len(answer) > 10 && answer[10] == 6 }
+// proposalRejected reports whether the leader rejected a single proposal. The response starts with the count and the status.
+func proposalRejected(response []byte) bool { return bytes.HasPrefix(response, []byte{1, 6}) }
 
 // An attacker has the key of a non-voter. The nodes reject its impersonations and forged proposals, and keep working.
 func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
@@ -42,6 +42,9 @@ func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 		victim := w.others(leader)[0]
 		if victim == extra {
 			victim = w.others(leader)[1]
+		}
+		if _, _, err := h.propose(leader, bulk()[:1]); err != nil {
+			w.t.Fatalf("a valid proposal failed, so the attacks would prove nothing: %v", err)
 		}
 		for name, attack := range h.impersonations(before, victim) {
 			for _, to := range []*clustertest.Node{leader, victim} {
@@ -71,11 +74,9 @@ type attack struct {
 	body []byte
 }
 
-func text(dst []byte, s string) []byte { return append(append(dst, byte(len(s))), s...) }
-
 // impersonations returns requests that act on behalf of another node.
 func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *clustertest.Node) map[string]attack {
-	lease := binary.BigEndian.AppendUint64(nil, uint64(leases[victim.Name]))
+	lease := uint64(leases[victim.Name])
 	server := victim.Get().OwnStatus().Server
 	open := &placement.OpenLease{NodeID: victim.Name, NodeAddr: "10.9.9.4:7947", Key: [32]byte{1}, Level: 1}
 	mine := &placement.OpenLease{NodeID: h.as, NodeAddr: "10.9.9.4:7947", Key: [32]byte{1}, Level: 1}
@@ -85,12 +86,12 @@ func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *cluste
 		for _, cmd := range cmds {
 			b = placement.AppendCommand(b, cmd)
 		}
-		return attack{methodPropose, encodeProposal(q, len(cmds), b)}
+		return attack{methodPropose, encodeProposal(q, b)}
 	}
 	return map[string]attack{
-		"renewing another's lease":           {methodRenew, text(binary.BigEndian.AppendUint64(append([]byte(nil), lease...), 1), server)},
+		"renewing another's lease":           {methodRenew, fmt.Appendf(nil, `{"lease":%d,"applied":1,"server":%q}`, lease, server)},
 		"joining as another's replica":       {methodJoin, fmt.Appendf(nil, `{"server":%q,"node_addr":"10.9.9.4:7947"}`, server)},
-		"leaving for another":                {methodLeave, text(append([]byte(nil), lease...), victim.Name)},
+		"leaving for another":                {methodRemove, fmt.Appendf(nil, `{"mode":1,"lease":%d,"node":%q}`, lease, victim.Name)},
 		"opening another's lease":            ask(placement.Request{}, open),
 		"opening one with another key":       ask(placement.Request{}, mine),
 		"opening another's behind one's own": ask(placement.Request{}, put, open),
@@ -103,35 +104,33 @@ func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *cluste
 func forgeries(r *rand.Rand) map[string][]byte {
 	one := placement.AppendCommand(nil, &placement.Firm{App: app, Room: 1, Epoch: 1})
 	long := make([]byte, 0, 300<<10)
-	count := 0
 	for len(long) < 300<<10 {
 		long = append(long, one...)
-		count++
 	}
 	request := placement.AppendCommand(nil, &placement.Request{Lease: 1, Counter: 1})
 	unknown := append([]byte{250}, one[1:]...)
 	return map[string][]byte{
-		"300 KiB of commands":      encodeProposal(placement.Request{}, count, long),
-		"300 KiB of one command":   encodeProposal(placement.Request{}, 1, append(one, make([]byte, 300<<10)...)),
-		"an unknown command":       encodeProposal(placement.Request{}, 1, unknown),
-		"too few commands":         encodeProposal(placement.Request{}, 2, one),
-		"no command":               encodeProposal(placement.Request{}, 0, nil),
-		"a request among commands": encodeProposal(placement.Request{}, 2, append(request, one...)),
-		"a second formation":       encodeProposal(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Form{Generation: 1 << 20, Name: "x"})),
-		"a new generation":         encodeProposal(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Recover{Generation: 1 << 20})),
-		"too few proposals":        {255, 255, 3},
+		"300 KiB of commands":      encodeProposal(placement.Request{}, long),
+		"300 KiB of one command":   encodeProposal(placement.Request{}, append(one, make([]byte, 300<<10)...)),
+		"an unknown command":       encodeProposal(placement.Request{}, unknown),
+		"a truncated command":      encodeProposal(placement.Request{}, one[:len(one)-1]),
+		"no command":               encodeProposal(placement.Request{}, nil),
+		"a request among commands": encodeProposal(placement.Request{}, append(request, one...)),
+		"a second formation":       encodeProposal(placement.Request{}, placement.AppendCommand(nil, &placement.Form{Generation: 1 << 20, Name: "x"})),
+		"a new generation":         encodeProposal(placement.Request{}, placement.AppendCommand(nil, &placement.Recover{Generation: 1 << 20})),
+		"too few proposals":        {255, 1, 3},
 		"bytes":                    binary.BigEndian.AppendUint64(nil, r.Uint64()),
 	}
 }
 
 // sendCorrupted sends randomly corrupted proposals. Some may be valid, but none may stop a node.
 func (h *impostor) sendCorrupted(w *scenario, to *clustertest.Node) {
-	good := encodeProposal(placement.Request{}, 1, placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1}))
+	good := placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1})
 	for range testenv.Scale(300, 5000) {
 		b := append([]byte(nil), good...)
 		for range 1 + w.Rand.IntN(4) {
 			b[w.Rand.IntN(min(len(b), 30))] ^= byte(1 << w.Rand.IntN(8))
 		}
-		_, _ = h.call(to, methodPropose, b[:1+w.Rand.IntN(len(b))])
+		_, _ = h.call(to, methodPropose, encodeProposal(placement.Request{}, b[:1+w.Rand.IntN(len(b))]))
 	}
 }

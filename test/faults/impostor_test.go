@@ -60,14 +60,11 @@ func (h *impostor) call(to *clustertest.Node, verb rpc.Raw, body []byte) ([]byte
 	return verb.Call(ctx, h.client, to.Host.Addr(clustertest.NodePort), to.Name, body)
 }
 
-// encodeProposal encodes a proposal in the format of package cluster.
-func encodeProposal(request placement.Request, count int, commands []byte) []byte {
-	b := []byte{0, 1, 3}
-	b = binary.BigEndian.AppendUint64(b, uint64(request.Lease))
-	b = binary.BigEndian.AppendUint64(b, request.Counter)
-	b = binary.BigEndian.AppendUint16(b, uint16(count))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(commands)))
-	return append(b, commands...)
+// encodeProposal encodes a batch of one proposal in the format of package cluster.
+func encodeProposal(request placement.Request, commands []byte) []byte {
+	b := append([]byte{1, 3}, make([]byte, len(wire.AppID{})+3)...) // count, kind, and the empty fields of a create
+	b = append(binary.AppendUvarint(b, uint64(len(commands))), commands...)
+	return binary.AppendUvarint(binary.AppendUvarint(b, uint64(request.Lease)), request.Counter)
 }
 
 // propose sends commands to the leader and returns the result of the first.
@@ -76,8 +73,10 @@ func (h *impostor) propose(to *clustertest.Node, cmds []placement.Command) (plac
 	for _, cmd := range cmds {
 		body = placement.AppendCommand(body, cmd)
 	}
-	b, err := h.call(to, methodPropose, encodeProposal(placement.Request{}, len(cmds), body))
+	b, err := h.call(to, methodPropose, encodeProposal(placement.Request{}, body))
 	var no *rpc.Error
+	var result placement.Result
+	first := len(b) - len(cmds)*binary.Size(result) // the response ends with the results
 	switch {
 	case errors.As(err, &no) && no.Code == "not-leader":
 		return 0, 0, placement.ErrStopped
@@ -85,11 +84,11 @@ func (h *impostor) propose(to *clustertest.Node, cmds []placement.Command) (plac
 		return 0, 0, placement.ErrStopped
 	case err != nil:
 		return 0, 0, fmt.Errorf("%w: %w", placement.ErrUnknown, err)
-	case len(b) != 8+2+19+30*len(cmds):
+	case first < 0 || proposalRejected(b):
 		return 0, 0, fmt.Errorf("unexpected response of %d bytes", len(b))
 	}
-	result := b[8+2+19:]
-	return placement.Outcome(result[0]), wire.Epoch(binary.BigEndian.Uint64(result[2:])), nil
+	_, err = binary.Decode(b[first:], binary.BigEndian, &result)
+	return result.Outcome, result.Epoch, err
 }
 
 // move proposes a move and returns the new epoch.

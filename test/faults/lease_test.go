@@ -140,7 +140,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 		before := w.leases()
 		n := w.Node("n3") // the workload uses the key of n1
 		thief := newImpostor(w.t, w.Cluster, n.Name)
-		if _, err := thief.call(w.Node("n1"), methodStatus, nil); err != nil {
+		if _, err := thief.call(w.Node("n1"), methodStatus, []byte("{}")); err != nil {
 			w.t.Fatalf("call before the revocation: %v", err)
 		}
 		began := time.Now()
@@ -161,7 +161,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 			w.t.Errorf("removed after %v, want at most 5s", took)
 		}
 		for _, to := range rest {
-			if _, err := thief.call(to, methodStatus, nil); err == nil {
+			if _, err := thief.call(to, methodStatus, []byte("{}")); err == nil {
 				w.t.Errorf("%s accepted a revoked key", to.Name)
 			}
 		}

@@ -37,9 +37,7 @@ func threeRegionsWithLoss(t *testing.T) {
 	time.Sleep(testenv.Scale(8*time.Second, 2*time.Minute))
 	w.waitAcks(20)
 	w.checkLeasesKept(before, w.All()...)
-	if lost := w.Net.Traffic("n1", "n2").Lost; lost == 0 {
-		t.Error("no packet was lost")
-	}
+	w.Until("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
 	leader := w.Leader()
 	began := time.Now()
 	w.kill(leader)
