@@ -18,25 +18,24 @@ import (
 
 const module = "github.com/trunkline-edge/trunkline"
 
-// A room is a folder of the module and the law for it and everything below it that has no room of its own.
-type room struct {
+// An importRule limits the imports of a folder. It also applies to subfolders without their own rule.
+type importRule struct {
 	folder string
-	// ours lists the folders of this module that it may import; "*" is any.
-	ours []string
-	// reason says why the list ends where it does; it is printed with a violation.
+	// allowed lists the importable folders of this module. "*" allows all.
+	allowed []string
+	// reason is printed with a violation.
 	reason string
 }
 
-// The import law. A folder that is not listed here, nor below one that is, fails the test: a new room gets its rule
-// together with its first file.
-var rooms = []room{
+// Every folder needs a rule here, or a parent with one.
+var importRules = []importRule{
 	{
 		".", nil,
-		"the root holds the law and the version, and nothing else",
+		"the root provides only the version",
 	},
 	{
 		"wire", nil,
-		"bytes to values and back: whatever it knew of the rest, every other package would know as well",
+		"almost every package imports wire, and would inherit its dependencies",
 	},
 	{
 		"wire/hathora",
@@ -50,7 +49,7 @@ var rooms = []room{
 	},
 	{
 		"histogram", nil,
-		"it counts durations and does not know of what",
+		"it is independent of the measured code",
 	},
 	{
 		"ratelimit", nil,
@@ -62,12 +61,12 @@ var rooms = []room{
 	},
 	{
 		"osfile", nil,
-		"how operating systems differ about files, and nothing of what is in them",
+		"it is independent of file contents",
 	},
 	{
 		"cluster",
 		[]string{"cluster/loglimit", "cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
-		"agreement never sees a client's frame: control plane and data plane meet in the table alone",
+		"the control plane shares only the table with the data plane",
 	},
 	{
 		"cluster/trust",
@@ -91,12 +90,12 @@ var rooms = []room{
 	{
 		"cluster/gossip",
 		[]string{"cluster/loglimit", "cluster/nodeport", "cluster/trust", "wire"},
-		"gossip is hints: it must not be able to change the table",
+		"gossip may be stale, so it must not change the table",
 	},
 	{
 		"cluster/consensus",
 		[]string{"cluster/loglimit", "osfile", "placement", "wire"},
-		"raft applies entries to the table; who proposes what, and over which connection, is handed in",
+		"the caller supplies proposals and connections",
 	},
 	{
 		"cluster/clustertest",
@@ -110,7 +109,7 @@ var rooms = []room{
 	{
 		"tunnel",
 		[]string{"panics", "pipe", "wire", "wire/hathora"},
-		"backends import it through sdk: it has to stay light and must not bring the node along",
+		"backends import it through sdk, so it must not depend on the node",
 	},
 	{
 		"edge",
@@ -140,50 +139,50 @@ var rooms = []room{
 	{
 		"edge/api",
 		[]string{"auth", "panics", "pipe", "ratelimit", "sdk/js", "wire"},
-		"HTTP in front of small interfaces; it never touches a tunnel or a session, and shares their memory budget (pipe)",
+		"the API reaches rooms only through interfaces",
 	},
 	{
 		"edge/client",
 		[]string{"panics", "pipe", "ratelimit", "wire", "wire/hathora"},
-		"a client's pipe hands frames up and takes frames; only the router knows what comes next",
+		"a client connection leaves routing to the router",
 	},
 	{
 		"edge/quicport",
 		[]string{"pipe", "ratelimit"},
-		"it accepts QUIC connections and hands them out; what is said on them is the business of others",
+		"a transport is independent of the frames that it carries",
 	},
 	{
 		"edge/webtransport",
 		[]string{"edge/quicport", "wire"},
-		"it finds the stream of a browser in HTTP/3; what is said on it is the business of others",
+		"a transport is independent of the frames that it carries",
 	},
 	{
 		"edge/udpport",
 		[]string{"pipe", "ratelimit"},
-		"it makes a stream of datagrams and hands it out; what is said on it is the business of others",
+		"a transport is independent of the frames that it carries",
 	},
 	{
 		"edge/link",
 		[]string{"histogram", "panics", "pipe", "wire"},
-		"it is handed a listener and a way to dial, and so works without knowing the cluster",
+		"the caller supplies the listener and the dialer",
 	},
 	{
 		"dns",
 		[]string{"panics", "ratelimit"},
-		"it leads clients to nodes that it is told of, and knows neither the cluster nor sessions",
+		"the caller supplies the list of nodes",
 	},
 	{
 		"auth", nil,
-		"who may is decided from tokens and keys alone; app ids are texts to it",
+		"authentication depends only on tokens and keys",
 	},
 	{
 		"auth/logins",
 		[]string{"auth", "osfile", "panics"},
-		"it stores what auth calls an identity and nothing more",
+		"it stores only identities",
 	},
 	{
 		"dns/nearest", nil,
-		"how far away networks are, by what it is told: no sockets, no cluster, no DNS",
+		"the caller supplies all measurements",
 	},
 	{
 		"admin",
@@ -193,16 +192,16 @@ var rooms = []room{
 	{
 		"sdk",
 		[]string{"tunnel", "wire"},
-		"the public packages: what they import, every backend in the field compiles",
+		"every Go backend inherits its dependencies",
 	},
 	{
 		"sdk/js", nil,
-		"the JavaScript packages: their files, for the node to serve",
+		"it only embeds the JavaScript files",
 	},
 	{
 		"sdk/examples",
 		[]string{"sdk", "wire"},
-		"an example shows what a user would write, and a user has the sdk",
+		"examples use only the public packages",
 	},
 	{
 		"cmd/trunkline",
@@ -222,7 +221,7 @@ var rooms = []room{
 	{
 		"server/certs",
 		[]string{"osfile"},
-		"certificates and their files, known to the assembly alone",
+		"the caller supplies the shared storage",
 	},
 	{
 		"netsim",
@@ -232,7 +231,7 @@ var rooms = []room{
 	{
 		"process",
 		nil,
-		"starting and ending processes knows nothing of what they do",
+		"it is independent of the programs that it runs",
 	},
 	{
 		"cmd/trunkline-bench",
@@ -242,69 +241,66 @@ var rooms = []room{
 	{
 		"cmd/trunkline/demo",
 		[]string{"process", "sdk"},
-		"a program of its own on the public packages; the demo must not know more than a user does",
+		"the demo uses only the public SDK",
 	},
 	{
 		"test",
 		[]string{"*"},
-		"whole nodes",
+		"these tests run whole nodes",
 	},
 }
 
-// A guest is a module of somebody else, with the folders that may import it. Standard library aside, nothing else may
-// be imported at all.
-type guest struct {
+// A dependency is a third-party module and the folders that may import it. Unlisted modules are forbidden.
+type dependency struct {
 	module  string
 	folders []string
 	reason  string
 }
 
-var guests = []guest{
-	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "system calls belong to the pipes, locks of files and the measuring of processes"},
-	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "server", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "tunnel and sdk stay at the standard library and gobwas/ws"},
-	{"golang.org/x/time", []string{"auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rates are limited where strangers connect and where issuers are asked for keys"},
-	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline-bench", "test"}, "WebSocket is spoken to clients, by sdk clients and by what measures them"},
-	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline-bench"}, "QUIC is spoken to clients, by sdk clients and by what measures them"},
-	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline-bench"}, "WebTransport is spoken to browsers, and by what measures them"},
-	{"github.com/pion/dtls/v4", []string{"edge/udpport", "cmd/trunkline-bench"}, "DTLS is for native clients without QUIC, and for what measures them"},
-	{"github.com/pion/logging", []string{"edge/udpport"}, "what pion/dtls logs through; it is discarded"},
+var dependencies = []dependency{
+	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "socket options, file locks and process statistics"},
+	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "server", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "errgroup; tunnel and sdk avoid it to stay small"},
+	{"golang.org/x/time", []string{"auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rate limits"},
+	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline-bench", "test"}, "WebSocket connections"},
+	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline-bench"}, "QUIC connections"},
+	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline-bench"}, "WebTransport sessions"},
+	{"github.com/pion/dtls/v4", []string{"edge/udpport", "cmd/trunkline-bench"}, "DTLS connections"},
+	{"github.com/pion/logging", []string{"edge/udpport"}, "the logger interface of pion/dtls"},
 	{"github.com/gobwas/httphead", []string{"edge/client"}, "part of gobwas/ws"},
 	{"github.com/gobwas/pool", []string{"edge/client"}, "part of gobwas/ws"},
-	{"github.com/coreos/go-oidc/v3", []string{"auth"}, "identity providers are checked in one place"},
-	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "tokens are made and checked in one place"},
-	{"go.etcd.io/bbolt", []string{"auth/logins"}, "the login store alone keeps records; the table is a journal"},
+	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "token verification"},
+	{"go.etcd.io/bbolt", []string{"auth/logins"}, "the login store"},
 	{"github.com/prometheus/client_golang", []string{"admin", "cmd/trunkline"}, "packages keep plain counters"},
 	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parsed at assembly; packages get plain fields"},
 	{"github.com/agnivade/levenshtein", []string{"cmd/trunkline"}, "suggests the closest name for a misspelled setting"},
 	{"go.yaml.in/yaml/v3", []string{"cmd/trunkline"}, "configuration files are read at assembly"},
-	{"github.com/hashicorp/raft", []string{"cluster"}, "agreement is one package's business"},
-	{"github.com/hashicorp/memberlist", []string{"cluster"}, "membership likewise"},
-	{"github.com/hashicorp/go-hclog", []string{"cluster"}, "what raft logs through; it ends in slog"},
-	{"github.com/hashicorp/go-metrics", []string{"cluster"}, "what raft and memberlist count through; it is discarded"},
+	{"github.com/hashicorp/raft", []string{"cluster"}, "consensus"},
+	{"github.com/hashicorp/memberlist", []string{"cluster"}, "gossip"},
+	{"github.com/hashicorp/go-hclog", []string{"cluster"}, "the logger interface of raft"},
+	{"github.com/hashicorp/go-metrics", []string{"cluster"}, "the metrics interface of raft and memberlist"},
 	{"github.com/caddyserver/certmagic", []string{"server/certs"}, "certificates are ordered in one place"},
-	{"github.com/mholt/acmez/v3", []string{"server/certs"}, "part of certmagic: what an ACME server asks for"},
-	{"go.uber.org/zap", []string{"server/certs"}, "what certmagic logs through; it ends in slog"},
+	{"github.com/mholt/acmez/v3", []string{"server/certs"}, "the ACME types of certmagic"},
+	{"go.uber.org/zap", []string{"server/certs"}, "the logger interface of certmagic"},
 	{"golang.org/x/net", []string{"server", "dns"}, "netutil bounds the connections of the plain HTTP port and of DNS"},
-	{"github.com/miekg/dns", []string{"dns"}, "DNS is spoken in one place"},
-	{"github.com/oschwald/maxminddb-golang/v2", []string{"dns"}, "where networks are matters to DNS alone"},
-	{"github.com/HdrHistogram/hdrhistogram-go", []string{"cmd/trunkline-bench"}, "percentiles are for what measures"},
+	{"github.com/miekg/dns", []string{"dns"}, "the name server"},
+	{"github.com/oschwald/maxminddb-golang/v2", []string{"dns"}, "the location database"},
+	{"github.com/HdrHistogram/hdrhistogram-go", []string{"cmd/trunkline-bench"}, "latency percentiles"},
 }
 
-// Guests of tests: any _test.go file may import them.
-var testGuests = []string{"go.uber.org/goleak", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "github.com/letsencrypt/pebble/v2", "github.com/miekg/dns", "github.com/maxmind/mmdbwriter", "golang.org/x/tools"}
+// Any test file may import these modules.
+var testDependencies = []string{"go.uber.org/goleak", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "github.com/letsencrypt/pebble/v2", "github.com/miekg/dns", "github.com/maxmind/mmdbwriter", "golang.org/x/tools"}
 
-// Parts of the standard library that a folder must do without, except for the folder that is named.
+// bans lists the forbidden standard packages of a folder.
 var bans = []struct {
-	folder, except string
-	imports        string
-	reason         string
+	folder  string
+	imports string
+	reason  string
 }{
-	{"wire", "", `^(net|os|net/http|time|sync|context|math/rand.*|log.*)$`, "wire has no socket, no goroutine, no clock"},
-	{"placement", "", `^(net|os|net/http|math/rand.*|crypto/rand|log.*)$`, "time and randomness are inputs of placement, files and sockets none of its business"},
-	{"tunnel", "", `^net/http$`, "the sdk imports tunnel and stays light"},
+	{"wire", `^(net|os|net/http|time|sync|context|math/rand.*|log.*)$`, "wire has no socket, no goroutine, no clock"},
+	{"placement", `^(net|os|net/http|math/rand.*|crypto/rand|log.*)$`, "the table must be deterministic"},
+	{"tunnel", `^net/http$`, "the sdk imports tunnel and stays light"},
 }
 
-// Calls that a folder must do without.
 var bannedCalls = []struct {
 	folder, call string
 	reason       string
@@ -313,13 +309,13 @@ var bannedCalls = []struct {
 	{"placement", "time.Since", "the table gives the same result on every node and at any time; clocks are inputs"},
 }
 
-// Lines of a file and of a function at which it has to be cut.
+// Size limits, in lines.
 const (
 	maxFile     = 600
 	maxFunction = 80
 )
 
-var saysNothing = regexp.MustCompile(`^(utils?|helpers?|commons?|misc|managers?|pkg)$`)
+var vagueName = regexp.MustCompile(`^(utils?|helpers?|commons?|misc|managers?|pkg)$`)
 
 // source is one parsed Go file of the module.
 type source struct {
@@ -332,9 +328,9 @@ type source struct {
 	imports []string
 }
 
-func TestFoldersImportOnlyWhatTheirRoomAllows(t *testing.T) {
+func TestImportsFollowTheRules(t *testing.T) {
 	for _, s := range sources(t) {
-		law, ok := roomOf(s.folder)
+		rule, ok := ruleFor(s.folder)
 		if !ok {
 			t.Errorf("%s: the folder %s has no rule in arch_test.go: give it one, with its reason", s.name, s.folder)
 			continue
@@ -344,28 +340,28 @@ func TestFoldersImportOnlyWhatTheirRoomAllows(t *testing.T) {
 			if !ours || folder == s.folder {
 				continue
 			}
-			if !slices.Contains(law.ours, "*") && !slices.Contains(law.ours, folder) && !testOf(s, folder) {
-				t.Errorf("%s imports %s; %s may import only %v of ours: %s", s.name, folder, law.folder, law.ours, law.reason)
+			if !slices.Contains(rule.allowed, "*") && !slices.Contains(rule.allowed, folder) && !testMayImport(s, folder) {
+				t.Errorf("%s imports %s; %s may import only %v: %s", s.name, folder, rule.folder, rule.allowed, rule.reason)
 			}
 		}
 	}
 }
 
-func TestThirdPartiesStayWhereTheyBelong(t *testing.T) {
+func TestDependenciesStayInTheirFolders(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, imported := range s.imports {
 			if strings.HasPrefix(imported, module) || !strings.Contains(strings.SplitN(imported, "/", 2)[0], ".") {
 				continue
 			}
-			if s.test && slices.ContainsFunc(testGuests, func(m string) bool { return within(imported, m) }) {
+			if s.test && slices.ContainsFunc(testDependencies, func(m string) bool { return within(imported, m) }) {
 				continue
 			}
-			i := slices.IndexFunc(guests, func(g guest) bool { return within(imported, g.module) })
+			i := slices.IndexFunc(dependencies, func(g dependency) bool { return within(imported, g.module) })
 			if i < 0 {
 				t.Errorf("%s imports %s, which no rule in arch_test.go admits", s.name, imported)
 				continue
 			}
-			g := guests[i]
+			g := dependencies[i]
 			if !slices.ContainsFunc(g.folders, func(f string) bool { return within(s.folder, f) }) {
 				t.Errorf("%s imports %s, which belongs in %v: %s", s.name, imported, g.folders, g.reason)
 			}
@@ -381,7 +377,7 @@ func TestPurePackagesStayPure(t *testing.T) {
 		for _, ban := range bans {
 			pattern := regexp.MustCompile(ban.imports)
 			for _, imported := range s.imports {
-				if within(s.folder, ban.folder) && !within(s.folder, ban.except) && pattern.MatchString(imported) {
+				if within(s.folder, ban.folder) && pattern.MatchString(imported) {
 					t.Errorf("%s imports %s: %s", s.name, imported, ban.reason)
 				}
 			}
@@ -404,8 +400,7 @@ func TestPurePackagesStayPure(t *testing.T) {
 	}
 }
 
-// Wire keeps bytes and values: a goroutine in it would have no owner.
-func TestWireStartsNoGoroutine(t *testing.T) {
+func TestPurePackagesStartNoGoroutine(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.test || !within(s.folder, "wire") && !within(s.folder, "placement") {
 			continue
@@ -422,7 +417,7 @@ func TestWireStartsNoGoroutine(t *testing.T) {
 func TestFilesAndFunctionsAreShort(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.lines > maxFile {
-			t.Errorf("%s has %d lines, past %d: cut it by what it does", s.name, s.lines, maxFile)
+			t.Errorf("%s has %d lines, limit is %d: split it", s.name, s.lines, maxFile)
 		}
 		if s.test {
 			continue
@@ -433,39 +428,39 @@ func TestFilesAndFunctionsAreShort(t *testing.T) {
 				continue
 			}
 			if n := s.fset.Position(f.End()).Line - s.fset.Position(f.Pos()).Line + 1; n > maxFunction {
-				t.Errorf("%s: %s has %d lines, past %d", s.fset.Position(f.Pos()), f.Name.Name, n, maxFunction)
+				t.Errorf("%s: %s has %d lines, limit is %d", s.fset.Position(f.Pos()), f.Name.Name, n, maxFunction)
 			}
 		}
 	}
 }
 
-func TestNamesSaySomething(t *testing.T) {
+func TestNamesAreSpecific(t *testing.T) {
 	for _, s := range sources(t) {
 		parts := strings.FieldsFunc(strings.TrimSuffix(s.name, ".go"), func(r rune) bool { return r == '/' || r == '_' })
 		for _, part := range append(parts, s.file.Name.Name) {
-			if saysNothing.MatchString(part) {
-				t.Errorf("%s: %q says nothing about what is in it; a piece with one user lives under that user", s.name, part)
+			if vagueName.MatchString(part) {
+				t.Errorf("%s: %q is too vague: name the file after its content", s.name, part)
 			}
 		}
 	}
 }
 
-func TestPackagesSayWhatTheyAreFor(t *testing.T) {
-	said := map[string]bool{}
+func TestPackagesHaveAComment(t *testing.T) {
+	documented := map[string]bool{}
 	for _, s := range sources(t) {
 		if s.test {
 			continue
 		}
-		said[s.folder] = said[s.folder] || s.file.Doc != nil
+		documented[s.folder] = documented[s.folder] || s.file.Doc != nil
 	}
-	for folder, ok := range said {
+	for folder, ok := range documented {
 		if !ok {
-			t.Errorf("%s has no package comment: say its job, what it refuses and who owns its goroutines", folder)
+			t.Errorf("%s has no package comment: describe its job, its limits and its goroutines", folder)
 		}
 	}
 }
 
-// A comment that begins with another name than the one it describes was forgotten when that was renamed.
+// This test finds comments that a rename has missed.
 func TestCommentsBeginWithTheNameTheyDescribe(t *testing.T) {
 	identifier := regexp.MustCompile(`^[a-z]+[A-Z]\w*`)
 	for _, s := range sources(t) {
@@ -495,43 +490,41 @@ func TestNothingRunsBeforeMain(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, decl := range s.file.Decls {
 			if f, ok := decl.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name == "init" {
-				t.Errorf("%s: func init; constructors are called by who needs them", s.fset.Position(f.Pos()))
+				t.Errorf("%s: replace func init with a constructor", s.fset.Position(f.Pos()))
 			}
 		}
 	}
 }
 
-// A rule without a reason is one that nobody can weigh.
 func TestEveryRuleHasAReason(t *testing.T) {
-	for _, r := range rooms {
+	for _, r := range importRules {
 		if r.reason == "" {
 			t.Errorf("the rule of %s has no reason", r.folder)
 		}
 	}
-	for _, g := range guests {
+	for _, g := range dependencies {
 		if g.reason == "" {
 			t.Errorf("the rule of %s has no reason", g.module)
 		}
 	}
 }
 
-// roomOf returns the law of the nearest folder that has one.
-func roomOf(folder string) (room, bool) {
+// ruleFor returns the rule of the nearest folder that has one.
+func ruleFor(folder string) (importRule, bool) {
 	for {
-		if i := slices.IndexFunc(rooms, func(r room) bool { return r.folder == folder }); i >= 0 {
-			return rooms[i], true
+		if i := slices.IndexFunc(importRules, func(r importRule) bool { return r.folder == folder }); i >= 0 {
+			return importRules[i], true
 		}
 		parent := path.Dir(folder)
 		if parent == "." || parent == folder {
-			return room{}, false
+			return importRule{}, false
 		}
 		folder = parent
 	}
 }
 
-// testOf says whether a test file imports the very package that it tests, or one below it, or the network in memory that
-// the parts of the cluster are tested on.
-func testOf(s source, folder string) bool {
+// testMayImport reports whether s is a test file and folder is its own package, a subpackage or a test library.
+func testMayImport(s source, folder string) bool {
 	rig := folder == "cluster/clustertest" && within(s.folder, "cluster")
 	return s.test && (within(folder, s.folder) || rig || folder == "test/testenv")
 }
@@ -545,7 +538,7 @@ func sources(t *testing.T) []source {
 		t.Fatalf("read the sources: %v", err)
 	}
 	if len(found) == 0 {
-		t.Fatal("no sources found: the law would hold of nothing")
+		t.Fatal("no sources found")
 	}
 	return found
 }
