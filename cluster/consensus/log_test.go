@@ -513,7 +513,7 @@ func TestGoldenLog(t *testing.T) {
 	}
 }
 
-// readBatch never returns a batch that is longer than its input.
+// A decoded batch is never longer than its input.
 func FuzzReadBatch(f *testing.F) {
 	b := appendEntry(beginBatch(nil), &raft.Log{Index: 7, Term: 2, Data: []byte("data")})
 	f.Add(endBatch(b, 7, 1))
