@@ -5,7 +5,7 @@ set -eu -o pipefail
 
 usage() {
 	cat >&2 <<'END'
-Run nodes.sh in the folder of your configuration:
+Run nodes.sh in your configuration directory:
 
   nodes.sh init KEY-FILE        give the key to the first nodes, which form the cluster
   nodes.sh apply [--yes]        apply the configuration: removed nodes leave first, and new ones get an invite

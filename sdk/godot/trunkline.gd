@@ -31,7 +31,7 @@ const LARGEST_UNRELIABLE = 1000
 const MOST_KEPT = 1000      # maximum unacknowledged messages
 const SILENCE = 2000        # response timeout in milliseconds
 const IDLE = 5000           # idle milliseconds before a heartbeat
-const DIAL_TIMEOUT = 5000   # handshake timeout in milliseconds
+const DIAL_TIMEOUT = 5000   # handshake timeout in milliseconds. A connection that outlasts it resets the backoff
 
 var token = ""              # may be replaced by a newer one at any time
 var certificate = null      # an X509Certificate to trust, or null for the project's certificates

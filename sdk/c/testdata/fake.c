@@ -201,7 +201,7 @@ static int random_node(tl_config config) {
 			left = (int)below(4);
 			if (tl_update(&c, now += below(30)) == TL_CLOSED) tl_init(&c, &config);
 			if (c.kept > TL_KEEP || c.size > sizeof c.out || c.next > c.size || c.sent > c.size || c.queued > c.kept)
-				return printf("seed %d leads to a state that makes no sense\n", seed);
+				return printf("seed %d leads to an invalid state\n", seed);
 		}
 	}
 	return 0;
