@@ -325,3 +325,18 @@ func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 		}
 	})
 }
+
+// A client reconnects while its flow is broken. A native backend binds a client to its latest OPEN, so the leave must come first.
+func TestLeavePrecedesTheClientsNextSessionOnANewFlow(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b := w[0].backend(tunnel.Native, secret, "s1")
+		ann := w[1].joinSDK(secret, 7, "ann")
+		w[0].r.bridge.Inbound()[0].Cut()
+		ann.leave()
+		b.take()
+		ann = w[1].joinSDK(secret, 7, "ann")
+		awaitTimers()
+		want(t, "backend", b.take(), "open 7 ann; close 7 ann; close 7 ann; open 7 ann")
+		ann.leave()
+	})
+}

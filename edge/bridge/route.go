@@ -220,6 +220,12 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
 	rt.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
 	out.routes[r.ID] = rt
+	if out.Process.Native { // a leave starts with OPEN, so a late one would displace the client's next session
+		b.owner.Accounts.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
+			owner.SendNativeLeave(out.near, row.Gen, out.channels.Add(nil), s)
+			r.FlushLater(out.near)
+		})
+	}
 	return rt
 }
 

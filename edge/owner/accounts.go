@@ -199,7 +199,7 @@ func (as *Accounts) Report(p Process, only *wire.RoomID) {
 		as.reportTo(t, only)
 	} else if o.Remote.Reachable(&entry) {
 		var sessions []tunnel.Session
-		as.sendUnsent(p, only, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
+		as.SendUnsent(p, only, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
 		o.Remote.SendLeaves(&entry, sessions)
 	}
 }
@@ -210,7 +210,7 @@ func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
 		return
 	}
 	sent := false
-	as.sendUnsent(t.backend.Process, only, t.Attachment, func(s *tunnel.Session) {
+	as.SendUnsent(t.backend.Process, only, t.Attachment, func(s *tunnel.Session) {
 		sent = true
 		if t.backend.Native {
 			SendNativeLeave(t.Conn, t.Gen, t.channels.Add(nil), s)
@@ -225,8 +225,9 @@ func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
 	}
 }
 
-// sendUnsent calls send for each leave that has not gone to the given tunnel yet, and deletes the confirmed leaves.
-func (as *Accounts) sendUnsent(p Process, only *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
+// SendUnsent calls send for each leave that has not gone to the given tunnel yet, and deletes the confirmed leaves.
+// It holds the lock of Accounts during the calls.
+func (as *Accounts) SendUnsent(p Process, only *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
 	now := time.Now()
 	as.filter(p, only, func(lv *leave) bool {
 		if s := &lv.session; p.Native {
