@@ -126,7 +126,7 @@ func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send
 	}
 	as.edit(p, s.Room, func(l *ledger, a *account) {
 		send = a.endSession(s.User)
-		l.record(a, leaveKey{user: s.User}, s, sentTo)
+		l.record(a, leaveKey{user: s.User}, &tunnel.Session{Room: s.Room, Epoch: s.Epoch, User: s.User}, sentTo) // omits the large join body
 	})
 	return send
 }

@@ -1,0 +1,18 @@
+package owner
+
+import (
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// Legacy leaves can wait for leaveTTL outside the memory budget, so they must stay small.
+func TestLegacyLeaveDropsTheJoinBody(t *testing.T) {
+	as := Accounts{ledgers: make(map[Process]*ledger)}
+	as.Leave(Process{}, &tunnel.Session{Room: 7, User: "ann", Join: make([]byte, 1024)}, Attachment{})
+	var sent []tunnel.Session
+	as.SendUnsent(Process{}, nil, Attachment{1, 1}, func(s *tunnel.Session) { sent = append(sent, *s) })
+	if len(sent) != 1 || sent[0].Room != 7 || sent[0].User != "ann" || sent[0].Join != nil {
+		t.Errorf("got %d leaves, want one for ann without a join body", len(sent))
+	}
+}
