@@ -124,13 +124,18 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 
 // admit checks a join request on the leader and commits it. A repeated request returns the same admission.
 func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
+	// The barrier precedes the lock, so that concurrent calls share its round trip.
+	term := n.replica.Load().Term()
+	if err := n.replica.Load().Barrier(ctx); err != nil {
+		return admission{}, err
+	}
 	unlock, err := n.leader.serversLock.lock(ctx)
 	if err != nil {
 		return admission{}, err
 	}
 	defer unlock()
-	if err := n.replica.Load().Barrier(ctx); err != nil {
-		return admission{}, err
+	if !n.leader.leading() || n.replica.Load().Term() != term {
+		return admission{}, ErrNoLeader
 	}
 	if err := n.checkJoin(from, req); err != nil || req.Probe {
 		return admission{}, err

@@ -127,3 +127,27 @@ func TestBarrierUpdatesTheLocalTable(t *testing.T) {
 		}
 	})
 }
+
+// After an outage all nodes call the leader at once. Each call must not wait for the Raft round trips of the others.
+func TestConcurrentJoinCallsAreCheckedTogether(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		const calls, roundTrip = 30, 40 * time.Millisecond
+		n, leader, began := c.Follower().Get(), c.Leader().Get().NodeAddr(), time.Now()
+		c.Net.SetAll(clustertest.Path{Delay: roundTrip / 2})
+		defer c.Net.SetAll(clustertest.Path{})
+		var wg sync.WaitGroup
+		for range calls {
+			wg.Go(func() {
+				if err := cluster.Probe(t.Context(), n, leader); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		if took := time.Since(began); took >= calls*roundTrip {
+			t.Errorf("%d calls took %v", calls, took)
+		}
+	})
+}

@@ -45,3 +45,8 @@ func HandTo(ctx context.Context, n *Node, server string) error {
 func Credentials(n *Node) nodeport.Config {
 	return nodeport.Config{Identity: n.identity, Keys: n.keys, Claims: n.claims}
 }
+
+// Probe sends the join call to addr without requesting a lease.
+func Probe(ctx context.Context, n *Node, addr string) error {
+	return n.callJoin(ctx, addr, "", true).err
+}
