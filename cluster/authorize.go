@@ -27,6 +27,9 @@ func (n *Node) authorize(p nodeport.Peer) error {
 	}
 	if p.Secret == "" && !n.hasMemberKey(p) {
 		n.counts.joinsRejected.Add(1)
+		if p.Inbound && n.state().Cluster.exists() && n.Node() == 0 {
+			return nodeport.ErrInvitesUnavailable
+		}
 		return nodeport.ErrNoSharedSecret
 	}
 	// A revoked node may call, so that it learns why it must stop. This node never relies on its responses.

@@ -196,3 +196,20 @@ func TestInvitedNodeFormsNoCluster(t *testing.T) {
 		}
 	})
 }
+
+// A restarted member cannot look up invites until its cluster has a leader again.
+func TestInvitedNodeWaitsForAQuorum(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.Voters(3)
+		useInvites(c, map[string]*trust.Invite{"n4": invite(t, c.Leader(), time.Hour)})
+		for _, n := range c.All() {
+			n.Crash()
+		}
+		c.Node("n1").Start()
+		invited := c.Add("n4", "eu").Start()
+		time.Sleep(20 * time.Second)
+		c.Node("n2").Start().Joined()
+		invited.Joined()
+	})
+}

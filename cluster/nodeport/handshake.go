@@ -15,6 +15,9 @@ import (
 // node for that reason. Such a rejection is not authenticated.
 var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give the new node the cluster's key file or a new invite")
 
+// ErrInvitesUnavailable replaces ErrNoSharedSecret while a node's table may lack the dialer's invite. Any dialer receives its text.
+var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common, and invites cannot be checked until the peer has rejoined its cluster")
+
 const maxHello = 4 << 10
 
 // hello is the first message in each direction: a big-endian u16 length, followed by JSON. The dialer sends first.
@@ -23,7 +26,7 @@ type hello struct {
 	Kind     Kind          `json:"kind,omitzero"`
 	Proofs   []trust.Proof `json:"proofs,omitzero"`
 	Rejected bool          `json:"rejected,omitzero"`
-	Reason   string        `json:"reason,omitzero"` // sent only to a dialer that has proved a secret
+	Reason   string        `json:"reason,omitzero"` // for a dialer that has proved a secret, or ErrInvitesUnavailable
 }
 
 func writeHello(w io.Writer, h hello) error {
@@ -101,7 +104,7 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	return nil
 }
 
-// handshakeInbound authenticates an accepted connection. A rejected dialer without a secret learns only this node's public key.
+// handshakeInbound authenticates an accepted connection. A rejected dialer without a secret learns neither this node's ID nor its cluster.
 func (p *Port) handshakeInbound(c *Conn) error {
 	guard := &handshakeGuard{Conn: c.raw, inbound: true}
 	conn := tls.Server(guard, p.tls)
@@ -124,7 +127,7 @@ func (p *Port) handshakeInbound(c *Conn) error {
 	}
 	if err := p.authorize(c); err != nil {
 		reply = hello{Rejected: true}
-		if proved {
+		if proved || errors.Is(err, ErrInvitesUnavailable) {
 			reply.Reason = fmt.Sprintf("%.256s", err)
 		}
 		_ = writeHello(conn, reply)
