@@ -202,7 +202,7 @@ func (c *Client) Apps(ctx context.Context) ([]App, error) {
 	return l.Apps, err
 }
 
-// CreateApp creates an app.
+// CreateApp creates an app. The node generates its secret unless req has one.
 func (c *Client) CreateApp(ctx context.Context, req CreateApp) (a CreatedApp, err error) {
 	return a, c.do(ctx, http.MethodPost, "/v1/apps", nil, req, &a)
 }

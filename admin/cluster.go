@@ -116,7 +116,7 @@ type KeyList struct {
 // Key describes one cluster secret.
 type Key struct {
 	ID      string   `json:"id"`
-	Primary bool     `json:"primary"` // as seen by the node that served the request
+	Primary bool     `json:"primary"` // whether the responding node uses this secret as its primary
 	Missing []string `json:"missing"` // live members that lack the secret
 }
 

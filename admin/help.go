@@ -189,7 +189,7 @@ func HasHelp(name string) bool { _, ok := help[name]; return ok }
 
 // MetricHelp is one line of the metrics reference.
 type MetricHelp struct {
-	Name string // with the prefix
+	Name string // includes the trunkline_ prefix
 	Text string
 }
 

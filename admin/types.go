@@ -122,7 +122,7 @@ type Backend struct {
 	Capacity    uint32  `json:"capacity"`            // 0 if not reported
 	NodeID      string  `json:"nodeId"`              // owner node; empty if its lease has expired
 	LeaseID     uint64  `json:"leaseId"`             // lease of the owner node
-	Gen         uint32  `json:"gen"`                 // number of tunnels so far
+	Gen         uint32  `json:"gen"`                 // number of times that the backend has attached
 	Load        uint32  `json:"loadPermille"`        // share of the capacity in use; 0 without a recent report
 	Connected   bool    `json:"connected"`           // whether the tunnel is up on this node
 	Elsewhere   bool    `json:"elsewhere,omitempty"` // whether another node holds the tunnel

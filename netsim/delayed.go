@@ -11,7 +11,7 @@ import (
 
 const (
 	maxInFlight   = 16 << 20        // bytes per connection at which Write blocks
-	lingerTimeout = 5 * time.Second // for delivering the rest of a closed connection's data
+	lingerTimeout = 5 * time.Second // time allowed to deliver a closed connection's remaining data
 )
 
 // Network creates the sockets of a node.

@@ -20,7 +20,7 @@ import (
 func OpenPrivate(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|noFollow|noWait, 0o600)
 	if errors.Is(err, syscall.ELOOP) {
-		return nil, fmt.Errorf("%s is a link, which is not followed: use the file itself", path)
+		return nil, fmt.Errorf("%s is a link; use the path of its target", path)
 	}
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func ReadPrivate(path string, limit int64) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if int64(len(b)) > limit {
-		return nil, fmt.Errorf("%s has more than %d bytes", path, limit)
+		return nil, fmt.Errorf("%s is larger than %d bytes", path, limit)
 	}
 	return b, err
 }

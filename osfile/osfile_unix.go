@@ -15,7 +15,7 @@ const (
 	noWait   = syscall.O_NONBLOCK // do not wait for the other end of a pipe
 )
 
-// Private reports whether only its owner can access a file or directory with this mode.
+// Private reports whether mode grants access to the owner only.
 func Private(mode fs.FileMode) bool { return mode.Perm()&0o077 == 0 }
 
 // Lock locks a file until it is closed. It returns false if another process has locked it.

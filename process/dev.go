@@ -56,7 +56,7 @@ func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, 
 		return nil, fmt.Errorf("start a cluster: %w", err)
 	}
 	key := filepath.Join(own, "cluster.key")
-	p, err := g.Start(ctx, Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "small-world"}})
+	p, err := g.Start(ctx, Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "local-cluster"}})
 	if err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ func TestReadyLineAndGracefulStop(t *testing.T) {
 	}
 }
 
-func TestStubbornChildIsKilled(t *testing.T) {
+func TestChildThatIgnoresSIGTERMIsKilled(t *testing.T) {
 	g := newGroup(t)
 	p, err := g.Start(t.Context(), mode("stubborn", true))
 	if err != nil {

@@ -28,7 +28,7 @@ type DevConfig struct {
 	Nodes       int      `help:"Number of nodes to run, up to 9, on 127.0.0.1, 127.0.0.2 and so on. On macOS, first add each address with 'sudo ifconfig lo0 alias ADDRESS'." placeholder:"N" default:"1" group:"Node"`
 	RTT         []string `name:"rtt" help:"Simulated regions (us, eu or ap), assigned to the nodes round-robin. Round-trip times are 80ms for us-eu, 150ms for us-ap and 220ms for eu-ap." placeholder:"REGION" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the dev certificate." placeholder:"HOST" group:"TLS"`
-	AllowRemote bool     `help:"Remote access, which binds all interfaces by default. Anyone who can reach the ports can then use the node." group:"Addresses"`
+	AllowRemote bool     `help:"Unauthenticated access from other machines. The node binds all interfaces unless --bind-addr is set." group:"Addresses"`
 }
 
 // Check validates the settings and adjusts the default addresses to --bind-addr and --allow-remote.
@@ -137,7 +137,7 @@ type devNode struct {
 	otherApp   atomic.Pointer[wire.AppID] // the app of the most recent warning
 }
 
-// httpsPort is the port that Hathora SDKs connect to. They can only be configured with a host.
+// httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.
 const httpsPort = "443"
 
 // listenHTTPS binds an additional client port, unless --client-addr was changed. A failure only shows up in the banner.

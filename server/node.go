@@ -47,7 +47,7 @@ type node struct {
 	started    time.Time
 	components *components
 	draining   atomic.Bool
-	left       chan struct{} // closed when an operator has made the node leave the cluster
+	left       chan struct{} // closed when the node has left the cluster at an operator's request
 	leaveOnce  sync.Once
 
 	sockets sockets

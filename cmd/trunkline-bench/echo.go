@@ -133,9 +133,8 @@ func (l *load) startReceivers() {
 	}
 }
 
-// sendOnSchedule sends one message per interval, rotating through the connections. Each message
-// carries the time at which it was due. A stalled server is therefore charged for the messages
-// that it kept from being sent, which avoids coordinated omission.
+// sendOnSchedule sends one message per interval, rotating through the connections. Latency is measured from each message's
+// scheduled time, which avoids coordinated omission.
 func (l *load) sendOnSchedule(interval time.Duration, waitForTick func() error) error {
 	message := bytes.Clone(l.template)
 	due := l.now()

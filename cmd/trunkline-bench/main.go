@@ -50,7 +50,7 @@ type commonFlags struct {
 	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: trunkline in this program's directory."`
 	Against string `type:"existingfile" placeholder:"FILE" help:"Second Trunkline binary to compare with, in alternating rounds."`
 	Nodes   count  `default:"${nodes}" help:"Size of a cluster to measure in addition to a single node. The backend connects to the first node and the clients to the last."`
-	Disk    bool   `help:"Data directory for each node, in the temporary directory. By default, nodes keep their data in memory."`
+	Disk    bool   `help:"On-disk storage for the nodes, in a temporary directory. Default: in memory."`
 	Conns   count  `default:"${conns}" help:"Number of client connections."`
 	Rounds  count  `default:"3" help:"Number of times that each row is measured."`
 	JSON    bool   `help:"JSON output with the results of every round."`

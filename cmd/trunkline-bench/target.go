@@ -37,7 +37,7 @@ func newTarget(s *server, tr transport, app string) *target {
 
 // prepare logs in users and creates rooms until the target has the given numbers of them.
 func (t *target) prepare(ctx context.Context, users, rooms int) error {
-	defer t.api.HTTPClient.CloseIdleConnections() // they would count toward the node's memory
+	defer t.api.HTTPClient.CloseIdleConnections() // idle connections would count toward the node's memory
 	if err := extend(ctx, &t.tokens, users, t.api.LoginAnonymous); err != nil {
 		return err
 	}

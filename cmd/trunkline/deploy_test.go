@@ -55,7 +55,7 @@ func alertRules(t *testing.T) []alertRule {
 }
 
 // Alerts and runbook pages must match one to one, and each page must show its alert's rule.
-func TestEveryAlarmHasAPage(t *testing.T) {
+func TestEveryAlertHasARunbook(t *testing.T) {
 	t.Parallel()
 	const dir = "docs/operations/alarms"
 	index, err := os.ReadFile(filepath.Join(repository, dir, "README.md"))

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestFlagBeatsEnvironmentBeatsFileBeatsDefault(t *testing.T) {
+func TestSettingPrecedence(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "trunkline.yaml", "hold: 11s\ngrace: 2s\nlegacy-grace: 4s\nbind-addr: [127.0.0.1, '::1']\nurl-tokens: false\nmax-message: 64KiB\n", 0o644)
 	for _, way := range []struct {

@@ -179,7 +179,7 @@ func formatTolerance(c *admin.ClusterStatus) string {
 	}
 	switch spare := responding - (len(c.Voters)/2 + 1); {
 	case spare < 0:
-		return "no quorum: too few are responding"
+		return "no quorum: too few voters are responding"
 	case spare == 0:
 		return "none may fail"
 	case largest <= spare:

@@ -102,7 +102,7 @@ func (a *ACME) Run(ctx context.Context) error {
 	close(a.loaded)
 	for every := time.Second; sleep(ctx, every); {
 		every = a.checkEvery()
-		r.cache.SetOptions(a.cacheOptions(every)) // must wait until the cache's own goroutine has read its initial interval
+		r.cache.SetOptions(a.cacheOptions(every)) // an earlier call would race with the cache's goroutine
 		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
 			a.cfg.Log.Error("certificate renewal check failed", "err", err)
 		}

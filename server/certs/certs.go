@@ -31,7 +31,7 @@ type Reloading struct {
 
 	mu      sync.RWMutex
 	pair    *tls.Certificate
-	seen    [2]fs.FileInfo // of the certificate and the key
+	seen    [2]fs.FileInfo // last observed state of the certificate and key files
 	reloads uint64
 	failed  uint64
 }

@@ -17,7 +17,7 @@ type backend struct {
 	*sdk.Backend
 	name string
 	node atomic.Int64 // index of the node that holds the tunnel
-	// crash closes the backend's sockets without a goodbye, as the kernel does for a killed process.
+	// crash closes the backend's sockets abruptly, as the kernel does for a killed process.
 	crash context.CancelFunc
 }
 

@@ -17,7 +17,7 @@ type client struct {
 	gapReported bool
 
 	sent      int
-	replies   int    // without repeated replies
+	replies   int    // replies received, excluding duplicates
 	handled   int    // messages that a backend has handled, in order
 	repeated  int    // messages that were handled a second time
 	lastReply int    // highest message number in any reply
