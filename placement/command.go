@@ -61,13 +61,13 @@ const (
 	Denied            // the node is revoked, or bound to another key
 )
 
-// Result is the result of a command. Each field after Outcome is set only by the commands in its comment.
+// Result is the result of a command. Each field after Outcome is set only by some commands.
 type Result struct {
 	Outcome Outcome
-	Epoch   wire.Epoch     // Create, Move, Claim: the new epoch
-	Backend wire.BackendID // Register: the backend, or the one that holds the name
-	Gen     wire.Gen       // Register: the attachment of Backend
-	Node    wire.LeaseID   // OpenLease: the new lease. Register, TakeLock: the holder's lease
+	Epoch   wire.Epoch     // new epoch after Create, Move or Claim
+	Backend wire.BackendID // backend that Register attached, or the conflicting backend
+	Gen     wire.Gen       // attachment number of Backend
+	Node    wire.LeaseID   // lease that OpenLease opened, or the holder's lease after Register or TakeLock
 	// Known is set by a Register that reattaches an existing backend, and by a Request that is a duplicate.
 	Known bool
 }

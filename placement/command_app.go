@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// SetApp lists an app, or replaces all its secrets and settings.
+// SetApp creates a listed app, or replaces all its secrets and settings.
 type SetApp struct {
 	App      wire.AppID
 	Expect   uint64   // App.Version, or 0 if the app is not listed yet
@@ -50,7 +50,7 @@ func (s *SetApp) apply(c *content, index uint64) Result {
 // DeleteApp marks an app's backends as gone and rejects new ones. The app leaves the table with its last row.
 type DeleteApp struct {
 	App    wire.AppID
-	Expect uint64 // App.Version
+	Expect uint64 // expected App.Version
 }
 
 // Kind returns KindDeleteApp.

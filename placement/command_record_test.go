@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestRecordsArePutReplacedAndDeletedWithThoseBelow(t *testing.T) {
+func TestRecordLifecycle(t *testing.T) {
 	w := newFixture(t)
 	w.must(&PutRecord{Name: "a/b", Data: []byte("1")})
 	w.must(&PutRecord{Name: "a/c", Data: []byte("2")})

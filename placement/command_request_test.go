@@ -78,7 +78,7 @@ func TestRequestsShareAnEntry(t *testing.T) {
 	create := func(s wire.RoomID) *Create { return &Create{App: appA, Room: s, Backend: a.ID} }
 	one, two := &Request{Lease: n, Counter: 1}, &Request{Lease: n, Counter: 2}
 	entry := []Command{create(1), one, create(2), two, create(3), create(4), one, create(2)}
-	outcomes := func(rs []Result) (s string) { // + where Known
+	outcomes := func(rs []Result) (s string) { // a plus sign marks a duplicate
 		for _, r := range rs {
 			s += fmt.Sprint(r.Outcome)
 			if r.Known {

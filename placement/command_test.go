@@ -39,7 +39,7 @@ func TestIndexFollows(t *testing.T) {
 }
 
 // An invalid entry changes nothing, even if it starts with valid commands.
-func TestEntriesNotUnderstoodStopTheLog(t *testing.T) {
+func TestInvalidEntriesStopTheLog(t *testing.T) {
 	w := newFixture(t)
 	good := AppendEntry(nil, &OpenLease{NodeID: "n1"})
 	for name, entry := range map[string][]byte{

@@ -15,7 +15,7 @@ var (
 	ErrNoBackend    = errors.New("no backend of the app accepts new rooms")
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
 	ErrStale        = errors.New("the row or backend has changed")
-	ErrHeld         = errors.New("another attachment holds the backend")
+	ErrHeld         = errors.New("backend is already attached")
 	ErrNoApp        = errors.New("no such app")
 	ErrAppExists    = errors.New("the app already exists")
 	ErrFull         = errors.New("table limit reached")

@@ -59,11 +59,11 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 	magic := make([]byte, len(snapshotMagic)+1)
 	switch _, err := io.ReadFull(r, magic); {
 	case err != nil:
-		return nil, snapshotError("no header: %v", err)
+		return nil, snapshotError("read header: %v", err)
 	case string(magic[:7]) != snapshotMagic:
 		return nil, snapshotError("not a table snapshot")
 	case magic[7] < oldestVersion:
-		return nil, snapshotError("version %d, this program reads %d and later ones", magic[7], oldestVersion)
+		return nil, snapshotError("unsupported version %d (oldest supported version is %d)", magic[7], oldestVersion)
 	}
 	s.version, s.c.level = magic[7], max(1, uint16(magic[7]-oldestVersion))
 	if err := CheckLevel(s.c.level, known); err != nil {
@@ -99,7 +99,7 @@ func (s *restorer) next() (byte, []byte, error) {
 	}
 	n := binary.BigEndian.Uint32(head[1:])
 	if n > maxSection {
-		return 0, nil, snapshotError("section %d of %d bytes, limit is %d", head[0], n, maxSection)
+		return 0, nil, snapshotError("section %d has %d bytes, limit is %d", head[0], n, maxSection)
 	}
 	s.buf.Reset()
 	if m, err := io.CopyN(&s.buf, s.r, int64(n)+4); err != nil {
@@ -119,7 +119,7 @@ func (s *restorer) next() (byte, []byte, error) {
 func (s *restorer) readSection(tag byte, in *reader) error {
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.last || tag == s.last && !list || tag > sectionEnd || s.last == 0 && tag != sectionHead {
-		return snapshotError("section %d after section %d", tag, s.last)
+		return snapshotError("unexpected section %d after section %d", tag, s.last)
 	}
 	switch tag {
 	case sectionHead:

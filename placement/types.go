@@ -44,7 +44,7 @@ type Backend struct {
 // Lease is a node lease. A node opens a new one at each start.
 type Lease struct {
 	ID     wire.LeaseID
-	Node   string // NodeID, at most MaxNodeID bytes
+	Node   string // node ID, at most MaxNodeID bytes
 	Number uint32 // short node number that starts at 1 and survives restarts
 	Boot   uint32 // number of leases that the node has opened, including this one
 	Region string
@@ -56,8 +56,8 @@ type Lease struct {
 
 // NodeInfo describes a node, with or without an open lease.
 type NodeInfo struct {
-	Node    string // NodeID
-	Number  uint32 // see Lease
+	Node    string // node ID
+	Number  uint32 // short node number that survives restarts
 	Boot    uint32 // 0 if the node never had a lease
 	Key     [32]byte
 	Revoked bool // the node is banned until Unbind
@@ -83,7 +83,7 @@ const (
 
 // Key is the public key for the tokens that a node signs.
 type Key struct {
-	ID     string // kid, at most MaxKeyID bytes
+	ID     string // JWT key ID, at most MaxKeyID bytes
 	Public [32]byte
 	// Lease is the node lease that published the key.
 	Lease wire.LeaseID
@@ -152,17 +152,17 @@ type Room struct {
 	Row
 }
 
-// ChangeKind is the type of a Change.
+// ChangeKind is the type of a Change. It determines which of the fields App, Room and Backend are set.
 type ChangeKind uint8
 
 // The kinds of changes.
 const (
-	RowChanged     ChangeKind = iota + 1 // App, Room: created, moved or confirmed
-	RowRemoved                           // App, Room
-	BackendChanged                       // App, Backend: registered, attached, draining
-	BackendLeft                          // App, Backend: gone, its rows are free
-	AppChanged                           // App: created or updated
-	AppRemoved                           // App
+	RowChanged     ChangeKind = iota + 1 // a room was created, moved or confirmed
+	RowRemoved                           // a room was removed
+	BackendChanged                       // a backend registered, reattached or changed its drain state
+	BackendLeft                          // a backend is gone, and its rows are free
+	AppChanged                           // an app was created or updated
+	AppRemoved                           // an app was removed
 	NodesChanged                         // a lease opened or ended, or a node was bound, unbound or revoked
 	KeysChanged                          // a token key was added, retired or removed
 )

@@ -147,8 +147,8 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 const maxLogins = 4 * MaxLogin
 
 // Login returns the login configuration of an app as a JSON object, or nil. A pinned configuration takes precedence.
-// Otherwise Login merges those of the newest live backends, and the newer backend wins a conflict. Without live backends it
-// uses the configuration of the last one.
+// Otherwise Login merges the configurations of the newest live backends, preferring newer ones. Without live backends it
+// uses the last backend's configuration.
 func (t *Table) Login(app wire.AppID) json.RawMessage {
 	c, done := t.view()
 	e := c.appIndex.find(app)

@@ -16,8 +16,8 @@ type Path = netsim.Path
 
 // Traffic counts the packets in one direction between two hosts.
 type Traffic struct {
-	Packets uint64 // delivered or in flight
-	Lost    uint64 // dropped for any reason
+	Packets uint64 // packets delivered or in flight
+	Lost    uint64 // packets dropped for any reason
 }
 
 // Network connects hosts.
@@ -31,7 +31,7 @@ type Network struct {
 	hosts       map[string]*Host
 	addrs       map[netip.Addr]*Host
 	defaultPath Path                // the default for new paths
-	paths       map[[2]string]*path // from, to
+	paths       map[[2]string]*path // keyed by source and destination host
 	conns       map[*stream]struct{}
 }
 

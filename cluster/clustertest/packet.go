@@ -23,7 +23,7 @@ type packet struct {
 type packetConn struct {
 	host    *Host
 	addr    *net.UDPAddr
-	in      []packet // by time of arrival
+	in      []packet // sorted by arrival time
 	err     error
 	changed signal
 	read    time.Time

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrBackup means that a backup is truncated, damaged or of an unsupported version.
-var ErrBackup = errors.New("backup refused")
+var ErrBackup = errors.New("invalid backup")
 
 // BackupInfo describes a backup.
 type BackupInfo struct {

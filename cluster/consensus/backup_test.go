@@ -223,7 +223,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 	})
 }
 
-func TestRecoverNeedsSomethingToRecover(t *testing.T) {
+func TestRecoverRequiresExistingData(t *testing.T) {
 	cfg := testConfig(t.TempDir())
 	if _, err := Recover(cfg, []string{cfg.ID}, nextGeneration); err == nil {
 		t.Error("an empty folder was recovered")

@@ -171,7 +171,7 @@ func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {
 	})
 }
 
-func TestReplicaInMemoryNeedsNoFolder(t *testing.T) {
+func TestInMemoryReplicaNeedsNoDirectory(t *testing.T) {
 	p := startOnlyVoter(t, testConfig(""))
 	p.fill(t, 10)
 	if n := p.table.Stats().Rows; n != 10 {
@@ -233,7 +233,7 @@ func TestFlippedBitInTheLogStopsTheReplica(t *testing.T) {
 }
 
 // An entry from a later version is never skipped. The replica stops and reports its index.
-func TestEntryNotUnderstoodStopsTheReplica(t *testing.T) {
+func TestInvalidEntryStopsTheReplica(t *testing.T) {
 	p := startOnlyVoter(t, testConfig(t.TempDir()))
 	index := p.table.Index()
 	if _, err := p.Propose([][]byte{{99}}); !errors.Is(err, placement.ErrEntry) {

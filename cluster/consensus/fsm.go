@@ -20,7 +20,7 @@ type fsm struct {
 	longestApply atomic.Int64 // longest time to apply an entry, in nanoseconds
 
 	snapshotBytes int64
-	appliedBytes  int64 // since the last snapshot was requested
+	appliedBytes  int64 // bytes applied since the last snapshot request
 	snapshotDue   chan struct{}
 
 	once   sync.Once

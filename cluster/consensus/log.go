@@ -155,7 +155,7 @@ func (s *logStore) write(logs []*raft.Log) (n int, err error) {
 	for n < len(logs) && int64(len(s.buf)) < segmentSize/4 {
 		l := logs[n]
 		if l.Index != first+uint64(n) {
-			return 0, fmt.Errorf("entry %d follows entry %d", l.Index, first+uint64(n)-1)
+			return 0, fmt.Errorf("non-consecutive log entry %d after %d", l.Index, first+uint64(n)-1)
 		}
 		if len(l.Data)+len(l.Extensions) > maxEntrySize {
 			return 0, fmt.Errorf("entry %d has %d bytes, the limit is %d", l.Index, len(l.Data), maxEntrySize)

@@ -159,7 +159,7 @@ func SetAside(dir string) error {
 func RestoreAside(dir string) error {
 	err := SetAside(dir)
 	aside := filepath.Join(dir, asideDir)
-	if err == nil { // after a crash, SetAside completes a move under this name
+	if err == nil { // lets SetAside finish the move after a crash
 		err = os.Rename(aside, aside+".new")
 	}
 	if err == nil {

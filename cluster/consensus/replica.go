@@ -68,7 +68,7 @@ var (
 type Replica struct {
 	cfg    Config
 	fsm    *fsm
-	log    *logStore // nil in memory
+	log    *logStore // nil for an in-memory replica
 	stable raft.StableStore
 	snaps  raft.SnapshotStore
 	logs   raft.LogStore

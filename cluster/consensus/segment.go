@@ -133,8 +133,8 @@ func endBatch(dst []byte, first uint64, count int) []byte {
 // batch describes a decoded batch.
 type batch struct {
 	first   uint64
-	sizes   []int // of each entry
-	size    int   // of the batch, including padding
+	sizes   []int // size of each entry
+	size    int   // total size, including padding
 	padding int
 }
 

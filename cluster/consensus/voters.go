@@ -125,8 +125,8 @@ func candidate(q *Peer) bool { return !q.Voter && q.Live && q.CaughtUp && !q.Lea
 
 func dead(q *Peer) bool { return q.Voter && !q.Live && !q.Leaving }
 
-// promote promotes the best matching candidate from the region with the fewest voters, provided that a live majority
-// remains.
+// promote promotes the best matching candidate from the region with the fewest voters. It does nothing if the live voters
+// would be a minority.
 func (p *plan) promote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) + 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live }) + 1
@@ -152,8 +152,8 @@ func (p *plan) change(q *Peer, promote bool) bool {
 	return true
 }
 
-// demote demotes the least preferred matching voter from the region with the most voters, provided that a live majority
-// remains. It never demotes the leader.
+// demote demotes the least preferred matching voter from the region with the most voters. It preserves a live majority and
+// never demotes the leader.
 func (p *plan) demote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) - 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live })

@@ -12,14 +12,14 @@ const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
 
-	slowDisk        = 500 * time.Millisecond         // a longer write is logged
-	leaderDiskLimit = 2 * time.Second                // a longer write stops a stalled leader
-	diskLimit       = 5 * time.Second                // a longer write stops any replica
-	stallLimit      = leaderDiskLimit + idleInterval // a longer time without a commit triggers a transfer
+	slowDisk        = 500 * time.Millisecond         // write time that triggers a warning
+	leaderDiskLimit = 2 * time.Second                // write time that stops a stalled leader
+	diskLimit       = 5 * time.Second                // write time that stops any replica
+	stallLimit      = leaderDiskLimit + idleInterval // time without a commit that triggers a leadership transfer
 
 	transferTimeout = 2 * time.Second
 	transferBackoff = 5 * time.Second
-	pauseThreshold  = time.Second // a longer gap between checks means that the process was paused
+	pauseThreshold  = time.Second // gap between checks that indicates a paused process
 )
 
 // proposeWhenIdle proposes empty entries while this replica is an idle leader of other voters.

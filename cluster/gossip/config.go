@@ -63,7 +63,7 @@ const (
 type Timing struct {
 	Probe        time.Duration // interval between probes
 	ProbeTimeout time.Duration // wait before other nodes are asked to probe
-	Suspicion    int           // probe intervals in which a suspect may refute, times log10 of the cluster size
+	Suspicion    int           // suspicion timeout in probe intervals, scaled by log10 of the cluster size
 	PushPull     time.Duration // interval between full state exchanges
 	Stream       time.Duration // timeout of a TCP exchange
 }

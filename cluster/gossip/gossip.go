@@ -31,7 +31,7 @@ const (
 	loadInterval   = time.Second
 	rejoinInterval = 10 * time.Second // a node without peers retries ten times as often
 	parallelJoins  = 8
-	reclaimDelay   = 10 * time.Second // before a dead node's name is accepted at a new address
+	reclaimDelay   = 10 * time.Second // time until a dead node's name is accepted at a new address
 )
 
 var (
@@ -45,7 +45,7 @@ var (
 type Gossip struct {
 	cfg        Config
 	log        *loglimit.Logger
-	foreignLog *loglimit.Logger // for nodes of other clusters
+	foreignLog *loglimit.Logger // logs rejected nodes of other clusters
 	transport  *transport
 	ring       memberlist.Keyring
 	members    memberTable

@@ -53,7 +53,7 @@ func TestFiveNodesFindEachOtherThroughOne(t *testing.T) {
 		if m.Meta != nodes[1].cfg.Meta || m.Addr.String() != addrs[1] {
 			t.Errorf("b is listed as %+v, want %+v", m, nodes[1].cfg.Meta)
 		}
-		time.Sleep(10 * time.Second) // probes
+		time.Sleep(10 * time.Second) // lets every node probe its peers
 		if rtt := nodes[3].byName()["b"].RTT; rtt < 0 || rtt > time.Second {
 			t.Errorf("RTT of b is %s", rtt)
 		}

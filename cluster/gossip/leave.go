@@ -39,7 +39,7 @@ func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 	return err
 }
 
-// Leave makes the peers list this node as left. Run keeps responding to probes until it is stopped. A second call has no effect.
+// Leave announces that this node has left. Run keeps responding to probes until it is stopped. A second call has no effect.
 func (g *Gossip) Leave(ctx context.Context) error {
 	return g.withList(ctx, func(list *memberlist.Memberlist) error {
 		if g.left.Swap(true) {

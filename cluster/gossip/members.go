@@ -21,13 +21,13 @@ const (
 	Dead State = "dead"
 )
 
-// Member is a node as gossip knows it.
+// Member is a node in the gossip pool.
 type Member struct {
 	Name  string
 	Addr  netip.AddrPort // gossip address
 	Meta  Meta
 	State State
-	RTT   time.Duration // of this node's last successful probe, or 0
+	RTT   time.Duration // round-trip time of the last successful probe, or 0
 
 	leaving bool
 	goneAt  time.Time

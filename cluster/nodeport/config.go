@@ -11,9 +11,9 @@ import (
 
 // Limits of a port.
 const (
-	handshakeTimeout  = 5 * time.Second  // for TLS and the hello of an accepted connection
+	handshakeTimeout  = 5 * time.Second  // limits the TLS handshake and hello of an accepted connection
 	dialTimeout       = 10 * time.Second // includes the handshake
-	joinLifetime      = 30 * time.Second // of an accepted Join connection
+	joinLifetime      = 30 * time.Second // maximum age of an accepted Join connection
 	maxHandshakeBytes = 32 << 10
 	maxPending        = 256 // applies separately to handshakes and to Join connections
 	maxPendingPerAddr = 64
@@ -32,10 +32,10 @@ const (
 	Join    Kind = "join"    // the join call, which is also open to nodes that are not members yet
 )
 
-// Claims is a node's description of itself. Config.Authorize decides whether to believe it.
+// Claims is a node's description of itself. Config.Authorize validates it.
 type Claims struct {
 	NodeID      string   `json:"node,omitzero"`
-	Incarnation [16]byte `json:"incarnation,omitzero"` // of the node's cluster; zero before the first join
+	Incarnation [16]byte `json:"incarnation,omitzero"` // cluster incarnation, or zero before the first join
 	// PinnedAt is a log index at which the table had the node's key. A table below that index may not have the key yet.
 	PinnedAt uint64 `json:"pinned_at,omitzero"`
 }
@@ -43,7 +43,7 @@ type Claims struct {
 // Peer describes the other end of a connection.
 type Peer struct {
 	Claims
-	KeyHash [32]byte    // of the key that the peer used in the TLS handshake
+	KeyHash [32]byte    // hash of the peer's TLS public key
 	Secret  trust.KeyID // the secret that the peer has proved, or empty
 	Kind    Kind
 	Inbound bool // the peer dialed this node

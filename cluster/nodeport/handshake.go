@@ -26,7 +26,7 @@ type hello struct {
 	Kind     Kind          `json:"kind,omitzero"`
 	Proofs   []trust.Proof `json:"proofs,omitzero"`
 	Rejected bool          `json:"rejected,omitzero"`
-	Reason   string        `json:"reason,omitzero"` // for a dialer that has proved a secret, or ErrInvitesUnavailable
+	Reason   string        `json:"reason,omitzero"` // cause of a rejection; unauthenticated dialers see only ErrInvitesUnavailable
 }
 
 func writeHello(w io.Writer, h hello) error {

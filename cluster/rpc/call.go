@@ -42,8 +42,8 @@ type Method[Req, Resp any] struct {
 type Raw = Method[[]byte, []byte]
 
 const (
-	timeoutHeader = "Rpc-Timeout" // of a request: the time until the caller's deadline
-	errorHeader   = "Rpc-Error"   // of a response: the error's code, with its text as the body
+	timeoutHeader = "Rpc-Timeout" // request header with the time until the caller's deadline
+	errorHeader   = "Rpc-Error"   // response header with the error code; the body holds the error text
 )
 
 // Call calls m on a node and waits for the response. It dials addr unless the client is connected to that node.
@@ -109,7 +109,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 // So a request that is withdrawn before its first Read never reaches a handler.
 type requestBody struct {
 	data    io.Reader
-	claimed atomic.Bool // by the first Read or by withdraw
+	claimed atomic.Bool // set by the first Read or by withdraw
 	started bool        // Read has claimed the body
 }
 

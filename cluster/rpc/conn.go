@@ -23,18 +23,18 @@ const MaxBody = 1 << 20
 
 const (
 	maxCalls       = 256      // concurrent calls per connection
-	connBudget     = 16 << 20 // total size of their requests
+	connBudget     = 16 << 20 // total size of the concurrent requests on a connection
 	bulkThreshold  = connBudget / maxCalls
 	maxJoinBody    = 16 << 10
 	maxJoinCalls   = 4
 	maxHeaderBytes = 4 << 10
-	maxAttempts    = 3 // for a call whose connection breaks before it is sent
+	maxAttempts    = 3 // attempts for a call whose connection breaks before it is sent
 
-	maxTimeout      = time.Minute      // for a handler, regardless of the caller's deadline
-	transferTimeout = 10 * time.Second // for reading a request or writing a response
-	pingInterval    = 2 * time.Second  // of silence before a ping
-	deadTimeout     = 6 * time.Second  // of silence before the connection is closed
-	idleTimeout     = 5 * time.Minute  // without calls before the connection is closed
+	maxTimeout      = time.Minute      // limits a handler, regardless of the caller's deadline
+	transferTimeout = 10 * time.Second // limits reading a request or writing a response
+	pingInterval    = 2 * time.Second  // time without incoming data before a ping is sent
+	deadTimeout     = 6 * time.Second  // time without incoming data before the connection is closed
+	idleTimeout     = 5 * time.Minute  // time without calls before the connection is closed
 )
 
 // requestWindow limits the request bytes in transit on a connection. It stays below a typical socket buffer, because net/http
@@ -91,7 +91,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 		ReadTimeout:    transferTimeout,
 		IdleTimeout:    -1, // only the client can close an idle connection without losing a call
 		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // its lines quote the peer's bytes
+		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // net/http would log untrusted input
 		BaseContext:    func(net.Listener) context.Context { return ctx },
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			if state == http.StateClosed {

@@ -75,7 +75,7 @@ func parseRing(text []byte) (*ring, error) {
 	head := strings.Fields(lines[0])
 	switch {
 	case len(head) == 0 || head[0] != keyFileMagic:
-		return nil, fmt.Errorf("first line is not %q: `trunkline keygen` creates a key file", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
+		return nil, fmt.Errorf("first line is not %q; create a key file with `trunkline keygen`", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
 	case len(head) != 3:
 		return nil, fmt.Errorf("first line has %d words, want three: %s, the version and the cluster name", len(head), keyFileMagic)
 	case head[1] != keyFileVersion:
@@ -92,7 +92,7 @@ func parseRing(text []byte) (*ring, error) {
 	}
 	switch {
 	case len(r.secrets) == 0:
-		return nil, fmt.Errorf("file has no secret: `trunkline keygen %s` creates a key file", r.name)
+		return nil, fmt.Errorf("file has no secret; create a key file with `trunkline keygen %s`", r.name)
 	case r.primary < 0:
 		return nil, fmt.Errorf("no secret is marked %q: add that word after the secret that the cluster encrypts with", primaryMark)
 	}
@@ -107,7 +107,7 @@ func ParseOneKey(text string) (Secret, error) {
 	}
 	r, err := parseRing([]byte(text))
 	if err != nil || len(r.secrets) != 1 {
-		return Secret{}, errors.New("want a key file with one secret, marked primary: `trunkline keygen -o FILE` writes one")
+		return Secret{}, errors.New("key file must contain exactly one secret, marked primary; create one with `trunkline keygen -o FILE`")
 	}
 	return r.secrets[0], nil
 }

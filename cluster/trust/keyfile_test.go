@@ -91,7 +91,7 @@ func TestKeyFilesThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestKeyFileAsAnEditorLeavesIt(t *testing.T) {
+func TestHandEditedKeyFileIsParsed(t *testing.T) {
 	r, err := parseRing([]byte("trunkline-key 1 games\r\n\r\n  " + fixedSecret(1).Reveal() + "\tprimary\r\n\n"))
 	if err != nil || r.secrets[0] != fixedSecret(1) {
 		t.Fatalf("%v", err)

@@ -13,7 +13,7 @@ var (
 	// ErrNoKey means that no secret has the given ID.
 	ErrNoKey = errors.New("no such key")
 	// ErrPrimaryKey is returned for an attempt to drop the primary secret.
-	ErrPrimaryKey = errors.New("the key is the primary one")
+	ErrPrimaryKey = errors.New("key is primary")
 	// ErrTooManyKeys means that the key file already has MaxSecrets secrets.
 	ErrTooManyKeys = errors.New("too many keys")
 )
@@ -84,7 +84,7 @@ func (k *Keys) List() []KeyInfo {
 	return list
 }
 
-// Secret returns a secret by its id.
+// Secret returns the secret with the given ID.
 func (k *Keys) Secret(id KeyID) (Secret, bool) {
 	r := k.current()
 	if i := r.index(id); i >= 0 {
@@ -112,7 +112,7 @@ func (k *Keys) GossipKeys() (primary []byte, all [][]byte) {
 	return all[0], all
 }
 
-// TicketKeys returns the keys of TLS session tickets: the one to encrypt with first, then the others that decrypt.
+// TicketKeys returns the keys for TLS session tickets. The first key encrypts, and all keys decrypt.
 func (k *Keys) TicketKeys() (all [][32]byte) {
 	for _, key := range k.derive(labelTickets) {
 		all = append(all, [32]byte(key))
@@ -146,7 +146,7 @@ func (k *Keys) Add(s Secret) (KeyID, error) {
 		case r.index(id) >= 0:
 			return r, nil
 		case len(r.secrets) == MaxSecrets:
-			return nil, fmt.Errorf("add key %s: %w: there are %d, drop one first", id, ErrTooManyKeys, MaxSecrets)
+			return nil, fmt.Errorf("add key %s: %w (limit %d); drop one first", id, ErrTooManyKeys, MaxSecrets)
 		}
 		return &ring{name: r.name, secrets: append(slices.Clone(r.secrets), s), primary: r.primary}, nil
 	})
@@ -174,7 +174,7 @@ func (k *Keys) Drop(id KeyID) error {
 		case i < 0:
 			return r, nil
 		case i == r.primary:
-			return nil, fmt.Errorf("drop key %s: %w: use another first", id, ErrPrimaryKey)
+			return nil, fmt.Errorf("drop key %s: %w; select another primary key first", id, ErrPrimaryKey)
 		}
 		next := &ring{name: r.name, secrets: slices.Delete(slices.Clone(r.secrets), i, i+1), primary: r.primary}
 		if i < r.primary {

@@ -230,7 +230,7 @@ func TestKeyFileChangedByHandIsKept(t *testing.T) {
 	}
 }
 
-func TestRewrittenKeyFileIsPrivateAndAlone(t *testing.T) {
+func TestRewrittenKeyFileIsPrivateAndLeavesNoTempFile(t *testing.T) {
 	path := keyFile(t)
 	k := load(t, path)
 	if _, err := k.Add(fixedSecret(101)); err != nil {

@@ -37,7 +37,7 @@ func (k *Keys) Open(name string, sealed []byte) ([]byte, error) {
 	return data, nil
 }
 
-// SealedBy returns the id of the secret that sealed is encrypted with.
+// SealedBy returns the ID of the secret that encrypted the data.
 func SealedBy(sealed []byte) KeyID {
 	return KeyID(hex.EncodeToString(sealed[:min(sealedID, len(sealed))]))
 }

@@ -71,7 +71,7 @@ func (Secret) GoString() string { return "***" }
 // LogValue returns "***", for slog.
 func (Secret) LogValue() slog.Value { return slog.StringValue("***") }
 
-// MarshalText returns "***", for JSON and everything else that encodes text.
+// MarshalText returns "***", for JSON and other text encodings.
 func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
 // Format writes "***" for every verb, including %x and %q.
