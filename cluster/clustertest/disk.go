@@ -83,6 +83,7 @@ func (d *Disk) open(path string, size int64) (cluster.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	size = min(size, 256<<10) // scanning whole preallocated segments at each restart is slow under the race detector
 	st, err := f.Stat()
 	if err == nil && st.Size() < size {
 		err = f.Truncate(size)

@@ -51,7 +51,11 @@ func (s *logStore) load() error {
 }
 
 func (s *logStore) readSegment(seg *segment, newest bool) error {
-	b := make([]byte, segmentSize)
+	info, err := os.Stat(seg.path)
+	if err != nil {
+		return err
+	}
+	b := make([]byte, min(info.Size(), segmentSize))
 	n, err := seg.file.ReadAt(b, 0)
 	if err != nil && err != io.EOF {
 		return err
