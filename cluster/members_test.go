@@ -60,7 +60,7 @@ func membersAreListedUntilTheyAreTakenOut(t *testing.T) {
 }
 
 // TestNodeThatWasAwayForLongComesBackInOneLife: raft turns to a replica that was away only after up to ten seconds, longer
-// than a lease lasts that nobody renews.
+// than an unrenewed lease lasts.
 // TestOthersHearAtOnceThatANodeStops, while it still has its lease. A node that died leaves the listing of live nodes within ten seconds.
 func TestOthersHearAtOnceThatANodeStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

@@ -71,7 +71,7 @@ func TestRemovalKeepsTheQuorum(t *testing.T) {
 		"by force": func(ctx context.Context, node, other *clustertest.Node) error {
 			return other.Get().ForceRemove(ctx, node.Name)
 		},
-		"for good": func(ctx context.Context, node, other *clustertest.Node) error {
+		"revoked": func(ctx context.Context, node, other *clustertest.Node) error {
 			return other.Get().Revoke(ctx, node.Name)
 		},
 		"by itself": func(ctx context.Context, node, _ *clustertest.Node) error {
@@ -145,7 +145,7 @@ func TestTwoOfThreeNodesLeaveAtOnce(t *testing.T) {
 // A leader that is asked to remove itself hands over first, even as the only voter. Its successor completes the removal.
 func TestLeaderIsRemovedByCommand(t *testing.T) {
 	for name, remove := range map[string]func(n *cluster.Node, ctx context.Context, node string) error{
-		"by force": (*cluster.Node).ForceRemove, "for good": (*cluster.Node).Revoke,
+		"by force": (*cluster.Node).ForceRemove, "revoked": (*cluster.Node).Revoke,
 	} {
 		for _, nodes := range []int{2, 3} {
 			t.Run(fmt.Sprintf("%s, %d nodes", name, nodes), func(t *testing.T) {
