@@ -29,7 +29,7 @@ func randomID(n int) string {
 	for len(out) < n {
 		_, _ = rand.Read(b[:]) // never returns an error
 		for _, c := range b {
-			if c < 252 && len(out) < n { // 252 = 7*36: every character equally likely
+			if c < 252 && len(out) < n { // 252 is a multiple of 36, which avoids modulo bias
 				out = append(out, base36[c%36])
 			}
 		}
@@ -38,7 +38,7 @@ func randomID(n int) string {
 }
 
 // sign derives the MAC and the name seed from the random part of an anonymous ID.
-func (p *Providers) sign(random string) (mac [anonymousMAC]byte, draw uint64) {
+func (p *Providers) sign(random string) (mac [anonymousMAC]byte, seed uint64) {
 	h := hmac.New(sha256.New, p.cfg.MACKey[:])
 	_, _ = h.Write([]byte("trunkline anonymous id 1\x00"))
 	_, _ = h.Write([]byte(random))
@@ -53,8 +53,8 @@ func (p *Providers) sign(random string) (mac [anonymousMAC]byte, draw uint64) {
 
 func (p *Providers) newAnonymous(separator string) Identity {
 	random := randomID(anonymousRandom)
-	mac, draw := p.sign(random)
-	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: nameFromSeed(draw, separator)}
+	mac, seed := p.sign(random)
+	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: nameFromSeed(seed, separator)}
 }
 
 // Anonymous returns the identity of an anonymous ID, and reports whether its MAC is valid. The name is derived from the ID,
@@ -63,19 +63,19 @@ func (p *Providers) Anonymous(id, separator string) (Identity, bool) {
 	if len(id) != anonymousRandom+anonymousMAC {
 		return Identity{}, false
 	}
-	mac, draw := p.sign(id[:anonymousRandom])
+	mac, seed := p.sign(id[:anonymousRandom])
 	if subtle.ConstantTimeCompare(mac[:], []byte(id[anonymousRandom:])) != 1 {
 		return Identity{}, false
 	}
-	return Identity{Type: TypeAnonymous, ID: id, Name: nameFromSeed(draw, separator)}, true
+	return Identity{Type: TypeAnonymous, ID: id, Name: nameFromSeed(seed, separator)}, true
 }
 
 // nameFromSeed maps a seed to an adjective, a colour and an animal.
-func nameFromSeed(draw uint64, separator string) string {
-	words := []string{adjectives[draw%uint64(len(adjectives))], "", ""}
-	draw /= uint64(len(adjectives))
-	words[1] = colours[draw%uint64(len(colours))]
-	draw /= uint64(len(colours))
-	words[2] = animals[draw%uint64(len(animals))]
+func nameFromSeed(seed uint64, separator string) string {
+	words := []string{adjectives[seed%uint64(len(adjectives))], "", ""}
+	seed /= uint64(len(adjectives))
+	words[1] = colours[seed%uint64(len(colours))]
+	seed /= uint64(len(colours))
+	words[2] = animals[seed%uint64(len(animals))]
 	return strings.Join(words, separator)
 }

@@ -14,7 +14,7 @@ type cached struct {
 
 type slot struct {
 	sum  [32]byte
-	used bool // since the last eviction scan
+	used bool // the entry was read since the last eviction scan
 	cached
 }
 

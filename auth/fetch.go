@@ -25,7 +25,7 @@ const (
 // require an allowed host. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
 	allowed map[string]bool // host:port
-	timeout time.Duration   // for all requests of one key set
+	timeout time.Duration   // covers all requests for one key set
 	strict  *http.Client
 	listed  *http.Client
 }

@@ -134,7 +134,7 @@ func TestTokensOfARemovedSecretAreRefused(t *testing.T) {
 }
 
 // The cache holds many tokens, so large tokens are verified each time.
-func TestTokensWithMuchDataAreNotRemembered(t *testing.T) {
+func TestTokensWithLargeDataAreNotCached(t *testing.T) {
 	rig := newAppRig(t)
 	token := []byte(forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))
 	for range 2 {

@@ -18,9 +18,9 @@ import (
 const (
 	keysFresh        = time.Hour      // age at which a key set is refreshed
 	keysUsable       = 24 * time.Hour // how long the last good set is used
-	fetchEvery       = time.Minute    // one fetch per issuer
-	maxCachedIssuers = 1024           // issuers; their keys use at most 64 MiB
-	fetchesPerS      = 10             // over all issuers
+	fetchEvery       = time.Minute    // minimum interval between fetches from one issuer
+	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
+	fetchesPerS      = 10             // rate limit across all issuers
 	appBurst         = 2 * maxIssuers // fetches and new issuers per app; refills at one per second
 	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )

@@ -271,7 +271,7 @@ func TestBadKeySets(t *testing.T) {
 	}
 }
 
-func TestParseKeysSkipsOddOnes(t *testing.T) {
+func TestParseKeysSkipsUnsupportedKeys(t *testing.T) {
 	good := rsaJWK("r1", &rsaKey().PublicKey)
 	with := func(key, value string) map[string]any {
 		k := rsaJWK("bad", &rsaKey().PublicKey)
@@ -384,7 +384,7 @@ func TestListedHosts(t *testing.T) {
 	}
 }
 
-func TestSlowIssuerIsGivenUp(t *testing.T) {
+func TestSlowIssuerTimesOut(t *testing.T) {
 	release := make(chan struct{})
 	issuer := newTestIssuer(t)
 	t.Cleanup(func() { close(release) })
@@ -407,7 +407,7 @@ func TestSlowIssuerIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestOneFetchForMany(t *testing.T) {
+func TestConcurrentLoginsShareOneFetch(t *testing.T) {
 	issuer := newTestIssuer(t)
 	asked, release := make(chan struct{}), make(chan struct{})
 	body, err := json.Marshal(map[string]any{"keys": []any{rsaJWK("r1", &rsaKey().PublicKey)}})
@@ -475,7 +475,7 @@ func TestIssuerInUseIsNotForgotten(t *testing.T) {
 	}
 }
 
-// The backends of an app choose its issuers. With 20 new ones a second, logins of other apps must still work.
+// One app's backends add 20 issuers per second. Logins of other apps must still work.
 func TestAppWithNewIssuersStopsNoOther(t *testing.T) {
 	provider := newTestIssuer(t)
 	rig := newProviderRig(t, provider)
@@ -511,7 +511,7 @@ func TestIssuersOfManyAppsAreRemembered(t *testing.T) {
 
 func TestFetchesAreLimitedOverAllIssuers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rig := newProviderRig(t, nil) // nothing listed: every fetch fails at once
+		rig := newProviderRig(t, nil) // no host is allowed, so every fetch fails immediately
 		for i := range 100 {
 			_, err := rig.issuers.key(context.Background(), source{names: []string{fmt.Sprintf("http://i%d.invalid", i)}}, "k")
 			if !errors.Is(err, ErrUnavailable) {

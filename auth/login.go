@@ -146,7 +146,7 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 	c.Google = clients
 }
 
-// parseClients reads one client id or a list of them.
+// parseClients reads one client ID or a list of them.
 func parseClients(raw json.RawMessage) ([]string, error) {
 	var one string
 	var many []string

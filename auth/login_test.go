@@ -53,7 +53,7 @@ func TestParseLoginRefuses(t *testing.T) {
 	}
 }
 
-func TestMistakesCloseLogins(t *testing.T) {
+func TestInvalidConfigDisablesLoginMethods(t *testing.T) {
 	issuer := func(s string) string { return `{"oidc":{"acme":` + s + `}}` }
 	many := make([]string, maxIssuers+1)
 	for i := range many {

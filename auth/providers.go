@@ -11,9 +11,9 @@ import (
 
 // Errors returned by Login.
 var (
-	ErrLoginDisabled = errors.New("this login is not configured for the app")
+	ErrLoginDisabled = errors.New("login method is disabled for this app")
 	// ErrCredential means that the nickname or the ID token is invalid.
-	ErrCredential = errors.New("the credential is not valid")
+	ErrCredential = errors.New("invalid credential")
 	// ErrUnavailable means that the fetch of the issuer's keys failed and the cached keys have expired.
 	ErrUnavailable = errors.New("the identity provider cannot be reached")
 )
@@ -74,7 +74,7 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 
 // LoginRequest is one attempt to log in.
 type LoginRequest struct {
-	// App is the app's id.
+	// App is the app's ID.
 	App string
 	// Method is anonymous, nickname, google or the name of a custom issuer.
 	Method string
@@ -88,8 +88,8 @@ type LoginRequest struct {
 	Nonce string
 }
 
-// Login checks one attempt. Its error wraps ErrLoginDisabled, ErrCredential or
-// ErrUnavailable. It waits at most 5 s for an issuer.
+// Login authenticates a user, waiting at most 5 s for an issuer. Its error wraps ErrLoginDisabled, ErrCredential or
+// ErrUnavailable.
 func (p *Providers) Login(ctx context.Context, r LoginRequest) (Identity, error) {
 	id, err := p.login(ctx, &r)
 	switch {
@@ -144,7 +144,7 @@ func (p *Providers) nickname(name string) (Identity, error) {
 	return id, nil
 }
 
-// Collect emits the counters of logins and of issuers' keys.
+// Collect emits the login and key fetch counters.
 func (p *Providers) Collect(emit func(name string, value float64, labels ...string)) {
 	for i, outcome := range [logins]string{"done", "disabled", "refused", "unavailable"} {
 		emit("logins_total", float64(p.logins[i].Load()), "outcome", outcome)

@@ -51,7 +51,7 @@ type testIssuer struct {
 	fetches atomic.Int32
 	mu      sync.Mutex
 	keys    []map[string]any
-	answer  http.HandlerFunc // instead of the key set
+	answer  http.HandlerFunc // if set, replaces the key set response
 }
 
 func (i *testIssuer) set(keys ...map[string]any) {

@@ -31,7 +31,7 @@ const (
 
 // Config configures Tokens.
 type Config struct {
-	// Issuer is the iss of every token: the cluster's name. Required.
+	// Issuer is the cluster's name, used as the iss claim of every token. Required.
 	Issuer string
 	// KeyID is the kid of Private, at most 128 bytes. See [KeyID]. Required.
 	KeyID string

@@ -376,7 +376,7 @@ func TestVerifyRefuses(t *testing.T) {
 	}
 }
 
-func TestCacheForgetsTimeAndKeys(t *testing.T) {
+func TestCacheRechecksExpiryAndKeys(t *testing.T) {
 	rig := newTokenRig(t, nil)
 	token := []byte(mustMint(t, rig.Tokens, Identity{Type: TypeAnonymous, ID: "abc"}))
 	for range 2 {

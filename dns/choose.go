@@ -24,7 +24,7 @@ type Override struct {
 	why     string
 }
 
-// Overrides is the list of --dns-region. The longest matching prefix wins.
+// Overrides holds the values of --dns-region. The longest matching prefix wins.
 type Overrides []Override
 
 // ParseOverride parses CIDR=REGION.
@@ -71,7 +71,7 @@ func commonPrefixLen(a, b netip.Addr) int {
 	return a.BitLen()
 }
 
-// view is the cluster at one moment.
+// view is a snapshot of the cluster's nodes and DNS names.
 type view struct {
 	at      time.Time
 	names   map[string]*Node
@@ -80,7 +80,7 @@ type view struct {
 	all     pool            // nodes that may be in an answer
 	ipv4    pool            // the subset with an IPv4 address
 	ready   int
-	places  map[string]coordinates // of regions, by the location database
+	places  map[string]coordinates // position of each region, from the location database
 	ns      []NameServer
 }
 
@@ -178,7 +178,7 @@ const (
 	reasons
 )
 
-// String returns the reason as metrics and operators see it.
+// String returns the reason's metric label.
 func (r reason) String() string { return [...]string{"override", "learned", "location", "asked"}[r] }
 
 // choose returns the region in p that is nearest to addr. If explain is set, the choice includes its reasons.
@@ -218,9 +218,9 @@ func (s *Server) choose(v *view, p pool, addr netip.Addr, explain bool) (c choic
 // Route lists the nodes that an address is routed to.
 type Route struct {
 	Address netip.Addr
-	Network netip.Prefix // all its clients get the same region
+	Network netip.Prefix // the prefix for which the route holds
 	Region  string
-	Nodes   []string // an answer has one of them
+	Nodes   []string // candidates for an answer
 	By      string   // override, learned, location or asked
 	Why     []string
 }

@@ -57,7 +57,7 @@ func TestNearestRegionIsChosen(t *testing.T) {
 		{"10.8.1.0/24", eu, 24, "asked"}, // no node of ap is ready
 		{"198.51.100.0/24", us, 24, "learned"},
 		{"198.18.0.0/24", us, 24, "location"},
-		{"203.0.113.0/24", us, 24, "location"}, // of the two regions that are ready
+		{"203.0.113.0/24", us, 24, "location"}, // the nearer of the two ready regions
 		{"100.64.0.0/24", eu, 24, "location"},
 		{"172.16.0.0/16", eu, 24, "asked"}, // narrower than the query, because the result varies within its network
 		{"2001:db8:a::/56", us, 48, "override"},
@@ -83,7 +83,7 @@ func TestNearestRegionIsChosen(t *testing.T) {
 	}
 }
 
-func TestOverridesThatAreNoneAreRefused(t *testing.T) {
+func TestInvalidOverridesAreRejected(t *testing.T) {
 	for _, text := range []string{"", "eu", "10.0.0.0/8", "10.0.0.0/8=", "=eu", "10.0.0.0=eu", "10.0.0.0/33=eu", "::ffff:10.0.0.0/104=eu"} {
 		if _, err := ParseOverride(text); err == nil {
 			t.Errorf("%q is an override", text)

@@ -25,24 +25,24 @@ const (
 func newCookies(secret [32]byte) cookies {
 	key, err := hkdf.Key(sha256.New, secret[:], nil, "trunkline dns cookie", 32)
 	if err != nil {
-		panic(err) // only for keys of thousands of bytes
+		panic(err) // HKDF fails only for an oversized key length
 	}
 	return cookies{key}
 }
 
 // answer returns the cookie for the response, and reports whether the query's cookie proves the client's address. ok is false if the
 // query's cookie is malformed.
-func (c cookies) answer(said string, from netip.Addr, now time.Time) (full string, proved, ok bool) {
-	b, err := hex.DecodeString(said)
+func (c cookies) answer(received string, from netip.Addr, now time.Time) (full string, proved, ok bool) {
+	b, err := hex.DecodeString(received)
 	if err != nil || len(b) != clientCookie && (len(b) < 2*clientCookie || len(b) > 40) {
 		return "", false, false
 	}
 	seconds := uint32(now.Unix())
 	if len(b) == clientCookie+ourCookie {
-		made := binary.BigEndian.Uint32(b[clientCookie+4:])
-		age := int32(seconds - made) // the time may wrap
+		issued := binary.BigEndian.Uint32(b[clientCookie+4:])
+		age := int32(seconds - issued) // the time may wrap
 		inTime := age <= int32(cookieAge.Seconds()) && age >= -int32(cookieAhead.Seconds())
-		proved = inTime && hmac.Equal(b[clientCookie:], c.make(b[:clientCookie], from, made))
+		proved = inTime && hmac.Equal(b[clientCookie:], c.make(b[:clientCookie], from, issued))
 	}
 	return hex.EncodeToString(append(b[:clientCookie:clientCookie], c.make(b[:clientCookie], from, seconds)...)), proved, true
 }

@@ -11,14 +11,14 @@ import (
 
 // query is the state of one query while the server builds its answer.
 type query struct {
-	question dns.Question
-	answer   *dns.Msg
-	tcp      bool
-	from     netip.Addr // the sender
-	client   netip.Addr // the EDNS client subnet, or else the sender
-	size     int        // size limit of a UDP answer
-	proved   bool       // TCP or a cookie has proved the sender's address
-	subnet   *dns.EDNS0_SUBNET
+	question  dns.Question
+	answer    *dns.Msg
+	tcp       bool
+	from      netip.Addr // the sender
+	client    netip.Addr // the EDNS client subnet, or else the sender
+	size      int        // size limit of a UDP answer
+	validated bool       // TCP or a cookie has validated the sender's address
+	subnet    *dns.EDNS0_SUBNET
 }
 
 // ServeDNS answers one query. Above the rate limit, it drops every second answer and truncates the others. A real client then retries
@@ -26,7 +26,7 @@ type query struct {
 func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.cfg.Log.Error("a DNS query made the server panic", panics.Attr(p))
+			s.cfg.Log.Error("DNS handler panicked", panics.Attr(p))
 		}
 	}()
 	if len(msg.Question) != 1 { // the header may count a question that the packet lacks
@@ -35,7 +35,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	}
 	q := query{question: msg.Question[0], answer: new(dns.Msg), size: dns.MinMsgSize}
 	q.from, q.tcp = source(w.RemoteAddr())
-	q.client, q.proved = q.from, q.tcp
+	q.client, q.validated = q.from, q.tcp
 	q.answer.SetReply(msg)
 	q.answer.Compress = true
 	q.answer.Rcode = s.readOptions(&q, msg)
@@ -45,7 +45,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 		s.counts.udp.Add(1)
 	}
 	switch {
-	case !q.proved && !s.limit.allow(q.from, s.cfg.Now()):
+	case !q.validated && !s.limit.allow(q.from, s.cfg.Now()):
 		if s.counts.dropped.Load() < s.counts.truncated.Load() {
 			s.counts.dropped.Add(1)
 			return
@@ -102,7 +102,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 				q.client = client.Addr()
 			}
 		case *dns.EDNS0_COOKIE:
-			if hasCookie { // only the first one counts (RFC 7873)
+			if hasCookie { // RFC 7873 ignores all cookies after the first
 				continue
 			}
 			hasCookie = true
@@ -111,7 +111,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 				return dns.RcodeFormatError
 			}
 			reply.Option = append(reply.Option, &dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: full})
-			q.proved = q.proved || proved
+			q.validated = q.validated || proved
 		}
 	}
 	return dns.RcodeSuccess

@@ -69,7 +69,7 @@ func TestClientSubnetsAreChecked(t *testing.T) {
 }
 
 // A malformed packet gets at most a response of its own size, and the server keeps running.
-func TestPacketsThatAreNoQueries(t *testing.T) {
+func TestMalformedPackets(t *testing.T) {
 	w := start(t, config(), threeRegions())
 	conn, err := net.Dial("udp", w.addr)
 	if err != nil {
@@ -134,7 +134,7 @@ func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 	if !ok || proved || len(full) != 48 {
 		t.Fatalf("the first cookie: %s, %v, %v", full, proved, ok)
 	}
-	stranger, _, _ := newCookies([32]byte{2}).answer("0102030405060708", from, now)
+	foreign, _, _ := newCookies([32]byte{2}).answer("0102030405060708", from, now)
 	for name, c := range map[string]struct {
 		cookie string
 		from   string
@@ -146,7 +146,7 @@ func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 		"two hours later":    {full, "192.0.2.9", 2 * time.Hour, false},
 		"before it was made": {full, "192.0.2.9", -time.Hour, false},
 		"another address":    {full, "192.0.2.8", 0, false},
-		"another cluster":    {stranger, "192.0.2.9", 0, false},
+		"another cluster":    {foreign, "192.0.2.9", 0, false},
 	} {
 		if _, proved, ok := there.answer(c.cookie, netip.MustParseAddr(c.from), now.Add(c.after)); proved != c.want || !ok {
 			t.Errorf("%s: %v, want %v", name, proved, c.want)
@@ -193,7 +193,7 @@ func TestServerCannotAmplify(t *testing.T) {
 		}
 		return m
 	}
-	for i := range answersAtOnce {
+	for i := range answerBurst {
 		if m := ask(question("play.example.com.", dns.TypeA)); m.Truncated {
 			t.Fatalf("answer %d is cut short", i+1)
 		}
@@ -214,7 +214,7 @@ func TestServerCannotAmplify(t *testing.T) {
 	}
 }
 
-// A cookie in an answer is longer than one in a query, and options are also sent beyond the rate limit.
+// Echoing every cookie would amplify traffic, because answers carry options even above the rate limit.
 func TestManyCookiesAreAnsweredWithOne(t *testing.T) {
 	w := start(t, config(), threeRegions())
 	many := slices.Repeat([]dns.EDNS0{cookieOf("0102030405060708")}, 30)
@@ -226,7 +226,7 @@ func TestManyCookiesAreAnsweredWithOne(t *testing.T) {
 func TestNetworksHaveLimitsOfTheirOwn(t *testing.T) {
 	var l limiter
 	now, a, b := time.Now(), netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("198.51.100.1")
-	for range answersAtOnce {
+	for range answerBurst {
 		if !l.allow(a, now) {
 			t.Fatal("the limit comes too early")
 		}

@@ -13,7 +13,7 @@ import (
 const (
 	// The rate and burst of answers to one unvalidated network.
 	answersPerSecond = 200
-	answersAtOnce    = 200
+	answerBurst      = 200
 	// limiterBuckets is the number of hash buckets. Networks in the same bucket share one limit.
 	limiterBuckets = 1 << 16
 )
@@ -22,7 +22,7 @@ const (
 type limiter struct {
 	seed sync.Once
 	hash maphash.Seed
-	// due is when all answers so far would have been sent at the rate, in nanoseconds.
+	// due holds the time at which each bucket is full again, in nanoseconds.
 	due [limiterBuckets]atomic.Int64
 }
 
@@ -35,7 +35,7 @@ func (l *limiter) allow(from netip.Addr, now time.Time) bool {
 	for {
 		was := due.Load()
 		next := max(was, at) + each
-		if next > at+answersAtOnce*each {
+		if next > at+answerBurst*each {
 			return false
 		}
 		if due.CompareAndSwap(was, next) {

@@ -11,7 +11,7 @@ import (
 	"github.com/oschwald/maxminddb-golang/v2"
 )
 
-// Locations are databases with the coordinates of networks.
+// Locations maps networks to coordinates, using GeoIP databases.
 type Locations struct {
 	paths   []string
 	readers atomic.Pointer[[]*maxminddb.Reader]
@@ -23,10 +23,10 @@ type coordinates struct{ latitude, longitude float64 }
 // sample is the number of networks in which Reload looks for coordinates.
 const sample = 10_000
 
-// errNoCoordinates is returned for a database without coordinates, such as one of countries.
+// errNoCoordinates is returned for a database without coordinates, such as a country database.
 var errNoCoordinates = errors.New("database has no coordinates: use a city database, such as dbip-city or GeoLite2-City")
 
-// OpenLocations reads databases in MaxMind's format. A look-up uses the first database that has the address.
+// OpenLocations reads databases in MaxMind's format. A lookup uses the first database that has the address.
 func OpenLocations(paths []string) (*Locations, error) {
 	l := &Locations{paths: paths}
 	if err := l.Reload(); err != nil {
@@ -47,7 +47,7 @@ func (l *Locations) Reload() error {
 		if readers[i], err = maxminddb.OpenBytes(b); err != nil {
 			return fmt.Errorf("%s is not a database in MaxMind's format (.mmdb): %w", path, err)
 		}
-		if !hasPlaces(readers[i]) {
+		if !hasCoordinates(readers[i]) {
 			return fmt.Errorf("%s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
 		}
 	}
@@ -55,11 +55,11 @@ func (l *Locations) Reload() error {
 	return nil
 }
 
-// hasPlaces reports whether one of the first networks has coordinates.
-func hasPlaces(reader *maxminddb.Reader) bool {
+// hasCoordinates reports whether one of the first networks has coordinates.
+func hasCoordinates(reader *maxminddb.Reader) bool {
 	n := 0
 	for network := range reader.Networks() {
-		if _, ok := placeOf(network); ok {
+		if _, ok := coordinatesOf(network); ok {
 			return true
 		}
 		if n++; n == sample || network.Err() != nil {
@@ -69,8 +69,9 @@ func hasPlaces(reader *maxminddb.Reader) bool {
 	return false
 }
 
-// placeOf reads the coordinates of a network. MaxMind's databases have them below "location", those of ip-location-db do not.
-func placeOf(network maxminddb.Result) (coordinates, bool) {
+// coordinatesOf reads the coordinates of a network. MaxMind nests them under "location", and ip-location-db stores them at the top
+// level.
+func coordinatesOf(network maxminddb.Result) (coordinates, bool) {
 	type latLong struct {
 		Latitude  *float64 `maxminddb:"latitude"`
 		Longitude *float64 `maxminddb:"longitude"`
@@ -94,11 +95,11 @@ func placeOf(network maxminddb.Result) (coordinates, bool) {
 func (l *Locations) find(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	for _, reader := range *l.readers.Load() {
 		network := reader.Lookup(addr)
-		if network.Err() != nil { // an IPv6 address in a database of IPv4
+		if network.Err() != nil { // an IPv4-only database rejects IPv6 addresses
 			continue
 		}
 		bits = max(bits, network.Prefix().Bits())
-		if at, ok = placeOf(network); ok {
+		if at, ok = coordinatesOf(network); ok {
 			break
 		}
 	}

@@ -10,7 +10,7 @@ import (
 type counts struct {
 	udp, tcp           atomic.Uint64
 	codes              [dns.RcodeBadVers + 1]atomic.Uint64
-	truncated, dropped atomic.Uint64 // by the limit
+	truncated, dropped atomic.Uint64 // answers above the rate limit
 	choices            [reasons]atomic.Uint64
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// recorder keeps an answer.
+// recorder is a dns.ResponseWriter that stores the answer.
 type recorder struct {
 	dns.ResponseWriter
 	answer *dns.Msg

@@ -19,31 +19,31 @@ import (
 const (
 	// maxUDP is the size of the largest UDP answer. It fits into one packet on nearly every path.
 	maxUDP = 1232
-	// maxConns bounds the connections of one listener, and maxQueries the queries on one.
+	// maxConns limits the connections per listener. maxQueries limits the queries per connection.
 	maxConns   = 512
 	maxQueries = 128
-	// ioTime bounds a read and a write on a connection.
-	ioTime = 2 * time.Second
-	// Fresh is how long the list of nodes is used before it is read again.
+	// ioTimeout is the read and write timeout of a TCP connection.
+	ioTimeout = 2 * time.Second
+	// Fresh is how long the server caches the list of nodes.
 	Fresh = 100 * time.Millisecond
 )
 
-// Node is a node of the cluster as its clients reach it.
+// Node holds the public addresses and health of a cluster node.
 type Node struct {
 	Name, Region string
 	IPv4, IPv6   netip.Addr // zero if the node has no such address
-	// Ready is set if the node is live, answers this node and is not draining. Answers use Live nodes if no node is ready.
+	// Ready is set if the node is live, responds to polls and is not draining. Answers use Live nodes if no node is ready.
 	Ready, Live bool
 	// Serves is set if the node is a name server of the zone.
 	Serves bool
-	RTT    time.Duration // from this node; 0 if unknown
+	RTT    time.Duration // round trip from this node; 0 if unknown
 }
 
 // Config configures a Server.
 type Config struct {
 	Zone string // such as play.example.com
 	Node string // the name of this node
-	// Nodes returns the nodes in an order that is the same everywhere.
+	// Nodes returns the cluster's nodes. The order must be the same on every node.
 	Nodes func() []Node
 	// NameServers replaces the nodes as the zone's name servers.
 	NameServers []NameServer
@@ -61,7 +61,7 @@ type Config struct {
 // Server answers queries. It is safe for concurrent use.
 type Server struct {
 	cfg     Config
-	zone    string // in lower case, with the dot at the end
+	zone    string // lowercase, with a trailing dot
 	sources []Source
 	limit   limiter
 	cookies cookies
@@ -71,7 +71,7 @@ type Server struct {
 	reading sync.Mutex
 }
 
-// New checks the configuration and starts nothing.
+// New validates the configuration and returns a Server. It starts no goroutines.
 func New(cfg Config) (*Server, error) {
 	if err := CheckZone(cfg.Zone); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func New(cfg Config) (*Server, error) {
 func CheckZone(zone string) error {
 	labels, ok := dns.IsDomainName(zone)
 	if !ok || labels < 2 || len(zone) > 180 || strings.ContainsAny(zone, `\*/ `) {
-		return fmt.Errorf("%.80q is not a zone name: want a name such as play.example.com", zone)
+		return fmt.Errorf("invalid zone name %.80q: want a name such as play.example.com", zone)
 	}
 	return nil
 }
@@ -106,8 +106,8 @@ func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	started, ended := make(chan struct{}), make(chan error, 1)
 	server.Handler, server.MsgAcceptFunc, server.NotifyStartedFunc = s, accept, func() { close(started) }
-	server.UDPSize, server.MaxTCPQueries, server.ReadTimeout, server.WriteTimeout = maxUDP, maxQueries, ioTime, ioTime
-	server.IdleTimeout = func() time.Duration { return ioTime }
+	server.UDPSize, server.MaxTCPQueries, server.ReadTimeout, server.WriteTimeout = maxUDP, maxQueries, ioTimeout, ioTimeout
+	server.IdleTimeout = func() time.Duration { return ioTimeout }
 	go func() { ended <- server.ActivateAndServe() }()
 	select {
 	case err := <-ended:
@@ -145,7 +145,7 @@ func (s *Server) view() *view {
 	}
 	s.reading.Lock()
 	defer s.reading.Unlock()
-	if newer := s.seen.Load(); newer != v { // another goroutine has just read them
+	if newer := s.seen.Load(); newer != v { // another goroutine has just rebuilt the view
 		return newer
 	}
 	v = s.buildView()

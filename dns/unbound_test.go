@@ -75,7 +75,7 @@ func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 	client := &dns.Client{Timeout: time.Second}
 	ask := func(network string) string {
 		q := question("play.example.com.", dns.TypeA, clientSubnet(network))
-		for end := time.Now().Add(30 * time.Second); ; { // until it has started
+		for end := time.Now().Add(30 * time.Second); ; { // wait for Unbound to start
 			m, _, err := client.Exchange(q, resolver)
 			if err == nil && m.Rcode == dns.RcodeSuccess {
 				return values(m.Answer)
@@ -88,7 +88,7 @@ func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 	}
 	for _, c := range []struct {
 		network, want string
-		queries       uint64 // that reach the server
+		queries       uint64 // queries that reach the server
 	}{
 		{"10.1.0.0/24", "192.0.2.2", 1},
 		{"172.16.0.0/24", "192.0.2.1", 1},

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	ttl     = 30    // of addresses and of negative answers, in seconds
-	longTTL = 3600  // of the name servers
+	ttl     = 30    // TTL of addresses and negative answers, in seconds
+	longTTL = 3600  // TTL of name server records, in seconds
 	maxNS   = 4     // limit of NS records without Config.NameServers
 	expiry  = 86400 // required by the SOA record, and otherwise unused
 	// challenge is the label below which an ACME server looks for its challenge.
@@ -48,7 +48,7 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 		return list
 	}
 	var serving []*Node
-	turn, of := map[*Node]int{}, map[string]int{} // the first nodes of all regions, then the second ones
+	turn, of := map[*Node]int{}, map[string]int{} // orders the nodes round-robin by region
 	for i := range nodes {
 		if n := &nodes[i]; n.Serves && len(n.addrs()) > 0 {
 			serving = append(serving, n)
@@ -94,7 +94,7 @@ func (s *Server) resolve(q *query) {
 		s.apex(q, v)
 	case v.server(label) != nil:
 		q.addresses(v.server(label).Addrs, longTTL)
-	case v.names[label] != nil: // also if it is not ready
+	case v.names[label] != nil: // a node's own name resolves even if the node is not ready
 		q.addresses(v.names[label].addrs(), ttl)
 	case v.regions[label]:
 		s.answerWithNode(q, v, label)
@@ -120,7 +120,7 @@ func (v *view) addName(name string) {
 	}
 }
 
-// apex answers for the zone's own name.
+// apex answers a query for the zone apex.
 func (s *Server) apex(q *query, v *view) {
 	switch q.question.Qtype {
 	case dns.TypeSOA:
@@ -129,7 +129,7 @@ func (s *Server) apex(q *query, v *view) {
 		for _, ns := range v.ns {
 			host := ns.Name + "." + s.zone
 			q.add(&dns.NS{Hdr: q.header(dns.TypeNS, longTTL), Ns: host})
-			if !q.proved { // the addresses would make the answer much longer than the query
+			if !q.validated { // the addresses would make the answer much longer than the query
 				continue
 			}
 			for _, addr := range ns.Addrs {
@@ -141,14 +141,14 @@ func (s *Server) apex(q *query, v *view) {
 	}
 }
 
-// answerWithNode answers with one ready node of region. If region is empty or has no ready node, lead uses the region nearest to the client. The
-// answer has a single address, because resolvers reorder lists.
+// answerWithNode answers with one ready node of region. If region is empty or has no ready node, it uses the region nearest
+// to the client. The answer has a single address, because resolvers reorder lists.
 func (s *Server) answerWithNode(q *query, v *view, region string) {
 	p := v.all
 	switch q.question.Qtype {
 	case dns.TypeA:
 		p = v.ipv4
-	case dns.TypeAAAA: // empty if the chosen node has no IPv6: clients would prefer a far IPv6 node to a near IPv4 one
+	case dns.TypeAAAA: // may be empty, because clients would prefer a distant IPv6 node to a nearby IPv4 node
 	default:
 		return
 	}
@@ -166,7 +166,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 	}
 }
 
-// challenges answers an ACME server that validates a name.
+// challenges answers a query for ACME challenge records.
 func (s *Server) challenges(q *query, name string) {
 	if q.question.Qtype != dns.TypeTXT || s.cfg.Challenges == nil {
 		return

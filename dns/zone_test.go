@@ -105,7 +105,7 @@ func TestNameServersAreInDifferentRegions(t *testing.T) {
 	}
 }
 
-// A replaced machine joins last, and the delegation in the parent zone has to stay right.
+// A replacement node joins last. The delegation in the parent zone must stay valid.
 func TestNameServersDoNotDependOnTheOrderOfJoining(t *testing.T) {
 	var nodes []Node
 	for _, name := range []string{"b", "c", "d", "e", "a"} {
@@ -119,7 +119,7 @@ func TestNameServersDoNotDependOnTheOrderOfJoining(t *testing.T) {
 	}
 }
 
-func TestZonesThatAreNoneAreRefused(t *testing.T) {
+func TestInvalidZonesAreRejected(t *testing.T) {
 	for _, zone := range []string{"", ".", "com", "a b.example", "*.example.com", "..", "10.0.0.0/8"} {
 		if err := CheckZone(zone); err == nil {
 			t.Errorf("%q is a zone", zone)

@@ -61,7 +61,7 @@ type fakeTunnel struct {
 
 	mu        sync.Mutex
 	frames    []string
-	lines     map[wire.RoomID]*atomic.Bool // whether each native line has ended
+	downlinks map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
 	full      chan struct{}                // if set, Admit makes callers wait for it
 	only      wire.RoomID                  // if set, full applies only to this room
 	allowance int                          // number of messages to admit despite full
@@ -101,13 +101,13 @@ func (f *fakeTunnel) Kind() tunnel.Kind { return f.kind }
 func (f *fakeTunnel) Downlink(id wire.RoomID, epoch wire.Epoch) tunnel.Downlink {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.lines == nil {
-		f.lines = make(map[wire.RoomID]*atomic.Bool)
+	if f.downlinks == nil {
+		f.downlinks = make(map[wire.RoomID]*atomic.Bool)
 	}
-	if over := f.lines[id]; over == nil || over.Load() {
-		f.lines[id] = new(atomic.Bool)
+	if over := f.downlinks[id]; over == nil || over.Load() {
+		f.downlinks[id] = new(atomic.Bool)
 	}
-	return &fakeDownlink{f, id, epoch, f.lines[id]}
+	return &fakeDownlink{f, id, epoch, f.downlinks[id]}
 }
 func (f *fakeTunnel) Confirm(wire.BackendID, wire.Gen) { f.note("confirm") }
 func (f *fakeTunnel) Greet(string)                     { f.note("greet") }

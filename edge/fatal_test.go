@@ -19,13 +19,14 @@ import (
 // handlingTime is how long the backend takes to handle a message.
 const handlingTime = 100 * time.Microsecond
 
-// crashingBackends has native backends that crash when they handle the message "fatal". The next one attaches half a second later.
+// crashingBackends runs native backends that crash on the message "fatal". A replacement attaches half a second after each
+// crash.
 type crashingBackends struct {
 	*testNode
 	deaths atomic.Int32
 
 	mu      sync.Mutex
-	handled map[string]int // by user and message: how often it was handled
+	handled map[string]int // handler calls per user and message
 }
 
 func (f *crashingBackends) run() {

@@ -240,7 +240,7 @@ func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 }
 
 // Each room's messages arrive once and in order while the link's connections keep breaking.
-func TestMessagesCrossTheLinkInOrderWhateverBreaks(t *testing.T) {
+func TestMessagesStayInOrderAcrossBrokenConnections(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Run("", func(t *testing.T) {
 		const rooms, each = 8, 400

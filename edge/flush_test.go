@@ -84,7 +84,7 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 	})
 }
 
-// A reader that is too far ahead of the goroutines that write broadcasts waits for them. That limits the clients' queues.
+// The tunnel's reader waits if background flushes fall too far behind. That limits the clients' queues.
 func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")

@@ -301,7 +301,7 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 	})
 }
 
-// Several nodes read nothing. The backend waits for all of them together no longer than for one.
+// Several nodes stop reading. The backend waits for all of them under one shared deadline.
 func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 	withCluster(t, 5, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

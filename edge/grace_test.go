@@ -36,7 +36,7 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 	})
 }
 
-// The backend is back at once, but its registration takes longer than the grace, as it does during an election.
+// The backend reconnects immediately, but an election delays its registration beyond the grace.
 func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -51,7 +51,7 @@ func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	})
 }
 
-// The backend is at another node at once, where its registration waits for the end of an election.
+// The backend reconnects to another node, where an election delays its registration.
 func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

@@ -87,7 +87,7 @@ func (g *builderBackend) kill(w *testNode) {
 }
 
 // All players keep playing after their legacy backend restarts, and again after their room moves.
-func TestAllPlayersGoOnWithABackendThatLoadsRoomsLate(t *testing.T) {
+func TestAllPlayersResumeOnABackendThatLoadsRoomsLate(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			for range 20 {

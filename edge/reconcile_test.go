@@ -201,7 +201,7 @@ func TestFrozenRoomKeepsItsClients(t *testing.T) {
 	})
 }
 
-func TestLogSaysThatRoomsWaitForABackend(t *testing.T) {
+func TestRoomsWithoutABackendAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	withNode(t, nil, func(w *testNode) {
 		w.r.env.Log = slog.New(slog.NewTextHandler(&log, nil))

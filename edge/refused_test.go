@@ -20,20 +20,20 @@ func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	})
 }
 
-// The last client leaves before the backend refuses the room. The node still ends the room's line.
-func TestLineOfARefusedRoomEndsWithoutClients(t *testing.T) {
+// The last client leaves before the backend rejects the room. The node still ends the room's downlink.
+func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
 		w.join(secret, 7, "ann").leave()
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
-		if !b.lines[7].Load() {
+		if !b.downlinks[7].Load() {
 			t.Error("the line is left")
 		}
 	})
 }
 
-// A client joins while the sessions of a refused room are closed. It is refused too, or the backend gets its messages.
+// A client joins while a rejected room is closing. The node must either reject the client or forward its messages.
 func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")

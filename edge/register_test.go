@@ -80,8 +80,8 @@ func (r *Router) refusals(reason string) (count uint64) {
 	return count
 }
 
-// At the limit of connections on the tunnel port, one that has not registered is closed to admit the next one. If all have
-// registered, the next one is refused.
+// A full tunnel port evicts an unregistered connection to admit a new one. If all connections have registered, it rejects
+// the new one.
 func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	const most = 4
 	r, dial := tunnelPort(t, func(c *Config) { c.MaxTunnels = most })
@@ -114,7 +114,7 @@ func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 }
 
 // A tunnel without TLS is accepted only from the networks that the operator has listed.
-func TestPlainTunnelsAreTakenFromListedNetworksOnly(t *testing.T) {
+func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 	for name, networks := range map[string][]netip.Prefix{
 		"none": nil, "others": {netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("::/0")},
 	} {
@@ -152,7 +152,7 @@ type strictHandler struct{ tunnel.Handler }
 func (strictHandler) Flush() {}
 
 // A close code stops a native backend from retrying if its secret is unknown or a newer tunnel has replaced it.
-func TestNativeBackendsAreToldToStop(t *testing.T) {
+func TestNativeBackendsGetPermanentCloseCodes(t *testing.T) {
 	attach := func(conn net.Conn) (*tunnel.Attachment, error) {
 		reg := tunnel.Registration{Kind: tunnel.Native, Secret: "secret", BackendName: "s1", Incarnation: [16]byte{1}}
 		return tunnel.Attach(context.Background(), conn, &reg, nil, tunnel.Default())
@@ -193,7 +193,7 @@ func TestNativeBackendsAreToldToStop(t *testing.T) {
 }
 
 // One port accepts plain and TLS registrations. TLS also works from networks outside PlainFrom.
-func TestTunnelPortTellsTLSFromPlain(t *testing.T) {
+func TestTunnelPortDetectsTLS(t *testing.T) {
 	certificates := httptest.NewTLSServer(nil)
 	defer certificates.Close()
 	server := &tls.Config{Certificates: certificates.TLS.Certificates}

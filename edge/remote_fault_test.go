@@ -257,7 +257,7 @@ func TestSyncWithASilentNodeTimesOut(t *testing.T) {
 		time.Sleep(syncTimeout + time.Second)
 		received := again.take()
 		if !strings.HasSuffix(received, "; close 7 ann") || !strings.Contains(received, "open 7 ann") || !strings.Contains(received, "open 7 bob") {
-			t.Errorf("backend received %q, want both and then the one who left", received)
+			t.Errorf("backend received %q, want two opens and then one close", received)
 		}
 		bob.leave()
 	})
@@ -303,7 +303,7 @@ func TestBackendOfANodeThatDiedAttachesElsewhere(t *testing.T) {
 	})
 }
 
-// Messages are not sent on a link without a connection, because they would be lost if the other node is dead.
+// The node holds messages while a link is disconnected, because the peer may be dead.
 func TestMessagesForANodeThatCannotBeReachedAreHeld(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

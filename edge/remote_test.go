@@ -58,12 +58,12 @@ func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 			s.SessionAccepted(1)
 			s.Acked(1, 1)
 			s.ToSession(1, 1, []byte("you"), false)
-			s.ToAll(7, row.Epoch, 0, []byte("all who joined"), false)
+			s.ToAll(7, row.Epoch, 0, []byte("broadcast"), false)
 			s.SessionAccepted(2)
 			s.ToAll(7, row.Epoch, 1, []byte("all but one"), false)
 			s.ToAll(7, row.Epoch-1, 0, []byte("stale"), false)
 		})
-		want(t, "ann", ann.take(), "registered; ack 1; you; all who joined")
+		want(t, "ann", ann.take(), "registered; ack 1; you; broadcast")
 		want(t, "bob", bob.take(), "registered; all but one")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseSession(2, 4000, []byte("out")) })
 		want(t, "bob", bob.take(), "closed 4000 out")
@@ -185,7 +185,7 @@ func TestKickReachesEveryNode(t *testing.T) {
 	})
 }
 
-func TestTentativeRoomIsTurnedAwayByItsOwner(t *testing.T) {
+func TestOwnerRejectsATentativeRoom(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
@@ -203,7 +203,7 @@ func TestTentativeRoomIsTurnedAwayByItsOwner(t *testing.T) {
 	})
 }
 
-func TestTentativeRowWithoutRemoteSessionsGoes(t *testing.T) {
+func TestTentativeRowWithoutRemoteSessionsExpires(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Legacy, secret, "s1")
 		w[1].join(secret, 7, "ann").leave()

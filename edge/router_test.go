@@ -15,7 +15,7 @@ import (
 
 const secret = "canary-secret-of-an-app, 22+ characters"
 
-func TestClientIsToldBeforeTheBackendAndLeavesWithTheLastTab(t *testing.T) {
+func TestClientIsNotifiedBeforeTheBackendAndLeavesWithTheLastTab(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "backend", b.take(), "confirm")
@@ -131,7 +131,7 @@ func TestBackendBackWithinItsGraceKeepsItsRooms(t *testing.T) {
 	})
 }
 
-func TestRoomsMoveWhenTheGraceIsOver(t *testing.T) {
+func TestRoomsMoveWhenTheGraceExpires(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1 := w.backend(tunnel.Legacy, secret, "s1")
 		ann := w.join(secret, 7, "ann")
@@ -247,7 +247,7 @@ func TestSecondProcessWithOneBackendName(t *testing.T) {
 	})
 }
 
-func TestCreateAnswersWhenTheBackendHasTheRoom(t *testing.T) {
+func TestCreateReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		legacy := w.backend(tunnel.Legacy, secret, "s1")
 		legacy.take()
@@ -262,7 +262,7 @@ func TestCreateAnswersWhenTheBackendHasTheRoom(t *testing.T) {
 	})
 }
 
-func TestCreateIsRepeatedWhereANativeBackendRefuses(t *testing.T) {
+func TestCreateIsRetriedIfANativeBackendRefuses(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1, b2 := w.backend(tunnel.Native, secret, "s1"), w.backend(tunnel.Native, secret, "s2")
 		answers := make(chan error, 1)
@@ -375,7 +375,7 @@ func TestForeignSecretsAreRefused(t *testing.T) {
 }
 
 // The client's details reach the backend from any node, and again after a reconnect.
-func TestBackendsLearnWhoJoins(t *testing.T) {
+func TestBackendsReceiveClientDetails(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
 		ann := &player{fakeOut: &fakeOut{}, w: edge}

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Attachment describes a backend as this node sees it.
+// Attachment is this node's view of a backend.
 type Attachment struct {
 	Connected bool   // the tunnel ends at this node
 	Remote    string // the backend's address

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// bounds are the upper bounds of the buckets: from the time between two nodes in one rack to the longest wait of a client.
+// bounds holds the upper bounds of the buckets. They range from the latency within a rack to a client's longest wait.
 var bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,

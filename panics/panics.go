@@ -9,8 +9,7 @@ import (
 	"runtime/debug"
 )
 
-// Text returns the type of p, the value of a recovered panic. For an error of the Go runtime, such as an index out of range, it
-// returns the message, which holds no data.
+// Text returns the type of the recovered value p. For a runtime error it returns the message, which contains no user data.
 func Text(p any) string {
 	if err, ok := p.(runtime.Error); ok {
 		return err.Error()

@@ -44,7 +44,7 @@ type insert struct {
 
 var backlogs = sync.Pool{New: func() any { return new(backlog) }}
 
-// begin starts the next batch: buf with the gathered pieces.
+// begin starts the next batch from buf and the gathered inserts.
 func (l *backlog) begin(buf []byte) {
 	l.finish()
 	l.own, l.left = buf, len(buf)

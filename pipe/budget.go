@@ -17,10 +17,10 @@ type Budget struct {
 
 	mu        sync.Mutex
 	used      int64
-	reserved  int64 // bytes of used that are reservations
-	freeing   int64 // bytes of used that closing connections are about to free
+	reserved  int64 // bytes reserved by Reserve; included in used
+	freeing   int64 // bytes that closing connections will free; included in used
 	evictions uint64
-	byOwner   map[uint64]int64   // by owner; no entry is zero
+	byOwner   map[uint64]int64   // usage per owner, without zero entries
 	conns     map[*Conn]struct{} // connections that use some of the Budget
 }
 
@@ -127,7 +127,7 @@ const (
 	budgetReleased
 )
 
-// weight returns how many bytes closing the connection would free at most.
+// weight returns an upper bound for the bytes that closing the connection frees.
 func (c *Conn) weight() int64 { return c.charged + c.backlogged.Load() }
 
 // Charge adds n bytes to the connection's Budget, or returns them if n is negative. The Budget may then close this

@@ -97,7 +97,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// A peer that reads more slowly than it is sent data is disconnected when its oldest unread byte is too old.
+// A slow peer is disconnected when its oldest unread byte exceeds MaxDelay.
 func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer := memoryConn(Options{Stall: time.Minute, MaxDelay: 30 * time.Second})
@@ -147,7 +147,7 @@ func TestLargeMessageMayTakeLonger(t *testing.T) {
 	})
 }
 
-// When the budget is used up, it closes the largest connection of the owner that uses the most memory, not the largest of all.
+// An exhausted budget picks the owner that uses the most memory, and closes that owner's largest connection.
 func TestBudgetClosesTheLargestUser(t *testing.T) {
 	budget := NewBudget(1000)
 	conn := func(owner uint64, holds int) *Conn {
@@ -209,7 +209,7 @@ func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 	}
 }
 
-// A peer that reads nothing is disconnected when the messages that wait for it have used up the budget.
+// A stalled peer is disconnected when its queued messages exhaust the budget.
 func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	for name, size := range map[string]int{"small": 100, "large": 100 << 10} {
 		t.Run(name, func(t *testing.T) {

@@ -343,7 +343,7 @@ func readerPair(t testing.TB, secure bool) (c net.Conn, client net.Conn) {
 	if !secure {
 		return pc, b
 	}
-	https := httptest.NewTLSServer(nil) // for its certificate
+	https := httptest.NewTLSServer(nil) // provides a certificate
 	https.Close()
 	server := tls.Server(pc, &tls.Config{Certificates: https.TLS.Certificates, DynamicRecordSizingDisabled: true})
 	tc := tls.Client(b, &tls.Config{InsecureSkipVerify: true})

@@ -93,7 +93,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// sweep makes every room remove the sessions that have not resumed.
+// sweep queues an event in every room to remove the sessions that have not resumed.
 func (att *attachment) sweep() {
 	att.b.mu.Lock()
 	all := att.b.roomsLocked()

@@ -197,7 +197,7 @@ func (n *node) initEdge() (err error) {
 	n.rtts = nearest.New(s.NodeID, time.Now)
 	n.client, err = client.New(clients, client.Deps{
 		Router: n.router.ForClients(), Auth: verifier{n.tokens}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
-		Memory: n.memory, OnRTT: n.rtts.Note,
+		Memory: n.memory, OnRTT: n.rtts.Record,
 	})
 	return err
 }

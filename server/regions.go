@@ -123,12 +123,12 @@ func (n *node) pollPeers(ctx context.Context) error {
 func (n *node) fetchRTTs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dns.PollInterval)
 	defer cancel()
-	n.callPeers(ctx, methodRTTs, n.rtts.Question, func(node string, response []byte) {
+	n.callPeers(ctx, methodRTTs, n.rtts.PollRequest, func(node string, response []byte) {
 		url, measurements, ok := bytes.Cut(response, []byte("\n"))
 		err := errors.New("missing or oversized client URL")
 		if ok && len(url) <= maxClientURL {
 			n.peers.Report(node, string(url))
-			err = n.rtts.Take(node, measurements)
+			err = n.rtts.Merge(node, measurements)
 		}
 		if err != nil {
 			n.log.Debug("ignoring invalid round-trip report", "peer", node, "err", err)
@@ -141,6 +141,6 @@ func (n *node) handleRTTs(_ context.Context, _ nodeport.Peer, body []byte) ([]by
 	if !n.joined.Load() {
 		return nil, errNotUp
 	}
-	measurements, err := n.rtts.Answer(body)
+	measurements, err := n.rtts.ServePoll(body)
 	return slices.Concat([]byte(n.clientURL()+"\n"), measurements), err
 }

@@ -26,8 +26,8 @@ type Config struct {
 	MaxAssembly int
 	// MaxHolds is how many rooms a native registration may hold.
 	MaxHolds int
-	// Known reports whether the node serves the app of a native registration. It is called before the held rooms are read.
-	// If it returns false, they are skipped, and the caller of Accept refuses the registration. nil accepts every app.
+	// Known, if set, reports whether the node serves the app of a native registration. If it returns false, Accept skips the
+	// held rooms, and the caller must reject the registration.
 	Known func(*Registration) bool
 	// RoomMark and TunnelMark are the high-water marks for queued bytes, per room and per tunnel. Above them, Admit applies
 	// backpressure.

@@ -77,8 +77,8 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	return true, nil
 }
 
-// beginPart keeps the first fragment of a message. The sender knows the limits for one
-// message and for all unfinished ones, so exceeding them violates the protocol.
+// beginPart stores the first fragment of a message. Exceeding MaxMessage or MaxAssembly is a protocol error, because the
+// sender knows both limits.
 func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
 	if size > m.cfg.MaxMessage {
@@ -100,8 +100,7 @@ func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
 	return nil
 }
 
-// dropPart drops the room's unfinished message, if there is one, and returns its
-// credit. The sender has begun another message without finishing it.
+// dropPart drops a partial message that the sender has abandoned, and returns its credit.
 func (m *mux) dropPart(r *muxRoom) {
 	if r.part.buf != nil {
 		m.cfg.Counters.drop(dropAssembly)

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Many rooms send a large message at the same time, in both directions, and the receivers have memory for few of them. All
-// messages arrive, although other rooms have unfinished large messages and consume nothing.
+// Many rooms send large messages in both directions, and only a few fit in the receiver's memory. All messages arrive, even
+// while other rooms are stuck.
 func TestLargeMessagesOfManyRoomsAllArrive(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxMessage, cfg.MaxAssembly, cfg.TunnelMark = 2<<20, 4<<20, 64<<20

@@ -169,7 +169,7 @@ func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 	}
 }
 
-// One room whose handlers do not read must not stop another one.
+// A room with a blocked handler must not block other rooms.
 func TestCreditHoldsOneRoomOnly(t *testing.T) { onBoth(t, creditHoldsOneRoomOnly) }
 
 func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
@@ -232,8 +232,7 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 	}
 }
 
-// On a connection that does not keep up, a small message does not wait for the
-// end of another room's large one.
+// On a congested connection, a small message overtakes another room's large message.
 func TestRoomsTakeTurns(t *testing.T) {
 	cfg := testConfig()
 	ours, theirs := sockets(t)
@@ -397,11 +396,11 @@ func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
 	}
 }
 
-func TestNotOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T) {
-	onBoth(t, notOwnerDropsWhatIsQueuedAndSparesTheNextEpoch)
+func TestNotOwnerDropsQueuedFramesAndSparesTheNextEpoch(t *testing.T) {
+	onBoth(t, notOwnerDropsQueuedFrames)
 }
 
-func notOwnerDropsWhatIsQueuedAndSparesTheNextEpoch(t *testing.T, p *pair) {
+func notOwnerDropsQueuedFrames(t *testing.T, p *pair) {
 	old := p.near.Downlink(5, 8)
 	s := &Session{Channel: 1, Room: 5, Epoch: 8, User: "u"}
 	old.Open(s)

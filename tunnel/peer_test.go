@@ -20,8 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testTimeout = 20 * time.Second
 
-// sockets returns the two ends of a TCP connection on loopback; both are closed
-// when the test ends.
+// sockets returns both ends of a loopback TCP connection, and closes them when the test ends.
 func sockets(t testing.TB) (ours, theirs *net.TCPConn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -48,7 +48,7 @@ type Registration struct {
 	Incarnation [16]byte
 	// Region is the region that the backend reported, if any.
 	Region string
-	// Version is the version of the backend's program; may be empty.
+	// Version is the optional version of the backend program.
 	Version string
 	// Capacity is the backend's session limit, or 0 if unspecified.
 	Capacity uint32

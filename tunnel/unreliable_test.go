@@ -8,8 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The backend handles nothing, so the room's credit is used up and reliable messages queue. Unreliable ones pass them, in both
-// directions, with numbers of their own.
+// The room is out of credit, so reliable messages queue. Unreliable messages overtake them in both directions.
 func TestUnreliableMessagesNeedNoCredit(t *testing.T) { onBoth(t, unreliableMessagesNeedNoCredit) }
 
 func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
@@ -45,7 +44,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 }
 
 // The connection does not keep up. Unreliable messages are dropped and counted, and reliable ones wait.
-func TestUnreliableMessagesAreDroppedWhereTheyWouldWait(t *testing.T) {
+func TestUnreliableMessagesAreDroppedUnderCongestion(t *testing.T) {
 	cfg := testConfig()
 	near := NewNear(newMemoryCarrier(), cfg)
 	l, s := near.Downlink(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}

@@ -80,7 +80,7 @@ type RegisteredBody struct {
 	LeaseMs     uint32 // how long the backend may run without contact with its node; 0 is unlimited
 }
 
-// Append appends b's bytes to dst.
+// Append appends the encoded body to dst.
 func (b *RegisteredBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(b.Backend))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(b.Gen))
@@ -176,14 +176,14 @@ func (b *ConnectBody) Decode(p []byte) error {
 	return b.Check()
 }
 
-// ConnectedBody is the Payload of a Connected frame: the client's session is registered.
+// ConnectedBody is the Payload of a Connected frame, which confirms a client's session.
 type ConnectedBody struct {
-	Room RoomID // the id of the room, see RoomOf
+	Room RoomID // the ID of the room, see RoomOf
 	Next uint64 // next expected sequence number; the client resends from there
-	Down uint64 // the number that the first Data towards the client will carry
+	Down uint64 // sequence number of the first Data frame to the client
 }
 
-// Append appends b's bytes to dst.
+// Append appends the encoded body to dst.
 func (b *ConnectedBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(b.Room))
 	dst = binary.BigEndian.AppendUint64(dst, b.Next)
@@ -199,13 +199,13 @@ func (b *ConnectedBody) Decode(p []byte) error {
 
 // JoinBody is the Payload of an Open frame. It describes the client to the backend. Any field may be empty.
 type JoinBody struct {
-	Room      []byte // the room's name as the client gave it, at most MaxRoomName bytes; empty if the client used the id
+	Room      []byte // the room's name, at most MaxRoomName bytes; empty if the client used the ID
 	Name      []byte // the user's display name, at most MaxName bytes
 	Data      []byte // the token's data claim, at most MaxJoinData bytes
 	Addr      []byte // the client's IP address, as text
-	Transport []byte // how the client is connected: "websocket", "tcp" and others
-	RTTMs     uint32 // the round trip between client and node when the client joined, in milliseconds; 0 = unknown
-	Version   []byte // of the client's program, at most MaxVersionText bytes
+	Transport []byte // the client's transport, such as "websocket" or "tcp"
+	RTTMs     uint32 // the client's round trip at join time, in milliseconds; 0 if unknown
+	Version   []byte // version of the client program, at most MaxVersionText bytes
 }
 
 // Append appends the encoded body to dst. It panics if Check fails.

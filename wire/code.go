@@ -14,7 +14,7 @@ const (
 	ReconnectNever     Reconnect = "never"
 	ReconnectNow       Reconnect = "now"       // at once, to the same node
 	ReconnectElsewhere Reconnect = "elsewhere" // at once, to another node if the client knows one
-	ReconnectLater     Reconnect = "later"     // after a pause that grows with each attempt
+	ReconnectLater     Reconnect = "later"     // with exponential backoff
 )
 
 // The codes that Trunkline itself sends. 4000 to 4003 are those of the Hathora Coordinator.
@@ -42,10 +42,10 @@ const (
 	CodeTakenOver       Code = 4503
 )
 
-// codeNone stands for a connection that has ended without a code. It is never sent.
+// codeNone means that a connection ended without a code. It is never sent.
 const codeNone Code = 1006
 
-// CodeInfo is one line of the table of codes.
+// CodeInfo describes a close code.
 type CodeInfo struct {
 	Code      Code
 	Name      string // snake case, used as a metric label

@@ -27,7 +27,7 @@ func TestCodesAreWellFormed(t *testing.T) {
 			t.Errorf("%d does not say what its line says", i.Code)
 		}
 		if i.Code >= 4500 && i.Reconnect != ReconnectNever {
-			t.Errorf("%d is for good, but asks to reconnect", i.Code)
+			t.Errorf("%d is permanent, but its policy is to reconnect", i.Code)
 		}
 	}
 }

@@ -31,76 +31,73 @@
 //
 //	 1 Open           │ channel u32 │ seq u64 │ room u64 │ epoch u64 │ gen u32 │ node u64 │ conn u64 │ client 16 │ user │
 //	                  │ JoinBody │
-//	                  E to O to B: a session begins (flag Resumed: resumes) on this channel; everything later names the
-//	                  channel. node and conn are its ConnID. seq is the number of the next reliable message.
+//	                  E to O to B. Starts a session on the channel, or resumes one if Resumed is set. node and conn form its
+//	                  ConnID. seq is the number of the next reliable message.
 //	 2 Data           │ channel u32 │ seq u64 │ payload
-//	                  any direction: one message, or with More a first fragment:
+//	                  Any direction. Carries one message. A first fragment has the flag More and this layout:
 //	                  │ channel u32 │ seq u64 │ size u32 │ payload
-//	                  With Unreliable, seq is a number of its own, see "Unreliable messages".
+//	                  Unreliable messages are numbered separately. See "Unreliable messages".
 //	 3 Close          │ channel u32 │ seq u64 │ code u16 │ reason
-//	                  any direction: its sender sends no more on this channel; its last number. The other end
-//	                  answers with its own, and then the channel's number is free. Channel 0, on a tunnel or instead
-//	                  of Registered or Connected: the connection ends.
+//	                  Any direction. Ends the sender's side of the channel, with its final seq. The peer replies with Close,
+//	                  which frees the channel number. On a tunnel or during the handshake, channel 0 ends the connection.
 //	 4 Ack            │ channel u32 │ seq u64 │
-//	                  B to O to E to C: everything up to seq has been handled. C to E: the same; not used yet.
+//	                  B to O to E to C. Confirms that all messages up to seq were handled. C to E is reserved.
 //	 5 Repeat         │ channel u32 │ seq u64 │
-//	                  to the sender of messages: continue with number seq, because those from there on did not arrive.
+//	                  Receiver to sender. Requests a resend, starting at seq.
 //	 6 Stale          │ channel u32 │ index u64 │
-//	                  O to E: the epoch or gen of the Open is older than O's table, which is at index. Not used yet.
+//	                  O to E, reserved. The epoch or gen of the Open is older than O's table, which is at index.
 //	 7 Behind         │ channel u32 │ index u64 │
-//	                  O to E: the Open is newer than O's table. Stale or Accept follows at that index. Not used yet.
+//	                  O to E, reserved. The Open is newer than O's table. Stale or Accept follows at index.
 //	 8 Accept         │ channel u32 │
-//	                  B to O to E: the session has joined; broadcasts reach it from here on.
+//	                  B to O to E. The session has joined and receives all later broadcasts.
 //	 9 Credit         │ room u64 │ size u32 │
-//	                  a receiver on a tunnel or link: size more bytes of payload (of Data, Broadcast and NewRoom
-//	                  frames) of this room may come, beyond the credit in the handshake. Unreliable frames need none.
-//	10 Broadcast      │ seq u64 │ room u64 │ epoch u64 │ payload                         everyone joined
+//	                  Receiver to sender, on a tunnel or link. Grants the room size more bytes for Data, Broadcast and NewRoom
+//	                  frames. Unreliable frames need no credit.
+//	10 Broadcast      │ seq u64 │ room u64 │ epoch u64 │ payload                         all joined sessions
 //	                  │ channel u32 │ seq u64 │ room u64 │ epoch u64 │ payload           Except: all but channel
 //	                  │ seq u64 │ room u64 │ epoch u64 │ user │ payload                  ToUser: the user's sessions
-//	                  B to O to E. With More and without Cont, size u32 stands after epoch.
-//	11 NewRoom       │ seq u64 │ room u64 │ epoch u64 │ [size u32] │ user │ payload
-//	                  O to B: a client created the room with this payload. Answered by RoomAccept or RoomRefuse.
-//	12 RoomAccept    │ room u64 │ epoch u64 │
-//	                  B to O: the backend has the room.
-//	13 RoomRefuse    │ room u64 │ epoch u64 │ code u16 │ reason
-//	                  B to O: the backend rejects the room, and O tries another one.
-//	14 RoomRelease   │ room u64 │ epoch u64 │
-//	                  B to O: the room has ended, or is stored and no longer in memory. Answered by RoomReleased.
-//	15 RoomReleased  │ room u64 │ epoch u64 │
-//	                  O to B: the room is released. The next client that asks for it may get another backend.
+//	                  B to O to E. In a first fragment, size u32 follows epoch.
+//	11 NewRoom        │ seq u64 │ room u64 │ epoch u64 │ [size u32] │ user │ payload
+//	                  O to B. A client created the room with this payload. B replies with RoomAccept or RoomRefuse.
+//	12 RoomAccept     │ room u64 │ epoch u64 │
+//	                  B to O. The backend has the room.
+//	13 RoomRefuse     │ room u64 │ epoch u64 │ code u16 │ reason
+//	                  B to O. The backend rejects the room, and O tries another backend.
+//	14 RoomRelease    │ room u64 │ epoch u64 │
+//	                  B to O. The backend has ended or unloaded the room. O replies with RoomReleased.
+//	15 RoomReleased   │ room u64 │ epoch u64 │
+//	                  O to B. Confirms the release. The next join may place the room on another backend.
 //	16 NotOwner       │ room u64 │ epoch u64 │
-//	                  O to B: another backend has the room now; drop it without storing it.
+//	                  O to B. The room has moved. B must drop it without saving it.
 //	17 Heartbeat      │ seq u64 │ index u64 │ size u32 │
-//	                  either end, on a tunnel every RegisteredBody.HeartbeatMs; from B with its load: index sessions,
-//	                  size permille of its capacity. From E to C each second while E does not read C.
+//	                  Any direction. A tunnel sends it every RegisteredBody.HeartbeatMs. B reports its sessions in index, and
+//	                  its load in size, in permille. E sends it to C every second while E is not reading from C.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
-//	                  the answer, with the same seq: it measures the round trip. O to B: size is as RegisteredBody.LeaseMs;
-//	                  not used yet, so 0. Otherwise 0.
+//	                  Echoes the seq of a Heartbeat, to measure the round trip. size is reserved for the lease and is 0.
 //	19 GoAway         │ code u16 │ reason
-//	                  either end: connect elsewhere, this end is about to stop. Frames still pass.
+//	                  Any direction. The sender is about to stop, so the peer should connect elsewhere. Frames may follow.
 //	20 Register       │ RegisterBody │       B to O, first
-//	21 Registered     │ RegisteredBody │     O to B, the answer
+//	21 Registered     │ RegisteredBody │     O to B, the response
 //	22 Hold           │ (room u64, epoch u64) ... │
-//	                  B to O after Register: rooms it still has in memory, at most 2,048 in one frame.
+//	                  B to O, after Register. Lists up to 2,048 rooms that B still has in memory.
 //	23 Connect        │ ConnectBody │        C to E, first (flag Resumed: the client had a session before)
-//	24 Connected      │ ConnectedBody │      E to C, the answer
+//	24 Connected      │ ConnectedBody │      E to C, the response
 //	25 Gap            │ channel u32 │ seq u64 │ index u64 │
-//	                  B to O to E to C, to the receiver of messages: numbers from index up to seq-1 are lost; seq comes
-//	                  next. index = seq: perhaps something before seq is lost.
+//	                  B to O to E to C. The messages to C from index to seq-1 are lost, and seq comes next. If index equals
+//	                  seq, messages before seq may be lost.
 //	26 Token          │ size u32 │ payload
-//	                  E to C, without payload: your token expires in size seconds. C to E: payload is a new token.
+//	                  E to C warns that the token expires in size seconds, and has no payload. C to E carries a new token.
 //	27 Lost           │ channel u32 │ seq u64 │ index u64 │
-//	                  E to C, to the sender of messages: numbers from index up to seq-1 are lost and will not be handled.
-//	                  Those before index have been handled.
+//	                  E to C. The client's messages from index to seq-1 are lost. All messages before index were handled.
 //	28 Pause          │ channel u32 │
-//	                  O to E: hold this session's messages until the next Ack. B's tunnel is lost, or too many wait.
+//	                  O to E. Holds the session's messages until the next Ack, because B's tunnel is broken or congested.
 //	29 RoomStore      │ room u64 │ epoch u64 │
-//	                  O to B: store the room and release it. Not used yet.
+//	                  O to B, reserved. Asks B to save and release the room.
 //	30 Handled        │ room u64 │ epoch u64 │ client 16 │ index u64 │ user │
-//	                  B to O before RoomRelease, O to the next B before the first Open: the room has handled the messages
-//	                  of this client up to number index. Not used yet.
+//	                  Reserved. The room has handled this client's messages up to index. B sends it to O before RoomRelease. O
+//	                  sends it to the next B before the first Open.
 //
-// Bodies, each a sequence of numbers and of fields with a u16 length before them:
+// In a body, each field without a fixed size has a u16 length prefix:
 //
 //	RegisterBody    │ incarnation 16 │ capacity u32 │ held u32 │ credit u32 │ largest message u32 │ secret │ name │
 //	                │ region │ login JSON │ version │

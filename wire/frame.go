@@ -25,8 +25,8 @@ const (
 
 // Errors returned by Decode and SplitFrame. The caller must close the connection after any of them.
 var (
-	ErrShort    = errors.New("frame is shorter than its type needs")
-	ErrTrailing = errors.New("frame is longer than its type allows")
+	ErrShort    = errors.New("frame is truncated")
+	ErrTrailing = errors.New("frame has trailing bytes")
 	ErrType     = errors.New("frame has an unknown type")
 	ErrFlags    = errors.New("frame has invalid flags for its type")
 	ErrTooBig   = errors.New("frame or one of its fields is too big")

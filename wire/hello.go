@@ -8,10 +8,10 @@ import (
 // Magic begins every native connection.
 const Magic = "TRK1"
 
-// HelloSize is the number of bytes of a Hello.
+// HelloSize is the encoded size of a Hello, in bytes.
 const HelloSize = len(Magic) + 6
 
-// Versions of the native protocol that this package speaks.
+// Versions of the native protocol that this package supports.
 const (
 	MinVersion = 1
 	MaxVersion = 1
@@ -37,15 +37,15 @@ var (
 // OurHello returns the versions and features that this package supports.
 func OurHello() Hello { return Hello{Min: MinVersion, Max: MaxVersion} }
 
-// AppendHello appends h's HelloSize bytes to dst.
+// AppendHello appends the encoded hello to dst.
 func AppendHello(dst []byte, h Hello) []byte {
 	dst = append(dst, Magic...)
 	dst = append(dst, h.Min, h.Max)
 	return binary.BigEndian.AppendUint32(dst, uint32(h.Features))
 }
 
-// ParseHello reads a Hello from the beginning of b. n is HelloSize, or 0 when more bytes are needed. ErrMagic is
-// returned at the first byte that differs, ErrVersion for a range that is empty or begins at 0.
+// ParseHello parses a Hello at the start of b. n is HelloSize, or 0 if b is incomplete. It returns ErrMagic at the first
+// wrong byte, and ErrVersion if the range is empty or starts at 0.
 func ParseHello(b []byte) (h Hello, n int, err error) {
 	k := min(len(b), len(Magic))
 	if string(b[:k]) != Magic[:k] {

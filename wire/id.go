@@ -10,16 +10,16 @@ import (
 	"unicode/utf8"
 )
 
-// AppID names an app: the SHA-256 of its first secret. Its text form is 64 lowercase hex digits.
+// AppID identifies an app by the SHA-256 of its first secret. Its text form is 64 lowercase hex digits.
 type AppID [32]byte
 
 // ErrAppID is returned by ParseAppID for invalid input.
-var ErrAppID = errors.New("app id is not 64 lowercase hex digits")
+var ErrAppID = errors.New("app ID must be 64 lowercase hex digits")
 
 // Hash returns the first 8 bytes of the ID, which is already a hash.
 func (id AppID) Hash() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
-// ParseAppID reads the text form of an app id. Upper case is refused, since paths and table keys compare bytes.
+// ParseAppID parses an app ID. It rejects uppercase digits, because paths and table keys are case-sensitive.
 func ParseAppID(s string) (AppID, error) {
 	var id AppID
 	if len(s) != 2*len(id) {
@@ -45,7 +45,7 @@ func hexDigit(c byte) byte {
 	return 255
 }
 
-// AppIDOf derives the id of the app that has this secret.
+// AppIDOf derives the ID of the app that has this secret.
 func AppIDOf(secret string) AppID { return sha256.Sum256([]byte(secret)) }
 
 // String returns the ID as 64 lowercase hex digits.
@@ -58,9 +58,9 @@ func (a AppID) IsZero() bool { return a == AppID{} }
 type RoomID uint64
 
 // ErrRoomID is returned by ParseRoomID for invalid input.
-var ErrRoomID = errors.New("room id is not a 64-bit number in base 36")
+var ErrRoomID = errors.New("room ID must be a 64-bit number in base 36")
 
-// MaxRoomName is the largest size of a room's name, and of the text form of a room id with leading zeros.
+// MaxRoomName is the maximum size in bytes of a room name or a zero-padded room ID.
 const MaxRoomName = 64
 
 // ErrRoomName is returned by RoomOf for an invalid name.
@@ -121,7 +121,7 @@ func (s RoomID) String() string { return strconv.FormatUint(uint64(s), 36) }
 // Append appends the canonical text form to dst.
 func (s RoomID) Append(dst []byte) []byte { return strconv.AppendUint(dst, uint64(s), 36) }
 
-// LeaseID names a node lease: the index of the entry that opened it. Never reused.
+// LeaseID identifies a node lease by the index of the log entry that opened it. IDs are never reused.
 type LeaseID uint64
 
 // BackendID identifies a backend by the index of the log entry that registered it. IDs are never reused.
@@ -161,8 +161,7 @@ type ConnID struct {
 	Seq  uint64
 }
 
-// ClientID is 128 random bits that an SDK client keeps when it connects again. Its messages are numbered by
-// client, and not by connection.
+// ClientID is a random 128-bit ID that an SDK client keeps across reconnects. Messages are numbered per ClientID.
 type ClientID [16]byte
 
 // String returns the ID as 32 lowercase hex digits.

@@ -49,8 +49,8 @@ const (
 	Cont                         // this fragment continues a message
 	Unreliable                   // may be dropped rather than delay others; never fragmented
 	Resumed                      // Open, Connect: the client had a session before
-	Except                       // Broadcast: everyone but the session on Channel
-	ToUser                       // Broadcast: the sessions of User only
+	Except                       // a Broadcast skips the session on Channel
+	ToUser                       // a Broadcast reaches only the sessions of User
 )
 
 // String returns the type's name in lower case, for metrics and logs.

@@ -46,7 +46,7 @@ const (
 	maxFile = 4 << 30
 )
 
-var errDamaged = errors.New("the file is damaged")
+var errCorrupt = errors.New("login store is corrupt")
 
 // bolt stores records in a bbolt file.
 type bolt struct {
@@ -78,7 +78,7 @@ func (b *bolt) open() (err error) {
 		OpenFile:     func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
 	})
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
-		panic(err) // as bbolt does for other damage
+		panic(err) // bbolt also panics on corruption, and recovered handles both
 	}
 	return err
 }
@@ -122,7 +122,7 @@ func (b *bolt) recovered(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
 		aside := b.path + ".damaged"
-		*err = errors.Join(fmt.Errorf("%w and was renamed to %s (%s)", errDamaged, aside, panics.Text(p)), os.Rename(b.path, aside))
+		*err = errors.Join(fmt.Errorf("%w and was renamed to %s (%s)", errCorrupt, aside, panics.Text(p)), os.Rename(b.path, aside))
 	}
 }
 
@@ -130,14 +130,14 @@ func (b *bolt) storeID() [16]byte { return b.id }
 func (b *bolt) close() error      { return b.db.Close() }
 
 func (b *bolt) cursor(peer string) (cursor []byte) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only once it is closed
+	_ = b.view(func(tx *bbolt.Tx) error { // fails only after close
 		cursor = bytes.Clone(tx.Bucket(bucketPeers).Get([]byte(peer)))
 		return nil
 	})
 	return cursor
 }
 
-func (b *bolt) keepCursor(peer string, cursor []byte) error {
+func (b *bolt) saveCursor(peer string, cursor []byte) error {
 	return b.update(func(tx *bbolt.Tx) error {
 		peers := tx.Bucket(bucketPeers)
 		if peers.Get([]byte(peer)) == nil && peers.Stats().KeyN >= maxFollowed {
@@ -185,7 +185,7 @@ func (b *bolt) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.evictOldest(tx, 2*changed) // twice as many, to allow for fragmentation
+		return b.evictOldest(tx, 2*changed) // the factor allows for fragmentation
 	})
 	return changed, err
 }

@@ -69,7 +69,7 @@ func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = open(t, path, newClock())
-	if err := s.Run(t.Context()); !errors.Is(err, errDamaged) || !strings.Contains(err.Error(), path+".damaged") {
+	if err := s.Run(t.Context()); !errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), path+".damaged") {
 		t.Fatalf("with a damaged file: %v", err)
 	}
 	s = open(t, path, newClock())
@@ -99,7 +99,7 @@ func TestFileThatCannotBeOpenedIsReplacedAtTheNextStart(t *testing.T) {
 			if err := os.WriteFile(path, damage(file), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := openBolt(path); !errors.Is(err, errDamaged) {
+			if _, err := openBolt(path); !errors.Is(err, errCorrupt) {
 				t.Fatalf("with a damaged file: %v", err)
 			}
 			open(t, path, newClock())

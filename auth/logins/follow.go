@@ -31,7 +31,7 @@ const (
 	maxFollowed = 4096
 )
 
-var errResponse = errors.New("response of peer login store is truncated or from another version")
+var errResponse = errors.New("peer sent a truncated or incompatible login batch")
 
 // ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to 10 s
 // for a change.
@@ -159,7 +159,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer) error {
 		binary.BigEndian.Uint64(cursor[16:]) == binary.BigEndian.Uint64(next[16:]) {
 		return nil
 	}
-	if err := s.back.keepCursor(p.Name, next); err != nil {
+	if err := s.back.saveCursor(p.Name, next); err != nil {
 		return fmt.Errorf("save login cursor for %s: %w", p.Name, err)
 	}
 	return nil

@@ -95,7 +95,7 @@ func TestALoginIsFoundAtEveryNode(t *testing.T) {
 	})
 }
 
-func TestALoginComesOverWhenTheNodeThatTookItIsGone(t *testing.T) {
+func TestLoginReplicatesAfterItsOriginIsGone(t *testing.T) {
 	clock := newClock()
 	a, b, c := open(t, "", clock), open(t, "", clock), open(t, "", clock)
 	put(t, a, appA, "1")
@@ -108,7 +108,7 @@ func TestALoginComesOverWhenTheNodeThatTookItIsGone(t *testing.T) {
 	awaitLogin(t, c, "1")
 }
 
-func TestFollowingGoesOnWhereItWas(t *testing.T) {
+func TestFollowResumesFromSavedCursor(t *testing.T) {
 	clock := newClock()
 	path := filepath.Join(t.TempDir(), "logins.db")
 	a, b := open(t, "", clock), open(t, path, clock)
@@ -144,7 +144,7 @@ func TestFollowingGoesOnWhereItWas(t *testing.T) {
 	}
 }
 
-func TestAPeerThatFailsIsAskedAgain(t *testing.T) {
+func TestFailedPollIsRetried(t *testing.T) {
 	clock := newClock()
 	a, b := open(t, "", clock), open(t, "", clock)
 	put(t, a, appA, "1")
@@ -182,7 +182,7 @@ func TestTheLongestLoginsFitIntoOneAnswer(t *testing.T) {
 	}
 }
 
-func TestAQuestionThatIsNoCursorIsRefused(t *testing.T) {
+func TestInvalidCursorIsRejected(t *testing.T) {
 	a := open(t, "", newClock())
 	if _, err := a.ServePoll(t.Context(), []byte("x")); !errors.Is(err, errBatch) {
 		t.Errorf("got %v", err)

@@ -46,7 +46,7 @@ func (m *memory) cursor(peer string) []byte {
 	return m.peers[peer]
 }
 
-func (m *memory) keepCursor(peer string, cursor []byte) error {
+func (m *memory) saveCursor(peer string, cursor []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, known := m.peers[peer]; known || len(m.peers) < maxFollowed {

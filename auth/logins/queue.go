@@ -5,7 +5,7 @@ import "slices"
 // queue is a bounded set of logins that are not written yet.
 type queue struct {
 	records map[key]record
-	byID    map[string][][32]byte // apps by id
+	byID    map[string][][32]byte // maps a user ID to its apps
 }
 
 func newQueue() queue {
@@ -26,7 +26,7 @@ func (q *queue) add(r record) bool {
 	return true
 }
 
-// owners returns up to two apps that know the id.
+// owners returns up to two apps that have a user with this ID.
 func (q *queue) owners(id string) [][32]byte {
 	apps := q.byID[id]
 	return append([][32]byte(nil), apps[:min(2, len(apps))]...)

@@ -36,8 +36,7 @@ const (
 
 // Config configures a Store.
 type Config struct {
-	// Retention is how long a login is kept after it was last seen, at least an
-	// hour. Default 365 d.
+	// Retention is how long a login is kept after it was last seen. The minimum is one hour, and the default is 365 days.
 	Retention time.Duration
 	// Clock returns the current time. Required.
 	Clock func() time.Time
@@ -74,7 +73,7 @@ type storage interface {
 	// write merges the records and returns the number of changes. The newer record of a key wins.
 	write(records []record) (changed int, err error)
 	get(k key) (record, bool)
-	// owners returns up to two apps that know the id.
+	// owners returns up to two apps that have a user with this ID.
 	owners(id string) [][32]byte
 	// since returns up to max records changed after seq, oldest first, and the last sequence number read.
 	since(seq uint64, max int) ([]record, uint64, error)
@@ -84,11 +83,11 @@ type storage interface {
 	storeID() [16]byte
 	// cursor returns the saved position in a peer's store, or nil.
 	cursor(peer string) []byte
-	keepCursor(peer string, cursor []byte) error
+	saveCursor(peer string, cursor []byte) error
 	close() error
 }
 
-// Store keeps logins. Safe for concurrent use.
+// Store holds the logins of all apps. It is safe for concurrent use.
 type Store struct {
 	cfg  Config
 	back storage
@@ -159,7 +158,7 @@ func keyOf(app, id string) (key, bool) {
 	return k, err == nil && n == len(k.app) && id != "" && len(id) <= maxID
 }
 
-// Get returns the login of the id in the app.
+// Get returns the login of an app's user.
 func (s *Store) Get(app, id string) (auth.Identity, bool) {
 	k, ok := keyOf(app, id)
 	if !ok {
@@ -185,7 +184,7 @@ func (s *Store) lookup(k key) (auth.Identity, bool) {
 	return r.identity(), true
 }
 
-// Find returns the login of the id if exactly one app knows it.
+// Find returns a user's login if the ID exists in exactly one app.
 func (s *Store) Find(id string) (auth.Identity, bool) {
 	if id == "" || len(id) > maxID {
 		return auth.Identity{}, false
@@ -233,7 +232,7 @@ func (s *Store) Run(ctx context.Context) error {
 			if !pause(ctx, linger) {
 				continue
 			}
-			if err := s.flush(); errors.Is(err, errDamaged) {
+			if err := s.flush(); errors.Is(err, errCorrupt) {
 				return err
 			} else if err != nil {
 				s.cfg.Log.Error("cannot write logins; they stay queued", "err", err)
@@ -289,7 +288,7 @@ func (s *Store) flush() error {
 func (s *Store) sweep(ctx context.Context) error {
 	n, err := s.back.sweep(ctx, s.cutoff())
 	s.removed.Add(uint64(n))
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, errCorrupt) {
 		return err
 	}
 	if err != nil {
@@ -298,7 +297,7 @@ func (s *Store) sweep(ctx context.Context) error {
 	return nil
 }
 
-// Close closes a store that is not running. Look-ups then find nothing.
+// Close closes a store that is not running. Later lookups find nothing.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	was := s.closed

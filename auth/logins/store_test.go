@@ -291,7 +291,7 @@ func (f *failing) write(r []record) (int, error) {
 
 func (f *failing) sweep(context.Context, int64) (int, error) { return 0, os.ErrPermission }
 
-func TestRunGoesOnWhenTheDiskFails(t *testing.T) {
+func TestRunSurvivesDiskErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		s, err := Open("", Config{Clock: time.Now, Log: slog.New(slog.NewTextHandler(&log, nil))})
@@ -365,7 +365,7 @@ func TestSweep(t *testing.T) {
 	})
 }
 
-func TestSeenIsKeptByTheDay(t *testing.T) {
+func TestLastSeenIsUpdatedDaily(t *testing.T) {
 	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		s := open(t, path, clock)
@@ -493,7 +493,7 @@ func TestImportMerges(t *testing.T) {
 	})
 }
 
-// seal makes a batch of encoded records.
+// seal builds a batch from encoded records.
 func seal(records []byte) []byte {
 	b := binary.BigEndian.AppendUint32([]byte(batchMagic), crc32.Checksum(records, castagnoli))
 	return append(b, records...)

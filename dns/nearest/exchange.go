@@ -14,8 +14,8 @@ const (
 
 var errMessage = errors.New("malformed round-trip message")
 
-// Question returns the request for another node: the sequence number of the first measurement that this node lacks.
-func (m *Map) Question(node string) []byte {
+// PollRequest returns the request for a peer's new measurements. It contains the first missing sequence number.
+func (m *Map) PollRequest(node string) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	var next uint64
@@ -25,8 +25,8 @@ func (m *Map) Question(node string) []byte {
 	return binary.BigEndian.AppendUint64(nil, next)
 }
 
-// Answer returns up to maxAnswer of this node's measurements, from the sequence number in question on.
-func (m *Map) Answer(question []byte) ([]byte, error) {
+// ServePoll returns up to maxAnswer of this node's measurements, starting at the requested sequence number.
+func (m *Map) ServePoll(question []byte) ([]byte, error) {
 	if len(question) != 8 {
 		return nil, errMessage
 	}
@@ -43,8 +43,8 @@ func (m *Map) Answer(question []byte) ([]byte, error) {
 	return out, nil
 }
 
-// Take stores the measurements in a node's answer. It ignores nodes that were not passed to SetNodes.
-func (m *Map) Take(node string, answer []byte) error {
+// Merge stores the measurements in a node's answer. It ignores nodes that were not passed to SetNodes.
+func (m *Map) Merge(node string, answer []byte) error {
 	if len(answer) < 8 || len(answer) > 8+measurement*maxAnswer || (len(answer)-8)%measurement != 0 {
 		return errMessage
 	}
@@ -67,7 +67,7 @@ func (m *Map) Take(node string, answer []byte) error {
 	return nil
 }
 
-// forgetAfter is how long the measurements of a node are kept when it is gone.
+// forgetAfter is how long the Map keeps the measurements of a departed node.
 const forgetAfter = 24 * time.Hour
 
 // SetNodes updates the list of nodes and their round trips from this node. Call it every few seconds.
@@ -85,7 +85,7 @@ func (m *Map) SetNodes(nodes []Node) {
 		c.region, c.seen = n.Region, now
 		ready[n.Region] = ready[n.Region] || n.Ready
 		if n.Name != m.node {
-			m.note(networkOfNode(n.Name), n.RTT)
+			m.record(networkOfNode(n.Name), n.RTT)
 		}
 	}
 	for name, c := range m.samples {
@@ -96,7 +96,7 @@ func (m *Map) SetNodes(nodes []Node) {
 	m.setRegions(ready)
 }
 
-// Collect emits how many networks are known.
+// Collect emits the number of measured networks.
 func (m *Map) Collect(emit func(name string, value float64, labels ...string)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

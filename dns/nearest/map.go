@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// MaxNetworks bounds the networks that a Map keeps. Those of different nodes count separately.
+	// MaxNetworks limits the measurements in a Map. A network counts once for each node that has measured it.
 	MaxNetworks = 1 << 20
 	// maxRecent is how many of this node's latest measurements other nodes can fetch.
 	maxRecent = 1 << 16
@@ -57,8 +57,8 @@ func (n network) valid() bool {
 
 // sample is a measured round trip.
 type sample struct {
-	rtt  uint16 // in units; 0: none
-	hour uint16 // when it was measured; it may wrap
+	rtt  uint16 // in multiples of unit; 0 if unmeasured
+	hour uint16 // time of the measurement; may wrap
 }
 
 // nodeSamples holds the measurements of one node.
@@ -72,7 +72,7 @@ type nodeSamples struct {
 // Node is a node of the cluster.
 type Node struct {
 	Name, Region string
-	RTT          time.Duration // from this node; 0: unknown
+	RTT          time.Duration // round trip from this node; 0 if unknown
 	Ready        bool          // the node accepts clients
 }
 
@@ -82,11 +82,11 @@ type Map struct {
 	now  func() time.Time
 
 	mu      sync.RWMutex
-	samples map[string]*nodeSamples // by the node's name
+	samples map[string]*nodeSamples // keyed by node name
 	regions []region
 	recent  []networkRTT // this node's measurements, in a ring
-	written uint64        // the number of the next one
-	first   uint64        // the number of the first one ever
+	written uint64       // sequence number of the next measurement
+	first   uint64       // sequence number of this process's first measurement
 }
 
 type networkRTT struct {
@@ -96,23 +96,23 @@ type networkRTT struct {
 
 // New returns an empty Map for a node.
 func New(node string, now func() time.Time) *Map {
-	// A later process continues with higher numbers, so that the others do not miss its first measurements.
+	// Sequence numbers start at the current time, so peers see new measurements after a restart.
 	first := uint64(now().UnixNano())
 	return &Map{node: node, now: now, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, written: first, first: first}
 }
 
-// Note records the round trip of a client of this node. It ignores a round trip of 0, and private addresses.
-func (m *Map) Note(client netip.Addr, rtt time.Duration) {
+// Record records the round trip of a client of this node. It ignores a round trip of 0, and private addresses.
+func (m *Map) Record(client netip.Addr, rtt time.Duration) {
 	if client = client.Unmap(); !client.IsGlobalUnicast() || client.IsPrivate() {
 		return
 	}
 	n, _, _ := networkOf(client)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.note(n, rtt)
+	m.record(n, rtt)
 }
 
-func (m *Map) note(n network, rtt time.Duration) {
+func (m *Map) record(n network, rtt time.Duration) {
 	units := (rtt + unit - 1) / unit
 	if units <= 0 || units >= 1<<16 || !m.keep(m.samples[m.node], n, uint16(units)) {
 		return
@@ -126,8 +126,8 @@ func (m *Map) note(n network, rtt time.Duration) {
 	m.written++
 }
 
-// keep stores a round trip unless a recent one is as small, and reports whether it did. If the node's share is full, keep evicts a
-// random network.
+// keep stores a round trip and returns true, unless a recent sample is at least as fast. If the node's share is full, keep
+// evicts a random network.
 func (m *Map) keep(c *nodeSamples, n network, rtt uint16) bool {
 	hour := m.hour()
 	old, known := c.networks[n]

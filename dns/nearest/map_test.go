@@ -12,7 +12,7 @@ import (
 type testCluster struct {
 	testing.TB
 	now  time.Time
-	maps map[string]*Map // by node, each in a region of its own name
+	maps map[string]*Map // keyed by node name, which is also the region name
 	away map[[2]string]time.Duration
 	down map[string]bool
 }
@@ -45,9 +45,9 @@ func (w *testCluster) exchange() {
 				if other == name {
 					continue
 				}
-				answer, err := from.Answer(m.Question(other))
+				answer, err := from.ServePoll(m.PollRequest(other))
 				if err == nil {
-					err = m.Take(other, answer)
+					err = m.Merge(other, answer)
 				}
 				if err != nil {
 					w.Fatal(err)
@@ -58,7 +58,7 @@ func (w *testCluster) exchange() {
 }
 
 func (w *testCluster) note(node, client string, rtt time.Duration) {
-	w.maps[node].Note(netip.MustParseAddr(client), rtt)
+	w.maps[node].Record(netip.MustParseAddr(client), rtt)
 }
 
 // expect checks every node's result for a client. An empty region means unknown.
@@ -80,7 +80,7 @@ func europe(t testing.TB) *testCluster {
 	return w
 }
 
-func TestAMeasuredNetworkIsLedToItsNearestRegionByEveryNode(t *testing.T) {
+func TestEveryNodeRoutesAMeasuredNetworkToItsNearestRegion(t *testing.T) {
 	w := europe(t)
 	w.exchange()
 	w.expect("8.8.8.8", "", 20)
@@ -97,7 +97,7 @@ func TestAMeasuredNetworkIsLedToItsNearestRegionByEveryNode(t *testing.T) {
 	w.expect("8.9.8.1", "", 20)
 }
 
-func TestNetworksAreJudgedByThoseBesideThem(t *testing.T) {
+func TestAdjacentNetworksProvideEstimates(t *testing.T) {
 	w := europe(t)
 	for i := range 3 {
 		w.note("fra", fmt.Sprint("8.8.", i, ".1"), 70*time.Millisecond)
@@ -106,12 +106,12 @@ func TestNetworksAreJudgedByThoseBesideThem(t *testing.T) {
 	}
 	w.exchange()
 	w.expect("8.8.15.1", "hel", 24)
-	w.note("hel", "8.8.15.1", 250*time.Millisecond) // so it cannot be 70 ms away from fra either
+	w.note("hel", "8.8.15.1", 250*time.Millisecond) // rules out a round trip of 70 ms from fra
 	w.exchange()
 	w.expect("8.8.15.1", "sin", 24)
 }
 
-func TestARegionWithoutReadyNodeIsPassedOver(t *testing.T) {
+func TestRegionWithoutAReadyNodeIsSkipped(t *testing.T) {
 	w := europe(t)
 	w.note("fra", "8.8.8.8", 20*time.Millisecond)
 	w.note("hel", "8.8.8.8", 12*time.Millisecond)
@@ -146,12 +146,12 @@ func TestOldRoundTripsDoNotCount(t *testing.T) {
 	w.expect("8.8.8.8", "", 20)
 }
 
-func TestAddressesThatAreNotUniqueAreNotNoted(t *testing.T) {
+func TestPrivateAddressesAreIgnored(t *testing.T) {
 	w := newTestCluster(t, "fra")
 	for _, addr := range []string{"10.0.0.1", "192.168.1.1", "127.0.0.1", "169.254.1.1", "fd00::1", "fe80::1", "::ffff:10.0.0.1", "224.0.0.1"} {
 		w.note("fra", addr, time.Millisecond)
 	}
-	w.maps["fra"].Note(netip.Addr{}, time.Millisecond)
+	w.maps["fra"].Record(netip.Addr{}, time.Millisecond)
 	w.note("fra", "8.8.8.8", 0)
 	w.note("fra", "8.8.8.8", time.Hour)
 	if got := len(w.maps["fra"].recent); got > 0 {
@@ -175,7 +175,7 @@ func TestANodeThatJoinsLaterLearnsEverything(t *testing.T) {
 	w.expect("8.11.100.1", "fra", 24)
 }
 
-func TestANodeThatRestartsIsHeardAgain(t *testing.T) {
+func TestMeasurementsOfARestartedNodeAreFetched(t *testing.T) {
 	w := europe(t)
 	w.note("hel", "8.8.7.1", 5*time.Millisecond)
 	w.exchange()
@@ -197,7 +197,7 @@ func TestOneNodeCannotUseTheShareOfAnother(t *testing.T) {
 			answer = binary.BigEndian.AppendUint64(answer, uint64(ipv4<<family)+uint64(i*maxAnswer+k))
 			answer = binary.BigEndian.AppendUint16(answer, 1)
 		}
-		if err := m.Take("sin", answer); err != nil {
+		if err := m.Merge("sin", answer); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -215,7 +215,7 @@ func TestOnlyTheNewestMeasurementsAreKeptForOthers(t *testing.T) {
 		w.note("fra", fmt.Sprintf("8.%d.%d.1", i/256%256, i%256), time.Second-time.Duration(i/65536)*time.Millisecond)
 	}
 	m := w.maps["fra"]
-	answer, err := m.Answer(make([]byte, 8))
+	answer, err := m.ServePoll(make([]byte, 8))
 	if err != nil || len(m.recent) != maxRecent || len(answer) != 8+measurement*maxAnswer {
 		t.Errorf("%d measurements are kept, the answer has %d bytes: %v", len(m.recent), len(answer), err)
 	}
@@ -228,7 +228,7 @@ func FuzzMessages(f *testing.F) {
 	w := europe(f)
 	w.note("fra", "8.8.8.8", time.Millisecond)
 	w.exchange()
-	good, err := w.maps["fra"].Answer(make([]byte, 8))
+	good, err := w.maps["fra"].ServePoll(make([]byte, 8))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -238,25 +238,25 @@ func FuzzMessages(f *testing.F) {
 	f.Add(make([]byte, 8+measurement*(maxAnswer+1)))
 	m := w.maps["hel"]
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _ = m.Answer(b)
+		_, _ = m.ServePoll(b)
 		before := len(m.samples["sin"].networks)
-		if m.Take("sin", b) != nil && len(m.samples["sin"].networks) != before {
+		if m.Merge("sin", b) != nil && len(m.samples["sin"].networks) != before {
 			t.Error("part of a malformed answer was taken")
 		}
-		if m.Take("unknown", b) == nil && m.samples["unknown"] != nil {
+		if m.Merge("unknown", b) == nil && m.samples["unknown"] != nil {
 			t.Error("an unknown node was heard")
 		}
-		if answer, err := m.Answer(m.Question("sin")); err != nil || len(answer) > 8+measurement*maxAnswer {
+		if answer, err := m.ServePoll(m.PollRequest("sin")); err != nil || len(answer) > 8+measurement*maxAnswer {
 			t.Errorf("%d bytes: %v", len(answer), err)
 		}
 	})
 }
 
-func BenchmarkNote(b *testing.B) {
+func BenchmarkRecord(b *testing.B) {
 	m := New("fra", time.Now)
 	b.ReportAllocs()
 	for i := range b.N {
-		m.Note(netip.AddrFrom4([4]byte{8, byte(i >> 8), byte(i), 1}), 5*time.Millisecond)
+		m.Record(netip.AddrFrom4([4]byte{8, byte(i >> 8), byte(i), 1}), 5*time.Millisecond)
 	}
 }
 

@@ -100,7 +100,7 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	best, sure := m.best(rtts, rtts)
 	if !sure {
 		all, some := m.estimate(n, rtts, hour)
-		if !some { // the same is true for the whole block
+		if !some { // the whole block is unmeasured
 			return "", block, "", false
 		}
 		if best, sure = m.best(all, rtts); !sure {

@@ -56,22 +56,23 @@ func (c *city) kilometres(to *city) float64 {
 	return 2 * 6371 * math.Asin(math.Sqrt(min(h, 1)))
 }
 
-// simulation is a cluster with a node in each region, and its clients. The cities and their distances are measured; the rest is invented.
+// simulation is a cluster with one node per region, and its clients. Only the distances between cities are real
+// measurements.
 type simulation struct {
 	*testing.T
 	random   *rand.Rand
 	regions  []string
-	cities   []city // the first are the regions
+	cities   []city // the regions come first
 	maps     []*Map
 	networks []simulated
-	sums     []float64 // of the networks' clients
+	sums     []float64 // cumulative client weights of the networks
 }
 
-// simulated is a /24.
+// simulated is a simulated /24 network.
 type simulated struct {
 	addr     netip.Addr
 	at       *city
-	database *city // where a location database has it
+	database *city // the network's city in the location database
 	access   float64
 }
 
@@ -109,7 +110,7 @@ func (s *simulation) exchange() {
 		}
 		m.SetNodes(nodes)
 		for k, other := range s.maps {
-			if answer, err := other.Answer(m.Question(s.regions[k])); err != nil || m.Take(s.regions[k], answer) != nil {
+			if answer, err := other.ServePoll(m.PollRequest(s.regions[k])); err != nil || m.Merge(s.regions[k], answer) != nil {
 				s.Fatal("the nodes do not understand each other")
 			}
 		}
@@ -148,7 +149,7 @@ func (s *simulation) connect(database bool, measuring float64) (without, with fl
 	measures := s.random.Float64() < measuring
 	for i, m := range s.maps {
 		if i == to || measures {
-			m.Note(n.addr, milliseconds(n.at.rtts[i]+n.access+4*s.random.ExpFloat64()))
+			m.Record(n.addr, milliseconds(n.at.rtts[i]+n.access+4*s.random.ExpFloat64()))
 		}
 	}
 	best := slices.Min(n.at.rtts)

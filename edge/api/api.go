@@ -36,16 +36,16 @@ type Config struct {
 	LoginsPerSecond float64
 	// LiftLoopback exempts loopback addresses from the limit.
 	LiftLoopback bool
-	// Secure reports whether the request came by TLS. Default: r.TLS != nil.
+	// Secure reports whether the request arrived over TLS. The default checks r.TLS.
 	Secure func(r *http.Request) bool
 }
 
-// API is the http.Handler of the endpoints.
+// API is the http.Handler that serves all endpoints.
 type API struct {
 	cfg      Config
 	deps     Deps
 	mux      *http.ServeMux
-	public   *endpoint // nil: from the request
+	public   *endpoint // if nil, the endpoint is derived from each request
 	buckets  *ratelimit.Buckets[netip.Prefix]
 	attempts *attempts
 	counters counters
@@ -136,7 +136,7 @@ func (a *API) panicked(w *recorder, name string, v any) {
 		panic(v)
 	}
 	a.counters.panics.Add(1)
-	a.deps.Log.Error("a request ended in a panic", "endpoint", name, panics.Attr(v))
+	a.deps.Log.Error("HTTP handler panicked", "endpoint", name, panics.Attr(v))
 	if !w.wrote {
 		writeProblem(w, problemInternal)
 	}
@@ -185,11 +185,11 @@ func (a *API) unmatched(w http.ResponseWriter, r *http.Request, found http.Handl
 	writeProblem(w, p)
 }
 
-// endpoint is where clients connect.
+// endpoint is the address that clients connect to.
 type endpoint struct {
-	host      string // as in a URL: IPv6 in brackets
+	host      string // an IPv6 address is in brackets
 	port      int
-	transport string // "tls" or "tcp": wss or ws
+	transport string // "tls" for wss, or "tcp" for ws
 }
 
 // publicEndpoint returns the endpoint at which clients reach this node.

@@ -267,7 +267,7 @@ func (d *deadlines) SetReadDeadline(at time.Time) error {
 	return nil
 }
 
-// paceOf is a body that comes in pieces of some bytes, each after a pause.
+// paceOf is a request body that arrives in chunks, each after a pause.
 type paceOf []struct {
 	pause time.Duration
 	bytes int
@@ -289,9 +289,9 @@ func TestDeadlineMovesWithTheBody(t *testing.T) {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		q := httptest.NewRequest("POST", "/"+testApp.String()+"/create", &paceOf{
 			{4 * time.Second, 1 << 10}, // extends the deadline by 1 s
-			{0, 2 << 10},               // 2 s
-			{0, 8 << 10},               // 8 s, capped at 10 s from now
-			{9 * time.Second, 1},       // almost nothing
+			{0, 2 << 10},               // extends it by 2 s
+			{0, 8 << 10},               // extends it by 8 s, capped at 10 s from now
+			{9 * time.Second, 1},       // barely extends it
 		})
 		q.Header.Set("Authorization", r.token(testApp, "ann"))
 		began := time.Now()

@@ -105,7 +105,7 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 	return made, err
 }
 
-// lobby is one lobby as @hathora/client-sdk and cloud-sdk read it.
+// lobby is the JSON form of a lobby that @hathora/client-sdk and cloud-sdk expect.
 type lobby struct {
 	RoomID        string          `json:"roomId"`
 	AppID         string          `json:"appId"`
@@ -132,8 +132,8 @@ func (a *API) describe(app wire.AppID, l *Lobby) lobby {
 	}
 }
 
-// lobbyCreate creates a room and adds it to the list of lobbies. Its initialConfig
-// goes to the backend. The list shows it if it has at most MaxLobbyConfig bytes.
+// lobbyCreate creates a room, sends initialConfig to its backend, and lists the room as a lobby. The listing omits an
+// initialConfig above MaxLobbyConfig bytes.
 func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {
@@ -182,7 +182,7 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// isRegion accepts "" and short printable text: it is shown to other clients.
+// isRegion reports whether a region name is empty, or short and printable. Other clients see the name.
 func isRegion(s string) bool {
 	if len(s) > maxRegion {
 		return false
@@ -195,7 +195,7 @@ func isRegion(s string) bool {
 	return true
 }
 
-// lobbyList lists the newest public lobbies; it needs no token.
+// lobbyList lists the newest public lobbies. It requires no token.
 func (a *API) lobbyList(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {

@@ -261,7 +261,7 @@ func TestAttemptThatPanics(t *testing.T) {
 	if n := r.counters.panics.Load(); n != 2 || r.attempts.size() != 0 {
 		t.Errorf("%d panics, %d attempts left", n, r.attempts.size())
 	}
-	if strings.Contains(r.log.String(), "secret-canary") || !strings.Contains(r.log.String(), "ended in a panic") {
+	if strings.Contains(r.log.String(), "secret-canary") || !strings.Contains(r.log.String(), "handler panicked") {
 		t.Errorf("log: %s", r.log)
 	}
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { panic(http.ErrAbortHandler) }
@@ -331,8 +331,7 @@ func TestLobbyCreate(t *testing.T) {
 	expect(t, "no backend", r.do("POST", path, `{"visibility":"public"}`, "Authorization", token), 503, "no_backend")
 }
 
-// The list shows the initialConfig of public lobbies, since players choose by it. Long ones and those of private lobbies are
-// not kept.
+// Players choose a public lobby by its initialConfig, so the listing includes it. The node drops long and private configs.
 func TestShortConfigsOfPublicLobbiesAreKept(t *testing.T) {
 	r := newRig(t, nil)
 	token := r.token(testApp, "ann")
@@ -477,7 +476,7 @@ func TestBodyBudget(t *testing.T) {
 	}
 }
 
-func TestLobbyJSONIsOurs(t *testing.T) {
+func TestLobbyJSONIsEscaped(t *testing.T) {
 	// Other clients supply these values, so they must be escaped.
 	r := newRig(t, nil)
 	r.rooms.lobbies = []Lobby{{Region: "a", CreatedBy: `"},{"roomId":"x`}}

@@ -37,19 +37,19 @@ type Providers interface {
 type Logins interface {
 	Put(app string, id auth.Identity) bool // false if the queue is full
 	Get(app, id string) (auth.Identity, bool)
-	Find(id string) (auth.Identity, bool) // only if exactly one app knows the id
+	Find(id string) (auth.Identity, bool) // succeeds if the ID exists in exactly one app
 }
 
-// Apps has the settings of apps. Calls are cheap and do not block.
+// Apps provides the settings of apps. Its methods are cheap and do not block.
 type Apps interface {
-	// Allowed reports whether the app may be used: always with --apps open.
+	// Allowed reports whether the node serves the app. With --apps open it always returns true.
 	Allowed(app wire.AppID) bool
-	// Login returns the app's pinned login configuration. Without one, it merges those of the live backends, or uses that of
-	// the last backend.
+	// Login returns the app's pinned login configuration. The fallback is the merged configuration of the live backends, and
+	// then that of the last backend.
 	Login(app wire.AppID) auth.LoginConfig
 	// MaxMessage is the largest create body in bytes.
 	MaxMessage(app wire.AppID) int
-	// HasSecret reports whether the secret is one of the app's.
+	// HasSecret reports whether the secret belongs to the app.
 	HasSecret(app wire.AppID, secret wire.Secret) bool
 }
 
@@ -79,8 +79,7 @@ type Rooms interface {
 	// Create returns when the room exists. Errors other than ErrNoBackend, ErrTooManyRooms, ErrTooBig and ErrBusy become
 	// status 500.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
-	// Lobbies returns at most limit public lobbies of the app, newest first; a
-	// region of "" means all.
+	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
 	// Status reports whether clients may connect. It returns false only while a create waits for its backend. Connecting to
 	// an unknown room places it.
@@ -99,10 +98,10 @@ type Deps struct {
 	Rooms     Rooms
 	Keys      func() map[string]ed25519.PublicKey // public keys by kid, for JWKS
 	Ready     func() error                        // returns nil when the node is ready
-	Regions   func() []Region                     // with a node that accepts clients
-	Clock     func() time.Time                    // with a monotonic reading
+	Regions   func() []Region                     // returns the regions that have a ready node
+	Clock     func() time.Time                    // must include a monotonic reading
 	Log       *slog.Logger
-	Memory    *pipe.Budget // limits the memory of request bodies; nil: no limit
+	Memory    *pipe.Budget // limits the memory of request bodies; nil means unlimited
 
 	// WebTransport returns the certificate hash that browsers must pin, or "" if they need none. It is nil if WebTransport
 	// is off.

@@ -32,7 +32,7 @@ func (a *API) readyz(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// ping names a node of each region, so that clients can measure which region is nearest.
+// ping lists one node per region, so that clients can measure which region is nearest.
 func (a *API) ping(w http.ResponseWriter, r *http.Request) error {
 	type region struct {
 		Region string `json:"region"`

@@ -23,7 +23,7 @@ type created struct {
 	at   time.Time
 }
 
-// attempt is one create that named an Idempotency-Key.
+// attempt tracks a create request that has an Idempotency-Key.
 type attempt struct {
 	key     [sha256.Size]byte
 	request [sha256.Size]byte // hash of the request
@@ -91,7 +91,7 @@ func (t *attempts) do(ctx context.Context, key, request [sha256.Size]byte, now t
 	return made, false, err
 }
 
-// begin finds the attempt of that key or starts one.
+// begin returns the attempt for a key, creating it if necessary.
 func (t *attempts) begin(key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

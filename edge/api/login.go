@@ -115,7 +115,7 @@ func writeProfile(w http.ResponseWriter, id auth.Identity) {
 	writeJSON(w, http.StatusOK, profile{Type: id.Type, ID: id.ID, Name: id.Name})
 }
 
-// user returns the profile of a user, if only one app has that user id. It needs no token.
+// user returns the profile of a user, if only one app has that user ID. It needs no token.
 func (a *API) user(w http.ResponseWriter, r *http.Request) error {
 	id := r.PathValue("id")
 	if id == "" || len(id) > maxUserID {

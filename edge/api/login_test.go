@@ -145,7 +145,7 @@ type fullLogins struct{ Logins }
 
 func (fullLogins) Put(string, auth.Identity) bool { return false }
 
-func TestLoginWithoutRoomInTheStore(t *testing.T) {
+func TestLoginWithAFullStore(t *testing.T) {
 	r := newRig(t, func(_ *Config, d *Deps) { d.Logins = fullLogins{d.Logins} })
 	expect(t, "login", r.do("POST", "/"+testApp.String()+"/login/nickname", `{"nickname":"a"}`), 200, "")
 	if r.counters.unkept.Load() != 1 {

@@ -36,9 +36,9 @@ var (
 	problemNickname    = &problem{400, "bad_nickname", "The nickname must be at most 128 bytes of UTF-8.", 0}
 	problemCredential  = &problem{401, "invalid_credential", "The identity token was not accepted: check its issuer, audience and expiry.", 0}
 	problemIssuer      = &problem{503, "issuer_unavailable", "The keys of the identity provider cannot be fetched at the moment.", 10}
-	problemForbidden   = &problem{403, "forbidden", "A token of this app is needed in the Authorization header: log in first.", 0}
-	problemToken       = &problem{401, "unauthorized", "A token of this app is needed in the Authorization header: log in first.", 0}
-	problemSecret      = &problem{401, "unauthorized", "The app's secret, or a token of the app, is needed in the Authorization header.", 0}
+	problemForbidden   = &problem{403, "forbidden", "The Authorization header must contain a valid token for this app. Log in first.", 0}
+	problemToken       = &problem{401, "unauthorized", "The Authorization header must contain a valid token for this app. Log in first.", 0}
+	problemSecret      = &problem{401, "unauthorized", "The Authorization header must contain the app's secret or a valid token.", 0}
 	problemTooLarge    = &problem{413, "body_too_large", "The request body exceeds the limit of the endpoint or the app.", 0}
 	problemSlow        = &problem{408, "body_too_slow", "The request body arrived too slowly.", 0}
 	problemBody        = &problem{400, "body_cut", "The request body is truncated.", 0}

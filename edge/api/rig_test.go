@@ -78,7 +78,7 @@ func (a *testApps) HasSecret(app wire.AppID, s wire.Secret) bool {
 	return app == wire.AppIDOf(string(s))
 }
 
-// testLogins keeps logins by app and id.
+// testLogins keeps logins by app and ID.
 type testLogins map[[2]string]auth.Identity
 
 func (l testLogins) Put(app string, id auth.Identity) bool {
@@ -169,7 +169,7 @@ func newRig(t *testing.T, change func(*Config, *Deps)) *rig {
 	return r
 }
 
-// do sends one request; header is pairs of name and value.
+// do sends one request. header alternates between names and values.
 func (r *rig) do(method, path, body string, header ...string) *httptest.ResponseRecorder {
 	r.t.Helper()
 	var in io.Reader

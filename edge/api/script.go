@@ -52,7 +52,7 @@ func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 		if !ok {
 			return problemHost
 		}
-		if at.host == "localhost" { // browsers would try ::1 only, which some machines do not have
+		if at.host == "localhost" { // browsers would try only ::1, which some machines lack
 			at.host = "127.0.0.1"
 		}
 		info.URL, info.CertificateHash = fmt.Sprintf("https://%s:%d", at.host, at.port), hash

@@ -179,7 +179,7 @@ type Config struct {
 	MessagesPerSecond, BytesPerSecond int
 	// LiftLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
 	LiftLoopback bool
-	// Ping is how often a silent client is pinged. After two pings without an answer it is disconnected.
+	// Ping is the ping interval for a silent client. The server disconnects a client after two missed pings.
 	Ping time.Duration
 	// Stall is the timeout for a client that reads nothing while bytes are pending.
 	Stall time.Duration

@@ -61,7 +61,7 @@ const (
 	labelClient = "client" // the client sent a close frame
 	labelIdle   = "idle"   // the client missed two pings
 	labelSlow   = "slow"   // the client read too slowly
-	labelMemory = "memory" // the node's buffer memory was used up, and this client used the most
+	labelMemory = "memory" // the memory budget evicted the client
 	labelPanic  = "panic"
 	labelCustom = "own_code" // the backend used a custom close code
 )

@@ -11,7 +11,7 @@ type counters struct {
 	panics     atomic.Uint64
 	pings      atomic.Uint64
 	unreliable atomic.Uint64 // dropped unreliable messages to clients
-	late       atomic.Uint64 // unreliable messages from clients that came after a newer one
+	late       atomic.Uint64 // unreliable client messages that arrived out of order
 	paced      atomic.Uint64
 	sessions   ratelimit.Tally // open sessions, by transport
 	joined     ratelimit.Tally // by revision

@@ -250,7 +250,7 @@ func (hs *handshake) rejectAppFull() {
 	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
 }
 
-// identify checks a token that came in a message, and closes the client if it may not join.
+// identify verifies the token of a first message, and closes the client if it may not join.
 func (hs *handshake) identify(token []byte) (claims Verified, ok bool) {
 	claims, err := hs.srv.verify(token)
 	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {

@@ -24,8 +24,8 @@ import (
 // idleHTTP is how long a kept-alive HTTP connection may wait for its next request.
 const idleHTTP = time.Minute
 
-// http serves one connection of the HTTP port. It reads the head of the first request, and then upgrades the connection or gives
-// it to the HTTP server.
+// http serves one connection on the HTTP port. Depending on the first request, it upgrades the connection or passes it to
+// the HTTP server.
 func (hs *handshake) http(ctx context.Context) {
 	if !hs.resolveAddr(hs.srv.cfg.ProxyHTTP) {
 		return
@@ -213,7 +213,7 @@ func (h *handoff) Close() error {
 
 func (h *handoff) Addr() net.Addr { return &net.TCPAddr{} }
 
-// tlsKey is the key of the TLS state in the context of a request.
+// tlsKey is the context key of a request's TLS state.
 type tlsKey struct{}
 
 func (s *Server) newHTTPServer() *http.Server {

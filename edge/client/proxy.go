@@ -20,7 +20,7 @@ var errNoProxyHeader = errors.New("missing or malformed PROXY header")
 // the header has none, as in a health check.
 func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	var space [maxProxyLine]byte
-	b := space[:len(proxySignature2)] // no header is shorter
+	b := space[:len(proxySignature2)] // the minimum length of any header
 	if _, err := io.ReadFull(r, b); err != nil {
 		return netip.Addr{}, err
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// After Repeat the client sends its messages again from that number on. Frames that it had sent before are dropped.
+// After Repeat, the client resends from the requested number. The server drops the frames that were already in flight.
 func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	w := newFixture(t)
 	held := make(chan struct{})
@@ -78,8 +78,9 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	expect(wire.Ack, 5)
 }
 
-// Unreliable messages have numbers of their own. They may come between the fragments of a reliable one, and an old one is dropped.
-func TestUnreliableMessagesMakeNoHoles(t *testing.T) {
+// Unreliable messages are numbered separately, and may arrive between the fragments of a reliable message. The server drops
+// outdated ones.
+func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	w := newFixture(t)
 	nc := w.raw(w.tcp)
 	n := &nativeClient{t: t, r: nc}

@@ -49,7 +49,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 		c.transport = n
 	}
 	switch {
-	case hs.srv.appFull(app): // browsers hide the status of a refused upgrade from the page, so the client gets a code
+	case hs.srv.appFull(app): // browsers hide the status of a rejected upgrade, so send a close code
 		hs.rejectAppFull()
 	case isNative:
 	case echo: // Hathora clients measure latency at /ws
@@ -67,7 +67,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 	hs.join(ctx)
 }
 
-// urlToken checks the token of revision E, before the upgrade as server-sdk 1.1.0 does.
+// urlToken verifies the token of revision E. It runs before the upgrade, as in Hathora's server-sdk 1.1.0.
 func (hs *handshake) urlToken(query []byte) (claims Verified, ok bool) {
 	token, ok := urlToken(query)
 	if !ok || !hs.srv.cfg.URLTokens {

@@ -65,7 +65,7 @@ func TestRevisionA(t *testing.T) {
 	s := w.session()
 	s.out.Deliver([]byte("first"), false)
 	s.out.Flush()
-	c.expect(0x82, "first") // a join is not answered
+	c.expect(0x82, "first") // revision A does not confirm a join
 
 	c = w.dial("/" + testApp.String())
 	c.send(0x81, goodToken)
@@ -93,7 +93,7 @@ func TestRevisionsBAndC(t *testing.T) {
 		}
 		s.out.Deliver([]byte("first"), false)
 		s.out.Flush()
-		c.expect(0x82, "first") // and no acknowledgement before
+		c.expect(0x82, "first") // no acknowledgement precedes the message
 	}
 	c := w.dial("/" + testApp.String())
 	create := hathora.First{Revision: 'B', Token: []byte(goodToken), Create: true}

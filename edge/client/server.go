@@ -205,8 +205,8 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// admit registers a new connection, or closes it if the server stops. If there are too many unfinished handshakes, admit closes a
-// random one of them, so that idle connections cannot keep others out.
+// admit registers a new connection, or closes it during shutdown. Above MaxHalfOpen it evicts a random handshake, so idle
+// connections cannot lock out new clients.
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s}
 	hs.pc = pipe.NewConn(nc, pipe.Options{

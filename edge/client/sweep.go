@@ -70,9 +70,8 @@ func (w *wheel) advance(f func(*client)) {
 	}
 }
 
-// checkClient is called once per ping interval. It pings a silent client and disconnects it after two pings without an answer. It
-// also disconnects clients with an expired token and clients that read too slowly. A client whose reader is blocked does not count
-// as silent, because the node does not read it.
+// checkClient runs once per ping interval. It pings a silent client, and disconnects it after two missed pings. It also
+// disconnects slow clients and clients with an expired token. A client with a blocked reader is exempt from pings.
 func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
@@ -80,7 +79,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 		c.Heartbeat() // the client's own heartbeats are stuck behind its large message
 	}
 	if c.pc.Pending() > 0 {
-		c.Flush() // disconnects a client that reads too slowly, even if no new message comes
+		c.Flush() // disconnects a slow client even without new messages
 	}
 	if !c.readState.CompareAndSwap(readerActive, readerSilent) && c.readState.Load() == readerSilent {
 		s.handleSilence(c)
@@ -97,7 +96,7 @@ func (s *Server) handleSilence(c *client) {
 	if c.keepAliveOnly {
 		return
 	}
-	if c.pc.Pending() > 0 { // a ping would wait behind those bytes, and Stall and MaxDelay apply to them
+	if c.pc.Pending() > 0 { // Stall and MaxDelay already cover a client with pending bytes
 		c.missedPings = 0
 		return
 	}

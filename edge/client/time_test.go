@@ -84,7 +84,7 @@ func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
 	}
 	s.out.Deliver([]byte("x"), false)
 	s.out.Flush()
-	c.expect(0x82, "x") // and no ping before
+	c.expect(0x82, "x") // no ping precedes the message
 }
 
 func TestBlockedReaderIsNotPinged(t *testing.T) {
@@ -273,7 +273,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	_ = resp.Body.Close()
 	web.CloseIdleConnections()
 
-	w.joinD() // in the clear, on the same port
+	w.joinD() // without TLS, on the same port
 
 	tn := dial(w.tcp)
 	_, _ = tn.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
@@ -327,7 +327,7 @@ func TestNewRejectsInvalidServerConfig(t *testing.T) {
 
 func testCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
-	https := httptest.NewTLSServer(nil) // for its certificate
+	https := httptest.NewTLSServer(nil) // provides a certificate
 	https.Close()
 	pool := x509.NewCertPool()
 	pool.AddCert(https.Certificate())

@@ -29,7 +29,7 @@ type network struct {
 	secure *tls.Config // if set, the nodes use TLS over a pipe.Conn
 }
 
-// node is one node's Links, and the streams that others opened to it.
+// node holds one node's Links and its accepted streams.
 type node struct {
 	*Links
 	incoming chan *stream
@@ -141,7 +141,7 @@ func (w *network) serve(ctx context.Context, n *node, nc net.Conn) {
 
 // encrypt makes the nodes use TLS.
 func (w *network) encrypt() {
-	https := httptest.NewTLSServer(nil) // for its certificate
+	https := httptest.NewTLSServer(nil) // provides a certificate
 	https.Close()
 	w.secure = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
 }

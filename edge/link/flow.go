@@ -69,8 +69,7 @@ func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, rece
 	}
 }
 
-// linkOf returns the link of a backend. Backend ids are log indexes and often follow a pattern (all odd, for example), so
-// linkOf hashes them.
+// linkOf returns the link of a backend. It hashes the ID, because IDs are log indexes and often follow a pattern.
 func (l *Links) linkOf(backend wire.BackendID) int {
 	h := uint64(backend)
 	for range 2 {
@@ -79,8 +78,7 @@ func (l *Links) linkOf(backend wire.BackendID) int {
 	return int((h ^ h>>32) % uint64(l.cfg.Links))
 }
 
-// Notify sends a notice on the link of a backend. It arrives after everything that was sent before on flows to the backend, and
-// before everything that is sent later.
+// Notify sends a notice on the link of a backend. The notice arrives in order with the frames of that backend's flows.
 func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) error {
 	if len(body) > MaxNotice {
 		return fmt.Errorf("link: notice of %d bytes exceeds the limit of %d", len(body), MaxNotice)

@@ -554,7 +554,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	t.Logf("%+v", e.Peers()[0])
 }
 
-// Backend ids may all be odd, or all multiples of some number.
+// Backend IDs may all be odd, or all multiples of some number.
 func TestPatternedBackendIDsSpreadOverLinks(t *testing.T) {
 	l, _ := unstartedLink(t, refuseAll, nil)
 	for step := 1; step <= 64; step++ {

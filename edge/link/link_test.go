@@ -96,7 +96,7 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 				from.fail(err)
-				for range window { // so that the sender ends
+				for range window { // unblocks the sender
 				}
 			}
 			t.Logf("%s: %d records", name, records)
@@ -294,7 +294,7 @@ func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 	go func() { _, _ = io.Copy(io.Discard, out) }() // ends with the stream
 	for name, bad := range map[string][]byte{
 		"unknown kind": {9, 0, 0, 0}, "16 MiB of data": {kindData, 255, 255, 255}, "data of no length": {kindData, 0, 0, 0},
-		"a long ack": {kindAck, 0, 0, 9}, "an ack of what was never sent": appendAck(nil, 1<<40),
+		"a long ack": {kindAck, 0, 0, 9}, "an ack of unsent bytes": appendAck(nil, 1<<40),
 	} {
 		before := a.refused.Load()
 		c := in.current()

@@ -48,7 +48,7 @@ func Default() Config {
 func (c *Config) Validate() error {
 	switch {
 	case c.Links < 1 || c.Links > 255:
-		return fmt.Errorf("link: %d links, want 1 to 255", c.Links)
+		return fmt.Errorf("link: Links must be between 1 and 255, got %d", c.Links)
 	case c.Ring < maxRecord || c.AckBytes < 1 || c.AckBytes > c.Ring/2:
 		return errors.New("link: Ring must be at least 256 KiB, and AckBytes between 1 and half of Ring")
 	case c.AckDelay <= 0 || c.Heartbeat <= 0 || c.Redial <= 0 || c.MaxRedial < c.Redial || c.Handshake <= 0 || c.Orphan <= 0:
@@ -66,8 +66,8 @@ type Deps struct {
 	// Dial connects to the link port of another node and verifies the node's identity. If the connection has layers, such as
 	// TLS, the lowest one should be a pipe.Conn.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// Accept returns the Receiver for a flow that another node has opened to a backend here, or nil to refuse it. It is
-	// called from the goroutine that reads the link, and must not block.
+	// Accept returns the Receiver for a peer's new flow, or nil to reject the flow. It runs on the link's reader and must
+	// not block.
 	Accept func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow *Flow) Receiver
 	// Notified, if set, handles a notice from a peer. The link's reader calls it in order with the frames. It must not
 	// retain body.

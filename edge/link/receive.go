@@ -154,7 +154,7 @@ func recordLength(b []byte) (kind byte, n int, err error) {
 	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
 		return kind, n, nil
 	}
-	return 0, 0, fmt.Errorf("record of kind %d with %d bytes: %w", kind, n, errProtocol)
+	return 0, 0, fmt.Errorf("invalid record of kind %d with %d bytes: %w", kind, n, errProtocol)
 }
 
 // fill returns the unread bytes of a connection, at least n of them. Before it waits for input, it lets the flows flush.
@@ -235,7 +235,7 @@ func itemLength(b []byte) (kind byte, n int, err error) {
 		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice:
 		return kind, n, nil
 	}
-	return 0, 0, fmt.Errorf("item of kind %d with %d bytes: %w", kind, n, errProtocol)
+	return 0, 0, fmt.Errorf("invalid item of kind %d with %d bytes: %w", kind, n, errProtocol)
 }
 
 func (l *link) handleItem(kind byte, id uint32, body []byte) error {

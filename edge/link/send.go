@@ -123,8 +123,8 @@ func (s *stream) queue(head, p []byte) error {
 	return nil
 }
 
-// pendingLocked returns the unsent bytes, or the unacknowledged bytes beyond half of the ring if those are more. A sender
-// that keeps this value low never causes ErrOverflow.
+// pendingLocked returns the larger of the unsent bytes and the unacknowledged bytes beyond half of the ring. A sender that
+// keeps this value low never causes ErrOverflow.
 func (s *stream) pendingLocked() int {
 	return max(int(s.out.end-max(s.sent, s.out.acked)), s.out.len()-s.links.cfg.Ring/2)
 }
@@ -275,7 +275,7 @@ type ring struct {
 	pinged  bool      // an immediate acknowledgement was requested
 }
 
-// sampleEvery is the number of writes per sample: reading the clock for each write would cost too much.
+// sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.
 const sampleEvery = 64
 
 const minRingSize = 16 << 10

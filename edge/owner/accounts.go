@@ -23,13 +23,13 @@ const (
 
 // Accounts keeps one account of users per room and backend process. It is safe for concurrent use.
 //
-// A legacy backend keeps a user until it receives UNSUBSCRIBE, even across reconnects. An account therefore counts each user's
-// sessions, and records a leave when the last one ends. One rule covers all failures: the node sends a leave to every new tunnel
-// of the process, until one tunnel has worked for confirmDelay. A new session of the user cancels the leave.
+// A legacy backend keeps a user until it receives UNSUBSCRIBE, even across reconnects. An account therefore counts each
+// user's sessions, and records a leave when the last one ends. The node sends the leave to every new tunnel of the process,
+// until one tunnel has worked for confirmDelay. A new session of the user cancels the leave.
 //
 // A native backend tracks sessions itself. Its accounts hold only the sessions that ended while it was unreachable.
 //
-// The client's node keeps an account as well as the owner node, so a leave survives the failure of either.
+// Both the client's node and the owner node keep an account, so a leave survives the failure of either.
 type Accounts struct {
 	owner *Owner
 

@@ -134,7 +134,7 @@ func (h *Host) End() {
 	}
 }
 
-// AddAudience makes the host pass broadcasts and messages for users to a.
+// AddAudience subscribes an audience to the room's broadcasts and per-user messages.
 func (h *Host) AddAudience(a Audience) { h.audiences = append(h.audiences, a) }
 
 // RemoveAudience undoes AddAudience.

@@ -36,7 +36,7 @@ const (
 	memberClosed
 )
 
-// Member is a session as the owner node sees it. It implements room.Channel. All methods require the room's lock.
+// Member is the owner node's state of one session. It implements room.Channel. All methods require the room's lock.
 type Member struct {
 	info   *tunnel.Session
 	client Client

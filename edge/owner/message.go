@@ -7,7 +7,7 @@ import (
 
 // This file is the message path in both directions. It does not allocate per message.
 
-// An Audience stands for a room's members on one other node, so that a message crosses to that node only once. Callers hold the
+// An Audience represents a room's members on one peer, so that each message is sent to that peer only once. Callers hold the
 // room's lock.
 type Audience interface {
 	// ToUser queues a message for a user, and reports whether the user has a session in the audience.

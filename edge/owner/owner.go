@@ -2,7 +2,7 @@
 //
 // It accepts and registers tunnels, runs the grace of a broken tunnel, and confirms or removes the rows of its backends' rooms.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
-// [Accounts] makes sure that a backend learns of every user who leaves.
+// [Accounts] ensures that a backend is notified of every leave.
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].

@@ -133,7 +133,8 @@ func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	})
 }
 
-// CloseUser kicks all sessions of a user. If the row is tentative, the legacy backend means that it did not find the room.
+// CloseUser kicks all sessions of a user. For a tentative row, the frame means that the legacy backend did not find the
+// room.
 func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	h := t.backend.host(id)
 	if h == nil {

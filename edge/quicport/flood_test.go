@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Some of the packets are larger than any that QUIC sends. To QUIC, others look like stateless resets.
+// The flood includes oversized packets and packets that resemble stateless resets.
 func TestRandomPacketsDisturbNothing(t *testing.T) {
 	n, c := serve(t, nil), newClient(t)
 	_, stream := c.connect(n)

@@ -20,11 +20,11 @@ var errFull = errors.New("too many unfinished handshakes")
 type halfOpen struct {
 	mu   sync.Mutex
 	all  int
-	from map[netip.Prefix]int // by both networks of an address
+	from map[netip.Prefix]int // keyed by both prefixes that networks returns
 }
 
-// unproved stands for all addresses that clients have not proved, because such an address may be forged.
-var unproved = netip.IPv4Unspecified()
+// unvalidated is the shared key of all unvalidated addresses, which may be forged.
+var unvalidated = netip.IPv4Unspecified()
 
 // networks returns the network of one client, and the wider network around it. One IPv6 subscriber often has 256 /64 networks.
 func networks(a netip.Addr) (narrow, wide netip.Prefix) {
@@ -76,31 +76,31 @@ type counters struct {
 	dropped atomic.Uint64 // datagrams to clients
 }
 
-// needsRetry reports whether a client has to prove its address first.
+// needsRetry reports whether a client must validate its address with a Retry packet.
 func (p *Port) needsRetry(net.Addr) bool {
-	if !p.half.full(unproved, p.cfg.MaxHalfOpen) && p.rate.Allow() {
+	if !p.half.full(unvalidated, p.cfg.MaxHalfOpen) && p.rate.Allow() {
 		return false
 	}
 	p.count.retries.Add(1)
 	return true
 }
 
-// pendingConn is a connection before its client has opened a stream. It is a value in the connection's context.
+// pendingConn tracks a connection until its client opens a stream. It is stored in the connection's context.
 type pendingConn struct {
-	release func()      // ends its handshake for MaxHalfOpen
-	timeout *time.Timer // closes it
+	release func()      // frees the connection's MaxHalfOpen slot
+	timeout *time.Timer // closes the connection
 	count   *counters
 }
 
-type arrivalKey struct{}
+type pendingConnKey struct{}
 
-func arrivalOf(conn *quic.Conn) *pendingConn {
-	return conn.Context().Value(arrivalKey{}).(*pendingConn)
+func pendingConnOf(conn *quic.Conn) *pendingConn {
+	return conn.Context().Value(pendingConnKey{}).(*pendingConn)
 }
 
 // admit counts an unfinished handshake, or refuses the connection if there are too many. ctx ends with the connection.
 func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
-	from := unproved
+	from := unvalidated
 	if info.AddrVerified {
 		from = ratelimit.Addr(info.RemoteAddr)
 	}
@@ -110,7 +110,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 	}
 	done := func() { p.half.leave(from) }
 	failed := context.AfterFunc(ctx, done)
-	return context.WithValue(ctx, arrivalKey{}, &pendingConn{count: &p.count, release: func() {
+	return context.WithValue(ctx, pendingConnKey{}, &pendingConn{count: &p.count, release: func() {
 		if failed() {
 			done()
 		}
@@ -119,7 +119,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 
 // await closes the connection unless Opened is called before the timeout.
 func (p *Port) await(conn *quic.Conn) {
-	arrivalOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
+	pendingConnOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
 		p.count.silent.Add(1)
 		_ = conn.CloseWithError(codeSilent, "no stream was opened")
 	})
@@ -128,7 +128,7 @@ func (p *Port) await(conn *quic.Conn) {
 // Opened marks the handshake as complete when the client opens its stream. It returns false after the timeout or a previous
 // call.
 func Opened(conn *quic.Conn) bool {
-	a := arrivalOf(conn)
+	a := pendingConnOf(conn)
 	a.release()
 	return a.timeout.Stop()
 }

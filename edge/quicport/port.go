@@ -22,29 +22,29 @@ const Native = "trunkline/1"
 
 // Application error codes with which the node closes a QUIC connection.
 const (
-	codeDone   = 0 // the session has ended; the client got a Close frame if there is a reason
-	codeSilent = 1 // the client has opened no stream in time
+	codeDone   = 0 // the session has ended; a Close frame carries the reason, if any
+	codeSilent = 1 // the client did not open a stream in time
 )
 
-// Config has the keys and limits of a Port.
+// Config holds the keys and limits of a Port.
 type Config struct {
-	// TokenKey and ResetKey are the same at every node of the cluster.
+	// TokenKey and ResetKey protect address tokens and stateless resets. They must be the same on every node.
 	TokenKey, ResetKey [32]byte
 	// Node is the name of this node.
 	Node string
-	// Handshake is the time limit of a TLS handshake, and of the client's first stream after it.
+	// Handshake is the timeout for the TLS handshake. It applies again to the client's first stream.
 	Handshake time.Duration
-	// Idle is how long a connection may be silent.
+	// Idle is the idle timeout of a connection.
 	Idle time.Duration
-	// MaxHalfOpen limits the connections with an unfinished handshake. One address has at most a third of them, and one network half.
+	// MaxHalfOpen limits the unfinished handshakes. One address may use a third of the limit, and one network may use half.
 	MaxHalfOpen int
-	// Unverified is how many clients per second may connect without proving their address first.
+	// Unverified is the number of clients per second that may connect without address validation.
 	Unverified int
-	// Window is how many bytes of a client may wait to be read.
+	// Window is the receive window per client, in bytes.
 	Window int
 }
 
-// Default returns the values of docs/limits.md, without keys.
+// Default returns the default configuration, without keys.
 func Default() Config {
 	return Config{
 		Handshake:   10 * time.Second,
@@ -57,11 +57,11 @@ func Default() Config {
 
 // Deps holds the dependencies of a Port.
 type Deps struct {
-	// TLS is cloned. Its protocols are replaced by those of the port.
+	// TLS is the server's TLS configuration. The port clones it and sets its own ALPN protocols.
 	TLS *tls.Config
-	// Native serves a native client until its session has ended. It has to close the stream.
+	// Native serves a native client until its session ends. It must close the stream.
 	Native func(ctx context.Context, s *Stream)
-	// Others serve connections by their ALPN.
+	// Others maps further ALPN protocols to their handlers.
 	Others map[string]Handler
 }
 
@@ -85,7 +85,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 	case d.TLS == nil || d.Native == nil:
 		return nil, errors.New("a QUIC port needs a TLS configuration and a handler for native clients")
 	case cfg.Handshake <= 0 || cfg.Idle <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Unverified < 0 || cfg.Window <= 0:
-		return nil, errors.New("the limits of the QUIC port must be positive")
+		return nil, errors.New("QUIC port limits must be positive")
 	}
 	// A post-quantum ClientHello fills two packets, and the limiter counts both.
 	p := &Port{cfg: cfg, d: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.Unverified), 2*cfg.Unverified)}
@@ -98,13 +98,14 @@ func New(cfg Config, d Deps) (*Port, error) {
 	slices.Sort(p.tls.NextProtos[1:])
 	window := uint64(cfg.Window)
 	p.quic = &quic.Config{
-		HandshakeIdleTimeout: cfg.Handshake / 2, // quic-go gives up after twice this time, or after this time without a packet
+		HandshakeIdleTimeout: cfg.Handshake / 2, // quic-go allows twice this time for the whole handshake
 		MaxIdleTimeout:       cfg.Idle,
 
 		InitialStreamReceiveWindow: min(window, 64<<10), InitialConnectionReceiveWindow: min(window, 96<<10),
 		MaxStreamReceiveWindow: window, MaxConnectionReceiveWindow: window,
 		MaxIncomingStreams: 4, MaxIncomingUniStreams: 4,
-		// A WebTransport stream counts also after its end, because webtransport-go may keep it. HTTP/3 releases its own streams.
+		// A finished WebTransport stream still counts against the limit, because webtransport-go may retain it. HTTP/3
+		// releases its own streams.
 		RequireStreamCreditRelease: true,
 
 		EnableDatagrams: true, EnableStreamResetPartialDelivery: true, // browsers require both for WebTransport

@@ -79,8 +79,8 @@ func TestFurtherStreamsAreFewAndDisturbNothing(t *testing.T) {
 	c.echo(first, "still here")
 }
 
-// A node must not send much to an address that may be forged.
-func TestNodeSendsAtMostThreeTimesWhatAnUnprovedAddressSent(t *testing.T) {
+// A node must not amplify traffic to an unvalidated address.
+func TestAmplificationIsAtMostThreefold(t *testing.T) {
 	for name, unverified := range map[string]int{"handshake": 1000, "retry": 0} {
 		t.Run(name, func(t *testing.T) {
 			n := serve(t, func(cfg *Config, _ *Deps) { cfg.Unverified, cfg.Handshake = unverified, time.Second })
@@ -129,7 +129,7 @@ func TestUnfinishedHandshakesKeepNoClientWithTheSameAddressOut(t *testing.T) {
 	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 4, time.Minute })
 	for range 4 {
 		out, _ := greet(t, n)
-		if _, err := out.Read(make([]byte, 2000)); err != nil { // the node has begun the handshake, or wants a proof
+		if _, err := out.Read(make([]byte, 2000)); err != nil { // the node has started the handshake or sent a Retry
 			t.Fatal(err)
 		}
 	}
@@ -154,7 +154,7 @@ func TestUnfinishedHandshakesOfOneAddressKeepNoOtherOut(t *testing.T) {
 	c.connect(n)
 }
 
-func TestUnfinishedHandshakesOfAHomeKeepNoOtherOut(t *testing.T) {
+func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
 	h, home := halfOpen{from: make(map[netip.Prefix]int)}, netip.MustParseAddr("2001:db8::1").As16()
 	for i := range 256 {
 		home[7] = byte(i)
@@ -175,7 +175,7 @@ func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	c := newClient(t)
 	conn, _ := c.connect(first)
 	if first.count.retries.Load() == 0 || conn.ConnectionState().TLS.DidResume {
-		t.Error("the first node has believed a stranger")
+		t.Error("the first node skipped address validation for a new client")
 	}
 	conn, _ = c.connect(second)
 	if n := second.count.retries.Load(); n != 0 {

@@ -21,7 +21,7 @@ func (w *watched) WriteTo(b []byte, to net.Addr) (int, error) {
 	return w.UDPConn.WriteTo(b, to)
 }
 
-// A node resets connections that it does not know. An attacker that sees a packet must not get the reset of a living connection that way.
+// A node resets unknown connections. Replaying a packet to another node must not yield a valid reset for a live connection.
 func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
 	first := serve(t, func(cfg *Config, _ *Deps) { cfg.Node = "first" })
 	second := serve(t, func(cfg *Config, _ *Deps) { cfg.Node = "second" })
@@ -31,7 +31,7 @@ func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
 	for socket.seen.Load() == nil {
 		c.echo(stream, "hello")
 	}
-	packet := append(*socket.seen.Load(), make([]byte, 100)...) // a short one gets no reset
+	packet := append(*socket.seen.Load(), make([]byte, 100)...) // a short packet triggers no reset
 	observer, b := udpSocket(t), make([]byte, 2000)
 	if _, err := observer.WriteTo(packet, second.addr); err != nil {
 		t.Fatal(err)

@@ -19,14 +19,14 @@ type Stream struct {
 	byteStream
 	conn      *quic.Conn
 	datagrams datagrams
-	dropped   *atomic.Uint64 // counts datagrams
+	dropped   *atomic.Uint64 // counts dropped datagrams
 
 	mu      sync.Mutex
 	waiting [][]byte // datagrams, oldest first
-	sending bool     // a goroutine is sending them
+	sending bool     // the send goroutine is running
 }
 
-// byteStream is a bidirectional stream. Close ends the direction to the client, after the bytes that were written.
+// byteStream is a bidirectional stream. Close half-closes it after the written bytes.
 type byteStream interface {
 	io.ReadWriteCloser
 	SetDeadline(t time.Time) error
@@ -42,10 +42,10 @@ type datagrams interface {
 
 // NewStream returns the Stream of a connection that a Port has accepted.
 func NewStream(conn *quic.Conn, s byteStream, d datagrams) *Stream {
-	return &Stream{byteStream: s, conn: conn, datagrams: d, dropped: &arrivalOf(conn).count.dropped}
+	return &Stream{byteStream: s, conn: conn, datagrams: d, dropped: &pendingConnOf(conn).count.dropped}
 }
 
-// maxWaiting is how many datagrams may wait for a client.
+// maxWaiting is the capacity of a client's datagram send queue.
 const maxWaiting = 64
 
 // LocalAddr returns the node's address.
@@ -57,7 +57,7 @@ func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 // RTT returns the average round trip.
 func (s *Stream) RTT() time.Duration { return s.conn.ConnectionStats().SmoothedRTT }
 
-// CloseWrite ends the stream to the client, after the bytes that were written.
+// CloseWrite half-closes the stream after the written bytes.
 func (s *Stream) CloseWrite() error { return s.byteStream.Close() }
 
 // Close ends the connection at once.
@@ -94,7 +94,7 @@ func (s *Stream) SendDatagram(b []byte) {
 	}
 }
 
-// send sends datagrams until none is waiting. quic-go blocks it while the client's path is congested.
+// send drains the datagram queue. It blocks while the client's path is congested.
 func (s *Stream) send() {
 	for {
 		s.mu.Lock()

@@ -80,7 +80,7 @@ func (s *Session) reopen(previous Row) {
 	}
 }
 
-// Repeat asks the client to resend its messages from number first on. It closes a client that cannot.
+// Repeat asks the client to resend its messages, starting at first. It closes a client that cannot resend.
 func (s *Session) Repeat(first uint64) {
 	if !s.sdk {
 		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())

@@ -188,7 +188,7 @@ func (r *Room) Unfreeze(refusal *client.Refusal) {
 // HasClients reports whether any client of this node has joined the room or waits to join it.
 func (r *Room) HasClients() bool { return len(r.sessions)+len(r.joining) > 0 }
 
-// LearnName takes the room's name from an encoded wire.JoinBody, unless the room already has one.
+// LearnName sets the room's name from an encoded wire.JoinBody, unless the room already has one.
 func (r *Room) LearnName(join []byte) {
 	var body wire.JoinBody
 	if r.name == "" && body.Decode(join) == nil {

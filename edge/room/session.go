@@ -36,7 +36,7 @@ type Session struct {
 	delivery
 
 	// Only the client's reader uses these fields.
-	unflushed Flusher // has received messages since the last Flush
+	unflushed Flusher // the connection that the next Flush must write to
 	ackDue    uint64  // the message to acknowledge on behalf of a legacy backend, or 0
 }
 

@@ -1,5 +1,5 @@
-// Package udpport is the port of native clients that have UDP and no QUIC, such as game engines. Every connection carries one reliable
-// stream with the native protocol, as TCP does, and single datagrams with unreliable messages.
+// Package udpport serves native clients that have UDP but lack QUIC, such as game engines. Each connection carries the
+// native protocol on one reliable stream, and unreliable messages as single datagrams.
 //
 // # Datagrams
 //
@@ -25,8 +25,8 @@
 //
 // # Without DTLS
 //
-// With Config.Plain, nothing is encrypted, and each datagram has 8 more bytes at its beginning: the id of the connection. A client first
-// sends 8 zero bytes. The node returns an id that is valid for the client's address only, and stores nothing. If a client
+// With Config.Plain, nothing is encrypted, and each datagram has 8 more bytes at its beginning: the ID of the connection. A client first
+// sends 8 zero bytes. The node returns an ID that is valid for the client's address only, and stores nothing. If a client
 // changes its address, it has to connect again.
 //
 // # Limits

@@ -14,7 +14,8 @@ const (
 	// recordHead is the size of a record header: type u8, version u16, epoch u16, number u48, size u16. A connection ID
 	// precedes the size.
 	recordHead = 13
-	// typeHandshake is the type of handshake records, and typeWithID that of records with a connection id. Their real type is encrypted.
+	// These are the content types of handshake records and of records with a connection ID. A record with an ID encrypts its
+	// real type.
 	typeHandshake, typeWithID = 22, 25
 	// maxHandshake limits the record numbers of a handshake in one epoch. A handshake needs about ten, plus retransmissions.
 	maxHandshake = 64
@@ -55,19 +56,19 @@ func lateHandshake(b []byte) bool {
 // late reports whether a record number is too high for a handshake. It ignores the first 16 bits, which are the epoch.
 func late(number uint64) bool { return number<<16>>16 >= maxHandshake }
 
-// offered has the cipher suites for clients.
+// offered lists the cipher suites that clients may use.
 var offered = []ciphersuite.ID{
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, ciphersuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// suites has the library's cipher suites. Its options add suites, and replace none.
+// suites is the DTLS library's table of cipher suites. The library's options cannot replace a built-in suite.
 //
 //go:linkname suites github.com/pion/dtls/v4/internal/ciphersuite.builtinCipherSuites
 var suites map[ciphersuite.ID]ciphersuite.Suite
 
-// filterSuites wraps the suites for clients. It panics if a version of the library has them elsewhere.
+// filterSuites wraps each offered suite in a filteredSuite. It panics if a library update has moved the table.
 var filterSuites = sync.OnceFunc(func() {
 	for _, id := range offered {
 		suites[id] = filteredSuite{suites[id].(ciphersuite.ConnectionSuite)}
@@ -79,13 +80,13 @@ type filteredSuite struct{ ciphersuite.ConnectionSuite }
 
 func (s filteredSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ciphersuite.Protection, error) {
 	p, err := s.ConnectionSuite.NewConnectionProtection(keys)
-	return screenedRecords{p}, err
+	return filteredRecords{p}, err
 }
 
-type screenedRecords struct{ ciphersuite.Protection }
+type filteredRecords struct{ ciphersuite.Protection }
 
-// Open decrypts a record. The library drops those that it cannot open.
-func (s screenedRecords) Open(r ciphersuite.Record, sealed []byte) ([]byte, error) {
+// Open decrypts a record. After an error, the library drops the record.
+func (s filteredRecords) Open(r ciphersuite.Record, sealed []byte) ([]byte, error) {
 	b, err := s.Protection.Open(r, sealed)
 	if err == nil && late(r.RecordNumber()) && hidesHandshake(r, b) {
 		return nil, ciphersuite.ErrAuthenticationFailed
@@ -93,11 +94,12 @@ func (s screenedRecords) Open(r ciphersuite.Record, sealed []byte) ([]byte, erro
 	return b, err
 }
 
-// hidesHandshake reports whether a record has a connection id and is part of a handshake. Then its type follows the content, and zeros may follow.
+// hidesHandshake reports whether a record with a connection ID is a handshake record. The real type is its last nonzero
+// byte.
 func hidesHandshake(r ciphersuite.Record, b []byte) bool {
 	if !bytes.HasSuffix(bytes.TrimRight(b, "\x00"), []byte{typeHandshake}) {
 		return false
 	}
-	head, err := r.AuthenticationData(len(b)) // allocates
+	head, err := r.AuthenticationData(len(b)) // this call allocates
 	return err != nil || head[8] == typeWithID
 }

@@ -13,7 +13,7 @@ import (
 // typeCertificate is a handshake message type that differs from all datagram kinds.
 const typeCertificate = 11
 
-// handshakeMessage returns a whole message. The client would send it later than the last one.
+// handshakeMessage returns a complete handshake message with a future sequence number.
 func handshakeMessage(number uint16) []byte {
 	const size = 1300
 	whole := []byte{size >> 16, size >> 8, size & 0xff}
@@ -36,7 +36,7 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-// The library keeps handshake messages until those before them have come, also for an established connection.
+// The library buffers out-of-order handshake messages, even on an established connection.
 func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 	for name, write := range map[string]func(conn net.Conn, socket net.PacketConn, to net.Addr, i int) error{
 		"from its address": func(_ net.Conn, socket net.PacketConn, to net.Addr, i int) error {
@@ -69,7 +69,7 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 			if took := heap() - before; took > 500<<10 {
 				t.Errorf("the node keeps %d KiB for one client", took>>10)
 			}
-			echo(t, s, "after"+string(rune(typeHandshake))) // a record that ends like one of a handshake
+			echo(t, s, "after"+string(rune(typeHandshake))) // the last byte mimics a handshake record
 		})
 	}
 }
@@ -112,7 +112,7 @@ type lyingRecords struct{ ciphersuite.Protection }
 func (l lyingRecords) Seal(r ciphersuite.Record, b []byte) ([]byte, error) {
 	if b[0] == typeCertificate {
 		b = bytes.Clone(b)
-		b[len(b)-1] = typeHandshake // behind the content, where the record has a connection id
+		b[len(b)-1] = typeHandshake // with a connection ID, the type follows the content
 	}
 	return l.Protection.Seal(r, b)
 }

@@ -27,7 +27,7 @@ type node struct {
 
 func serve(t *testing.T, change func(*Config)) *node {
 	t.Helper()
-	https := httptest.NewTLSServer(nil) // for its certificate
+	https := httptest.NewTLSServer(nil) // provides a certificate
 	https.Close()
 	n, cfg := &node{streams: make(chan *Stream, 10)}, Default()
 	if change != nil {
@@ -72,7 +72,7 @@ func udpSocket(t *testing.T) *net.UDPConn {
 	return socket
 }
 
-// connect does a DTLS handshake with addr, which leads to a node.
+// connect performs a DTLS handshake with the node at addr.
 func connect(t *testing.T, addr net.Addr, more ...dtls.ClientOption) (*Stream, error) {
 	t.Helper()
 	conn, err := dial(t, udpSocket(t), addr, more...)
@@ -127,7 +127,7 @@ func echo(t *testing.T, s *Stream, message string) {
 	}
 }
 
-// plainDial returns the datagrams of a client without DTLS, which asks for an id first.
+// plainDial requests a connection ID, and returns a datagram connection without DTLS.
 func plainDial(t *testing.T, n *node) *plainClient {
 	t.Helper()
 	nc, err := net.DialUDP("udp", nil, n.addr)

@@ -23,9 +23,9 @@ type packet struct {
 	at time.Time
 }
 
-// end is one end of a path in memory. It loses, delays and repeats datagrams by a seed.
+// end is one end of an in-memory network path. It drops, delays and duplicates datagrams pseudo-randomly.
 type end struct {
-	net.Conn // nil
+	net.Conn // nil, so unexpected calls panic
 	mu       sync.Mutex
 	random   *rand.Rand
 	in, out  chan packet
@@ -33,7 +33,7 @@ type end struct {
 	delay    time.Duration
 	jitter   time.Duration
 	lossy    float64
-	takes    func(datagram []byte) []byte // nil: all
+	takes    func(datagram []byte) []byte // optional filter for datagrams
 }
 
 // path returns both ends, each with a latency of 20 ms.

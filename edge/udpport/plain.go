@@ -13,13 +13,13 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// idSize is the size of a connection's id, with and without DTLS.
+// idSize is the size of a connection's ID, with and without DTLS.
 const idSize = 8
 
 // plainListener accepts clients without DTLS. One goroutine reads the socket until it is closed.
 type plainListener struct {
 	net.PacketConn
-	key    [32]byte // of the ids
+	key    [32]byte // authenticates connection IDs
 	accept chan *plainConn
 	done   chan struct{} // closed by Close
 	once   sync.Once
@@ -75,13 +75,13 @@ func (l *plainListener) read() {
 		if c := l.find(id, from, b[idSize:n]); c != nil {
 			select {
 			case c.in <- append(pipe.TakeBuffer(n), b[idSize:n]...):
-			default: // the client sends faster than it is read
+			default: // drop the datagram if the queue is full
 			}
 		}
 	}
 }
 
-// idFor returns an id that is valid for one address.
+// idFor returns an ID that is valid for one address.
 func (l *plainListener) idFor(addr net.Addr, nonce uint32) uint64 {
 	mac := hmac.New(sha256.New, l.key[:])
 	_ = binary.Write(mac, binary.BigEndian, nonce)
@@ -97,7 +97,7 @@ func (l *plainListener) find(id uint64, from net.Addr, datagram []byte) *plainCo
 	if c != nil && c.addr.String() == from.String() {
 		return c
 	}
-	if c != nil || l.idFor(from, uint32(id>>32)) != id || !begins(datagram) {
+	if c != nil || l.idFor(from, uint32(id>>32)) != id || !startsStream(datagram) {
 		return nil
 	}
 	c = &plainConn{l: l, id: id, addr: from, in: make(chan []byte, maxWaiting), done: make(chan struct{})}
@@ -111,8 +111,8 @@ func (l *plainListener) find(id uint64, from net.Addr, datagram []byte) *plainCo
 	return c
 }
 
-// begins reports whether a datagram has the first bytes of a stream.
-func begins(b []byte) bool {
+// startsStream reports whether a datagram has the first bytes of a stream.
+func startsStream(b []byte) bool {
 	return len(b) > headSize && b[0] == kindStream && binary.BigEndian.Uint64(b[9:]) == 0
 }
 
@@ -121,7 +121,7 @@ type plainConn struct {
 	l    *plainListener
 	id   uint64
 	addr net.Addr
-	in   chan []byte // pooled
+	in   chan []byte // received datagrams, in pooled buffers
 	done chan struct{}
 	once sync.Once
 }

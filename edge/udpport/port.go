@@ -22,19 +22,19 @@ import (
 // Native is the ALPN of the native protocol.
 const Native = "trunkline/1"
 
-// Config has the mode and the limits of a Port.
+// Config holds the mode and limits of a Port.
 type Config struct {
-	// Plain accepts clients without DTLS instead of those with it.
+	// Plain disables DTLS.
 	Plain bool
-	// Handshake is the time limit of a DTLS handshake.
+	// Handshake is the timeout for a DTLS handshake.
 	Handshake time.Duration
-	// MaxHalfOpen limits the unfinished handshakes. Above the limit, one of them ends.
+	// MaxHalfOpen limits the unfinished handshakes. Above the limit, the port evicts a random one.
 	MaxHalfOpen int
 	// Stall is how long the node waits for an acknowledgement before it closes the connection.
 	Stall time.Duration
 }
 
-// Default returns the values of docs/limits.md.
+// Default returns the default configuration.
 func Default() Config {
 	return Config{Handshake: 10 * time.Second, MaxHalfOpen: 1_000, Stall: 10 * time.Second}
 }
@@ -63,7 +63,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 	case d.Native == nil || d.Certificate == nil && !cfg.Plain:
 		return nil, errors.New("a UDP port needs a certificate and a handler for native clients")
 	case cfg.Handshake <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Stall <= 0:
-		return nil, errors.New("the limits of the UDP port must be positive")
+		return nil, errors.New("UDP port limits must be positive")
 	}
 	boundQueues()
 	filterSuites()
@@ -73,7 +73,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 // boundQueues limits each connection's packet queue. The DTLS library has no option for this, and its default is unbounded.
 var boundQueues = sync.OnceFunc(func() { dtlsnet.PacketBufferRingbufferSize = maxWaiting })
 
-// maxWaiting is how many datagrams of a client may wait to be read.
+// maxWaiting is the capacity of a client's receive queue, in datagrams.
 const maxWaiting = 128
 
 // Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
@@ -110,7 +110,7 @@ func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 		dtls.WithGetCertificate(func(hello *dtls.ClientHelloInfo) (*tls.Certificate, error) {
 			return p.d.Certificate(asTLS(hello, socket))
 		}),
-		// With DTLS 1.3 the library writes in a goroutine that may wait for the reader, and the reader writes.
+		// DTLS 1.3 could deadlock. The library's writer may wait for the reader, which also writes.
 		dtls.WithMaxVersion(protocol.Version1_2),
 		dtls.WithCipherSuites(offered...),
 		dtls.WithSupportedProtocols(Native),
@@ -155,7 +155,7 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 			_ = conn.Close()
 			return
 		}
-		if took := time.Since(began); took < time.Second { // after this time, DTLS sends lost packets again
+		if took := time.Since(began); took < time.Second { // a longer handshake may include retransmissions
 			rtt = took / 2 // one round trip for the cookie, and one for the keys
 		}
 	}

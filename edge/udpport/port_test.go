@@ -70,7 +70,7 @@ func hello(t *testing.T) []byte {
 	return b[:size]
 }
 
-func TestNodeSendsAtMostThreeTimesWhatAnUnprovedAddressSent(t *testing.T) {
+func TestAmplificationIsAtMostThreefold(t *testing.T) {
 	const handshake = 3 * time.Second // the node would repeat its packets within this time
 	first := hello(t)
 	for name, c := range map[string]struct {
@@ -151,7 +151,7 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 				}
 			}
 			echo(t, s, "before")
-			random, stranger, first := rand.New(rand.NewPCG(1, 2)), udpSocket(t), hello(t)
+			random, outsider, first := rand.New(rand.NewPCG(1, 2)), udpSocket(t), hello(t)
 			for i := range 3_000 {
 				b := make([]byte, random.IntN(1400))
 				for i := range b {
@@ -160,7 +160,7 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 				if i%2 == 0 { // almost a handshake
 					copy(b, first[:random.IntN(len(first))])
 				}
-				out := net.PacketConn(stranger)
+				out := net.PacketConn(outsider)
 				_, _ = out.WriteTo(b, n.addr)
 				_, _ = s.conn.Write(b) // from a client that has connected
 				if i%100 == 0 {
@@ -227,7 +227,7 @@ func startRelay(t *testing.T, target *net.UDPAddr) *relay {
 	return r
 }
 
-// rebind gives the client another address towards the node.
+// rebind changes the client's source address.
 func (r *relay) rebind() {
 	out := udpSocket(r.t)
 	r.mu.Lock()

@@ -15,14 +15,14 @@ const (
 	maxSpans = 32
 )
 
-// span is a part of a stream.
+// span is a range of stream offsets.
 type span struct{ from, to uint64 }
 
 // receiver reassembles the peer's stream.
 type receiver struct {
-	read  uint64 // how many bytes the reader has taken
-	next  uint64 // how many bytes have arrived without a hole
-	buf   []byte // bytes from read on, with holes after next; pooled
+	read  uint64 // offset of the first unread byte
+	next  uint64 // offset of the first missing byte
+	buf   []byte // pooled buffer that starts at offset read
 	later []span // received ranges after next, sorted and disjoint
 }
 

@@ -22,22 +22,22 @@ const (
 
 // sender buffers outgoing bytes until they are acknowledged, and schedules retransmissions.
 type sender struct {
-	acked uint64 // how many bytes the peer has
-	next  uint64 // where the next datagram begins
+	acked uint64 // offset of the first unacknowledged byte
+	next  uint64 // offset of the next datagram
 	sent  uint64 // highest offset sent
-	buf   []byte // bytes from acked on; pooled
+	buf   []byte // pooled buffer that starts at offset acked
 
 	window, most int
-	threshold    int    // above it, the window grows slowly
-	repair       uint64 // offset that ends loss recovery; 0 outside recovery
-	equal        int    // equal acknowledgements in a row
+	threshold    int    // slow start threshold
+	recoveryEnd  uint64 // offset that ends loss recovery; 0 outside recovery
+	duplicates   int    // consecutive duplicate acknowledgements
 
-	timed          uint64 // the acknowledgement of this many bytes measures a round trip
+	timed          uint64 // offset whose acknowledgement completes the RTT sample
 	timedAt        time.Time
 	trip, variance time.Duration
-	timeouts       int       // in a row
-	due            time.Time // when to send again
-	since          time.Time // when the peer last acknowledged something, or had nothing to acknowledge
+	timeouts       int       // consecutive retransmission timeouts
+	due            time.Time // time of the next retransmission
+	since          time.Time // start of the current wait for an acknowledgement
 }
 
 func newSender() sender { return sender{window: firstWindow, threshold: maxWindow, most: maxWindow} }
@@ -55,8 +55,8 @@ func (s *sender) add(p []byte, now time.Time) int {
 	return n
 }
 
-// part returns the next bytes to send, or none.
-func (s *sender) part(now time.Time) (offset uint64, b []byte) {
+// nextSegment returns the next segment to send, which may be empty.
+func (s *sender) nextSegment(now time.Time) (offset uint64, b []byte) {
 	ahead := int(s.next - s.acked)
 	if ahead >= s.window {
 		return s.next, nil
@@ -77,8 +77,8 @@ func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
 		return false
 	}
 	if n == s.acked {
-		if bare && len(s.buf) > 0 && s.repair == 0 {
-			if s.equal++; s.equal == duplicateAcks {
+		if bare && len(s.buf) > 0 && s.recoveryEnd == 0 {
+			if s.duplicates++; s.duplicates == duplicateAcks {
 				s.lost(now)
 			}
 		}
@@ -94,11 +94,11 @@ func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
 		s.buf = nil
 	}
 	s.acked, s.next = n, max(s.next, n)
-	s.equal, s.timeouts, s.since, s.due = 0, 0, now, now.Add(s.timeout())
+	s.duplicates, s.timeouts, s.since, s.due = 0, 0, now, now.Add(s.timeout())
 	switch {
-	case s.repair > 0 && n >= s.repair:
-		s.repair, s.window = 0, s.threshold
-	case s.window < s.threshold && (full || s.repair > 0):
+	case s.recoveryEnd > 0 && n >= s.recoveryEnd:
+		s.recoveryEnd, s.window = 0, s.threshold
+	case s.window < s.threshold && (full || s.recoveryEnd > 0):
 		s.window = min(s.window+got, s.threshold, s.most)
 	case full:
 		s.window = min(s.window+maxPart*maxPart/s.window+1, s.most)
@@ -106,17 +106,16 @@ func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
 	return true
 }
 
-// lost restarts sending at the first unacknowledged byte, with one datagram.
+// lost resumes sending at the first unacknowledged byte, starting with a single datagram.
 func (s *sender) lost(now time.Time) {
-	if s.repair == 0 {
+	if s.recoveryEnd == 0 {
 		s.threshold = max(s.window/2, 2*maxPart)
 	}
-	s.repair, s.window = s.sent, maxPart
-	s.next, s.equal, s.timedAt = s.acked, 0, time.Time{} // retransmissions give no RTT sample
+	s.recoveryEnd, s.window = s.sent, maxPart
+	s.next, s.duplicates, s.timedAt = s.acked, 0, time.Time{} // retransmissions give no RTT sample
 	s.due = now.Add(s.timeout())
 }
 
-// onTimeout handles a retransmission timeout.
 func (s *sender) onTimeout(now time.Time) {
 	s.timeouts++
 	s.lost(now)

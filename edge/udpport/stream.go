@@ -35,21 +35,21 @@ type Stream struct {
 	conn        net.Conn // each Read and Write is a datagram
 	stall       time.Duration
 	rtt         time.Duration
-	retransmits *atomic.Uint64 // counts datagrams that are sent again
+	retransmits *atomic.Uint64 // counts retransmitted datagrams
 	receive     atomic.Pointer[func(datagram []byte)]
 
-	mu      sync.Mutex
-	changed sync.Cond // wakes the reader and the writer
-	in      receiver
-	out     sender
-	owed    int // datagrams with bytes since the last acknowledgement
-	err     error
-	last    bool // close when the client has everything
+	mu              sync.Mutex
+	changed         sync.Cond // wakes the reader and the writer
+	in              receiver
+	out             sender
+	unackedSegments int // segments received since the last acknowledgement
+	err             error
+	closing         bool // close once all bytes are acknowledged
 
 	readBy, writeBy deadline
 	resend, ack     *time.Timer // nil until needed
-	resendAt        time.Time   // zero: resend is not running
-	acking          bool        // ack is running
+	resendAt        time.Time   // zero while the resend timer is stopped
+	acking          bool        // the ack timer is running
 }
 
 func newStream(conn net.Conn, stall time.Duration, again *atomic.Uint64) *Stream {
@@ -79,12 +79,12 @@ func (s *Stream) handle(b []byte) {
 			(*receive)(b[1:])
 		}
 	case len(b) >= headSize && len(b) <= headSize+maxPart && b[0] == kindStream:
-		s.part(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[headSize:])
+		s.handleSegment(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[headSize:])
 	}
 }
 
-// part handles a part of the stream.
-func (s *Stream) part(ack, offset uint64, b []byte) {
+// handleSegment handles one segment of the reliable stream.
+func (s *Stream) handleSegment(ack, offset uint64, b []byte) {
 	now := time.Now()
 	s.mu.Lock()
 	if s.err != nil {
@@ -93,31 +93,31 @@ func (s *Stream) part(ack, offset uint64, b []byte) {
 	}
 	news := s.out.ack(ack, len(b) == 0, now)
 	if len(b) > 0 {
-		s.owed++
+		s.unackedSegments++
 		news = true
-		if !s.in.store(offset, b) || s.owed > 1 {
+		if !s.in.store(offset, b) || s.unackedSegments > 1 {
 			s.send(s.out.next, nil)
 		} else if !s.acking {
 			s.acking = true
-			s.ack = after(s.ack, ackDelay, s.ackLate)
+			s.ack = after(s.ack, ackDelay, s.sendDelayedAck)
 		}
 	}
 	s.flush(now)
 	if news {
 		s.changed.Broadcast()
 	}
-	over := s.last && len(s.out.buf) == 0
+	over := s.closing && len(s.out.buf) == 0
 	s.mu.Unlock()
 	if over {
 		s.end(net.ErrClosed)
 	}
 }
 
-// ackLate sends a delayed acknowledgement.
-func (s *Stream) ackLate() {
+// sendDelayedAck sends a delayed acknowledgement.
+func (s *Stream) sendDelayedAck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.acking = false; s.owed > 0 && s.err == nil {
+	if s.acking = false; s.unackedSegments > 0 && s.err == nil {
 		s.send(s.out.next, nil)
 	}
 }
@@ -126,7 +126,7 @@ func (s *Stream) ackLate() {
 func (s *Stream) flush(now time.Time) {
 	for {
 		before := s.out.sent
-		offset, b := s.out.part(now)
+		offset, b := s.out.nextSegment(now)
 		if len(b) == 0 {
 			break
 		}
@@ -148,10 +148,9 @@ func (s *Stream) send(offset uint64, b []byte) {
 	d = append(d, b...)
 	_, _ = s.conn.Write(d)
 	pipe.ReturnBuffer(d)
-	s.owed = 0
+	s.unackedSegments = 0
 }
 
-// onResendTimer handles the retransmission timer.
 func (s *Stream) onResendTimer() {
 	now := time.Now()
 	s.mu.Lock()
@@ -233,7 +232,7 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 		switch {
 		case s.err != nil:
 			return n, s.err
-		case s.last:
+		case s.closing:
 			return n, net.ErrClosed
 		case s.writeBy.passed():
 			return n, os.ErrDeadlineExceeded
@@ -254,13 +253,14 @@ func (s *Stream) SendDatagram(b []byte) {
 	pipe.ReturnBuffer(d)
 }
 
-// OnDatagram sets the function that gets the client's datagrams. It must not block, and must not keep the slice. Earlier ones are dropped.
+// OnDatagram sets the handler for the client's datagrams. The handler must not block or retain the slice. Datagrams are
+// dropped until a handler is set.
 func (s *Stream) OnDatagram(receive func(datagram []byte)) { s.receive.Store(&receive) }
 
-// CloseWrite refuses further writes, and closes the connection when the client has everything.
+// CloseWrite rejects further writes, and closes the connection once all bytes are acknowledged.
 func (s *Stream) CloseWrite() error {
 	s.mu.Lock()
-	s.last = true
+	s.closing = true
 	over := len(s.out.buf) == 0
 	s.mu.Unlock()
 	if over {

@@ -23,7 +23,7 @@ func (w *testPort) flood(open func(ctx context.Context) error) {
 	w.t.Error("the client has opened 5 streams")
 }
 
-// A stream that ends after its head is complete for QUIC, but the library keeps it.
+// QUIC frees a stream that ends right after its header, but webtransport-go retains it.
 func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the head and the end are in one packet
 	for name, c := range map[string]struct {
@@ -31,7 +31,7 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 		session byte
 	}{"of its session": {true, 0}, "of another session": {true, 40}, "before a session": {false, 0}} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, time.Minute)
+			w := newTestPort(t, time.Minute)
 			if c.open {
 				w.open()
 			} else { // the client needs a stream for its settings first
@@ -50,7 +50,7 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 }
 
 func TestFloodOfResetsIsStopped(t *testing.T) {
-	w := newWorld(t, time.Minute)
+	w := newTestPort(t, time.Minute)
 	_, first := w.open()
 	if _, err := first.Write([]byte("a")); err != nil {
 		t.Fatal(err)

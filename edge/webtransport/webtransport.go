@@ -37,8 +37,8 @@ type Server struct {
 	serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)
 }
 
-// New returns a Server. window is the number of bytes of a client that may wait to be read. The Server calls serve for each client.
-// serve returns when the client's session has ended, and has to close the stream.
+// New returns a Server with a receive window of window bytes per client. The Server calls serve for each client. serve must
+// block until the session ends, and close the stream.
 func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)) *Server {
 	s := &Server{serve: serve}
 	mux := http.NewServeMux()
@@ -52,7 +52,7 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 		},
 		ApplicationProtocols: []string{protocol},
 		CheckOrigin:          func(*http.Request) bool { return true },
-		// Safari connects only if all three are set. Chromium ignores them.
+		// Safari requires all three limits. Chromium ignores them.
 		Config: &webtransport.Config{MaxIncomingStreams: 1, MaxIncomingUniStreams: 1, MaxIncomingData: int64(window)},
 	}
 	return s

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var testApp = wire.AppIDOf("secret")
 
-// testPort is a port on loopback that echoes the stream and the datagrams of sessions, and one connection to it.
+// testPort is a WebTransport echo server on loopback, with one client connection.
 type testPort struct {
 	*webtransport.ClientConn
 	t    *testing.T
@@ -31,12 +31,12 @@ type testPort struct {
 	apps chan wire.AppID
 }
 
-func newWorld(t *testing.T, handshake time.Duration) *testPort {
+func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	t.Helper()
 	w := &testPort{t: t, apps: make(chan wire.AppID, 1)}
 	cfg := quicport.Default()
 	cfg.Handshake = handshake
-	https := httptest.NewTLSServer(nil) // for its certificate
+	https := httptest.NewTLSServer(nil) // provides a certificate
 	https.Close()
 	port, err := quicport.New(cfg, quicport.Deps{
 		TLS: &tls.Config{Certificates: https.TLS.Certificates}, Native: func(context.Context, *quicport.Stream) {},
@@ -102,7 +102,7 @@ func (w *testPort) open() (*webtransport.Session, *webtransport.Stream) {
 }
 
 func TestSessionHasAStreamAndDatagrams(t *testing.T) {
-	w := newWorld(t, 10*time.Second)
+	w := newTestPort(t, 10*time.Second)
 	session, stream := w.open()
 	if p := session.SessionState().ApplicationProtocol; p != protocol {
 		t.Errorf("the protocol is %q", p)
@@ -127,7 +127,7 @@ func TestSessionHasAStreamAndDatagrams(t *testing.T) {
 }
 
 func TestFurtherStreamIsRefused(t *testing.T) {
-	w := newWorld(t, 10*time.Second)
+	w := newTestPort(t, 10*time.Second)
 	session, first := w.open()
 	if _, err := first.Write([]byte("a")); err != nil {
 		t.Fatal(err)
@@ -147,7 +147,7 @@ func TestFurtherStreamIsRefused(t *testing.T) {
 }
 
 func TestConnectionHasOneSession(t *testing.T) {
-	w := newWorld(t, 10*time.Second)
+	w := newTestPort(t, 10*time.Second)
 	w.open()
 	answer, _, err := w.Dial(t.Context(), w.url("/connect/"+testApp.String()), nil)
 	if err == nil || answer == nil || answer.StatusCode != http.StatusTooManyRequests {
@@ -156,7 +156,7 @@ func TestConnectionHasOneSession(t *testing.T) {
 }
 
 func TestOtherRequestsAreRefused(t *testing.T) {
-	w := newWorld(t, 10*time.Second)
+	w := newTestPort(t, 10*time.Second)
 	for _, c := range []struct {
 		method, path string
 		want         int
@@ -182,7 +182,7 @@ func TestOtherRequestsAreRefused(t *testing.T) {
 }
 
 func TestSessionWithoutAStreamIsClosed(t *testing.T) {
-	w := newWorld(t, 2*time.Second)
+	w := newTestPort(t, 2*time.Second)
 	if _, _, err := w.Dial(t.Context(), w.url("/connect/"+testApp.String()), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -26,11 +26,11 @@ const (
 // ErrFirst means that a client's first message is malformed or has an unknown revision.
 var ErrFirst = errors.New("malformed first message")
 
-// First is the first message of a WebSocket client on /{appID}: revisions A, B and C.
+// First is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.
 type First struct {
 	Revision byte   // 'A', 'B' or 'C'
 	Token    []byte // aliases the message
-	Create   bool   // B: create a state and join it. In A the second message decides.
+	Create   bool   // the client creates a room; set only in revision B
 	State    wire.RoomID
 }
 
@@ -78,9 +78,9 @@ func (f *First) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(AppendString(dst, f.Token), uint64(f.State))
 }
 
-// Connect is the first message of a WebSocket client on /connect/{appID}: revision D.
+// Connect is the first message of a WebSocket client in revision D, which uses /connect/{appID}.
 type Connect struct {
-	State string `json:"stateId"` // as the client gave it, not yet parsed
+	State string `json:"stateId"` // the unparsed room ID
 	Token string `json:"token"`
 }
 
@@ -115,7 +115,7 @@ func (c Connect) Append(dst []byte) ([]byte, error) {
 // TCPHandshake is a client's first message on port 7148. Token and App alias the input.
 type TCPHandshake struct {
 	Token []byte
-	App   []byte // the app id's text, not yet parsed
+	App   []byte // the unparsed app ID
 	State wire.RoomID
 }
 

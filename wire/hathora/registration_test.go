@@ -59,7 +59,7 @@ func TestRegistrationsWithOtherKeys(t *testing.T) {
 	}
 }
 
-func TestScannerTakesPieces(t *testing.T) {
+func TestScannerAcceptsSplitInput(t *testing.T) {
 	text := []byte(`{"appSecret":"a\\\"}b","authInfo":{"nickname":{}}}` + "\x00\x00\x00\x01\x02")
 	var s RegistrationScanner
 	for i := range len(text) {

@@ -14,7 +14,7 @@ const maxUVarintBytes = 8
 
 // Errors of every decoder in this package.
 var (
-	ErrShort    = errors.New("frame ends within a field")
+	ErrShort    = errors.New("frame is truncated")
 	ErrTrailing = errors.New("frame has trailing bytes")
 	ErrType     = errors.New("frame has an unknown type")
 	ErrTooBig   = errors.New("frame or one of its fields is too big")
@@ -23,7 +23,7 @@ var (
 // AppendUVarint appends v. It panics if v exceeds MaxUVarint.
 func AppendUVarint(dst []byte, v uint64) []byte {
 	if v > MaxUVarint {
-		panic("hathora: UVarint beyond 42 bits")
+		panic("hathora: UVarint exceeds 42 bits")
 	}
 	for shift := 35; shift > 0; shift -= 7 {
 		if v>>shift != 0 {
@@ -58,7 +58,7 @@ func Varint(b []byte) (v int64, n int, err error) {
 	return int64(u>>1) ^ -int64(u&1), n, err
 }
 
-// AppendFloat appends the only little-endian item of bin-serde.
+// AppendFloat appends v in little-endian order. All other bin-serde types are big-endian.
 func AppendFloat(dst []byte, v float32) []byte {
 	return binary.LittleEndian.AppendUint32(dst, math.Float32bits(v))
 }

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// MaxFrame is the size of the largest frame, its length field included: the length begins with 0x00.
+	// MaxFrame is the maximum frame size, including the length prefix. The prefix must start with 0x00.
 	MaxFrame = 4 + 1<<24 - 1
-	// MaxPayload is the largest message that is certain to fit into a frame with any user (at most wire.MaxUser bytes).
+	// MaxPayload is the largest message that fits in a frame with a user ID of wire.MaxUser bytes.
 	MaxPayload = 15 << 20
 )
 
@@ -34,7 +34,7 @@ const (
 type StoreFrame struct {
 	Type  byte
 	State wire.RoomID
-	User  []byte // for Connected the app's id
+	User  []byte // the user ID, or the app ID in a Connected frame
 	Data  []byte
 }
 
@@ -53,12 +53,12 @@ func AppendUnsubscribe(dst []byte, state wire.RoomID, user string) []byte {
 	return appendStore(dst, Unsubscribe, state, user, nil)
 }
 
-// AppendMessage appends MESSAGE: one message of a client, which may be empty.
+// AppendMessage appends a MESSAGE frame with a client's message, which may be empty.
 func AppendMessage(dst []byte, state wire.RoomID, user string, data []byte) []byte {
 	return appendStore(dst, Message, state, user, data)
 }
 
-// AppendConnected appends CONNECTED. Only server-sdk 0.5.0 understands it; older ones crash.
+// AppendConnected appends CONNECTED. Only server-sdk 0.5.0 supports it, and older versions crash.
 func AppendConnected(dst []byte, appID string) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, Connected)
@@ -89,7 +89,7 @@ func appendStore(dst []byte, kind byte, state wire.RoomID, user string, data []b
 // seal writes the length prefix of the frame at start. It panics if the frame exceeds MaxFrame.
 func seal(dst []byte, start int) []byte {
 	if len(dst)-start > MaxFrame {
-		panic(fmt.Sprintf("hathora: frame of %d bytes", len(dst)-start))
+		panic(fmt.Sprintf("hathora: frame of %d bytes exceeds MaxFrame", len(dst)-start))
 	}
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst
