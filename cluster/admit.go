@@ -43,7 +43,7 @@ type joinResponse struct {
 	Founder         string `json:"founder"` // the node that the responder expects to form the cluster
 
 	admission
-	KeyFile    []byte     `json:"key_file"`    // for a caller with an invite
+	KeyFile    []byte     `json:"key_file"`    // sent only to a caller with an invite
 	LeaderAddr string     `json:"leader_addr"` // set by a follower
 	Error      *rpc.Error `json:"error"`
 	Final      bool       `json:"final"` // the caller can skip the responses of other nodes

@@ -153,7 +153,7 @@ const keyWait, keyPollInterval = 3 * time.Second, 50 * time.Millisecond
 // Key returns the public token key with the ID kid. The local table may lag behind a node that has just started.
 // Key waits up to 3 s for the key of such a node.
 func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
-	// Polling keeps a flood of forged tokens from waking up at every table change.
+	// Polling avoids waking one goroutine per forged token at every table change.
 	for deadline := time.Now().Add(keyWait); ; time.Sleep(keyPollInterval) {
 		k, ok := p.table.Key(kid)
 		if ok || !p.keyMayArrive(kid) || time.Now().After(deadline) {

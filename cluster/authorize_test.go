@@ -56,7 +56,7 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 	})
 }
 
-// TestReplacedMachineIsRejectedByANodeWithoutALease matters because the old machine still has the secret, and every node starts
+// The old machine still has the secret, and every node starts
 // without a lease.
 func TestReplacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

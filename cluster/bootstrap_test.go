@@ -91,7 +91,7 @@ func TestFirstNodesFormOneCluster(t *testing.T) {
 	})
 }
 
-// TestFirstNodesWaitForEachOther matters because an unreachable node may have the cluster's data.
+// An unreachable node may have the cluster's data.
 func TestFirstNodesWaitForEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := firstNodes(t, 3)

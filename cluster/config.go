@@ -62,7 +62,7 @@ type Config struct {
 	MaxVoters int
 	// Version is the program version shown to operators.
 	Version string
-	// Level is the highest feature level that this node knows: placement.MaxLevel, unless a test runs several versions.
+	// Level is the highest feature level that this node supports. It defaults to placement.MaxLevel.
 	Level uint16
 	// RaiseAfter is how long all nodes must support a feature level before the leader enables it. A downgrade is possible until then.
 	RaiseAfter time.Duration

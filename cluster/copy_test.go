@@ -69,7 +69,7 @@ func copyData(t *testing.T, n *clustertest.Node) string {
 	return dir
 }
 
-// TestCopyOfTheOnlyNodeFormsNoSecondCluster matters because a copy of the only voter could elect itself.
+// A copy of the only voter could elect itself.
 func TestCopyOfTheOnlyNodeFormsNoSecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

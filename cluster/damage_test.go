@@ -26,7 +26,7 @@ func recoverTable(t *testing.T, n *clustertest.Node) {
 	}
 }
 
-// TestDamagedTableIsKeptUntilTheNodeIsAMember matters because the damaged table may be the last copy.
+// The damaged table may be the last copy.
 func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -107,7 +107,7 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	})
 }
 
-// TestNodeThatWaitsForItsClusterSavesNoSnapshot matters because a stale table could replace a good backup. The node must not change
+// A stale table could replace a good backup. The node must not change
 // secrets either.
 func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

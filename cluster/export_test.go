@@ -41,7 +41,7 @@ func HandTo(ctx context.Context, n *Node, server string) error {
 	return n.replica.Load().TransferLeadership(ctx, server)
 }
 
-// Credentials returns everything that a thief of the node's disk would have.
+// Credentials returns the credentials that are stored on the node's disk.
 func Credentials(n *Node) nodeport.Config {
 	return nodeport.Config{Identity: n.identity, Keys: n.keys, Claims: n.claims}
 }

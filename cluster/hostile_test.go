@@ -21,7 +21,7 @@ import (
 // other is an authenticated but malicious node.
 var other = nodeport.Peer{Claims: nodeport.Claims{NodeID: "n2"}, KeyHash: [32]byte{2}}
 
-func TestANodeSpeaksForItselfOnly(t *testing.T) {
+func TestNodeCannotActForAnother(t *testing.T) {
 	n := start(t, Config{Link: func(context.Context, net.Conn, wire.LeaseID) { t.Error("a link was served") }})
 	ctx := t.Context()
 	key := n.identity.KeyHash()

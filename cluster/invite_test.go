@@ -106,7 +106,7 @@ func TestInviteExpires(t *testing.T) {
 	})
 }
 
-// TestRevokeCancelsInvites matters because the revoked node may have read the invites.
+// The revoked node may have read the invites.
 func TestRevokeCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

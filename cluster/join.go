@@ -19,10 +19,10 @@ import (
 const (
 	minJoinBackoff    = 100 * time.Millisecond
 	maxJoinBackoff    = time.Second
-	joinTimeout       = 5 * time.Second  // for a round of calls
-	probeTimeout      = 2 * time.Second  // for a round that delays a restart or only checks the membership
+	joinTimeout       = 5 * time.Second  // limits one round of calls
+	probeTimeout      = 2 * time.Second  // limits a round that delays a restart or only checks the membership
 	maxJoinPeers      = 8                // known peers per round, once the replica runs
-	maxSurveyInterval = 10 * time.Second // between calls to a join address that has never responded
+	maxSurveyInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
 
 // joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin alike.
@@ -39,10 +39,10 @@ type joiner struct {
 	seenCluster bool // another node has a cluster, so this one must not form another
 
 	responded  map[string]bool // by address
-	nextSurvey time.Time       // when to call the join addresses that have never responded; zero if all have
+	nextSurvey time.Time       // time of the next call to unresponsive join addresses, or zero
 
 	rejectedSince map[rpc.Code]time.Time
-	lastDuplicate time.Time // of the last rejection with codeCopy
+	lastDuplicate time.Time // time of the last rejection with codeCopy
 }
 
 func newJoiner(n *Node, spawn func(func(context.Context) error)) *joiner {

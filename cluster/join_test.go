@@ -61,7 +61,7 @@ func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 	})
 }
 
-// TestSecondNodeOfANameStops matters because a waiting node would take over the name when the first node restarts.
+// A waiting node would take over the name when the first node restarts.
 func TestSecondNodeOfANameStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

@@ -46,7 +46,7 @@ func TimesOf(profile uint8) Times {
 func (t Times) Validate() error {
 	const (
 		driftPercent = 1                      // error in the rate of each clock
-		stopMargin   = time.Second            // for stopping the work that needs the lease
+		stopMargin   = time.Second            // time to stop the work that needs the lease
 		renewMargin  = 250 * time.Millisecond // lease time that remains in the worst case
 	)
 	switch {

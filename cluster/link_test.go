@@ -16,11 +16,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestCallsAndLinksKnowWhoCalls(t *testing.T) {
-	clustertest.Bubble(t, callsAndLinksKnowWhoCalls)
+func TestCallsAndLinksIdentifyTheCaller(t *testing.T) {
+	clustertest.Bubble(t, callsAndLinksIdentifyTheCaller)
 }
 
-func callsAndLinksKnowWhoCalls(t *testing.T) {
+func callsAndLinksIdentifyTheCaller(t *testing.T) {
 	c := clustertest.NewCluster(t)
 	type linked struct {
 		from wire.LeaseID

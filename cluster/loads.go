@@ -25,7 +25,7 @@ type report struct {
 
 const (
 	reportTTL  = 15 * time.Second
-	maxReports = 1 << 17 // from other nodes
+	maxReports = 1 << 17 // limits the reports from other nodes
 )
 
 // Report records a local backend's load, in thousandths of its capacity, and its session count. The report expires after 15 s.

@@ -25,10 +25,10 @@ type Member struct {
 	Revoked              bool
 	DNS                  bool          // the node serves the cluster's DNS zone
 	IPv4, IPv6           netip.Addr    // addresses for clients, if known
-	RTT                  time.Duration // of the last gossip probe, or 0
+	RTT                  time.Duration // round-trip time of the last gossip probe, or 0
 
-	// Only the leader knows these two. They are negative on other nodes.
-	LeaseLeft time.Duration // until the lease expires without a renewal
+	// LeaseLeft and Lag are known only to the leader, and are negative on other nodes.
+	LeaseLeft time.Duration // time until the lease expires
 	Lag       int64         // log entries that the node has yet to apply
 }
 

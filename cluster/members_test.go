@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// statusOf is the status of a node in a listing, "" if the node is not listed.
+// statusOf returns a node's status in a listing, or "" if the node is not listed.
 func statusOf(list []cluster.Member, node string) string {
 	i := slices.IndexFunc(list, func(m cluster.Member) bool { return m.Node == node })
 	if i < 0 {
@@ -24,7 +24,7 @@ func statusOf(list []cluster.Member, node string) string {
 	return list[i].Status
 }
 
-// emitted are the members with a status, as the metrics count them.
+// emitted returns the value of the members metric for a status.
 func emitted(n *cluster.Node, status string) (count float64) {
 	n.Collect(func(name string, value float64, labels ...string) {
 		if name == "members" && slices.Equal(labels, []string{"status", status}) {
@@ -34,12 +34,12 @@ func emitted(n *cluster.Node, status string) (count float64) {
 	return count
 }
 
-// TestMembersAreListedUntilTheyAreTakenOut: an alarm about a node that is gone ends when an operator has taken it out.
-func TestMembersAreListedUntilTheyAreTakenOut(t *testing.T) {
-	clustertest.Bubble(t, membersAreListedUntilTheyAreTakenOut)
+// The alert for a dead node must end once an operator has removed that node.
+func TestMembersAreListedUntilRemoved(t *testing.T) {
+	clustertest.Bubble(t, membersAreListedUntilRemoved)
 }
 
-func membersAreListedUntilTheyAreTakenOut(t *testing.T) {
+func membersAreListedUntilRemoved(t *testing.T) {
 	c := clustertest.Form(t, 3)
 	c.Voters(3)
 	n, leader := c.Follower(), c.Leader().Get()
@@ -59,10 +59,8 @@ func membersAreListedUntilTheyAreTakenOut(t *testing.T) {
 	}
 }
 
-// TestNodeThatWasAwayForLongComesBackInOneLife: raft turns to a replica that was away only after up to ten seconds, longer
-// than an unrenewed lease lasts.
-// TestOthersHearAtOnceThatANodeStops, while it still has its lease. A node that died leaves the listing of live nodes within ten seconds.
-func TestOthersHearAtOnceThatANodeStops(t *testing.T) {
+// Peers notice a stopping node while it still has its lease, and a dead node within ten seconds.
+func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.Voters(3)
@@ -88,17 +86,18 @@ func TestOthersHearAtOnceThatANodeStops(t *testing.T) {
 	})
 }
 
-func TestNodeThatWasAwayForLongComesBackInOneLife(t *testing.T) {
-	clustertest.Bubble(t, nodeThatWasAwayForLongComesBackInOneLife)
+// Raft may back off for longer than a lease lasts, so the node must renew its lease while it catches up.
+func TestNodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
+	clustertest.Bubble(t, nodeRejoinsWithOneLeaseAfterALongOutage)
 }
 
-func nodeThatWasAwayForLongComesBackInOneLife(t *testing.T) {
+func nodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	c := clustertest.Form(t, 3)
 	c.Voters(3)
 	n := c.Follower()
 	boot := n.Get().Lease().Boot
-	n.Crash()                            // so that raft's tries fail at once
-	away := time.After(11 * time.Second) // it has just tried, and does next after twenty
+	n.Crash()                            // Raft's attempts now fail immediately
+	away := time.After(11 * time.Second) // ends early in Raft's longest backoff
 	c.Until("its lease is over", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
 	<-away
 	if got := n.Start().Joined().Lease().Boot; got != boot+1 {
@@ -106,18 +105,18 @@ func nodeThatWasAwayForLongComesBackInOneLife(t *testing.T) {
 	}
 }
 
-// TestNodeGoesOnWithAFullDisk when another one joins: what it notes of the others can wait. Disks of one size fill at the same time.
-func TestNodeGoesOnWithAFullDisk(t *testing.T) {
-	clustertest.Bubble(t, nodeGoesOnWithAFullDisk)
+// A node keeps running if it cannot store the address of a new peer. Disks of equal size often fill up together.
+func TestNodeKeepsRunningWithAFullDisk(t *testing.T) {
+	clustertest.Bubble(t, nodeKeepsRunningWithAFullDisk)
 }
 
-func nodeGoesOnWithAFullDisk(t *testing.T) {
+func nodeKeepsRunningWithAFullDisk(t *testing.T) {
 	c := clustertest.Form(t, 3)
 	c.Voters(3)
 	n := c.Follower()
 	first := n.Get()
 	folder := filepath.Join(n.Dir, "node")
-	if err := os.Rename(folder, folder+".away"); err != nil { // nothing can be written there
+	if err := os.Rename(folder, folder+".away"); err != nil { // causes all writes to fail
 		t.Fatal(err)
 	}
 	c.Add("n4", "eu").Start().Joined()
@@ -134,12 +133,12 @@ func nodeGoesOnWithAFullDisk(t *testing.T) {
 	})
 }
 
-// TestNodeStartsAfterThousandsOfShortLives: it crashed within seconds for hours, so no leader ended its leases, and each life left a key.
-func TestNodeStartsAfterThousandsOfShortLives(t *testing.T) {
-	clustertest.Bubble(t, nodeStartsAfterThousandsOfShortLives)
+// A crash loop leaves one open lease and one key per start. The node must still be able to start.
+func TestNodeStartsAfterACrashLoop(t *testing.T) {
+	clustertest.Bubble(t, nodeStartsAfterACrashLoop)
 }
 
-func nodeStartsAfterThousandsOfShortLives(t *testing.T) {
+func nodeStartsAfterACrashLoop(t *testing.T) {
 	c := clustertest.Form(t, 1)
 	n := c.Node("n1")
 	key := make(ed25519.PublicKey, ed25519.PublicKeySize)

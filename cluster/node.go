@@ -63,7 +63,7 @@ type Node struct {
 	staleGuard    atomic.Pointer[staleGuard]      // nil unless the node has been the only voter since it started
 	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses
 	gossipProfile uint8                           // the profile that gossip was opened with
-	admissions    map[string]admission            // the last one of each node; guarded by Leader.serversLock
+	admissions    map[string]admission            // latest admission of each node; guarded by Leader.serversLock
 	pendingKey    atomic.Pointer[trust.KeyID]     // set while a KeyAdd is incomplete
 }
 

@@ -274,7 +274,7 @@ func TestRegisterRejectsInvalidRequests(t *testing.T) {
 	}
 }
 
-func TestNativeClaimsWhatItHolds(t *testing.T) {
+func TestNativeBackendReclaimsItsRooms(t *testing.T) {
 	l := start(t, Config{})
 	ctx := t.Context()
 	a := l.native("a", 1)
@@ -375,7 +375,7 @@ func TestBalance(t *testing.T) {
 	}
 }
 
-func TestReportsCountAndFade(t *testing.T) {
+func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})
 	a, b := l.legacy("a"), l.legacy("b")
@@ -395,7 +395,7 @@ func TestReportsCountAndFade(t *testing.T) {
 	if p := l.create(); p.Backend != a.Backend {
 		t.Fatal("an old report counts when choosing")
 	}
-	if l.ownLoads(); len(l.loads.own) != 0 { // which gossip asks for on every node
+	if l.ownLoads(); len(l.loads.own) != 0 { // gossip calls ownLoads on every node
 		t.Fatal("an old report is kept")
 	}
 	l.ok(l.Drain(t.Context(), a.Backend))

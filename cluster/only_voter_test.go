@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// TestOnlyVoterIsNotWiped matters because the only voter may have the only complete log.
+// The only voter may have the only complete log.
 func TestOnlyVoterIsNotWiped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

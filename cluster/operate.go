@@ -99,7 +99,7 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 		return !again
 	})
 	if errors.Is(err, ErrNoNode) {
-		return ErrNoNode // without the details of the call
+		return ErrNoNode // omits the details of the call
 	}
 	return errors.Join(interrupted, err)
 }

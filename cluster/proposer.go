@@ -230,7 +230,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 		defer cancel()
 	}
 	var responses []response
-	var lost error // from an attempt that may have been committed
+	var lost error // error of an attempt that may have been committed
 	err := p.retry(ctx, func() (done bool) {
 		var err error
 		if p.local.leading() {

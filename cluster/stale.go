@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// This file detects a data directory that the cluster has left behind.
+// This file detects a stale data directory.
 
 var errOtherCluster = errors.New("the node belongs to another cluster")
 
@@ -66,8 +66,8 @@ func (n *Node) logPosition() (p logPosition, err error) {
 // Such a node can elect itself. If its data comes from a backup, it would overwrite newer entries on other nodes. The log of a true
 // only voter has every entry, so the node compares logs with each peer before it replicates to that peer.
 type staleGuard struct {
-	start    logPosition // of this node's log at Open
-	compared sync.Map    // set of node IDs; these nodes may have received newer entries from this node since
+	start    logPosition // end of this node's log at Open
+	compared sync.Map    // IDs of the nodes whose logs have been compared
 }
 
 func (g *staleGuard) needsComparison(node string) bool {

@@ -177,7 +177,7 @@ func TestOldDataFromAfterARestore(t *testing.T) {
 	})
 }
 
-// restoreDamaged replaces the table of a running node by a snapshot, as if it could not be read any more.
+// restoreDamaged damages a node's table and restores it from a snapshot.
 func restoreDamaged(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	var saved bytes.Buffer
@@ -215,7 +215,7 @@ func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	})
 }
 
-// TestOnlyVoterStartsWithoutTheOthers matters because the other nodes may never return.
+// The other nodes may never return.
 func TestOnlyVoterStartsWithoutTheOthers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -319,7 +319,7 @@ func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	c.Same()
 }
 
-// TestSeparatelyRecoveredNodesKeepTheirData matters because only an operator can choose between the two tables.
+// Only an operator can choose between the two tables.
 func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -42,7 +42,7 @@ func (c clusterInfo) exists() bool { return c.ID != id128{} }
 
 // peerState lets a restarted node reach and authenticate a peer before gossip and the table are available.
 type peerState struct {
-	Addr  string `json:"addr"`          // of the node port
+	Addr  string `json:"addr"`          // address of the node port
 	Index uint64 `json:"index"`         // the log index at which Addr was learned
 	Key   []byte `json:"key,omitempty"` // hash of the pinned key
 }

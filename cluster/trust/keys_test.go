@@ -70,7 +70,7 @@ func TestKeyFileMustBeARegularFile(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, maxKeyFile+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadKeys(path); err == nil || !strings.Contains(err.Error(), "more than") {
+	if _, err := LoadKeys(path); err == nil || !strings.Contains(err.Error(), "larger than") {
 		t.Errorf("a large file: %v", err)
 	}
 }

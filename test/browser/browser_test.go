@@ -16,7 +16,7 @@ type fixture struct {
 	*harness.Page
 	t       *testing.T
 	nodes   harness.Cluster
-	handled eventlog.Log[string] // by echoBackend
+	handled eventlog.Log[string] // messages that echoBackend has handled
 }
 
 func newFixture(t *testing.T, nodes int, flags ...string) *fixture {

@@ -23,11 +23,11 @@ import (
 // plan describes a workload.
 type plan struct {
 	backends int
-	kind     string          // of the backends; defaults to native
+	kind     string          // backend protocol; defaults to native
 	players  int             // a third each use the legacy protocol, the SDK over TCP and the SDK over WebSocket
 	tunnels  []string        // addresses for the backends; defaults to those of all running nodes
 	edges    harness.Cluster // nodes for the players; defaults to all running nodes
-	pace     time.Duration   // between a player's messages; defaults to 100 ms
+	pace     time.Duration   // interval between a player's messages; defaults to 100 ms
 	moves    bool            // whether rooms may move
 	kills    bool            // whether nodes are killed
 }

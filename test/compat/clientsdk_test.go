@@ -9,7 +9,7 @@ import (
 )
 
 // @hathora/client-sdk 1.3.1 logs in, creates lobbies, connects and disconnects. It uses TLS with the development CA.
-func TestClientSDKFromLoginToGoodbye(t *testing.T) {
+func TestClientSDKFromLoginToDisconnect(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1", "WELCOME=welcome")

@@ -10,9 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// builderBackend behaves like the backends that Hathora's builder generates. SUBSCRIBE for a room that is not loaded loads it and
-// creates a new list of its users, even if another load is in progress. A message goes to all users on the list, or is lost if
-// its sender is not on it.
+// builderBackend behaves like the backends that Hathora's builder generates. Each SUBSCRIBE for an unloaded room starts a
+// load and resets the room's user list. The backend broadcasts messages from listed users and drops all others.
 type builderBackend struct {
 	*legacybackend.Backend
 	snapshot string // first message to each user who joins

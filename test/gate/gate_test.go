@@ -58,7 +58,7 @@ func statements(t *testing.T, profile string) (covered, all int) {
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
 		if len(fields) != 3 {
-			continue // the mode
+			continue // skips the mode line
 		}
 		n, err := strconv.Atoi(fields[1])
 		if err != nil {

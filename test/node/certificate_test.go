@@ -38,7 +38,7 @@ const (
 
 // authority is an in-process ACME server. Its name server resolves edgeName to each node in turn.
 type authority struct {
-	roots *x509.CertPool // of the certificates that it issues
+	roots *x509.CertPool // roots of the issued certificates
 	nodes harness.Cluster
 	asked atomic.Uint32
 	open  chan struct{} // blocks requests until all nodes have started

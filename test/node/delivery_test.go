@@ -76,7 +76,7 @@ type delivery struct {
 type sender struct {
 	stop     func()
 	sent     int
-	handled  eventlog.Log[int]    // by the backend
+	handled  eventlog.Log[int]    // messages that the backend has handled
 	received eventlog.Log[string] // "reply N", "broadcast N" or "gap LOST"
 }
 

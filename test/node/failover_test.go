@@ -14,8 +14,8 @@ import (
 type failover struct {
 	node             *harness.Node
 	victim           harness.Backend
-	process          *harness.Process      // of the victim
-	tunnel           *faultnet.TCPProxy    // of the victim
+	process          *harness.Process      // the victim's process
+	tunnel           *faultnet.TCPProxy    // the victim's tunnel
 	rooms            map[string]admin.Room // before the fault
 	affected, others []*player
 }

@@ -36,7 +36,7 @@ type cloud struct {
 	ports    int
 	objects  map[string]object   // by location/kind/id
 	machines map[string]*machine // by name
-	userData []string            // of all machines so far
+	userData []string            // user data of all machines so far
 	failNext string              // the location that fails at its next request for a machine
 	down     string
 }

@@ -29,7 +29,7 @@ type kind struct {
 	largest int      // the client's message size limit, or 0
 }
 
-// destination is the destination of a client.
+// destination identifies the room and the nodes that a client connects to.
 type destination struct {
 	nodes       harness.Cluster
 	app         harness.App
@@ -39,8 +39,8 @@ type destination struct {
 // event is a notification from a client to its application.
 type event struct {
 	What   string    `json:"what"` // connected, message, gap, lost or closed
-	Data   []byte    `json:"data"` // of a message
-	Node   int       `json:"node"` // the client is connected to place.nodes[Node]
+	Data   []byte    `json:"data"` // message payload
+	Node   int       `json:"node"` // index of the connected node in destination.nodes
 	Code   int       `json:"code"` // the final close code
 	Reason string    `json:"reason"`
 	At     time.Time `json:"-"`

@@ -58,7 +58,8 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 // trips holds the round-trip time of each message, or 0 if it was lost.
 type trips []time.Duration
 
-// count counts the lost messages, those that took half a round trip longer than usual, and the late ones that follow a lost one.
+// count returns the numbers of lost messages, late messages, and late messages that follow a loss. Late means half a round
+// trip slower than usual.
 func (all trips) count() (lost, late, after int) {
 	usual := slices.Sorted(slices.Values(all))[len(all)/2]
 	for i, d := range all {

@@ -2,7 +2,7 @@ package legacyclient
 
 import "encoding/binary"
 
-// appendUVarint writes n in groups of seven bits, the most significant first, high bit set on all but the last.
+// appendUVarint appends n in big-endian groups of seven bits. Every byte except the last has its high bit set.
 func appendUVarint(b []byte, n uint64) []byte {
 	var groups [10]byte
 	i := len(groups) - 1

@@ -38,32 +38,32 @@ func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 	return w, nil
 }
 
-// JoinA joins by revision A: token, then state, both as text.
+// JoinA joins with revision A, which sends the token and the state ID as text messages.
 func (d Dialer) JoinA(ctx context.Context, app, token, state string) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, text(token), text(state))
 }
 
-// CreateA creates and joins by revision A: token as text, then the init bytes. The new state's id is the first message.
+// CreateA creates and joins a room with revision A. The first received message is the new state ID.
 func (d Dialer) CreateA(ctx context.Context, app, token string, init []byte) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, text(token), binaryFrame(init))
 }
 
-// JoinB joins by revision B.
+// JoinB joins with revision B.
 func (d Dialer) JoinB(ctx context.Context, app, token string, state uint64) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, false, state)))
 }
 
-// CreateB creates and joins by revision B. The new state's id is the first message.
+// CreateB creates and joins a room with revision B. The first received message is the new state ID.
 func (d Dialer) CreateB(ctx context.Context, app, token string) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, true, 0)))
 }
 
-// JoinC joins by revision C.
+// JoinC joins with revision C.
 func (d Dialer) JoinC(ctx context.Context, app, token string, state uint64) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, binaryFrame(FirstC(token, state)))
 }
 
-// JoinD joins by revision D. The caller receives the node's acknowledgement as the first message.
+// JoinD joins with revision D. The first received message is the node's acknowledgement.
 func (d Dialer) JoinD(ctx context.Context, app, token, state string) (*WebSocket, error) {
 	first, err := json.Marshal(struct {
 		State string `json:"stateId"`
@@ -75,7 +75,7 @@ func (d Dialer) JoinD(ctx context.Context, app, token, state string) (*WebSocket
 	return d.open(ctx, "/connect/"+app, binaryFrame(first))
 }
 
-// JoinE joins by revision E: everything is in the URL.
+// JoinE joins with revision E, which puts the room and the token in the URL.
 func (d Dialer) JoinE(ctx context.Context, room, token string) (*WebSocket, error) {
 	return d.open(ctx, "/"+room+"?token="+token)
 }
