@@ -14,7 +14,7 @@ func TestIssueTokenRejectsInvalidClaims(t *testing.T) {
 		"no secret":           {"", UserToken{User: "ann"}, "secret"},
 		"no user":             {"s", UserToken{}, "user ID"},
 		"a user in binary":    {"s", UserToken{User: "\x80"}, "UTF-8"},
-		"invalid app ID":      {"s", UserToken{User: "ann", App: "game"}, "app id"},
+		"invalid app ID":      {"s", UserToken{User: "ann", App: "game"}, "app ID"},
 		"a room of 65 bytes":  {"s", UserToken{User: "ann", Room: strings.Repeat("r", 65)}, "room"},
 		"1,025 bytes of data": {"s", UserToken{User: "ann", Data: strings.Repeat("x", 1023)}, "1025 bytes"},
 		"unencodable data":    {"s", UserToken{User: "ann", Data: func() {}}, "data"},
