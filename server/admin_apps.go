@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -82,6 +83,15 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
+// appChangeError is like apiError for a change that has passed validation. An unexpected error stays an internal error.
+func appChangeError(err error) error {
+	converted := apiError(err)
+	if f, ok := errors.AsType[*admin.Failure](converted); ok && f.Code == admin.Refused.Name && !errors.Is(err, placement.ErrFull) {
+		return err
+	}
+	return converted
+}
+
 func (n *node) createApp(r *http.Request) (any, error) {
 	var req admin.CreateApp
 	if err := admin.Decode(r, &req); err != nil {
@@ -102,7 +112,7 @@ func (n *node) createApp(r *http.Request) (any, error) {
 	}
 	err = n.cluster.PutApp(r.Context(), id, secret, settings)
 	app := describeApp(placement.App{ID: id, Listed: true, Secrets: []placement.Secret{secret}, Settings: settings})
-	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, apiError(err)
+	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, appChangeError(err)
 }
 
 func (n *node) setApp(r *http.Request, id wire.AppID) (any, error) {
@@ -115,13 +125,13 @@ func (n *node) setApp(r *http.Request, id wire.AppID) (any, error) {
 	}
 	err := n.cluster.SetApp(r.Context(), id, func(s *placement.AppSettings) { *s = tableSettings(change.Apply(apiSettings(*s))) })
 	if err != nil {
-		return nil, apiError(err)
+		return nil, appChangeError(err)
 	}
 	return n.getApp(r, id)
 }
 
 func (n *node) deleteApp(r *http.Request, id wire.AppID) (any, error) {
-	return nil, apiError(n.cluster.DeleteApp(r.Context(), id))
+	return nil, appChangeError(n.cluster.DeleteApp(r.Context(), id))
 }
 
 func (n *node) addSecret(r *http.Request, id wire.AppID) (any, error) {
@@ -135,7 +145,7 @@ func (n *node) addSecret(r *http.Request, id wire.AppID) (any, error) {
 	}
 	err := n.cluster.AddSecret(r.Context(), id, placement.SecretOf(text))
 	added := admin.AppSecret{AppID: id.String(), Secret: generated, Fingerprint: wire.AppIDOf(text).String()}
-	return admin.Created{Result: added}, apiError(err)
+	return admin.Created{Result: added}, appChangeError(err)
 }
 
 func (n *node) removeSecret(r *http.Request, id wire.AppID) (any, error) {
@@ -151,7 +161,7 @@ func (n *node) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 	case len(a.Secrets) == 1:
 		return nil, admin.Refused.Errorf("cannot remove the app's last secret; add another one first, or delete the app")
 	}
-	return nil, apiError(n.cluster.RemoveSecret(r.Context(), id, fingerprint))
+	return nil, appChangeError(n.cluster.RemoveSecret(r.Context(), id, fingerprint))
 }
 
 func (n *node) mintToken(r *http.Request, app wire.AppID) (any, error) {

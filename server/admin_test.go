@@ -121,6 +121,14 @@ func TestClusterErrorsMapToCodes(t *testing.T) {
 	}
 }
 
+func TestUnexpectedAppChangeErrorsAreInternal(t *testing.T) {
+	for err, want := range map[error]bool{placement.ErrStale: false, placement.ErrFull: true, placement.ErrNoApp: true, placement.ErrUnknown: true} {
+		if _, got := errors.AsType[*admin.Failure](appChangeError(err)); got != want {
+			t.Errorf("%v has an API code: %t, want %t", err, got, want)
+		}
+	}
+}
+
 // A dead voter must stay visible, because it still counts toward the quorum size.
 func TestStatusShowsNodesThatAreGone(t *testing.T) {
 	got := deadServers([]cluster.Member{
