@@ -53,6 +53,9 @@ func (c *Client) Host() string { return c.base.Hostname() }
 
 // send sends a request with an optional JSON body. Responses other than 2xx and extraStatus become a [*Failure].
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
+	if strings.Contains(path+"/", "/../") { // JoinPath would resolve it to another endpoint
+		return nil, errors.New(`invalid argument ".."`)
+	}
 	params := url.Values{}
 	maps.Copy(params, query)
 	if c.node != "" && method == http.MethodGet {

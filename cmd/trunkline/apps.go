@@ -239,6 +239,9 @@ type appDeleteCommand struct {
 }
 
 func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
+	if id == "" {
+		return usageErrorf("the app must not be empty; see `trunkline apps list`")
+	}
 	if err := c.confirm(w, "This deletes the app "+id+", its secrets and its rooms.", "the first 6 digits", id[:6]); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -115,9 +116,19 @@ func readOptionalSecret(flag, path string) (string, error) {
 	return server.ReadSecret(flag, path)
 }
 
+const maxCAFile = 4 << 20
+
 // certPool returns the system's root certificates plus those in a PEM file.
 func certPool(flag, path string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(path)
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxCAFile+1))
+	if len(text) > maxCAFile {
+		err = fmt.Errorf("%s is larger than %d bytes", path, maxCAFile)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}

@@ -91,13 +91,13 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 		return report(w, usageError{sources.explain(err)})
 	}
 	w.args = args
-	if w.notify != nil {
-		w.notify(kctx.Selected().Name)
-	}
 	kctx.BindTo(ctx, (*context.Context)(nil))
 	kctx.Bind(w, sources)
 	if err := bindAdmin(ctx, kctx); err != nil {
 		return report(w, err)
+	}
+	if w.notify != nil { // after bindAdmin, which would ignore a captured signal
+		w.notify(kctx.Selected().Name)
 	}
 	return report(w, kctx.Run())
 }

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// The lookup does not watch the signal channel, so Ctrl-C must keep its default effect until the lookup returns.
+func TestAppLookupCanBeInterrupted(t *testing.T) {
+	var captured atomic.Bool
+	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if captured.Load() {
+			t.Error("signals are captured during the app lookup")
+		}
+	}))
+	defer node.Close()
+	term := newTestCLI("")
+	term.notify = func(string) { captured.Store(true) }
+	if got := runCLI(t, term, "connect", "lobby", "--app", "game", "--admin", node.URL); got != exitFailed {
+		t.Errorf("exit status %d, want %d", got, exitFailed)
+	}
+}
+
+func TestOversizedCAFileIsRejected(t *testing.T) {
+	_, err := certPool("--ca", writeFile(t, "ca.pem", strings.Repeat("x", 4<<20+1), 0o644))
+	if err == nil || !strings.Contains(err.Error(), "larger than") {
+		t.Errorf("got %v, want a size error", err)
+	}
+}
+
+// Without the check, removing the secret ".." would delete the whole app.
+func TestArgumentsCannotSelectAnotherEndpoint(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("unexpected request %s %s", r.Method, r.URL)
+	}))
+	defer node.Close()
+	for _, args := range [][]string{{"apps", "secret", "remove", "dev", ".."}, {"apps", "delete", "", "--yes"}} {
+		if runCLI(t, newTestCLI(""), append(args, "--admin", node.URL)...) == exitOK {
+			t.Errorf("%q succeeded", args)
+		}
+	}
+}
