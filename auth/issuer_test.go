@@ -88,7 +88,7 @@ func TestNonceIsCompared(t *testing.T) {
 			Method: TypeGoogle, Config: LoginConfig{Configured: true, Google: []string{"client"}}, IDToken: token, Nonce: c.nonce,
 		})
 		if !errors.Is(err, c.want) {
-			t.Errorf("the token has %v, the client says %q: %v, want %v", c.claim, c.nonce, err, c.want)
+			t.Errorf("the token has %v, the client sends %q: %v, want %v", c.claim, c.nonce, err, c.want)
 		}
 	}
 }

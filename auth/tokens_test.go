@@ -361,7 +361,7 @@ func TestVerifyRefuses(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want %v", name, v, err, c.want)
 		}
 		if err != nil && strings.Contains(err.Error(), "abc") {
-			t.Errorf("%s: the error tells of the token: %v", name, err)
+			t.Errorf("%s: the error leaks the token: %v", name, err)
 		}
 	}
 	for name, token := range map[string]string{

@@ -165,6 +165,6 @@ func TestNodesThatAreNotReadyLeaveTheAnswers(t *testing.T) {
 		t.Errorf("without a ready node: %s", got)
 	}
 	if r := w.Explain(netip.MustParseAddr("198.51.100.1")); len(r.Why) != 2 {
-		t.Errorf("it is not said that no node is ready: %+v", r)
+		t.Errorf("the route does not mention that no node is ready: %+v", r)
 	}
 }

@@ -376,7 +376,7 @@ func TestIdleFlowIsClosed(t *testing.T) {
 		}
 		time.Sleep(2 * idleTimeout)
 		if o, p := w[1].r.env.Stats.OutboundFlows.Load(), len(w[0].r.bridge.Inbound()); o != 0 || p != 0 {
-			t.Errorf("%d flows opened and %d taken are left", o, p)
+			t.Errorf("%d flows opened and %d accepted are left", o, p)
 		}
 		ann := w[1].join(secret, 7, "ann")
 		ann.leave()

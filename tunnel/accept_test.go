@@ -98,7 +98,7 @@ func TestRefusedRegistrations(t *testing.T) {
 		{"JSON of 1 MiB", `{"appSecret":"` + strings.Repeat("x", 1<<20), ReasonRegistrationSize},
 		{"not JSON", `{nonsense}`, ReasonRegistration},
 		{"no secret", `{"storeId":"s"}`, ReasonRegistration},
-		{"app id is none", `{"appId":"zz","appSecret":"s"}`, ReasonRegistration},
+		{"invalid app ID", `{"appId":"zz","appSecret":"s"}`, ReasonRegistration},
 		{"half JSON", `{"appSecret"`, ReasonPeer},
 		{"frame of type 9 first", "\x00\x00\x00\x01\x09", ReasonOldFraming},
 		{"no type byte (January 2022)", "\x00\x00\x00\x0a\x12\x34\x56\x78\x9a\xbc\xde\xf0\x00x", ReasonOldFraming},

@@ -222,7 +222,7 @@ func TestEndedNearSendsNothing(t *testing.T) {
 	}
 	err := near.Receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})
 	if !errors.Is(err, io.ErrUnexpectedEOF) || ReasonOf(err) != ReasonPeer {
-		t.Errorf("taken after the end: %v", err)
+		t.Errorf("accepted after the end: %v", err)
 	}
 }
 

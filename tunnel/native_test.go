@@ -378,7 +378,7 @@ func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
 	p := nativePair(t, cfg, Registration{})
 	for _, line := range p.sink.await(t, 3) {
 		if line != "load 250 7" {
-			t.Fatalf("heartbeat said %q", line)
+			t.Fatalf("heartbeat carried %q", line)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
@@ -581,7 +581,7 @@ func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 	p.backend.Close("over")
 	p.backendRun.ended(t)
 	if !arrived(12 * beat) {
-		t.Error("the end of the tunnel has changed what arrived")
+		t.Error("the end of the tunnel has changed the result of Arrived")
 	}
 	up.ToAll(0, []byte("ho"), false)
 	if arrived(100 * beat) {

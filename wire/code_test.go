@@ -24,7 +24,7 @@ func TestCodesAreWellFormed(t *testing.T) {
 		}
 		names[i.Name] = true
 		if i.Code.Reason() != i.Reason || i.Code.String() != i.Name || i.Code.Reconnect() != i.Reconnect || !i.Code.Sendable() || !i.Code.Known() {
-			t.Errorf("%d does not say what its line says", i.Code)
+			t.Errorf("%d does not match its table entry", i.Code)
 		}
 		if i.Code >= 4500 && i.Reconnect != ReconnectNever {
 			t.Errorf("%d is permanent, but its policy is to reconnect", i.Code)

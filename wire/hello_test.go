@@ -58,10 +58,10 @@ func TestNegotiation(t *testing.T) {
 	offered := Hello{1, 2, 1}
 	for _, bad := range []Hello{{1, 2, 0}, {3, 3, 0}, {2, 2, 2}, {2, 2, 3}} {
 		if offered.Check(bad) == nil {
-			t.Errorf("%+v offered, and %+v taken", offered, bad)
+			t.Errorf("%+v offered, and %+v accepted", offered, bad)
 		}
 	}
 	if (Hello{2, 3, 0}).Check(Hello{1, 1, 0}) == nil {
-		t.Error("a version below the range was taken")
+		t.Error("a version below the range was accepted")
 	}
 }

@@ -17,7 +17,7 @@ func TestAppID(t *testing.T) {
 	}
 	for _, bad := range []string{"", text[:63], text + "0", strings.ToUpper(text), text[:63] + "g", "/" + text[1:], text[:63] + "é"} {
 		if got, err := ParseAppID(bad); !errors.Is(err, ErrAppID) || !got.IsZero() {
-			t.Errorf("%q is taken as %v, %v", bad, got, err)
+			t.Errorf("%q is accepted as %v, %v", bad, got, err)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func TestRoomID(t *testing.T) {
 	}
 	for _, bad := range []string{"", "3w5e11264sgsg", "3w5e11264sgt0", "zzzzzzzzzzzzz", "10000000000000", "+1", "-1", " 1", "1 ", "1_0", "é", "a\x00", strings.Repeat("0", 65)} {
 		if got, err := ParseRoomID(bad); !errors.Is(err, ErrRoomID) || got != 0 {
-			t.Errorf("%q is taken as %d, %v", bad, got, err)
+			t.Errorf("%q is accepted as %d, %v", bad, got, err)
 		}
 	}
 	if n := testing.AllocsPerRun(100, func() { _, _ = ParseRoomID("mf9g063v08f") }); n != 0 {
@@ -109,7 +109,7 @@ func TestRoomNames(t *testing.T) {
 	}
 	for _, bad := range []string{"", strings.Repeat("a", 65), "\xff"} {
 		if got, err := RoomOf(app, bad); !errors.Is(err, ErrRoomName) || got != 0 {
-			t.Errorf("%q is taken as %d, %v", bad, got, err)
+			t.Errorf("%q is accepted as %d, %v", bad, got, err)
 		}
 	}
 	mine, _ := RoomOf(app, "Lobby")

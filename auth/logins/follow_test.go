@@ -172,7 +172,7 @@ func TestTheLongestLoginsFitIntoOneAnswer(t *testing.T) {
 			Type: strings.Repeat("t", maxType), ID: id + strings.Repeat("i", maxID-len(id)), Name: strings.Repeat("n", maxName),
 		})
 		if !ok {
-			t.Fatal("not taken")
+			t.Fatal("not accepted")
 		}
 	}
 	mustFlush(t, a)

@@ -71,7 +71,7 @@ func put(t *testing.T, s *Store, app string, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
 		if !s.Put(app, ann(id)) {
-			t.Fatalf("%q was not taken", id)
+			t.Fatalf("%q was not accepted", id)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestPutRefuses(t *testing.T) {
 		"long type": {appA, auth.Identity{ID: "1", Type: strings.Repeat("x", maxType+1)}},
 	} {
 		if s.Put(c.app, c.id) {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: accepted", name)
 		}
 	}
 	if _, ok := s.Get("abc", "1"); ok {
@@ -147,7 +147,7 @@ func TestPutRefuses(t *testing.T) {
 		s.queued.records[key{id: fmt.Sprint(i)}] = record{}
 	}
 	if s.Put(appA, ann("1")) {
-		t.Error("taken with a full queue")
+		t.Error("accepted with a full queue")
 	}
 	got := collect(s)
 	if got["login_store_refused_total"] != 7 || got["login_store_queued"] != maxQueue {
@@ -223,7 +223,7 @@ func TestFileSurvives(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Put(appA, ann("3")) {
-		t.Error("taken after the end")
+		t.Error("accepted after the end")
 	}
 	if _, ok := s.Get(appA, "1"); ok {
 		t.Error("found in a closed store")
@@ -571,7 +571,7 @@ func TestConcurrentUse(t *testing.T) {
 				for i := range 500 {
 					id := fmt.Sprintf("%d-%d", w, i)
 					if !s.Put(appA, ann(id)) {
-						t.Errorf("%s was not taken", id)
+						t.Errorf("%s was not accepted", id)
 						return
 					}
 					if got, ok := s.Find(id); !ok || got != kept(id) {

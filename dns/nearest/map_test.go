@@ -241,10 +241,10 @@ func FuzzMessages(f *testing.F) {
 		_, _ = m.ServePoll(b)
 		before := len(m.samples["sin"].networks)
 		if m.Merge("sin", b) != nil && len(m.samples["sin"].networks) != before {
-			t.Error("part of a malformed answer was taken")
+			t.Error("part of a malformed answer was accepted")
 		}
 		if m.Merge("unknown", b) == nil && m.samples["unknown"] != nil {
-			t.Error("an unknown node was heard")
+			t.Error("measurements of an unknown node were merged")
 		}
 		if answer, err := m.ServePoll(m.PollRequest("sin")); err != nil || len(answer) > 8+measurement*maxAnswer {
 			t.Errorf("%d bytes: %v", len(answer), err)

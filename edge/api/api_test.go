@@ -57,7 +57,7 @@ func TestPaths(t *testing.T) {
 			t.Errorf("%s %s: Allow %q, want %q", c.method, c.path, got, c.allow)
 		}
 		if w.Code == 426 && w.Header().Get("Upgrade") != "websocket" {
-			t.Errorf("%s %s: 426 does not say what to upgrade to", c.method, c.path)
+			t.Errorf("%s %s: 426 lacks an Upgrade header", c.method, c.path)
 		}
 	}
 	if strings.Contains(r.log.String(), "token=abc") {
@@ -99,7 +99,7 @@ func TestHealth(t *testing.T) {
 	w := r.do("GET", "/readyz", "")
 	expect(t, "not ready", w, 503, "not_ready")
 	if !strings.Contains(w.Body.String(), "the node is leaving") {
-		t.Errorf("it does not say why: %s", w.Body)
+		t.Errorf("the response lacks the reason: %s", w.Body)
 	}
 	expect(t, "alive all the same", r.do("GET", "/livez", ""), 200, "")
 }

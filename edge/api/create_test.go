@@ -442,7 +442,7 @@ func TestRegisterApp(t *testing.T) {
 	w := listed.do("POST", "/registerApp", "")
 	expect(t, "listed", w, 403, "apps_listed")
 	if !strings.Contains(w.Body.String(), "trunkline apps create") {
-		t.Errorf("it does not say how: %s", w.Body)
+		t.Errorf("the response lacks a hint: %s", w.Body)
 	}
 }
 

@@ -65,7 +65,7 @@ func TestLoginBodies(t *testing.T) {
 			}
 			v, err := r.deps.Tokens.Verify([]byte(decode[tokenAnswer](t, w).Token))
 			if err != nil || v.App != testApp.String() || v.Type != c.method {
-				t.Errorf("%s: token says %+v, %v", name, v, err)
+				t.Errorf("%s: token has %+v, %v", name, v, err)
 			}
 			if c.nickname != "" && c.nickname != "*" && v.Name != c.nickname || v.Name == "" {
 				t.Errorf("%s: name %q", name, v.Name)
@@ -136,7 +136,7 @@ func TestLoginConfigured(t *testing.T) {
 	p.id, p.err = auth.Identity{Type: "google"}, nil
 	expect(t, "no id", r.do("POST", path+"google", `{"idToken":"the-token"}`), 500, "internal")
 	if strings.Contains(r.log.String(), "the-token") || strings.Contains(r.log.String(), "ann@example.org") {
-		t.Errorf("the log tells too much: %s", r.log)
+		t.Errorf("the log leaks user data: %s", r.log)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
 		if strings.Contains(w.Body.String(), "canary") {
-			t.Errorf("%s: the e-mail is told", name)
+			t.Errorf("%s: the e-mail address is exposed", name)
 		}
 	}
 	nickProfile := profile{Type: "nickname", ID: nick.ID, Name: "Zoë"}

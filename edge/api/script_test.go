@@ -44,6 +44,6 @@ func TestPageLearnsHowToConnectByWebTransport(t *testing.T) {
 		}
 	}
 	if w := newRig(t, nil).do("GET", "/webtransport.json", ""); w.Code != 404 {
-		t.Errorf("a node without WebTransport says %d %s", w.Code, w.Body)
+		t.Errorf("a node without WebTransport returns %d %s", w.Code, w.Body)
 	}
 }

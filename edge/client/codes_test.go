@@ -31,7 +31,7 @@ var transports = map[string]func(w *fixture, token string) func() closeInfo{
 		return func() closeInfo {
 			received := (&nativeClient{t: w.t, r: &wsStream{c: c}}).readClose()
 			if frame := c.readClose(); frame != received {
-				w.t.Errorf("the Close frame says %v, that of the WebSocket %v", received, frame)
+				w.t.Errorf("the Close frame has %v, but the WebSocket close has %v", received, frame)
 			}
 			return received
 		}

@@ -93,7 +93,7 @@ func FuzzHead(f *testing.F) {
 			return
 		}
 		if len(h.method) == 0 || len(h.path)+len(h.query) == 0 || bytes.ContainsAny(h.path, " \r\n") {
-			t.Fatalf("taken: %q %q", h.method, h.path)
+			t.Fatalf("accepted: %q %q", h.method, h.path)
 		}
 		findRoute(h.path)
 		urlToken(h.query)

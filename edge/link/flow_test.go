@@ -251,7 +251,7 @@ func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 		if far := <-o.flows; far.backend == 6 {
 			want(t, far.await(t, 1), "fine")
 		} else if err := far.end(t); err == nil || errors.Is(err, io.EOF) {
-			t.Errorf("the receiver that failed is told %v", err)
+			t.Errorf("the receiver that failed got %v", err)
 		}
 	}
 }
@@ -286,7 +286,7 @@ func TestFlowsToANodeThatHasRestarted(t *testing.T) {
 	far.await(t, 1)
 	o.stop()
 	if err := far.end(t); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("links that stop tell their receivers %v", err)
+		t.Errorf("receivers of stopped links got %v", err)
 	}
 	again := w.router(2, nil)
 	w.breakAll()

@@ -150,7 +150,7 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 		}
 		for deadline := time.Now().Add(testTimeout); len(l.streams()) > 0; {
 			if time.Now().After(deadline) {
-				t.Fatalf("%s: the link goes on", name)
+				t.Fatalf("%s: the link is still open", name)
 			}
 			time.Sleep(time.Millisecond)
 		}

@@ -163,7 +163,7 @@ func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
 	}
 	for _, other := range []string{"2001:db8:1::1", "192.0.2.1"} {
 		if h.full(netip.MustParseAddr(other), 2_000) {
-			t.Errorf("there is no place for %s", other)
+			t.Errorf("no handshake slot for %s", other)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func TestConnectOfEveryClient(t *testing.T) {
 		}
 	}
 	if got, err := ParseConnect([]byte(`{"stateId":"Z Z"}`)); err != nil || got != (Connect{State: "Z Z"}) {
-		t.Errorf("what is missing or no state id is the caller's to refuse: %+v, %v", got, err)
+		t.Errorf("ParseConnect must leave validation to the caller: %+v, %v", got, err)
 	}
 	for in, want := range map[string]error{
 		"":                       ErrFirst,

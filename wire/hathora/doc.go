@@ -3,7 +3,7 @@
 //
 // # Encoding
 //
-// Fields use the encoding of the npm package bin-serde. Integers are big-endian, and floats are little-endian.
+// Fields use the encoding of the npm package bin-serde. Integers are big-endian.
 //
 //	UVarint   base 128, MOST significant group first, high bit = another byte follows: 300 = 82 2c.
 //	          This is not the varint of encoding/binary.

@@ -99,7 +99,7 @@ func FuzzRegistration(f *testing.F) {
 		dec := json.NewDecoder(bytes.NewReader(data))
 		var object map[string]json.RawMessage
 		if len(data) > 0 && data[0] == '{' && len(data) <= MaxRegistration && dec.Decode(&object) == nil && dec.InputOffset() != int64(n) {
-			t.Fatalf("the JSON ends at %d, the scanner says %d", dec.InputOffset(), n)
+			t.Fatalf("the JSON ends at %d, the scanner returns %d", dec.InputOffset(), n)
 		}
 		if n == 0 || err != nil {
 			return
@@ -198,11 +198,6 @@ func checkTCP(t *testing.T, data []byte) {
 		}
 		if kind, payload, err := DecodeClientFrame(body); err == nil && kind == ClientData && !bytes.Equal(AppendClientData(nil, payload), data[:n]) {
 			t.Errorf("%x was read as the data %x", data[:n], payload)
-		}
-	}
-	if v, n, err := Varint(data); err == nil && n > 0 {
-		if again, _, err := Varint(AppendVarint(nil, v)); again != v || err != nil {
-			t.Errorf("%d came back as %d, %v", v, again, err)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func ScanRegistration(b []byte) (n int, err error) {
 	return s.Scan(b)
 }
 
-// ParseRegistration parses the JSON that ScanRegistration found. The result does not alias text.
+// ParseRegistration parses the JSON that a RegistrationScanner found. The result does not alias text.
 func ParseRegistration(text []byte) (Registration, error) {
 	if len(text) > MaxRegistration {
 		return Registration{}, ErrRegistrationTooBig

@@ -1,9 +1,7 @@
 package hathora
 
 import (
-	"encoding/binary"
 	"errors"
-	"math"
 )
 
 // MaxUVarint is the largest value that bin-serde can write.
@@ -45,30 +43,6 @@ func UVarint(b []byte) (v uint64, n int, err error) {
 		}
 	}
 	return 0, 0, nil
-}
-
-// AppendVarint appends v zigzag-encoded: 0, -1, 1, -2 become 0, 1, 2, 3.
-func AppendVarint(dst []byte, v int64) []byte {
-	return AppendUVarint(dst, uint64(v)<<1^uint64(v>>63))
-}
-
-// Varint reads a zigzag-encoded number from the beginning of b. n is its size, 0 when more bytes are needed.
-func Varint(b []byte) (v int64, n int, err error) {
-	u, n, err := UVarint(b)
-	return int64(u>>1) ^ -int64(u&1), n, err
-}
-
-// AppendFloat appends v in little-endian order. All other bin-serde types are big-endian.
-func AppendFloat(dst []byte, v float32) []byte {
-	return binary.LittleEndian.AppendUint32(dst, math.Float32bits(v))
-}
-
-// Float reads a Float from the beginning of b. n is 4, or 0 when more bytes are needed.
-func Float(b []byte) (v float32, n int) {
-	if len(b) < 4 {
-		return 0, 0
-	}
-	return math.Float32frombits(binary.LittleEndian.Uint32(b)), 4
 }
 
 // AppendString appends s with its length.

@@ -242,23 +242,6 @@ func TestGoldenNumbers(t *testing.T) {
 			t.Errorf("%s: %d, %d, %v", in, v, n, err)
 		}
 	}
-	for v, want := range map[int64]string{0: "00", -1: "01", 1: "02", 64: "8100", -64: "7f"} {
-		if got := AppendVarint(nil, v); hex.EncodeToString(got) != want {
-			t.Errorf("%d is %x, want %s", v, got, want)
-		}
-		if got, n, err := Varint(unhex(want)); got != v || n != len(want)/2 || err != nil {
-			t.Errorf("%s is %d", want, got)
-		}
-	}
-	if got := AppendFloat(nil, 1.5); hex.EncodeToString(got) != "0000c03f" {
-		t.Errorf("1.5 is %x", got)
-	}
-	if v, n := Float(unhex("0000c03f")); v != 1.5 || n != 4 {
-		t.Errorf("0000c03f is %v", v)
-	}
-	if _, n := Float(unhex("0000c0")); n != 0 {
-		t.Error("three bytes are a float")
-	}
 	defer func() {
 		if recover() == nil {
 			t.Error("2^42 was written")
