@@ -17,14 +17,6 @@ type Conn struct {
 	evicted  atomic.Bool // closed to make room for a newer connection
 }
 
-// PeerOf returns the peer of a connection that came from a Port.
-func PeerOf(c net.Conn) (Peer, bool) {
-	if own, ok := c.(*Conn); ok {
-		return own.peer, true
-	}
-	return Peer{}, false
-}
-
 // NetConn returns the TLS connection.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 

@@ -1,5 +1,7 @@
 package nodeport
 
+import "net"
+
 // The tests are external, because package clustertest imports this package.
 
 const (
@@ -15,3 +17,5 @@ const (
 type Hello = hello
 
 var ReadHello, WriteHello = readHello, writeHello
+
+func PeerOf(c net.Conn) Peer { return c.(*Conn).peer }

@@ -33,7 +33,7 @@ func TestConnectionsAreRoutedByKind(t *testing.T) {
 				t.Fatal(err)
 			}
 			expectRead(t, c, "hello")
-			if peer, ok := nodeport.PeerOf(c); !ok || peer.NodeID != "b" || peer.KeyHash == [32]byte{} {
+			if peer := nodeport.PeerOf(c); peer.NodeID != "b" || peer.KeyHash == [32]byte{} {
 				t.Errorf("the other end is %+v", peer)
 			}
 		}
@@ -46,7 +46,7 @@ func TestConnectionsAreRoutedByKind(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if peer, _ := nodeport.PeerOf(in); peer.NodeID != "a" {
+		if peer := nodeport.PeerOf(in); peer.NodeID != "a" {
 			t.Errorf("raft's connection comes from %+v", peer)
 		}
 		if n := b.Counters(); n.Open != 3 || n.Pending != 0 {

@@ -71,9 +71,6 @@ func (k *Keys) current() *ring {
 // Name returns the cluster's name.
 func (k *Keys) Name() string { return k.current().name }
 
-// Path returns the path of the key file, or "" for in-memory keys.
-func (k *Keys) Path() string { return k.path }
-
 // List describes all secrets in file order.
 func (k *Keys) List() []KeyInfo {
 	r := k.current()

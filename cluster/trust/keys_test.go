@@ -270,7 +270,7 @@ func TestConcurrentKeyChanges(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if n := len(load(t, k.Path()).List()); n != MaxSecrets {
+	if n := len(load(t, k.path).List()); n != MaxSecrets {
 		t.Errorf("%d keys in the file", n)
 	}
 }
