@@ -35,7 +35,7 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failover {
 		} else {
 			f.others = append(f.others, p)
 		}
-		harness.Every(t, 20*time.Millisecond, func(int) { _ = p.send([]byte("tick")) })
+		harness.Every(t, 100*time.Millisecond, func(int) { _ = p.send([]byte("tick")) })
 	}
 	for _, p := range players {
 		harness.Next(t, "a first reply", &p.replies)
@@ -79,12 +79,12 @@ func (f *failover) checkRoomsMoved(t *testing.T, killed time.Time, grace time.Du
 		if took := reply.At.Sub(killed); took < grace || took > grace+harness.Slack {
 			t.Errorf("%s reached another backend after %v, want %v to %v", p.user, took, grace, grace+harness.Slack)
 		}
-		if listed := f.node.Rooms(p.app)[p.room].BackendName; listed != reply.Backend {
-			t.Errorf("%s replied for room %s, but the table lists %s", reply.Backend, p.room, listed)
-		}
-		p.checkUndisturbed(t)
 	}
 	rooms := f.node.Rooms(f.victim.App)
+	for _, p := range f.affected {
+		p.checkServedBy(t, rooms[p.room].BackendName)
+		p.checkUndisturbed(t)
+	}
 	for _, p := range f.others {
 		p.checkUndisturbed(t)
 		p.checkPauses(t, killed, harness.Slack)

@@ -88,12 +88,12 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 
 func (p *player) checkRepliesAscend(t *testing.T) {
 	t.Helper()
-	last := 0
+	last := map[string]int{} // by backend, because SDK clients repeat unacknowledged messages to the next one
 	for _, r := range p.replies.All() {
 		n, _ := strconv.Atoi(r.Text)
-		if n <= last {
-			t.Fatalf("%s received reply %q after %d", p.user, r.Text, last)
+		if n <= last[r.Backend] {
+			t.Fatalf("%s received reply %q after %d", p.user, r.Text, last[r.Backend])
 		}
-		last = n
+		last[r.Backend] = n
 	}
 }
