@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -356,6 +357,22 @@ func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 		}
 		for _, n := range apart {
 			n.Kill() // the final check would find different tables
+		}
+	})
+}
+
+func TestBackupWithADroppedSecretFormsNoSecondCluster(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		n := c.Node("n1")
+		backup := copyData(t, n)
+		c.Add("n2", "eu").Start().Joined()
+		n.Crash()
+
+		n.Dir, n.Join = backup, []string{c.Node("n2").Host.Addr(clustertest.NodePort)}
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "current key file") {
+			t.Errorf("Run returned %v, want a request for the current key file", err)
 		}
 	})
 }

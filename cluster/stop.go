@@ -43,13 +43,17 @@ func (j *joiner) fatalError(results []joinResult) error {
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
 		delete(j.rejectedSince, codeBadInvite)
 	}
+	aboutToLeadAlone := !j.started && n.staleGuard.Load() != nil && len(s.Peers) == 0
 	for _, r := range results {
 		switch {
 		case isStale(r.err) || j.isFatalRejection(codeOf(r.err)):
 			return r.err
 		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.Invited() && j.rejectedFor(codeBadInvite, inviteTimeout):
 			return invalidInvite("it was cancelled, expired long ago, or belongs to another cluster")
-		case errors.Is(r.err, errOtherCluster) && !j.started && n.staleGuard.Load() != nil && len(s.Peers) == 0:
+		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && aboutToLeadAlone:
+			// The data may be a backup from before the other nodes joined and the secret was rotated.
+			return fmt.Errorf("the node at %s has another cluster secret: start with the current key file, or without --join to run alone", r.addr)
+		case errors.Is(r.err, errOtherCluster) && aboutToLeadAlone:
 			// This node probably formed a cluster by mistake, in an earlier run without --join.
 			return fmt.Errorf("the node at %s and the data in %s belong to different clusters, both named %q: "+
 				"start with an empty data directory to join that node, or without --join to keep the data", r.addr, n.cfg.DataDir, s.Cluster.Name)
