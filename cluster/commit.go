@@ -178,13 +178,13 @@ func (l *Leader) chooseBackend(b *batch, app wire.AppID, in placement.Inputs) wi
 		b.candidates[app] = candidates
 	}
 	in.Candidates, in.Random = candidates, rand.Uint64()
-	choice, err := placement.Choose(in)
+	id, err := placement.Choose(in)
 	if err != nil {
 		return 0
 	}
-	chosen := slices.IndexFunc(candidates, func(c placement.Candidate) bool { return c.ID == choice.Backend })
+	chosen := slices.IndexFunc(candidates, func(c placement.Candidate) bool { return c.ID == id })
 	candidates[chosen].Pending++
-	return choice.Backend
+	return id
 }
 
 // write commits the entries of a batch and fills in its responses.

@@ -1,9 +1,6 @@
 package placement
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -52,57 +49,33 @@ type Inputs struct {
 	Random     uint64         // selects the two candidates to compare
 }
 
-// Choice is the result of Choose.
-type Choice struct {
-	Backend     wire.BackendID
-	BackendName string
-	Load        uint64 // thousandths of its capacity, before this room
-
-	considered, draining, tainted, avoided, elsewhere, full int
-	region                                                  string
-	other                                                   Candidate // the losing candidate, if any
-	last                                                    string
-}
-
 // Choose selects a backend for a room deterministically. It excludes draining backends, and returns ErrNoBackend if none
 // remains. It then filters by taint, Avoid, spare capacity and region, skipping any filter that would exclude all
 // candidates. Finally it picks the less loaded of two random candidates.
-func Choose(in Inputs) (Choice, error) {
-	ch := Choice{considered: len(in.Candidates), region: in.Region}
-	left := in.Candidates
-	left, ch.draining = keep(left, func(c *Candidate) bool { return !c.Draining })
+func Choose(in Inputs) (wire.BackendID, error) {
+	left := keep(in.Candidates, func(c *Candidate) bool { return !c.Draining })
 	if len(left) == 0 {
-		return ch, ErrNoBackend
+		return 0, ErrNoBackend
 	}
 	if in.Taint != "" {
-		left, ch.tainted = prefer(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
+		left = prefer(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
 	}
 	if in.Avoid != 0 {
-		left, ch.avoided = prefer(left, func(c *Candidate) bool { return c.ID != in.Avoid })
+		left = prefer(left, func(c *Candidate) bool { return c.ID != in.Avoid })
 	}
-	left, ch.full = prefer(left, func(c *Candidate) bool { return c.load() < 1000 })
+	left = prefer(left, func(c *Candidate) bool { return c.load() < 1000 })
 	if in.Region != "" {
-		left, ch.elsewhere = prefer(left, func(c *Candidate) bool { return c.Region == in.Region })
+		left = prefer(left, func(c *Candidate) bool { return c.Region == in.Region })
 	}
 	best, other := twoOf(left, in.Random)
 	if other != nil && other.less(best) {
-		best, other = other, best
+		return other.ID, nil
 	}
-	ch.Backend, ch.BackendName, ch.Load = best.ID, best.BackendName, best.load()
-	if other != nil {
-		ch.other = *other
-	}
-	switch {
-	case in.Taint != "" && best.BackendName == in.Taint:
-		ch.last = "although it may hold an old copy: there is no other"
-	case in.Avoid != 0 && best.ID == in.Avoid:
-		ch.last = "although it was to be avoided: there is no other"
-	}
-	return ch, nil
+	return best.ID, nil
 }
 
-// keep moves the wanted candidates to the front. It returns them and the number of excluded ones.
-func keep(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
+// keep moves the wanted candidates to the front and returns them.
+func keep(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	n := 0
 	for i := range cs {
 		if want(&cs[i]) {
@@ -110,15 +83,15 @@ func keep(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
 			n++
 		}
 	}
-	return cs[:n], len(cs) - n
+	return cs[:n]
 }
 
 // prefer is like keep, but returns all candidates if none is wanted.
-func prefer(cs []Candidate, want func(*Candidate) bool) ([]Candidate, int) {
-	if kept, out := keep(cs, want); len(kept) > 0 {
-		return kept, out
+func prefer(cs []Candidate, want func(*Candidate) bool) []Candidate {
+	if kept := keep(cs, want); len(kept) > 0 {
+		return kept
 	}
-	return cs, 0
+	return cs
 }
 
 // twoOf picks two different candidates. If there is only one, b is nil.
@@ -133,36 +106,6 @@ func twoOf(cs []Candidate, random uint64) (a, b *Candidate) {
 		j++
 	}
 	return &cs[i], &cs[j]
-}
-
-// Explain describes the reasons for the choice.
-func (ch *Choice) Explain() string {
-	parts := []string{fmt.Sprintf("%d candidates", ch.considered)}
-	for _, p := range []struct {
-		n   int
-		why string
-	}{
-		{ch.draining, "draining"},
-		{ch.tainted, "may hold an old copy"},
-		{ch.avoided, "to be avoided"},
-		{ch.full, "above capacity"},
-		{ch.elsewhere, "outside region " + ch.region},
-	} {
-		if p.n > 0 {
-			parts = append(parts, fmt.Sprintf("%d left out: %s", p.n, p.why))
-		}
-	}
-	if ch.Backend == 0 {
-		return strings.Join(append(parts, "no backend left"), "; ")
-	}
-	pick := fmt.Sprintf("backend %d (%q, load %d/1000)", ch.Backend, ch.BackendName, ch.Load)
-	if ch.other.ID != 0 {
-		pick += fmt.Sprintf(" over backend %d (%q, load %d/1000)", ch.other.ID, ch.other.BackendName, ch.other.load())
-	}
-	if ch.last != "" {
-		pick += ", " + ch.last
-	}
-	return strings.Join(append(parts, pick), "; ")
 }
 
 // AtRoomLimit reports whether an app has reached its maximum number of rooms.

@@ -3,7 +3,6 @@ package placement
 import (
 	"errors"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -22,11 +21,11 @@ func TestBalance(t *testing.T) {
 				{ID: 2, BackendName: "b", Rows: rows[2]},
 				{ID: 3, BackendName: "c", Rows: rows[3]},
 			}
-			ch, err := Choose(Inputs{Candidates: cs, Random: rng.Uint64()})
+			id, err := Choose(Inputs{Candidates: cs, Random: rng.Uint64()})
 			if err != nil {
 				t.Fatal(err)
 			}
-			rows[ch.Backend]++
+			rows[id]++
 		}
 		for id, n := range rows {
 			if n > 1150 {
@@ -42,11 +41,11 @@ func TestBalanceByCapacity(t *testing.T) {
 	rows := map[wire.BackendID]int{}
 	for range 3000 {
 		cs := []Candidate{{ID: 1, Capacity: 2000, Rows: rows[1]}, {ID: 2, Capacity: 4000, Rows: rows[2]}}
-		ch, err := Choose(Inputs{Candidates: cs, Random: rng.Uint64()})
+		id, err := Choose(Inputs{Candidates: cs, Random: rng.Uint64()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows[ch.Backend]++
+		rows[id]++
 	}
 	if rows[2] < 1950 || rows[2] > 2050 {
 		t.Fatalf("capacity 2000 got %d, 4000 got %d", rows[1], rows[2])
@@ -58,36 +57,32 @@ func TestChoose(t *testing.T) {
 		name string
 		in   Inputs
 		want wire.BackendID // 0 for ErrNoBackend
-		why  string
 	}{
-		{"no candidates", Inputs{}, 0, "no backend left"},
-		{"all drain", Inputs{Candidates: []Candidate{{ID: 1, Draining: true}}}, 0, "1 left out: draining"},
-		{"the only one", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}}, 1, `backend 1 ("a", load 0/1000)`},
-		{"less loaded", Inputs{Candidates: []Candidate{{ID: 1, Rows: 10}, {ID: 2, Rows: 9}}}, 2, "over backend 1"},
-		{"pending counts", Inputs{Candidates: []Candidate{{ID: 1, Rows: 1, Pending: 2}, {ID: 2, Rows: 2}}}, 2, ""},
-		{"report counts", Inputs{Candidates: []Candidate{{ID: 1, Reported: 500}, {ID: 2, Rows: 400}}}, 2, ""},
-		{"table counts", Inputs{Candidates: []Candidate{{ID: 1, Reported: 300, Rows: 500}, {ID: 2, Rows: 400}}}, 2, ""},
-		{"finer than a thousandth", Inputs{Candidates: []Candidate{{ID: 1, Capacity: 1e6, Rows: 2}, {ID: 2, Capacity: 1e6, Rows: 1}}}, 2, ""},
-		{"older one of equals", Inputs{Candidates: []Candidate{{ID: 2}, {ID: 1}}}, 1, ""},
-		{"region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 900}}, Region: "eu"}, 2, "outside region eu"},
-		{"region full", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 1000}}, Region: "eu"}, 1, "above capacity"},
-		{"all full", Inputs{Candidates: []Candidate{{ID: 1, Region: "us", Rows: 2000}, {ID: 2, Region: "eu", Rows: 3000}}, Region: "eu"}, 2, ""},
-		{"none in the region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}}, Region: "eu"}, 1, ""},
-		{"taint", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}, {ID: 2, BackendName: "b", Rows: 5000}}, Taint: "a"}, 2, "may hold an old copy"},
-		{"taint alone", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}, Taint: "a"}, 1, "there is no other"},
-		{"avoid", Inputs{Candidates: []Candidate{{ID: 1}, {ID: 2, Rows: 5000}}, Avoid: 1}, 2, "to be avoided"},
-		{"avoid alone", Inputs{Candidates: []Candidate{{ID: 1}}, Avoid: 1}, 1, "there is no other"},
-		{"avoided rather than tainted", Inputs{Candidates: []Candidate{{ID: 1}, {ID: 2, BackendName: "a"}}, Avoid: 1, Taint: "a"}, 1, "although"},
+		{"no candidates", Inputs{}, 0},
+		{"all drain", Inputs{Candidates: []Candidate{{ID: 1, Draining: true}}}, 0},
+		{"the only one", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}}, 1},
+		{"less loaded", Inputs{Candidates: []Candidate{{ID: 1, Rows: 10}, {ID: 2, Rows: 9}}}, 2},
+		{"pending counts", Inputs{Candidates: []Candidate{{ID: 1, Rows: 1, Pending: 2}, {ID: 2, Rows: 2}}}, 2},
+		{"report counts", Inputs{Candidates: []Candidate{{ID: 1, Reported: 500}, {ID: 2, Rows: 400}}}, 2},
+		{"table counts", Inputs{Candidates: []Candidate{{ID: 1, Reported: 300, Rows: 500}, {ID: 2, Rows: 400}}}, 2},
+		{"finer than a thousandth", Inputs{Candidates: []Candidate{{ID: 1, Capacity: 1e6, Rows: 2}, {ID: 2, Capacity: 1e6, Rows: 1}}}, 2},
+		{"older one of equals", Inputs{Candidates: []Candidate{{ID: 2}, {ID: 1}}}, 1},
+		{"region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 900}}, Region: "eu"}, 2},
+		{"region full", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 1000}}, Region: "eu"}, 1},
+		{"all full", Inputs{Candidates: []Candidate{{ID: 1, Region: "us", Rows: 2000}, {ID: 2, Region: "eu", Rows: 3000}}, Region: "eu"}, 2},
+		{"none in the region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}}, Region: "eu"}, 1},
+		{"taint", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}, {ID: 2, BackendName: "b", Rows: 5000}}, Taint: "a"}, 2},
+		{"taint alone", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}, Taint: "a"}, 1},
+		{"avoid", Inputs{Candidates: []Candidate{{ID: 1}, {ID: 2, Rows: 5000}}, Avoid: 1}, 2},
+		{"avoid alone", Inputs{Candidates: []Candidate{{ID: 1}}, Avoid: 1}, 1},
+		{"avoided rather than tainted", Inputs{Candidates: []Candidate{{ID: 1}, {ID: 2, BackendName: "a"}}, Avoid: 1, Taint: "a"}, 1},
 		{"tainted in region, other elsewhere", Inputs{
 			Candidates: []Candidate{{ID: 1, BackendName: "a", Region: "eu"}, {ID: 2, Region: "us"}}, Taint: "a", Region: "eu",
-		}, 2, ""},
+		}, 2},
 	} {
-		ch, err := Choose(tt.in)
-		if ch.Backend != tt.want || errors.Is(err, ErrNoBackend) != (tt.want == 0) {
-			t.Errorf("%s: chose %d, %v: %s", tt.name, ch.Backend, err, ch.Explain())
-		}
-		if !strings.Contains(ch.Explain(), tt.why) {
-			t.Errorf("%s: %q does not say %q", tt.name, ch.Explain(), tt.why)
+		id, err := Choose(tt.in)
+		if id != tt.want || errors.Is(err, ErrNoBackend) != (tt.want == 0) {
+			t.Errorf("%s: chose %d, %v; want %d", tt.name, id, err, tt.want)
 		}
 	}
 }
@@ -131,9 +126,9 @@ func TestChooseIsPure(t *testing.T) {
 		if err1 != nil {
 			return
 		}
-		got := cs[one.Backend-1]
+		got := cs[one-1]
 		if got.Draining || clean > 0 && in.Taint != "" && got.BackendName == in.Taint {
-			rt.Fatalf("chose %+v: %s", got, one.Explain())
+			rt.Fatalf("chose %+v", got)
 		}
 	})
 }
