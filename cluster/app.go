@@ -114,7 +114,7 @@ func (p *Proposer) DeleteApp(ctx context.Context, app wire.AppID) error {
 // It returns placement.ErrStale if kid names another key, and placement.ErrFull if no key can be evicted.
 func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.PublicKey) error {
 	if kid == "" || len(kid) > placement.MaxKeyID || len(public) != ed25519.PublicKeySize {
-		return fmt.Errorf("publish key %q: ID must have 1 to %d bytes and key %d bytes", kid, placement.MaxKeyID, ed25519.PublicKeySize)
+		return fmt.Errorf("publish key %q: ID must be 1 to %d bytes and the key must be %d bytes", kid, placement.MaxKeyID, ed25519.PublicKeySize)
 	}
 	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.node.Node()}
 	err := outcomeError(p.commit(ctx, put))

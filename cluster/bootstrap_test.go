@@ -68,7 +68,7 @@ func logged(c *clustertest.Cluster, node string, texts ...string) bool {
 // expectWaiting checks that a node is not a member and logs the given reason.
 func expectWaiting(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, what string) {
 	t.Helper()
-	c.Until(n.Name+" waits for "+what, func() bool { return logged(c, n.Name, "this node waits", what) })
+	c.Until(n.Name+" waits for "+what, func() bool { return logged(c, n.Name, "waiting to form the cluster", what) })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	if n.Get().Joined(ctx) == nil {

@@ -202,7 +202,7 @@ func (l *Leader) write(b *batch) error {
 		return ErrNoLeader
 	}
 	if err != nil {
-		l.log.Error("the table could not be written", "err", err)
+		l.log.Error("failed to write the table", "err", err)
 		return fmt.Errorf("write the table: %w", err)
 	}
 	if l.commits.queued() == 0 {

@@ -146,7 +146,7 @@ func (c *Config) Validate() error {
 	case c.Profile > placement.MultiRegion:
 		return fmt.Errorf("unknown profile %d", c.Profile)
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > MaxBootstrap:
-		return fmt.Errorf("BootstrapExpect is %d: want 0 to %d", c.BootstrapExpect, MaxBootstrap)
+		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("BootstrapExpect is %d, but Join has no address of another node", c.BootstrapExpect)
 	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:

@@ -324,7 +324,7 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		}
 		generation := n.Get().Table().Generation()
 		if generation != report.Generation {
-			t.Errorf("generation %d, not %d as the restore said", generation, report.Generation)
+			t.Errorf("generation %d, want %d", generation, report.Generation)
 		}
 		for _, name := range []string{"n1", "n2"} {
 			other := c.Node(name)

@@ -28,7 +28,7 @@ const (
 )
 
 // ErrInvite is returned for a lifetime outside MinInvite and MaxInvite.
-var ErrInvite = fmt.Errorf("an invite is valid for 1 minute to %d days", MaxInvite/(24*time.Hour))
+var ErrInvite = fmt.Errorf("invite lifetime must be 1 minute to %d days", MaxInvite/(24*time.Hour))
 
 // storedInvite is the table record of an invite.
 type storedInvite struct {
@@ -49,7 +49,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 	case n.Node() == 0:
 		return nil, expires, ErrNotMember
 	case len(n.table.Records(invites)) >= MaxInvites:
-		return nil, expires, fmt.Errorf("invite a node: %w: there are %d invites, and each stays for a day after it has expired", placement.ErrFull, MaxInvites)
+		return nil, expires, fmt.Errorf("create invite: %w (%d invites); expired invites are removed after a day", placement.ErrFull, MaxInvites)
 	}
 	out := &trust.Invite{Cluster: n.keys.Name(), ClusterID: n.state().Cluster.ID, Secret: trust.NewSecret(), Addrs: []string{n.nodeAddr}}
 	for _, l := range n.table.Leases() {
@@ -62,7 +62,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 		err = n.PutRecord(ctx, inviteRecord(out.Secret.ID()), data)
 	}
 	if err != nil {
-		return nil, expires, fmt.Errorf("invite a node: %w", err)
+		return nil, expires, fmt.Errorf("create invite: %w", err)
 	}
 	return out, expires, nil
 }

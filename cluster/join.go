@@ -324,7 +324,7 @@ func (j *joiner) start(ctx context.Context) error {
 func (j *joiner) logFailure(results []joinResult) {
 	n := j.node
 	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
-		n.limitedLog.Log(slog.LevelInfo, "bootstrap", "no cluster yet: this node waits", "for", b.waitingFor)
+		n.limitedLog.Log(slog.LevelInfo, "bootstrap", "waiting to form the cluster", "for", b.waitingFor)
 		return
 	}
 	var reasons []string

@@ -47,7 +47,7 @@ func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 			}
 		}
 		second.Start()
-		c.Until("it logs why it waits", func() bool { return strings.Contains(c.Log(), "give this one another --node-id") })
+		c.Until("it logs why it waits", func() bool { return strings.Contains(c.Log(), "choose another --node-id") })
 		first := c.Node("n2").Get()
 		if info, _ := first.Table().NodeInfo("n2"); info.Key != first.Lease().Key {
 			t.Error("the name of a live node was taken")

@@ -44,7 +44,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 	c.Voters(3)
 	n, leader := c.Follower(), c.Leader().Get()
 	n.Kill()
-	c.Until("its lease is over", func() bool { return statusOf(leader.Members(), n.Name) == "gone" })
+	c.Until("its lease has expired", func() bool { return statusOf(leader.Members(), n.Name) == "gone" })
 	if got := emitted(leader, "gone"); got != 1 {
 		t.Errorf("%v members are gone, want 1", got)
 	}
@@ -52,7 +52,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := statusOf(leader.Members(), n.Name); s != "" {
-		t.Errorf("a node that was taken out is listed as %s", s)
+		t.Errorf("a removed node is listed as %s", s)
 	}
 	if got := emitted(leader, "gone"); got != 0 {
 		t.Errorf("%v members are gone, want none", got)
@@ -98,10 +98,10 @@ func nodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	boot := n.Get().Lease().Boot
 	n.Crash()                            // Raft's attempts now fail immediately
 	away := time.After(11 * time.Second) // ends early in Raft's longest backoff
-	c.Until("its lease is over", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
+	c.Until("its lease has expired", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
 	<-away
 	if got := n.Start().Joined().Lease().Boot; got != boot+1 {
-		t.Errorf("it came back in life %d, was in %d", got, boot)
+		t.Errorf("boot count is %d after the restart, was %d", got, boot)
 	}
 }
 
@@ -120,14 +120,14 @@ func nodeKeepsRunningWithAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Add("n4", "eu").Start().Joined()
-	c.Until("it cannot note that", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "writing the state file failed") })
+	c.Until("the state file write fails", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "writing the state file failed") })
 	if n.Err() != nil || n.Get() != first {
 		t.Fatalf("it ended: %v", n.Err())
 	}
 	if err := os.Rename(folder+".away", folder); err != nil {
 		t.Fatal(err)
 	}
-	c.Until("it has noted it", func() bool {
+	c.Until("the state file has the new peer", func() bool {
 		text, err := os.ReadFile(filepath.Join(folder, "member"))
 		return err == nil && strings.Contains(string(text), `"n4"`)
 	})
@@ -163,6 +163,6 @@ func nodeStartsAfterACrashLoop(t *testing.T) {
 		t.Error(err)
 	}
 	if _, ok := n.Get().Key("n1.1"); !ok {
-		t.Error("the key of the first life is gone")
+		t.Error("the key of the first run is missing")
 	}
 }

@@ -90,16 +90,16 @@ var (
 	// ErrNoNode means that the cluster has no node with the given name.
 	ErrNoNode error = coded(codeNoNode, "no such node")
 	// ErrNotHere means that a node was asked to remove or revoke itself.
-	ErrNotHere = errors.New("a node cannot do this to itself")
+	ErrNotHere = errors.New("a node cannot remove or revoke itself")
 	// ErrOnlyVoter means that the node cannot leave, because no other node can take over its vote.
 	ErrOnlyVoter = errors.New("this node is the only voter and no other node is ready to take over: " +
 		"start another node and try again, or stop this node to shut down the cluster")
 	// ErrNotYet means that some nodes have not completed the previous step of a key rotation.
-	ErrNotYet = errors.New("not yet")
+	ErrNotYet = errors.New("previous rotation step is incomplete")
 	// ErrNotMember means that the node has not joined yet, so its table may be stale or empty.
-	ErrNotMember = errors.New("this node has not joined its cluster yet: ask another one")
+	ErrNotMember = errors.New("this node has not joined its cluster yet; use another node")
 	// ErrNoLeader means that a request reached no leader and had no effect.
-	ErrNoLeader error = coded(codeNotLeader, "no node leads the cluster")
+	ErrNoLeader error = coded(codeNotLeader, "no cluster leader")
 )
 
 // ErrLeaseOver is returned by Run when the cluster has ended the node's lease or removed its replica. The caller can open a

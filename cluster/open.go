@@ -153,7 +153,7 @@ func (n *Node) openGossip(bind string) error {
 	return err
 }
 
-var errReplicaMissing = errors.New("the table is gone")
+var errReplicaMissing = errors.New("table files are missing")
 
 // openReplica loads the node's replica, if it has one. It sets a damaged replica aside if other nodes can supply the table.
 func (n *Node) openReplica() error {

@@ -70,7 +70,7 @@ func (n *Node) Left() bool { return n.left.Load() }
 // A node that still runs rejoins as a new member. Use Revoke to keep it out.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
-		return fmt.Errorf("remove a node by force: %w: ask another node, or have this one leave", ErrNotHere)
+		return fmt.Errorf("%w; send the request to another node, or use `trunkline leave`", ErrNotHere)
 	}
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeForce, Node: node}), "remove node %q by force", node)
 }
@@ -78,7 +78,7 @@ func (n *Node) ForceRemove(ctx context.Context, node string) error {
 // Revoke bans a node. Its leases end and all nodes close their connections to it. It can rejoin only after ForceRemove.
 func (n *Node) Revoke(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
-		return fmt.Errorf("revoke: %w: ask another node", ErrNotHere)
+		return fmt.Errorf("%w; send the request to another node", ErrNotHere)
 	}
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeRevoke, Node: node}), "revoke node %q", node)
 }

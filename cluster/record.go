@@ -43,7 +43,7 @@ func (p *Proposer) Record(name string) (data []byte, ok bool) {
 	}
 	data, err := p.node.Secrets().Open(name, r.Data)
 	if err != nil {
-		p.log.Warn("a record of the table is ignored", "record", name, "err", err)
+		p.log.Warn("ignoring an unreadable record", "record", name, "err", err)
 	}
 	return data, err == nil
 }

@@ -99,7 +99,7 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 			}
 			c.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
 		}
-		atHome := func(want int) func() bool {
+		inPreferredRegion := func(want int) func() bool {
 			return func() bool {
 				voters, home := 0, 0
 				for _, p := range c.Leader().Get().Peers() {
@@ -113,7 +113,7 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 				return voters == 5 && home == want
 			}
 		}
-		c.Until("five at home vote", atHome(5))
+		c.Until("five nodes in the preferred region vote", inPreferredRegion(5))
 		var dead *clustertest.Node
 		for _, n := range c.All() {
 			if n != c.Leader() && n.Region == "eu" {
@@ -121,9 +121,9 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 			}
 		}
 		dead.Kill()
-		c.Until("one abroad votes instead", atHome(4))
+		c.Until("one abroad votes instead", inPreferredRegion(4))
 		dead.Start().Joined()
-		c.Until("five at home vote again", atHome(5))
+		c.Until("five nodes in the preferred region vote again", inPreferredRegion(5))
 	})
 }
 

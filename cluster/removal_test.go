@@ -19,15 +19,15 @@ func TestNodeThatHasLeftStaysOut(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.Voters(3)
 		n := c.Follower()
-		life := n.Get()
-		if err := life.Leave(t.Context()); err != nil {
+		firstRun := n.Get()
+		if err := firstRun.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		c.Until("its lease has ended", func() bool {
-			if n.Err() != nil || n.Get() != life {
+			if n.Err() != nil || n.Get() != firstRun {
 				t.Fatalf("it did not wait to be stopped: %v", n.Err())
 			}
-			_, held := life.LeaseUntil()
+			_, held := firstRun.LeaseUntil()
 			return !held
 		})
 		n.Crash()
@@ -159,13 +159,13 @@ func leaderIsRemovedByCommand(t *testing.T, nodes int, remove func(n *cluster.No
 	c := clustertest.Form(t, nodes)
 	n, other := c.Leader(), c.Follower()
 	time.Sleep(5 * time.Second) // the others may get votes
-	life := n.Get()
+	firstRun := n.Get()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if err := remove(other.Get(), ctx, n.Name); err != nil {
 		t.Error(err)
 	}
-	c.Until("this life of the node has ended", func() bool { return n.Err() != nil || n.Now() != life })
+	c.Until("this run of the node has ended", func() bool { return n.Err() != nil || n.Now() != firstRun })
 	register(t, other, "a")
 	create(t, other)
 }
@@ -197,9 +197,9 @@ func TestLeaveSucceedsWithoutGossip(t *testing.T) {
 			c.Add(name, "eu").Start().Joined()
 		}
 		n := c.Node("n3")
-		life := n.Get()
-		if err := life.Leave(ctx); err != nil || ctx.Err() == nil || !life.Left() {
-			t.Errorf("%v, left %v", err, life.Left())
+		firstRun := n.Get()
+		if err := firstRun.Leave(ctx); err != nil || ctx.Err() == nil || !firstRun.Left() {
+			t.Errorf("%v, left %v", err, firstRun.Left())
 		}
 		n.Crash()
 	})
@@ -219,11 +219,11 @@ func TestInterruptedRemovalLeavesNoOldTable(t *testing.T) {
 		}
 		c.Voters(3)
 		n := c.Follower()
-		life := n.Get()
+		firstRun := n.Get()
 		if err := c.Leader().Get().Revoke(ctx, n.Name); err == nil {
 			t.Error("it was not interrupted")
 		}
-		c.Until("this life of the node has ended", func() bool { return n.Get() != life })
+		c.Until("this run of the node has ended", func() bool { return n.Get() != firstRun })
 		n.Joined()
 	})
 }

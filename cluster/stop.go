@@ -19,7 +19,7 @@ var (
 	// ErrRevoked is returned by Run after an operator has revoked the node.
 	ErrRevoked error = coded(codeRevoked, "was revoked and cannot rejoin its cluster: keep it stopped, and see docs/operations/security.md")
 	// ErrBound is returned by Run if a live node with another key has the same ID.
-	ErrBound error = coded(codeNameTaken, "is the name of another node that is live: give this one another --node-id, "+
+	ErrBound error = coded(codeNameTaken, "is the name of another node that is running: choose another --node-id, "+
 		"or wait a few seconds if the other node has just stopped")
 
 	errRemoved error = coded(codeRemoved, "this node's replica was removed from the cluster")

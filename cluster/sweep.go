@@ -142,7 +142,7 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 		if keep || now.Sub(ended) < s.cfg.ForgetAfter || now.Sub(since[node]) < minAbsentSweeps*s.cfg.SweepInterval {
 			continue
 		}
-		s.log.Warn("a node is removed from the cluster, since it has had no lease for too long",
+		s.log.Warn("removing a node that has had no lease for too long",
 			"peer", node, "for", now.Sub(ended).Round(time.Second), "limit", s.cfg.ForgetAfter)
 		if err := s.remove(ctx, removeRequest{Mode: removeForce, Node: node}); err != nil {
 			return err

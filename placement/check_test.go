@@ -91,7 +91,7 @@ func (c *content) checkRecords() error {
 	}
 	for name, lease := range c.locks {
 		if c.leaseIndex(lease) < 0 {
-			return fmt.Errorf("lease %d, which is over, has lock %q", lease, name)
+			return fmt.Errorf("ended lease %d has lock %q", lease, name)
 		}
 	}
 	return nil
@@ -100,7 +100,7 @@ func (c *content) checkRecords() error {
 func (c *content) checkRequests() error {
 	for lease, q := range c.requests {
 		if c.leaseIndex(lease) < 0 {
-			return fmt.Errorf("requests of lease %d, which is over, are remembered", lease)
+			return fmt.Errorf("requests of ended lease %d are remembered", lease)
 		}
 		bytes, last := 0, q.forgotten
 		for _, m := range q.list {

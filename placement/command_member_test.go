@@ -193,7 +193,7 @@ func TestRecoverStartsANewGeneration(t *testing.T) {
 		t.Errorf("cluster %+v", c)
 	}
 	if w.table.MACKey() != mac || w.node("n1").Key != keyA {
-		t.Error("what was to stay is not what it was")
+		t.Error("Recover changed data that it must keep")
 	}
 	n := w.must(&OpenLease{NodeID: "n1", Key: keyA}).Node
 	back := w.legacy(appA, inst.BackendName, n)

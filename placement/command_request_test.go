@@ -140,7 +140,7 @@ func TestRequestWithoutALeaseIsStale(t *testing.T) {
 		t.Errorf("%+v", rs)
 	}
 	if rs := w.do(end...); rs[0].Outcome != Stale || rs[2].Outcome != Stale {
-		t.Errorf("a lease that is over: %+v", rs)
+		t.Errorf("ended lease: %+v", rs)
 	}
 	if len(w.table.content.Load().requests) > 0 {
 		t.Error("requests of no lease are remembered")
@@ -178,7 +178,7 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 		}
 	}
 	if _, ok := w.table.NodeInfo("node-1"); ok {
-		t.Error("what was Stale was applied")
+		t.Error("a stale request was applied")
 	}
 }
 

@@ -18,7 +18,7 @@ func TestNothingBeforeForm(t *testing.T) {
 	w.must(&Form{Generation: 3, Incarnation: [16]byte{9}, MACKey: [32]byte{8}})
 	w.want(Refused, &Form{Generation: 4})
 	if w.table.Generation() != 3 || w.table.Incarnation() != [16]byte{9} || w.table.MACKey() != [32]byte{8} {
-		t.Fatal("the table is not what it was formed as")
+		t.Fatal("the table does not match the Form command")
 	}
 }
 
@@ -100,7 +100,7 @@ func TestLeases(t *testing.T) {
 		t.Error("an ended lease is open")
 	}
 	if !w.row(appA, 1).Free {
-		t.Error("a backend of an ended lease lives")
+		t.Error("a backend of an ended lease is still live")
 	}
 	if inst, ok := w.table.Backend(b.ID); !ok || inst.Gone {
 		t.Error("a backend of another lease went")

@@ -138,7 +138,7 @@ func (m *machine) checkMoves(rt *rapid.T, before map[roomKey]Row) {
 		if known && !was.Free {
 			// The row must have become free in this entry, so its old backend is gone now.
 			if inst, ok := m.one.Backend(was.Backend); ok && !inst.Gone {
-				rt.Fatalf("%v moved away from backend %d, which lives", key, was.Backend)
+				rt.Fatalf("%v moved away from live backend %d", key, was.Backend)
 			}
 		}
 		m.highest[key] = row.Epoch

@@ -226,6 +226,6 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 func TestRecoverRequiresExistingData(t *testing.T) {
 	cfg := testConfig(t.TempDir())
 	if _, err := Recover(cfg, []string{cfg.ID}, nextGeneration); err == nil {
-		t.Error("an empty folder was recovered")
+		t.Error("an empty directory was recovered")
 	}
 }

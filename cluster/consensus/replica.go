@@ -61,7 +61,7 @@ var (
 	ErrStuck = errors.New("the replica is stuck")
 	// ErrOld means that the log lists this replica as the only voter, although another replica leads or has newer entries.
 	// Such a log is a stale copy and may contain entries that the cluster never committed.
-	ErrOld = errors.New("the log is an old copy")
+	ErrOld = errors.New("raft log is stale")
 )
 
 // Replica is one raft server with its copy of the table.

@@ -23,7 +23,7 @@ const (
 	maxInvite      = 4 << 10
 )
 
-var errDamagedInvite = errors.New("the invite is incomplete or changed: copy the whole output of `trunkline invite`, without quotes or spaces")
+var errDamagedInvite = errors.New("the invite is incomplete or corrupt: copy the whole output of `trunkline invite`, without quotes or spaces")
 
 // Invite lets one new node join a cluster. The node proves that it knows the invite's secret, and receives the key file.
 type Invite struct {

@@ -181,7 +181,7 @@ func TestStepsOfARotationMayBeRepeated(t *testing.T) {
 	}
 	select {
 	case <-changed:
-		t.Error("told of a change that was none")
+		t.Error("Changed fired without a change")
 	default:
 	}
 }

@@ -174,7 +174,7 @@ func (p *player) checkEcho(t *testing.T, text string) {
 // backendName returns the storeId of the backend that has this player's room.
 func (p *player) backendName(t *testing.T) string {
 	t.Helper()
-	p.send(t, "who")
+	p.send(t, "name")
 	return string(p.next(t, "the storeId").Data)
 }
 

@@ -3,7 +3,7 @@
 // Clients send these commands:
 //
 //   echo X   reply with X              all X    broadcast X to the room
-//   who      reply with the storeId    kick     close the sender's connection
+//   name     reply with the storeId    kick     close the sender's connection
 //
 // The environment has these settings:
 //
@@ -56,7 +56,7 @@ const store = {
     const text = encode(rest.join(" "));
     if (verb === "echo") coordinator.sendMessage(roomId, userId, text);
     if (verb === "all") coordinator.broadcastMessage(roomId, text);
-    if (verb === "who") coordinator.sendMessage(roomId, userId, encode(STORE_ID));
+    if (verb === "name") coordinator.sendMessage(roomId, userId, encode(STORE_ID));
     if (verb === "kick") coordinator.closeConnection(roomId, userId, "kicked");
   },
 };
