@@ -149,6 +149,9 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 		asked[h.entries[i].room] = true
 		counts[h.entries[i].kind][h.entries[i].outcome]++
 	}
+	for _, e := range h.tries { // a place that gave up may have left a free row
+		asked[e.room] = true
+	}
 	over := 0
 	for room := range rows {
 		if !asked[room] {
