@@ -112,7 +112,7 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 			harness.Check(t, ws.Send([]byte("flood 250 32768")))
 		}
 		const slow, memory = `trunkline_client_closed_total{reason="slow"}`, `trunkline_client_closed_total{reason="memory"}`
-		harness.Within(t, 30*time.Second, "the clients to be disconnected", func() bool { return c.Metric(slow)+c.Metric(memory) == clients })
+		harness.Until(t, "the clients to be disconnected", func() bool { return c.Metric(slow)+c.Metric(memory) == clients })
 		checkMemory()
 		w.checkUnaffected(t)
 	})
