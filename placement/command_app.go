@@ -14,7 +14,6 @@ type SetApp struct {
 	Settings AppSettings
 }
 
-// Kind returns KindSetApp.
 func (*SetApp) Kind() Kind { return KindSetApp }
 
 func (s *SetApp) append(dst []byte) []byte {
@@ -53,7 +52,6 @@ type DeleteApp struct {
 	Expect uint64 // expected App.Version
 }
 
-// Kind returns KindDeleteApp.
 func (*DeleteApp) Kind() Kind { return KindDeleteApp }
 
 func (d *DeleteApp) append(dst []byte) []byte {

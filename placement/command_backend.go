@@ -24,7 +24,6 @@ type Register struct {
 	ReplaceGen wire.Gen
 }
 
-// Kind returns KindRegister.
 func (*Register) Kind() Kind { return KindRegister }
 
 func (g *Register) append(dst []byte) []byte {
@@ -100,7 +99,6 @@ type Gone struct {
 	Gen     wire.Gen // the attachment that ended, which must be the current one
 }
 
-// Kind returns KindGone.
 func (*Gone) Kind() Kind { return KindGone }
 
 func (g *Gone) append(dst []byte) []byte { return appendU32(appendU64(dst, g.Backend), g.Gen) }
@@ -158,7 +156,6 @@ type Drain struct {
 	Draining bool
 }
 
-// Kind returns KindDrain.
 func (*Drain) Kind() Kind { return KindDrain }
 
 func (d *Drain) append(dst []byte) []byte {

@@ -29,7 +29,6 @@ type BindNode struct {
 	Key    [32]byte // SHA-256 of the node's public key, never zero
 }
 
-// Kind returns KindBindNode.
 func (*BindNode) Kind() Kind { return KindBindNode }
 
 func (b *BindNode) append(dst []byte) []byte { return append(appendText(dst, b.NodeID), b.Key[:]...) }
@@ -58,7 +57,6 @@ type Revoke struct {
 	At     int64 // the proposer's Unix time
 }
 
-// Kind returns KindRevoke.
 func (*Revoke) Kind() Kind { return KindRevoke }
 
 func (v *Revoke) append(dst []byte) []byte { return appendU64(appendText(dst, v.NodeID), v.At) }
@@ -83,7 +81,6 @@ type Unbind struct {
 	At     int64 // the proposer's Unix time
 }
 
-// Kind returns KindUnbind.
 func (*Unbind) Kind() Kind { return KindUnbind }
 
 func (u *Unbind) append(dst []byte) []byte { return appendU64(appendText(dst, u.NodeID), u.At) }
@@ -109,7 +106,6 @@ type Recover struct {
 	At          int64    // the proposer's Unix time
 }
 
-// Kind returns KindRecover.
 func (*Recover) Kind() Kind { return KindRecover }
 
 func (v *Recover) append(dst []byte) []byte {

@@ -18,7 +18,6 @@ type Form struct {
 	Region      string   // region of the first node, preferred for voters
 }
 
-// Kind returns KindForm.
 func (*Form) Kind() Kind { return KindForm }
 
 func (f *Form) append(dst []byte) []byte {
@@ -61,7 +60,6 @@ type OpenLease struct {
 	Level                uint16   // highest feature level that the node supports
 }
 
-// Kind returns KindOpenLease.
 func (*OpenLease) Kind() Kind { return KindOpenLease }
 
 func (o *OpenLease) append(dst []byte) []byte {
@@ -109,7 +107,6 @@ type EndLease struct {
 	At    int64 // the proposer's Unix time
 }
 
-// Kind returns KindEndLease.
 func (*EndLease) Kind() Kind { return KindEndLease }
 
 func (e *EndLease) append(dst []byte) []byte { return appendU64(appendU64(dst, e.Lease), e.At) }
@@ -164,7 +161,6 @@ type PutKey struct {
 	Lease  wire.LeaseID
 }
 
-// Kind returns KindPutKey.
 func (*PutKey) Kind() Kind { return KindPutKey }
 
 func (p *PutKey) append(dst []byte) []byte {
@@ -194,7 +190,6 @@ func (p *PutKey) apply(c *content, _ uint64) Result {
 // RemoveKey removes a retired key.
 type RemoveKey struct{ ID string }
 
-// Kind returns KindRemoveKey.
 func (*RemoveKey) Kind() Kind { return KindRemoveKey }
 
 func (k *RemoveKey) append(dst []byte) []byte { return appendText(dst, k.ID) }

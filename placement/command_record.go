@@ -23,7 +23,6 @@ type PutRecord struct {
 	Data   []byte // at most MaxRecord bytes
 }
 
-// Kind returns KindPutRecord.
 func (*PutRecord) Kind() Kind { return KindPutRecord }
 
 func (p *PutRecord) append(dst []byte) []byte {
@@ -58,7 +57,6 @@ func (p *PutRecord) apply(c *content, index uint64) Result {
 // DeleteRecords removes a record, and all records with the prefix Name + "/".
 type DeleteRecords struct{ Name string }
 
-// Kind returns KindDeleteRecords.
 func (*DeleteRecords) Kind() Kind { return KindDeleteRecords }
 
 func (d *DeleteRecords) append(dst []byte) []byte { return appendText(dst, d.Name) }
@@ -88,7 +86,6 @@ type TakeLock struct {
 	Lease wire.LeaseID
 }
 
-// Kind returns KindTakeLock.
 func (*TakeLock) Kind() Kind { return KindTakeLock }
 
 func (l *TakeLock) append(dst []byte) []byte { return appendU64(appendText(dst, l.Name), l.Lease) }
@@ -117,7 +114,6 @@ type DropLock struct {
 	Lease wire.LeaseID
 }
 
-// Kind returns KindDropLock.
 func (*DropLock) Kind() Kind { return KindDropLock }
 
 func (l *DropLock) append(dst []byte) []byte { return appendU64(appendText(dst, l.Name), l.Lease) }

@@ -31,7 +31,6 @@ type Request struct {
 	Counter uint64 // starts at 1 and increases with each request
 }
 
-// Kind returns KindRequest.
 func (*Request) Kind() Kind { return KindRequest }
 
 func (q *Request) append(dst []byte) []byte { return appendU64(appendU64(dst, q.Lease), q.Counter) }

@@ -20,7 +20,6 @@ type Create struct {
 	Mode    Mode
 }
 
-// Kind returns KindCreate.
 func (*Create) Kind() Kind { return KindCreate }
 
 func (n *Create) append(dst []byte) []byte {
@@ -65,7 +64,6 @@ type Move struct {
 	To     wire.BackendID
 }
 
-// Kind returns KindMove.
 func (*Move) Kind() Kind { return KindMove }
 
 func (m *Move) append(dst []byte) []byte {
@@ -117,7 +115,6 @@ type Firm struct {
 	Epoch wire.Epoch
 }
 
-// Kind returns KindFirm.
 func (*Firm) Kind() Kind { return KindFirm }
 
 func (f *Firm) append(dst []byte) []byte { return appendKey(dst, f.App, f.Room, f.Epoch) }
@@ -144,7 +141,6 @@ type Remove struct {
 	Epoch wire.Epoch
 }
 
-// Kind returns KindRemove.
 func (*Remove) Kind() Kind { return KindRemove }
 
 func (m *Remove) append(dst []byte) []byte { return appendKey(dst, m.App, m.Room, m.Epoch) }
@@ -166,7 +162,6 @@ type Release struct {
 	Epoch wire.Epoch
 }
 
-// Kind returns KindRelease.
 func (*Release) Kind() Kind { return KindRelease }
 
 func (l *Release) append(dst []byte) []byte { return appendKey(dst, l.App, l.Room, l.Epoch) }
@@ -201,7 +196,6 @@ type Untaint struct {
 	BackendName string
 }
 
-// Kind returns KindUntaint.
 func (*Untaint) Kind() Kind { return KindUntaint }
 
 func (u *Untaint) append(dst []byte) []byte {
@@ -234,7 +228,6 @@ type Claim struct {
 	Backend wire.BackendID
 }
 
-// Kind returns KindClaim.
 func (*Claim) Kind() Kind { return KindClaim }
 
 func (k *Claim) append(dst []byte) []byte {

@@ -34,7 +34,6 @@ func (t *Table) Level() uint16 {
 // the level increases.
 type RaiseLevel struct{ Level uint16 }
 
-// Kind returns KindRaiseLevel.
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }
 
 func (l *RaiseLevel) append(dst []byte) []byte { return appendU16(dst, int(l.Level)) }
