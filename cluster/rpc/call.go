@@ -18,6 +18,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -73,6 +75,47 @@ func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID str
 			return resp, err
 		}
 	}
+}
+
+// sharedConn returns the connection to a node. Concurrent callers wait for the same dial, which outlives their contexts.
+func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool) (*clientConn, error) {
+	key := connKey{nodeID: nodeID, bulk: bulk}
+	if nodeID == "" {
+		key.addr = addr
+	}
+	c.mu.Lock()
+	conn := c.conns[key]
+	if conn == nil || conn.ctx.Err() != nil {
+		maps.DeleteFunc(c.conns, func(_ connKey, old *clientConn) bool { return old.ctx.Err() != nil })
+		conn = c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, nodeport.Control) })
+		c.conns[key] = conn
+	}
+	c.mu.Unlock()
+	return conn, conn.wait(ctx)
+}
+
+func (c *clientConn) wait(ctx context.Context) error {
+	select {
+	case <-c.ready:
+		return nil
+	case <-c.ctx.Done():
+		return context.Cause(c.ctx)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// record counts a finished call and adds its method and target to err.
+func (c *Client) record(method, addr, nodeID string, err error) error {
+	c.calls.Add(1)
+	if err == nil {
+		return nil
+	}
+	c.failed.Add(1)
+	if nodeID == "" {
+		return fmt.Errorf("call %s at %s: %w", method, addr, err)
+	}
+	return fmt.Errorf("call %s on node %s: %w", method, nodeID, err)
 }
 
 // roundTrip sends one request and decodes the response into out.
@@ -247,3 +290,6 @@ func decode(body []byte, out any) error {
 	}
 	return json.Unmarshal(body, out)
 }
+
+// cost returns a request's share of connBudget. Empty requests count too, so an unused budget means that no handler runs.
+func cost(size int64) int64 { return max(size, 1) }

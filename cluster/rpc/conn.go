@@ -3,9 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"sync"
@@ -40,9 +38,6 @@ const (
 // requestWindow limits the request bytes in transit on a connection. It stays below a typical socket buffer, because net/http
 // holds a mutex while it writes. A blocked write would delay pings, and would stop the fake clock of a test.
 const requestWindow = 192 << 10
-
-// cost returns a request's share of connBudget. Empty requests count too, so an unused budget means that no handler runs.
-func cost(size int64) int64 { return max(size, 1) }
 
 // http2Settings returns the settings that both ends share. The node port has encrypted the connection already.
 func http2Settings() (*http.Protocols, *http.HTTP2Config) {
@@ -181,36 +176,6 @@ func (c *Client) Run(ctx context.Context) error {
 // Counts returns the number of finished calls and how many of them failed.
 func (c *Client) Counts() (calls, failed uint64) { return c.calls.Load(), c.failed.Load() }
 
-// record counts a finished call and adds its method and target to err.
-func (c *Client) record(method, addr, nodeID string, err error) error {
-	c.calls.Add(1)
-	if err == nil {
-		return nil
-	}
-	c.failed.Add(1)
-	if nodeID == "" {
-		return fmt.Errorf("call %s at %s: %w", method, addr, err)
-	}
-	return fmt.Errorf("call %s on node %s: %w", method, nodeID, err)
-}
-
-// sharedConn returns the connection to a node. Concurrent callers wait for the same dial, which outlives their contexts.
-func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool) (*clientConn, error) {
-	key := connKey{nodeID: nodeID, bulk: bulk}
-	if nodeID == "" {
-		key.addr = addr
-	}
-	c.mu.Lock()
-	conn := c.conns[key]
-	if conn == nil || conn.ctx.Err() != nil {
-		maps.DeleteFunc(c.conns, func(_ connKey, old *clientConn) bool { return old.ctx.Err() != nil })
-		conn = c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, nodeport.Control) })
-		c.conns[key] = conn
-	}
-	c.mu.Unlock()
-	return conn, conn.wait(ctx)
-}
-
 // joinConn returns a new join connection, which the caller must close.
 func (c *Client) joinConn(ctx context.Context, addr, nodeID string) (*clientConn, error) {
 	c.mu.Lock()
@@ -259,15 +224,4 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 	close(c.ready)
 	<-c.ctx.Done()
 	return nil
-}
-
-func (c *clientConn) wait(ctx context.Context) error {
-	select {
-	case <-c.ready:
-		return nil
-	case <-c.ctx.Done():
-		return context.Cause(c.ctx)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
