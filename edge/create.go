@@ -33,8 +33,6 @@ var (
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
 	start := time.Now()
 	changed := make(backendSignal, 1)
-	r.rooms.Subscribe(q.App, changed)
-	defer r.rooms.Unsubscribe(q.App, changed)
 	var timeout <-chan time.Time
 	for {
 		var backoff <-chan time.Time
@@ -50,6 +48,9 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 		}
 		if timeout == nil {
 			timeout = time.After(r.env.Config.BackendWait)
+			r.rooms.Subscribe(q.App, changed)
+			defer r.rooms.Unsubscribe(q.App, changed)
+			continue // a backend may have attached before the subscription
 		}
 		select {
 		case <-changed:
