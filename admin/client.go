@@ -54,7 +54,7 @@ func (c *Client) Host() string { return c.base.Hostname() }
 // send sends a request with an optional JSON body. Responses other than 2xx and extraStatus become a [*Failure].
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
 	if strings.Contains(path+"/", "/../") { // JoinPath would resolve it to another endpoint
-		return nil, errors.New(`invalid argument ".."`)
+		return nil, errors.New(`".." is not a valid name or ID`)
 	}
 	params := url.Values{}
 	maps.Copy(params, query)

@@ -116,7 +116,7 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	if kid == "" || len(kid) > placement.MaxKeyID || len(public) != ed25519.PublicKeySize {
 		return fmt.Errorf("publish key %q: ID must be 1 to %d bytes and the key must be %d bytes", kid, placement.MaxKeyID, ed25519.PublicKeySize)
 	}
-	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.node.Node()}
+	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.node.LeaseID()}
 	err := outcomeError(p.commit(ctx, put))
 	for errors.Is(err, placement.ErrFull) {
 		evict, ok := keyToEvict(p.table.Keys())

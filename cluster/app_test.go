@@ -110,7 +110,7 @@ func TestKeys(t *testing.T) {
 	if err := l.PutKey(ctx, "short", key[:31]); err == nil {
 		t.Error("a short key was taken")
 	}
-	if ks := l.Keys(); len(ks) != 1 || ks[0].ID != "k" || ks[0].Lease != l.Node() {
+	if ks := l.Keys(); len(ks) != 1 || ks[0].ID != "k" || ks[0].Lease != l.LeaseID() {
 		t.Errorf("keys %+v", ks)
 	}
 	if _, ok := l.Key("x"); ok {

@@ -27,7 +27,7 @@ func (n *Node) authorize(p nodeport.Peer) error {
 	}
 	if p.Secret == "" && !n.hasMemberKey(p) {
 		n.counts.joinsRejected.Add(1)
-		if p.Inbound && n.state().Cluster.exists() && n.Node() == 0 {
+		if p.Inbound && n.state().Cluster.exists() && n.LeaseID() == 0 {
 			return nodeport.ErrInvitesUnavailable
 		}
 		return nodeport.ErrNoSharedSecret
@@ -55,7 +55,7 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 		return nil
 	case known && p.PinnedAt <= index:
 		return fmt.Errorf("node %q was removed or replaced", p.NodeID)
-	case info.Key != [32]byte{} && held && n.Node() != 0:
+	case info.Key != [32]byte{} && held && n.LeaseID() != 0:
 		return fmt.Errorf("node %q is pinned to another key", p.NodeID)
 	}
 	// The local table is too old to have the peer's key. The peer may be the leader, which alone can update the table.

@@ -33,7 +33,7 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 				rest = append(rest, n.Name)
 			}
 		}
-		lease := away.Get().Node()
+		lease := away.Get().LeaseID()
 		c.Partition([]string{away.Name}, rest)
 		replaced.Kill()
 		if err := os.RemoveAll(replaced.Dir); err != nil {
@@ -52,7 +52,7 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 			return leader == replaced.Name
 		})
 		c.Heal()
-		c.Until("the node that was cut off has a new lease", func() bool { return away.Get().Node() > lease })
+		c.Until("the node that was cut off has a new lease", func() bool { return away.Get().LeaseID() > lease })
 	})
 }
 

@@ -43,7 +43,7 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	}
 	return p.commitOnce(ctx, &placement.Register{
 		App: r.App, Key: r.Key, BackendName: r.BackendName, Native: r.Native, Incarnation: r.Incarnation, Region: r.Region,
-		Capacity: r.Capacity, Login: r.Login, Node: p.node.Node(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
+		Capacity: r.Capacity, Login: r.Login, Node: p.node.LeaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
 	})
 }
 

@@ -64,7 +64,7 @@ func TestLeasesEndWhileVotersCannotBeChanged(t *testing.T) {
 		c.Voters(3)
 		leader, n := c.Leader(), c.Follower()
 		defer cluster.LockServers(leader.Get())()
-		lease := n.Get().Node()
+		lease := n.Get().LeaseID()
 		n.Kill()
 		c.Until("its lease has ended", func() bool {
 			_, open := leader.Get().Table().Lease(lease)

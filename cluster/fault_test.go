@@ -154,7 +154,7 @@ func TestSilentNodeLosesItsLease(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.Voters(3)
 		n := c.Follower()
-		before := n.Get().Node()
+		before := n.Get().LeaseID()
 		at := register(t, n, "a")
 		p := create(t, n)
 		c.Net.Partition([]string{n.Name})
@@ -170,7 +170,7 @@ func TestSilentNodeLosesItsLease(t *testing.T) {
 			t.Errorf("row of a backend whose node is gone: %+v", row)
 		}
 		c.Heal()
-		c.Until("it has another lease", func() bool { s := n.Joined().Node(); return s != before && s != 0 })
+		c.Until("it has another lease", func() bool { s := n.Joined().LeaseID(); return s != before && s != 0 })
 	})
 }
 
@@ -199,7 +199,7 @@ func TestLeaveShrinksTheVoters(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.Voters(3)
 		n := c.Leader()
-		lease := n.Get().Node()
+		lease := n.Get().LeaseID()
 		if err := n.Get().Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}

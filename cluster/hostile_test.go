@@ -29,25 +29,25 @@ func TestNodeCannotActForAnother(t *testing.T) {
 		"a higher feature level":       newProposal(&placement.RaiseLevel{Level: placement.MaxLevel + 1}),
 		"a lease of another node":      newProposal(&placement.OpenLease{NodeID: "n1", Key: other.KeyHash, Level: 1}),
 		"a lease with another's key":   newProposal(&placement.OpenLease{NodeID: "n2", Key: key, Level: 1}),
-		"a request of another's lease": {Kind: proposeCommands, Commands: newProposal(&placement.Untaint{}).Commands, Request: placement.Request{Lease: n.Node(), Counter: 1}},
+		"a request of another's lease": {Kind: proposeCommands, Commands: newProposal(&placement.Untaint{}).Commands, Request: placement.Request{Lease: n.LeaseID(), Counter: 1}},
 		"a lease among other commands": newProposal(&placement.Untaint{}, &placement.OpenLease{NodeID: "n1", Key: key, Level: 1}),
 	} {
 		if rejection(t, n, a) == "" {
 			t.Errorf("%s: done", name)
 		}
 	}
-	own := renewRequest{Lease: n.Node(), Applied: 1, Server: "n1.1"}
+	own := renewRequest{Lease: n.LeaseID(), Applied: 1, Server: "n1.1"}
 	if _, err := n.leader.handleRenew(ctx, other, own); codeOf(err) != codeDenied {
 		t.Errorf("renewed the lease of another node: %v", err)
 	}
-	if _, err := n.leader.handleRemove(ctx, other, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.Node()}); codeOf(err) != codeDenied {
+	if _, err := n.leader.handleRemove(ctx, other, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.LeaseID()}); codeOf(err) != codeDenied {
 		t.Errorf("left for another node: %v", err)
 	}
 	if _, err := n.handleJoin(ctx, other, joinRequest{Server: "n1.1", NodeAddr: "127.0.0.1:9"}); err == nil {
 		t.Error("moved the replica of another node to its own address")
 	}
-	n.refusesLinkOf(other, n.Node())
-	if s, ok := n.Table().Lease(n.Node()); !ok || s.Node != "n1" || len(n.Table().Leases()) != 1 {
+	n.refusesLinkOf(other, n.LeaseID())
+	if s, ok := n.Table().Lease(n.LeaseID()); !ok || s.Node != "n1" || len(n.Table().Leases()) != 1 {
 		t.Errorf("leases are %+v", n.Table().Leases())
 	}
 }
@@ -60,7 +60,7 @@ func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 	defer there.Close()
 	go func() {
 		head := binary.BigEndian.AppendUint64(nil, uint64(from))
-		_, _ = there.Write(binary.BigEndian.AppendUint64(head, uint64(r.Node())))
+		_, _ = there.Write(binary.BigEndian.AppendUint64(head, uint64(r.LeaseID())))
 	}()
 	if got, err := r.readLinkHeader(r.t.Context(), here, peer); err == nil {
 		r.t.Errorf("a link of node lease %d was taken from %s", got, peer.NodeID)

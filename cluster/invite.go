@@ -46,7 +46,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 	switch {
 	case ttl < MinInvite || ttl > MaxInvite:
 		return nil, expires, ErrInvite
-	case n.Node() == 0:
+	case n.LeaseID() == 0:
 		return nil, expires, ErrNotMember
 	case len(n.table.Records(invites)) >= MaxInvites:
 		return nil, expires, fmt.Errorf("create invite: %w (%d invites); expired invites are removed after a day", placement.ErrFull, MaxInvites)

@@ -50,7 +50,7 @@ func (n *Node) handleKeys(_ context.Context, _ nodeport.Peer, req keysRequest) (
 
 // broadcastKeys sends req to all nodes with a lease, and returns their secrets by node ID. A node that fails has a nil entry.
 func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
-	if n.Node() == 0 {
+	if n.LeaseID() == 0 {
 		return nil, ErrNotMember
 	}
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)

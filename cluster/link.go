@@ -38,7 +38,7 @@ func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) 
 		return nil, err
 	}
 	// The peer checks its own lease ID, because it may have restarted.
-	head := binary.BigEndian.AppendUint64(nil, uint64(n.Node()))
+	head := binary.BigEndian.AppendUint64(nil, uint64(n.LeaseID()))
 	if _, err := c.Write(binary.BigEndian.AppendUint64(head, uint64(to))); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("open link to node %s: %w", s.Node, err)
@@ -80,8 +80,8 @@ func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.
 		return 0, err
 	}
 	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
-	if to != n.Node() {
-		return 0, fmt.Errorf("link is for lease %d, but this node has lease %d", to, n.Node())
+	if to != n.LeaseID() {
+		return 0, fmt.Errorf("link is for lease %d, but this node has lease %d", to, n.LeaseID())
 	}
 	if err := n.table.WaitIndex(ctx, uint64(from)); err != nil {
 		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)

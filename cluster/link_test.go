@@ -47,14 +47,14 @@ func callsAndLinksIdentifyTheCaller(t *testing.T) {
 	defer cancel()
 	a, b := c.Node("n1").Get(), c.Node("n2").Get()
 	c.Same()
-	got, err := a.Call(ctx, b.Node(), rpc.Raw{Name: "probe"}, []byte("x"))
+	got, err := a.Call(ctx, b.LeaseID(), rpc.Raw{Name: "probe"}, []byte("x"))
 	if err != nil || string(got) != "n1 x" {
 		t.Fatalf("%q, %v", got, err)
 	}
 	if _, err := a.Call(ctx, 4711, rpc.Raw{Name: "probe"}, nil); !errors.Is(err, placement.ErrStale) {
 		t.Errorf("call of a lease that is not open: %v", err)
 	}
-	conn, err := a.DialLink(ctx, b.Node())
+	conn, err := a.DialLink(ctx, b.LeaseID())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func callsAndLinksIdentifyTheCaller(t *testing.T) {
 	if _, err := conn.Write([]byte("hello")); err != nil {
 		t.Fatal(err)
 	}
-	if l := <-links; l.from != a.Node() || l.said != "hello" {
+	if l := <-links; l.from != a.LeaseID() || l.said != "hello" {
 		t.Errorf("a link of lease %d says %q", l.from, l.said)
 	}
 }

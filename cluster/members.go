@@ -80,7 +80,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	case peer.State == gossip.Live && (meta.Lease == lease.ID || meta.Lease == 0) && !overdue:
 		m.Status = "live"
 	}
-	if lease.ID == n.Node() {
+	if lease.ID == n.LeaseID() {
 		m.Status, m.Draining = "live", n.stopping()
 	}
 	return m

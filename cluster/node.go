@@ -134,8 +134,8 @@ func (n *Node) Joined(ctx context.Context) error {
 	}
 }
 
-// Node returns the ID of this node's lease, or 0 before the lease is open.
-func (n *Node) Node() wire.LeaseID {
+// LeaseID returns the ID of this node's lease, or 0 before the lease is open.
+func (n *Node) LeaseID() wire.LeaseID {
 	if s := n.lease.Load(); s != nil {
 		return s.ID
 	}

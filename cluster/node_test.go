@@ -151,7 +151,7 @@ func TestCreatePlaceAndForget(t *testing.T) {
 	if p.Room == 0 || p.Backend != a.Backend {
 		t.Fatalf("placed %+v, the only backend is %d", p, a.Backend)
 	}
-	if row := l.row(p.Room); !row.Pending || row.Epoch != p.Epoch || row.Node != l.Node() || row.Gen != 1 {
+	if row := l.row(p.Room); !row.Pending || row.Epoch != p.Epoch || row.Node != l.LeaseID() || row.Gen != 1 {
 		t.Fatalf("row of a created room: %+v", row)
 	}
 	l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
@@ -226,7 +226,7 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	_, err := l.Register(ctx, req)
 	l.want(placement.ErrHeld, err)
 	var held *placement.HeldError
-	if !errors.As(err, &held) || held.Backend != a.Backend || held.Gen != 1 || held.Node != l.Node() {
+	if !errors.As(err, &held) || held.Backend != a.Backend || held.Gen != 1 || held.Node != l.LeaseID() {
 		t.Fatalf("held by %+v", held)
 	}
 	req.Replace, req.ReplaceGen = held.Backend, held.Gen

@@ -21,7 +21,7 @@ type SnapshotInfo = consensus.BackupInfo
 
 // SnapshotSave writes the local table to w. On a follower, the newest entries may be missing.
 func (n *Node) SnapshotSave(w io.Writer) (SnapshotInfo, error) {
-	if n.Node() == 0 {
+	if n.LeaseID() == 0 {
 		return SnapshotInfo{}, ErrNotMember
 	}
 	return n.replica.Load().Save(w)

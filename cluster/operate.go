@@ -48,7 +48,7 @@ func (n *Node) Leave(ctx context.Context) error {
 }
 
 func (n *Node) removeSelf(ctx context.Context) error {
-	if n.Node() == 0 {
+	if n.LeaseID() == 0 {
 		return ErrNotMember
 	}
 	if err := n.leader.promoteSuccessor(ctx); err != nil {
@@ -58,7 +58,7 @@ func (n *Node) removeSelf(ctx context.Context) error {
 		return ErrOnlyVoter
 	}
 	n.leaving.Store(true)
-	err := n.requestRemoval(ctx, removeRequest{Mode: removeLeave, Node: n.cfg.NodeID, Lease: n.Node()})
+	err := n.requestRemoval(ctx, removeRequest{Mode: removeLeave, Node: n.cfg.NodeID, Lease: n.LeaseID()})
 	n.leaving.Store(err == nil)
 	return err
 }

@@ -55,7 +55,7 @@ type Proposer struct {
 
 // proposerNode is the part of Node that a Proposer uses.
 type proposerNode interface {
-	Node() wire.LeaseID
+	LeaseID() wire.LeaseID
 	Left() bool
 	Secrets() *trust.Keys
 	leaderChanged() <-chan struct{}

@@ -62,7 +62,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 		changed := p.table.Changed()
 		err := placement.ErrHeld
 		if _, held := p.table.Lock(name); !held {
-			err = p.commitRecord(ctx, &placement.TakeLock{Name: name, Lease: p.node.Node()})
+			err = p.commitRecord(ctx, &placement.TakeLock{Name: name, Lease: p.node.LeaseID()})
 		}
 		switch {
 		case errors.Is(err, placement.ErrStale):
@@ -85,7 +85,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 
 // Unlock releases a lock, even if ctx has ended. It returns nil if the lock has expired with an earlier lease.
 func (p *Proposer) Unlock(ctx context.Context, name string) error {
-	err := p.commitRecord(context.WithoutCancel(ctx), &placement.DropLock{Name: name, Lease: p.node.Node()})
+	err := p.commitRecord(context.WithoutCancel(ctx), &placement.DropLock{Name: name, Lease: p.node.LeaseID()})
 	if errors.Is(err, placement.ErrStale) {
 		return nil
 	}

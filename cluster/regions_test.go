@@ -101,16 +101,16 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 		}
 		inPreferredRegion := func(want int) func() bool {
 			return func() bool {
-				voters, home := 0, 0
+				voters, inRegion := 0, 0
 				for _, p := range c.Leader().Get().Peers() {
 					if p.Voter {
 						voters++
 						if c.Node(p.Node).Region == "eu" {
-							home++
+							inRegion++
 						}
 					}
 				}
-				return voters == 5 && home == want
+				return voters == 5 && inRegion == want
 			}
 		}
 		c.Until("five nodes in the preferred region vote", inPreferredRegion(5))

@@ -60,7 +60,7 @@ func TestRestartKeepsTheTable(t *testing.T) {
 	if at != (placement.Attached{Backend: a.Backend, Gen: 2, Again: true}) {
 		t.Errorf("attached again as %+v", at)
 	}
-	if row := l.row(p.Room); row.Node != l.Node() || row.Epoch != p.Epoch {
+	if row := l.row(p.Room); row.Node != l.LeaseID() || row.Epoch != p.Epoch {
 		t.Errorf("row after its backend is back: %+v", row)
 	}
 	if l.Table().Snapshot().Sum() == sum {

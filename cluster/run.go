@@ -108,7 +108,7 @@ func (n *Node) watch(ctx context.Context) error {
 			n.port.Reauthorize()
 			err = n.updateState(n.copyFromTable)
 		}
-		if only := n.replica.Load().OnlyVoter(); err == nil && only != onlyVoter && n.Node() != 0 {
+		if only := n.replica.Load().OnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
 			n.staleGuard.Store(nil) // other nodes may lead from now on
 			if err = n.updateState(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
 				onlyVoter = only
@@ -134,7 +134,7 @@ func (n *Node) watch(ctx context.Context) error {
 
 // copyFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
 func (n *Node) copyFromTable(s *nodeState) {
-	current, members := n.Node() != 0, map[string]bool{}
+	current, members := n.LeaseID() != 0, map[string]bool{}
 	for _, lease := range n.table.Leases() {
 		s.setPeerAddr(lease.Node, lease.NodeAddr, uint64(lease.ID))
 		members[lease.Node] = true

@@ -56,7 +56,7 @@ func (n *Node) OwnStatus() NodeStatus {
 	now := n.cfg.Now()
 	until, _ := n.LeaseUntil()
 	st := NodeStatus{
-		Node: n.cfg.NodeID, Lease: n.Node(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.stopping(),
+		Node: n.cfg.NodeID, Lease: n.LeaseID(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.stopping(),
 		Server: n.state().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
 	}
@@ -99,7 +99,7 @@ func (n *Node) Status(ctx context.Context) []NodeStatus {
 }
 
 func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
-	if lease.ID == n.Node() {
+	if lease.ID == n.LeaseID() {
 		return n.OwnStatus()
 	}
 	st, err := methodStatus.Call(ctx, n.client, lease.NodeAddr, lease.Node, struct{}{})
@@ -143,7 +143,7 @@ func (n *Node) WaitingFor() string {
 		return "waiting to form the cluster: " + b.waitingFor
 	}
 	r := n.replica.Load()
-	if _, led := n.Leader(); led || r == nil || n.Node() != 0 {
+	if _, led := n.Leader(); led || r == nil || n.LeaseID() != 0 {
 		return ""
 	}
 	var others []string

@@ -90,7 +90,7 @@ func (j *joiner) rejectedFor(code rpc.Code, limit time.Duration) bool {
 
 // checkLease returns an error if the table has ended this node's lease.
 func (n *Node) checkLease() error {
-	id := n.Node()
+	id := n.LeaseID()
 	if _, open := n.table.Lease(id); open || id == 0 || n.leaving.Load() {
 		return nil
 	}

@@ -53,7 +53,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	l.ok(l.Firm(ctx, app, firm.Room, firm.Epoch))
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
 	l.ok(err)
-	first := l.Node()
+	first := l.LeaseID()
 	l.halt()
 
 	l = start(t, Config{DataDir: dir, Now: clock.now})

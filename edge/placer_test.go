@@ -116,7 +116,7 @@ func (p *fakePlacer) errOf(r placement.Result) error {
 }
 
 func (p *fakePlacer) Table() *placement.Table { return p.table }
-func (p *fakePlacer) Node() wire.LeaseID      { return p.node }
+func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
 // choose returns the backend next, or else the first backend other than avoid.
 func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {

@@ -32,7 +32,7 @@ func (c *Client) findNearest(ctx context.Context, addr string) string {
 	}
 	list, _, err := c.fetchRegions(ctx, u)
 	if err != nil {
-		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "error", err)
+		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "err", err)
 		return ""
 	}
 	here, best, least := httpHost(u), "", measureTimeout

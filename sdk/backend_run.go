@@ -130,7 +130,7 @@ func (b *Backend) Run(ctx context.Context) error {
 			retry.reset()
 			clear(logged)
 		} else if logged.shouldLog(addr) {
-			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "error", b.explain(err))
+			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.explain(err))
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	err = att.serve(ctx)
 	b.suspend(att)
 	if ctx.Err() == nil {
-		b.cfg.Log.Warn("detached from "+addr+", reconnecting", "error", err)
+		b.cfg.Log.Warn("detached from "+addr+", reconnecting", "err", err)
 	}
 	if b.cfg.OnDetached != nil {
 		b.cfg.OnDetached(err)

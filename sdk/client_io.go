@@ -64,7 +64,7 @@ func (o *outbox) renew(ctx context.Context) {
 	defer cancel()
 	token, err := o.c.token(ctx, true)
 	if err != nil {
-		o.c.cfg.Log.Warn("cannot renew the token", "error", err)
+		o.c.cfg.Log.Warn("cannot renew the token", "err", err)
 		return
 	}
 	if len(token) <= wire.MaxToken {

@@ -61,9 +61,9 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 		if accepted {
 			clear(logged)
-			c.cfg.Log.Warn("disconnected from "+addr+", reconnecting", "error", err)
+			c.cfg.Log.Warn("disconnected from "+addr+", reconnecting", "err", err)
 		} else if logged.shouldLog(addr) {
-			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "error", explainTrust(err))
+			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", explainTrust(err))
 		}
 	}
 }

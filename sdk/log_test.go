@@ -220,7 +220,7 @@ func TestClientLogsToTheDefaultLogger(t *testing.T) {
 	n, j := newFakeNode(t, false), newEventLog()
 	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}})
 	n.nextClient(t).reject(wire.CodeNoBackend, "no backend")
-	logs.await(t, "cannot connect to "+n.addr()+", retrying error=\"closed with code 4001: \\\"no backend")
+	logs.await(t, "cannot connect to "+n.addr()+", retrying err=\"closed with code 4001: \\\"no backend")
 	n.nextClient(t).reject(wire.CodeNoBackend, "no backend")
 	peer := n.nextClient(t) // the second failure is not logged
 	peer.accept(1, 1)

@@ -93,7 +93,7 @@ func (n *node) checks() []admin.Check {
 }
 
 func (n *node) clusterReady() error {
-	if n.cluster.Node() == 0 {
+	if n.cluster.LeaseID() == 0 {
 		return errors.New(cmp.Or(n.cluster.WaitingFor(), "the node's table is not up to date yet"))
 	}
 	if _, held := n.cluster.LeaseUntil(); !held {
@@ -112,7 +112,7 @@ func (n *node) status(*http.Request) (any, error) {
 		Backends: len(table.AllBackends()),
 	}
 	if n.joined.Load() {
-		out.LeaseID, out.Sessions = uint64(n.cluster.Node()), n.router.Sessions()
+		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), n.router.Sessions()
 	}
 	for _, c := range n.certificates() {
 		out.Certificates = append(out.Certificates, admin.Certificate(c))

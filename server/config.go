@@ -32,7 +32,7 @@ type Config struct {
 
 	ForgetAfter Duration `help:"Time until a dead node is removed from the cluster (at least 10m), identical on every node. 0 disables removal." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Hosts to bind for listen addresses that have only a port. Default in serve: all interfaces. The gossip and node ports bind only the first host." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	BindAddr      []string `help:"Default hosts for listen addresses (all interfaces in serve). The gossip and node ports bind only the first host." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
 	QUIC          bool     `name:"quic" help:"QUIC and WebTransport support, on the UDP port of --client-addr. Disabled in serve by --tls off." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`

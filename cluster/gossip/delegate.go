@@ -22,7 +22,7 @@ var errRejected = errors.New("peer rejected")
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, err := parseMember(n)
 	if err != nil {
-		d.log.Warn("gossip: ignoring a node with invalid metadata", "peer", fmt.Sprintf("%.*q", maxName, n.Name), "error", err)
+		d.log.Warn("gossip: ignoring a node with invalid metadata", "peer", fmt.Sprintf("%.*q", maxName, n.Name), "err", err)
 		return fmt.Errorf("%w: %w", errRejected, err)
 	}
 	return d.checkIncarnation(m)

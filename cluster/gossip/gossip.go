@@ -193,7 +193,7 @@ func (g *Gossip) rejoin(ctx context.Context, list *memberlist.Memberlist) {
 		if len(g.livePeers()) == 0 {
 			pause /= 10
 			if err != nil && ctx.Err() == nil {
-				log.Warn("gossip: cannot join any peer; retrying", "error", err)
+				log.Warn("gossip: cannot join any peer; retrying", "err", err)
 			}
 		}
 		select {

@@ -17,7 +17,7 @@ func (g *Gossip) watchKeys(ctx context.Context) {
 	for {
 		changed := g.cfg.KeysChanged()
 		if err := g.loadKeys(); err != nil {
-			g.log.Warn("gossip: keeping the previous keys", "error", err)
+			g.log.Warn("gossip: keeping the previous keys", "err", err)
 		}
 		select {
 		case <-changed:

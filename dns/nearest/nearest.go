@@ -140,12 +140,12 @@ func (m *Map) best(rtts, own []uint16) (best int, sure bool) {
 			continue
 		}
 		least := m.regions[i].least(own)
-		doubt := rtt == unknown || rtt < least && own[i] == unknown
-		if doubt {
+		uncertain := rtt == unknown || rtt < least && own[i] == unknown
+		if uncertain {
 			rtt = least
 		}
 		if rtt < nearest {
-			best, nearest, sure = i, rtt, !doubt
+			best, nearest, sure = i, rtt, !uncertain
 		}
 	}
 	return best, sure

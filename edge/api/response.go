@@ -30,7 +30,7 @@ var (
 	problemInternal    = &problem{500, "internal", "Internal error. See the node's log for details.", 0}
 	problemApp         = &problem{404, "app_not_found", "Unknown app. An app ID has 64 lowercase hexadecimal digits. An operator may have to run `trunkline apps create` first.", 0}
 	problemRegister    = &problem{403, "apps_listed", "This cluster accepts only listed apps. Ask its operator to run `trunkline apps create`.", 0}
-	problemDisabled    = &problem{404, "login_disabled", "This login method is disabled for the app. Enable it in the backend's login configuration.", 0}
+	problemDisabled    = &problem{404, "login_disabled", "This login method is unknown or disabled for the app. Enable it in the backend's login configuration.", 0}
 	problemRate        = &problem{429, "too_many_requests", "Too many logins from this address. Try again later.", 1}
 	problemJSON        = &problem{400, "malformed_json", "The request body is not valid JSON for this endpoint.", 0}
 	problemNickname    = &problem{400, "bad_nickname", "The nickname must be at most 128 bytes of UTF-8.", 0}

@@ -91,7 +91,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 
 func (b *Bridge) notify(entry *placement.Backend, notice []byte) {
 	if err := b.Links.Notify(entry.Node, entry.ID, notice); err != nil {
-		b.env.Log.Debug("sending a notice failed", "node", uint64(entry.Node), "backend", uint64(entry.ID), "error", err)
+		b.env.Log.Debug("sending a notice failed", "node", uint64(entry.Node), "backend", uint64(entry.ID), "err", err)
 	}
 }
 

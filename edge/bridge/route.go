@@ -114,7 +114,7 @@ func (out *Outbound) Ended(err error) {
 	}
 	out.env.Go(func(ctx context.Context) {
 		<-out.opened
-		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "error", err)
+		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
 		out.shutDown(err)
 		out.bridge.owner.Accounts.MarkUnsent(out.Process, nil)
 		if env.Sleep(ctx, reopenDelay) {

@@ -129,7 +129,7 @@ func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	case errors.Is(err, placement.ErrStale): // the backend has just registered again
 	case ctx.Err() == nil:
 		e.Stats.ProposalsFailed.Add(1)
-		b.log().Error("freeing the rows of a backend failed; retrying", "error", err)
+		b.log().Error("freeing the rows of a backend failed; retrying", "err", err)
 	}
 }
 

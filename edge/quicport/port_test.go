@@ -155,10 +155,10 @@ func TestUnfinishedHandshakesOfOneAddressKeepNoOtherOut(t *testing.T) {
 }
 
 func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
-	h, home := halfOpen{from: make(map[netip.Prefix]int)}, netip.MustParseAddr("2001:db8::1").As16()
+	h, subscriber := halfOpen{from: make(map[netip.Prefix]int)}, netip.MustParseAddr("2001:db8::1").As16()
 	for i := range 256 {
-		home[7] = byte(i)
-		for h.enter(netip.AddrFrom16(home), 2_000) {
+		subscriber[7] = byte(i)
+		for h.enter(netip.AddrFrom16(subscriber), 2_000) {
 		}
 	}
 	for _, other := range []string{"2001:db8:1::1", "192.0.2.1"} {

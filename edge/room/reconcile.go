@@ -151,7 +151,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, ref
 	}
 	r.env.Stats.ProposalsFailed.Add(1)
 	if r.env.MayLog("place " + r.App.String()) {
-		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "error", err)
+		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	return false, Refusal(wire.CodeInternal)
 }

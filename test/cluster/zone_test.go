@@ -88,17 +88,17 @@ func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.
 // connection. DNS caches expire after one second, except in a soak.
 func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	testenv.NeedTools(t, "unbound", "dig")
-	w := newScenario(t, threeRegions, "home:eu")
-	home, eu, us, public := w.net.Host("home"), w.nodes[0], w.nodes[1], netip.MustParseAddr("198.51.100.7")
-	home.SendFrom(public) // nodes do not measure private addresses
+	w := newScenario(t, threeRegions, "laptop:eu")
+	laptop, eu, us, public := w.net.Host("laptop"), w.nodes[0], w.nodes[1], netip.MustParseAddr("198.51.100.7")
+	laptop.SendFrom(public) // nodes do not measure private addresses
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)
-	run := browse(t, home)
+	run := browse(t, laptop)
 	w.setLoss(0) // adds the delays before the start, because nodes remember the shortest round trip
 	w.nodes.Start()
-	w.delegate(home)
+	w.delegate(laptop)
 	app := harness.NewApp("zone")
 	backend := harness.Backend{App: app, Name: "backend-1", Region: "eu"}.Attach(t, eu)
-	w.trainRoute(home, public, eu)
+	w.trainRoute(laptop, public, eu)
 	run(fmt.Sprintf(`globalThis.zone = "http://%s:8080", globalThis.app = %q;
 			const { auto } = await import(zone + "/auto.js");
 			for (const lists = []; !lists.some((nodes) => nodes.includes(zone.replace("//", "//ap.")));) {
@@ -111,7 +111,7 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 				return room.id + " " + reply.values[0].replace(" " + text, "");
 			};`, zone, app.ID))
 	w.nodes.WaitHealthy()
-	harness.Until(t, "the resolver to lead to the nearest region", func() bool { return resolve(t, home, zone) == eu.IP })
+	harness.Until(t, "the resolver to lead to the nearest region", func() bool { return resolve(t, laptop, zone) == eu.IP })
 	before := run(`chrome.benchmarking.clearHostResolverCache();
 			globalThis.plain = await join({ app, nodes: [zone] });
 			return ask(plain, "before");`)
@@ -130,7 +130,7 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	}
 	harness.Until(t, "the lease of the dead node to end", func() bool { return us.Members()[eu.Name].Status == "gone" })
 	time.Sleep(200 * time.Millisecond) // the name server keeps its list of nodes for 100 ms
-	if got := lookUp(t, home, "tcp", us.IP, "eu."+zone, harness.Timeout); got == "" || got == eu.IP {
+	if got := lookUp(t, laptop, "tcp", us.IP, "eu."+zone, harness.Timeout); got == "" || got == eu.IP {
 		t.Errorf("the dead region's name resolves to %q", got)
 	}
 }

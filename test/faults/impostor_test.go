@@ -35,7 +35,7 @@ func newImpostor(t *testing.T, c *clustertest.Cluster, of string) *impostor {
 	}
 	h := &impostor{as: of, host: c.Net.Host("impostor-of-"+of, fmt.Sprintf("10.9.9.%s", of[1:]))}
 	node := c.Node(of).Get()
-	claims := nodeport.Claims{NodeID: of, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.Node())}
+	claims := nodeport.Claims{NodeID: of, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.LeaseID())}
 	cfg := nodeport.Config{
 		Network: h.host, Identity: id, Keys: c.Keys,
 		Claims:    func() nodeport.Claims { return claims },

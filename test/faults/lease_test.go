@@ -56,7 +56,7 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 		var heldUntil time.Duration
 		w.Until("the lease expires", func() bool {
 			_, open := leader.Get().Table().Lease(before[n.Name])
-			if _, held := n.Get().LeaseUntil(); held && n.Get().Node() == before[n.Name] {
+			if _, held := n.Get().LeaseUntil(); held && n.Get().LeaseID() == before[n.Name] {
 				heldUntil = time.Since(began)
 			}
 			return !open
@@ -75,7 +75,7 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 		}
 		w.checkLeasesKept(before, w.others(n)...)
 		w.Heal()
-		w.Until("the node has another lease", func() bool { s := n.Joined().Node(); return s != before[n.Name] && s != 0 })
+		w.Until("the node has another lease", func() bool { s := n.Joined().LeaseID(); return s != before[n.Name] && s != 0 })
 	})
 }
 

@@ -90,7 +90,7 @@ func (a *actor) pickNode() (*cluster.Node, func()) {
 	all := a.All()
 	node := all[a.rand.IntN(len(all))]
 	n, busy := node.Now(), a.busy[node.Name]
-	if n == nil || n.Node() == 0 {
+	if n == nil || n.LeaseID() == 0 {
 		return nil, nil
 	}
 	if busy.Add(1) > maxPending {
@@ -264,7 +264,7 @@ func (a *actor) register() {
 		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {
-		*b = backend{backendName: b.backendName, incarnation: b.incarnation, id: at.Backend, gen: at.Gen, node: n.Node(), turn: b.turn}
+		*b = backend{backendName: b.backendName, incarnation: b.incarnation, id: at.Backend, gen: at.Gen, node: n.LeaseID(), turn: b.turn}
 		a.attached.Add(1)
 	}
 }

@@ -98,7 +98,7 @@ func (w *scenario) kill(n *clustertest.Node) {
 func (w *scenario) leases() map[string]wire.LeaseID {
 	out := map[string]wire.LeaseID{}
 	for _, n := range w.Running() {
-		out[n.Name] = n.Get().Node()
+		out[n.Name] = n.Get().LeaseID()
 	}
 	return out
 }
@@ -108,8 +108,8 @@ func (w *scenario) checkLeasesKept(before map[string]wire.LeaseID, nodes ...*clu
 	w.t.Helper()
 	for _, n := range nodes {
 		node := n.Get()
-		if _, open := node.Table().Lease(before[n.Name]); !open || node.Node() != before[n.Name] {
-			w.t.Errorf("%s had lease %d and has %d, open %v", n.Name, before[n.Name], node.Node(), open)
+		if _, open := node.Table().Lease(before[n.Name]); !open || node.LeaseID() != before[n.Name] {
+			w.t.Errorf("%s had lease %d and has %d, open %v", n.Name, before[n.Name], node.LeaseID(), open)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func TestSplitHealsByItself(t *testing.T) {
 		if took := w.waitGossip(w.All()...); took > 30*time.Second {
 			w.t.Errorf("gossip converged after %v, want at most 30s", took)
 		}
-		w.Until("the node has another lease", func() bool { s := alone.Joined().Node(); return s != before[alone.Name] && s != 0 })
+		w.Until("the node has another lease", func() bool { s := alone.Joined().LeaseID(); return s != before[alone.Name] && s != 0 })
 	})
 }
 
@@ -115,7 +115,7 @@ func (w *scenario) cutOneWay(towards bool) bool {
 	}
 	w.Heal()
 	w.Until("the node has another lease", func() bool {
-		s := n.Joined().Node()
+		s := n.Joined().LeaseID()
 		return s != 0 && (s != before[n.Name] || !led)
 	})
 	return led

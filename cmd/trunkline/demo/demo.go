@@ -32,7 +32,7 @@ type Options struct {
 	Rate    float64       `default:"20" placeholder:"N" help:"Messages per second per client."`
 	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time before the first failure."`
 	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to keep running after each recovery."`
-	Keep    bool          `help:"Continuous mode, in which the cluster keeps running after the summary until interrupted."`
+	Keep    bool          `help:"Whether the cluster keeps running after the summary."`
 }
 
 // Validate checks the ranges of the flags.

@@ -48,7 +48,7 @@ type Env struct {
 
 // New returns an Env for the node of placer.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
-	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.Node()}
+	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID()}
 	e.logged.Limit = maxLogKeys
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
@@ -111,7 +111,7 @@ func (e *Env) MayLog(key string) bool {
 func (e *Env) ProposalFailed(command string, app wire.AppID, id wire.RoomID, err error) {
 	e.Stats.ProposalsFailed.Add(1)
 	if !e.Stopped() {
-		e.Log.Debug("proposal was not applied", "command", command, "app", app.String(), "room", id.String(), "error", err)
+		e.Log.Debug("proposal was not applied", "command", command, "app", app.String(), "room", id.String(), "err", err)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 type Placer interface {
 	// Table returns this node's copy of the table. Callers only read it.
 	Table() *placement.Table
-	// Node returns this node's lease.
-	Node() wire.LeaseID
+	// LeaseID returns this node's lease.
+	LeaseID() wire.LeaseID
 	// Barrier returns nil once the cluster has a leader that can commit.
 	Barrier(ctx context.Context) error
 
