@@ -18,31 +18,31 @@ import (
 type Config struct {
 	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
 
-	NodeID  string `help:"Unique, stable name of the node, in lowercase letters, digits, dots and dashes. Default in serve: the host name." placeholder:"NAME" dev:"dev" group:"Node"`
+	NodeID  string `help:"Unique, stable name of the node (lowercase letters, digits, dots and dashes). Default for 'trunkline serve': the host name." placeholder:"NAME" dev:"dev" group:"Node"`
 	Region  string `help:"Region of the node. New rooms prefer backends in the same region." default:"local" placeholder:"NAME" group:"Node"`
-	DataDir string `help:"Directory for the table, apps, keys and logins. Required by serve; dev defaults to memory." placeholder:"DIR" group:"Node"`
+	DataDir string `help:"Directory for the node's persistent data. Required by 'trunkline serve'." placeholder:"DIR" group:"Node"`
 
 	KeyFile string   `help:"Cluster key file (mode 0600) from 'trunkline keygen', identical on every node. Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
 	Join    []string `help:"Addresses of nodes to join (default port 7947), or an invite from 'trunkline invite'. If omitted, a node with an empty data directory starts a new cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
 
-	BootstrapExpect int `help:"Number of nodes to wait for before forming a new cluster, identical on each of them. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
+	BootstrapExpect int `help:"Number of nodes to wait for before forming a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
 	Profile   string `help:"Timeout profile, fixed when the cluster forms. Use 'multi-region' if voters are more than 10 ms apart." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
-	MaxVoters int    `help:"Maximum number of voters (1, 3, 5 or 7), identical on every node." placeholder:"N" default:"5" group:"Cluster"`
+	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time until a dead node is removed from the cluster (at least 10m), identical on every node. 0 disables removal." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time until a dead node is removed: at least 10m, or 0 for never. Must be the same on every node." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Default hosts for listen addresses (all interfaces in serve). The gossip and node ports bind only the first host." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	BindAddr      []string `help:"Hosts for listen addresses that omit one. Default for 'trunkline serve': all interfaces. The gossip and node ports use only the first." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
-	QUIC          bool     `name:"quic" help:"QUIC and WebTransport support, on the UDP port of --client-addr. Disabled in serve by --tls off." default:"true" negatable:"" group:"Addresses"`
+	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. With 'trunkline serve', --tls off disables both." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
-	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients (DTLS), or 'off'. Disabled by --tls off unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
-	InsecureUDP   bool     `name:"insecure-udp" help:"Unencrypted UDP instead of DTLS on --udp-addr. Use it only for debugging or on trusted networks." group:"Addresses"`
+	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients (DTLS), or 'off'. With --tls off, it requires --insecure-udp." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	InsecureUDP   bool     `name:"insecure-udp" help:"Whether UDP clients connect without encryption. Safe only on trusted networks." group:"Addresses"`
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Address advertised to other nodes, with PORT for gossip and PORT+1 as the node port. Default: the bound address, or the machine's first private address." placeholder:"HOST[:PORT]" group:"Addresses"`
+	AdvertiseAddr string   `help:"Gossip address advertised to other nodes. Default: the bound address or the first private address. The advertised node port is PORT+1." placeholder:"HOST[:PORT]" group:"Addresses"`
 	PublicURL     string   `name:"public-url" help:"Public URL that the node advertises to clients. Default: the Host header of each request." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"JSON file to write the bound addresses to." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
@@ -50,7 +50,7 @@ type Config struct {
 	ProxyProtocol string   `help:"Client ports that expect a PROXY protocol header from the --proxy-from networks. 'tcp' means only --tcp-addr." enum:"all,tcp,none" placeholder:"WHERE" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
-	TLSCert []string `name:"tls-cert" help:"PEM certificate chains, selected by host name and reloaded when they change. Default in dev: a certificate from the dev CA." placeholder:"FILE" group:"TLS"`
+	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. Default for 'trunkline dev': a generated certificate." placeholder:"FILE" group:"TLS"`
 	TLSKey  []string `name:"tls-key" help:"PEM private keys (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
 
 	ACMEDomain   []string `name:"acme-domain" help:"Host names to obtain ACME certificates for, at most 100. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
@@ -60,15 +60,15 @@ type Config struct {
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
-	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53, identical on every node. Default: up to four nodes that serve the zone." placeholder:"LABEL=ADDRESS" group:"DNS"`
+	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53. Default: up to four nodes. Must be the same on every node." placeholder:"LABEL=ADDRESS" group:"DNS"`
 	DNSRegion  []string `name:"dns-region" help:"Fixed regions for client networks, such as 10.0.0.0/8=eu. They override measured round trips and --geo-db." placeholder:"CIDR=REGION" group:"DNS"`
 	GeoDB      []string `name:"geo-db" help:"City databases in MaxMind format (.mmdb), searched in order and reloaded on SIGHUP." placeholder:"FILE" group:"DNS"`
 	PublicAddr []string `name:"public-addr" help:"Addresses of this node in DNS responses, at most one IPv4 and one IPv6. Default: the advertised address." placeholder:"IP" group:"DNS"`
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"Admission mode for apps. 'listed' accepts only apps from 'trunkline apps create', and 'open' creates an app for any backend secret." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
-	URLTokens      bool     `name:"url-tokens" help:"Support for tokens in WebSocket URLs, which some Hathora SDKs require." default:"true" negatable:"" group:"Apps and tokens"`
+	Apps           string   `help:"App admission mode: 'listed' (only apps from 'trunkline apps create') or 'open' (any backend secret)." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	URLTokens      bool     `name:"url-tokens" help:"Whether to accept tokens in WebSocket URLs. Some Hathora SDKs require it." default:"true" negatable:"" group:"Apps and tokens"`
 	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of login tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
 	LoginRetention Duration `help:"Time to keep a login after its last use." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
 
@@ -76,11 +76,11 @@ type Config struct {
 
 	MaxMessage       Size      `help:"Maximum size of a client message, up to 15MiB. Apps can override it." placeholder:"SIZE" default:"1MiB" group:"Limits"`
 	BufferMemory     Size      `help:"Memory budget for messages and request bodies in transit. 0 means a quarter of the memory available to the process." placeholder:"SIZE" default:"0" group:"Limits"`
-	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum client connections per IPv4 address or IPv6 /64, or 0 for no limit. Loopback is exempt in dev." placeholder:"N" default:"1000" group:"Limits"`
-	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum messages per second read from one client, or 0 for no limit. Loopback is exempt in dev." placeholder:"N" default:"10000" group:"Limits"`
-	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum bytes per second read from one client, or 0 for no limit. Loopback is exempt in dev." placeholder:"SIZE" default:"16MiB" group:"Limits"`
-	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum logins per second from one IPv4 address or IPv6 /64. Loopback is exempt in dev." placeholder:"N" default:"20" group:"Limits"`
-	LimitConnsPerApp ConnLimit `help:"Maximum client connections per app, or 0 for no limit. 'half' means half of the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum client connections per IPv4 address or IPv6 /64, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"1000" group:"Limits"`
+	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum messages per second read from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"10000" group:"Limits"`
+	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum bytes per second read from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"SIZE" default:"16MiB" group:"Limits"`
+	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum logins per second from one IPv4 address or IPv6 /64. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"20" group:"Limits"`
+	LimitConnsPerApp ConnLimit `help:"Maximum client connections per app: a number, 0 (no limit) or 'half' (of the file descriptor limit)." placeholder:"N" default:"half" dev:"0" group:"Limits"`
 
 	BackendWait Duration `help:"Maximum time that a join or create request waits for a backend." placeholder:"TIME" default:"5s" group:"Failure"`
 	Hold        Duration `help:"Time to keep clients connected after their app loses its last backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`
@@ -90,7 +90,7 @@ type Config struct {
 	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
 
 	AdminTokenFile string `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
-	Pprof          bool   `help:"Go profiling endpoints under /debug/pprof/ on the admin port." group:"Operating"`
+	Pprof          bool   `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
 	LogFormat      string `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
 	LogLevel       string `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" group:"Operating"`
 }

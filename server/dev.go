@@ -25,10 +25,10 @@ const DevSecret = "dev-secret"
 // DevConfig holds the settings of `trunkline dev`.
 type DevConfig struct {
 	Config
-	Nodes       int      `help:"Number of nodes to run, up to 9, on 127.0.0.1, 127.0.0.2 and so on. On macOS, first add each address with 'sudo ifconfig lo0 alias ADDRESS'." placeholder:"N" default:"1" group:"Node"`
-	RTT         []string `name:"rtt" help:"Simulated regions (us, eu or ap), assigned to the nodes round-robin. Round-trip times are 80ms for us-eu, 150ms for us-ap and 220ms for eu-ap." placeholder:"REGION" group:"Node"`
+	Nodes       int      `help:"Number of nodes (1 to 9), on consecutive addresses from 127.0.0.1. macOS requires loopback aliases." placeholder:"N" default:"1" group:"Node"`
+	RTT         []string `name:"rtt" help:"Regions to simulate with realistic latency: us, eu or ap. Nodes are assigned round-robin." placeholder:"REGION" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the dev certificate." placeholder:"HOST" group:"TLS"`
-	AllowRemote bool     `help:"Unauthenticated access from other machines. The node binds all interfaces unless --bind-addr is set." group:"Addresses"`
+	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. The node then binds all interfaces by default." group:"Addresses"`
 }
 
 // Check validates the settings and adjusts the default addresses to --bind-addr and --allow-remote.

@@ -15,7 +15,7 @@ type echoCommand struct {
 	PerRoom count   `default:"10" help:"Number of connections per room."`
 	Window  count   `default:"${window}" help:"Number of messages in flight per connection. Ignored with --rate."`
 	Rate    float64 `placeholder:"N" help:"Fixed number of messages per second per connection. Default: as many as possible."`
-	Peers   bool    `help:"Additional rows for HAProxy and nginx, if they are installed."`
+	Peers   bool    `help:"Whether to also measure HAProxy and nginx, if they are installed."`
 	remoteFlags
 }
 

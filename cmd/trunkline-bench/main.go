@@ -49,16 +49,16 @@ var defaults = kong.Vars{
 type commonFlags struct {
 	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: trunkline in this program's directory."`
 	Against string `type:"existingfile" placeholder:"FILE" help:"Second Trunkline binary to compare with, in alternating rounds."`
-	Nodes   count  `default:"${nodes}" help:"Size of a cluster to measure in addition to a single node. The backend connects to the first node and the clients to the last."`
-	Disk    bool   `help:"On-disk storage for the nodes, in a temporary directory. Default: in memory."`
+	Nodes   count  `default:"${nodes}" help:"Size of a cluster to measure in addition to a single node."`
+	Disk    bool   `help:"Whether the nodes store their data on disk. Default: in memory."`
 	Conns   count  `default:"${conns}" help:"Number of client connections."`
-	Rounds  count  `default:"3" help:"Number of times that each row is measured."`
+	Rounds  count  `default:"3" help:"Number of runs of each benchmark."`
 	JSON    bool   `help:"JSON output with the results of every round."`
 }
 
 type protocolFlags struct {
 	Transport []string `default:"${transport}" enum:"${transports},all" help:"Client transports: ${enum}. The legacy transports use the Hathora protocol over WebSocket."`
-	Native    bool     `default:"${native}" help:"Go SDK backend instead of a legacy backend."`
+	Native    bool     `default:"${native}" help:"Whether to use a native backend (Go SDK) instead of a legacy one."`
 }
 
 type loadFlags struct {

@@ -13,11 +13,11 @@ import (
 
 // remoteFlags select a node that is already running.
 type remoteFlags struct {
-	Target string `placeholder:"URL" help:"URL of a running node's client port. Default: start new nodes."`
+	Target string `placeholder:"URL" help:"URL of a running node's client port. Default: new local nodes."`
 	Admin  string `placeholder:"URL" help:"URL of the target's admin API, used to read CPU time and memory."`
 	Tunnel string `placeholder:"HOST:PORT" help:"Address of the target's tunnel port. Default: port 7147 on the target's host."`
-	App    string `placeholder:"ID" help:"App that already has an echo backend on the target. Default: start a backend with the secret in BENCH_SECRET, or dev-secret."`
-	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA of the target's certificate. Default: the system's roots."`
+	App    string `placeholder:"ID" help:"ID of an app with a running echo backend on the target. Default: the benchmark's own backend."`
+	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. Default: the system's root CAs."`
 }
 
 func (f *remoteFlags) check(common commonFlags) error {

@@ -33,14 +33,14 @@ type appsCommand struct {
 // secretFlags lets the operator supply an app secret.
 type secretFlags struct {
 	SecretFile      string `help:"File (mode 0600) with the app secret. Default: a generated secret." placeholder:"FILE"`
-	AllowWeakSecret bool   `help:"Permission to use a secret shorter than 22 characters."`
+	AllowWeakSecret bool   `help:"Whether to accept a secret shorter than 22 characters."`
 }
 
 type appSettings struct {
 	Name       *string      `help:"Name of the app, which commands accept in place of its ID." placeholder:"NAME"`
 	MaxRooms   *int         `help:"Maximum number of rooms, or 0 for the node's default." placeholder:"N"`
 	MaxMessage *server.Size `help:"Maximum size of a client message, or 0 for the node's --max-message." placeholder:"SIZE"`
-	Greeting   *bool        `help:"Greeting frame for legacy backends. Enable it only for Hathora server-sdk 0.5.0." negatable:""`
+	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Only Hathora server-sdk 0.5.0 needs it." negatable:""`
 	Login      string       `help:"JSON file that overrides the backends' login configuration, or 'none' to remove the override." placeholder:"FILE"`
 }
 

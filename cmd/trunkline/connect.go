@@ -19,7 +19,7 @@ type connectCommand struct {
 	devAppFlag
 	Room      string          `arg:"" help:"Name or ID of the room, such as 'lobby'. The room is created if it does not exist."`
 	URL       []string        `name:"url" help:"Node URLs to connect to, with the scheme ws, wss, tcp, tls or quic. Default: the client addresses of the nodes at --admin." placeholder:"URL"`
-	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default: the dev CA, unless --url is set." placeholder:"FILE"`
+	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default without --url: the CA of 'trunkline dev'." placeholder:"FILE"`
 	TokenFile string          `help:"File (mode 0600) with a user token. Default: a new token from the node at --admin." placeholder:"FILE"`
 	User      string          `help:"User ID for the new token. Default: a new anonymous user." placeholder:"ID"`
 	Timeout   server.Duration `help:"Connection timeout." placeholder:"TIME" default:"10s"`

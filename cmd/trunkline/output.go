@@ -88,7 +88,7 @@ func formatMillis(n int64) string {
 
 // confirmFlag guards destructive commands.
 type confirmFlag struct {
-	Yes bool `help:"Automatic yes to the confirmation prompt."`
+	Yes bool `help:"Whether to skip the confirmation prompt."`
 }
 
 // confirm prints a warning and requires the operator to type word, unless --yes is set.

@@ -11,7 +11,7 @@ import (
 
 // appFilter restricts a listing to one app.
 type appFilter struct {
-	App string `help:"Name, ID or ID prefix of the app to list. Default: all apps." placeholder:"APP"`
+	App string `help:"Name, ID or ID prefix of the app to filter by. Default: all apps." placeholder:"APP"`
 }
 
 func (f *appFilter) selectedApp() string { return f.App }

@@ -56,7 +56,7 @@ type snapshotSaveCommand struct {
 	adminFlags
 	outputFlags
 	snapshotArg
-	Overwrite bool `help:"Permission to replace an existing file."`
+	Overwrite bool `help:"Whether to overwrite an existing file."`
 }
 
 func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
