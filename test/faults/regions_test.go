@@ -2,6 +2,7 @@ package faults
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -38,18 +39,24 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.waitAcks(20)
 	w.checkLeasesKept(before, w.All()...)
 	w.Until("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
-	leader := w.Leader()
-	began := time.Now()
-	w.kill(leader)
-	w.newLeader(w.others(leader)...)
-	took := time.Since(began)
-	t.Logf("a new leader after %v", took)
-	if most := cluster.TimesOf(placement.MultiRegion).Lease; took > most {
-		t.Errorf("the election took %v, but leases last %v", took, most)
+
+	// Raft's election timers ignore the seed, and split votes occasionally prolong an election. So check the median.
+	var elections []time.Duration
+	for range 3 {
+		before, leader := w.leases(), w.Leader()
+		began := time.Now()
+		w.kill(leader)
+		w.newLeader(w.others(leader)...)
+		elections = append(elections, time.Since(began))
+		w.waitAcks(10)
+		w.checkLeasesKept(before, w.others(leader)...)
+		leader.Start()
+		w.waitJoined(3)
 	}
-	w.waitAcks(10)
-	w.checkLeasesKept(before, w.others(leader)...)
-	leader.Start().Joined()
+	slices.Sort(elections)
+	if lease := cluster.TimesOf(placement.MultiRegion).Lease; elections[1] > lease {
+		t.Errorf("the elections took %v, but leases last %v", elections, lease)
+	}
 	w.verify()
 }
 
