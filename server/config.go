@@ -83,7 +83,7 @@ type Config struct {
 	LimitConnsPerApp ConnLimit `help:"Maximum client connections per app: a number, 0 (no limit) or 'half' (of the file descriptor limit)." placeholder:"N" default:"half" dev:"0" group:"Limits"`
 
 	BackendWait Duration `help:"Maximum time that a join or create request waits for a backend." placeholder:"TIME" default:"5s" group:"Failure"`
-	Hold        Duration `help:"Time to keep clients connected after their app loses its last backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`
+	Hold        Duration `help:"Time to keep clients connected while their room has no reachable backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`
 	Grace       Duration `help:"Grace period for a native backend to reconnect before its rooms move." placeholder:"TIME" default:"1s" group:"Failure"`
 	LegacyGrace Duration `help:"Grace period for a legacy backend to reconnect before its rooms move." placeholder:"TIME" default:"3s" group:"Failure"`
 	TunnelStall Duration `help:"Timeout for disconnecting a backend that has stopped reading." placeholder:"TIME" default:"10s" group:"Failure"`
