@@ -105,8 +105,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 }
 
 // Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, it detaches, waits for
-// running handlers and returns nil. It returns an error if the node permanently rejects the backend, or if another process
-// takes over its BackendName.
+// running handlers and returns nil. It returns an error if the node permanently rejects the backend.
 func (b *Backend) Run(ctx context.Context) error {
 	b.stopped = make(chan struct{}) // the workers of any earlier Run have exited
 	defer b.wg.Wait()
@@ -122,8 +121,10 @@ func (b *Backend) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
+		// Only this process can take over its own tunnel, by an abandoned registration that a slow node commits late.
 		var code *tunnel.CodeError
-		if errors.As(err, &code) && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever {
+		if errors.As(err, &code) && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever &&
+			code.Code != wire.CodeTakenOver {
 			return fmt.Errorf("attach to %s: %w", addr, b.explain(err))
 		}
 		if attached {

@@ -79,3 +79,11 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	open(a.Downlink(2, 1), 3)
 	c.awaitLine(t, "joined 3")
 }
+
+// A slow node may commit a registration that the backend has abandoned. That closes the backend's current tunnel.
+func TestBackendReconnectsAfterItsOwnLateRegistration(t *testing.T) {
+	c := newTunnelNode(t)
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
+	c.nextTunnel(t).Close(wire.CodeTakenOver.String())
+	c.nextTunnel(t)
+}
