@@ -27,7 +27,7 @@ type importRule struct {
 	reason string
 }
 
-// Every folder needs a rule here, or a parent with one.
+// importRules must cover every folder, either directly or through a parent folder.
 var importRules = []importRule{
 	{
 		".", nil,
@@ -317,7 +317,6 @@ const (
 
 var vagueName = regexp.MustCompile(`^(utils?|helpers?|commons?|misc|managers?|pkg)$`)
 
-// source is one parsed Go file of the module.
 type source struct {
 	name    string // path from the root
 	folder  string
@@ -543,7 +542,7 @@ func sources(t *testing.T) []source {
 	return found
 }
 
-// parsed is every Go file of the module.
+// parsed parses all Go files of the module once and caches the result.
 var parsed = sync.OnceValues(func() ([]source, error) {
 	var found []source
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, d fs.DirEntry, err error) error {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// TestOtherSystemsCompile type-checks the SDK and the command line for systems that CI does not run on, their tests included. It reads source
-// files only, which takes a tenth of the time of a build.
+// TestOtherSystemsCompile type-checks the SDK, the CLI and their tests for the operating systems that CI does not run.
+// Type-checking is ten times faster than building.
 func TestOtherSystemsCompile(t *testing.T) {
 	const types = packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports | packages.NeedDeps |
 		packages.NeedTypes | packages.NeedTypesSizes | packages.NeedModule

@@ -121,7 +121,7 @@ func (c *Client) readFailure(resp *http.Response) error {
 		Code string // set by the client port, which has a different error format
 	}
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
-	_ = c.read(resp, &body) // an unreadable body keeps the generic message
+	_ = c.read(resp, &body) // if the body is unreadable, the generic message stays
 	if body.Code == "not_found" {
 		body.Error.Message = "this is the node's client port; use its admin port (default 7180)"
 	}
@@ -150,7 +150,8 @@ func (c *Client) Ready(ctx context.Context) (r Readiness, err error) {
 	return r, c.read(resp, &r)
 }
 
-// Health returns nil if the node is ready. Otherwise the error lists the failed checks, if the client may read them.
+// Health returns nil if the node is ready. Otherwise it returns an error, which lists the failed checks if the client is
+// authorized.
 func (c *Client) Health(ctx context.Context) error {
 	err := c.do(ctx, http.MethodGet, "/readyz", nil, nil, nil)
 	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Status != http.StatusServiceUnavailable {

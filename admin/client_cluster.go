@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Members lists the nodes.
+// Members returns the cluster's nodes with their status and Raft role.
 func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	var l MemberList
 	err := c.do(ctx, http.MethodGet, "/v1/members", nil, nil, &l)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// An oversized response must get its own error instead of a JSON syntax error.
+// An oversized response must be reported as too large, and not as invalid JSON.
 func TestOversizedResponseIsReported(t *testing.T) {
 	long := []byte(`{"backends":[{"storeId":"` + strings.Repeat("a", maxResponse) + `"}]}`)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(long) }))

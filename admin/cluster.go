@@ -9,7 +9,7 @@ import (
 type Member struct {
 	NodeID      string `json:"nodeId"`
 	Number      uint32 `json:"number"` // node number in the table; 0 until assigned
-	Boot        uint32 `json:"boot"`   // number of starts so far
+	Boot        uint32 `json:"boot"`   // number of times that the node has started
 	LeaseID     uint64 `json:"leaseId"`
 	Region      string `json:"region"`
 	NodeAddr    string `json:"nodeAddr"`

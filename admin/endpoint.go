@@ -94,7 +94,7 @@ func (s *Server) serve(endpoint Endpoint) http.HandlerFunc {
 	}
 }
 
-// writeJSON indents its output for people who use curl.
+// writeJSON sends v as indented JSON, so that the response is readable with curl.
 func writeJSON(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)

@@ -19,7 +19,7 @@ type fakeNode struct {
 	failure error // returned by GET /v1/status and the snapshot
 	emitted func(Emit)
 
-	peer      *Server // node n2
+	peer      *Server // receives the requests that are forwarded to n2
 	forwarded []string
 	snapshot  string
 }

@@ -25,7 +25,7 @@ const (
 	maxSeriesPerName = 500
 )
 
-// forbiddenLabels would create one series per user, room or connection.
+// forbiddenLabels lists the labels that are rejected because they would create one series per user, room or connection.
 var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", "conn", "token"}
 
 // collector adapts Config.Collect to Prometheus.

@@ -10,7 +10,6 @@ import (
 	"testing"
 )
 
-// startServer runs a server until the test ends and returns a client for it.
 func startServer(t *testing.T, f *fakeNode, change func(*Config)) *Client {
 	t.Helper()
 	s := newServer(t, f, change)

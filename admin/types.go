@@ -141,7 +141,7 @@ type RoomList struct {
 	Next  string `json:"next,omitempty"`
 }
 
-// Room is one row of the table.
+// Room describes a room and its assignment to a backend.
 type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`

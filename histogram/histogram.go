@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// bounds holds the upper bounds of the buckets. They range from the latency within a rack to a client's longest wait.
+// bounds holds the upper bounds of the buckets, in ascending order.
 var bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
@@ -30,7 +30,7 @@ func (h *Histogram) Observe(d time.Duration) {
 	h.sum.Add(int64(d))
 }
 
-// Collect emits NAME_bucket, with the label le, and NAME_sum. The name ends in _seconds.
+// Collect emits the cumulative buckets as NAME_bucket and the total as NAME_sum. The name must end in _seconds.
 func (h *Histogram) Collect(name string, emit func(name string, value float64, labels ...string)) {
 	n := uint64(0)
 	for i := range h.buckets {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxInFlight   = 16 << 20        // bytes per connection at which Write blocks
+	maxInFlight   = 16 << 20        // Write blocks once a connection has this many bytes in flight
 	lingerTimeout = 5 * time.Second // time allowed to deliver a closed connection's remaining data
 )
 
@@ -98,7 +98,7 @@ type packetConn struct {
 	network Delayed
 }
 
-// WriteTo treats a failure of the delayed write as packet loss.
+// WriteTo sends the packet after the delay. If that write fails, the packet is lost silently.
 func (p packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	b = bytes.Clone(b)
 	time.AfterFunc(p.network.oneWay(addr), func() { _, _ = p.PacketConn.WriteTo(b, addr) })

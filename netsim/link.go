@@ -103,7 +103,8 @@ func (l *Link) enqueue(deliver func()) {
 	}
 }
 
-// drain removes each packet only after delivering it, so enqueue never starts a second goroutine.
+// drain delivers the queued packets. Each stays in the queue until it is delivered, so that enqueue never starts a second
+// goroutine.
 func (l *Link) drain() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

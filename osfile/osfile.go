@@ -31,7 +31,7 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 	case !info.Mode().IsRegular():
 		err = fmt.Errorf("%s is not a regular file", path)
 	case !Private(info.Mode()):
-		err = fmt.Errorf("%s holds secrets, and other users can access it (mode %04o): chmod 600 %s", path, info.Mode().Perm(), path)
+		err = fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod 600 %s`", path, info.Mode().Perm(), path)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -91,7 +91,7 @@ func MakePrivateDir(path string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s is not a directory (links are not followed)", path)
 	case !Private(info.Mode()):
-		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o): chmod -R go= %s", path, info.Mode().Perm(), path)
+		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod -R go= %s`", path, info.Mode().Perm(), path)
 	}
 	return nil
 }

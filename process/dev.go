@@ -95,7 +95,7 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	}
 	file := filepath.Join(own, "ports.json")
 	p, err := g.Start(ctx, Command{
-		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + own, "XDG_CACHE_HOME=" + own}, // the location of the development CA
+		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + own, "XDG_CACHE_HOME=" + own}, // keeps the dev CA out of the user's cache directory
 		Args: append(DevArgs(file), flags...),
 	})
 	if err != nil {
@@ -122,7 +122,7 @@ func ReadPorts(file string) (Ports, error) {
 		return Ports{}, fmt.Errorf("parse ports file: %w", err)
 	}
 	if p.Client[0] == "" || p.Tunnel[0] == "" {
-		return Ports{}, errors.New("ports file has no client or no tunnel address")
+		return Ports{}, errors.New("ports file lacks a client or tunnel address")
 	}
 	return Ports{p.Client[0], p.Tunnel[0], p.TCP[0], p.UDP[0], p.Admin[0], p.Node[0], p.CAFile}, nil
 }

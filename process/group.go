@@ -22,7 +22,7 @@ const killAfter = 3 * time.Second
 type Command struct {
 	Name  string   // identifies the child in errors
 	Path  string   // the program; defaults to the group's program
-	Args  []string // without the program name
+	Args  []string // arguments, excluding the program name
 	Env   []string // added to the parent's environment
 	Dir   string   // the working directory; defaults to the parent's
 	Ready bool     // whether Start waits for the first line of standard output
@@ -43,7 +43,7 @@ type children struct {
 // NewGroup returns an empty group whose default program is the current executable.
 func NewGroup() *Group { return &Group{children: new(children)} }
 
-// Program returns a view of the group with another default program.
+// Program returns a Group that shares g's children but runs path by default.
 func (g *Group) Program(path string) *Group { return &Group{g.children, path} }
 
 // Run waits for ctx to end and then calls Stop.

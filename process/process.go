@@ -16,7 +16,7 @@ import (
 	"syscall"
 )
 
-// Process is a child process that was started.
+// Process is a handle to a running or exited child process.
 type Process struct {
 	// Stdin writes to the child's standard input. It is nil if the command had its own input.
 	Stdin io.WriteCloser

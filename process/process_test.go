@@ -169,7 +169,7 @@ func TestStartDevReadsThePorts(t *testing.T) {
 		t.Fatalf("%+v", d)
 	}
 	t.Setenv("CHILD_TEST_PORTS", `{"client":["127.0.0.1:1"]}`)
-	if _, err := g.StartDev(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "no tunnel address") {
+	if _, err := g.StartDev(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "lacks a client or tunnel address") {
 		t.Fatalf("error %v", err)
 	}
 	t.Setenv("CHILD_TEST_MODE", "failing")

@@ -49,7 +49,8 @@ func (q *Quota[K]) Len() int {
 
 // HalfOpen is a bounded set of connections with an unfinished handshake. The zero value is ready to use.
 //
-// A full set evicts a random member, so idle connections cannot lock out new ones. The peer with the most connections loses the most.
+// A full set evicts a random member, so idle connections cannot lock out new ones. Evictions mostly hit the peer with the
+// most connections.
 type HalfOpen[C comparable] struct {
 	mu    sync.Mutex
 	conns map[C]struct{}

@@ -27,12 +27,12 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"GET /v1/status":        n.status,
 		"GET /v1/dns/{address}": n.afterJoin(n.explainDNS),
 
-		// admin_rooms.go
+		// These handlers are in admin_rooms.go.
 		"GET /v1/backends":     n.afterJoin(n.listBackends),
 		"GET /v1/rooms":        n.afterJoin(n.listRooms),
 		"GET /v1/rooms/{room}": n.afterJoin(n.findRoom),
 
-		// admin_apps.go
+		// These handlers are in admin_apps.go.
 		"GET /v1/apps":                       n.afterJoin(n.listApps),
 		"POST /v1/apps":                      n.afterJoin(n.createApp),
 		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
@@ -42,7 +42,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
 
-		// admin_cluster.go
+		// These handlers are in admin_cluster.go.
 		"GET /v1/cluster":                n.clusterStatus,
 		"GET /v1/members":                n.listMembers,
 		"GET /v1/raft/peers":             n.listPeers,
@@ -137,7 +137,6 @@ func (n *node) explainDNS(r *http.Request) (any, error) {
 
 const forwardTimeout = 5 * time.Second
 
-// forwardAdmin sends an admin read request to another node.
 func (n *node) forwardAdmin(ctx context.Context, node, path string) (status int, body []byte, err error) {
 	lease, ok := latestLeases(n.cluster.Table())[node]
 	if !ok {

@@ -83,7 +83,8 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
-// appChangeError is like apiError for a change that has passed validation. An unexpected error stays an internal error.
+// appChangeError converts the error of a validated app change. Unlike apiError, it reports unexpected errors as internal
+// errors.
 func appChangeError(err error) error {
 	converted := apiError(err)
 	if f, ok := errors.AsType[*admin.Failure](converted); ok && f.Code == admin.Refused.Name && !errors.Is(err, placement.ErrFull) {

@@ -93,7 +93,7 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 	}
 }
 
-// extraStatus returns the data plane's part of this node's status. Package cluster sends it along with its own part.
+// extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
 	extra := admin.NodeStatus{Draining: n.draining.Load()}
 	if n.joined.Load() {

@@ -69,7 +69,7 @@ func (n *node) describeBackend(b placement.Backend) admin.Backend {
 // roomPage selects up to limit rooms in order of app and room ID.
 type roomPage struct {
 	limit  int
-	resume bool // whether the page starts after the room below
+	resume bool // whether app and room hold the last entry of the previous page
 	app    wire.AppID
 	room   wire.RoomID
 }

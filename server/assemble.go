@@ -92,7 +92,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	cfg.KeyRetention = max(cfg.KeyRetention, s.TokenTTL.Duration()+time.Hour)
 	if s.KeyFile != "" {
 		if cfg.Keys, err = trust.LoadKeys(s.KeyFile); err != nil {
-			return fmt.Errorf("--key-file: %w", err)
+			return fmt.Errorf("load --key-file: %w", err)
 		}
 	} else if n.dev != nil {
 		cfg.Keys = n.dev.keys
@@ -112,7 +112,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	}
 	cfg.Handlers, cfg.Link, cfg.Extra = n.handlers(), n.serveLink, n.extraStatus
 	if n.cluster, err = cluster.Open(cfg); err != nil {
-		return fmt.Errorf("open the table: %w", err)
+		return fmt.Errorf("open cluster state: %w", err)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func TestUnexpectedComponentExitIsAFailure(t *testing.T) {
 		s.start(t.Context(), "table", func(context.Context) error { return err })
 		failed := <-s.failed
 		if !strings.HasPrefix(failed.Error(), "table: ") || err != nil && !errors.Is(failed, err) {
-			t.Errorf("%v: %v", err, failed)
+			t.Errorf("component returned %v, but the reported failure is %v", err, failed)
 		}
 		if got := s.stop(t.Context()); got == nil {
 			t.Error("stop did not return the failure")
@@ -52,7 +52,7 @@ func TestComponentStopTimesOut(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.stop(ctx); err == nil || !strings.Contains(err.Error(), "stop stuck") {
-		t.Errorf("%v", err)
+		t.Errorf("stop returned %v, want an error that names the stuck component", err)
 	}
 	close(release)
 }

@@ -112,12 +112,12 @@ func (s *Config) LoadFiles() (err error) {
 	}
 	if s.KeyFile != "" {
 		if _, err := trust.LoadKeys(s.KeyFile); err != nil {
-			return fmt.Errorf("--key-file: %w", err)
+			return fmt.Errorf("load --key-file: %w", err)
 		}
 	}
 	if len(s.GeoDB) > 0 {
 		if s.locations, err = dns.OpenLocations(s.GeoDB); err != nil {
-			return fmt.Errorf("--geo-db: %w", err)
+			return fmt.Errorf("load --geo-db: %w", err)
 		}
 	}
 	for _, file := range s.TLSKey {
@@ -133,32 +133,32 @@ func (s *Config) LoadFiles() (err error) {
 const maxSecretFile = 1 << 20
 
 // ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.
-// Errors start with flag.
+// Errors include the name of the flag.
 func ReadSecret(flag, path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", flag, err)
+		return "", fmt.Errorf("read %s: %w", flag, err)
 	}
 	defer func() { _ = f.Close() }()
 	// Check the open file, because the path could be replaced in the meantime.
 	switch info, err := f.Stat(); {
 	case err != nil:
-		return "", fmt.Errorf("%s: %w", flag, err)
+		return "", fmt.Errorf("read %s: %w", flag, err)
 	case !info.Mode().IsRegular():
-		return "", fmt.Errorf("%s: %s is not a regular file", flag, path)
+		return "", fmt.Errorf("read %s: %s is not a regular file", flag, path)
 	case !osfile.Private(info.Mode()):
-		return "", fmt.Errorf("%s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
+		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", flag, err)
+		return "", fmt.Errorf("read %s: %w", flag, err)
 	}
 	secret := strings.TrimSpace(string(text))
 	switch {
 	case len(text) > maxSecretFile:
-		return "", fmt.Errorf("%s: %s is larger than %d bytes", flag, path, maxSecretFile)
+		return "", fmt.Errorf("read %s: %s is larger than %d bytes", flag, path, maxSecretFile)
 	case secret == "":
-		return "", fmt.Errorf("%s: %s is empty", flag, path)
+		return "", fmt.Errorf("read %s: %s is empty", flag, path)
 	}
 	return secret, nil
 }

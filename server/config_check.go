@@ -21,7 +21,8 @@ const (
 	// maxHold is the idle timeout of clients, which --hold must stay below.
 	maxHold        = 45 * time.Second
 	maxACMEDomains = 100
-	// maxACMEName keeps the name of a certificate's record, which contains the domain twice, within the table's limit.
+	// maxACMEName is the maximum length of a domain. A certificate's record name contains the domain twice and must fit the
+	// table's limit.
 	maxACMEName = 90
 )
 
@@ -123,7 +124,7 @@ func (s *Config) checkLimits() error {
 func (s *Config) checkJoin() error {
 	switch invite, _, err := s.parseJoin(); {
 	case err != nil:
-		return fmt.Errorf("--join: %w", err)
+		return fmt.Errorf("invalid --join: %w", err)
 	case invite != nil && s.KeyFile != "":
 		return errors.New("--key-file and an invite are mutually exclusive: an invited node receives the key file from the cluster")
 	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
@@ -147,9 +148,9 @@ func (s *Config) checkCluster() error {
 	}
 	switch host, port, err := splitHost(s.AdvertiseAddr); {
 	case err != nil:
-		return fmt.Errorf("--advertise-addr: %w", err)
+		return fmt.Errorf("invalid --advertise-addr: %w", err)
 	case port == "65535":
-		return errors.New("--advertise-addr: port must be below 65535, because the node port is one higher")
+		return errors.New("invalid --advertise-addr: port must be below 65535, because the node port is one higher")
 	case net.ParseIP(host).IsUnspecified():
 		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", host)
 	}
@@ -167,7 +168,7 @@ func (s *Config) checkDNS() error {
 		return nil
 	}
 	if err := dns.CheckZone(s.DNSZone); err != nil {
-		return fmt.Errorf("--dns-zone: %w", err)
+		return fmt.Errorf("invalid --dns-zone: %w", err)
 	}
 	_, _, err := s.parseDNSFlags()
 	return err
@@ -177,14 +178,14 @@ func (s *Config) parseDNSFlags() (overrides dns.Overrides, servers []dns.NameSer
 	for _, text := range s.DNSRegion {
 		o, err := dns.ParseOverride(text)
 		if err != nil {
-			return nil, nil, fmt.Errorf("--dns-region: %w", err)
+			return nil, nil, fmt.Errorf("invalid --dns-region: %w", err)
 		}
 		overrides = append(overrides, o)
 	}
 	for _, text := range s.DNSNS {
 		ns, err := dns.ParseNameServer(text)
 		if err != nil {
-			return nil, nil, fmt.Errorf("--dns-ns: %w", err)
+			return nil, nil, fmt.Errorf("invalid --dns-ns: %w", err)
 		}
 		servers = append(servers, ns)
 	}

@@ -132,9 +132,9 @@ type devNode struct {
 	rtt    func(ip string) time.Duration // simulated round-trip time; nil without --rtt
 	others []Config                      // every node except the first, for the banner
 
-	starting   *atomic.Int32              // number of nodes that are still starting
-	httpsError string                     // the reason why binding httpsPort failed
-	otherApp   atomic.Pointer[wire.AppID] // the app of the most recent warning
+	starting   *atomic.Int32              // number of nodes that have not finished starting
+	httpsError string                     // error from binding httpsPort, shown in the banner
+	otherApp   atomic.Pointer[wire.AppID] // last app that warnOfOtherApp logged, to avoid repeats
 }
 
 // httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.

@@ -28,7 +28,6 @@ var roundTrips = map[[2]string]time.Duration{
 
 func roundTrip(a, b string) time.Duration { return roundTrips[[2]string{min(a, b), max(a, b)}] }
 
-// checkNodes validates --nodes and --rtt.
 func (c *DevConfig) checkNodes() error {
 	for _, region := range c.RTT {
 		if !slices.Contains([]string{"us", "eu", "ap"}, region) {

@@ -65,7 +65,7 @@ func TestDevAlsoListensOnHTTPSPort(t *testing.T) {
 	if len(b.tcp["client"]) != 1 || d.httpsError != "address already in use" {
 		t.Errorf("a taken port: listens on %v, %q", b.addresses(), d.httpsError)
 	}
-	s.ClientAddr = ":8081" // chosen by the user
+	s.ClientAddr = ":8081" // an explicit port disables the extra listener
 	d.listenHTTPS(s, b, "0")
 	if len(b.tcp["client"]) != 1 {
 		t.Errorf("listens on %v despite an explicit port", b.addresses())
@@ -101,7 +101,7 @@ func TestBannerMatchesBoundAddresses(t *testing.T) {
 
 func TestAllowRemoteIsEnoughForOtherDevices(t *testing.T) {
 	for args, want := range map[string]string{
-		"":                           "", // all addresses
+		"":                           "", // an empty host binds all interfaces
 		" --bind-addr 10.0.0.1":      "10.0.0.1",
 		" --tunnel-addr 10.0.0.1:71": "127.0.0.1",
 	} {

@@ -24,7 +24,7 @@ func TestPortZeroIsOnePortOnAllHosts(t *testing.T) {
 	}
 	for _, ln := range list[1:] { // a machine without ::1 has one listener
 		if ln.Addr().String() != "[::1]:"+port {
-			t.Errorf("bound %s beside port %s", ln.Addr(), port)
+			t.Errorf("bound %s, want [::1]:%s", ln.Addr(), port)
 		}
 	}
 }

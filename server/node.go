@@ -53,7 +53,7 @@ type node struct {
 	sockets sockets
 	acme    *certs.ACME // nil without --acme-domain
 	tls     *tls.Config // nil with --tls off
-	quicTLS *tls.Config // like tls, but also set in dev with --tls off
+	quicTLS *tls.Config // used by QUIC, which dev serves even with --tls off
 	tickets certs.Tickets
 	cluster *cluster.Node
 	logins  *logins.Store

@@ -173,7 +173,7 @@ func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
 // latestLeases returns the newest lease of each node, keyed by node name.
 func latestLeases(table *placement.Table) map[string]placement.Lease {
 	out := map[string]placement.Lease{}
-	for _, s := range table.Leases() { // oldest first
+	for _, s := range table.Leases() { // leases are sorted oldest first, so the newest one wins
 		out[s.Node] = s
 	}
 	return out

@@ -14,7 +14,7 @@ import (
 
 var errExpired = fmt.Errorf("table: %w", cluster.ErrLeaseOver)
 
-// A stop request wins even if the lease expires during the shutdown.
+// A node that was asked to stop must not restart, even if its lease expires during the shutdown.
 func TestStoppedNodeDoesNotRestart(t *testing.T) {
 	w, runs := runner{log: discardLog}, 0
 	err := w.restartLoop(t.Context(), func() (bool, error) {

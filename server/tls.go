@@ -55,7 +55,6 @@ func (n *node) startCertificates(ctx context.Context) error {
 	return n.acme.Loaded(ctx)
 }
 
-// certificates returns the certificates from files and from ACME.
 func (n *node) certificates() (list []certs.InUse) {
 	if files, ok := n.cert.(certs.Files); ok {
 		list = files.InUse()

@@ -11,7 +11,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// initQUIC creates the QUIC and WebTransport server, if it is enabled.
 func (n *node) initQUIC() (err error) {
 	if len(n.sockets.udp["quic"]) == 0 {
 		return nil
@@ -51,7 +50,6 @@ func (n *node) serveStream(ctx context.Context, s *quicport.Stream, info client.
 	}
 }
 
-// initUDP creates the server for --udp-addr, if it is enabled.
 func (n *node) initUDP() (err error) {
 	if len(n.sockets.udp["udp"]) == 0 {
 		return nil

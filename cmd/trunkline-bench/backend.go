@@ -41,7 +41,7 @@ func (c *backendCommand) Run(ctx context.Context, out io.Writer) error {
 	return backend.Run(ctx)
 }
 
-// reply ignores send errors, because the clients detect lost messages.
+// reply echoes or broadcasts a message. It ignores send errors, because the clients detect lost messages.
 func (c *backendCommand) reply(room *sdk.Room, from *sdk.Session, data []byte) {
 	switch {
 	case c.Broadcast:

@@ -35,7 +35,7 @@ func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
 type baselineCommand struct {
 	Protocol  string `arg:"" enum:"websocket,tcp,quic"`
 	TLS       bool
-	Broadcast bool // WebSocket only
+	Broadcast bool // applies only to WebSocket
 
 	mu      sync.Mutex
 	clients []net.Conn // recipients of broadcasts
@@ -45,7 +45,7 @@ type baselineCommand struct {
 type baselineInfo struct {
 	Addr        string
 	AdminURL    string
-	Certificate []byte // PEM
+	Certificate []byte // PEM-encoded
 }
 
 func (b *baselineCommand) Run(ctx context.Context, out io.Writer) error {
@@ -129,7 +129,7 @@ func (b *baselineCommand) flushToAll(from *conn) error {
 	return nil
 }
 
-// echoStream avoids io.Copy, which would use splice or a 32 KiB buffer per connection.
+// echoStream echoes s until it fails. It avoids io.Copy, which would use splice or a 32 KiB buffer per connection.
 func echoStream(s io.ReadWriteCloser) {
 	defer s.Close()
 	buf := make([]byte, 4<<10)

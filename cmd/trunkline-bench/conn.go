@@ -41,7 +41,6 @@ func newConn(nc net.Conn, legacy bool) *conn {
 	return &conn{nc: nc, legacy: legacy, buf: make([]byte, minBuffer)}
 }
 
-// queue adds a message to the next flush.
 func (c *conn) queue(message []byte) {
 	if c.legacy {
 		c.out = appendClientFrame(c.out, ws.OpBinary, message)

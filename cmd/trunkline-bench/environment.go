@@ -20,7 +20,7 @@ const setupTimeout = time.Minute
 
 // environment owns the processes and the temporary directory of one measurement.
 type environment struct {
-	name  string // the row's name
+	name  string // label of the measurement in the report
 	dir   string
 	group *process.Group
 	close func()
@@ -104,7 +104,6 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 	return t, retry(ctx, setupTimeout, func() error { return t.prepare(ctx, 1, 1) })
 }
 
-// startBaseline starts a bare server for the transport.
 func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast bool) (*target, error) {
 	p, err := e.startChild(ctx, []string{"baseline", tr.baseline, fmt.Sprint("--tls=", tr.tls), fmt.Sprint("--broadcast=", broadcast)})
 	if err != nil {

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// quietApps is the number of measured apps. With four, some share a link with the broadcasts.
+	// quietApps is the number of low-traffic apps whose latency is measured. Four ensures that some share a link with the
+	// broadcasting app.
 	quietApps         = 4
-	quietConns        = 10 // per app
+	quietConns        = 10 // connections per app
 	quietRate         = 20 // messages per second per connection
 	broadcastInterval = 100 * time.Millisecond
 )

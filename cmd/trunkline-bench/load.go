@@ -73,7 +73,6 @@ func (l *load) close() {
 
 func (l *load) now() time.Duration { return time.Since(l.start) }
 
-// stamp sets the header of a message and returns the message.
 func stamp(message []byte, seq uint64, sent time.Duration) []byte {
 	binary.BigEndian.PutUint64(message, seq)
 	binary.BigEndian.PutUint64(message[8:], uint64(sent))
@@ -85,7 +84,7 @@ type receiver struct {
 	load   *load
 	index  int    // index into load.conns
 	last   uint64 // highest sequence number received
-	probed bool   // a probe, which has sequence number 0, has arrived
+	probed bool   // whether a probe (sequence number 0) has arrived
 	batch  []time.Duration
 }
 
@@ -102,7 +101,7 @@ func (r *receiver) receive() (timedOut bool, err error) {
 		return true, l.ctx.Err()
 	}
 	if err != nil {
-		return false, fmt.Errorf("connection %d: %w", r.index+1, err)
+		return false, fmt.Errorf("receive on connection %d: %w", r.index+1, err)
 	}
 	return false, nil
 }
@@ -218,7 +217,7 @@ func newLatencies() *latencies {
 	return &l
 }
 
-// record adds the time from each start to now.
+// record adds one latency sample, now minus start, for each of starts.
 func (l *latencies) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

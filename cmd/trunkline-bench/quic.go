@@ -48,7 +48,7 @@ func (t *target) connectQUIC(ctx context.Context, protocol string) (*quic.Conn, 
 	cfg.NextProtos = []string{protocol}
 	conn, err := quic.DialAddr(ctx, t.clientAddr, cfg, &quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true})
 	if err != nil {
-		return nil, fmt.Errorf("QUIC handshake: %w", err)
+		return nil, fmt.Errorf("QUIC handshake failed: %w", err)
 	}
 	return conn, nil
 }
@@ -91,7 +91,6 @@ const lossTimeout = 500 * time.Millisecond
 // quicDatagrams reads and writes the datagrams of a session instead of its stream.
 type quicDatagrams struct{ *quicStream }
 
-// Read returns the next datagram.
 func (d quicDatagrams) Read(p []byte) (int, error) {
 	ctx, cancel := context.WithTimeout(d.Context(), lossTimeout)
 	defer cancel()

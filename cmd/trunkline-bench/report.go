@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// sample is the result of one row in one round. Values that a benchmark does not measure are zero.
+// sample is the result of one measurement. Values that the benchmark does not measure are zero.
 type sample struct {
 	PerSecond  float64 `json:"per_second,omitempty"`
 	CPUMicros  float64 `json:"cpu_us_each,omitempty"`
@@ -61,7 +61,8 @@ func (c column) absolute(r *row) string {
 	return summarize(values, c.format)
 }
 
-// relative divides samples of the same round, because they ran under similar conditions.
+// relative formats the ratio of r's results to those of the --against binary. It pairs samples by round, because those ran
+// under similar conditions.
 func (c column) relative(r *row) string {
 	var ratios []float64
 	for i, s := range r.Samples {

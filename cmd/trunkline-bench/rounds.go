@@ -9,7 +9,7 @@ import (
 	"runtime/debug"
 )
 
-// row is one row of a benchmark's table.
+// row is one benchmark configuration and its results. It becomes one line of the report.
 type row struct {
 	Name    string   `json:"name"`
 	Samples []sample `json:"rounds"`
@@ -48,7 +48,6 @@ func (f *commonFlags) nodeRows(label string, measure func(context.Context, *envi
 	return rows
 }
 
-// appRows returns the rows for nodes that serve a single app.
 func (f *commonFlags) appRows(tr transport, backend backendCommand, measure measureFunc) []*row {
 	return f.nodeRows(tr.name, func(ctx context.Context, e *environment, cfg clusterConfig) (sample, error) {
 		s, err := e.startCluster(ctx, cfg)
@@ -80,7 +79,7 @@ func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error
 			r := rows[(round+i)%len(rows)]
 			s, err := r.measureOnce(ctx)
 			if err != nil {
-				return fmt.Errorf("%s: %w", r.Name, err)
+				return fmt.Errorf("measure %s: %w", r.Name, err)
 			}
 			r.Samples = append(r.Samples, s)
 			fmt.Fprintf(os.Stderr, "round %d of %d: %s: %v\n", round+1, f.Rounds, r.Name, s)

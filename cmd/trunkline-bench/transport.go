@@ -25,7 +25,7 @@ type transport struct {
 	dial       func(*target, context.Context) (net.Conn, error)
 	baseline   string // protocol of the matching baseline server, if there is one
 	tls        bool
-	legacy     bool // the Hathora protocol instead of the native one
+	legacy     bool // whether clients use the Hathora protocol
 	unreliable bool // messages are datagrams, and dial returns a datagramConn
 }
 
@@ -110,7 +110,7 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 	tc := tls.Client(nc, t.tls)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("TLS handshake: %w", err)
+		return nil, fmt.Errorf("TLS handshake failed: %w", err)
 	}
 	return tc, nil
 }

@@ -23,7 +23,7 @@ type usage struct {
 	memoryBytes float64
 }
 
-// usage returns the sum over all of the server's processes.
+// usage returns the combined CPU time and memory of the server's processes.
 func (s *server) usage(ctx context.Context) (usage, error) {
 	var u usage
 	for _, pid := range s.pids {

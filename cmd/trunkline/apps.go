@@ -55,11 +55,11 @@ func (s *appSettings) change() (admin.SettingsChange, error) {
 	}
 	text, err := os.ReadFile(s.Login)
 	if err != nil {
-		return out, fmt.Errorf("--login: %w", err)
+		return out, fmt.Errorf("read --login: %w", err)
 	}
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); err != nil {
-		return out, fmt.Errorf("--login: %s must contain a JSON object such as {\"anonymous\":{}}: %w", s.Login, err)
+		return out, fmt.Errorf("invalid --login: %s must contain a JSON object such as {\"anonymous\":{}}: %w", s.Login, err)
 	}
 	out.PinnedLogin = text
 	return out, nil
@@ -240,7 +240,7 @@ type appDeleteCommand struct {
 
 func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
 	if id == "" {
-		return usageErrorf("the app must not be empty; see `trunkline apps list`")
+		return usageErrorf("missing app name or ID; see `trunkline apps list`")
 	}
 	if err := c.confirm(w, "This deletes the app "+id+", its secrets and its rooms.", "the first 6 digits", id[:6]); err != nil {
 		return err

@@ -16,7 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline"
 )
 
-// readChart returns the values of one YAML file of the chart.
 func readChart(t *testing.T, name string) (values map[string]any) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(repository, "deploy/helm/trunkline", name))

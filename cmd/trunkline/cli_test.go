@@ -110,13 +110,11 @@ func newTestCLI(stdin string, env ...string) *testCLI {
 	return term
 }
 
-// runCLI runs a command line and returns its exit status.
 func runCLI(t *testing.T, term *testCLI, args ...string) int {
 	t.Helper()
 	return run(t.Context(), args, &term.cli)
 }
 
-// writeFile creates a file in a temporary directory and returns its path.
 func writeFile(t *testing.T, name, text string, mode os.FileMode) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)

@@ -80,7 +80,6 @@ func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client 
 	return clients[last]
 }
 
-// clients returns one client for each --admin address.
 func (n *adminFlags) clients() ([]*admin.Client, error) {
 	token, err := readOptionalSecret("--admin-token-file", n.AdminTokenFile)
 	if err != nil {
@@ -99,7 +98,7 @@ func (n *adminFlags) clients() ([]*admin.Client, error) {
 	for _, address := range n.Admin {
 		c, err := admin.NewClient(address, wire.Secret(token), transport)
 		if err != nil {
-			return nil, usageErrorf("--admin: %w", err)
+			return nil, usageErrorf("parse --admin: %w", err)
 		}
 		out = append(out, c)
 	}
@@ -122,7 +121,7 @@ const maxCAFile = 4 << 20
 func certPool(flag, path string) (*x509.CertPool, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
+		return nil, fmt.Errorf("read %s: %w", flag, err)
 	}
 	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxCAFile+1))
@@ -130,14 +129,14 @@ func certPool(flag, path string) (*x509.CertPool, error) {
 		err = fmt.Errorf("%s is larger than %d bytes", path, maxCAFile)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
+		return nil, fmt.Errorf("read %s: %w", flag, err)
 	}
 	pool, err := x509.SystemCertPool()
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s: no PEM certificate found in %s", flag, path)
+		return nil, fmt.Errorf("read %s: no PEM certificate found in %s", flag, path)
 	}
 	return pool, nil
 }

@@ -31,7 +31,7 @@ func TestOversizedCAFileIsRejected(t *testing.T) {
 	}
 }
 
-// Without the check, removing the secret ".." would delete the whole app.
+// An argument of ".." must be rejected. As a secret's fingerprint, it would resolve to the URL that deletes the app.
 func TestArgumentsCannotSelectAnotherEndpoint(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("unexpected request %s %s", r.Method, r.URL)

@@ -133,7 +133,7 @@ func TestKeygen(t *testing.T) {
 		{"keygen cluster.key", "keygen -o cluster.key", exitUsage},
 		{"keygen shop -o " + file, file, exitOK},
 		{"keygen shop -o " + file, "already exists", exitFailed},
-		{"keygen -o /nowhere/at/all", "--output", exitFailed},
+		{"keygen -o /nowhere/at/all", "create key file", exitFailed},
 	} {
 		term := newTestCLI("")
 		if status := runCLI(t, term, strings.Fields(tc.args)...); status != tc.want || !strings.Contains(term.err.String(), tc.wantErr) {
@@ -161,7 +161,7 @@ func TestClusterCommandErrorsSuggestFix(t *testing.T) {
 	line := trust.NewSecret().Reveal()
 	secret := writeFile(t, "secret", line+" primary\n", 0o600)
 	whole := writeFile(t, "whole.key", "trunkline-key 1 shop\n"+line+" primary\n", 0o600)
-	// An app secret has the same length as a cluster secret.
+	// An app secret is easily passed by mistake, because it has the same length as a cluster secret.
 	appSecret := writeFile(t, "app.secret", line+"\n", 0o600)
 	for _, tc := range []struct {
 		args, wantErr string

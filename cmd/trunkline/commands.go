@@ -6,7 +6,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/demo"
 )
 
-// commands lists every top-level command.
 type commands struct {
 	Dev   devCommand   `cmd:"" help:"Run an in-memory node for local development."`
 	Demo  demoCommand  `cmd:"" help:"Run a small cluster, kill a backend and a node, and check every message."`

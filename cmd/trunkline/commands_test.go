@@ -172,7 +172,7 @@ func TestMessagesAreEscapedForTerminal(t *testing.T) {
 	}
 }
 
-// Backends choose their own names, which operators then see in a terminal.
+// Backend names are untrusted, so they must not inject control characters into the operator's terminal.
 func TestNamesAreEscapedForTerminal(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

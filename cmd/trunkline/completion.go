@@ -19,7 +19,7 @@ func (c *completionCommand) Run(w *cli, k *kong.Kong) error {
 
 // completion lists the words and flags that can follow one command.
 type completion struct {
-	Path  string   // such as "apps secret"
+	Path  string   // command path, such as "apps secret"
 	Words []string // subcommands and argument values
 	Flags []*kong.Flag
 }

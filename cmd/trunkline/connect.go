@@ -106,7 +106,7 @@ func withoutTime(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// explain adds the room to the client's final error. It treats cancellation as success.
+// explain wraps the client's final error with the room name. It returns nil if the user canceled the command.
 func (c *connectCommand) explain(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
@@ -124,7 +124,7 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 			err = client.Send(lines.Bytes())
 		}
 		if err != nil {
-			return fmt.Errorf("send: %w", err)
+			return fmt.Errorf("send message: %w", err)
 		}
 	}
 	if err := lines.Err(); err != nil {

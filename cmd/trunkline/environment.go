@@ -12,7 +12,6 @@ import (
 
 const envPrefix = "TRUNKLINE_"
 
-// envName returns the environment variable of a flag.
 func envName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }

@@ -37,15 +37,15 @@ func (c *keygenCommand) Run(w *cli) error {
 	}
 	f, err := os.OpenFile(c.Output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--output: %s already exists; move it or choose another file", c.Output)
+		return fmt.Errorf("key file %s already exists; move it or choose another file", c.Output)
 	}
 	if err != nil {
-		return fmt.Errorf("--output: %w", err)
+		return fmt.Errorf("create key file: %w", err)
 	}
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		_ = os.Remove(c.Output)
-		return fmt.Errorf("--output: %w", err)
+		return fmt.Errorf("write key file: %w", err)
 	}
 	_, _ = fmt.Fprintf(w.stderr, "Wrote %s, the key file of cluster %s. Nodes without an invite need a copy (--key-file). Keep it secret, because any machine with a copy can join.\n", c.Output, c.Name)
 	return nil
@@ -99,7 +99,7 @@ func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		}
 		secret, err := trust.ParseOneKey(text)
 		if err != nil {
-			return fmt.Errorf("--secret-file %s: %w", c.SecretFile, err)
+			return fmt.Errorf("parse --secret-file %s: %w", c.SecretFile, err)
 		}
 		req.Secret = secret.Reveal()
 	}

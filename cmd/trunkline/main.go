@@ -57,7 +57,7 @@ func notify(command string, signals, hangups chan<- os.Signal) {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
 	case "dev", "demo", "connect":
-		if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}
 	default:
@@ -96,7 +96,7 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	if err := bindAdmin(ctx, kctx); err != nil {
 		return report(w, err)
 	}
-	if w.notify != nil { // after bindAdmin, which would ignore a captured signal
+	if w.notify != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
 		w.notify(kctx.Selected().Name)
 	}
 	return report(w, kctx.Run())

@@ -118,7 +118,6 @@ func (a *testNode) expectEcho(t *testing.T, input string, args ...string) string
 	return term.err.String()
 }
 
-// mustRun runs a command against the node and returns its output.
 func (a *testNode) mustRun(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	term := newTestCLI(stdin, "TRUNKLINE_ADMIN", a.admin())
@@ -224,7 +223,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\nworld\n", "abc")
-	// The reply can overtake the commit that confirms the room.
+	// The reply can arrive before the room's confirmation is committed, so poll for it.
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
 		if !strings.Contains(a.mustRun(t, "", "where", "abc"), "tentative") {
 			break

@@ -59,7 +59,6 @@ func printable(data []byte) string {
 	return string(data)
 }
 
-// shortID abbreviates a hex ID for display.
 func shortID(id string) string { return id[:min(len(id), 12)] }
 
 // formatOr formats v, or returns fallback if v is zero.
@@ -86,7 +85,7 @@ func formatMillis(n int64) string {
 	return (time.Duration(n) * time.Millisecond).String()
 }
 
-// confirmFlag guards destructive commands.
+// confirmFlag adds --yes to commands that prompt before a destructive action.
 type confirmFlag struct {
 	Yes bool `help:"Whether to skip the confirmation prompt."`
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// appFilter restricts a listing to one app.
 type appFilter struct {
 	App string `help:"Name, ID or ID prefix of the app to filter by. Default: all apps." placeholder:"APP"`
 }
@@ -81,7 +80,7 @@ type whereCommand struct {
 
 func checkRoom(text string) error {
 	if _, err := wire.RoomOf(wire.AppID{}, text); err != nil {
-		return usageErrorf("room %.64q: %w", text, err)
+		return usageErrorf("parse room %.64q: %w", text, err)
 	}
 	return nil
 }

@@ -25,7 +25,6 @@ type snapshotArg struct {
 	File string `arg:"" help:"Path of the snapshot file."`
 }
 
-// snapshotOutput is the JSON output of the snapshot commands.
 type snapshotOutput struct {
 	File        string    `json:"file"`
 	Cluster     string    `json:"cluster"`

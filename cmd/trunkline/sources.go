@@ -24,7 +24,7 @@ type sources struct {
 	read   bool // whether readFile has run
 	path   string
 	values map[string]string // values from the file, by flag name
-	err    error             // the result of readFile
+	err    error             // error from readFile
 	origin map[string]string // source of each resolved value, by flag name
 }
 
@@ -57,7 +57,7 @@ func (s *sources) explain(err error) error {
 		return fmt.Errorf("%s requires a value", flag)
 	}
 	if s.err != nil && strings.HasSuffix(err.Error(), s.err.Error()) { // kong attributes file errors to an unrelated flag
-		return fmt.Errorf("--config: %w", s.err)
+		return fmt.Errorf("load --config: %w", s.err)
 	}
 	for flag, origin := range s.origin {
 		if strings.HasPrefix(err.Error(), "--"+flag+":") || strings.HasPrefix(err.Error(), "--"+flag+" ") || strings.HasPrefix(err.Error(), "--"+flag+"=") {
@@ -94,7 +94,7 @@ func (s *sources) readFile(ctx *kong.Context, flags []*kong.Flag) error {
 	}
 	defer func() { _ = f.Close() }()
 	if s.values, err = parseConfig(f, known); err != nil {
-		return fmt.Errorf("%s: %w", s.path, err)
+		return fmt.Errorf("parse %s: %w", s.path, err)
 	}
 	return nil
 }

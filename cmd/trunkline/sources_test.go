@@ -151,7 +151,7 @@ func TestFileErrorsMentionConfigFlag(t *testing.T) {
 	t.Parallel()
 	for file, wantErr := range map[string]string{writeFile(t, "bad.yaml", "nodeid: n1\n", 0o644): "line 1: unknown key", "/nowhere.yaml": "no such file"} {
 		term := newTestCLI("")
-		if status := runCLI(t, term, "serve", "--config", file); status != exitUsage || !strings.HasPrefix(term.err.String(), "trunkline: --config: ") || !strings.Contains(term.err.String(), wantErr) {
+		if status := runCLI(t, term, "serve", "--config", file); status != exitUsage || !strings.HasPrefix(term.err.String(), "trunkline: load --config: ") || !strings.Contains(term.err.String(), wantErr) {
 			t.Errorf("status %d: %s", status, term.err.String())
 		}
 	}

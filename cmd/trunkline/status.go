@@ -63,7 +63,6 @@ func (c *healthCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 	return nil
 }
 
-// formatSessions formats the session counts of the cluster and of this node.
 func formatSessions(st admin.Status, c *admin.ClusterStatus) string {
 	all := 0
 	if c != nil {
@@ -87,7 +86,7 @@ func statusRows(t io.Writer, st admin.Status, checks []admin.Check, sessions str
 			row(t, "", fmt.Sprintf("%s: %s", check.Name, check.Detail))
 		}
 	}
-	if st.LeaseID != 0 { // unknown before the node has joined
+	if st.LeaseID != 0 { // these counts are unknown until the node has joined
 		row(t, "apps", fmt.Sprintf("%d (%s)", st.Apps, st.AppsMode))
 		row(t, "backends", st.Backends)
 		row(t, "rooms", st.Rooms)

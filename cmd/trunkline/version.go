@@ -15,7 +15,6 @@ import (
 // Go's VCS stamping fails in a clone owned by another user.
 var revision string
 
-// build describes this binary.
 type build struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"`

@@ -126,11 +126,12 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 	settings := certmagic.Config{
 		Storage: storage{a.cfg.Table}, Logger: logger, OnEvent: a.onEvent,
 		DisableStorageCheck: true,                                        // the check would write 10 KiB to the table for each order
-		OCSP:                certmagic.OCSPConfig{DisableStapling: true}, // responses would fill the table
+		OCSP:                certmagic.OCSPConfig{DisableStapling: true}, // stored OCSP responses would fill the table
 	}
 	r.config, r.inZone = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
 	template := certmagic.ACMEIssuer{CA: a.cfg.Server, Email: a.cfg.Email, Agreed: true, Logger: logger, DisableHTTPChallenge: a.cfg.HTTPAddr == ""}
-	// certmagic fails to bind these addresses, and then leaves the challenges to the node's listeners.
+	// The node has already bound these addresses. When certmagic cannot bind them, it relies on the node's listeners to
+	// serve challenges.
 	var err error
 	if template.ListenHost, template.AltTLSALPNPort, err = splitAddr(a.cfg.TLSAddr); err == nil && a.cfg.HTTPAddr != "" {
 		_, template.AltHTTPPort, err = splitAddr(a.cfg.HTTPAddr)

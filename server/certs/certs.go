@@ -36,7 +36,8 @@ type Reloading struct {
 	failed  uint64
 }
 
-// unchanged also compares file identity, because a replacement can have the same size and modification time.
+// unchanged reports whether a and b describe the same, unmodified file. Size and modification time alone could miss a
+// replaced file.
 func unchanged(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 )
 
-// openDev opens the CA in dir and returns it with its PEM certificate.
 func openDev(t *testing.T, dir string, hosts ...string) (*DevCA, string) {
 	t.Helper()
 	d, err := OpenDevCA(dir, hosts)

@@ -54,7 +54,7 @@ func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
 // Wait blocks until all name servers have the challenge record.
 func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.Spread(ctx) }
 
-// CleanUp deletes the record.
+// CleanUp deletes the challenge record that Present stored.
 func (s dnsSolver) CleanUp(ctx context.Context, c acme.Challenge) error {
 	for _, record := range s.Records(path.Join(dnsRecords, c.DNS01TXTRecordName())) {
 		if data, ok := s.Record(record); ok && string(data) == c.DNS01KeyAuthorization() {

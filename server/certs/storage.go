@@ -40,7 +40,8 @@ func (s storage) Store(ctx context.Context, key string, value []byte) error {
 	return s.PutRecord(ctx, key, value)
 }
 
-// Load returns a record. For a missing challenge it catches up first, because another node may have just stored it.
+// Load returns a record. If a challenge is missing, Load waits for replication, because another node may have just stored
+// it.
 func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 	data, ok := s.Record(key)
 	if !ok && strings.Contains(key, "/challenge_tokens/") {

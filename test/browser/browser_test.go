@@ -27,7 +27,7 @@ func newFixture(t *testing.T, nodes int, flags ...string) *fixture {
 	return w
 }
 
-// backend runs a backend at the last node.
+// backend starts a backend that connects to the last node.
 func (w *fixture) backend(h sdk.Handlers) (stop func()) {
 	w.t.Helper()
 	return harness.DevApp.Serve(w.t, h, w.nodes[len(w.nodes)-1].Tunnel).Stop

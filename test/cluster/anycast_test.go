@@ -64,7 +64,7 @@ func newSpeaker(t *testing.T, host *faultnet.Host, config string) *speaker {
 
 func (s *speaker) startBIRD() {
 	cmd := s.host.Command("bird", "-f", "-c", "bird.conf", "-s", "bird.ctl")
-	cmd.Dir = s.dir // the whole path may be too long for a socket
+	cmd.Dir = s.dir // an absolute path could exceed the length limit for Unix sockets
 	s.bird = harness.Start(s.t, "bird-"+s.host.Name, cmd, nil)
 }
 

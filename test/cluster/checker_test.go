@@ -59,7 +59,7 @@ func (l *load) checkTablesMatch() {
 	})
 	running.WaitAll("all nodes to list the same rooms", func(n *harness.Node) bool {
 		return maps.EqualFunc(n.Rooms(l.app), running[0].Rooms(l.app), func(a, b admin.Room) bool {
-			a.Sessions = b.Sessions // each node counts only its own
+			a.Sessions = b.Sessions // session counts may differ between nodes, so ignore them
 			return a == b
 		})
 	})
@@ -82,7 +82,7 @@ func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte
 // checkCreates checks that every acknowledged create exists at every node, and that no create was applied twice.
 func (l *load) checkCreates() {
 	l.t.Helper()
-	keys := map[string]string{} // by room, as received by the backends
+	keys := map[string]string{} // maps each room to the key that its backend received
 	// A legacy backend does not acknowledge a create, so its event may arrive after the response.
 	harness.Until(l.t, "the backends to report every create", func() bool {
 		for _, e := range l.events("created") {
@@ -179,7 +179,7 @@ var appModel = porcupine.NondeterministicModel{
 type row struct {
 	created        bool
 	epoch, backend uint64    // the newest values that any node has returned
-	seen           [9]uint64 // by node: the last epoch returned, or 1 after acknowledging the create
+	seen           [9]uint64 // last epoch that each node returned, or 1 if it has only acknowledged the create
 }
 
 func rowModel(moves bool) porcupine.NondeterministicModel {

@@ -46,7 +46,7 @@ func TestLeadersDiskIsFull(t *testing.T) {
 	harness.Check(t, syscall.Mount("tmpfs", small.DataDir, "tmpfs", syscall.MS_REMOUNT, "size=256m,mode=700"))
 	harness.Until(t, "the node to recover", func() bool {
 		if !small.Running() {
-			small.Start() // like a process supervisor
+			small.Start() // restart the node, as a process supervisor would
 		}
 		return small.Ready() && w.nodes.AllLive()
 	})

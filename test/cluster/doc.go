@@ -1,5 +1,6 @@
 // Package cluster tests clusters of trunkline processes in network namespaces, which requires root. It covers faults
-// that need real processes, sockets or disks. Package faults tests the logic of the control plane in memory.
+// that need real processes, sockets or disks. It leaves the logic of the control plane to package faults, and each test
+// stops the processes that it starts.
 //
 // A test starts a scenario, adds a workload and injects a fault. Then load.verify checks that all tables match, that
 // every acknowledged create exists once, and that the history is linearizable.

@@ -20,7 +20,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// plan describes a workload.
 type plan struct {
 	backends int
 	kind     string          // backend protocol; defaults to native
@@ -39,7 +38,7 @@ type load struct {
 	app      harness.App
 	plan     plan
 	backends []*harness.Process
-	players  map[string]player // by user
+	players  map[string]player // keyed by user ID
 
 	lastKey      atomic.Uint32
 	stopRequests func()
@@ -176,10 +175,9 @@ func (l *load) lookUp(at *harness.Node, random *rand.Rand) {
 	l.record(e, err)
 }
 
-// toggledApps serve as registers for the linearizability check.
+// toggledApps are created and deleted at random, and the history of each is checked for linearizability.
 var toggledApps = []harness.App{harness.NewApp("app-1"), harness.NewApp("app-2"), harness.NewApp("app-3")}
 
-// toggleApp creates or deletes a random app.
 func (l *load) toggleApp(at *harness.Node, random *rand.Rand) {
 	app := toggledApps[random.IntN(len(toggledApps))]
 	e := event{At: time.Now().UnixNano(), Op: "list", Node: at.Name, Key: app.Name}

@@ -15,14 +15,13 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// playerGroup is a role whose players send numbered messages and reconnect after every failure.
+// playerGroup is a child process whose players send numbered messages and reconnect after every failure.
 type playerGroup struct {
 	App     string
 	Pace    time.Duration
 	Players []player
 }
 
-// player is one client in one room.
 type player struct {
 	Kind, User, Room, Token string
 	Addrs                   []string
@@ -99,7 +98,7 @@ func (g *playerGroup) runLegacy(p player) {
 			switch m, err = ws.Next(context.Background()); {
 			case err != nil:
 				ws.Close()
-			case len(m.Data) == 0 && current.Swap(ws) != ws: // the acknowledgement
+			case len(m.Data) == 0 && current.Swap(ws) != ws: // the first empty message acknowledges the join
 				p.emit(event{Op: "connected", Addr: addr})
 			default:
 				p.onMessage(m.Data)

@@ -66,7 +66,7 @@ func TestKeyCommandsBreakNoConnection(t *testing.T) {
 		step("key", "use", added.ID)
 		step("key", "drop", "--yes", keys.Keys[0].ID)
 	}
-	time.Sleep(2 * time.Second) // some gossip with the new secret
+	time.Sleep(2 * time.Second) // let the nodes gossip with the new secret
 	if now := linkBreaks(late); now != breaks {
 		t.Errorf("%d links broke", now-breaks)
 	}

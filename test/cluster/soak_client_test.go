@@ -23,8 +23,8 @@ import (
 // silenceLimit is the longest time that a sending client may go without a reply.
 const silenceLimit = 90 * time.Second
 
-// soakClients is a role with many SDK clients that send numbered messages and check the replies. Each client leaves after
-// a while and is replaced. After SIGUSR1 all clients finish without replacement.
+// soakClients is a child process with many SDK clients that send numbered messages and check the replies. Clients leave at
+// random and are replaced until the process receives SIGUSR1.
 type soakClients struct {
 	Name     string
 	App      string
@@ -61,7 +61,6 @@ func (r *soakClients) Run() error {
 	return nil
 }
 
-// soakClient is one client with the record of its messages.
 type soakClient struct {
 	group  *soakClients
 	random *rand.Rand
@@ -75,7 +74,7 @@ type soakClient struct {
 	gapped     bool           // OnGap was called since the last answer
 	missed     bool           // OnGap was called since the last broadcast
 	broadcasts map[string]int // the last broadcast number, by soakRoom ID
-	gaps       int            // calls of OnGap
+	gaps       int            // number of OnGap calls
 	lost       int            // messages that the SDK reported as lost
 	addr       string         // node of the last connection
 }
@@ -162,7 +161,7 @@ var shortLived = &http.Transport{DisableKeepAlives: true}
 // send sends the next message. Most have 64 bytes, and 1% have up to 100 KiB.
 func (c *soakClient) send(client *sdk.Client) error {
 	c.mu.Lock()
-	c.sent++ // before Send, because the reply may arrive before Send returns
+	c.sent++ // count first, because the reply may arrive before Send returns
 	n := c.sent
 	c.mu.Unlock()
 	message := fmt.Appendf(nil, "%s %d ", c.name, n)
@@ -225,17 +224,17 @@ func (c *soakClient) onMessage(data []byte) {
 	}
 }
 
-// soakBackend is a role that replies to every message and sends a numbered broadcast for every tenth.
+// soakBackend is a backend process that replies to every message and sends a numbered broadcast for every tenth.
 type soakBackend struct {
 	Name   string
 	Addrs  []string
 	Secret string
 }
 
-// soakRoom is a backend's state for a room. Each load of the room gets a new ID.
+// soakRoom is a backend's state for a room. It gets a new ID each time a backend loads the room.
 type soakRoom struct {
 	id         string
-	broadcasts int // broadcasts so far
+	broadcasts int
 }
 
 func (r *soakBackend) Run() error {

@@ -11,10 +11,10 @@ import (
 // soakLedger accounts for messages while a soak runs. It forgets a client's messages after checking them.
 type soakLedger struct {
 	mu         sync.Mutex
-	loads      map[string]uint32   // a nonzero number for each soakRoom ID
-	handled    map[string][]uint32 // by client and message: the load that handled it, or 0
+	loads      map[string]uint32   // maps each soakRoom ID to a nonzero number
+	handled    map[string][]uint32 // for each client, the number of the soakRoom that handled each message, or 0
 	finished   []event             // clients that have left and are not checked yet
-	holds      map[string]event    // by backend: its last report of rooms and sessions
+	holds      map[string]event    // each backend's latest report of its rooms and sessions
 	attached   map[string]bool     // backends that have attached
 	left       int                 // client processes that have finished
 	violations []string            // violated guarantees
@@ -27,7 +27,6 @@ func newSoakLedger() *soakLedger {
 	return &soakLedger{loads: map[string]uint32{}, handled: map[string][]uint32{}, holds: map[string]event{}, attached: map[string]bool{}}
 }
 
-// record records an event from a backend or a client.
 func (l *soakLedger) record(e event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +47,7 @@ func (l *soakLedger) record(e event) {
 	}
 }
 
-// recordHandled records which load of a room first handled a message. Only a different load may handle it again.
+// recordHandled records which soakRoom first handled a message. A duplicate is allowed only after the room was loaded again.
 func (l *soakLedger) recordHandled(e event) {
 	load := l.loads[e.Backend]
 	if load == 0 {
@@ -70,7 +69,8 @@ func (l *soakLedger) recordHandled(e event) {
 	l.handled[e.User] = all
 }
 
-// check checks the clients that left before a given time. The backends' events up to that time must have arrived.
+// check verifies the messages of clients that left before a given time. The backends' events up to that time must have
+// arrived.
 func (l *soakLedger) check(before time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,8 +86,7 @@ func (l *soakLedger) check(before time.Time) {
 	l.finished = rest
 }
 
-// checkClient looks for unhandled messages. A loss is a violation if the same load of the room handled the messages
-// before and after it.
+// checkClient looks for lost messages. A loss is a violation unless the room was reloaded between the surrounding messages.
 func (l *soakLedger) checkClient(e event) {
 	l.clients++
 	l.messages += e.N

@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// soakPlan is the size of a soak.
 type soakPlan struct {
 	clients, backends int
 	pace, lifetime    time.Duration
@@ -46,7 +45,7 @@ type soak struct {
 	clientHosts  []*faultnet.Host
 
 	mu     sync.Mutex
-	faults map[string]int // counts by kind
+	faults map[string]int // number of injected faults of each kind
 }
 
 // Connections, nodes and backends fail at random while clients connect, send and leave. Every message in either
@@ -78,7 +77,6 @@ func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
 	s.ledger.report(t)
 }
 
-// startSoak starts the nodes and the backends.
 func startSoak(t *testing.T) *soak {
 	t.Helper()
 	s := &soak{

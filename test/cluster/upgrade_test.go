@@ -15,7 +15,7 @@ import (
 
 // Three nodes of the last release are upgraded to this tree under load, one at a time, and then downgraded.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
-	released, commit := buildRelease(t) // before the parallel tests start, so that the compiler does not slow them down
+	released, commit := buildRelease(t) // build before the parallel tests start, so that the compiler does not slow them down
 	w := newScenario(t, oneRegion)
 	for _, n := range w.nodes {
 		n.Binary = released
@@ -23,7 +23,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	w.nodes.Start().WaitHealthy()
 	l := w.startLoad(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, moves: true})
 	for _, binary := range []string{"", released} {
-		leader := w.nodes.Leader() // goes last, so that each version leads the other one
+		leader := w.nodes.Leader() // restart the leader last, so that each version leads followers of the other
 		for _, n := range append(w.nodes.Running(leader), leader) {
 			n.Stop()
 			n.Binary = binary

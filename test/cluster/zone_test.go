@@ -48,7 +48,6 @@ func (w *scenario) delegate(host *faultnet.Host) {
 	harness.Until(t, "the zone to resolve", func() bool { return resolve(t, host, zone) != "" })
 }
 
-// resolve looks a name up at the host's resolver.
 func resolve(t *testing.T, host *faultnet.Host, name string) string {
 	return lookUp(t, host, "udp", "127.0.0.1", name, 5*time.Second)
 }

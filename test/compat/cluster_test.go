@@ -22,7 +22,7 @@ func TestThreeNodesActAsOne(t *testing.T) {
 	alice := a.joinAs(t, two, room, token, user)
 	backend.await(t, "alice", isFor("subscribe", room, user))
 
-	bob := a.joinTCP(t, three, room) // with a token of the third node
+	bob := a.joinTCP(t, three, room) // the third node issues this token
 	backend.await(t, "bob", isFor("subscribe", room, bob.user))
 	bob.send(t, "all together")
 	alice.expect(t, "together")

@@ -21,7 +21,6 @@ type builderBackend struct {
 
 const loadTime = 20 * time.Millisecond
 
-// attachBuilder attaches a builder-style backend to a node.
 func (a app) attachBuilder(t *testing.T, n *target, store, snapshot string) *builderBackend {
 	t.Helper()
 	g := &builderBackend{snapshot: snapshot, rooms: map[uint64]map[string]bool{}}

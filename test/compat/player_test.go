@@ -94,13 +94,12 @@ type conn interface {
 	Close()
 }
 
-// player is a user in a room.
 type player struct {
 	conn
 	user, token string
 }
 
-// join logs in and joins by revision D.
+// join logs a new user in and joins the room with protocol revision D.
 func (a app) join(t *testing.T, n *target, room string) *player {
 	t.Helper()
 	token, user := a.Login(t, n.web, "")
@@ -142,7 +141,6 @@ func (p *player) send(t *testing.T, text string) {
 	harness.Check(t, p.Send([]byte(text)))
 }
 
-// expect checks the next message.
 func (p *player) expect(t *testing.T, want string) {
 	t.Helper()
 	if m := p.next(t, "\""+want+"\""); string(m.Data) != want || m.Text {
@@ -150,7 +148,7 @@ func (p *player) expect(t *testing.T, want string) {
 	}
 }
 
-// expectAfter is like expect, but skips the messages that other accepts.
+// expectAfter is like expect, but skips messages for which other returns true.
 func (p *player) expectAfter(t *testing.T, want string, other func(string) bool) {
 	t.Helper()
 	for {

@@ -19,7 +19,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// echo sends every message back.
 func echo(b *legacybackend.Backend, f legacybackend.Frame) {
 	if f.Type == legacybackend.Message {
 		b.Send(f.Room, f.User, f.Data)

@@ -16,7 +16,7 @@ import (
 type program struct {
 	*harness.Process
 	log  eventlog.Log[event]
-	next int // the position of await in log
+	next int // index in log at which await resumes
 }
 
 // event is one output line of a program. Event determines which other fields are set.

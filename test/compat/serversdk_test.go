@@ -275,7 +275,7 @@ func TestTwoTabsOfOneUser(t *testing.T) {
 	one.expect(t, "snapshot store-1")
 	two := a.joinAs(t, n, room, token, user)
 	two.expect(t, "snapshot store-1")
-	one.expect(t, "snapshot store-1") // the backend knows users, not tabs
+	one.expect(t, "snapshot store-1") // the backend addresses users, so the first tab also receives this snapshot
 
 	one.send(t, "echo both")
 	one.expect(t, "both")

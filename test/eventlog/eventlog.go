@@ -14,7 +14,7 @@ type Log[T any] struct {
 	err     error
 	changed chan struct{} // closed at the next change; nil if no goroutine is waiting
 
-	next int // the position of Next
+	next int // index of the event that the next call to Next returns
 }
 
 // Add appends an event.

@@ -35,7 +35,7 @@ var lastNamespace atomic.Uint32
 
 func (h *Host) create() {
 	h.namespace = fmt.Sprintf("trunkline-%d-%d", os.Getpid(), lastNamespace.Add(1))
-	h.remove() // a killed test with the same process ID may have left it behind
+	h.remove() // a killed test with the same process ID may have left this namespace behind
 	if out, err := exec.Command("ip", "netns", "add", h.namespace).CombinedOutput(); err != nil {
 		testenv.Unavailable(h.t, "create network namespace (needs root and iproute2): %v: %s", err, out)
 	}

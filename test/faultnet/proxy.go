@@ -12,8 +12,8 @@ import (
 
 // proxy holds the state that TCPProxy and UDPProxy share.
 type proxy struct {
-	Addr     string       // the address for clients
-	Up, Down *netsim.Link // towards the target, and back
+	Addr     string       // the address that clients connect to
+	Up, Down *netsim.Link // Up carries data to the target, and Down carries data to the clients
 
 	wg sync.WaitGroup
 	mu sync.Mutex

@@ -19,7 +19,7 @@ func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	})
 }
 
-// The other nodes keep their leases.
+// When a follower is killed and restarted, the other nodes keep their leases.
 func TestFollowerKilledAndRestarted(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(2, 10) {
@@ -33,7 +33,7 @@ func TestFollowerKilledAndRestarted(t *testing.T) {
 	})
 }
 
-// The table survives, and epochs keep increasing.
+// When all nodes are killed at once, the table survives and epochs keep increasing.
 func TestAllKilledAtOnce(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(2, 6) {
@@ -55,7 +55,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 	})
 }
 
-// The former leader keeps its Raft server ID.
+// A leader that restarts at another address keeps its Raft server ID.
 func TestNodeComesBackAtAnotherAddress(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for i := range testenv.Scale(1, 2) {

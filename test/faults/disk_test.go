@@ -51,7 +51,7 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// The node exits and does not acknowledge unsynced entries.
+// A leader whose disk fails to sync exits without acknowledging the unsynced entries.
 func TestFailingSyncAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -67,7 +67,7 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 	})
 }
 
-// The other nodes continue. The old leader rejoins once its disk has space.
+// When the leader's disk is full, the other nodes continue. The old leader rejoins once it has space.
 func TestFullDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()

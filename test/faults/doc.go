@@ -9,5 +9,8 @@
 //   - Epochs increase in the order of the responses.
 //   - All nodes have identical tables.
 //
+// Faults that need real processes are left to test/cluster. Each test stops its own goroutines, and TestMain checks for
+// leaks.
+//
 // Package testenv controls the seeds and the length of the scenarios.
 package faults

@@ -24,7 +24,7 @@ type entry struct {
 	epoch   wire.Epoch // the resulting epoch; 0 if a lookup found no row
 
 	client    int
-	call, ret time.Duration // since the start of the history
+	call, ret time.Duration // start and end, measured from the start of the history
 }
 
 type kind uint8
@@ -50,7 +50,6 @@ const (
 	unknown          // failed, but may have been applied
 )
 
-// outcomeOf classifies an error of cluster.Node.
 func outcomeOf(err error) outcome {
 	switch {
 	case err == nil:
@@ -97,7 +96,7 @@ func (h *history) add(e entry, err error) {
 	switch {
 	case e.kind == create && e.outcome == unknown:
 		h.unknownCreates++
-	case e.kind == create && e.outcome == stale: // lost every race
+	case e.kind == create && e.outcome == stale: // every attempt conflicted, so no row was added
 	case e.kind == place && (e.outcome == noEffect || e.outcome == stale || e.outcome == done && e.epoch <= e.expect):
 		// The node read its local table, which may be stale, or gave up after assigning a backend that then left.
 		h.tries = append(h.tries, e)
@@ -115,7 +114,6 @@ func (h *history) newest() wire.Epoch {
 	return h.highest
 }
 
-// fail records a violation.
 func (h *history) fail(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -149,7 +147,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 		asked[h.entries[i].room] = true
 		counts[h.entries[i].kind][h.entries[i].outcome]++
 	}
-	for _, e := range h.tries { // a place that gave up may have left a free row
+	for _, e := range h.tries { // an abandoned place operation may have left a free row
 		asked[e.room] = true
 	}
 	over := 0

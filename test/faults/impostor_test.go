@@ -26,7 +26,7 @@ type impostor struct {
 	client *rpc.Client
 }
 
-// newImpostor copies the key of a member.
+// newImpostor returns an impostor that uses the node key of the named member.
 func newImpostor(t *testing.T, c *clustertest.Cluster, of string) *impostor {
 	t.Helper()
 	id, err := trust.OpenIdentity(filepath.Join(c.Node(of).Dir, "node", "node.key"))

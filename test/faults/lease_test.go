@@ -37,7 +37,6 @@ func TestLeaderChangeEndsNoLease(t *testing.T) {
 	})
 }
 
-// holdLeases reports whether all given nodes hold a lease.
 func (w *scenario) holdLeases(nodes ...*clustertest.Node) bool {
 	for _, n := range nodes {
 		if _, held := n.Get().LeaseUntil(); !held {
@@ -108,7 +107,7 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 					if findLeader(w.others(leader)...) == nil {
 						return false
 					}
-					latest = seen // the last values before the election
+					latest = seen // keep the last values seen before the election
 					return true
 				})
 				// Keep watching the old leader, which cannot renew its lease at the new one.

@@ -21,7 +21,7 @@ const (
 	creators, placers, movers, backends = 4, 3, 1, 3
 	// maxPending limits the pending requests per node.
 	maxPending = 3
-	// hotRooms is the number of rooms for which placers and movers compete.
+	// hotRooms is the number of rooms that the actors place and move concurrently, to provoke conflicts.
 	hotRooms = 24
 	// maxPause is an actor's longest pause between requests.
 	maxPause = 50 * time.Millisecond
@@ -64,7 +64,7 @@ func (l *load) end() {
 	l.all.Wait()
 }
 
-// actor sends one request at a time.
+// actor is one client of the workload. It sends one request at a time.
 type actor struct {
 	*scenario
 	busy   map[string]*atomic.Int64
@@ -169,7 +169,7 @@ func (a *actor) placeOne() {
 	case 1:
 		_, _ = a.onRow(release, e.room, e.epoch)
 	case 2:
-		if a.client%100 == creators+1 && e.epoch > e.expect { // a new assignment
+		if a.client%100 == creators+1 && e.epoch > e.expect { // a higher epoch means that the room was newly assigned
 			_, _ = a.onRow(firm, e.room, e.epoch)
 		}
 	}
@@ -191,7 +191,7 @@ func (a *actor) moveOne() {
 	}
 	expect := row.Epoch
 	if a.rand.IntN(4) == 0 {
-		expect -= wire.Epoch(a.rand.IntN(3)) // possibly an earlier epoch
+		expect -= wire.Epoch(a.rand.IntN(3)) // sometimes send a stale epoch on purpose
 	}
 	e := entry{kind: move, room: room, expect: expect, client: a.client, call: a.history.now()}
 	to := list[a.rand.IntN(len(list))].ID
@@ -269,7 +269,6 @@ func (a *actor) register() {
 	}
 }
 
-// leaseEnded reports whether a node lease has ended.
 func (a *actor) leaseEnded(n *cluster.Node, lease wire.LeaseID) bool {
 	_, open := n.Table().Lease(lease)
 	return !open

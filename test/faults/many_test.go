@@ -36,7 +36,7 @@ func TestManyRooms(t *testing.T) {
 	rooms := w.createMany(ctx, many)
 	took := time.Since(began)
 	w.Same()
-	perRow := float64(heap()-before) / 3 / float64(many) // three tables in this process
+	perRow := float64(heap()-before) / 3 / float64(many) // the heap holds the tables of all three nodes
 	t.Logf("%d rooms in %v, %.0f/s; %.0f bytes of memory each", many, took, float64(many)/took.Seconds(), perRow)
 	if perRow > 100+3e6/float64(many) { // each node has a fixed overhead of a few megabytes
 		t.Errorf("a room takes %.0f bytes", perRow)
@@ -116,7 +116,6 @@ func (w *scenario) checkSnapshots(table *placement.Table, many int) {
 	}
 }
 
-// checkLookups checks the duration of random lookups.
 func (w *scenario) checkLookups(table *placement.Table, rooms []wire.RoomID) {
 	w.t.Helper()
 	r := rand.New(rand.NewPCG(w.Seed, 3))

@@ -11,7 +11,7 @@ import (
 // row is the model's state for one room.
 type row struct {
 	exists bool
-	soft   bool       // pending or tentative
+	soft   bool       // whether the row is pending or tentative
 	epoch  wire.Epoch // 0 means an unknown epoch greater than last
 	last   wire.Epoch // the highest known epoch
 }
@@ -25,10 +25,8 @@ func (r row) withEpoch(epoch wire.Epoch) (row, bool) {
 	return r, true
 }
 
-// removed returns the row after its removal.
 func (r row) removed() row { return row{last: r.last} }
 
-// assigned returns the row after a new assignment.
 func (r row) assigned(epoch wire.Epoch) row {
 	return row{exists: true, soft: r.soft || !r.exists, epoch: epoch, last: max(r.last, epoch)}
 }
@@ -148,7 +146,7 @@ func TestModelRejectsInvalidHistories(t *testing.T) {
 	made := did(create, 0, 10)
 	for name, c := range map[string]struct {
 		good    bool
-		entries []entry // sequential
+		entries []entry // operations, which run one after another
 	}{
 		"made and there":            {true, []entry{made, saw(10)}},
 		"made and lost":             {false, []entry{made, saw(0)}},

@@ -104,7 +104,7 @@ func TestTwoClustersStayApart(t *testing.T) {
 	}
 	a1.Restart().Joined() // succeeds although a2's address now belongs to another cluster
 	if b.Get().Table().Incarnation() != theirs || a1.Get().Table().Incarnation() != ours {
-		t.Error("a table was taken over")
+		t.Error("a node adopted the table of the other cluster")
 	}
 	// A node with another cluster's data refuses to join, and its error explains the fix.
 	b.Crash()

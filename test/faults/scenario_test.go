@@ -133,12 +133,10 @@ func (w *scenario) newLeader(nodes ...*clustertest.Node) (leader *clustertest.No
 	return leader
 }
 
-// others returns all nodes except one.
 func (w *scenario) others(except *clustertest.Node) []*clustertest.Node {
 	return slices.DeleteFunc(w.All(), func(n *clustertest.Node) bool { return n == except })
 }
 
-// cutOff cuts a node off from all others.
 func (w *scenario) cutOff(n *clustertest.Node) { w.Partition([]string{n.Host.Name()}) }
 
 // always checks that a condition holds for the duration d.
@@ -153,7 +151,6 @@ func timeoutContext(d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), d)
 }
 
-// actorRand returns the random source for an actor.
 func (w *scenario) actorRand(client int) *rand.Rand {
 	return rand.New(rand.NewPCG(w.Seed, uint64(client)+100))
 }

@@ -271,7 +271,6 @@ func TestFuzzTargetsHaveACorpus(t *testing.T) {
 	t.Logf("%d fuzz targets, %v each", targets, each)
 }
 
-// addsSeeds reports whether a fuzz target calls f.Add.
 func addsSeeds(target *ast.FuncDecl) bool {
 	found := false
 	ast.Inspect(target.Body, func(n ast.Node) bool {

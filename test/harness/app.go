@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// App is a tenant.
+// App holds the name and credentials of a test app.
 type App struct{ Name, Secret, ID string }
 
 // NewApp returns an app with a random secret that matches testenv.SecretPattern.

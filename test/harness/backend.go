@@ -23,7 +23,7 @@ const (
 	Native = "native"
 )
 
-// Backend is the role of a backend that sends a Reply for every message. These messages are commands instead:
+// Backend is a Role that sends a Reply for every message, except for these commands:
 //
 //	kick USER     closes the user's sessions
 //	flood N SIZE  sends N messages of SIZE bytes
@@ -43,7 +43,7 @@ type Backend struct {
 // Reply is a Backend's response to a message.
 type Reply struct {
 	App, Backend, Room, User, Text string
-	At                             time.Time // when it was received
+	At                             time.Time // time at which the client received the reply
 }
 
 // ParseReply parses a message from a Backend. The names are empty if the message is malformed.

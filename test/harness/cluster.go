@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// Cluster is a list of nodes that belong to one cluster.
+// Cluster is a group of nodes that a test starts and inspects together.
 type Cluster []*Node
 
 // NewCluster configures a cluster without starting it. newNode is NewDev, NewLocalDev or NewServe.

@@ -101,7 +101,7 @@ func newServe(t *testing.T, host *faultnet.Host, ip string, flags []string) *Nod
 
 func (n *Node) command(args ...string) *exec.Cmd {
 	cmd := n.Host.Command(cmp.Or(n.Binary, Binary(n.t)), args...)
-	// The node would read the variables of the tests as its own settings.
+	// Drop the tests' TRUNKLINE_ variables, which the node would read as its own settings.
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TRUNKLINE_") })
 	cmd.Env = slices.Concat(inherited, n.Env, []string{"XDG_CACHE_HOME=" + WorkDir}) // all dev nodes share one CA
 	return cmd

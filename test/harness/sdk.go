@@ -79,7 +79,7 @@ func (c *Client) SendText(t *testing.T, text string) {
 	Check(t, c.Send([]byte(text)))
 }
 
-// Expect checks the next message.
+// Expect waits for the next message and fails the test unless it equals want.
 func (c *Client) Expect(t *testing.T, want string) {
 	t.Helper()
 	if got := Next(t, fmt.Sprintf("message %.40q", want), &c.Messages); got != want {

@@ -12,7 +12,7 @@ import (
 const (
 	// Timeout is how long a test waits for an event that must happen.
 	Timeout = time.Minute
-	// Slack is the delay that a busy machine may add to a promised time.
+	// Slack is the margin that tests add to time limits to tolerate a busy machine.
 	Slack = 2 * time.Second
 )
 
@@ -100,7 +100,7 @@ func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
 	}
 }
 
-// Every runs Repeat with Go.
+// Every calls f at an interval in a new goroutine, until the test ends or stop is called.
 func Every(t *testing.T, interval time.Duration, f func(n int)) (stop func()) {
 	return Go(t, func(ctx context.Context) { Repeat(ctx, interval, f) })
 }

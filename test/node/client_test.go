@@ -34,7 +34,7 @@ func join(t *testing.T, c *harness.Node, a harness.App, kind, user, room string)
 	return p
 }
 
-// joinMany spreads players of both kinds over the rooms.
+// joinMany connects native and legacy players and spreads them over the rooms.
 func joinMany(t *testing.T, c *harness.Node, a harness.App, count int, rooms []string) (players []*player) {
 	t.Helper()
 	for i := range count {
@@ -83,7 +83,6 @@ func (p *player) connectSDK(t *testing.T, cfg sdk.ClientConfig) error {
 	return err
 }
 
-// roundTrip sends a message and waits for its reply.
 func (p *player) roundTrip(text string) (harness.Reply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
@@ -103,7 +102,6 @@ func (p *player) checkServedBy(t *testing.T, backend string) {
 	}
 }
 
-// firstReply waits for the player's first matching reply.
 func (p *player) firstReply(t *testing.T, match func(harness.Reply) bool) harness.Reply {
 	t.Helper()
 	reply, _, err := p.replies.Wait(harness.Context(t), 0, match)

@@ -70,7 +70,7 @@ func TestPlannedStopLosesNothingSilently(t *testing.T) {
 // delivery is a backend and clients that exchange numbered messages.
 type delivery struct {
 	backend *harness.SDKBackend
-	senders map[string]*sender // by user
+	senders map[string]*sender // keyed by user ID
 }
 
 type sender struct {
@@ -120,7 +120,7 @@ func (d *delivery) handle(room *sdk.Room, from *sdk.Session, data []byte) {
 // verify stops the clients and accounts for the messages in both directions.
 func (d *delivery) verify(t *testing.T) {
 	t.Helper()
-	time.Sleep(100 * time.Millisecond) // some traffic after the last break
+	time.Sleep(100 * time.Millisecond) // let some messages flow after the last fault
 	for _, s := range d.senders {
 		s.stop()
 	}
@@ -128,7 +128,7 @@ func (d *delivery) verify(t *testing.T) {
 		harness.Until(t, "the last message of "+user, func() bool { return slices.Contains(s.handled.All(), s.sent) })
 		harness.Until(t, "a gap for "+user, func() bool { return slices.Contains(s.received.All(), "gap 0") })
 		checkSequence(t, user, s.handled.All(), 1, s.sent)
-		last, gapless := map[string]int{}, map[string]bool{} // by kind of message
+		last, gapless := map[string]int{}, map[string]bool{} // keyed by message kind
 		for _, text := range s.received.All() {
 			kind, number, _ := strings.Cut(text, " ")
 			switch n, _ := strconv.Atoi(number); {

@@ -14,9 +14,9 @@ import (
 type failover struct {
 	node             *harness.Node
 	victim           harness.Backend
-	process          *harness.Process      // the victim's process
-	tunnel           *faultnet.TCPProxy    // the victim's tunnel
-	rooms            map[string]admin.Room // before the fault
+	process          *harness.Process
+	tunnel           *faultnet.TCPProxy    // carries the victim's tunnel, so that the test can break it
+	rooms            map[string]admin.Room // assignments before the fault
 	affected, others []*player
 }
 

@@ -27,8 +27,8 @@ import (
 
 const handshakeTimeout = 10 * time.Second
 
-// connectionHolder is a role that opens connections, sends a prefix on each and then stays silent. Separate processes
-// avoid the limit on file descriptors.
+// connectionHolder is a child process that opens connections, sends a prefix on each and then stays silent. Using several
+// processes avoids the file descriptor limit.
 type connectionHolder struct {
 	Addr     string
 	Conns    int
@@ -126,7 +126,7 @@ func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 		{"tunnel, legacy frame", c.Tunnel, string(registration) + maxLength + "\x00"},
 		{"tunnel, native frame", c.Tunnel, hello + maxLength + "\x01\x00"},
 		{"tunnel, no kind at all", c.Tunnel, maxLength},
-		{"tcp, token", c.TCP, "\x8f\xff\xff\xff\x7f" + "x"}, // the same length as a varint
+		{"tcp, token", c.TCP, "\x8f\xff\xff\xff\x7f" + "x"}, // encodes maxLength as a varint
 		{"tcp, legacy frame", c.TCP, handshake + maxLength + "\x00"},
 		{"tcp, native frame", c.TCP, hello + maxLength + "\x01\x00"},
 	}
@@ -199,7 +199,7 @@ func TestAdminPortRejectsForeignHostNames(t *testing.T) {
 	c := harness.NewDev(t).Start()
 	for _, path := range []string{"/metrics", "/readyz?verbose", "/v1/status", "/v1/apps", "/v1/backends", "/v1/rooms"} {
 		for host, want := range map[string]int{
-			"":                   http.StatusOK, // the node's IP address
+			"":                   http.StatusOK, // the Host header defaults to the node's IP address
 			"localhost:7180":     http.StatusOK,
 			"evil.example":       http.StatusForbidden,
 			"evil.example:7180":  http.StatusForbidden,

@@ -42,7 +42,7 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	backends[0].Kill()
 	harness.Until(t, "the node to remove the backend", func() bool { return c.Metric("trunkline_edge_backends_gone_total") > 0 })
 	harness.Check(t, sending.Wait())
-	for _, p := range players { // the last message cannot be lost in the failover
+	for _, p := range players { // send the last message after the failover, so that it cannot be lost
 		harness.Check(t, p.send(fmt.Append(nil, messages)))
 	}
 	waitForReplies(messages)
@@ -54,7 +54,7 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	for _, p := range players {
 		p.checkUndisturbed(t)
 		p.checkRepliesAscend(t)
-		handled := map[string][]int{} // by backend
+		handled := map[string][]int{} // keyed by backend name
 		for _, e := range events.Filter(func(e harness.Event) bool { return e.Op == "handled" && e.User == p.user }) {
 			handled[e.Backend] = append(handled[e.Backend], e.N)
 		}
@@ -88,7 +88,7 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 
 func (p *player) checkRepliesAscend(t *testing.T) {
 	t.Helper()
-	last := map[string]int{} // by backend, because SDK clients repeat unacknowledged messages to the next one
+	last := map[string]int{} // order is checked per backend, because SDK clients resend unacknowledged messages after a move
 	for _, r := range p.replies.All() {
 		n, _ := strconv.Atoi(r.Text)
 		if n <= last[r.Backend] {

@@ -89,7 +89,7 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 			for code, answer := range answers[len(answers)-1<<16:] { // the engine prints its version first
 				want := wire.Code(code).Reconnect()
 				if want == wire.ReconnectElsewhere {
-					want = wire.ReconnectNow // these clients know one address
+					want = wire.ReconnectNow // these clients have only one address, so they cannot switch nodes
 				}
 				if answer != string(want) {
 					t.Errorf("%d: %s, want %s", code, answer, want)

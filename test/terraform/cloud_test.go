@@ -29,7 +29,7 @@ func subnet(location string) string {
 // cloud implements the part of the OpenStack API that the module uses. Routing rules enforce its security groups.
 type cloud struct {
 	t                         *testing.T
-	cgroups, empty, reachable string // directories
+	cgroups, empty, reachable string // directory paths
 
 	mu       sync.Mutex
 	count    int
@@ -54,7 +54,7 @@ func newCloud(t *testing.T) *cloud {
 		objects: map[string]object{}, machines: map[string]*machine{},
 	}
 	c.ip("link set lo up\naddress add %s dev lo", gateway)
-	for _, protocol := range []string{"tcp", "udp"} { // replies go to higher ports
+	for _, protocol := range []string{"tcp", "udp"} { // ephemeral ports stay open for replies
 		c.ip("rule add pref 30000 to 198.19.0.0/16 ipproto %s dport 1-32767 blackhole", protocol)
 	}
 	harness.Check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))

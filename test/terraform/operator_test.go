@@ -82,7 +82,6 @@ func (o *operator) run(t *testing.T, args ...string) string {
 	return out
 }
 
-// fails checks that a command fails with the given message.
 func (o *operator) fails(t *testing.T, message string, args ...string) {
 	t.Helper()
 	if out, err := o.try(t, args...); err == nil || !strings.Contains(out, message) {

@@ -96,7 +96,8 @@ func (d *deployment) status(t *testing.T) admin.ClusterStatus {
 	return status.Cluster
 }
 
-// healthy checks that all machines are one cluster, that rooms are reachable, and that no secret is in user data or in the state.
+// healthy checks that all machines form one cluster and that rooms are reachable. It also scans the user data and Terraform
+// state for secrets.
 func (d *deployment) healthy(t *testing.T, nodes int) {
 	harness.Retry(t, stepTimeout, func() error {
 		s := d.status(t)

@@ -12,8 +12,8 @@ import (
 
 // The backend rejects clients of these rooms.
 const (
-	bannedRoom = "banned" // always
-	busyRoom   = "busy"   // at the first attempt
+	bannedRoom = "banned" // rejects every attempt
+	busyRoom   = "busy"   // rejects only the first attempt
 )
 
 // backend records and echoes every message. A prefix changes the reply:
@@ -25,7 +25,7 @@ const (
 type backend struct {
 	app     harness.App
 	tunnel  *faultnet.TCPProxy // nil unless the case cuts it
-	players map[string]*player // by user
+	players map[string]*player // keyed by user ID
 }
 
 // startBackend starts a backend for a new app, and prepares a player for each client.
@@ -73,5 +73,5 @@ func (b *backend) message(r *sdk.Room, from *sdk.Session, data []byte) {
 
 const mebi = 1 << 20
 
-// enlarged returns 1 MiB that begins with m.
+// enlarged repeats m to a length of 1 MiB.
 func enlarged(m string) string { return strings.Repeat(m, mebi/len(m)+1)[:mebi] }

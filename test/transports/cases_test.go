@@ -59,14 +59,14 @@ func checkJoin(ctx context.Context, p *player) error {
 // ones.
 func checkSharedRoom(ctx context.Context, p *player) error {
 	const count = 50
-	message := func(user string, i int) string { // many need several datagrams
+	message := func(user string, i int) string { // the longer messages span several datagrams
 		return fmt.Sprintf("*%s %d %s", user, i, strings.Repeat(".", 50*i))
 	}
 	if err := p.roundTrip(ctx, "hello"); err != nil {
 		return err
 	}
 	p.ready()
-	select { // until all clients are in the room
+	select { // wait until all clients have joined the room
 	case <-p.broken:
 	case <-ctx.Done():
 		return errors.New("the others have not joined")
@@ -79,9 +79,9 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 		return err
 	}
 	present := len(p.backend.players)
-	last := fmt.Sprintf(" %d ", count) // a client's last message, sent once it has unreliable messages from all
+	last := fmt.Sprintf(" %d ", count) // marks the final message, which a client sends after an unreliable message from every client
 	for i, finished := 0, false; senders(p.broadcasts, last) < present; i++ {
-		<-time.After(time.Duration(i) * pace) // longer each time, so that a busy machine can catch up
+		<-time.After(time.Duration(i) * pace) // back off, so that a busy machine can catch up
 		if err := p.sendUnreliable(fmt.Appendf(nil, "~*%s %d", p.user, i)); err != nil {
 			return err
 		}
@@ -193,7 +193,7 @@ func checkFailover(ctx context.Context, p *player) error {
 	if err := p.sendThroughFault(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, failoverLimit) // the node has just ended
+	ctx, cancel := context.WithTimeout(ctx, failoverLimit) // the limit starts now, right after the node has exited
 	defer cancel()
 	for p.node == 0 {
 		if _, err := p.until(ctx, "another node", func(e event) bool { return e.What == "connected" }); err != nil {

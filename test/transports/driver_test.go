@@ -9,20 +9,19 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// driver is one client in one room.
+// driver controls one connected client, regardless of its SDK and transport.
 type driver interface {
 	send(messages ...[]byte) error
 	sendUnreliable(message []byte) error
 	// leave waits until the backend has acknowledged all messages, and ends the client.
 	leave(ctx context.Context) error
-	// Next waits for the next event.
 	Next(ctx context.Context) (event, error)
 }
 
-// kind is a client on one transport.
+// kind is a combination of a client SDK and a transport.
 type kind struct {
 	name      string
-	transport string // as the backend sees it
+	transport string // the transport name that the backend sees
 	// open starts a client that tries the nodes in turn.
 	open    func(w *fixture, at destination) driver
 	tools   []string // programs that must be installed

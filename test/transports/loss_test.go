@@ -16,7 +16,7 @@ import (
 
 const (
 	loss = 0.05
-	// oneWay is the network delay. A retransmitted packet is at least twice that much late.
+	// oneWay is the one-way network delay. A retransmission adds at least twice this delay.
 	oneWay = 50 * time.Millisecond
 )
 

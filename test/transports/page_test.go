@@ -22,7 +22,6 @@ type pageClient struct {
 
 var lastPageClient atomic.Int32
 
-// inPage returns the client of sdk/js.
 func inPage(name, transport string) kind {
 	return kind{name: name, transport: transport, tools: []string{"chromium"}, open: func(w *fixture, at destination) driver {
 		options, _ := json.Marshal(map[string]any{
@@ -51,7 +50,7 @@ func (c *pageClient) listen(ctx context.Context) {
 }
 
 func (c *pageClient) send(messages ...[]byte) error {
-	text, err := json.Marshal(messages) // in base64
+	text, err := json.Marshal(messages) // encodes each message as base64
 	if err != nil {
 		return err
 	}

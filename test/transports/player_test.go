@@ -26,15 +26,15 @@ type player struct {
 	ready   func()          // signals that the fault may be injected
 	broken  <-chan struct{} // closed after the fault
 
-	joins   eventlog.Log[sdk.Info] // as seen by the backend
+	joins   eventlog.Log[sdk.Info] // sessions that the backend has seen
 	handled eventlog.Log[string]   // reliable messages that the backend has handled
 
 	sent       []string
 	replies    int      // the number of replies received or skipped
 	gap        bool     // the last event was a gap
 	broadcasts []string // messages to the whole room
-	unreliable []string // unreliable messages
-	node       int      // the client is connected to this node
+	unreliable []string
+	node       int // index of the connected node
 	closed     *event
 }
 
@@ -44,7 +44,6 @@ func (p *player) connect(w *fixture, nodes harness.Cluster, room string) {
 	p.driver = p.open(w, destination{nodes, p.backend.app, room, token})
 }
 
-// sendText sends reliable messages.
 func (p *player) sendText(messages ...string) error {
 	data := make([][]byte, len(messages))
 	for i, m := range messages {
@@ -73,7 +72,6 @@ func (p *player) until(ctx context.Context, what string, match func(event) bool)
 	}
 }
 
-// record records an event and checks it.
 func (p *player) record(e event) error {
 	switch e.What {
 	case "connected":
@@ -115,13 +113,11 @@ func (p *player) reply(m string) error {
 	return nil
 }
 
-// awaitReply waits for the reply to a message.
 func (p *player) awaitReply(ctx context.Context, m string) error {
 	_, err := p.until(ctx, fmt.Sprintf("the reply to %.40q", m), func(e event) bool { return e.What == "message" && string(e.Data) == m })
 	return err
 }
 
-// roundTrip sends a message and waits for its reply.
 func (p *player) roundTrip(ctx context.Context, m string) error {
 	if err := p.sendText(m); err != nil {
 		return err

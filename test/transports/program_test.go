@@ -25,7 +25,6 @@ type program struct {
 	in      io.Writer
 }
 
-// inC returns the client of sdk/c.
 func inC(name, transport string) kind {
 	return kind{name: name, transport: transport, tools: []string{"gcc"}, largest: 32 << 10, open: func(w *fixture, at destination) driver {
 		return openProgram(w.t, at, harness.BuildC(w.t, "gcc", "testdata/player.c"))

@@ -24,7 +24,6 @@ var clients = []kind{
 	inGodot("Godot-DTLS", "udp"),
 }
 
-// fixture holds the resources of one case.
 type fixture struct {
 	t     *testing.T
 	nodes harness.Cluster

@@ -13,7 +13,7 @@ import (
 type client struct {
 	id          int
 	addr        string // the node that the client is connected to
-	nodeKilled  bool   // the next disconnect is expected
+	nodeKilled  bool   // set when the demo kills this client's node, which makes a disconnect expected
 	gapReported bool
 
 	sent      int

@@ -105,7 +105,7 @@ func (d *demo) keepRunning(ctx context.Context) error {
 // app returns the app's ID, which is the hash of its secret.
 func (d *demo) app() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.secret))) }
 
-// crashBackend crashes the backend that has the first client's room.
+// crashBackend crashes the backend that hosts the first client's room.
 func (d *demo) crashBackend(ctx context.Context) error {
 	if err := d.pause(ctx, d.Before); err != nil {
 		return err

@@ -1,6 +1,8 @@
 // Command client sends each line of its input to the room lobby, and prints the
 // messages that it receives.
 //
+// It does not report missed messages. One goroutine reads the input, and the SDK owns the others.
+//
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/echo
 //	go run ./sdk/examples/client

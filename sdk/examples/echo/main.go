@@ -1,5 +1,5 @@
-// Command echo is a minimal backend that broadcasts each message to its room. By default, it serves the app of a local
-// development node:
+// Command echo is a minimal backend that broadcasts each message to its room. It stores no messages, and the SDK owns all
+// goroutines. By default, it serves the app of a local development node:
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/echo

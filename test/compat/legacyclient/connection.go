@@ -11,7 +11,7 @@ import (
 
 // Message is a message from the node.
 type Message struct {
-	Text bool // a WebSocket text message; never on TCP
+	Text bool // whether this is a WebSocket text message
 	Data []byte
 }
 

@@ -16,7 +16,7 @@ import (
 // Dialer opens WebSocket connections to a node.
 type Dialer struct {
 	Base    string                                                            // "ws://host:port" or "wss://host:port"
-	TLS     *tls.Config                                                       // for wss
+	TLS     *tls.Config                                                       // used for wss:// URLs
 	NetDial func(ctx context.Context, network, addr string) (net.Conn, error) // optional
 }
 
