@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// admitTimeout limits the commits of one admission.
+// admitTimeout limits how long the leader spends committing a node's join.
 const admitTimeout = 10 * time.Second
 
 // joinRequest asks the leader for a replica and a lease. The connection supplies the caller's ID and key.
@@ -100,7 +100,7 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 	case req.Cluster.exists() && req.Cluster.ID != own.ID:
 		return coded(codeOtherCluster, "node %s belongs to another cluster", from.NodeID)
 	case req.Cluster.exists() && req.Cluster.Incarnation != own.Incarnation:
-		return ErrNoLeader // the caller compares the generations
+		return ErrNoLeader // the caller detects the generation mismatch from resp.Cluster
 	}
 	if from.Secret != "" && !n.hasSecret(from) {
 		if resp.KeyFile, err = n.redeemInvite(ctx, from); err != nil {
@@ -124,7 +124,7 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 
 // admit checks a join request on the leader and commits it. A repeated request returns the same admission.
 func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
-	// The barrier precedes the lock, so that concurrent calls share its round trip.
+	// Run the barrier before locking, so that concurrent joins share one Raft round trip.
 	term := n.replica.Load().Term()
 	if err := n.replica.Load().Barrier(ctx); err != nil {
 		return admission{}, err

@@ -15,7 +15,7 @@ func TestAppsAndSecrets(t *testing.T) {
 	l.want(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
 	l.want(placement.ErrNoApp, l.AddSecret(ctx, app, two))
 	l.want(placement.ErrNoApp, l.DeleteApp(ctx, app))
-	l.legacy("a") // the app is now known but unlisted
+	l.legacy("a") // registering a backend adds the app as unlisted
 	l.want(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
 	l.ok(l.PutApp(ctx, app, one, placement.AppSettings{Name: "game"}))
 	l.want(placement.ErrAppExists, l.PutApp(ctx, app, two, placement.AppSettings{}))
@@ -46,7 +46,7 @@ func TestAppsAndSecrets(t *testing.T) {
 		"switch":      {URLTokens: 3},
 	} {
 		if err := l.SetApp(ctx, app, func(t *placement.AppSettings) { *t = s }); err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s: got no error", name)
 		}
 		if err := l.PutApp(ctx, [32]byte{1}, one, s); err == nil {
 			t.Errorf("%s was taken for a new app", name)
@@ -68,7 +68,7 @@ func TestDeleteApp(t *testing.T) {
 	}
 	_, err := l.Create(ctx, placement.CreateRequest{App: app})
 	l.want(placement.ErrNoBackend, err)
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{2}}, placement.AppSettings{})) // recreates the app
+	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{2}}, placement.AppSettings{}))
 	if a, _ := l.Table().App(app); a.HasSecret([32]byte{1}) {
 		t.Fatal("a recreated app has an old secret")
 	}
@@ -147,7 +147,7 @@ func TestConfigIsChecked(t *testing.T) {
 	} {
 		if l, err := Open(cfg); err == nil {
 			l.Close()
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s: got no error", name)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// TestNodeThatMissedAReplacementFollowsTheNewMachine uses a follower whose table still pins the leader's name to the old key.
+// A follower must accept a rebuilt leader even though its stale table still has the leader's old key.
 func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 4)
@@ -45,7 +45,7 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 		c.Until("the new machine leads", func() bool {
 			for _, p := range first.Get().Peers() {
 				if p.Node == replaced.Name && p.Voter && !p.Leader {
-					_ = cluster.HandTo(t.Context(), first.Get(), p.Server) // repeated if it fails
+					_ = cluster.HandTo(t.Context(), first.Get(), p.Server) // the next poll retries a failed transfer
 				}
 			}
 			leader, _ := first.Get().Leader()
@@ -56,8 +56,7 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 	})
 }
 
-// The old machine still has the secret, and every node starts
-// without a lease.
+// A replaced machine still has the cluster secret, so nodes must reject it even while they start and have no lease.
 func TestReplacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -118,7 +117,7 @@ func TestSecretDoesNotReplaceAPinnedKey(t *testing.T) {
 	})
 }
 
-// A member that has missed a whole rotation restarts with its pinned key. After it has left, that key is worthless.
+// A member that missed a secret rotation can still authenticate with its pinned key, but only until it leaves the cluster.
 func TestPinnedKeyIsEnoughOnlyForMembers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -139,7 +138,6 @@ func TestPinnedKeyIsEnoughOnlyForMembers(t *testing.T) {
 	})
 }
 
-// TestRemovedNodeNeedsTheSecretToReturn revokes a node, rotates the secret and frees the name.
 func TestRemovedNodeNeedsTheSecretToReturn(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

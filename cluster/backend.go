@@ -71,7 +71,7 @@ func checkLogin(login json.RawMessage) error {
 	return nil
 }
 
-// claimRooms assigns to a backend the rooms that it holds, unless another backend has had them since.
+// claimRooms reassigns the rooms in r.Holds to the registering backend, except those that have moved to another backend.
 func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest, id wire.BackendID) error {
 	var claims []placement.Command
 	generation := p.table.Generation()

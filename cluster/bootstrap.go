@@ -18,7 +18,7 @@ type bootstrapStatus struct {
 	waitingFor string // description for operators
 }
 
-// bootstrap forms a new cluster if a round's results show that this node is the founder.
+// bootstrap forms a new cluster if the join responses show that this node is the founder.
 //
 // The founder is the node with the smallest ID. Every join address must have responded, because an unreachable node may have the
 // cluster's data. All responders must also agree on the founder, because their join addresses may differ.
@@ -47,7 +47,7 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	return j.start(ctx)
 }
 
-// chooseFounder evaluates the responses of nodes without a cluster. If waitingFor is empty, this node may form the cluster.
+// chooseFounder decides which node forms the cluster. The result has an empty waitingFor if this node may form it now.
 func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	names := []string{cfg.NodeID}
 	var problems, disagree []string
@@ -109,7 +109,7 @@ func (n *Node) formTable(ctx context.Context) error {
 			return err
 		}
 		if n.table.Incarnation() != c.Incarnation {
-			return errors.New("the table belongs to another cluster")
+			return errors.New("the table belongs to another cluster: use an empty data directory")
 		}
 	}
 	return n.updateState(func(s *nodeState) { s.Forming = false })

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// firstNodes adds nodes n1, n2, ... that all have the same configuration, with the addresses of all of them.
+// firstNodes adds nodes n1, n2, ... that are configured to bootstrap a cluster together.
 func firstNodes(t *testing.T, nodes int) *clustertest.Cluster {
 	c := clustertest.NewCluster(t)
 	c.Change = func(_ string, cfg *cluster.Config) { cfg.BootstrapExpect = nodes }
@@ -26,7 +26,7 @@ func firstNodes(t *testing.T, nodes int) *clustertest.Cluster {
 	return c
 }
 
-// startFirstNodes starts first nodes and waits until all are voters of one cluster.
+// startFirstNodes bootstraps a cluster and waits until all its nodes are voters.
 func startFirstNodes(t *testing.T, nodes int) *clustertest.Cluster {
 	t.Helper()
 	c := firstNodes(t, nodes)
@@ -76,7 +76,6 @@ func expectWaiting(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, wh
 	}
 }
 
-// TestFirstNodesFormOneCluster also checks that a node rejoins after losing its disk.
 func TestFirstNodesFormOneCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startFirstNodes(t, 3)
@@ -91,7 +90,7 @@ func TestFirstNodesFormOneCluster(t *testing.T) {
 	})
 }
 
-// An unreachable node may have the cluster's data.
+// Bootstrapping waits for every node, because an unreachable one may already have the cluster's data.
 func TestFirstNodesWaitForEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := firstNodes(t, 3)
@@ -107,8 +106,7 @@ func TestFirstNodesWaitForEachOther(t *testing.T) {
 	})
 }
 
-// TestLaterNodesStartedWithTheFirstOnesJoinThem uses later nodes that the first nodes do not know. Their names sort before those of
-// the first nodes.
+// Nodes outside the bootstrap list must not form the cluster, even if their names sort first.
 func TestLaterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := firstNodes(t, 3)
@@ -122,7 +120,7 @@ func TestLaterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
 	})
 }
 
-// TestRebuiltNodeWaitsForItsCluster rebuilds a node while all others are down.
+// A node that loses its disk while all others are down must not form a new cluster.
 func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startFirstNodes(t, 3)
@@ -147,7 +145,7 @@ func TestMembersOutliveASecondCluster(t *testing.T) {
 		old.Kill()
 		c.Change, old.Join = nil, nil
 		if rebuild(t, old).Joined().Table().Incarnation() == incarnation {
-			t.Fatal("it has joined the old cluster")
+			t.Fatal("the node has joined the old cluster")
 		}
 		c.Until("a member has met the second cluster", func() bool { return strings.Contains(c.Log(), "belongs to another cluster") })
 		others[0].Start()
@@ -161,12 +159,12 @@ func TestMembersOutliveASecondCluster(t *testing.T) {
 	})
 }
 
-// TestFirstNodeThatLosesItsDiskFormsTheClusterAgain covers a cluster that the other nodes have seen but not joined.
+// The founder loses its disk after the other nodes have seen its cluster, but before they have joined.
 func TestFirstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := firstNodes(t, 3)
 		first := c.Node("n1")
-		first.Disk.Hang() // blocks all joins
+		first.Disk.Hang() // keeps the founder from committing any join
 		for _, n := range c.All() {
 			n.Start()
 		}

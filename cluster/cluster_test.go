@@ -128,7 +128,7 @@ func TestBarrierUpdatesTheLocalTable(t *testing.T) {
 	})
 }
 
-// After an outage all nodes call the leader at once. Each call must not wait for the Raft round trips of the others.
+// After an outage all nodes call the leader at once, so their join calls must share Raft round trips.
 func TestConcurrentJoinCallsAreCheckedTogether(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -22,7 +22,8 @@ const (
 	proposalOverhead = 256
 	maxCommandBytes  = placement.MaxEntry - proposalOverhead
 
-	// announceDelay is how long the leader waits for another batch before it announces a commit with a tick.
+	// announceDelay is how long the leader waits for another batch before it sends an empty entry to notify followers of a
+	// commit.
 	announceDelay = time.Millisecond
 	tickTimeout   = 2 * time.Second
 )
@@ -49,7 +50,7 @@ func (l *Leader) validate(from nodeport.Peer, p *proposal) (err error) {
 	case p.Kind < proposeCreate || p.Kind > proposeBarrier:
 		return fmt.Errorf("unknown proposal kind %d", p.Kind)
 	case (p.Kind == proposeCommands) != (len(p.decoded) > 0):
-		return fmt.Errorf("proposal of kind %d has %d commands", p.Kind, len(p.decoded))
+		return fmt.Errorf("invalid proposal: kind %d cannot have %d commands", p.Kind, len(p.decoded))
 	case len(p.Region) > placement.MaxRegion:
 		return fmt.Errorf("region has %d bytes, limit is %d", len(p.Region), placement.MaxRegion)
 	case p.Request.Counter != 0:
@@ -127,7 +128,7 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 // checkLimits returns the reason to reject a proposal, or nil. A command above the feature level would stop older nodes.
 func (l *Leader) checkLimits(p *proposal) error {
 	if len(p.Commands) > maxCommandBytes {
-		return fmt.Errorf("commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)
+		return fmt.Errorf("proposal too large: commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)
 	}
 	for _, cmd := range p.decoded {
 		if level := placement.LevelOf(cmd); level > 1 && level > l.table.Level() {
@@ -141,7 +142,7 @@ func (l *Leader) checkLimits(p *proposal) error {
 func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	row, known := l.table.Lookup(p.App, p.Room)
 	switch {
-	case known && (p.Kind == proposeCreate || !row.Free): // a create finds only the row of its own earlier attempt
+	case known && (p.Kind == proposeCreate || !row.Free): // room IDs are random, so a create with a known ID is a retry
 		*resp = response{Status: statusDone, Backend: row.Backend, Epoch: row.Epoch}
 		return
 	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
@@ -260,7 +261,7 @@ type batch struct {
 
 type batchEntry struct {
 	data      []byte
-	indexUsed bool // a command uses the entry's index as an ID
+	indexUsed bool // a command already uses the entry's index as a lease ID or backend ID
 	waiting   []pendingResponse
 }
 

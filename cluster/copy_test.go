@@ -16,7 +16,7 @@ func TestCopyOfANodeDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n2", "n1") })
 }
 
-// TestCopyOfTheLeaderDoesNotVote needs the leader to reject a caller with its own ID.
+// The leader must reject a caller that has the leader's own node ID.
 func TestCopyOfTheLeaderDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n1", "n2") })
 }
@@ -59,7 +59,6 @@ func copyOf(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) *clustert
 	return twin.Start()
 }
 
-// copyData copies the data directory of a node.
 func copyData(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "copy")
@@ -69,11 +68,11 @@ func copyData(t *testing.T, n *clustertest.Node) string {
 	return dir
 }
 
-// A copy of the only voter could elect itself.
+// A copy of the only voter must stop, because it could elect itself and form a second cluster.
 func TestCopyOfTheOnlyNodeFormsNoSecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
-		twin := copyOf(t, c, c.Node("n1")) // its join address is the original
+		twin := copyOf(t, c, c.Node("n1")) // the copy is configured to join the original
 		if err := twin.Ended(); err == nil || !strings.Contains(err.Error(), "still runs at") {
 			t.Fatalf("the copy ended with %v", err)
 		}

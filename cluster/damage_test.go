@@ -18,7 +18,7 @@ func recoverTable(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	for range 2 {
 		if report, err := cluster.Recover(cluster.RecoverConfig{DataDir: n.Dir}); err != nil || report.Index == 0 {
-			t.Fatalf("%+v, %v", report, err)
+			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
 	}
 	if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: n.Dir, Apply: true}); err != nil {
@@ -26,7 +26,7 @@ func recoverTable(t *testing.T, n *clustertest.Node) {
 	}
 }
 
-// The damaged table may be the last copy.
+// A node keeps a damaged table until it has rejoined, because that table may be the cluster's last copy.
 func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -46,7 +46,7 @@ func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 				n.Crash()
 			}
 		}
-		kept.FlipBit("aside/log-*", 200) // an operator has repaired it
+		kept.FlipBit("aside/log-*", 200) // flipping the bit back repairs the log
 		recoverTable(t, kept)
 		kept.Join, other.Join = nil, []string{kept.Host.Addr(clustertest.NodePort)}
 		kept.Start().Joined()
@@ -72,12 +72,12 @@ func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
 		n.Disk.Full(true) // the node is admitted but cannot create its log
 		n.Start()
 		c.Until("it has ended", func() bool { return n.Err() != nil })
-		n.FlipBit("aside/log-*", 200) // an operator has repaired it
+		n.FlipBit("aside/log-*", 200) // flipping the bit back repairs the log
 		recoverTable(t, n)
 	})
 }
 
-// TestNodeFetchesTheNewTableAfterADryRun checks that the old table, which the dry run moves back, never runs under the new server ID.
+// A dry run of Recover restores the table that was set aside. That table must never run under the node's new server ID.
 func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -85,7 +85,7 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 		kept, lost := c.Node("n1"), c.Node("n2")
 		c.Same()
 		kept.Crash()
-		register(t, lost, "a") // kept does not have this
+		register(t, lost, "a") // the surviving node never receives this backend
 		for range 20 {
 			create(t, lost)
 		}
@@ -99,7 +99,7 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 		c.Until("it has ended", func() bool { return lost.Err() != nil })
 		lost.Disk.Full(false)
 		if report, err := cluster.Recover(cluster.RecoverConfig{DataDir: lost.Dir}); err != nil || report.Index == 0 {
-			t.Fatalf("%+v, %v", report, err)
+			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
 		lost.Start().Joined()
 		register(t, kept, "b")
@@ -107,7 +107,7 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	})
 }
 
-// A stale table could replace a good backup. The node must not change
+// A node that has not rejoined saves no snapshot, because its stale table could replace a good backup. It must not change
 // secrets either.
 func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -130,7 +130,6 @@ func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	})
 }
 
-// TestSnapshotReplacesADamagedTable also covers a deleted table.
 func TestSnapshotReplacesADamagedTable(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

@@ -16,7 +16,7 @@ import (
 
 // The layout of the data directory. Both subdirectories hold secrets, so only their owner may access them.
 const (
-	raftDir    = "raft" // also has the files of package consensus
+	raftDir    = "raft" // shared with package consensus
 	formatFile = "FORMAT"
 	lockFile   = "lock"
 
@@ -91,7 +91,8 @@ func (d *dataDir) checkFormat() error {
 	return osfile.WritePrivate(path, []byte(formatText))
 }
 
-// checkEmpty returns an error if the Raft directory has data although the given file is missing.
+// checkEmpty returns an error if the Raft directory has data. The error names missing as the file that should accompany that
+// data.
 func (d *dataDir) checkEmpty(missing string) error {
 	entries, err := os.ReadDir(d.path(raftDir))
 	for _, e := range entries {

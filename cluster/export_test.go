@@ -30,7 +30,6 @@ func OpenLease(ctx context.Context, n *Node) (placement.Result, error) {
 	return n.commit(ctx, &placement.OpenLease{NodeID: s.Node, NodeAddr: s.NodeAddr, GossipAddr: s.GossipAddr, Key: s.Key, Level: s.Level})
 }
 
-// Commit commits a command.
 func Commit(ctx context.Context, n *Node, cmd placement.Command) error {
 	_, err := n.commit(ctx, cmd)
 	return err

@@ -86,7 +86,7 @@ func (l *load) end(t testing.TB, c *clustertest.Cluster) {
 	t.Logf("%d creates acknowledged, %d unknown", len(l.acked), l.unknown)
 }
 
-// grow waits for more acknowledged creates.
+// grow waits until the given number of additional rooms has been created.
 func (l *load) grow(c *clustertest.Cluster, by int) {
 	want := l.count() + by
 	c.Until("creates go on", func() bool { return l.count() >= want })
@@ -105,7 +105,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 					others = append(others, n)
 				}
 			}
-			// A backend at the leader would be gone with its lease.
+			// Register at a follower, because the leader's backends are lost when it is killed.
 			register(t, others[0], fmt.Sprintf("a%d", round))
 			l := startLoad(t, 8, others...)
 			l.grow(c, 200)
@@ -225,7 +225,6 @@ func TestLeaveShrinksTheVoters(t *testing.T) {
 	})
 }
 
-// The node rejoins with a new replica and a new lease.
 func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -238,7 +237,7 @@ func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 		}
 		for _, p := range c.Leader().Get().Peers() {
 			if p.Node == n.Name {
-				t.Errorf("its replica is still there: %+v", p)
+				t.Errorf("the node's replica is still there: %+v", p)
 			}
 		}
 		n.Start().Joined()
@@ -316,7 +315,7 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		}
 		report, err := cluster.RestoreSnapshot(n.Dir, &saved)
 		if err != nil || len(report.Revoked) > 0 || !slices.Equal(report.Readmitted, []string{"n2"}) {
-			t.Fatalf("%+v, %v", report, err)
+			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
 		n.Start().Joined()
 		if rows := n.Get().Table().Stats().Rows; rows != 20 {
@@ -369,7 +368,7 @@ func registered(t testing.TB, c *clustertest.Cluster, n *clustertest.Node) *clus
 	return n
 }
 
-// Status lists every node even if two of them cannot reach each other. The leader reaches all three, so every lease stays
+// Status lists every node even if two followers cannot reach each other. Both still reach the leader, so their leases stay
 // open.
 func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -469,7 +468,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		join := b.Join
 		b.Join = nil
 		if b.Start().Joined().Table().Incarnation() != incarnation {
-			t.Error("it has another table now")
+			t.Error("the node has another table now")
 		}
 		b.Crash()
 		b.Join, b.Dir = join, t.TempDir()
@@ -494,7 +493,7 @@ func TestCorruptLogIsRefetched(t *testing.T) {
 		n.FlipBit("log-*", 200)
 		n.Start().Joined()
 		if now := n.Get().OwnStatus().Server; now == before {
-			t.Errorf("it is still replica %s", now)
+			t.Errorf("the node is still replica %s", now)
 		}
 		c.Same()
 		c.Voters(3)
@@ -517,10 +516,10 @@ func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
 		kept := c.Node("n2")
 		report, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir})
 		if err != nil || report.NewGeneration != 0 || report.Index == 0 {
-			t.Fatalf("%+v, %v", report, err)
+			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
 		if report, err = cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil || report.NewGeneration <= report.Generation {
-			t.Fatalf("%+v, %v", report, err)
+			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
 		kept.Start().Joined()
 		table := kept.Get().Table()

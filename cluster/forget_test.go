@@ -23,7 +23,7 @@ func serverOf(c *clustertest.Cluster, node string) string {
 	return ""
 }
 
-// A change of leader does not restart the time until the removal.
+// A change of leader does not reset the ForgetAfter timer.
 func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		const limit = time.Minute
@@ -40,7 +40,7 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 		c.Leader().Restart().Joined()
 		time.Sleep(time.Until(began.Add(limit)))
 		if serverOf(c, n.Name) == "" {
-			t.Fatal("it was removed before its time")
+			t.Fatal("the node was removed before its time")
 		}
 		c.Until("it is removed", func() bool { return serverOf(c, n.Name) == "" })
 		if took := time.Since(began); took >= limit+limit/3 {
@@ -52,7 +52,7 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 		if !strings.Contains(c.Log(), "has had no lease for too long") {
 			t.Error("the log does not say why")
 		}
-		n.Start().Joined() // as a new replica
+		n.Start().Joined() // the removed node rejoins with a new replica
 	})
 }
 
@@ -70,7 +70,7 @@ func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 			}
 		}
 		late, voter := others[0], voters[2]
-		for _, n := range []*clustertest.Node{late, voter} { // in this order, so that the voter is not replaced
+		for _, n := range []*clustertest.Node{late, voter} { // the non-voter dies first, so that it cannot replace the voter
 			n.Kill()
 			c.Until("its lease has ended", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
 		}
@@ -86,7 +86,7 @@ func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 		c.Leader()
 		time.Sleep(4 * sweepInterval)
 		if got := serverOf(c, late.Name); got != server {
-			t.Fatalf("its replica is %q, was %q", got, server)
+			t.Fatalf("the node's replica is %q, was %q", got, server)
 		}
 		time.Sleep(3 * sweepInterval) // the leader waits for five sweeps after the first one
 		if got := serverOf(c, late.Name); got != "" {

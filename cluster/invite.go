@@ -27,7 +27,7 @@ const (
 	invites = "invites"
 )
 
-// ErrInvite is returned for a lifetime outside MinInvite and MaxInvite.
+// ErrInvite is returned for an invite lifetime below MinInvite or above MaxInvite.
 var ErrInvite = fmt.Errorf("invite lifetime must be 1 minute to %d days", MaxInvite/(24*time.Hour))
 
 // storedInvite is the table record of an invite.
@@ -87,7 +87,8 @@ func (n *Node) inviteSecret(id trust.KeyID) (trust.Secret, bool) {
 	return s, err == nil
 }
 
-// redeemInvite binds the invite that a peer has proved to that peer's key, and returns the key file. The same peer may repeat the call.
+// redeemInvite marks the peer's invite as used by that peer's key, and returns the cluster's key file. The same peer may
+// repeat the call.
 func (n *Node) redeemInvite(ctx context.Context, from nodeport.Peer) ([]byte, error) {
 	name := inviteRecord(from.Secret)
 	i, version, ok := n.readInvite(name)
@@ -117,7 +118,6 @@ func invalidInvite(reason string) error {
 	return coded(codeBadInvite, "the invite in --join is not valid: %s; `trunkline invite` prints a new one", reason)
 }
 
-// cancelInvites deletes all invites.
 func (n *Node) cancelInvites(ctx context.Context) error {
 	if _, err := n.commit(ctx, &placement.DeleteRecords{Name: invites}); err != nil {
 		return fmt.Errorf("cancel invites: %w", err)

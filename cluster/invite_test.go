@@ -35,7 +35,6 @@ func useInvites(c *clustertest.Cluster, invites map[string]*trust.Invite) {
 	}
 }
 
-// TestInviteLetsOneNodeJoin also checks that the node keeps the key file across a restart.
 func TestInviteLetsOneNodeJoin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -65,7 +64,6 @@ func TestInviteLetsOneNodeJoin(t *testing.T) {
 	})
 }
 
-// TestNodesThatShareAnInviteDoNotBothJoin starts both nodes at the same time.
 func TestNodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -106,7 +104,7 @@ func TestInviteExpires(t *testing.T) {
 	})
 }
 
-// The revoked node may have read the invites.
+// Revoking a node cancels all invites, because that node may have read them.
 func TestRevokeCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -119,7 +117,6 @@ func TestRevokeCancelsInvites(t *testing.T) {
 	})
 }
 
-// TestDroppedSecretCancelsInvites also checks that a later invite yields the new key file.
 func TestDroppedSecretCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -154,11 +151,10 @@ func cannotJoin(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
 		t.Errorf("the node stopped with %v", err)
 	}
 	if _, err := os.Lstat(filepath.Join(n.Dir, "node", "cluster.key")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("it has a key file: %v", err)
+		t.Errorf("the node has a key file: %v", err)
 	}
 }
 
-// TestNodeOfAnotherClusterDoesNotUseAnInvite includes two clusters with the same name.
 func TestNodeOfAnotherClusterDoesNotUseAnInvite(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
@@ -178,7 +174,7 @@ func TestNodeOfAnotherClusterDoesNotUseAnInvite(t *testing.T) {
 	})
 }
 
-// TestInvitedNodeFormsNoCluster sets BootstrapExpect. The invite's secret must never become the secret of a cluster.
+// An invited node never bootstraps, even with BootstrapExpect. The invite's secret must not become the secret of a cluster.
 func TestInvitedNodeFormsNoCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

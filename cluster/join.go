@@ -19,9 +19,9 @@ import (
 const (
 	minJoinBackoff    = 100 * time.Millisecond
 	maxJoinBackoff    = time.Second
-	joinTimeout       = 5 * time.Second  // limits one round of calls
-	probeTimeout      = 2 * time.Second  // limits a round that delays a restart or only checks the membership
-	maxJoinPeers      = 8                // known peers per round, once the replica runs
+	joinTimeout       = 5 * time.Second  // timeout of one round of join calls
+	probeTimeout      = 2 * time.Second  // shorter timeout for rounds that delay a restart or only check membership
+	maxJoinPeers      = 8                // most peers to call per round after the replica has started
 	maxSurveyInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
 
@@ -34,7 +34,7 @@ type joiner struct {
 	spawn func(func(context.Context) error) // starts a task under Node.Run
 	began time.Time
 
-	started     bool // the replica runs
+	started     bool // the replica has been started
 	admitted    bool // the leader has granted a lease
 	seenCluster bool // another node has a cluster, so this one must not form another
 
@@ -52,7 +52,6 @@ func newJoiner(n *Node, spawn func(func(context.Context) error)) *joiner {
 	}
 }
 
-// joinResult is the outcome of one call.
 type joinResult struct {
 	addr string
 	resp *joinResponse // nil if the call failed
@@ -61,7 +60,7 @@ type joinResult struct {
 
 func (r joinResult) failed() bool { return r.resp == nil }
 
-// run returns when ctx is done or the node must stop.
+// run sends rounds of join calls with backoff, until ctx is done or the node must stop.
 func (j *joiner) run(ctx context.Context) error {
 	for backoff := minJoinBackoff; ; backoff = min(2*backoff, maxJoinBackoff) {
 		started, changed := j.started, j.node.leaderChanged()
@@ -105,7 +104,8 @@ func (j *joiner) round(ctx context.Context) []joinResult {
 	case j.nextSurvey.IsZero() || time.Now().Before(j.nextSurvey):
 		return nil
 	}
-	// A node behind a join address may have been recovered, while this one has rejoined the old majority.
+	// Keep probing the join addresses that never responded. An operator may have recovered the cluster there while this node
+	// rejoined the old generation.
 	results := j.callAll(ctx, probeTimeout, true, nil, j.responded)
 	j.nextSurvey = time.Time{}
 	if slices.ContainsFunc(results, joinResult.failed) {
@@ -272,7 +272,7 @@ func (j *joiner) record(results []joinResult) error {
 	return nil
 }
 
-// advance takes the next step towards membership that a round's results allow.
+// advance acts on a round of join responses. It accepts an admission, bootstraps a cluster or starts the replica.
 func (j *joiner) advance(ctx context.Context, results []joinResult) error {
 	n := j.node
 	granted := slices.IndexFunc(results, func(r joinResult) bool { return r.err == nil && r.resp.Lease != 0 })
@@ -291,7 +291,7 @@ func (j *joiner) advance(ctx context.Context, results []joinResult) error {
 	return j.start(ctx) // the election of a leader may need this replica
 }
 
-// accept stores an admission and starts to renew its lease.
+// accept saves the leader's join response in the state file and starts renewing the granted lease.
 func (j *joiner) accept(ctx context.Context, resp *joinResponse) error {
 	n := j.node
 	j.admitted = true

@@ -61,7 +61,7 @@ func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 	})
 }
 
-// A waiting node would take over the name when the first node restarts.
+// A second node with the same name must exit. If it kept retrying, it would take over the name when the first node restarts.
 func TestSecondNodeOfANameStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -73,7 +73,7 @@ func TestSecondNodeOfANameStops(t *testing.T) {
 		}
 		second.Start()
 		if err := second.Ended(); !errors.Is(err, cluster.ErrBound) {
-			t.Errorf("it ended with %v", err)
+			t.Errorf("the node ended with %v", err)
 		}
 	})
 }
@@ -127,11 +127,10 @@ func nodeThatHasLeftFreesItsName(t *testing.T, choose func(*clustertest.Cluster)
 	began := time.Now()
 	rebuild(t, n).Joined()
 	if took := time.Since(began); took > 2*time.Second || strings.Contains(c.Log(), "another --node-id") {
-		t.Errorf("it had to wait %v for its name", took)
+		t.Errorf("the node had to wait %v for its name", took)
 	}
 }
 
-// TestDataOfAnotherNodeIsRefused also covers a key file of another cluster and invalid settings.
 func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
@@ -198,7 +197,7 @@ func TestPlacementWaitsAfterARecovery(t *testing.T) {
 		if err := place(); !errors.Is(err, placement.ErrNoBackend) {
 			t.Errorf("a free row was placed at once: %v", err)
 		}
-		create(t, n) // new rooms are not held back
+		create(t, n) // only existing rooms wait after a recovery
 		c.Until("free rows are placed", func() bool { return place() == nil })
 	})
 }
@@ -211,7 +210,7 @@ func TestRestartedLeaderDoesNotWaitForDeadNodes(t *testing.T) {
 		began := time.Now()
 		c.Node("n1").Restart().Joined()
 		if took := time.Since(began); took > 9*time.Second { // a dial to a dead node times out after 10 s
-			t.Errorf("it was a member after %v", took)
+			t.Errorf("the node took %v to join, want at most 9s", took)
 		}
 	})
 }

@@ -28,7 +28,7 @@ type KeyState struct {
 
 // keysRequest is one step of a rotation. An empty request only lists the secrets.
 type keysRequest struct {
-	Add  string      `json:"add,omitempty"` // the secret itself
+	Add  string      `json:"add,omitempty"` // secret to add, in base64url
 	Use  trust.KeyID `json:"use,omitempty"`
 	Drop trust.KeyID `json:"drop,omitempty"`
 }

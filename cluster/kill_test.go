@@ -83,11 +83,11 @@ func TestKilledProcessKeepsAcknowledgedRooms(t *testing.T) {
 			room, err := wire.ParseRoomID(text)
 			var epoch wire.Epoch
 			if _, serr := fmt.Sscan(number, &epoch); !ok || err != nil || serr != nil {
-				continue // a truncated line, or output of the test runner
+				continue // skip truncated lines and the test runner's output
 			}
 			answered[room] = epoch
 		}
-		_ = cmd.Wait() // killed
+		_ = cmd.Wait() // always fails, because the child was killed
 		l := start(t, Config{DataDir: dir})
 		for room, epoch := range answered {
 			if row, ok := l.Table().Lookup(app, room); !ok || row.Epoch != epoch {

@@ -26,7 +26,7 @@ type Leader struct {
 	node     leaderNode
 	table    *placement.Table
 	replica  func() *consensus.Replica // returns nil until the node has a replica
-	proposer *Proposer                 // for changes that a later leader may finish
+	proposer *Proposer                 // proposes changes that may be retried at the next leader
 
 	// holdFreeRowsUntil gives backends time to reclaim their rooms after a recovery. Free rows are not reassigned before then.
 	holdFreeRowsUntil time.Time
@@ -160,7 +160,8 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	return err
 }
 
-// handleRenew grants a renewal after the next tick has been committed. It returns the leader's table index.
+// handleRenew grants a lease renewal once a later commit has confirmed that this node still leads. It returns the leader's
+// table index.
 func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewRequest) (index uint64, err error) {
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, coded(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
@@ -253,7 +254,7 @@ func (g *granter) receive(req renewRequest, now time.Time) renewal {
 	return r
 }
 
-// takePending removes and returns the renewals that the next tick will cover.
+// takePending removes and returns the waiting renewals. The caller grants them if its next entry commits.
 func (g *granter) takePending() []renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()

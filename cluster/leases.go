@@ -64,7 +64,6 @@ func (t Times) Validate() error {
 
 func (n *Node) times() Times { return TimesOf(n.state().Cluster.Profile) }
 
-// renewTimeout limits one renewal.
 const renewTimeout = 2 * time.Second
 
 type renewRequest struct {

@@ -59,7 +59,7 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 		}
 		resolveRenewals(g.takePending(), true)
 		if !<-r {
-			t.Fatal("not granted")
+			t.Fatal("the renewal was not granted")
 		}
 		h.extend(sent, times.Lease, 0)
 		until, held := h.deadline(received)
@@ -88,7 +88,7 @@ func TestLateResponseDoesNotShortenALease(t *testing.T) {
 	}
 }
 
-// A new leader has no record of earlier renewals.
+// A new leader has no record of earlier renewals, so it must treat every lease as just renewed.
 func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
@@ -169,7 +169,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 	}
 }
 
-// A new lease counts from the leader's first check that sees it.
+// The timeout of a new lease starts when the leader first checks that lease.
 func TestLeaseOpenedWhileLeading(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)
@@ -189,11 +189,11 @@ func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	start := time.Unix(0, 0)
 	g.startTerm(nil, start)
 	early := g.receive(renewRequest{Lease: 1}, start)
-	covered := g.takePending() // the tick is proposed
+	covered := g.takePending() // the leader does this when it proposes a tick
 	late := g.receive(renewRequest{Lease: 2}, start)
 	resolveRenewals(covered, true)
 	if !<-early {
-		t.Error("not granted")
+		t.Error("the renewal was not granted")
 	}
 	select {
 	case <-late:
@@ -219,7 +219,7 @@ func TestRenewalOfAnEndedLeaseIsRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.leader.granter.mu.Lock()
-		before := slices.Contains(n.leader.granter.pending, renewed) // ended before the tick was proposed
+		before := slices.Contains(n.leader.granter.pending, renewed) // true if the lease ended before the tick was proposed
 		n.leader.granter.mu.Unlock()
 		_, err = n.leader.waitForGrant(t.Context(), renewed, opened.Node)
 		if !before {

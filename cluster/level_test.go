@@ -18,7 +18,7 @@ import (
 // The feature levels of this program and of a later one.
 const oldLevel, newLevel = placement.MaxLevel, placement.MaxLevel + 1
 
-// laterCommand stands for a command of the next level.
+// laterCommand simulates a command that needs the next feature level.
 type laterCommand struct{ placement.PutRecord }
 
 func (*laterCommand) NeedsLevel() uint16 { return newLevel }
@@ -55,7 +55,7 @@ func TestLevelIsRaisedWhenEveryNodeKnowsIt(t *testing.T) {
 			}
 		}
 		start(leader, newLevel).Joined()
-		time.Sleep(sweepInterval / 10) // places the following steps between sweeps
+		time.Sleep(sweepInterval / 10) // keeps the following steps from racing with a sweep
 		stays("a node is old", 2)
 		other.Kill()
 		stays("a node is down", 2)
@@ -78,13 +78,13 @@ func TestOldVersionCannotJoin(t *testing.T) {
 			t.Errorf("the node ended with: %v", err)
 		}
 		if server := serverOf(c, n.Name); server != "" {
-			t.Errorf("it has replica %s", server)
+			t.Errorf("the node has replica %s", server)
 		}
 		start(n, newLevel).Joined()
 	})
 }
 
-// An old version changes newer data neither at its start nor in Recover. This holds for logs and for snapshots.
+// An old version must not modify a log or snapshot from a newer one, either at startup or in Recover.
 func TestOldVersionLeavesNewerDataAlone(t *testing.T) {
 	for name, snapshotBytes := range map[string]int64{"log": 0, "snapshot": 1} {
 		t.Run(name, func(t *testing.T) {

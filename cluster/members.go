@@ -48,7 +48,7 @@ func (n *Node) Members() []Member {
 		if peer, _ := n.gossip.Load().Member(info.Node); peer.State == gossip.Left {
 			m.Status = "left"
 		}
-		// A removed node stays in the table, which reserves its number.
+		// Skip removed nodes. They stay in the table only to reserve their node numbers.
 		current := m.Boot > 0 && (m.Role != "" || m.Status == "left")
 		if !leased[m.Node] && (current || m.Revoked) {
 			members = append(members, m)
@@ -100,7 +100,6 @@ func (n *Node) roles() map[string]string {
 	return roles
 }
 
-// role returns the role of this node's current replica.
 func (n *Node) role() string {
 	if r := n.replica.Load(); r == nil || !r.HasServer(n.state().Server) {
 		return "joining"

@@ -75,7 +75,7 @@ func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 		}
 		c.Until("it is known to stop", func() bool { return member().Draining })
 		if took := time.Since(begun); took > time.Second || member().Status != "live" {
-			t.Errorf("it is %s after %s", member().Status, took)
+			t.Errorf("the node is %s after %s", member().Status, took)
 		}
 		begun = time.Now()
 		n.Kill()
@@ -96,8 +96,8 @@ func nodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	c.Voters(3)
 	n := c.Follower()
 	boot := n.Get().Lease().Boot
-	n.Crash()                            // Raft's attempts now fail immediately
-	away := time.After(11 * time.Second) // ends early in Raft's longest backoff
+	n.Crash()                            // connections to the node now fail at once, so Raft's backoff grows quickly
+	away := time.After(11 * time.Second) // the node returns just after Raft has begun its longest backoff
 	c.Until("its lease has expired", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
 	<-away
 	if got := n.Start().Joined().Lease().Boot; got != boot+1 {
@@ -122,7 +122,7 @@ func nodeKeepsRunningWithAFullDisk(t *testing.T) {
 	c.Add("n4", "eu").Start().Joined()
 	c.Until("the state file write fails", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "writing the state file failed") })
 	if n.Err() != nil || n.Get() != first {
-		t.Fatalf("it ended: %v", n.Err())
+		t.Fatalf("the node ended: %v", n.Err())
 	}
 	if err := os.Rename(folder+".away", folder); err != nil {
 		t.Fatal(err)

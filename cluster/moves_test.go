@@ -40,7 +40,7 @@ func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 	nodes[len(nodes)-1].Host = first
 	began := time.Now()
 	for _, n := range nodes {
-		n.Join = join // as with a name that resolves to all of them
+		n.Join = join // simulates a DNS name that resolves to all nodes
 		n.Start()
 	}
 	for i, n := range nodes {
@@ -94,7 +94,7 @@ func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 		began := time.Now()
 		n.Start().Joined()
 		if took := time.Since(began); took > 15*time.Second {
-			t.Errorf("it was a member after %v", took)
+			t.Errorf("the node was a member after %v", took)
 		}
 	})
 }
@@ -141,7 +141,7 @@ func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 	})
 }
 
-// TestNodeLostInARecoveryFindsNodesThatHaveMoved uses stored addresses with higher indexes than the recovered log has.
+// Addresses learned after a recovery must replace stored ones, even if the stored ones have higher log indexes.
 func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -30,7 +30,7 @@ type Node struct {
 	log        *slog.Logger
 	table      *placement.Table
 	dir        dataDir
-	runID      string // see joinRequest
+	runID      string // random for each Open, so that the leader recognizes repeated join requests
 	limitedLog *loglimit.Logger
 
 	keys     *trust.Keys
@@ -67,7 +67,6 @@ type Node struct {
 	pendingKey    atomic.Pointer[trust.KeyID]     // set while a KeyAdd is incomplete
 }
 
-// newNode wires a Node to its Proposer and Leader.
 func newNode(cfg Config) *Node {
 	n := &Node{
 		cfg: cfg, log: cfg.Log, table: placement.NewUpTo(cfg.Level),
@@ -121,7 +120,7 @@ func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
 // Table returns the local table for reading. It may be stale or empty until Joined returns.
 func (n *Node) Table() *placement.Table { return n.table }
 
-// Joined waits until the node holds a lease and its table has applied that lease. Node, Lease and MACKey are valid
+// Joined waits until the node holds a lease and its table has applied that lease. LeaseID, Lease and MACKey are valid
 // afterwards.
 func (n *Node) Joined(ctx context.Context) error {
 	select {

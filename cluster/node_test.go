@@ -15,14 +15,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The last probe of memberlist outlives its shutdown.
+// The leak check ignores memberlist's last probe, which outlives its shutdown.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
 var app = wire.AppIDOf("secret")
 
-// node is an alias for embedding. A field named Node would hide the method Node.
+// node lets running embed a Node as an unexported field.
 type node = Node
 
 // running is a Node that runs until the test ends or stop is called.
@@ -155,16 +155,16 @@ func TestCreatePlaceAndForget(t *testing.T) {
 		t.Fatalf("row of a created room: %+v", row)
 	}
 	l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
-	l.ok(l.Firm(ctx, app, p.Room, p.Epoch)) // idempotent
+	l.ok(l.Firm(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
 	l.want(placement.ErrStale, l.Firm(ctx, app, p.Room, p.Epoch+1))
-	l.want(placement.ErrStale, l.Remove(ctx, app, p.Room, p.Epoch)) // a firm row stays
+	l.want(placement.ErrStale, l.Remove(ctx, app, p.Room, p.Epoch)) // Remove rejects a firm row
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
 	l.ok(err)
 	if row.Epoch != p.Epoch || row.Pending || row.Tentative {
 		t.Fatalf("placing a room that has an owner gave %+v", row)
 	}
 	l.ok(l.Release(ctx, app, p.Room, p.Epoch))
-	l.ok(l.Release(ctx, app, p.Room, p.Epoch)) // idempotent
+	l.ok(l.Release(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
 
 	row, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
 	l.ok(err)
@@ -186,7 +186,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 	b := l.legacy("b")
 	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, a.Gen+1))
 	l.ok(l.Gone(ctx, a.Backend, a.Gen))
-	l.ok(l.Gone(ctx, a.Backend, a.Gen)) // idempotent
+	l.ok(l.Gone(ctx, a.Backend, a.Gen)) // a repeated call succeeds
 	if row := l.row(p.Room); !row.Free {
 		t.Fatalf("row of a backend that is gone: %+v", row)
 	}
@@ -196,7 +196,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 		t.Fatalf("moved row: %+v", row)
 	}
 
-	// The returning backend gets a new ID. Its name is the room's taint, so the leader prefers c.
+	// The returning backend gets a new ID. It may hold a stale copy of the room, so the leader prefers backend c.
 	again := l.legacy("a")
 	if again.Backend == a.Backend {
 		t.Fatal("a backend that was gone came back as itself")
@@ -238,9 +238,9 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	if row := l.row(p.Room); row.Gen != 2 || row.Epoch != p.Epoch || row.Free {
 		t.Fatalf("row after its backend attached again: %+v", row)
 	}
-	_, err = l.Register(ctx, req) // names a stale attachment
+	_, err = l.Register(ctx, req) // the attachment in req has already been replaced
 	l.want(placement.ErrHeld, err)
-	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // names a stale attachment
+	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // the backend has reattached since gen 1
 
 	// The incarnation identifies a native backend.
 	n := l.native("a", 1)
@@ -286,11 +286,11 @@ func TestNativeBackendReclaimsItsRooms(t *testing.T) {
 	l.ok(err)
 	older := wire.MakeEpoch(l.Table().Generation()-1, 99)
 	again := l.native("a", 1,
-		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // free and unchanged
-		wire.Held{Room: moved.Room, Epoch: moved.Epoch},      // moved to b
-		wire.Held{Room: 70, Epoch: older},                    // from an earlier generation
-		wire.Held{Room: 71, Epoch: kept.Epoch},               // removed in this generation
-		wire.Held{Room: kept.Room + 1, Epoch: older + 1<<40}, // never existed in this generation
+		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // this room is free and still has the held epoch
+		wire.Held{Room: moved.Room, Epoch: moved.Epoch},      // this room has moved to backend b
+		wire.Held{Room: 70, Epoch: older},                    // this epoch is from an earlier cluster generation
+		wire.Held{Room: 71, Epoch: kept.Epoch},               // this room counts as removed in the current generation
+		wire.Held{Room: kept.Room + 1, Epoch: older + 1<<40}, // this room never existed in the current generation
 	)
 	if row := l.row(kept.Room); row.Backend != again.Backend || row.Epoch <= kept.Epoch || row.Taint != "" {
 		t.Errorf("room it held: %+v", row)
@@ -410,7 +410,6 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	l.want(placement.ErrStale, l.Drain(t.Context(), 4711))
 }
 
-// clock is a fake clock that the test advances.
 type clock struct {
 	mu sync.Mutex
 	at time.Time

@@ -58,11 +58,11 @@ type RecoverReport struct {
 func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	o, err := openOffline(cfg.DataDir, cfg.Log, cfg.Now)
 	if err != nil {
-		return RecoverReport{}, fmt.Errorf("recover: %w", err)
+		return RecoverReport{}, fmt.Errorf("recover the cluster: %w", err)
 	}
 	defer o.dir.close()
 	if err := o.restoreAside(); err != nil {
-		return RecoverReport{}, fmt.Errorf("recover: %w", err)
+		return RecoverReport{}, fmt.Errorf("recover the cluster: %w", err)
 	}
 	report, err := o.report()
 	if err == nil && cfg.Apply {
@@ -70,7 +70,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 		report.NewGeneration = o.state.Cluster.Generation
 	}
 	if err != nil {
-		return report, fmt.Errorf("recover: %w", err)
+		return report, fmt.Errorf("recover the cluster: %w", err)
 	}
 	return report, nil
 }
@@ -156,9 +156,9 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offline,
 	return o, err
 }
 
-var errNoTable = errors.New("the node has not fetched the table yet")
+var errNoTable = errors.New("the node has not fetched the table yet: recover another node, or restore a snapshot")
 
-// fetching reports whether the node has no replica or an empty log.
+// fetching reports whether the node has yet to receive the table from its cluster.
 func (o *offline) fetching() bool {
 	if o.state.Server == "" {
 		return true

@@ -24,10 +24,11 @@ func (p *Proposer) commitOnce(ctx context.Context, cmd placement.Command) (place
 	return resp.Results[0], nil
 }
 
-// windowSize limits the range of counters in flight. It is below placement.MaxRequests, so the table remembers all of them.
+// windowSize limits the gap between the oldest and newest request counter in flight. It is below placement.MaxRequests, so
+// the table recognizes every retry.
 const windowSize = 100
 
-// requestWindow assigns counters to requests.
+// requestWindow numbers the requests of commitOnce, and blocks new ones that would exceed windowSize.
 type requestWindow struct {
 	mu       sync.Mutex
 	last     uint64

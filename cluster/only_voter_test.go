@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// The only voter may have the only complete log.
+// The only voter keeps a damaged log, because no other node may have a complete copy.
 func TestOnlyVoterIsNotWiped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -20,7 +20,7 @@ func TestOnlyVoterIsNotWiped(t *testing.T) {
 			create(t, n)
 		}
 		c.Node("n2").Kill()
-		time.Sleep(2 * time.Second) // wait for the state file
+		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 		n.Crash()
 		n.FlipBit("log-*", 200)
 		if node, err := n.Open(); err == nil || !strings.Contains(err.Error(), "snapshot restore") {
@@ -30,7 +30,7 @@ func TestOnlyVoterIsNotWiped(t *testing.T) {
 			t.Fatalf("opened with %v", err)
 		}
 		if logs, _ := filepath.Glob(filepath.Join(n.Dir, "raft", "log-*")); len(logs) == 0 {
-			t.Error("its log is gone")
+			t.Error("the node's log is gone")
 		}
 	})
 }
@@ -41,7 +41,7 @@ func TestVoterKeepsItsVoteAfterTheOthersGotTheirs(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n, lost := c.Node("n1"), c.Add("n3", "eu")
-		time.Sleep(2 * time.Second) // wait for the state file
+		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 		lost.Start().Joined()
 		c.Voters(3)
 		n.Crash()

@@ -51,7 +51,8 @@ func (n *Node) listen() (err error) {
 	return wrapf(err, "invalid advertise address")
 }
 
-// openKeys loads the cluster's secrets from the configuration, the data directory or the invite. Otherwise it creates a key file.
+// openKeys loads the cluster's secrets from the configuration, the data directory or the invite. If none has secrets, it
+// creates a key file.
 func (n *Node) openKeys() (err error) {
 	path := n.dir.path(nodeDir, clusterKeyFile)
 	_, statErr := os.Lstat(path)
@@ -122,7 +123,7 @@ func (n *Node) checkState(s *nodeState) error {
 	return nil
 }
 
-// openPort sets up the node port, the calls over it, and gossip.
+// openPort sets up the node port, RPC and gossip.
 func (n *Node) openPort() (err error) {
 	if n.identity, err = trust.OpenIdentity(n.dir.path(nodeDir, nodeKeyFile)); err != nil {
 		return err

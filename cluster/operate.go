@@ -15,7 +15,6 @@ func (n *Node) AnnounceStop(ctx context.Context) error {
 	return ignoreNotRunning(n.gossip.Load().AnnounceLeave(ctx))
 }
 
-// stopping reports whether the node is draining or leaving.
 func (n *Node) stopping() bool { return n.draining.Load() || n.leaving.Load() }
 
 func ignoreNotRunning(err error) error {
@@ -99,7 +98,7 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 		return !again
 	})
 	if errors.Is(err, ErrNoNode) {
-		return ErrNoNode // omits the details of the call
+		return ErrNoNode // the RPC details would not help the operator
 	}
 	return errors.Join(interrupted, err)
 }

@@ -24,7 +24,7 @@ const (
 	proposalTimeout = 10 * time.Second      // used if the caller's context has no deadline
 	forwardTimeout  = 5 * time.Second       // limit for one forwarded batch
 	retryInterval   = 50 * time.Millisecond // delay between attempts to reach the leader
-	maxConflicts    = 16                    // attempts of one compare-and-set
+	maxConflicts    = 16                    // most attempts for a proposal that conflicts with concurrent changes
 	maxForwards     = 4                     // forwarded batches in flight
 	maxForwardBytes = 256 << 10
 )
@@ -169,7 +169,7 @@ func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement
 			return resp.Results[0], nil
 		}
 	}
-	return placement.Result{}, errors.New("too many concurrent changes")
+	return placement.Result{}, errors.New("too many concurrent changes: try again")
 }
 
 // outcomeError returns err if it is set, and otherwise the error for the outcome of r.
@@ -327,7 +327,7 @@ type batchCall struct {
 	proposals []*proposal
 	responses []response
 	err       error
-	wake      chan bool // true passes a slot to the caller, false signals the result
+	wake      chan bool // receives true if the caller must flush the next batch, or false if its result is ready
 }
 
 // do returns one response per proposal. It returns errWithdrawn if ctx ends while the proposals are still queued.
@@ -397,7 +397,7 @@ func (b *batcher) flushFrom(first *batchCall) {
 	}
 }
 
-// release passes a slot to the first queued call, or frees it.
+// release lets the first queued caller flush next. If the queue is empty, it frees the flush slot.
 func (b *batcher) release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -201,7 +201,7 @@ func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	})
 }
 
-// The window withholds a counter that would evict a request in flight from the table.
+// A new request must wait if it would make the table forget an older request that is still in flight.
 func TestWindowKeepsCountersNear(t *testing.T) {
 	var w requestWindow
 	ctx := t.Context()

@@ -105,7 +105,7 @@ func (p *Proposer) reseal(ctx context.Context, id trust.KeyID) error {
 			continue // readers treat a corrupt record as missing
 		}
 		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Expect: r.Version, Data: keys.Seal(name, data)})
-		if err != nil && !errors.Is(err, placement.ErrStale) { // a stale record was replaced meanwhile
+		if err != nil && !errors.Is(err, placement.ErrStale) { // ErrStale means that another writer has replaced the record
 			return fmt.Errorf("re-encrypt record %s: %w", name, err)
 		}
 	}

@@ -94,9 +94,9 @@ func TestLockOfADeadNodeEndsWithItsLease(t *testing.T) {
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		for _, n := range []*cluster.Node{dead.Get(), other} { // includes the holder, because locks are not reentrant
+		for _, n := range []*cluster.Node{dead.Get(), other} { // the holder blocks too, because locks are not reentrant
 			if err := n.Lock(short, "issue"); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("a lock that is taken: %v", err)
+				t.Errorf("Lock of a held lock = %v, want a timeout", err)
 			}
 		}
 		dead.Kill()

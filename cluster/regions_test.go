@@ -90,7 +90,7 @@ func TestFarNodeKeepsUp(t *testing.T) {
 func TestSevenNodesHaveFiveVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		// Long timeouts: seven nodes perform handshakes with each other, and the race detector is slow.
+		// Use the longer timeouts, because the handshakes among seven nodes are slow under the race detector.
 		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
 		for i := range 7 {
 			region := "eu"

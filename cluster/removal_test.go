@@ -97,7 +97,7 @@ func removalKeepsTheQuorum(
 		if delay > 0 {
 			cfg.Profile = placement.MultiRegion
 		}
-		busy := func() { time.Sleep(time.Millisecond) } // so that a removal begins before the new leader calls the others
+		busy := func() { time.Sleep(time.Millisecond) } // lets the removal begin before the new leader contacts its followers
 		cfg.Log = slog.New(atLine{cfg.Log.Handler(), "raft: entering leader state", busy})
 	}
 	for _, region := range []string{"eu", "us", "ap"} {
@@ -158,7 +158,7 @@ func TestLeaderIsRemovedByCommand(t *testing.T) {
 func leaderIsRemovedByCommand(t *testing.T, nodes int, remove func(n *cluster.Node, ctx context.Context, node string) error) {
 	c := clustertest.Form(t, nodes)
 	n, other := c.Leader(), c.Follower()
-	time.Sleep(5 * time.Second) // the others may get votes
+	time.Sleep(5 * time.Second) // gives the leader time to promote the other nodes
 	firstRun := n.Get()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -170,7 +170,7 @@ func leaderIsRemovedByCommand(t *testing.T, nodes int, remove func(n *cluster.No
 	create(t, other)
 }
 
-// atLine calls do when a line is logged.
+// atLine is a log handler that runs a callback when a given message is logged.
 type atLine struct {
 	slog.Handler
 	line string

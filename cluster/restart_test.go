@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// TestRestartKeepsTheTable checks apps, keys, rows and backends. The backends of the old lease can attach to the new one.
+// Apps, keys, rows and backends survive a restart. Backends of the old lease can reattach under the new one.
 func TestRestartKeepsTheTable(t *testing.T) {
 	dir := t.TempDir()
 	l := start(t, Config{DataDir: dir})
@@ -73,7 +73,7 @@ func TestRestartWithoutANameServer(t *testing.T) {
 	cfg := Config{DataDir: t.TempDir(), Keys: trust.NewKeys("test")}
 	start(t, cfg).halt()
 	over := make(chan struct{})
-	defer close(over) // ends the look-ups that the node has given up
+	defer close(over) // unblocks the DNS lookups that the node has abandoned
 	defer func(before *net.Resolver) { net.DefaultResolver = before }(net.DefaultResolver)
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		select {

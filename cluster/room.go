@@ -46,7 +46,6 @@ func (p *Proposer) Untaint(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(err, "untaint room %s", room)
 }
 
-// removeRows removes the rows that match.
 func (p *Proposer) removeRows(ctx context.Context, match func(*placement.Room) bool) error {
 	var cmds []placement.Command
 	flush := func() error {

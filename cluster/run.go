@@ -37,7 +37,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	if n.replica.Load() == nil { // openReplica has set damaged files aside
 		return ErrLeaseOver
 	}
-	// A new node has only now learned the cluster's profile and keys.
+	// Reopen gossip if joining has changed the node's profile or keys.
 	if g := n.gossip.Load(); n.state().Cluster.Profile != n.gossipProfile || n.cfg.Invite != nil {
 		g.Close()
 		if err := n.openGossip(g.Addr().String()); err != nil {
@@ -81,7 +81,7 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if err = cmp.Or(err, n.gossip.Load().UpdateMeta(n.meta())); err != nil {
 		return err
 	}
-	n.port.Reauthorize() // stricter rules apply to the peers of a member
+	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
 	n.log.Info("this node is a member of the cluster", "cluster", n.keys.Name(),
 		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state().Server)
 	close(n.joined)
@@ -154,7 +154,6 @@ func (n *Node) copyFromTable(s *nodeState) {
 	s.Cluster.Incarnation, s.Cluster.Generation = n.table.Incarnation(), n.table.Generation()
 }
 
-// meta returns this node's gossip metadata.
 func (n *Node) meta() gossip.Meta {
 	m := gossip.Meta{
 		Incarnation: n.state().Cluster.Incarnation, Lease: n.Lease().ID,
@@ -162,7 +161,7 @@ func (n *Node) meta() gossip.Meta {
 		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6,
 	}
 	m.Version = m.Version[:min(len(m.Version), 32)]
-	if m.Validate() != nil { // the version is optional
+	if m.Validate() != nil { // omit a version string that gossip would reject
 		m.Version = ""
 	}
 	return m

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestNodeIsWatchedWhileItJoins reads the gossip address while the node reopens gossip with its cluster's profile.
+// Reading the gossip address must be safe while a joining node reopens gossip with its cluster's profile.
 func TestNodeIsWatchedWhileItJoins(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)

@@ -63,8 +63,8 @@ func (n *Node) logPosition() (p logPosition, err error) {
 
 // staleGuard protects the cluster from a node that starts as the only voter.
 //
-// Such a node can elect itself. If its data comes from a backup, it would overwrite newer entries on other nodes. The log of a true
-// only voter has every entry, so the node compares logs with each peer before it replicates to that peer.
+// Such a node can elect itself. If its data comes from a backup, it would overwrite newer entries on other nodes. So it
+// checks that its log contains a peer's last entry before it replicates to that peer.
 type staleGuard struct {
 	start    logPosition // end of this node's log at Open
 	compared sync.Map    // IDs of the nodes whose logs have been compared
@@ -104,7 +104,8 @@ func (n *Node) compareLog(node string, other logPosition) error {
 	return nil
 }
 
-// dialReplica opens a Raft connection, after any comparison that staleGuard requires.
+// dialReplica opens a Raft connection. A node that started as the only voter first checks that the peer has no newer
+// entries.
 func (n *Node) dialReplica(ctx context.Context, server string) (net.Conn, error) {
 	node := nodeOf(server)
 	addr := n.addrOf(node)

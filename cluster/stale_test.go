@@ -94,7 +94,7 @@ func removeNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	if err := c.Leader().Get().ForceRemove(t.Context(), n.Name); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(3 * time.Minute) // the leader has stopped calling it
+	time.Sleep(3 * time.Minute) // lets the leader stop contacting the node
 	c.Net.SetAll(clustertest.Path{Delay: 20 * time.Millisecond})
 }
 
@@ -161,7 +161,7 @@ func TestOldDataFromAfterARestore(t *testing.T) {
 		}
 		c.Until("the other one is the only voter", func() bool { return n.Get().Leave(t.Context()) == nil })
 		n.Crash()
-		time.Sleep(2 * time.Second) // wait for the state file
+		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 		restoreDamaged(t, other)
 		old := dataOfOnlyVoter(t, other)
 		n.Join = []string{other.Host.Addr(clustertest.NodePort)}
@@ -193,7 +193,7 @@ func restoreDamaged(t *testing.T, n *clustertest.Node) {
 	n.Start().Joined()
 }
 
-// TestOldDataOfTheOnlyVoter recovers the non-voter that has the newer data.
+// If the only voter has stale data, an operator can recover the cluster from a non-voter with newer data.
 func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -216,16 +216,16 @@ func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	})
 }
 
-// The other nodes may never return.
+// The only voter must not wait for the other nodes, because they may never return.
 func TestOnlyVoterStartsWithoutTheOthers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		c.Voters(1)
-		time.Sleep(2 * time.Second) // wait for the state file
+		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 		c.Node("n2").Crash()
 		restartsWithin(t, c.Node("n1"), 7*time.Second)
 		c.Node("n2").Start().Joined()
-		restartsWithin(t, c.Node("n1"), 3*time.Second) // faster, because n2 responds
+		restartsWithin(t, c.Node("n1"), 3*time.Second) // n2 responds now, so n1 does not wait for a timeout
 	})
 }
 
@@ -250,7 +250,7 @@ func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 		n.Crash()
 		register(t, other, "a")
 		p := create(t, other)
-		time.Sleep(5 * time.Second) // wait for the state file
+		time.Sleep(5 * time.Second) // lets the node record its voter status on disk
 		other.Crash()
 		n.Dir = old
 		n.Start().Joined()
@@ -269,7 +269,7 @@ func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 			}
 		},
 		"another node has left": func(t *testing.T, c *clustertest.Cluster, _ string) {
-			time.Sleep(10 * time.Second) // the former leader counts as dead
+			time.Sleep(10 * time.Second) // wait until the former leader counts as dead
 			n := c.Follower()
 			if err := n.Get().Leave(t.Context()); err != nil {
 				t.Fatal(err)
@@ -288,7 +288,7 @@ func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 				c.Heal()
 				shrink(t, c, former.Name)
 				c.Voters(1)
-				time.Sleep(2 * time.Second) // wait for the state file
+				time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 				n := c.Leader()
 				n.Restart().Joined()
 				former.Join = []string{n.Host.Addr(clustertest.NodePort)}
@@ -320,7 +320,7 @@ func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	c.Same()
 }
 
-// Only an operator can choose between the two tables.
+// Two nodes that were recovered separately both keep their tables, because only an operator can choose between them.
 func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -20,7 +20,7 @@ type nodeState struct {
 	Forming   bool `json:"forming,omitempty"`   // the node forms the cluster, and the first entry is not committed yet
 	Joined    bool `json:"joined,omitempty"`    // the node has been a member with this replica
 	Left      bool `json:"left,omitempty"`      // the node has left the cluster
-	Copy      bool `json:"copy,omitempty"`      // the leader has rejected this directory as a copy of a running node's
+	Copy      bool `json:"copy,omitempty"`      // the leader has found that this directory was copied from a running node
 	Recovered bool `json:"recovered,omitempty"` // the next run starts a new generation of the cluster
 
 	OnlyVoter     bool   `json:"only_voter,omitempty"`

@@ -109,7 +109,7 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	if err != nil {
 		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: unreachable(err)}
 	}
-	st.Node = lease.Node // the connection authenticates this name, unlike the one in the response
+	st.Node = lease.Node // use the authenticated name instead of trusting the response
 	return st
 }
 

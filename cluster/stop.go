@@ -25,19 +25,20 @@ var (
 	errRemoved error = coded(codeRemoved, "this node's replica was removed from the cluster")
 )
 
-// nodeError completes the text of ErrRevoked or ErrBound.
+// nodeError prefixes ErrRevoked or ErrBound with the node's name to form a sentence.
 func nodeError(node string, err error) error { return fmt.Errorf("node %q %w", node, err) }
 
 const (
-	// nameTimeout is how long a new node waits for its name. A dead node's lease ends sooner, even if the leader died with it.
+	// nameTimeout is how long a new node retries while another node has its name. A dead node's lease ends sooner, even if
+	// the leader died with it.
 	nameTimeout = 40 * time.Second
 	// inviteTimeout is how long a node retries an invite that no member knows. A member that is catching up may not have it yet.
 	inviteTimeout = 15 * time.Second
-	// duplicateGap is the longest pause within a series of codeCopy rejections.
+	// duplicateGap is how long a node treats itself as a possible copy of another node after a codeCopy rejection.
 	duplicateGap = 5 * time.Second
 )
 
-// fatalError returns the error of a round that stops the node. All other errors are retried.
+// fatalError returns an error if a join response requires the node to stop. The joiner retries after all other errors.
 func (j *joiner) fatalError(results []joinResult) error {
 	n, s := j.node, j.node.state()
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
@@ -68,7 +69,7 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeRevoked, codeDenied, codeBadInvite:
 		return true
 	case codeRemoved:
-		return !n.leader.leading() && n.staleGuard.Load() == nil // between two leaders, the logs decide
+		return !n.leader.leading() && n.staleGuard.Load() == nil // if this node can lead too, comparing the logs decides which one stops
 	case codeNameTaken:
 		return n.state().Cluster.exists() || j.rejectedFor(code, nameTimeout) // a rebuilt node waits for its old lease to end
 	case codeCopy:
@@ -107,7 +108,7 @@ func (n *Node) stopIfStale(err error) {
 	}
 }
 
-// ignoreWhileLeaving drops the errors that a leaving node expects. That node keeps serving its clients until its owner stops it.
+// ignoreWhileLeaving drops the errors that a leaving node expects, so that it keeps serving clients until Run is canceled.
 func (n *Node) ignoreWhileLeaving(err error) error {
 	if n.leaving.Load() && (errors.Is(err, ErrLeaseOver) || errors.Is(err, errRemoved)) {
 		return nil

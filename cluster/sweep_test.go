@@ -64,7 +64,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	}
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: a.Backend, ReplaceGen: a.Gen})
 	l.ok(err)
-	mine := l.create() // pending under the new lease
+	mine := l.create() // this pending row belongs to the open lease and must survive
 	_, err = l.commit(ctx, &placement.EndLease{Lease: first, At: clock.now().Unix()})
 	l.ok(err)
 	l.ok(s.sweep(ctx))

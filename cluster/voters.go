@@ -19,7 +19,7 @@ const (
 	// A replica becomes a voter only after minStableTime of uninterrupted contact, and with a lag of at most maxVoterLag entries.
 	minStableTime = 3 * time.Second
 	maxVoterLag   = 1000
-	// contactTimeout is the silence after which contact with a replica counts as interrupted.
+	// contactTimeout is how long a replica may go without responding before it counts as unreachable.
 	contactTimeout = 2 * time.Second
 )
 
@@ -75,7 +75,7 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	var peers []consensus.Peer
 	for _, s := range r.Servers() {
 		node, silence := nodeOf(s.ID), now.Sub(r.Contact(s.ID))
-		info, _ := l.table.NodeInfo(node) // has the region even while the node restarts
+		info, _ := l.table.NodeInfo(node) // unlike a lease, NodeInfo keeps the region while the node restarts
 		p := consensus.Peer{
 			ID: s.ID, Voter: s.Voter, Region: info.Region, Leaving: node == leaving,
 			Live: s.ID == l.node.state().Server || silence < timeout,
@@ -92,7 +92,6 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	return peers
 }
 
-// otherVoters returns the voters on other nodes.
 func (l *Leader) otherVoters() []consensus.Server {
 	return slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return !s.Voter || nodeOf(s.ID) == l.cfg.NodeID })
 }
@@ -170,7 +169,7 @@ func (l *Leader) remove(ctx context.Context, req removeRequest) error {
 		}
 		return cmp.Or(l.transferLeadership(ctx), ErrNoLeader)
 	}
-	// The replica goes first, while the node is still connected. The configuration change may need its vote.
+	// Remove the replica first, while the node is still connected. The configuration change may need its vote.
 	if err := l.removeReplicas(ctx, req.Node); err != nil {
 		return err
 	}
@@ -188,7 +187,7 @@ func (l *Leader) remove(ctx context.Context, req removeRequest) error {
 	case r.Outcome != placement.Done:
 		return ErrNoNode
 	case req.Mode == removeRevoke:
-		return l.node.cancelInvites(ctx) // the revoked node may have read them
+		return l.node.cancelInvites(ctx) // the revoked node may know their secrets
 	}
 	return nil
 }

@@ -125,7 +125,6 @@ func stall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen tim
 // batches lists the commands per entry for an idle, a busy and a saturated cluster.
 var batches = []int{1, 256, 4000}
 
-// rowCounts returns the table sizes to measure.
 func rowCounts() []int {
 	switch {
 	case raceEnabled:

@@ -40,12 +40,12 @@ func (c *Candidate) less(d *Candidate) bool {
 	return c.ID < d.ID
 }
 
-// Inputs holds the arguments of Choose.
+// Inputs holds the candidate backends and the preferences for placing one room.
 type Inputs struct {
 	Candidates []Candidate    // reordered by Choose
 	Region     string         // preferred region, if any
 	Taint      string         // name of a backend to use only as a last resort
-	Avoid      wire.BackendID // backend to avoid, although it ranks above a tainted one
+	Avoid      wire.BackendID // backend to avoid, unless only the Taint backend remains
 	Random     uint64         // selects the two candidates to compare
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Register attaches a backend to a node. A live backend with the same name and incarnation keeps its rows and gets the next
-// gen. Otherwise Register adds a backend, whose ID is the entry's index. An unknown app is added as unlisted.
+// Register attaches a backend to a node. If a live backend has the same name and incarnation, it keeps its rows and its Gen
+// increases. Otherwise Register adds a backend, whose ID is the entry's index. An unknown app is added as unlisted.
 type Register struct {
 	App         wire.AppID
 	Key         [32]byte // Secret.Key for a new unlisted app

@@ -2,7 +2,7 @@ package placement
 
 import "slices"
 
-// admit returns a node's record bound to key, without storing it. The outcome is Done, Denied or Full.
+// admit returns the node's record with key pinned, but does not store it. The outcome is Done, Denied or Full.
 func (c *content) admit(id string, key [32]byte) (nodeRecord, Outcome) {
 	rec, known := c.nodes[id]
 	switch {

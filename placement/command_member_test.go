@@ -153,7 +153,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 	w.want(Denied, &BindNode{NodeID: "n1", Key: keyA})
 	w.want(Stale, &Gone{Backend: inst.ID, Gen: 9})
 	w.must(&Revoke{NodeID: "n1", At: 5678})
-	w.wantEnded(first, 1, 1234) // unchanged
+	w.wantEnded(first, 1, 1234) // the lease keeps its original end time
 }
 
 func TestUnboundNodeKeepsItsNumber(t *testing.T) {
@@ -235,7 +235,7 @@ func TestHashIsThatOfTheSnapshot(t *testing.T) {
 	}
 }
 
-// The end of a node's last lease and its region survive Unbind.
+// Unbind keeps a node's region and the time at which its last lease ended.
 func TestNodeRecordsLeaseEnd(t *testing.T) {
 	w := newFixture(t)
 	first := w.must(&OpenLease{NodeID: "n1", Region: "eu"}).Node

@@ -73,7 +73,7 @@ func (d *DeleteRecords) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// below reports whether name is root or below it.
+// below reports whether name equals root or lies under it in the slash-separated hierarchy.
 func below(name, root string) bool {
 	rest, ok := strings.CutPrefix(name, root)
 	return ok && (rest == "" || rest[0] == '/')

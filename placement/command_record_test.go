@@ -39,7 +39,7 @@ func TestRecordsHaveLimits(t *testing.T) {
 	if most := MaxRecordBytes / (MaxRecord + 4); n != most {
 		t.Errorf("%d large records, want %d", n, most)
 	}
-	w.must(&PutRecord{Name: "0000", Data: large}) // replaces an existing record
+	w.must(&PutRecord{Name: "0000", Data: large}) // replacing a record needs no extra space
 	w.must(&DeleteRecords{Name: "0000"})
 	w.must(&PutRecord{Name: "0000", Data: large})
 	for _, cmd := range []Command{
@@ -57,7 +57,7 @@ func TestLockEndsWithItsLease(t *testing.T) {
 	one := w.lease()
 	two := w.must(&OpenLease{NodeID: "n2"}).Node
 	w.must(&TakeLock{Name: "issue", Lease: one})
-	for _, lease := range w.table.Leases() { // includes the holder, because locks are not reentrant
+	for _, lease := range w.table.Leases() { // the holder is rejected too, because locks are not reentrant
 		if r := w.want(Held, &TakeLock{Name: "issue", Lease: lease.ID}); r.Node != one {
 			t.Errorf("lease %d has the lock, want %d", r.Node, one)
 		}

@@ -76,7 +76,6 @@ func (q *Request) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// next returns the next remembered result.
 func (g *requestGroup) next() Result {
 	r := reader{b: g.left}
 	if len(r.b) == 0 {
@@ -87,7 +86,7 @@ func (g *requestGroup) next() Result {
 	return result
 }
 
-// requests are the remembered requests of one lease.
+// requests holds the results of a lease's recent requests, so that retries return the same results.
 type requests struct {
 	list      []appliedRequest // sorted by counter
 	bytes     int              // total size of the results

@@ -147,7 +147,7 @@ func TestRequestWithoutALeaseIsStale(t *testing.T) {
 	}
 }
 
-// The table rejects counters below the highest 128, regardless of their order of arrival.
+// The table remembers the 128 highest request counters and rejects lower ones, regardless of their order of arrival.
 func TestLastRequestsAreRemembered(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()
@@ -164,9 +164,9 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 		counter uint64
 		want    Result
 	}{
-		{1, Result{Outcome: Stale}}, // below all counters of a full list
+		{1, Result{Outcome: Stale}}, // the list is full, and 1 is below all its counters
 		{2, Result{Outcome: Done, Known: true}},
-		{3, Result{Outcome: Done}}, // forgets 2
+		{3, Result{Outcome: Done}}, // adding 3 evicts 2
 		{2, Result{Outcome: Stale}},
 		{3, Result{Outcome: Done, Known: true}},
 		{1000, Result{Outcome: Done}},
@@ -229,7 +229,7 @@ func TestRememberedResultsAreBounded(t *testing.T) {
 		for range (MaxEntry - 64) / one {
 			cmds = append(cmds, cmd)
 		}
-		for range 3 { // the last two are repeats
+		for range 3 { // the second and third rounds are duplicates
 			if rs := w.do(cmds...); rs[0].Outcome != Done || rs[len(rs)-1].Outcome == 0 {
 				t.Fatalf("%T: %+v and %+v", cmd, rs[0], rs[len(rs)-1])
 			}

@@ -55,8 +55,8 @@ func (n *Create) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
-// Move assigns a free row to another backend. A pending or tentative row keeps that state. The old backend's name becomes
-// the row's taint, unless the new backend has the same name.
+// Move assigns a room whose backend is gone to another backend. A pending or tentative row keeps that state. Row.Taint
+// records the old backend's name, unless the new backend has the same name.
 type Move struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -189,7 +189,8 @@ func (c *content) removeRow(app wire.AppID, row storedRow, known bool, expect wi
 	return Result{Outcome: Done}
 }
 
-// Untaint records that the named backend has dropped its stale copy of a room. It has no effect on a row with another taint.
+// Untaint records that the named backend has dropped its stale copy of a room. It has no effect if Row.Taint names another
+// backend.
 type Untaint struct {
 	App         wire.AppID
 	Room        wire.RoomID

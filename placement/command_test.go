@@ -234,7 +234,7 @@ func TestRows(t *testing.T) {
 	if row := w.row(appA, 1); row != (Row{Backend: a.ID, Node: n, Epoch: r.Epoch, Gen: 1, Pending: true}) {
 		t.Fatalf("row %+v", row)
 	}
-	w.must(&Create{App: appB, Room: 1, Backend: foreign.ID}) // the same id in another app
+	w.must(&Create{App: appB, Room: 1, Backend: foreign.ID}) // room IDs are scoped to their app
 
 	w.want(Stale, &Firm{App: appA, Room: 1, Epoch: r.Epoch + 1})
 	w.want(Stale, &Firm{App: appA, Room: 2, Epoch: r.Epoch})
@@ -414,7 +414,7 @@ func TestOwnerOfASecret(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()
 	w.must(&SetApp{App: appA, Secrets: []Secret{{Hash: [32]byte{1}}, {Hash: [32]byte{2}}}})
-	w.legacy(appB, "a", n) // an unlisted app
+	w.legacy(appB, "a", n) // registering a backend adds appB as unlisted
 	for secret, want := range map[[32]byte]wire.AppID{{1}: appA, {2}: appA, {3}: {}, appB: {}} {
 		if got, ok := w.table.Owner(secret); got != want || ok != (want != wire.AppID{}) {
 			t.Errorf("%x belongs to %v, %v", secret[:2], got, ok)
@@ -451,7 +451,7 @@ func TestRegistrationMakesTheKeyOfAnAppKnown(t *testing.T) {
 	secrets(second)
 }
 
-// An idle app has no backend whose removal could finish the deletion later.
+// An app without backends or rooms is deleted at once, because no later command would finish the deletion.
 func TestIdleAppIsDeletedAtOnce(t *testing.T) {
 	w := newFixture(t)
 	r := w.must(&Register{App: appA, BackendName: "a", Node: w.lease(), Login: []byte(`{}`)})

@@ -19,7 +19,7 @@ func TestLookupBesideApply(t *testing.T) {
 		rounds = 15
 	}
 	// The writer records each epoch's backend before readers can see the epoch.
-	var owners sync.Map // epoch -> backend
+	var owners sync.Map // maps each epoch to its backend
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	var seen atomic.Uint64

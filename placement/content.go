@@ -179,7 +179,7 @@ func (c *content) leaseIndex(id wire.LeaseID) int {
 	return slices.IndexFunc(c.leases, func(s Lease) bool { return s.ID == id })
 }
 
-// taint returns the slot for a backend name and increments its reference count.
+// taint interns a backend name for Row.Taint. It increments the name's reference count and returns its slot.
 func (c *content) taint(backendName string) uint32 {
 	ref := c.taintOf[backendName]
 	if ref == nil {
@@ -191,7 +191,7 @@ func (c *content) taint(backendName string) uint32 {
 	return ref.slot
 }
 
-// untaint releases one reference to a taint.
+// untaint releases one reference to the backend name interned in slot.
 func (c *content) untaint(slot uint32) {
 	if slot == 0 {
 		return

@@ -28,7 +28,7 @@ func FuzzApply(f *testing.F) {
 		&Remove{App: appA, Room: 0, Epoch: b.Epoch},
 		&DeleteApp{App: appA, Expect: 5},
 	))
-	f.Add(AppendEntry(nil)) // a tick
+	f.Add(AppendEntry(nil))
 	last := w.table.Leases()[2]
 	f.Add(AppendEntry(nil,
 		&Request{Lease: last.ID, Counter: 1}, &Create{App: appB, Room: 2, Backend: b.Backend},

@@ -19,7 +19,6 @@ func (d *appIndex) hash(id wire.AppID) uint64 {
 	return binary.LittleEndian.Uint64(id[:]) * 0x9e3779b97f4a7c15
 }
 
-// find returns the entry of an app, or nil.
 func (d *appIndex) find(id wire.AppID) *appEntry {
 	p := d.places.Load()
 	if p == nil {
@@ -97,7 +96,6 @@ type slots[T any] struct {
 	next uint32
 }
 
-// get returns the value in slot i, or nil.
 func (s *slots[T]) get(i uint32) *T {
 	list := s.list.Load()
 	if list == nil || int(i) >= len(*list) {

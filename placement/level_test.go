@@ -7,7 +7,7 @@ import (
 
 // A command that is unknown to version 0.1.0 would stop nodes of that version during an upgrade.
 func TestNewCommandsNeedANewLevel(t *testing.T) {
-	first := []Kind{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 16, 17, 18, 32, 33, 34, 35, 36, 37, 38, 48, 49, 64, 65, 66, 67} // never add to it
+	first := []Kind{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 16, 17, 18, 32, 33, 34, 35, 36, 37, 38, 48, 49, 64, 65, 66, 67} // the commands of level 1 are frozen, so never extend this list
 	for _, cmd := range samples() {
 		if level := LevelOf(cmd); level > MaxLevel || (level == 1) != slices.Contains(first, cmd.Kind()) {
 			t.Errorf("%T needs level %d, and MaxLevel is %d: see \"Feature levels\" in CONTRIBUTING.md", cmd, level, MaxLevel)

@@ -25,7 +25,7 @@ type machine struct {
 	nodes    []wire.LeaseID
 	insts    []wire.BackendID
 	versions []uint64
-	asked    map[Request][]Result // first results of the requests of open leases
+	asked    map[Request][]Result // original results of each request, while its lease is open
 }
 
 func newMachine(rt *rapid.T) *machine {
@@ -119,7 +119,7 @@ func (m *machine) rows() map[roomKey]Row {
 	return rows
 }
 
-// checkMoves checks that a row changes its backend only together with an epoch of the last index.
+// checkMoves checks that every row that changed its backend got a new epoch from the last entry.
 func (m *machine) checkMoves(rt *rapid.T, before map[roomKey]Row) {
 	for key, row := range m.rows() {
 		was, known := before[key]

@@ -44,7 +44,7 @@ type CreateRequest struct {
 	Avoid  wire.BackendID // backend to use only as a last resort, or 0
 }
 
-// Placed is a new room with a pending row.
+// Placed identifies a newly created room and the backend that was chosen for it.
 type Placed struct {
 	Room    wire.RoomID // never 0
 	Backend wire.BackendID
@@ -76,7 +76,7 @@ type RegisterRequest struct {
 	ReplaceGen wire.Gen
 }
 
-// Attached is a registered backend.
+// Attached is the result of a successful backend registration.
 type Attached struct {
 	Backend wire.BackendID
 	Gen     wire.Gen

@@ -12,7 +12,7 @@ const (
 	shardBits  = 10
 	shardCount = 1 << shardBits
 	rowWords   = 4 // 32 bytes, so two rows fit in a cache line
-	groupRows  = 8 // rows that share one word of marks
+	groupRows  = 8 // rows per probe group; see block
 )
 
 // The four words of a row.
@@ -83,7 +83,8 @@ func startGroup(hash uint64, n int) int {
 	return int(hi)
 }
 
-// mark returns a nonzero byte of the hash that is nearly independent of the shard and the group.
+// mark returns the nonzero hash byte that a search compares before it loads a row. It is nearly independent of the shard and
+// the group.
 func mark(hash uint64) uint64 { return max(hash&0xff, 1) }
 
 const (
@@ -193,7 +194,6 @@ func (s *shard) get(hash uint64, app uint32, room wire.RoomID) (storedRow, bool)
 	return row, ok
 }
 
-// put adds or replaces a row.
 func (s *shard) put(c *content, r storedRow) {
 	hash := c.hashOf(r)
 	b := s.writableBlock()
@@ -210,7 +210,8 @@ func (s *shard) put(c *content, r storedRow) {
 	s.version.Add(1)
 }
 
-// remove deletes a row. If its group was full, overflowed rows move back to keep them reachable.
+// remove deletes a row. Searches stop at a group with a gap, so it refills the gap with any row that had overflowed past
+// that group.
 func (s *shard) remove(c *content, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
@@ -236,7 +237,7 @@ func (s *shard) remove(c *content, gone storedRow) {
 	}
 }
 
-// findOverflowed finds a row that has overflowed past the given group.
+// findOverflowed returns the position of a later row whose probe sequence passes through group.
 func (b *block) findOverflowed(c *content, group int) (place int, ok bool) {
 	n := len(b.marks)
 	for g := (group + 1) % n; g != group; g = (g + 1) % n {
@@ -275,7 +276,7 @@ func (s *shard) writableBlock() *block {
 	return b
 }
 
-// resize moves the rows to a new block.
+// resize rehashes the shard's rows into a new block with the given number of groups.
 func (s *shard) resize(c *content, groups int) *block {
 	b := newBlock(groups)
 	s.block.Load().each(func(r storedRow) {

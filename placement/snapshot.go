@@ -26,7 +26,7 @@ import (
 // The version is oldestVersion plus the feature level of the table. So an older program can read snapshots until the level is raised.
 const (
 	snapshotMagic = "TRKTBL\x00"
-	oldestVersion = 3 // lacks NodeInfo.Region and NodeInfo.Ended
+	oldestVersion = 3 // this format lacks NodeInfo.Region and NodeInfo.Ended
 	maxSection    = 64 << 20
 )
 

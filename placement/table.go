@@ -324,7 +324,7 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 	case len(entry) == 0:
 		return nil, fmt.Errorf("%w: empty", ErrEntry)
 	case entry[0] != entryVersion:
-		return nil, fmt.Errorf("%w: another build wrote the data directory (its entries have version %d, this program reads %d)", ErrEntry, entry[0], entryVersion)
+		return nil, fmt.Errorf("%w: unsupported version %d, want %d: run the Trunkline version that wrote the data directory", ErrEntry, entry[0], entryVersion)
 	}
 	var commands []Command
 	for b := entry[1:]; len(b) > 0; {

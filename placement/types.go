@@ -13,7 +13,7 @@ type Row struct {
 	Backend wire.BackendID
 	Node    wire.LeaseID // the node that holds the backend's tunnel
 	Epoch   wire.Epoch
-	Gen     wire.Gen // the backend's attachment
+	Gen     wire.Gen // increases each time the backend reattaches
 	Native  bool     // the backend speaks the native protocol
 	Pending bool     // the room was created, but its backend has not accepted it yet
 	// Tentative means that a client has asked for the room, and the backend has not confirmed that it exists.
@@ -41,7 +41,7 @@ type Backend struct {
 	Login       json.RawMessage
 }
 
-// Lease is a node lease. A node opens a new one at each start.
+// Lease is a node's right to act for the cluster until the leader ends it. A node opens a new one at each start.
 type Lease struct {
 	ID     wire.LeaseID
 	Node   string // node ID, at most MaxNodeID bytes
@@ -56,7 +56,7 @@ type Lease struct {
 
 // NodeInfo describes a node, with or without an open lease.
 type NodeInfo struct {
-	Node    string // node ID
+	Node    string
 	Number  uint32 // short node number that survives restarts
 	Boot    uint32 // 0 if the node never had a lease
 	Key     [32]byte
@@ -145,7 +145,7 @@ func (a *App) HasSecret(hash [32]byte) bool {
 	return found == 1
 }
 
-// Room is one row of a listing.
+// Room is a Row together with its app and room ID.
 type Room struct {
 	App  wire.AppID
 	Room wire.RoomID

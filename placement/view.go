@@ -143,7 +143,7 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 	return out
 }
 
-// maxLogins bounds the bytes that Login reads.
+// maxLogins limits the total size of the backend configurations that Login merges.
 const maxLogins = 4 * MaxLogin
 
 // Login returns the login configuration of an app as a JSON object, or nil. A pinned configuration takes precedence.

@@ -81,7 +81,7 @@ func (t *Table) Keys() []Key {
 	return out
 }
 
-// MACKey returns the secret from Form, or zero before Form.
+// MACKey returns the cluster's key for signing anonymous IDs, or zero before the cluster is formed.
 func (t *Table) MACKey() [32]byte {
 	c, done := t.view()
 	defer done()

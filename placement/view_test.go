@@ -106,7 +106,6 @@ func TestChangesAreReported(t *testing.T) {
 	}
 }
 
-// Changes reports when its history is incomplete.
 func TestChangesReportGaps(t *testing.T) {
 	var h history
 	for i := range maxChanges + 10 {

@@ -108,7 +108,7 @@ func (c *Cluster) All() []*Node {
 	return out
 }
 
-// Running returns the running nodes.
+// Running returns the nodes that have been started and have not stopped.
 func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.current() == nil })
 }
@@ -241,7 +241,7 @@ func (c *Cluster) Log() string { return c.log.text() }
 type logBuffer struct {
 	mu   sync.Mutex
 	b    strings.Builder
-	file *os.File // may be nil
+	file *os.File // receives a copy if LogVariable is set
 }
 
 const maxLogSize = 4 << 20

@@ -95,7 +95,6 @@ func (d *Disk) open(path string, size int64) (cluster.File, error) {
 	return faultyFile{f, d}, nil
 }
 
-// openError returns the injected error for opening a file, if any.
 func (d *Disk) openError(path string) error {
 	_, missing := os.Lstat(path)
 	d.mu.Lock()
@@ -107,7 +106,6 @@ func (d *Disk) openError(path string) error {
 	return nil
 }
 
-// faultyFile is a file on a Disk.
 type faultyFile struct {
 	*os.File
 	disk *Disk

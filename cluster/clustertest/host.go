@@ -104,7 +104,6 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 	return netip.AddrPortFrom(h.ip, uint16(port)), nil
 }
 
-// freePort returns an unused ephemeral port.
 func (h *Host) freePort(taken func(port uint16) bool) uint16 {
 	for {
 		port := h.next
@@ -258,7 +257,6 @@ func (h *Host) Start() {
 	h.net.release()
 }
 
-// sleep waits until the given time or until ctx ends.
 func sleep(ctx context.Context, until time.Time) error {
 	d := time.Until(until)
 	if d <= 0 {

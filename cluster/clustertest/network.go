@@ -20,7 +20,7 @@ type Traffic struct {
 	Lost    uint64 // packets dropped for any reason
 }
 
-// Network connects hosts.
+// Network simulates the delay, loss and partitions between in-memory hosts.
 type Network struct {
 	// Timeout is how long a stream's data may remain undeliverable before the stream breaks. Zero means forever. Set it
 	// before use.
@@ -30,7 +30,7 @@ type Network struct {
 	rand        *rand.Rand
 	hosts       map[string]*Host
 	addrs       map[netip.Addr]*Host
-	defaultPath Path                // the default for new paths
+	defaultPath Path
 	paths       map[[2]string]*path // keyed by source and destination host
 	conns       map[*stream]struct{}
 }
@@ -162,7 +162,7 @@ func (n *Network) Traffic(from, to string) Traffic {
 	return n.path(from, to).traffic
 }
 
-// path returns the state of one direction. The caller holds the lock.
+// path returns the state of the path from one host to another. The caller holds n.mu.
 func (n *Network) path(from, to string) *path {
 	key := [2]string{from, to}
 	p := n.paths[key]

@@ -37,7 +37,6 @@ func must[T any](v T, err error) func(t *testing.T) T {
 	}
 }
 
-// wantError fails the test unless err is target.
 func wantError(t *testing.T, err, target error) {
 	t.Helper()
 	if !errors.Is(err, target) {

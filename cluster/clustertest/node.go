@@ -38,7 +38,7 @@ type nodeProcess struct {
 
 	mu  sync.Mutex
 	now *cluster.Node
-	err error // the reason for the exit
+	err error
 }
 
 // Start starts the node. Like the real program, it restarts automatically if its lease expires.

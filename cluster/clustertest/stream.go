@@ -11,7 +11,7 @@ import (
 
 const (
 	window  = 256 << 10 // limit of unread bytes per direction
-	segment = 64 << 10  // bytes that arrive together
+	segment = 64 << 10  // largest chunk that is delivered at once, in bytes
 )
 
 // stream is a connection between two hosts.
@@ -116,14 +116,13 @@ func (s *stream) release() {
 	}
 }
 
-// reset fails both ends with err.
 func (s *stream) reset(err error) {
 	for _, c := range s.ends {
 		c.fail(err)
 	}
 }
 
-// closeHost closes the end on a dead host. If the kernel is still running, it resets a reachable peer.
+// closeHost closes h's end of the stream. If kernel is true, only the process died, so a reachable peer receives a reset.
 func (s *stream) closeHost(h *Host, kernel bool) {
 	for _, c := range s.ends {
 		if c.host != h || c.closed {
@@ -138,14 +137,13 @@ func (s *stream) closeHost(h *Host, kernel bool) {
 	s.forget()
 }
 
-// forget drops the stream when no end is open.
+// forget removes the stream from the network once both ends are closed.
 func (s *stream) forget() {
 	if s.ends[0].closed && s.ends[1].closed {
 		delete(s.net.conns, s)
 	}
 }
 
-// gone reports whether this end is closed or has failed.
 func (c *conn) gone() bool { return c.closed || c.err != nil }
 
 func (c *conn) fail(err error) {

@@ -153,7 +153,7 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 	return info, nil
 }
 
-// startGeneration starts a new generation of the table.
+// startGeneration applies the Recover command to table at index, and fails if the table rejects it.
 func startGeneration(table *placement.Table, index uint64, begin placement.Recover) error {
 	results, err := table.Apply(index, placement.AppendEntry(nil, &begin), nil)
 	if err == nil && results[0].Outcome != placement.Done {

@@ -13,7 +13,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// nextGeneration returns the generation after last.
 func nextGeneration(last placement.ClusterInfo) placement.Recover {
 	return placement.Recover{Generation: last.Generation + 1, Incarnation: [16]byte{byte(last.Generation) + 100}, At: 1}
 }
@@ -187,7 +186,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 		}); err == nil {
 			t.Error("a generation that is not higher was accepted")
 		}
-		time.Sleep(time.Millisecond)                              // snapshot names contain the time
+		time.Sleep(time.Millisecond)                              // snapshot names contain the time and must differ
 		at, err := Recover(cfg, []string{cfg.ID}, nextGeneration) // repeats the failed attempt
 		if err != nil || at <= last {
 			t.Fatalf("the generation begins at %d after %d, %v", at, last, err)
@@ -198,7 +197,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("it led after %v", took)
+			t.Errorf("the replica led after %v", took)
 		}
 		st := p.table.Stats()
 		if p.table.Generation() != 2 || st.Rows != 500 || st.Leases != 0 {
@@ -206,7 +205,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 		}
 		// A lost voter that returns with its old data cannot win an election.
 		g.up(1)
-		time.Sleep(4 * fastTiming().Election) // time for a disruptive election
+		time.Sleep(4 * fastTiming().Election) // gives the lost voter time to start an election
 		if !p.Leading() || g.peers[1].Leading() {
 			t.Error("a lost voter disturbed the new generation")
 		}

@@ -12,7 +12,7 @@ import (
 
 const rows = 1_000_000
 
-// filled starts the only voter of a cluster with n rooms on a disk.
+// filled starts a single-voter cluster whose table has n rooms.
 func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 	b.Helper()
 	p := startOnlyVoter(b, cfg)
@@ -37,7 +37,7 @@ func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 // BenchmarkSnapshotStall measures how much a snapshot of a million rooms delays proposals of 256 commands.
 func BenchmarkSnapshotStall(b *testing.B) {
 	cfg := testConfig(b.TempDir())
-	cfg.SnapshotBytes = 1 << 40 // only explicit snapshots
+	cfg.SnapshotBytes = 1 << 40 // disables automatic snapshots
 	p, backend := filled(b, cfg, rows)
 	propose := func(first int) time.Duration {
 		entry := placement.AppendEntry(nil)

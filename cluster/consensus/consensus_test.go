@@ -21,7 +21,7 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if flag.Lookup("test.bench").Value.String() == "" {
-		segmentSize = 3 << 19 // opening a log reads every segment in full
+		segmentSize = 3 << 19 // small segments are faster, because opening a log reads each one in full
 	}
 	goleak.VerifyTestMain(m)
 }
@@ -76,7 +76,6 @@ func testConfig(dir string) Config {
 	return Config{Dir: dir, ID: "n1", Timing: OneRegion(), SnapshotBytes: 64 << 20, Log: slog.New(log)}
 }
 
-// until polls until done returns true.
 func until(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
@@ -188,7 +187,7 @@ func TestSnapshotReplacesTheLog(t *testing.T) {
 	p.fill(t, 3000)
 	snapshots := func() bool { return p.counts.snapshots.Load() > 0 }
 	until(t, "a snapshot", snapshots)
-	p.snapshot() // covers the whole log
+	p.snapshot()
 	if first, _ := p.log.FirstIndex(); p.LastIndex()-first > 200 {
 		t.Errorf("the log keeps entries %d to %d after a snapshot, want about 4 KiB", first, p.LastIndex())
 	}

@@ -55,7 +55,7 @@ func (f diskWithFaults) Sync() error {
 	return f.File.Sync()
 }
 
-// onDisks starts three voters on disks with faults.
+// onDisks starts three voters and returns their disks for fault injection.
 func onDisks(t *testing.T, timing func() Timing) (*group, *[3]disk) {
 	disks := new([3]disk)
 	g := newGroup(t, 3, func(i int, cfg *Config) { cfg.Open, cfg.Timing = disks[i].open, timing() })
@@ -84,7 +84,7 @@ func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
 		}
 		next.commit(t, &placement.OpenLease{NodeID: "after"})
 		if _, err := lead.Propose([][]byte{placement.AppendEntry(nil)}); !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknown) {
-			t.Errorf("it failed a proposal with %v", err)
+			t.Errorf("the replica failed a proposal with %v", err)
 		}
 		// The disk recovers and the replica restarts.
 		disks[i].set(func(d *disk) { d.hangs = nil })
@@ -192,7 +192,7 @@ func TestFailedSyncOfALeaderLosesNothing(t *testing.T) {
 			t.Errorf("Run ended with %v", lead.err)
 		}
 		if n := g.leader(lead).table.Stats().Rows; n != 20 {
-			t.Errorf("%d rows of 20", n)
+			t.Errorf("got %d rows, want 20", n)
 		}
 		disks[i].set(func(d *disk) { d.fails = nil })
 		g.up(i)
@@ -241,7 +241,7 @@ func TestFullDiskOfALeader(t *testing.T) {
 		})
 		lead := g.leader()
 		if lead == first {
-			t.Error("it leads with a full disk")
+			t.Error("the replica leads with a full disk")
 		}
 		index := lead.table.Index()
 		if first.table.Index() >= index {
@@ -249,7 +249,7 @@ func TestFullDiskOfALeader(t *testing.T) {
 		}
 		select {
 		case <-first.ended:
-			t.Errorf("it ended with %v", first.err)
+			t.Errorf("the replica ended with %v", first.err)
 		default:
 		}
 		disks[i].set(func(d *disk) { d.full = false })
@@ -360,7 +360,7 @@ func TestFlippedBitBelowARunningReplica(t *testing.T) {
 		g.peers[i] = nil
 		g.resync(i)
 		if n := g.leader().table.Stats().Rows; n != 2000 {
-			t.Errorf("%d rows of 2000", n)
+			t.Errorf("got %d rows, want 2000", n)
 		}
 	})
 }

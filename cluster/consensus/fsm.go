@@ -28,7 +28,6 @@ type fsm struct {
 	err    error         // set before failed is closed
 }
 
-// applyResult is the result of applying one entry.
 type applyResult struct {
 	results []placement.Result
 	err     error
@@ -59,7 +58,8 @@ func (m *fsm) Apply(l *raft.Log) any {
 	return applyResult{results, err}
 }
 
-// ApplyBatch applies the commands among logs. Only a batching FSM lets raft count configuration entries as applied, which it requires for a snapshot.
+// ApplyBatch implements raft.BatchingFSM. Without it, raft would not count configuration entries as applied, which blocks
+// snapshots.
 func (m *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for i, l := range logs {

@@ -76,7 +76,6 @@ func (g *group) down(i int) {
 	g.peers[i] = nil
 }
 
-// addNonvoter adds a non-voter to the cluster and starts it.
 func (g *group) addNonvoter() int {
 	g.t.Helper()
 	i := g.add()
@@ -106,7 +105,6 @@ func (g *group) leader(but ...*peer) *peer {
 	return found
 }
 
-// follower returns a voter that does not lead.
 func (g *group) follower() int {
 	g.t.Helper()
 	lead := g.leader()

@@ -147,7 +147,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// write writes the first n of logs as one batch. The caller holds s.mu.
+// write stores as many entries as fit in one batch and returns their number. The caller holds s.mu.
 func (s *logStore) write(logs []*raft.Log) (n int, err error) {
 	first := logs[0].Index
 	s.buf = beginBatch(s.buf[:0])
@@ -193,7 +193,7 @@ func (s *logStore) flush(first uint64, sizes []int) error {
 	return nil
 }
 
-// createSegment creates a segment. Segment names increase even if entries were truncated and rewritten.
+// createSegment starts a new segment file. Its name sorts after all existing ones, even if the log was truncated.
 func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
@@ -280,7 +280,7 @@ func (s *logStore) removeAll() error {
 	return nil
 }
 
-// removeOldest removes the oldest segment. No ref may point into it.
+// removeOldest deletes the oldest segment file. The caller must first drop its entries from s.refs.
 func (s *logStore) removeOldest() error {
 	seg := s.segments[0]
 	seg.readers.Wait()
@@ -292,7 +292,8 @@ func (s *logStore) removeOldest() error {
 	return osfile.SyncDir(s.dir)
 }
 
-// guardedLog wraps a log store and stops the replica in the cases that raft handles badly.
+// guardedLog wraps a log store. It stops the replica after storage errors that would make raft panic or lose track of its
+// last index.
 type guardedLog struct {
 	raft.LogStore
 	abort        func(error) error

@@ -26,7 +26,7 @@ func (s *logStore) load() error {
 	if err != nil {
 		return fmt.Errorf("list the log: %w", err)
 	}
-	for _, e := range list { // sorted by index, because the names have a fixed width
+	for _, e := range list { // names have a fixed width, so ReadDir returns them in index order
 		digits, found := strings.CutPrefix(e.Name(), segmentPrefix)
 		if !found {
 			continue
@@ -125,7 +125,7 @@ func hasFlippedBit(b []byte) bool {
 		defer func() { b[at] ^= bit }()
 		return isIntact(b)
 	}
-	for i := range 8 * batchSummed { // magic, length and checksum
+	for i := range 8 * batchSummed { // try each bit of the header fields that the checksum does not cover
 		if without(i/8, 1<<(i%8)) {
 			return true
 		}

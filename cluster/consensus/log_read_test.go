@@ -94,8 +94,8 @@ func TestEntryIsReadWhileAnotherIsSynced(t *testing.T) {
 	}
 }
 
-// A crash between the two writes leaves the previous vote in the second block. Later damage to the first block must not
-// revive it.
+// A crash between the two writes of the vote file leaves the old vote in the second block. Later damage to the first block
+// must not restore that vote.
 func TestNewestVoteIsKeptInBothBlocks(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, voteFile)
@@ -124,7 +124,7 @@ func TestNewestVoteIsKeptInBothBlocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if candidate, err := s.Get([]byte("LastVoteCand")); string(candidate) != "b.2" {
-			t.Errorf("it voted for %q, %v, want b.2", candidate, err)
+			t.Errorf("the replica voted for %q, %v, want b.2", candidate, err)
 		}
 		s.close()
 		overwrite(t, path, 9, func(b []byte) { b[0] ^= 1 }, 1)

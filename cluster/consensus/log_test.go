@@ -156,7 +156,6 @@ func onlySegment(t *testing.T, dir string) string {
 	return names[0]
 }
 
-// overwrite changes bytes of a file.
 func overwrite(t *testing.T, path string, at int64, change func(b []byte), n int) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -215,7 +214,7 @@ func TestFlippedBitIsNeverServed(t *testing.T) {
 		at := rng.Int64N(synced)
 		flip := func(b []byte) { b[0] ^= 1 << rng.IntN(8) }
 		overwrite(t, onlySegment(t, dir), at, flip, 1)
-		for i := uint64(1); i <= 60; i++ { // as a running replica would
+		for i := uint64(1); i <= 60; i++ {
 			var l raft.Log
 			switch err := s.GetLog(i, &l); {
 			case err == nil && string(l.Data) != fmt.Sprintf("%d of term 1", i):

@@ -32,7 +32,7 @@ func (s logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	for i, arg := range args {
 		switch arg := arg.(type) {
 		case raft.Server:
-			args[i] = string(arg.ID) // the suffrage field may be stale
+			args[i] = string(arg.ID) // log only the ID, because the server's voter status may be stale
 		case error:
 			err = arg
 		}
@@ -47,7 +47,7 @@ func (s logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// isRoutine reports whether raft logs a line whenever a node joins or stops.
+// isRoutine reports whether a raft log message is expected when a node joins or stops.
 func isRoutine(msg string, err error) bool {
 	switch msg {
 	case "failed to get previous log":

@@ -54,7 +54,7 @@ func (r *Replica) Leader() (id string, ok bool) {
 	return string(leader), leader != ""
 }
 
-// change changes the configuration and waits for the commit. Its error may wrap ErrNotLeader or ErrUnknown.
+// change applies do to the raft configuration and waits for the commit. Its error may wrap ErrNotLeader or ErrUnknown.
 func (r *Replica) change(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
 	err := r.callRaft(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
 	if err != nil {

@@ -31,7 +31,6 @@ func newPipeNetwork() *pipeNetwork {
 	return &pipeNetwork{hosts: map[string]*host{}, of: map[string]*host{}}
 }
 
-// listen registers a replica at addr.
 func (f *pipeNetwork) listen(addr, id string) *host {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -53,7 +53,7 @@ func translateError(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// errRejected marks a failure with a certain outcome, which translateError must not turn into ErrUnknown.
+// errRejected marks a proposal that is known to have failed, so that translateError does not report ErrUnknown.
 var errRejected = errors.New("rejected")
 
 // Lead waits until this replica is the leader and has applied all committed entries. It fails if the replica stops.
@@ -117,7 +117,7 @@ type commitResult struct {
 }
 
 func (r *Replica) propose(ctx context.Context, entries [][]byte) ([]placement.Result, uint64, error) {
-	var out commitResult // safe to read only after success
+	var out commitResult // after an error, callRaft's goroutine may still write to out
 	err := r.callRaft(ctx, func(rf *raft.Raft) (err error) {
 		r.progress.begin()
 		defer r.progress.end()

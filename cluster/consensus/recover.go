@@ -64,17 +64,17 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	table := placement.New()
 	r, err := New(cfg, table)
 	if err != nil {
-		return 0, fmt.Errorf("recover: %w", err)
+		return 0, fmt.Errorf("open replica: %w", err)
 	}
 	defer r.Close()
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // only encodes addresses
 	err = raft.RecoverCluster(r.config(), r.fsm, r.logs, r.stable, r.snaps, trans, configuration(voters))
 	if err := cmp.Or(r.fsm.failure(), err); err != nil {
-		return 0, fmt.Errorf("recover: %w", err)
+		return 0, fmt.Errorf("replay the log: %w", err)
 	}
 	term, last, err := r.Position()
 	if err != nil {
-		return 0, fmt.Errorf("recover: %w", err)
+		return 0, fmt.Errorf("read log position: %w", err)
 	}
 	if now, err := r.stable.GetUint64([]byte("CurrentTerm")); err == nil {
 		term = max(term, now)
@@ -82,11 +82,11 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	index = last + 1
 	first := begin(table.Cluster())
 	if err := startGeneration(table, index, first); err != nil {
-		return 0, fmt.Errorf("recover: %w", err)
+		return 0, fmt.Errorf("start new generation: %w", err)
 	}
 	entry := raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: placement.AppendEntry(nil, &first), AppendedAt: r.cfg.Now()}
 	if err := r.logs.StoreLog(&entry); err != nil {
-		return 0, fmt.Errorf("recover: %w", err)
+		return 0, fmt.Errorf("store recovery entry: %w", err)
 	}
 	return index, nil
 }
@@ -100,7 +100,7 @@ func Wipe(dir string) error {
 	return finishWipe(dir)
 }
 
-// finishWipe wipes dir if it contains the marker file.
+// finishWipe removes the replica's files if wipeFile shows that a wipe has started.
 func finishWipe(dir string) error {
 	_, err := os.Lstat(filepath.Join(dir, wipeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -159,7 +159,7 @@ func SetAside(dir string) error {
 func RestoreAside(dir string) error {
 	err := SetAside(dir)
 	aside := filepath.Join(dir, asideDir)
-	if err == nil { // lets SetAside finish the move after a crash
+	if err == nil { // with the ".new" suffix, SetAside can recover from a crash during the move
 		err = os.Rename(aside, aside+".new")
 	}
 	if err == nil {
@@ -177,7 +177,6 @@ func RestoreAside(dir string) error {
 // DropAside removes the files that SetAside has moved.
 func DropAside(dir string) error { return os.RemoveAll(filepath.Join(dir, asideDir)) }
 
-// move moves a replica's files to another directory.
 func move(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

@@ -156,7 +156,7 @@ func (r *Replica) openStores() (err error) {
 		r.closeStores()
 		return err
 	}
-	r.logs, err = raft.NewLogCache(minAppend, r.log) // enough for followers that are up to date
+	r.logs, err = raft.NewLogCache(minAppend, r.log) // up-to-date followers read only the latest batch
 	return err
 }
 
@@ -171,7 +171,7 @@ func (r *Replica) openSnapshots() error {
 	for _, path := range found {
 		if !strings.HasSuffix(path, ".tmp") {
 			whole++
-		} else if err := os.RemoveAll(path); err != nil { // left by a crash
+		} else if err := os.RemoveAll(path); err != nil { // a crash left this snapshot incomplete
 			return fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
 	}

@@ -56,14 +56,13 @@ func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
 	})
 }
 
-// A replica catches up quickly after a long outage.
 func TestReplicaThatWasAwayCatchesUpAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
 		lead := g.leader()
 		away := g.follower()
 		g.down(away)
-		for i := range 60 { // keeps replication failing
+		for i := range 60 { // each failed replication increases raft's backoff
 			lead.commit(t, &placement.OpenLease{NodeID: strconv.Itoa(i)})
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -73,7 +72,7 @@ func TestReplicaThatWasAwayCatchesUpAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if took := time.Since(begun); took > 8*time.Second { // raft's own backoff reaches 10 s
-			t.Errorf("it took %v", took)
+			t.Errorf("the replica took %v to catch up, want at most 8s", took)
 		}
 	})
 }
@@ -118,7 +117,7 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 		g.up(away)
 		g.waitConverged()
 		if n, err := g.peers[away].snaps.List(); err != nil || len(n) == 0 {
-			t.Errorf("it got no snapshot: %v", err)
+			t.Errorf("the replica got no snapshot: %v", err)
 		}
 		g.down(away)
 		g.up(away)
@@ -185,7 +184,7 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		step(lead.Remove(ctx, d), a, b, c)
 		term := lead.Term()
 		g.net.cut(g.addrs[late], false)
-		time.Sleep(4 * stableTiming().Election) // time for a disruptive election
+		time.Sleep(4 * stableTiming().Election) // gives the removed replica time to start an election
 		if !lead.Leading() || lead.Term() != term {
 			t.Errorf("the leader of term %d is in term %d, leading: %v", term, lead.Term(), lead.Leading())
 		}
@@ -220,7 +219,7 @@ func TestLeaderThatIsRemovedStepsDown(t *testing.T) {
 		next.commit(t, &placement.OpenLease{NodeID: "n"})
 		select {
 		case <-lead.ended:
-			t.Errorf("it ended with %v", lead.err)
+			t.Errorf("the replica ended with %v", lead.err)
 		default:
 		}
 	})

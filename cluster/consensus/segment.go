@@ -61,7 +61,6 @@ type segment struct {
 	readers sync.WaitGroup // keeps the file open during reads
 }
 
-// entryRef is the location of an entry.
 type entryRef struct {
 	seg  *segment
 	at   uint32
@@ -100,7 +99,7 @@ func entrySize(b []byte) int {
 // readEntry decodes one entry into l, which then aliases b.
 func readEntry(b []byte, index uint64, l *raft.Log) error {
 	if entrySize(b) != len(b) || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
-		return fmt.Errorf("log entry %d: %w", index, ErrCorrupt)
+		return fmt.Errorf("decode log entry %d: %w", index, ErrCorrupt)
 	}
 	ext := int(binary.BigEndian.Uint32(b[21:]))
 	*l = raft.Log{Index: index, Term: binary.BigEndian.Uint64(b[4:]), Type: raft.LogType(b[12]), Data: b[entryHead+ext:]}
@@ -130,7 +129,6 @@ func endBatch(dst []byte, first uint64, count int) []byte {
 	return dst
 }
 
-// batch describes a decoded batch.
 type batch struct {
 	first   uint64
 	sizes   []int // size of each entry

@@ -62,16 +62,16 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 const (
-	// minAppend is the number of entries in raft's own batches, which limits them to 16 MiB.
+	// minAppend is the most entries that raft puts in one AppendEntries request. It limits a request to 16 MiB.
 	minAppend = 64
-	// fillAppend is the size in bytes up to which fill adds entries.
+	// fillAppend is the size in bytes up to which transport.fill extends an AppendEntries request.
 	fillAppend = 1 << 20
 	// entryCost is the approximate size of an entry without its data.
 	entryCost = 128
 )
 
-// fill extends a full batch. Raft sends one batch per round trip, so a follower 200 ms away would get only 320 entries per
-// second. Raft continues after the last entry sent.
+// fill adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip, so a follower
+// 200 ms away would otherwise get only 320 entries per second. Raft continues after the last entry sent.
 func (t *transport) fill(args *raft.AppendEntriesRequest) {
 	full := args.Entries
 	if len(full) < minAppend {
@@ -83,7 +83,7 @@ func (t *transport) fill(args *raft.AppendEntriesRequest) {
 	}
 	for next := full[len(full)-1].Index + 1; size < fillAppend; next++ {
 		l := new(raft.Log)
-		if err := t.logs.GetLog(next, l); err != nil { // the end of the log, or an error that raft will see in its next batch
+		if err := t.logs.GetLog(next, l); err != nil { // the log ends here, or raft will hit the same error in its next batch
 			break
 		}
 		args.Entries = append(args.Entries, l)
@@ -125,7 +125,7 @@ func (t *transport) timeoutNow(to string) error {
 
 var errWrongReplica = errors.New("connection is meant for another replica")
 
-// targetTimeout bounds the transfer of the target ID.
+// targetTimeout limits the wait for the replica ID at the start of a connection.
 const targetTimeout = 10 * time.Second
 
 // stream is a raft.StreamLayer. Closing it closes all of its connections.
@@ -228,7 +228,7 @@ func (s *stream) track(conn net.Conn) *streamConn {
 type streamConn struct {
 	net.Conn
 	untrack    func() bool
-	wantTarget string // set on an inbound connection until the first Read has checked it
+	wantTarget string // replica ID that an inbound connection must start with; cleared by the first Read
 }
 
 func (c *streamConn) Read(b []byte) (int, error) {

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A connection for an earlier replica on the same node is rejected.
 func TestConnectionForAnotherReplicaIsClosed(t *testing.T) {
 	f := newPipeNetwork()
 	h := f.listen("here", "n.7")

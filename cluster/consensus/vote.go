@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// errNotFound is returned for an unset key. Raft compares its text.
+// errNotFound is returned for an unset key. Raft matches this exact text, so it must not change.
 var errNotFound = errors.New("not found")
 
 // The vote file stores the current term and this replica's vote. It holds the same record in two blocks:

@@ -63,8 +63,8 @@ type plan struct {
 	steps             []Change
 }
 
-// spreadable returns the largest odd number of voters, up to most, that leaves each region a minority. It returns 1 if there
-// is none.
+// spreadable returns the largest odd number of voters, up to most, for which no region needs to hold a majority. It returns
+// 1 if there is no such number.
 func (p *plan) spreadable(most int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
@@ -142,7 +142,7 @@ func (p *plan) promote(want func(*Peer) bool) bool {
 	return p.change(first, true)
 }
 
-// change records a step for q. It returns false if q is nil.
+// change adds the promotion or demotion of q to the plan. It returns false if q is nil.
 func (p *plan) change(q *Peer, promote bool) bool {
 	if q == nil {
 		return false
@@ -183,7 +183,7 @@ func (p *plan) replaceDead() {
 	}
 }
 
-// grow adds voters up to target, in steps that each end at an odd number.
+// grow promotes replicas until there are target voters. It needs enough candidates to reach the next odd number.
 func (p *plan) grow(target int) {
 	for n := p.voters(); n < target; n = p.voters() {
 		need := 1 + n%2

@@ -22,7 +22,8 @@ const (
 	pauseThreshold  = time.Second // gap between checks that indicates a paused process
 )
 
-// proposeWhenIdle proposes empty entries while this replica is an idle leader of other voters.
+// proposeWhenIdle proposes empty entries on an idle leader, so that the watchdog can detect a hung disk. A sole voter skips
+// them.
 func (r *Replica) proposeWhenIdle(ctx context.Context) {
 	tick := time.NewTicker(idleInterval)
 	defer tick.Stop()

@@ -70,7 +70,7 @@ func New(cfg Config) (_ *Gossip, err error) {
 		meta:        cfg.Meta,
 	}
 	if err := errors.Join(cfg.validate(), g.loadKeys()); err != nil {
-		return nil, fmt.Errorf("gossip: %w", err)
+		return nil, fmt.Errorf("invalid gossip configuration: %w", err)
 	}
 	if g.transport, err = newTransport(&cfg, g.log); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	list, err := memberlist.Create(g.memberlistConfig())
 	if err != nil {
 		g.Close()
-		return fmt.Errorf("gossip: %w", err)
+		return fmt.Errorf("start gossip: %w", err)
 	}
 	g.wg.Go(func() { g.transport.repeat(g.transport.acceptStream) })
 	g.wg.Go(func() { g.transport.repeat(g.transport.readPacket) })
@@ -141,12 +141,12 @@ func (g *Gossip) localMeta() Meta {
 // The incarnation can be set only once, and must be set before Run.
 func (g *Gossip) UpdateMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
-		return fmt.Errorf("gossip: %w", err)
+		return fmt.Errorf("update gossip metadata: %w", err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.meta.Incarnation != [16]byte{} && m.Incarnation != g.meta.Incarnation {
-		return fmt.Errorf("gossip: %w", ErrIncarnation)
+		return fmt.Errorf("update gossip metadata: %w", ErrIncarnation)
 	}
 	g.meta = m
 	select {

@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// namesAndAddrs returns the names and addresses of n nodes.
 func namesAndAddrs(n int) (names, addrs []string) {
 	for i := range n {
 		names = append(names, string(rune('a'+i)))
@@ -194,7 +193,7 @@ func TestIsolatedNodeRetriesAndWarns(t *testing.T) {
 		a := w.start(w.config("a", w.host("a", "10.0.0.1"), "10.0.0.3:7946", "10.0.0.2:7946", "nonsense"))
 		b, third := w.host("b", "10.0.0.3"), w.host("c", "10.0.0.2")
 		third.Kill()
-		time.Sleep(5*time.Minute + 6*time.Second) // ends between two attempts
+		time.Sleep(5*time.Minute + 6*time.Second) // the extra seconds avoid a race with a join attempt
 		if n := len(a.logs.warnings("cannot join any peer")); n < 2 || n > 6 {
 			t.Errorf("%d lines in 5 minutes:\n%s", n, a.logs)
 		}

@@ -144,7 +144,7 @@ func TestALivingNodeRefutesItsDeath(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		nodes, names := w.startNodes(3)
 		for i, lie := range [][]byte{dead("b", "a", 1000), dead("b", "b", 2000)} {
-			time.Sleep(time.Second + time.Millisecond) // between two gossip rounds, so the refutation comes later
+			time.Sleep(time.Second + time.Millisecond) // send between two gossip rounds, so that the node cannot refute at once
 			send(t, w.host(fmt.Sprint("x", i), fmt.Sprint("10.0.9.", i+1)), nodes[0], sealed("north", keyA, lie))
 			time.Sleep(time.Millisecond)
 			nodes[0].until(0, "the forged death", hasState("b", gossip.Dead))
@@ -184,7 +184,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			return c
 		}
 
-		// A peer without the key announces 19 MiB.
+		// A peer without the key claims that its message is 19 MiB long.
 		c := dial()
 		head := binary.BigEndian.AppendUint32(append([]byte{244, 5}, "north\x0a"...), 19<<20)
 		_, _ = c.Write(head)
@@ -249,7 +249,7 @@ func TestStreamsAreBounded(t *testing.T) {
 func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
-		old := func(plain ...byte) []byte { // legacy encryption
+		old := func(plain ...byte) []byte { // builds a packet with memberlist's encryption version 0
 			p := sealed("north", keyA, plain)
 			p[2+len("north")] = 0
 			return p
@@ -259,7 +259,7 @@ func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 		padded := sealedStream("north", keyA, make([]byte, 40))
 		padded[2+len("north")+5] = 0
 		for _, b := range [][]byte{sealedStream("north", keyA, nil), padded} {
-			for _, step := range []int{len(b), 1} { // at once, and byte for byte
+			for _, step := range []int{len(b), 1} { // send the stream in one write, then one byte at a time
 				c, err := x.Dial(t.Context(), a.Addr().String())
 				if err != nil {
 					t.Fatal(err)

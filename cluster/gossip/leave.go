@@ -12,7 +12,7 @@ import (
 const (
 	announceTimeout = time.Second
 	leaveTimeout    = 5 * time.Second
-	// reliablePeers is the number of peers that get the announcement over TCP. The others get a packet.
+	// reliablePeers is the number of peers that receive a leave announcement over TCP. The others receive it over UDP.
 	reliablePeers = 16
 )
 

@@ -14,7 +14,7 @@ import (
 // State is the status of a member.
 type State string
 
-// A suspect stays Live until memberlist declares it dead.
+// The states of a member. A member that misses probes stays Live until memberlist declares it dead.
 const (
 	Live State = "live"
 	Left State = "left"
@@ -57,7 +57,8 @@ func (g *Gossip) livePeers() []Member {
 	return slices.DeleteFunc(g.Members(), func(m Member) bool { return m.Name == g.cfg.Name || m.State != Live })
 }
 
-// memberTable mirrors memberlist's events, because the nodes that memberlist returns change while they are read.
+// memberTable is a copy of the member list, built from memberlist's events. Reading memberlist's own nodes would be a data
+// race.
 type memberTable struct {
 	mu     sync.Mutex
 	byName map[string]Member
@@ -75,7 +76,6 @@ func (t *memberTable) markLive(m Member) {
 	t.byName[m.Name] = m
 }
 
-// update modifies a member if it exists.
 func (t *memberTable) update(name string, modify func(*Member)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

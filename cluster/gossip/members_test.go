@@ -20,11 +20,11 @@ func TestLeaveAnnouncementCountsInAnyOrder(t *testing.T) {
 
 	table.markLive(Member{Name: "a"})
 	table.markLeaving("a")
-	table.markLive(Member{Name: "a"}) // a delayed update
+	table.markLive(Member{Name: "a"}) // a delayed update must not cancel the leave announcement
 	table.markGone("a")
 	expect(Left)
 
-	table.markLive(Member{Name: "a"}) // a restart
+	table.markLive(Member{Name: "a"}) // the node restarts
 	table.markGone("a")
 	expect(Dead)
 	table.markLeaving("a")

@@ -65,7 +65,6 @@ func (k *keys) set(primary []byte, more ...[]byte) {
 	k.changed = make(chan struct{})
 }
 
-// node is a running Gossip.
 type node struct {
 	*gossip.Gossip
 	cfg  gossip.Config
@@ -78,7 +77,6 @@ type node struct {
 
 func (w *testNet) host(name, ip string) *clustertest.Host { return w.net.Host(name, ip) }
 
-// config returns the configuration of a node in the red cluster.
 func (w *testNet) config(name string, host *clustertest.Host, seeds ...string) gossip.Config {
 	ring, bind := newKeys(keyA), ""
 	if host != nil {

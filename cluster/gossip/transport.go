@@ -252,7 +252,7 @@ func unsafePacket(packet, label []byte) bool {
 	return labeled && (len(ciphertext) < minCiphertext || ciphertext[0] != encryptionVersion)
 }
 
-// check inspects the next bytes of the stream.
+// check returns an error if b makes the stream too long or could make memberlist panic.
 func (s *stream) check(b []byte) error {
 	if s.received += len(b); s.received > maxStream {
 		return errLongStream

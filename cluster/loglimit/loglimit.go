@@ -13,7 +13,7 @@ import (
 // Interval is the usual time between two lines of one kind.
 const Interval = 10 * time.Second
 
-// maxKinds bounds memory if a peer can influence the kinds.
+// maxKinds limits the number of tracked message kinds, because peers can influence them.
 const maxKinds = 256
 
 // Logger is a rate-limited logger. It is safe for concurrent use.
@@ -35,10 +35,10 @@ func New(log *slog.Logger, interval time.Duration) *Logger {
 	return &Logger{log: log, interval: interval, kinds: make(map[string]history)}
 }
 
-// Warn logs a warning whose kind is its message.
+// Warn logs a warning, at most once per interval for each msg.
 func (l *Logger) Warn(msg string, args ...any) { l.Log(slog.LevelWarn, msg, msg, args...) }
 
-// Error logs an error whose kind is its message.
+// Error logs an error, at most once per interval for each msg.
 func (l *Logger) Error(msg string, args ...any) { l.Log(slog.LevelError, msg, msg, args...) }
 
 // Log writes a line unless one of the same kind was written recently. The attribute "suppressed" counts the lines skipped before it.

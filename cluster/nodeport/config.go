@@ -44,7 +44,7 @@ type Claims struct {
 type Peer struct {
 	Claims
 	KeyHash [32]byte    // hash of the peer's TLS public key
-	Secret  trust.KeyID // the secret that the peer has proved, or empty
+	Secret  trust.KeyID // ID of the secret that the peer authenticated with, if any
 	Kind    Kind
 	Inbound bool // the peer dialed this node
 	Remote  net.Addr
@@ -65,7 +65,7 @@ type Config struct {
 	Claims func() Claims
 	// Authorize returns an error if a peer must be rejected. It runs at both ends of every connection, and again in Reauthorize.
 	Authorize func(Peer) error
-	// Serve has the handlers of the kinds that have no Port.Listener.
+	// Serve maps connection kinds to their handlers. Other kinds are accepted through Port.Listener.
 	Serve map[Kind]Handler
 	Log   *slog.Logger
 }

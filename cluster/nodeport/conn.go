@@ -14,7 +14,7 @@ type Conn struct {
 	raw      net.Conn
 	port     *Port
 	peer     Peer
-	evicted  atomic.Bool // closed to make room for a newer connection
+	evicted  atomic.Bool // closed because too many connections were pending
 }
 
 // NetConn returns the TLS connection.
@@ -48,7 +48,7 @@ type handshakeGuard struct {
 // NetConn returns the connection that the guard reads from.
 func (g *handshakeGuard) NetConn() net.Conn { return g.Conn }
 
-// finish lifts the limit. It also switches a link to non-blocking writes.
+// finish removes the size limit after the handshake. It also switches a link to non-blocking writes.
 func (g *handshakeGuard) finish(kind Kind) {
 	g.finished = true
 	if kind == Link {
@@ -61,7 +61,7 @@ func (g *handshakeGuard) Read(b []byte) (int, error) {
 	if g.finished {
 		return n, err
 	}
-	for i, want := range [2]byte{0x16, 0x03} { // a handshake record of any TLS version
+	for i, want := range [2]byte{0x16, 0x03} { // every TLS handshake record starts with these bytes
 		if at := i - g.read; g.inbound && at >= 0 && at < n && b[at] != want {
 			return 0, errNotTLS
 		}

@@ -52,7 +52,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	return h, err
 }
 
-// session is the result of a TLS handshake.
+// session holds the values from a TLS handshake that are needed to authenticate the peer.
 type session struct {
 	peerKey [32]byte
 	// The challenges are exported from the TLS session, so a relayed proof is invalid. They differ, so a reflected proof is invalid too.

@@ -16,7 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// clientTLS performs the TLS handshake of a client.
 func clientTLS(t testing.TB, raw net.Conn, conf *tls.Config) *tls.Conn {
 	t.Helper()
 	t.Cleanup(func() { _ = raw.Close() })
@@ -64,7 +63,7 @@ func TestNonTLSConnectionsUseLittleMemory(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	// The total includes both ends, with their goroutines and TLS state.
 	if each := (after.TotalAlloc - before.TotalAlloc) / rounds; each > 16<<10 {
-		t.Errorf("each takes %d bytes, more than one record of TLS", each)
+		t.Errorf("each connection allocated %d bytes, want at most 16 KiB", each)
 	}
 }
 
@@ -76,7 +75,7 @@ func TestALongHandshakeIsClosed(t *testing.T) {
 	for {
 		record := make([]byte, 5+16384)
 		copy(record, []byte{0x16, 3, 1, 0x40, 0x00})
-		if first { // a client hello of 60,000 bytes
+		if first { // declare a ClientHello of 60,000 bytes
 			copy(record[5:], []byte{1, 0, 0xea, 0x60})
 		}
 		first = false
@@ -154,7 +153,7 @@ func TestJoinConnectionsExpire(t *testing.T) {
 	})
 }
 
-// The flood comes from the node's own address.
+// A node can connect even during a connection flood from its own IP address.
 func TestNodeConnectsDuringAFlood(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
 	var log logBuffer
@@ -176,7 +175,7 @@ func TestNodeConnectsDuringAFlood(t *testing.T) {
 					_ = open[0].Close()
 					open = open[1:]
 				}
-				select { // a few thousand connections per second
+				select { // limit the flood to a few thousand connections per second
 				case <-ctx.Done():
 				case <-time.After(500 * time.Microsecond):
 				}
@@ -237,7 +236,7 @@ func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 		if !open(first) || b.Counters().Pending != nodeport.MaxPendingPerAddr+1 || b.Counters().Rejected[nodeport.Evicted] != 14 {
 			t.Errorf("after the crowd: open %v, %+v", open(first), b.Counters())
 		}
-		for i := range nodeport.MaxPending - nodeport.MaxPendingPerAddr { // one more than the total limit
+		for i := range nodeport.MaxPending - nodeport.MaxPendingPerAddr { // these dials exceed MaxPending by one
 			dial(n.Host(fmt.Sprint("late", i), fmt.Sprint("10.0.2.", i+1)))
 		}
 		if !open(first) || b.Counters().Pending != nodeport.MaxPending || b.Counters().Rejected[nodeport.Evicted] != 15 {

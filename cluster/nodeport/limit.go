@@ -49,7 +49,8 @@ func (s *pendingSet) len() int {
 	return len(s.conns)
 }
 
-// sourceOf returns an IPv4 address, or the /64 of an IPv6 address. All other addresses share the zero prefix.
+// sourceOf returns the prefix that a connection counts against: its IPv4 address or its IPv6 /64. Non-IP addresses share the
+// zero prefix.
 func sourceOf(a net.Addr) netip.Prefix {
 	addr, _ := netip.ParseAddrPort(a.String())
 	ip := addr.Addr().Unmap()

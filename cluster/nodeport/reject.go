@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// Reason is the cause for which the port closed an accepted connection.
+// Reason describes why the port rejected an inbound connection.
 type Reason string
 
 // The reasons appear in the log and as metric labels.
@@ -27,7 +27,6 @@ const (
 
 var reasons = []Reason{NotTLS, Stalled, TooLarge, BadHandshake, Unauthorized, UnknownKind, Evicted, TooMany, BacklogFull, Panicked, Expired}
 
-// rejection is an error with a Reason.
 type rejection struct {
 	reason Reason
 	error

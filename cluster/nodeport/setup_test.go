@@ -94,7 +94,6 @@ func waitRejected(t testing.TB, p *nodeport.Port, r nodeport.Reason, n uint64) {
 	until(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
 }
 
-// until polls a condition, such as the value of a counter.
 func until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
@@ -104,7 +103,6 @@ func until(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// logBuffer is a log in memory.
 type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer

@@ -148,8 +148,8 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 	}
 }
 
-// requestBody decides between ErrNotSent and ErrUnknown. A handler runs only after the body has ended, even an empty one.
-// So a request that is withdrawn before its first Read never reaches a handler.
+// requestBody tracks whether sending has started, which distinguishes ErrNotSent from ErrUnknown. A handler runs only after
+// it has received the end of the body, so an unread body never reaches a handler.
 type requestBody struct {
 	data    io.Reader
 	claimed atomic.Bool // set by the first Read or by withdraw
@@ -208,7 +208,6 @@ func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Pee
 	return Handler{name: m.Name, join: m.Join, run: run}
 }
 
-// ServeHTTP serves one call.
 func (c *serverConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusOK
 	body, err := c.handle(r)

@@ -246,7 +246,7 @@ func TestQueuedCallIsNotSent(t *testing.T) {
 		queued := f.start(t.Context(), echo, nil)
 		f.lastConn.Load().Close()
 		expect(t, <-running, ErrUnknown)
-		expect(t, <-queued) // retried on a new connection
+		expect(t, <-queued) // the client retries the unsent call on a new connection
 		f.expectCount("handlers", &f.hanging, 0)
 	})
 }

@@ -38,7 +38,8 @@ var (
 	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
 )
 
-// implied lists the plain errors that a code matches. An interrupted handler may have done part of its work.
+// implied maps a code to the sentinel errors that errors.Is matches. An interrupted handler may have done part of its work,
+// so it implies ErrUnknown.
 var implied = map[Code][]error{
 	"not-sent": {ErrNotSent},
 	"unknown":  {ErrUnknown},

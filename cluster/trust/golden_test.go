@@ -29,7 +29,6 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// fixedSecret is a secret that is the same in every run.
 func fixedSecret(n byte) Secret {
 	var s Secret
 	for i := range s.bytes {
@@ -38,7 +37,7 @@ func fixedSecret(n byte) Secret {
 	return s
 }
 
-// fixedKeys has the given secrets, the first of them primary.
+// fixedKeys returns in-memory keys whose primary secret is the first one given.
 func fixedKeys(name string, secrets ...Secret) *Keys {
 	return makeKeys("", &ring{name: name, secrets: secrets})
 }

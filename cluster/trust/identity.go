@@ -42,7 +42,7 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 		return nil, err
 	}
 	if block, _ := pem.Decode(text); block != nil {
-		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // the error might quote the key
+		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // drop the error, because it might quote the key
 		if key, ok := parsed.(ed25519.PrivateKey); ok {
 			return key, nil
 		}

@@ -36,7 +36,7 @@ func Generate(name string) ([]byte, error) {
 	return newRing(name).text(), nil
 }
 
-// CheckName validates a cluster name.
+// CheckName returns an error unless name consists of 1 to MaxName letters, digits, '-', '_' or '.'.
 func CheckName(name string) error {
 	if name == "" || len(name) > MaxName {
 		return fmt.Errorf("cluster name must have 1 to %d characters, got %d", MaxName, len(name))

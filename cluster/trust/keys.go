@@ -57,7 +57,7 @@ func loadRing(path string) (*ring, error) {
 	}
 	r, err := parseRing(text)
 	if err != nil {
-		return nil, fmt.Errorf("key file %s: %w", path, err)
+		return nil, fmt.Errorf("invalid key file %s: %w", path, err)
 	}
 	return r, nil
 }
