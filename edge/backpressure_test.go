@@ -46,7 +46,7 @@ func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 	})
 }
 
-// Closing a session also ends a reader that waits for the backend.
+// Closing a session unblocks its reader, even if the reader is waiting for the backend.
 func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -75,7 +75,7 @@ func TestSlowBackendKeepsItsClients(t *testing.T) {
 			p.send("x")
 		}
 		b.take()
-		for range all { // one message every few seconds
+		for range all {
 			time.Sleep(5 * time.Second)
 			b.admitOne()
 		}
@@ -94,7 +94,6 @@ func TestSlowBackendKeepsItsClients(t *testing.T) {
 	})
 }
 
-// admitOne admits one waiting message.
 func (f *fakeTunnel) admitOne() {
 	f.mu.Lock()
 	f.allowance = 1
@@ -139,7 +138,8 @@ func TestClientThatLeavesWakesNoOther(t *testing.T) {
 	})
 }
 
-// A peer stops reading while a backend keeps sending. The owner node cuts the flow, and the peer later reopens its sessions.
+// A peer stops reading while a backend keeps sending. The owner node closes the flow, and the peer later reopens its
+// sessions.
 func TestFlowToAStalledNodeIsCutAndReopened(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
@@ -175,7 +175,7 @@ func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
 		b.take()
 		full := make(chan struct{})
 		b.block(full, 0)
-		for range 18 { // more than a window
+		for range 18 { // 18 messages exceed the flow-control window
 			ann.send(strings.Repeat("x", 64<<10))
 		}
 		ann.leave()

@@ -52,7 +52,8 @@ func TestRandomFaultsLeaveNoState(t *testing.T) {
 	}
 }
 
-// app keeps legacy and native backends apart, so that a room stays with its kind.
+// app returns the secret of backend i. Legacy and native backends use separate apps, so rooms never move between the two
+// kinds.
 func (s *chaosRun) app(i int) string {
 	return fmt.Sprintf("the secret of %s backends", s.kinds[i%len(s.kinds)])
 }
@@ -92,7 +93,7 @@ func (s *chaosRun) event() {
 		s.cuts--
 		s.c.cut(a, b, false)
 		s.logf("healed %d %d", a, b)
-	case n < 9: // the lag stays shorter than a node lease
+	case n < 9: // delay one node's table for less than the lease duration
 		p := s.w[s.rng.IntN(3)].placer
 		p.hold(true)
 		s.join()
@@ -106,7 +107,6 @@ func (s *chaosRun) event() {
 	}
 }
 
-// runEvents runs up to n random events.
 func (s *chaosRun) runEvents(n int) {
 	for range s.rng.IntN(n) {
 		if s.left--; s.left < 0 || s.cuts > 0 && time.Now().After(s.healBy) {
@@ -187,7 +187,7 @@ func (s *chaosRun) healAndCheck() {
 	all := strings.Join(s.frames, "|")
 	for i, p := range s.players {
 		if n := strings.Count(all, fmt.Sprintf("%q", fmt.Sprint("last words of ", i))); n != 1 && !p.closed.Load() {
-			s.t.Errorf("the last words of %s in room %s arrived %d times", p.user, p.room, n)
+			s.t.Errorf("the last message of %s in room %s arrived %d times", p.user, p.room, n)
 		}
 		p.leave()
 	}

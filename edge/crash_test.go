@@ -110,7 +110,7 @@ func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 	})
 }
 
-// A backend that keeps rooms only in memory loses them in a restart. This one then crashes on every room.
+// A backend without persistence loses its rooms in a restart, and then crashes on each room that the node asks it to load.
 func TestBackendWithoutItsRoomsCrashesThreeTimesAtMost(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")

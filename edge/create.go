@@ -101,7 +101,7 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.Ro
 	return 0, failure
 }
 
-// completeCreate sends a new room to its backend and makes the pending row firm. On failure it removes the row.
+// completeCreate sends a new room to its backend and then confirms the room's pending row. On failure it removes the row.
 func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
 	backend, err := r.creator(placed.Backend), errNoTunnel
 	if backend != nil {

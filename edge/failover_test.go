@@ -140,7 +140,7 @@ func TestFlappingTunnelMovesNothing(t *testing.T) {
 			time.Sleep(1500 * time.Millisecond)
 			b = w.backend(tunnel.Legacy, secret, "s1")
 			want(t, "backend", b.take(), "confirm; open 7 ann")
-			awaitLoad() // a backend that ends during a load counts as crashed
+			awaitLoad() // a disconnect during the load would count as a crash
 		}
 		time.Sleep(10 * time.Second)
 		want(t, "the other backend", other.take(), "")
@@ -218,7 +218,7 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 // A create waits while the only backend restarts, because old SDKs do not retry it.
 func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
-		for _, away := range []time.Duration{0, 500 * time.Millisecond, 4 * time.Second} { // within the grace, and after
+		for _, away := range []time.Duration{0, 500 * time.Millisecond, 4 * time.Second} { // only the last delay exceeds the grace period
 			withNode(t, nil, func(w *testNode) {
 				b := w.backend(kind, secret, "s1")
 				w.breakTunnel(b)
@@ -288,7 +288,7 @@ func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	})
 }
 
-// Any number of frames for an empty tentative room cause only one proposal.
+// A backend sends many frames for an unconfirmed room without sessions. The node proposes to confirm the row only once.
 func TestRowIsMadeFirmOnce(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")

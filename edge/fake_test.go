@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The tests expect these timeouts, limits and metric labels from packages owner and bridge.
+// These constants mirror unexported timeouts, limits and metric labels of packages owner and bridge.
 const (
 	loadTimeout        = time.Second
 	confirmDelay       = 10 * time.Second
@@ -81,7 +81,8 @@ func (f *fakeTunnel) note(format string, args ...any) {
 	}
 }
 
-// block makes Admit return full. A nonzero only limits that to one room. A nil channel unblocks the tunnel.
+// block makes senders wait until full is closed. If only is nonzero, it blocks just that room. A nil channel unblocks the
+// tunnel.
 func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
 	f.full, f.only = full, only
@@ -329,7 +330,6 @@ func (w *testNode) breakTunnel(tun *fakeTunnel) {
 	synctest.Wait()
 }
 
-// player is a client that has joined.
 type player struct {
 	*fakeOut
 	session client.Session
@@ -387,7 +387,7 @@ func (p *player) leave() {
 	synctest.Wait()
 }
 
-// awaitLoad waits until all users of a room are announced to a legacy backend that sends nothing.
+// awaitLoad sleeps until the node stops waiting for a silent legacy backend to load its rooms.
 func awaitLoad() {
 	time.Sleep(loadTimeout)
 	synctest.Wait()

@@ -163,7 +163,7 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 			}
 		}
 		edge.r.env.Go(func(context.Context) {
-			defer ann.session.Leave() // like a real client's reader
+			defer ann.session.Leave() // a real client's reader also defers Leave
 			_ = ann.session.Down([]byte("hello"))
 		})
 		time.Sleep(20 * time.Second)
@@ -216,7 +216,7 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 	})
 }
 
-// A panic while announcing users after a load affects only their room.
+// A panic while subscribing the users of a newly loaded room affects only that room.
 func TestPanicAfterARoomWasLoadedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Legacy, secret, "s1")

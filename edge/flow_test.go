@@ -34,7 +34,7 @@ func (c counted) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// nearAndFar is a Near and a Far with a flow over TLS between them. The hooks may be nil.
+// nearAndFar connects a tunnel.Near to a tunnel.Far through a flow over TLS. The hooks may be nil.
 type nearAndFar struct {
 	near, far atomic.Pointer[carriedEnd]
 	flow      *link.Flow
@@ -51,7 +51,7 @@ type nearAndFar struct {
 	conns []net.Conn
 }
 
-// carriedEnd adapts either end to link.Receiver.
+// carriedEnd adapts a tunnel.Near or a tunnel.Far to link.Receiver.
 type carriedEnd struct {
 	near    *tunnel.Near
 	far     *tunnel.Far
@@ -81,7 +81,7 @@ func (e *carriedEnd) Resumed() {}
 
 func (e *carriedEnd) Ended(err error) { e.ended <- err }
 
-// late forwards to the near end, which is created after its flow.
+// late is a link.Receiver that looks up the tunnel.Near on each call, because the flow must be opened first.
 type late struct{ r *nearAndFar }
 
 func (l late) Receive(batch []byte) error { return l.r.near.Load().Receive(batch) }
@@ -120,7 +120,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	if err != nil {
 		t.Fatal(err)
 	}
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
 	server := &tls.Config{Certificates: https.TLS.Certificates, MinVersion: tls.VersionTLS13}
 	client := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}
@@ -338,7 +338,7 @@ func TestFramesOnTheLinkDoNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkFlow sends messages of 64 bytes in batches, as sessions under load do, through Near, link, TLS and Far.
+// BenchmarkFlow measures the throughput of batched messages through Near, link, TLS and Far.
 func BenchmarkFlow(b *testing.B) {
 	for _, size := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {

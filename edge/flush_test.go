@@ -125,7 +125,7 @@ func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 		ann := w[1].joinSDK(secret, 7, "ann")
 		ann.take()
 		ann.flush = func() { ann.note("written") }
-		c.cut(1, 0, true) // so that the client's node reads the message and the end of the flow together
+		c.cut(1, 0, true) // after the reconnect, the message and the flow's end arrive in one read
 		synctest.Wait()
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
 		w[0].r.bridge.Inbound()[0].Cut()

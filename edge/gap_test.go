@@ -88,7 +88,7 @@ func TestGapsOfABackendReachItsClients(t *testing.T) {
 	})
 }
 
-// A legacy backend acknowledges nothing. It gets SUBSCRIBE for its users again, and then sends them the whole room.
+// A legacy backend resends the room's state after each SUBSCRIBE, so its clients can stay connected despite lost messages.
 func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Legacy, secret, "s1")
@@ -128,7 +128,8 @@ func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 	})
 }
 
-// The flow is older than the backend's tunnel. The backend reports no gap, because this tunnel has lost nothing.
+// The flow breaks after the backend has reconnected. The new tunnel has lost nothing, so the node must report the gap
+// itself.
 func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
@@ -142,7 +143,7 @@ func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
 	})
 }
 
-// The owner has paused the client, because its backend is slow.
+// A client that is paused by backpressure still receives messages, so it must be notified of a gap too.
 func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
@@ -164,7 +165,7 @@ func (w *testNode) loseMessage(b *fakeTunnel) {
 	time.Sleep(5 * time.Second)
 }
 
-// A session that misses a message on a working tunnel would stay silent, so it is closed.
+// A backend reports a missing message on a healthy tunnel. The node closes the session, which would otherwise hang.
 func TestSessionWithAMissingMessageIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -295,7 +296,7 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 			t.Errorf("the client received %d bytes: %q", len(received), strings.ReplaceAll(received, "\x00", ""))
 		}
 		if n := owner.r.env.Stats.FlowsCut.Load(); n > 0 {
-			t.Errorf("%d flows were given up", n)
+			t.Errorf("%d flows were cut", n)
 		}
 		ann.leave()
 	})

@@ -22,7 +22,8 @@ func TestRoomsMoveIfTheirBackendDiedWhileNoNodeLed(t *testing.T) {
 	})
 }
 
-// The table has the registration, but the node has refused the tunnel. The backend does not try again.
+// A registration commits, but its reply is lost and the node closes the tunnel. The table entry must expire if the backend
+// never retries.
 func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.breakTunnel(w.backend(tunnel.Native, secret, "known"))

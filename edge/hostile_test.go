@@ -62,7 +62,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 	})
 }
 
-// Only the room's own backend can make a tentative row firm.
+// Only the backend that a room is assigned to can confirm the room's tentative row.
 func TestOnlyItsOwnBackendConfirmsARoom(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		withNode(t, nil, func(w *testNode) {
@@ -83,7 +83,7 @@ func TestOnlyItsOwnBackendConfirmsARoom(t *testing.T) {
 	}
 }
 
-// Releasing a foreign room gets NOT_OWNER and causes no proposal.
+// A backend that releases another backend's room receives NOT_OWNER, and the node proposes no table change.
 func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -96,11 +96,11 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 		const many = 100
 		w.fromBackend(other, func(s tunnel.Sink) {
 			for i := range many {
-				s.RoomReleased(wire.RoomID(1000+i), row.Epoch) // an unknown room
-				s.RoomReleased(7, row.Epoch)                   // another backend's room
+				s.RoomReleased(wire.RoomID(1000+i), row.Epoch) // the room does not exist
+				s.RoomReleased(7, row.Epoch)                   // the room belongs to another backend
 			}
 		})
-		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // a wrong epoch
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // the epoch is wrong
 		if n := strings.Count(other.take(), "not-owner"); n != 2*many {
 			t.Errorf("the backend received NOT_OWNER %d times, want %d", n, 2*many)
 		}
@@ -131,7 +131,7 @@ func TestNamesAreQuotedInTheLog(t *testing.T) {
 				time.Sleep(10 * time.Second)
 			})
 			lines := strings.Split(strings.TrimSuffix(log.String(), "\n"), "\n")
-			if len(lines) != 3 { // attached, detached, gone
+			if len(lines) != 3 { // the node logs when the backend attaches, detaches and is gone
 				t.Errorf("%d lines in the log: %q", len(lines), lines)
 			}
 			for _, line := range lines {
@@ -178,7 +178,7 @@ func TestRepeatedFailuresAreLoggedOnce(t *testing.T) {
 		if n := r.refusals(refusedTable); n != tries {
 			t.Errorf("%d refusals were counted, want %d", n, tries)
 		}
-		if n := strings.Count(log.String(), "\n"); n > 3 { // registering, refused, placing
+		if n := strings.Count(log.String(), "\n"); n > 3 { // allow one line each for the failed registration, the refused tunnel and the failed placement
 			t.Errorf("%d lines in the log:\n%s", n, &log)
 		}
 		cancel()

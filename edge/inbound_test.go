@@ -270,7 +270,8 @@ func TestClientWithALongBacklogIsPaused(t *testing.T) {
 	})
 }
 
-// A node ends its flow, and then the backend attaches to another node. Only the former owner still has the remote session.
+// A peer ends its flow, and then the backend attaches to another node. Only the former owner node knows the session, so it
+// must report the leave.
 func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)

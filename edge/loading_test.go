@@ -22,7 +22,6 @@ type builderBackend struct {
 	dead   chan struct{}
 }
 
-// attachBuilderBackend attaches a backend that imitates Hathora's builder.
 func (w *testNode) attachBuilderBackend(name string) *builderBackend {
 	g := &builderBackend{
 		fakeTunnel: newFakeTunnel(tunnel.Legacy), events: make(chan string, 1000), rooms: make(map[string]map[string]bool),
@@ -80,7 +79,6 @@ func (g *builderBackend) send(room, user, msg string) {
 	}
 }
 
-// kill ends the process.
 func (g *builderBackend) kill(w *testNode) {
 	close(g.dead)
 	w.breakTunnel(g.fakeTunnel)

@@ -68,14 +68,15 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 	})
 }
 
-// A node reads nothing for a while, and backends send to its clients. The waiting messages count as memory of the backends' app.
+// A peer stops reading while backends send to its clients. The queued messages count against the memory budget of the
+// backends' app.
 func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const backends, budget = 8, 32 << 20
 		w[0].r.env.Memory = pipe.NewBudget(budget)
 		var all []*player
 		for i := range backends {
-			app := secret + strings.Repeat("x", i/4) // two apps
+			app := secret + strings.Repeat("x", i/4) // splits the backends between two apps
 			b := w[0].backend(tunnel.Legacy, app, "s"+string(rune('0'+i)))
 			w[1].placer.next = w[1].r.env.Table.AllBackends()[i].ID
 			p := w[1].join(app, wire.RoomID(100+i), "ann")

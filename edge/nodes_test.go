@@ -21,7 +21,7 @@ type testCluster struct {
 	done   []chan error
 
 	mu      sync.Mutex
-	stopped map[int]bool    // stopped nodes
+	stopped map[int]bool
 	down    map[[2]int]bool // blocked pairs of dialer and listener
 	conns   map[[2]int][]net.Conn
 }
@@ -64,7 +64,6 @@ func (c *testCluster) run(i int) {
 	go func() { done <- c.list[i].r.Run(ctx) }()
 }
 
-// stop ends a Router and waits for it.
 func (c *testCluster) stop(i int) {
 	c.mu.Lock()
 	over := c.stopped[i]

@@ -20,8 +20,8 @@ type fakeLog struct {
 	placers []*fakePlacer
 }
 
-// fakePlacer commits commands immediately to real tables. It places rooms on the backend next, or else on the one with the
-// lowest ID.
+// fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless the next
+// field is set.
 type fakePlacer struct {
 	t     *testing.T
 	table *placement.Table
@@ -51,7 +51,6 @@ func newFakePlacer(t *testing.T) *fakePlacer {
 	return p
 }
 
-// addNode adds a node to the cluster of p.
 func (p *fakePlacer) addNode() *fakePlacer {
 	p.log.mu.Lock()
 	n := len(p.log.placers) + 1
@@ -118,7 +117,7 @@ func (p *fakePlacer) errOf(r placement.Result) error {
 func (p *fakePlacer) Table() *placement.Table { return p.table }
 func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
-// choose returns the backend next, or else the first backend other than avoid.
+// choose returns p.next if it is set, or else the first backend other than avoid.
 func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
 	list := p.table.Backends(app)
 	p.mu.Lock()
@@ -168,7 +167,7 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 		c = &placement.Move{App: q.App, Room: q.Room, Expect: row.Epoch, To: to}
 	}
 	if err := p.errOf(p.apply(c)); errors.Is(err, placement.ErrStale) {
-		return p.Place(ctx, q) // another node was faster
+		return p.Place(ctx, q) // another node placed the room first
 	} else if err != nil {
 		return placement.Row{}, err
 	}

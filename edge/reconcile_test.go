@@ -103,7 +103,8 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 	})
 }
 
-// A user joins with two tabs at another node during a grace, and leaves during the next one. The backend gets UNSUBSCRIBE.
+// A user opens two sessions on a peer while the backend is disconnected, and leaves during its next disconnect. The backend
+// must receive UNSUBSCRIBE.
 func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")
@@ -125,7 +126,7 @@ func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 	})
 }
 
-// A panic while a room is placed refuses the joins that wait for it, and affects nothing else.
+// A panic during placement fails only the joins that wait for that room.
 func TestPanicWhileARoomIsPlacedRefusesItsClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.backend(tunnel.Legacy, secret, "s1")
@@ -216,7 +217,7 @@ func TestRoomsWithoutABackendAreLogged(t *testing.T) {
 	})
 	for _, want := range []string{
 		"backend is gone, its rooms move", "backend is gone, its rooms wait because the app has no other backend",
-		"disconnecting clients: no backend was reachable", // five rooms, one line
+		"disconnecting clients: no backend was reachable", // logged only once for all five rooms
 	} {
 		if n := strings.Count(log.String(), want); n != 1 {
 			t.Errorf("the log contains %q %d times, want once: %s", want, n, &log)

@@ -28,7 +28,7 @@ func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		if !b.downlinks[7].Load() {
-			t.Error("the line is left")
+			t.Error("the downlink is still open")
 		}
 	})
 }

@@ -160,7 +160,7 @@ func TestNativeBackendsGetPermanentCloseCodes(t *testing.T) {
 	told := func(err error) wire.Code {
 		var code *tunnel.CodeError
 		if !errors.As(err, &code) {
-			t.Fatalf("no code but %v", err)
+			t.Fatalf("got %v, want a close code", err)
 		}
 		return code.Code
 	}
@@ -252,7 +252,7 @@ func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
 	attach("three", "a")
 	eventually(t, "the address's fourth to be refused", func() bool { return r.refusals(refusedShare) == 2 })
 	leaving.Close()
-	eventually(t, "room again", func() bool { attach("three", "a"); return backends("three") == 1 })
+	eventually(t, "a free tunnel slot", func() bool { attach("three", "a"); return backends("three") == 1 })
 }
 
 // The node refuses registrations above an app's rate limit. Other apps are unaffected.
@@ -299,7 +299,7 @@ func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
 		time.Sleep(greetingPause)
 		w.join(secret, 1, "ann")
 		w.breakTunnel(b)
-		b = w.backend(tunnel.Legacy, secret, "s1") // has a user from the start
+		b = w.backend(tunnel.Legacy, secret, "s1") // a user is already waiting when this tunnel attaches
 		want(t, "at once", b.take(), "confirm; greet")
 		time.Sleep(greetingPause)
 		synctest.Wait()

@@ -64,7 +64,7 @@ func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 		eve := w[2].join(secret, 7, "eve")
 		b1.take()
 		b2.take()
-		bob := w[1].join(secret, 7, "bob") // uses a stale row
+		bob := w[1].join(secret, 7, "bob") // this node's table still has the old row
 		bob.send("hello")
 		time.Sleep(5 * time.Second)
 		want(t, "the former owner's backend", b1.take(), "")

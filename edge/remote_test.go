@@ -26,7 +26,7 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 		})
 		want(t, "client", without(ann.take(), "ack"), "registered; hi; ho")
 		if row, _ := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); row.Tentative {
-			t.Error("the row of a room that its backend has spoken for is not firm")
+			t.Error("the row is not firm after the backend's first message")
 		}
 		ann.leave()
 		want(t, "backend", b.take(), "close 7 ann")

@@ -72,7 +72,7 @@ type Router struct {
 // New validates cfg and returns a Router.
 func New(cfg Config, deps Deps) (*Router, error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("edge: %w", err)
+		return nil, fmt.Errorf("invalid router configuration: %w", err)
 	}
 	e := env.New(cfg, deps.Placer, deps.Log)
 	r := &Router{env: e, startIndex: e.Table.Index(), startBackends: e.Table.AllBackends()}
@@ -91,7 +91,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	}
 	var err error
 	if r.bridge, err = bridge.New(e, r.rooms, r.owner, peers); err != nil {
-		return nil, fmt.Errorf("edge: %w", err)
+		return nil, fmt.Errorf("set up links to peers: %w", err)
 	}
 	r.owner.Remote, r.owner.OnAttached = r.bridge, deps.OnAttached
 	return r, nil

@@ -236,7 +236,7 @@ func TestSecondProcessWithOneBackendName(t *testing.T) {
 		case reason := <-second.done:
 			want(t, "second process", reason, refusedTaken)
 		default:
-			t.Fatal("a second process with a living storeId was not closed after 1 s")
+			t.Fatal("a second process with a duplicate storeId was not closed after 1 s")
 		}
 		want(t, "second process", second.take(), "")
 		old.alive = false
@@ -357,7 +357,7 @@ func TestUnknownRoomsAreLimitedPerAddress(t *testing.T) {
 		if _, refusal := w.tryJoin(secret, 200, "ann"); refusal == nil || refusal.Code != wire.CodeTryLater {
 			t.Errorf("got %v, want 1013", refusal)
 		}
-		w.join(secret, 100, "ann").leave() // a known room is not limited
+		w.join(secret, 100, "ann").leave() // the limit does not apply to rooms in the table
 	})
 }
 
@@ -395,7 +395,7 @@ func TestBackendsReceiveClientDetails(t *testing.T) {
 			}
 			if string(body.Room) != "Café №7" || string(body.Name) != "Ann" || string(body.Data) != "team red" || string(body.Addr) != "192.0.2.7" ||
 				string(body.Transport) != "tcp" || body.RTTMs != 20 || string(body.Version) != "2.0" {
-				t.Errorf("the backend learns %+v", body)
+				t.Errorf("the backend received %+v", body)
 			}
 			owner.breakTunnel(b)
 			b = owner.backend(tunnel.Native, secret, "s1")
@@ -423,7 +423,7 @@ func TestUnreliableMessagesNeverWait(t *testing.T) {
 			ann.send("first")
 			full := make(chan struct{})
 			b.block(full, 0)
-			ann.send("second") // blocks
+			ann.send("second") // this message waits for the blocked backend
 			loose("two")
 			awaitLoad()
 			received := b.take()

@@ -55,7 +55,8 @@ func (r *Router) apply(c *placement.Change) {
 	}
 }
 
-// applyAll compares all state with the table. The router needs it if the table has discarded unread changes.
+// applyAll reconciles all peers, backends and rooms with the table. It runs if the router has fallen behind and missed
+// changes.
 func (r *Router) applyAll() {
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {

@@ -130,7 +130,7 @@ func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Reque
 	})
 }
 
-// panicked ends one request after a panic.
+// panicked logs a handler's panic and fails only that request.
 func (a *API) panicked(w *recorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)
@@ -203,15 +203,15 @@ func (a *API) publicEndpoint(r *http.Request) (*endpoint, bool) {
 func parsePublicURL(s string) (*endpoint, error) {
 	u, err := url.Parse(s)
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "" {
-		return nil, fmt.Errorf("public URL %q: must look like https://edge.example.com:8443", s)
+		return nil, fmt.Errorf("invalid public URL %q: use the form https://edge.example.com:8443", s)
 	}
 	secure := u.Scheme == "https" || u.Scheme == "wss"
 	if !secure && u.Scheme != "http" && u.Scheme != "ws" {
-		return nil, fmt.Errorf("public URL %q: the scheme must be https, http, wss or ws", s)
+		return nil, fmt.Errorf("invalid public URL %q: the scheme must be https, http, wss or ws", s)
 	}
 	e, ok := parseHost(u.Host, secure)
 	if !ok {
-		return nil, fmt.Errorf("public URL %q: the host or port is not valid", s)
+		return nil, fmt.Errorf("invalid host or port in public URL %q", s)
 	}
 	return e, nil
 }

@@ -80,12 +80,12 @@ func TestCORS(t *testing.T) {
 		}
 	}
 	if w := r.do("OPTIONS", "/registerApp", ""); w.Code != 204 || w.Header().Get("Access-Control-Allow-Headers") != "" {
-		t.Errorf("without asked headers: %d %v", w.Code, w.Header())
+		t.Errorf("preflight without requested headers: got %d %v", w.Code, w.Header())
 	}
 	for _, origin := range []string{"null", "https://game.example"} {
 		w := r.do("GET", "/livez", "", "Origin", origin)
 		if w.Header().Get("Access-Control-Allow-Origin") != "*" {
-			t.Errorf("origin %s is not welcome", origin)
+			t.Errorf("origin %s is not allowed", origin)
 		}
 	}
 }
@@ -173,7 +173,6 @@ func TestCollect(t *testing.T) {
 	}
 }
 
-// dial opens a connection to a real server that serves the rig.
 func dial(t *testing.T, r *rig) net.Conn {
 	t.Helper()
 	server := httptest.NewServer(r)
@@ -288,10 +287,10 @@ func TestDeadlineMovesWithTheBody(t *testing.T) {
 		r := newRig(t, nil)
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		q := httptest.NewRequest("POST", "/"+testApp.String()+"/create", &paceOf{
-			{4 * time.Second, 1 << 10}, // extends the deadline by 1 s
-			{0, 2 << 10},               // extends it by 2 s
-			{0, 8 << 10},               // extends it by 8 s, capped at 10 s from now
-			{9 * time.Second, 1},       // barely extends it
+			{4 * time.Second, 1 << 10}, // 1 KiB extends the deadline by 1 s
+			{0, 2 << 10},               // 2 KiB extend the deadline by 2 s
+			{0, 8 << 10},               // the deadline is capped at 10 s from now
+			{9 * time.Second, 1},       // one byte extends the deadline by about 1 ms
 		})
 		q.Header.Set("Authorization", r.token(testApp, "ann"))
 		began := time.Now()
@@ -306,7 +305,7 @@ func TestDeadlineMovesWithTheBody(t *testing.T) {
 			}
 		}
 		if !w.set[len(want)].IsZero() {
-			t.Error("a deadline stays for the time after the body")
+			t.Error("the read deadline was not cleared after the body")
 		}
 	})
 }

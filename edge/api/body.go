@@ -74,8 +74,8 @@ func bodyProblem(err error) error {
 	return problemBody
 }
 
-// paced reads a body under a deadline that each byte extends, up to bodyStart from now. A fast start therefore earns no long
-// stall. Connection deadlines use real time, so paced ignores Deps.Clock.
+// paced enforces a minimum upload rate. Each byte extends the read deadline, but never beyond bodyStart from now, so a
+// client cannot send quickly and then stall. Connection deadlines use real time, so paced ignores Deps.Clock.
 type paced struct {
 	body     io.Reader
 	control  *http.ResponseController
@@ -84,7 +84,7 @@ type paced struct {
 
 func newPaced(w http.ResponseWriter, r *http.Request) *paced {
 	p := &paced{body: r.Body, control: http.NewResponseController(w), deadline: time.Now().Add(bodyStart)}
-	_ = p.control.SetReadDeadline(p.deadline) // tests have no connection
+	_ = p.control.SetReadDeadline(p.deadline) // fails only in tests, which have no connection
 	return p
 }
 

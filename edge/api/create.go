@@ -18,7 +18,6 @@ const (
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
-// app reads the app from the path.
 func (a *API) app(r *http.Request) (wire.AppID, error) {
 	app, err := wire.ParseAppID(r.PathValue("app"))
 	if err != nil || !a.deps.Apps.Allowed(app) {
@@ -167,7 +166,7 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 		in.InitialConfig = json.RawMessage("{}")
 	}
 	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: user, CreatedAt: a.deps.Clock()}
-	listed := l // a copy, because Create keeps the pointer
+	listed := l // Create keeps the pointer, so it needs a copy
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
 		listed.InitialConfig = in.InitialConfig
 	}

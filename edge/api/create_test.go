@@ -87,7 +87,7 @@ func TestCreateRefuses(t *testing.T) {
 	expect(t, "too large", r.do("POST", path, strings.Repeat("x", 1<<20+1), "Authorization", good), 413, "body_too_large")
 	expect(t, "long key", r.do("POST", path, "", "Authorization", good, "Idempotency-Key", strings.Repeat("k", 65)), 400, "bad_idempotency_key")
 	if n := len(r.rooms.requests()); n != 0 {
-		t.Errorf("%d rooms were made", n)
+		t.Errorf("%d rooms were created", n)
 	}
 	for _, c := range []struct {
 		err    error
@@ -132,7 +132,7 @@ func TestCookiesDoNotAuthenticate(t *testing.T) {
 		}
 	}
 	if n := len(r.rooms.requests()); n != 0 {
-		t.Errorf("%d rooms were made", n)
+		t.Errorf("%d rooms were created", n)
 	}
 }
 
@@ -217,7 +217,7 @@ func TestDuplicatesInFlightWait(t *testing.T) {
 		}
 	}
 	if n := len(r.rooms.requests()); n != 1 {
-		t.Errorf("%d rooms were made", n)
+		t.Errorf("%d rooms were created", n)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 	if _, replayed, _ := at.do(context.Background(), key(0), key(0), now, made); replayed {
 		t.Error("the oldest was not forgotten")
 	}
-	// A slow create blocks no other until the cache is full of them.
+	// Unfinished creates block new ones only if they fill the whole cache.
 	full := newAttempts(most)
 	for i := range most {
 		if _, first, err := full.begin(key(i), key(i), now); !first || err != nil {
@@ -267,7 +267,7 @@ func TestAttemptThatPanics(t *testing.T) {
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { panic(http.ErrAbortHandler) }
 	defer func() {
 		if recover() != http.ErrAbortHandler {
-			t.Error("the server does not learn that the connection is to be closed")
+			t.Error("http.ErrAbortHandler did not reach the server")
 		}
 	}()
 	r.do("POST", "/"+testApp.String()+"/create", "", "Authorization", token)

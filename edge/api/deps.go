@@ -81,8 +81,8 @@ type Rooms interface {
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
-	// Status reports whether clients may connect. It returns false only while a create waits for its backend. Connecting to
-	// an unknown room places it.
+	// Status reports whether clients may connect. It returns false only while a create waits for its backend. An unknown
+	// room counts as active, because the first join assigns it to a backend.
 	Status(app wire.AppID, room wire.RoomID) (active bool)
 }
 

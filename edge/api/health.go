@@ -17,13 +17,11 @@ type status struct {
 	Status string `json:"status"`
 }
 
-// livez is the liveness probe.
 func (a *API) livez(w http.ResponseWriter, _ *http.Request) error {
 	writeJSON(w, http.StatusOK, status{"ok"})
 	return nil
 }
 
-// readyz is the readiness probe.
 func (a *API) readyz(w http.ResponseWriter, _ *http.Request) error {
 	if err := a.deps.Ready(); err != nil {
 		return &problem{problemNotReady.status, problemNotReady.code, "The node is not ready: " + truncateForLog(err.Error()) + ".", problemNotReady.retry}

@@ -17,7 +17,6 @@ const (
 	maxAttempts       = 100_000
 )
 
-// created is the result of a create.
 type created struct {
 	room wire.RoomID
 	at   time.Time
@@ -115,7 +114,6 @@ func (t *attempts) begin(key, request [sha256.Size]byte, now time.Time) (a *atte
 	return a, true, nil
 }
 
-// expire removes old finished attempts.
 func (t *attempts) expire(now time.Time) {
 	for e := t.order.Front(); e != nil; e = t.order.Front() {
 		if a := e.Value.(*attempt); now.Sub(a.at) < keepAttempts || !finished(a) {

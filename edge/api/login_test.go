@@ -89,7 +89,6 @@ func TestLoginApps(t *testing.T) {
 	}
 }
 
-// fakeGoogle fakes Google logins.
 type fakeGoogle struct {
 	Providers
 	id  auth.Identity
@@ -159,7 +158,7 @@ func TestLoginLimit(t *testing.T) {
 	from := func(addr, path string) *httptest.ResponseRecorder {
 		q := httptest.NewRequest("POST", path, nil)
 		q.RemoteAddr = addr
-		// Headers that name another address change nothing.
+		// A forged X-Forwarded-For header must not bypass the rate limit.
 		q.Header.Set("X-Forwarded-For", fmt.Sprintf("203.0.113.%d", r.clock.time().Second()))
 		w := httptest.NewRecorder()
 		r.ServeHTTP(w, q)

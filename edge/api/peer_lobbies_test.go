@@ -8,7 +8,7 @@ import (
 )
 
 func TestEncodedLobbiesFitInOneRPC(t *testing.T) {
-	config, err := json.Marshal(string(make([]byte, MaxLobbyConfig/6-1))) // 6 bytes each as JSON
+	config, err := json.Marshal(string(make([]byte, MaxLobbyConfig/6-1))) // JSON escapes each zero byte as 6 bytes
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,6 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	writeProblem(w, p)
 }
 
-// truncateForLog truncates s to 256 bytes for the log.
 func truncateForLog(s string) string {
 	if len(s) > 256 {
 		return s[:256]
@@ -128,7 +127,6 @@ func truncateForLog(s string) string {
 	return s
 }
 
-// recorder records the status of a response.
 type recorder struct {
 	http.ResponseWriter
 	status int
@@ -153,7 +151,7 @@ func (d *discard) Header() http.Header         { return d.header }
 func (d *discard) Write(b []byte) (int, error) { return len(b), nil }
 func (d *discard) WriteHeader(status int)      { d.status = status }
 
-// counters counts responses by endpoint and status. Both come from fixed sets.
+// counters counts responses by endpoint and status. Clients cannot add new keys, so the map stays small.
 type counters struct {
 	responses sync.Map // responseKey -> *atomic.Uint64
 	panics    atomic.Uint64
@@ -175,7 +173,7 @@ func (c *counters) add(endpoint string, status int) {
 	n.(*atomic.Uint64).Add(1)
 }
 
-// Collect emits the counters of requests.
+// Collect emits the API's request metrics.
 func (a *API) Collect(emit func(name string, value float64, labels ...string)) {
 	a.counters.responses.Range(func(key, n any) bool {
 		k := key.(responseKey)

@@ -78,7 +78,6 @@ func (a *testApps) HasSecret(app wire.AppID, s wire.Secret) bool {
 	return app == wire.AppIDOf(string(s))
 }
 
-// testLogins keeps logins by app and ID.
 type testLogins map[[2]string]auth.Identity
 
 func (l testLogins) Put(app string, id auth.Identity) bool {
@@ -189,7 +188,6 @@ func (r *rig) do(method, path, body string, header ...string) *httptest.Response
 	return w
 }
 
-// token mints a token for a user of an app.
 func (r *rig) token(app wire.AppID, user string) string {
 	r.t.Helper()
 	token, err := r.deps.Tokens.Mint(app.String(), auth.Identity{Type: auth.TypeNickname, ID: user, Name: user})
@@ -209,7 +207,7 @@ func expect(t *testing.T, name string, w *httptest.ResponseRecorder, status int,
 		return
 	}
 	if code != "" && (!strings.HasSuffix(got.Message, ".") || !strings.Contains(got.Message, " ") || w.Header().Get("Content-Type") != "application/json") {
-		t.Errorf("%s: the refusal has no sentence: %s (%s)", name, w.Body, w.Header().Get("Content-Type"))
+		t.Errorf("%s: the error response has no message: %s (%s)", name, w.Body, w.Header().Get("Content-Type"))
 	}
 	if retry := w.Header().Get("Retry-After"); (status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests) && retry == "" {
 		t.Errorf("%s: %d without Retry-After", name, status)

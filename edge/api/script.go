@@ -25,7 +25,7 @@ var modules = sync.OnceValue(func() map[string]module {
 
 func newModule(text []byte) (m module) {
 	m.text = text
-	m.tag = fmt.Sprintf(`W/"%x"`, sha256.Sum256(m.text)) // weak, because the compressed form shares it
+	m.tag = fmt.Sprintf(`W/"%x"`, sha256.Sum256(m.text)) // the ETag is weak, because the gzip response uses it too
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, _ = w.Write(m.text) // writes to a Buffer never fail

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// MaxMessageLimit is the highest message size limit that an app can set. The length prefix of a legacy frame must start
-// with a zero byte.
+// MaxMessageLimit is the highest message size limit that an app can set. It stays below 16 MiB, because the length prefix of
+// a legacy frame must start with a zero byte.
 const MaxMessageLimit = 15 << 20
 
 // Policy combines the app settings in the table with the node's defaults.
@@ -45,7 +45,8 @@ func (p Policy) MaxMessage(app wire.AppID) int {
 // Login returns the app's login configuration.
 func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
 
-// parseLogin disables all logins if raw is invalid. An empty configuration would enable anonymous and nickname logins.
+// parseLogin disables all logins if raw is invalid. Falling back to an empty configuration would enable anonymous and
+// nickname logins.
 func parseLogin(raw json.RawMessage) auth.LoginConfig {
 	cfg, err := auth.ParseLogin(raw)
 	if err != nil {

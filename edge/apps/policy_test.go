@@ -23,6 +23,6 @@ func TestInvalidLoginConfigDisablesLogins(t *testing.T) {
 	}
 	none := parseLogin(nil)
 	if !none.Enabled(auth.TypeAnonymous) || !none.Enabled(auth.TypeNickname) {
-		t.Error("nothing configured closes logins")
+		t.Error("an empty configuration disabled logins")
 	}
 }

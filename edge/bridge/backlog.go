@@ -41,7 +41,7 @@ type request struct {
 	user     string
 	payload  []byte
 	queued   time.Time
-	deadline time.Time // ends the wait for the table; zero until that wait begins
+	deadline time.Time // when to stop waiting for the table to catch up; zero until the wait begins
 }
 
 // backlog holds the requests of one room that wait for the table, the tunnel or space on the tunnel.
@@ -52,7 +52,7 @@ type backlog struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
-	queue []request // has a draining goroutine whenever it is not empty
+	queue []request // a goroutine runs drain while the queue is not empty
 }
 
 // submit handles a request now, or queues it if it must wait. Only the link's reader calls it.
@@ -127,7 +127,7 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 		done, retry := rr.handle(&q, &f)
 		if done {
 			if q.session != nil && q.session.backlog.Load() == 1 {
-				f.flush() // the link's reader takes the session over, and its acknowledgements must come later
+				f.flush() // these acknowledgements must precede any that the link's reader sends next
 			}
 			q, more = rr.dequeue()
 			continue
@@ -174,8 +174,8 @@ func (rr *remoteRoom) handle(q *request, f *forwarded) (done bool, retry <-chan 
 	return true, nil
 }
 
-// checkTable reports whether this node's table has the room on the flow's backend and on this node. If the table is behind the
-// peer's, checkTable returns a channel to wait for, until tableTimeout has passed.
+// checkTable reports whether the table assigns the room to the flow's backend on this node. While the table lags behind the
+// peer's, checkTable returns a channel that signals the next change. It gives up after tableTimeout.
 func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
 	in, e := rr.in, rr.in.env
 	if rr.epoch.Generation() != e.Table.Generation() {

@@ -11,8 +11,8 @@
 // The lock of a room.Room guards the room's routes, channels and remote sessions. Code may take the package's other locks while
 // holding a room's lock, but never the reverse.
 //
-// Link readers call rooms and tunnels directly. The package starts one goroutine per backlog, ended flow, deferred flush and
-// early notice. The router's Env owns them.
+// Link readers call rooms and tunnels directly. Background goroutines drain backlogs, clean up ended flows, run deferred
+// flushes and wait for the table to catch up with a notice. The router's Env owns them.
 package bridge
 
 import (
@@ -65,7 +65,7 @@ type Bridge struct {
 	inbound      sync.Map // set of *Inbound
 	creates      sync.Map // room.Key to *remoteCreate
 	synced       env.Expiring[syncKey, struct{}]
-	earlyNotices atomic.Int64 // notices that wait for the table
+	earlyNotices atomic.Int64 // number of notices whose backend is not in the table yet
 
 	mu          sync.Mutex
 	outbound    map[wire.BackendID]*Outbound
@@ -164,7 +164,7 @@ func (b *Bridge) signalPeersChanged() {
 	b.changed = make(chan struct{})
 }
 
-// Sweep does the periodic work. The router calls it once per second.
+// Sweep closes idle flows and the links to expired peers. The router calls it once per second.
 func (b *Bridge) Sweep() {
 	unreachable := b.Unreachable()
 	for _, node := range unreachable {

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file carries a create between nodes. The requesting node commits the row. The owner node passes the room to the backend
-// and returns the reply.
+// This file creates rooms on a backend that is attached to another node. The requesting node commits the row. The owner node
+// passes the room to the backend and returns the reply.
 
 // Create implements owner.Creator.
 func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
@@ -29,13 +29,13 @@ func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
 // Done implements owner.Creator.
 func (out *Outbound) Done() <-chan struct{} { return out.done }
 
-// RoomAccepted completes a create.
+// RoomAccepted reports success to the pending Create call for the room.
 func (out *Outbound) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	out.leaveIfUnused(id, epoch)
 	out.creates.Finish(id, epoch, 0)
 }
 
-// RoomRefused fails a create.
+// RoomRefused reports the backend's close code to the pending Create call for the room.
 func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, _ []byte) {
 	out.creates.Finish(id, epoch, cmp.Or(code, wire.CodeTryLater))
 }

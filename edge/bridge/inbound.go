@@ -62,7 +62,8 @@ func (in *Inbound) session(channel uint32) *remoteSession {
 	return s
 }
 
-// Data forwards a client's message to the backend. A reliable message that cannot go now joins the room's backlog.
+// Data forwards a client's message to the backend. It queues a reliable message in the room's backlog if the backend cannot
+// accept it yet.
 func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
 	var attempt room.Attempt
 	switch s := in.session(channel); {
@@ -118,7 +119,7 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 	}
 }
 
-// forwarded collects the work that remains after one goroutine has forwarded messages.
+// forwarded collects the tunnels to flush and the acknowledgements to send after a batch of messages.
 type forwarded struct {
 	tunnels []room.Flusher
 	acks    []ack // sent on behalf of a legacy backend
@@ -211,8 +212,8 @@ func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, 
 	return rr.accepted
 }
 
-// throttle blocks while the queue to the peer is full, which slows the backend down. At the deadline it cuts the flow. It returns
-// the deadline, and sets a zero one when it starts to wait. A link's reader must not call it.
+// throttle blocks while the queue to the peer is full, which slows the backend down. It closes the flow at the deadline. If
+// deadline is zero and throttle must wait, it chooses a deadline and returns it. A link's reader must not call throttle.
 func (in *Inbound) throttle(deadline time.Time) time.Time {
 	limit := in.env.Tunnel.MaxMessage + in.env.Tunnel.TunnelMark/2
 	for in.far.Queued() > limit && !in.ended.Load() {

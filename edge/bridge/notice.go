@@ -49,7 +49,7 @@ func (b *Bridge) SendSynced(entry *placement.Backend) {
 	}
 	if out := b.Find(entry.ID); out != nil {
 		if !out.leadsTo(entry.Node) {
-			return // replacing the flow triggers another call
+			return // SendSynced runs again once the flow is replaced
 		}
 		out.near.Flush()
 	}
@@ -117,14 +117,15 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	})
 }
 
-// importLeaves returns false if the backend is not in this node's table yet.
+// importLeaves records the ended sessions that a peer reported. It returns false if the backend is not in this node's table
+// yet.
 func (b *Bridge) importLeaves(id wire.BackendID, sessions []tunnel.Session) bool {
 	entry, known := b.env.Table.Backend(id)
 	if known && !entry.Native {
 		for i := range sessions {
 			b.owner.Accounts.Import(owner.ProcessOf(&entry), &sessions[i])
 		}
-		b.env.BackendChanged(entry.App, id) // sends the leaves
+		b.env.BackendChanged(entry.App, id) // makes the router send the leaves to the backend
 	}
 	return known
 }
@@ -148,7 +149,7 @@ func appendLeaves(b []byte, backend wire.BackendID, sessions []tunnel.Session) (
 	b = binary.BigEndian.AppendUint64(append(b, noticeLeaves), uint64(backend))
 	for i, s := range sessions {
 		if len(s.User) > maxNoticeUser {
-			continue // longer than any valid user ID
+			continue // no valid user ID is this long
 		}
 		if len(b)+leaveHeader+len(s.User) > link.MaxNotice {
 			return b, sessions[i:]

@@ -141,7 +141,7 @@ func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []by
 	}
 }
 
-// ToAll forwards a broadcast.
+// ToAll forwards a broadcast to this node's sessions in the room.
 func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
 	if r := out.lockRoom(id, epoch); r != nil {
 		defer r.Unlock()
@@ -199,7 +199,7 @@ func (c *channel) resume() {
 	}
 }
 
-// updateChannel calls change within an update of the channel's room, if the channel is still open.
+// updateChannel calls change inside Room.Update, unless the channel has closed.
 func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
 	if c := out.channels.Get(number); c != nil {
 		c.route.room.Update(func() {

@@ -41,7 +41,7 @@ type remoteRoom struct {
 // remoteSession is the proxy for a session on a peer. It implements owner.Client.
 type remoteSession struct {
 	parent  *remoteRoom
-	channel uint32 // on the flow
+	channel uint32 // the session's channel number on the flow
 	member  *owner.Member
 	room    atomic.Pointer[room.Room] // nil until the table has confirmed the room
 	backlog atomic.Int32              // the session's requests in the room's backlog
@@ -99,7 +99,8 @@ func (in *Inbound) Ended(err error) {
 	})
 }
 
-// allRooms includes the rooms that the peer has left or replaced, if they still have sessions.
+// allRooms returns the flow's rooms. That includes rooms that the peer has released or replaced, if they still have
+// sessions.
 func (in *Inbound) allRooms() map[*remoteRoom]bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -119,7 +120,7 @@ func (*Inbound) Resumed() {}
 // GoAway does nothing, because flows do not carry that frame.
 func (*Inbound) GoAway() {}
 
-// findOrAddRoom returns nil if the flow already has the room in a later epoch.
+// findOrAddRoom returns the flow's state for a room, creating it if necessary. It returns nil if the epoch is stale.
 func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -153,14 +154,14 @@ func (in *Inbound) Open(info tunnel.Session) {
 	rr.submit(request{kind: requestOpen, session: s})
 }
 
-// Closed removes a session after its earlier messages.
+// Closed removes a session once its queued messages have been forwarded.
 func (in *Inbound) Closed(channel uint32, _ uint64, code wire.Code) {
 	if s := in.session(channel); s != nil {
 		s.parent.submit(request{kind: requestClose, session: s, code: code})
 	}
 }
 
-// Released closes a room that the peer no longer uses, after the room's backlog.
+// Released closes a room that the peer no longer uses. Queued requests for the room run first.
 func (in *Inbound) Released(id wire.RoomID, epoch wire.Epoch) {
 	in.far.Uplink(id, epoch).End()
 	in.mu.Lock()
@@ -181,7 +182,7 @@ func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 	in.flushSoon()
 }
 
-// reject makes the peer look the room up again. The caller must call close afterwards.
+// reject sends NOT_OWNER, which makes the peer look up the room again. The caller must call close afterwards.
 func (rr *remoteRoom) reject() {
 	if !rr.closed.Swap(true) { // set first, so that the peer's retry gets a new remoteRoom
 		rr.in.sendNotOwner(rr.id, rr.epoch)
@@ -190,7 +191,8 @@ func (rr *remoteRoom) reject() {
 
 // Evict implements owner.Audience.
 func (rr *remoteRoom) Evict() {
-	// A legacy backend keeps its users forever, so this node records their leaves if the peer might not.
+	// A legacy backend keeps a user until UNSUBSCRIBE. Unless the peer will reopen the sessions, this node must record their
+	// leaves.
 	entry, live := rr.in.env.LiveBackend(rr.in.target.Backend)
 	rr.handover = entry.Native || live && !rr.in.ended.Load()
 	rr.reject()

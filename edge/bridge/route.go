@@ -159,7 +159,7 @@ func (out *Outbound) updateRooms() {
 	}
 }
 
-// sweep records whether the peer is reachable, leaves unused rooms, and closes the flow if it is idle.
+// sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
 func (out *Outbound) sweep(stalled bool) {
 	if out.stalled.Swap(stalled) != stalled {
 		out.updateRooms()
@@ -220,7 +220,7 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
 	rt.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
 	out.routes[r.ID] = rt
-	if out.Process.Native { // a leave starts with OPEN, so a late one would displace the client's next session
+	if out.Process.Native { // send pending leaves first, because their OPEN frames would displace the clients' new sessions
 		b.owner.Accounts.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
 			owner.SendNativeLeave(out.near, row.Gen, out.channels.Add(nil), s)
 			r.FlushLater(out.near)
@@ -233,7 +233,8 @@ func (rt *route) Ready() bool { return !rt.out.stalled.Load() }
 
 func (rt *route) Isolation() chan struct{} { return rt.out.isolation }
 
-// Stale ignores a changed row while the owner node is reachable. That node sends NOT_OWNER after the backend's last messages.
+// Stale implements room.Route. It ignores a changed row while the owner node is reachable, because that node sends NOT_OWNER
+// after the backend's last messages.
 func (rt *route) Stale(row room.Row) bool {
 	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
 }
@@ -261,7 +262,8 @@ func (rt *route) Close() {
 		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a paused session still receives messages
 			c.unreportedGap = true
 		}
-		// A backend reports gaps only for its last few seconds, but an unreachable peer may hold older messages.
+		// The backend reports only recent losses. An unreachable peer may have lost older messages, so this node reports the
+		// gap.
 		c.session.RouteLost(out.stalled.Load())
 	}
 	if rt.rejected || len(rt.channels) > 0 {

@@ -15,7 +15,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// countingSession is a Session that counts messages.
 type countingSession struct{ messages int }
 
 func (b *countingSession) Down([]byte) error { b.messages++; return nil }
@@ -23,7 +22,6 @@ func (b *countingSession) Datagram([]byte)   {}
 func (b *countingSession) Flush()            {}
 func (b *countingSession) Leave()            {}
 
-// kinds are the transports of the benchmarks.
 var kinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 
 // pair returns a joined client without a reader goroutine, its session, and the remote socket.
@@ -43,7 +41,7 @@ func pair(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
 	}
 	cfg := Default()
 	cfg.PlainHTTP = true
-	cfg.MessagesPerSecond, cfg.BytesPerSecond = 1<<30, 1<<40 // high limits, so that only their cost counts
+	cfg.MessagesPerSecond, cfg.BytesPerSecond = 1<<30, 1<<40 // the rate limiter runs but never throttles
 	srv, err := New(cfg, Deps{
 		Router: newFakeRouter(), Auth: fakeAuth{}, Policy: func(wire.AppID) (bool, int) { return true, 1 << 20 },
 		Handler: http.NotFoundHandler(), Log: slog.New(slog.DiscardHandler),

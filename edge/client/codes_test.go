@@ -18,7 +18,8 @@ type closeInfo struct {
 	reason string
 }
 
-// transports connect a client to the room "abc". The function that they return waits for the end of the session.
+// transports maps each transport to a function that joins the room "abc". The returned function waits until the session
+// closes.
 var transports = map[string]func(w *fixture, token string) func() closeInfo{
 	"websocket": func(w *fixture, token string) func() closeInfo {
 		c := w.dial("/connect/" + testApp.String())
@@ -39,7 +40,7 @@ var transports = map[string]func(w *fixture, token string) func() closeInfo{
 	"tcp": func(w *fixture, token string) func() closeInfo {
 		return w.connectStream(w.raw(w.tcp), token)
 	},
-	"stream": func(w *fixture, token string) func() closeInfo { // like a QUIC stream
+	"stream": func(w *fixture, token string) func() closeInfo {
 		near, far := net.Pipe()
 		w.t.Cleanup(func() { _ = far.Close() })
 		_ = far.SetDeadline(time.Now().Add(2 * testTimeout))
@@ -52,7 +53,6 @@ func connectABC(token string) []byte {
 	return connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte(token)})
 }
 
-// connectStream connects a client on a bare stream.
 func (w *fixture) connectStream(nc net.Conn, token string) func() closeInfo {
 	if _, err := nc.Write(connectABC(token)); err != nil {
 		w.t.Fatal(err)
@@ -85,7 +85,7 @@ func (c *wsConn) readClose() closeInfo {
 	}
 }
 
-// awaitJoined waits until the server has added the only client to its wheel.
+// awaitJoined waits until the server has registered the only client for its periodic checks.
 func (w *fixture) awaitJoined() {
 	w.t.Helper()
 	eventually(w.t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })

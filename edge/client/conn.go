@@ -25,7 +25,7 @@ type client struct {
 	srv           *Server
 	transport     transport
 	hs            *handshake // nil once the client has joined; owned by the reader
-	pc            *pipe.Conn // underlies rd and w, possibly through TLS
+	pc            *pipe.Conn // the connection underneath rd, w and any TLS layer
 	rd            *pipe.Reader
 	w             *pipe.Writer
 	session       Session
@@ -36,7 +36,7 @@ type client struct {
 	throttle      throttle     // owned by the reader
 	maxMessage    int32        // in bytes
 	charged       int32        // bytes charged to the memory budget; owned by the reader
-	slot          int32        // position in the wheel, or -1
+	slot          int32        // slot in the server's timing wheel, or -1
 
 	throttled     bool // the rate limit applies
 	keepAliveOnly bool // use TCP keepalive instead of pings
@@ -94,8 +94,8 @@ func (c *client) end(code wire.Code, reason, label string) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// prepareRestart checks whether the sweep caused the read error. If so, exitReader starts a new goroutine, which frees the
-// grown stack of an idle session.
+// prepareRestart checks whether the periodic sweep interrupted the read of an idle client. If so, exitReader continues in a
+// new goroutine, which starts with a small stack.
 func (c *client) prepareRestart(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) && c.wantRestart.Swap(false) {
 		c.restarting = true

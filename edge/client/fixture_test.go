@@ -80,7 +80,7 @@ func (s *fakeSession) Leave() {
 	}
 }
 
-// fakeRouter accepts all clients. Its functions may be replaced before the server runs.
+// fakeRouter accepts all clients. Tests may replace its hooks before the server starts.
 type fakeRouter struct {
 	sessions chan *fakeSession
 	refuse   *Refusal
@@ -111,10 +111,10 @@ func (f *fakeRouter) Join(_ context.Context, r JoinRequest) (Session, *Refusal) 
 func (f *fakeRouter) Create(_ context.Context, r CreateRequest) (wire.RoomID, *Refusal) {
 	r.Data = bytes.Clone(r.Data)
 	f.created <- r
-	return 46655, nil // "zzz"
+	return 46655, nil // 46655 is "zzz" in base 36
 }
 
-// manualClock is a Clock that moves only in advance.
+// manualClock is a Clock that moves only when the test calls advance.
 type manualClock struct {
 	mu     sync.Mutex
 	now    time.Time
@@ -285,7 +285,7 @@ func (w *fixture) end() {
 				w.t.Errorf("server ended with %v", err)
 			}
 		case <-time.After(testTimeout):
-			w.t.Error("server does not end")
+			w.t.Error("the server did not stop")
 			return
 		}
 	}
@@ -326,7 +326,6 @@ func (w *fixture) metric(name string, labels ...string) float64 {
 	return sum
 }
 
-// eventually polls f until it returns true.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
@@ -342,7 +341,7 @@ func (s *fakeSession) next(t *testing.T) string {
 	case m := <-s.got:
 		return m
 	case <-time.After(testTimeout):
-		t.Fatal("no message came")
+		t.Fatal("timed out waiting for a message")
 		return ""
 	}
 }
@@ -352,7 +351,7 @@ func (s *fakeSession) left(t *testing.T) {
 	select {
 	case <-s.gone:
 	case <-time.After(testTimeout):
-		t.Fatal("the session was not left")
+		t.Fatal("Session.Leave was not called")
 	}
 }
 
@@ -374,7 +373,7 @@ func (w *fixture) raw(addr net.Addr) net.Conn {
 	return c
 }
 
-// request writes an upgrade and returns the status line of the answer.
+// request sends a WebSocket upgrade request and returns the status line of the response.
 func (w *fixture) request(c net.Conn, path string, headers ...string) (*wsConn, string) {
 	w.t.Helper()
 	ws := &wsConn{w.t, c, bufio.NewReader(c)}
@@ -407,7 +406,7 @@ func (w *fixture) dial(path string, headers ...string) *wsConn {
 	return c
 }
 
-// appendMasked appends a client's frame.
+// appendMasked appends a masked WebSocket frame. first holds the FIN bit and the opcode.
 func appendMasked(dst []byte, first byte, payload []byte) []byte {
 	dst = append(dst, first)
 	switch n := len(payload); {
@@ -437,7 +436,7 @@ func (c *wsConn) frame() (first byte, payload string) {
 	c.t.Helper()
 	first, payload, err := c.tryFrame()
 	if err != nil {
-		c.t.Fatalf("no frame came: %v", err)
+		c.t.Fatalf("read frame: %v", err)
 	}
 	return first, payload
 }
@@ -474,7 +473,7 @@ func (c *wsConn) expect(first byte, payload string) {
 	}
 }
 
-// expectClose reads the close frame, which has a reason, and the end of the stream.
+// expectClose expects a close frame with the given code, followed by EOF. It returns the close reason.
 func (c *wsConn) expectClose(code wire.Code) (reason string) {
 	c.t.Helper()
 	first, p := c.frame()

@@ -77,7 +77,7 @@ func FuzzHead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = b[:min(len(b), maxHead)]
 		n := headEnd(b, 0)
-		for i := 1; i <= len(b) && i < 600; i++ { // byte by byte
+		for i := 1; i <= len(b) && i < 600; i++ {
 			if m := headEnd(b[:i], i-1); m > 0 {
 				if m != n {
 					t.Fatalf("the end is at %d, or at %d", n, m)

@@ -29,7 +29,7 @@ type handshake struct {
 	rd         *pipe.Reader
 	from       netip.Addr // address of the client or of an HTTP proxy
 	addr       netip.Addr // address of the client; set by admitAddr
-	handedOver bool       // another owner will call connClosed
+	handedOver bool       // the session or the HTTP server is now responsible for calling connClosed
 	isHTTP     bool       // the HTTP server owns the connection
 
 	c        *client
@@ -70,17 +70,16 @@ func (hs *handshake) unregister() {
 	delete(hs.srv.handshakes, hs)
 }
 
-// markComplete removes the connection from the half-open set.
+// markComplete stops counting the connection against Config.MaxHalfOpen.
 func (hs *handshake) markComplete() {
 	hs.srv.halfOpen.Remove(hs)
 }
 
-// fail counts a failed handshake.
 func (hs *handshake) fail(reason string) { hs.srv.count.failed.Add(reason, 1) }
 
 func (hs *handshake) peer() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
 
-// reportRTT passes the connection's round trip to Deps.OnRTT, unless the peer is a proxy.
+// reportRTT passes the connection's round-trip time to Deps.OnRTT, unless the peer is a proxy.
 func (hs *handshake) reportRTT(rtt time.Duration) {
 	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.from == hs.peer() && !hs.srv.isProxy(hs.from) {
 		f(hs.from, rtt)
@@ -244,7 +243,6 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	return true
 }
 
-// rejectAppFull refuses a client because its app has reached its limit of sessions.
 func (hs *handshake) rejectAppFull() {
 	hs.srv.count.refused.Add("per_app", 1)
 	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
@@ -283,7 +281,6 @@ func (s *Server) verify(token []byte) (Verified, error) {
 	return claims, err
 }
 
-// reasonWrongRoom is the reason for closing a client with a token for another room.
 const reasonWrongRoom = "The token is for another room"
 
 // requestRoom records the join request. It always returns false, which suspends reading until the client has joined.

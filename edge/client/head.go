@@ -11,7 +11,7 @@ const (
 	maxHeaders = 100      // header lines
 )
 
-// head holds the parts of a request head that select its handler. Its slices alias the parsed bytes.
+// head holds the parts of an HTTP request line and headers that select the handler. Its slices alias the parsed bytes.
 type head struct {
 	method  []byte
 	path    []byte

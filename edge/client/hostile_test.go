@@ -47,13 +47,13 @@ func TestForgedAddressesAreNotCounted(t *testing.T) {
 	for i := range 2 {
 		_, s := w.joinD(fmt.Sprintf("X-Forwarded-For: 203.0.113.%d\r\nForwarded: for=203.0.113.%d\r\nX-Real-IP: 203.0.113.%d\r\n", i, i, i))
 		if !s.r.Addr.IsLoopback() {
-			t.Errorf("a session of %v", s.r.Addr)
+			t.Errorf("unexpected session address %v", s.r.Addr)
 		}
 	}
 	c := w.raw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 203.0.113.9\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
-		t.Errorf("the third was answered %q", b)
+		t.Errorf("the third connection received %q", b)
 	}
 }
 
@@ -64,13 +64,13 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 	})
 	app := testApp.String()
 	for path, want := range map[string]string{
-		"/livez":                       "401", // a room without a token
+		"/livez":                       "401", // the path is treated as a room ID, and the token is missing
 		"/" + app + "/":                "404",
 		"//" + app:                     "404",
 		"/connect//" + app:             "404",
 		"/connect/" + app + "/":        "404",
 		"/connect/../connect/" + app:   "404",
-		"/connect%2f" + app:            "401", // a room with an odd name
+		"/connect%2f" + app:            "401", // %2f is not decoded, so the path is treated as a room ID
 		"/" + app + "/create":          "404",
 		"/" + app + "/login/anonymous": "404",
 		"http://x/connect/" + app:      "404",

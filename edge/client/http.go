@@ -30,9 +30,9 @@ func (hs *handshake) http(ctx context.Context) {
 	if !hs.resolveAddr(hs.srv.cfg.ProxyHTTP) {
 		return
 	}
-	// The connections of an HTTP proxy carry the requests of many clients, so each upgrade is counted instead.
+	// An HTTP proxy carries many clients, so the per-address limit applies to each upgrade's client instead of the proxy.
 	if !hs.srv.isProxy(hs.from) && !hs.admitAddr(hs.from) {
-		if hs.srv.cfg.PlainHTTP { // a new socket accepts this write immediately
+		if hs.srv.cfg.PlainHTTP { // the write cannot block, because the socket's buffer is empty
 			_, _ = hs.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
 		}
 		return
@@ -177,7 +177,7 @@ func (c *httpConn) Close() error {
 	return nil
 }
 
-// handoff is the listener of the HTTP server.
+// handoff is a net.Listener that passes already accepted connections to the HTTP server.
 type handoff struct {
 	conns chan net.Conn
 	done  chan struct{}
@@ -270,5 +270,5 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	s.deps.Handler.ServeHTTP(w, r)
 }
 
-// maxBody is the largest body for which the minimum rate is computed. Handlers have limits of their own.
+// maxBody caps the body size that the read deadline is computed from. Handlers enforce their own size limits.
 const maxBody = 16 << 20

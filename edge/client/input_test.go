@@ -70,13 +70,13 @@ func TestGoodFrames(t *testing.T) {
 		want := strings.Repeat("z", n)
 		c.send(0x82, want)
 		if m := s.next(t); m != want {
-			t.Errorf("%d bytes came as %d", n, len(m))
+			t.Errorf("sent %d bytes, received %d", n, len(m))
 		}
 		s.out.Deliver([]byte(want), false)
 		s.out.Flush()
 		c.expect(0x82, want)
 	}
-	c.send(0x8a, "") // an unsolicited pong
+	c.send(0x8a, "") // the server must ignore an unsolicited pong
 	c.send(0x82, "still here")
 	if m := s.next(t); m != "still here" {
 		t.Errorf("session received %q", m)
@@ -90,7 +90,7 @@ func TestOneReadCausesOneFlush(t *testing.T) {
 	for range 8 {
 		s.next(t)
 	}
-	eventually(t, "it is flushed", func() bool { return w.router.flushes.Load() > 0 })
+	eventually(t, "the session is flushed", func() bool { return w.router.flushes.Load() > 0 })
 	if n := w.router.flushes.Load(); n > 3 {
 		t.Errorf("one write of eight messages was flushed %d times", n)
 	}
@@ -169,7 +169,7 @@ func TestSlowHandshakesEnd(t *testing.T) {
 				t.Errorf("%s: got %q, %v", name, b, err)
 			}
 		}
-		w.dial("/connect/" + testApp.String()).expectClose(wire.CodePolicy) // no first message
+		w.dial("/connect/" + testApp.String()).expectClose(wire.CodePolicy) // the client sends nothing, so the handshake times out
 	})
 }
 
@@ -182,7 +182,7 @@ func TestHalfOpenConnectionsAreBounded(t *testing.T) {
 	eventually(t, "three are half-open", func() bool { return w.metric("client_half_open") == 3 })
 	w.joinD() // evicts one silent connection
 	if n := w.metric("client_refused_total", "limit", "half_open"); n != 1 {
-		t.Errorf("%v were counted", n)
+		t.Errorf("unexpected metric value %v", n)
 	}
 	eventually(t, "two of three are left", func() bool { return w.metric("client_half_open") == 2 && w.metric("client_sockets") == 3 })
 	for _, c := range silent {
@@ -198,7 +198,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 	w.joinD()
 	c := w.raw(w.http)
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
-		t.Errorf("the third was answered %q", b)
+		t.Errorf("the third connection received %q", b)
 	}
 	other := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}
 	if oc, err := other.Dial("tcp", w.http.String()); err != nil {
@@ -218,10 +218,10 @@ func TestConnectionsPerAddress(t *testing.T) {
 func TestConnectionsPerApp(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
 	_, s := w.joinD()
-	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // before its first message
+	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // the server rejects the client before its first message
 	s.out.Close(wire.CodeNormal, "")
 	s.left(t)
-	eventually(t, "its place is free", func() bool { return !w.srv.appFull(testApp) })
+	eventually(t, "the app is below its session limit", func() bool { return !w.srv.appFull(testApp) })
 	w.joinD()
 }
 
@@ -231,7 +231,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	_, slow := w.joinD()
 	c, good := w.joinD()
 	chunk := make([]byte, 256<<10)
-	for range 200 { // 50 MiB, far more than the socket buffers and the budget
+	for range 200 { // 50 MiB overflow the socket buffers and the memory budget
 		slow.out.Deliver(chunk, false)
 		slow.out.Flush()
 	}
@@ -239,7 +239,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	if n := slow.out.Queued(); n > 2<<20 {
 		t.Errorf("%d bytes are queued for the client that was disconnected", n)
 	}
-	eventually(t, "it is counted", func() bool { return w.metric("client_closed_total", "reason", "memory") == 1 })
+	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "memory") == 1 })
 	eventually(t, "its memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
 	good.out.Deliver([]byte("fine"), false)
 	good.out.Flush()
@@ -274,7 +274,7 @@ func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
 	}
 	c.expect(0x82, "firm")
 	if n := w.metric("client_dropped_total"); n != 1 {
-		t.Errorf("%v were counted", n)
+		t.Errorf("unexpected metric value %v", n)
 	}
 }
 
@@ -350,7 +350,7 @@ func TestSlowBodyIsCut(t *testing.T) {
 				t.Error("a body without its end was accepted")
 			}
 		case <-time.After(testTimeout):
-			t.Fatal("a slow body is never cut")
+			t.Fatal("a slow body did not time out")
 		}
 	})
 }

@@ -78,7 +78,7 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 		s.out.Deliver(make([]byte, 60<<10), false)
 	}
 	s.out.Flush()
-	eventually(t, "it is cut", func() bool {
+	eventually(t, "the slow client is disconnected", func() bool {
 		w.sweepAll(clock)
 		return w.metric("client_closed_total", "reason", "slow") > 0
 	})
@@ -94,5 +94,5 @@ func TestClosedClientIsCutWhenItIsSlow(t *testing.T) {
 	}
 	s.out.Close(wire.CodeRoomNotFound, "")
 	_, _ = c.Write(appendMasked(nil, 0x82, []byte("input"))) // wakes the server's reader
-	eventually(t, "it is cut", func() bool { return w.metric("client_closed_total", "reason", "slow") > 0 })
+	eventually(t, "the slow client is disconnected", func() bool { return w.metric("client_closed_total", "reason", "slow") > 0 })
 }

@@ -93,8 +93,8 @@ func (t *legacyTCP) after(f func(b []byte) []byte) {
 	})
 }
 
-// open appends the first chunk, unless it was already sent. sent reports whether the chunk is the message itself instead of
-// a placeholder.
+// open appends the unframed first chunk, unless it was already sent. sent is true if the chunk holds message, and false if
+// the caller must still send message.
 func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != firstAwait {
 		return b, false

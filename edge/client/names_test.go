@@ -58,7 +58,7 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 func TestTokenForOneRoomOpensNoOther(t *testing.T) {
 	w := newFixture(t)
 	nc := w.raw(w.tcp)
-	bound := strings.Replace(goodToken, "good", "bound", 1) // bound to room abc
+	bound := strings.Replace(goodToken, "good", "bound", 1) // this token is valid only for room abc
 	if _, err := nc.Write(connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte(bound)})); err != nil {
 		t.Fatal(err)
 	}

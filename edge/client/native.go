@@ -109,7 +109,7 @@ func (n *native) appendJoined(b []byte) []byte {
 	body := wire.ConnectedBody{Room: n.c.expiry.room, Next: n.expect, Down: n.sent + 1}
 	b = n.append(b, &wire.Frame{Type: wire.Connected, Payload: body.Append(space[:0])})
 	if n.resumed {
-		b = n.appendControl(b, wire.Frame{Type: wire.Gap}) // this node does not have the earlier messages to the client
+		b = n.appendControl(b, wire.Frame{Type: wire.Gap}) // messages to the previous session may be lost, and this node cannot resend them
 	}
 	return b
 }

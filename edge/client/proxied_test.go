@@ -24,7 +24,7 @@ func echoAddress(_ *Config, d *Deps, _ *fakeRouter) {
 	d.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RemoteAddr) })
 }
 
-// proxied connects through a load balancer for the client with this address.
+// proxied opens a connection and sends a PROXY header with the given client address.
 func (w *fixture) proxied(to net.Addr, client string) net.Conn {
 	c := w.raw(to)
 	_, _ = fmt.Fprintf(c, "PROXY TCP4 %s 10.0.0.1 4096 443\r\n", client)
@@ -40,7 +40,7 @@ func TestClientBehindALoadBalancer(t *testing.T) {
 	_, _ = io.WriteString(c, overIPv4[:20]) // splits the header across two writes
 	_, _ = io.WriteString(c, overIPv4[20:]+string(join))
 	if s := w.session(); s.r.Addr.String() != "192.0.2.1" {
-		t.Errorf("a session of %v", s.r.Addr)
+		t.Errorf("unexpected session address %v", s.r.Addr)
 	}
 
 	again := w.proxied(w.tcp, "192.0.2.1")
@@ -55,10 +55,10 @@ func TestClientBehindALoadBalancer(t *testing.T) {
 	}
 	ws.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	if s := w.session(); s.r.Addr.String() != "192.0.2.2" {
-		t.Errorf("a session of %v", s.r.Addr)
+		t.Errorf("unexpected session address %v", s.r.Addr)
 	}
 
-	// The client itself sends X-Forwarded-For here.
+	// The load balancer only adds the PROXY header, so X-Forwarded-For comes from the client and is untrusted.
 	web := w.proxied(w.http, "192.0.2.3")
 	_, _ = fmt.Fprintf(web, plainRequest, "X-Forwarded-For: 198.51.100.7\r\n")
 	if b, _ := io.ReadAll(web); !strings.HasSuffix(string(b), "192.0.2.3:0") {
@@ -86,7 +86,7 @@ func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
 		}{
 			{w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))},
 			{w.http, fmt.Sprintf(plainRequest, "")},
-			{w.http, "PROXY TCP4 192.0.2.1"}, // incomplete, so it times out
+			{w.http, "PROXY TCP4 192.0.2.1"}, // the header is incomplete, so the handshake times out
 			{w.tcp, "PROXY TCP4 garbage garbage 1 2\r\n"},
 		} {
 			conn := w.raw(c.to)
@@ -94,7 +94,7 @@ func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
 			if b, _ := io.ReadAll(conn); len(b) != 0 {
 				t.Errorf("%q was answered with %q", c.sent, b)
 			}
-			eventually(t, "it is counted", func() bool {
+			eventually(t, "the metric is updated", func() bool {
 				return w.metric("client_handshake_failed_total", "reason", "no_proxy_header") == float64(i+1)
 			})
 		}

@@ -77,7 +77,7 @@ func readProxyHeader2(r io.Reader) (addr netip.Addr, err error) {
 	case b[0] == proxied && b[1]>>4 == 2:
 		size = 16
 	}
-	if left < int64(2*size+4) && size > 0 { // two addresses and two ports
+	if left < int64(2*size+4) && size > 0 { // the header must hold two addresses and two ports
 		return addr, errNoProxyHeader
 	}
 	if _, err := io.ReadFull(r, b[4:4+size]); err != nil {

@@ -178,7 +178,6 @@ func (f *wsDecoder) releaseIfDone() {
 	}
 }
 
-// handleMessage handles a WebSocket message.
 func (n *native) handleMessage(text bool, payload []byte) bool {
 	if text {
 		n.c.Close(wire.CodeUnsupported, "Native frames are binary")
@@ -237,7 +236,8 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Heartbeat:
 		n.reply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 	case wire.HeartbeatAck, wire.Ack, wire.Repeat, wire.GoAway:
-		// Any input counts as activity, and the node keeps no messages to resend.
+		// These frames need no action. Reading them has marked the client as active, and the node keeps no messages to
+		// resend.
 	case wire.Token:
 		return c.refreshToken(f.Payload)
 	case wire.Close:
@@ -323,7 +323,6 @@ func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 	return n.part, 0
 }
 
-// releasePart recycles the reassembly buffer.
 func (n *native) releasePart() {
 	pipe.ReturnBuffer(n.part)
 	n.part = nil

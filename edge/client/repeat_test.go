@@ -15,7 +15,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 			s.got <- "held 3"
 			<-held
 			if !s.out.Repeats() {
-				t.Error("Repeats is false before the client has gone back")
+				t.Error("Repeats() = false before the client resent its messages")
 			}
 			return nil
 		}
@@ -65,7 +65,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 		}
 	}
 	if s.out.Repeats() {
-		t.Error("Repeats is true after the client has gone back")
+		t.Error("Repeats() = true after the client resent its messages")
 	}
 	send(6, "a hole", "and more")
 	expect(wire.Repeat, 5)

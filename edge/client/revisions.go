@@ -108,7 +108,7 @@ func (hs *handshake) firstD(_ bool, payload []byte) bool {
 // firstABC reads the first message of the revisions that use /{appID}.
 func (hs *handshake) firstABC(ctx context.Context, t *legacyWS, text bool, payload []byte) bool {
 	f, err := hathora.ParseFirst(text, payload)
-	// Hathora's findMatch request starts with the token length, which is greater than 1.
+	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
 		hs.c.Close(wire.CodeProtocol, "Trunkline has no matchmaker: create a room or join one")
 		return false

@@ -47,7 +47,7 @@ func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	b = appendMasked(b, 0x82, []byte(`{"stateId":"abc","token":"`+goodToken+`"}`))
 	b = appendMasked(b, 0x82, []byte("one"))
 	b = appendMasked(b, 0x82, []byte("two"))
-	if _, err := c.Write(b); err != nil { // all in one segment
+	if _, err := c.Write(b); err != nil {
 		t.Fatal(err)
 	}
 	close(hold)
@@ -174,7 +174,7 @@ func TestRefusedHandshakesHaveCodesAndReasons(t *testing.T) {
 	}
 }
 
-// The client of Hathora's builder sends findMatch with its token, the number of players and the data of the room.
+// Clients from Hathora's builder may send findMatch. The node has no matchmaker, and the close reason must explain that.
 func TestFindMatchIsRefusedWithAReason(t *testing.T) {
 	w := newFixture(t)
 	c := w.dial("/" + testApp.String())
@@ -258,7 +258,7 @@ func TestCloseByTheClient(t *testing.T) {
 		"\x03\xe8":         wire.CodeNormal,
 		"\x0f\xa4bye":      4004,
 		"\x03":             wire.CodeProtocol,
-		"\x03\xee":         wire.CodeProtocol, // 1006 must not be sent
+		"\x03\xee":         wire.CodeProtocol, // RFC 6455 forbids code 1006 in a close frame
 		"\x03\xe8\xff\xfe": wire.CodeBadData,
 	} {
 		c, s := w.joinD()
@@ -269,7 +269,7 @@ func TestCloseByTheClient(t *testing.T) {
 	c, s := w.joinD()
 	_ = c.Close()
 	s.left(t)
-	eventually(t, "it is counted", func() bool { return w.metric("client_closed_total", "reason", "gone") == 1 })
+	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "gone") == 1 })
 }
 
 func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {
@@ -400,7 +400,7 @@ func (n *nativeClient) frame() wire.Frame {
 	n.t.Helper()
 	var size [4]byte
 	if _, err := io.ReadFull(n.r, size[:]); err != nil {
-		n.t.Fatalf("no frame came: %v", err)
+		n.t.Fatalf("read frame: %v", err)
 	}
 	b := make([]byte, binary.BigEndian.Uint32(size[:]))
 	var f wire.Frame
@@ -484,10 +484,10 @@ func TestNative(t *testing.T) {
 				t.Errorf("joined %+v", s.r)
 			}
 			if m := s.next(t); m != "early" {
-				t.Errorf("first down %q", m)
+				t.Errorf("unexpected first message %q", m)
 			}
 
-			c.send(data(1, "again")) // dropped
+			c.send(data(1, "again")) // the server drops this duplicate
 			if f := c.n.frame(); f.Type != wire.Ack {
 				t.Errorf("got %v", f.Type)
 			}

@@ -83,7 +83,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// sweep checks one slot of the wheel per tick, until ctx ends or the HTTP server fails.
+// sweep checks one slot of the timing wheel for dead clients per tick, until ctx ends or the HTTP server fails.
 func (s *Server) sweep(ctx context.Context, served <-chan error) error {
 	tick := make(chan struct{}, 1)
 	for {
@@ -230,12 +230,11 @@ func (s *Server) admit(nc net.Conn) *handshake {
 	return hs
 }
 
-// appFull reports whether the app has reached its session limit.
 func (s *Server) appFull(app wire.AppID) bool {
 	return s.cfg.ConnsPerApp > 0 && s.perApp.Used(app) >= s.cfg.ConnsPerApp
 }
 
-// connClosed releases the counts of an admitted connection.
+// connClosed removes a connection from the total and per-address counts.
 func (s *Server) connClosed(addr netip.Addr) {
 	s.perHost.Release(ratelimit.Host(addr))
 	s.mu.Lock()
@@ -246,7 +245,6 @@ func (s *Server) connClosed(addr netip.Addr) {
 	}
 }
 
-// logPanic logs and counts a recovered panic.
 func (s *Server) logPanic(r any) {
 	s.count.panics.Add(1)
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))

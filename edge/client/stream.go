@@ -33,7 +33,7 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 			return
 		}
 		hs.rd = pipe.NewReader(hs.nc, headBuffer)
-		c := hs.newClient(info.Transport, headBuffer) // small, because an idle stream may keep its buffer
+		c := hs.newClient(info.Transport, headBuffer) // use the small buffer, because an idle stream may retain it
 		c.app = info.App
 		n := newNative(c)
 		n.writeDatagram, c.transport = info.Send, n

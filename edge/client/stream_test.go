@@ -17,7 +17,7 @@ type datagramConn struct {
 	receive func(datagram []byte) // delivers a datagram to the server
 }
 
-// serveStream connects a client of the transport "quic". receive is nil if it was refused.
+// serveStream connects a client through ServeStream. The result's receive field is nil if the server rejected the client.
 func (w *fixture) serveStream(body wire.ConnectBody) *datagramConn {
 	w.t.Helper()
 	near, far := net.Pipe()
@@ -49,7 +49,7 @@ func (c *datagramConn) next() (f wire.Frame) {
 			c.t.Fatalf("datagram %x is not exactly one frame: %v", b, err)
 		}
 	case <-time.After(testTimeout):
-		c.t.Fatal("no datagram came")
+		c.t.Fatal("timed out waiting for a datagram")
 	}
 	return f
 }
@@ -70,7 +70,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 		t.Errorf("joined %+v", s.r)
 	}
 	if n := w.metric("client_connections", "transport", "quic"); n != 1 {
-		t.Errorf("%v are counted", n)
+		t.Errorf("unexpected metric value %v", n)
 	}
 
 	if _, err := c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("firm")})); err != nil {

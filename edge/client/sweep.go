@@ -88,7 +88,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	c.missedPings = 0
 }
 
-// handleSilence handles a client that has sent nothing for a whole interval.
+// handleSilence pings or disconnects a client that has sent nothing for a whole ping interval.
 func (s *Server) handleSilence(c *client) {
 	if c.stackGrown.Load() && c.wantRestart.CompareAndSwap(false, true) {
 		_ = c.pc.SetReadDeadline(time.Now())

@@ -12,7 +12,7 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
 		c, s := w.joinD()
-		const early = 16 // ten are within the limit
+		const early = 16 // only the first ten messages fit in the rate limit
 		var batch []byte
 		for i := range early {
 			batch = appendMasked(batch, 0x82, []byte(strconv.Itoa(i)))

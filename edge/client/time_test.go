@@ -21,7 +21,7 @@ import (
 func withClock(clock *manualClock) option {
 	return func(c *Config, d *Deps, _ *fakeRouter) {
 		d.Clock = clock
-		c.Ping = 16 * time.Second // one slot of the wheel is one second
+		c.Ping = 16 * time.Second // the sweep then checks one of its 16 slots per second
 	}
 }
 
@@ -31,7 +31,7 @@ func (w *fixture) sweepAll(clock *manualClock) {
 	for range wheelSlots {
 		hand := w.cursor()
 		// The sweep arms its timer after it has examined a slot.
-		eventually(w.t, "the wheel turns", func() bool {
+		eventually(w.t, "the sweep has set its timer", func() bool {
 			clock.advance(0)
 			clock.mu.Lock()
 			armed := len(clock.timers) > 0
@@ -39,9 +39,9 @@ func (w *fixture) sweepAll(clock *manualClock) {
 			return armed
 		})
 		clock.advance(time.Second)
-		eventually(w.t, "the wheel has turned", func() bool { return w.cursor() != hand })
+		eventually(w.t, "the sweep has advanced", func() bool { return w.cursor() != hand })
 	}
-	eventually(w.t, "the wheel rests", func() bool {
+	eventually(w.t, "the sweep is idle", func() bool {
 		clock.mu.Lock()
 		defer clock.mu.Unlock()
 		return len(clock.timers) > 0
@@ -58,7 +58,7 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock))
 	c, s := w.joinD(origin)
-	eventually(t, "it waits", func() bool { return s.out.(*client).readState.Load() == readerActive })
+	eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
 	w.sweepAll(clock) // the join counts as activity
 	w.sweepAll(clock)
 	c.expect(0x89, "")
@@ -72,7 +72,7 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 	w.sweepAll(clock)
 	c.expectClose(wire.CodeGoingAway)
 	s.left(t)
-	eventually(t, "it is counted", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
+	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
 }
 
 func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
@@ -117,7 +117,7 @@ func TestSilentSessionGetsAFreshStack(t *testing.T) {
 	for range 3 {
 		c.send(0x82, "x")
 		s.next(t)
-		eventually(t, "it waits", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
 		w.sweepAll(clock)
 		w.sweepAll(clock)
 		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
@@ -161,7 +161,7 @@ func TestNativeTokenExpires(t *testing.T) {
 	}
 	auth.expires = clock.Now().Add(time.Minute)
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte(goodToken)}))
-	eventually(t, "it is prolonged", func() bool {
+	eventually(t, "the session is extended", func() bool {
 		return s.out.(*client).expiry.expires.Load() == auth.expires.UnixMilli()
 	})
 	clock.advance(time.Minute)
@@ -255,7 +255,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 		want := strings.Repeat("m", n)
 		c.send(0x82, want)
 		if m := s.next(t); m != want {
-			t.Errorf("%d bytes came as %d", n, len(m))
+			t.Errorf("sent %d bytes, received %d", n, len(m))
 		}
 		s.out.Deliver([]byte(want), false)
 		s.out.Flush()
@@ -273,7 +273,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	_ = resp.Body.Close()
 	web.CloseIdleConnections()
 
-	w.joinD() // without TLS, on the same port
+	w.joinD() // the same port also accepts clients without TLS
 
 	tn := dial(w.tcp)
 	_, _ = tn.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
@@ -307,11 +307,11 @@ func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
 func TestNewRejectsInvalidServerConfig(t *testing.T) {
 	cfg := Default()
 	if _, err := New(cfg, Deps{}); err == nil {
-		t.Error("nothing at all was accepted")
+		t.Error("missing dependencies were accepted")
 	}
 	cfg.Ping = 0
 	if _, err := New(cfg, Deps{}); err == nil {
-		t.Error("no ping interval was accepted")
+		t.Error("a zero ping interval was accepted")
 	}
 	cfg = Default()
 	cfg.MaxDelay = -1
@@ -327,7 +327,7 @@ func TestNewRejectsInvalidServerConfig(t *testing.T) {
 
 func testCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
 	pool := x509.NewCertPool()
 	pool.AddCert(https.Certificate())
@@ -352,7 +352,7 @@ func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
 	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 1, Size: 2 * wire.MaxFragment, Payload: make([]byte, wire.MaxFragment)})
-	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Heartbeat}) // its answer shows that the node has read the fragment
+	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Heartbeat}) // the reply proves that the node has read the fragment
 	if _, err := nc.Write(b); err != nil {
 		t.Fatal(err)
 	}

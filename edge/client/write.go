@@ -11,8 +11,8 @@ import (
 
 // This file holds the path of a message from Out to the socket, followed by the control frames.
 
-// minSharedSize is the size at which even a message for one client becomes a pipe.Shared. This avoids further copies and
-// extends the client's deadline.
+// minSharedSize is the size from which a message for a single client is also queued as a pipe.Shared. That avoids further
+// copies and gives the client more time to read it.
 const minSharedSize = 64<<10 + 1
 
 // unreliableMark is how many bytes may wait for a client before unreliable messages to it are dropped.
@@ -159,7 +159,7 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 		n.acked.Store(f.Seq - 1)
 	case wire.Repeat:
 		n.repeatFrom.Store(f.Seq)
-	case wire.Gap: // messages before the next one may be lost
+	case wire.Gap: // any message sent so far may be lost
 		f.Seq, f.Index = n.sent+1, n.sent+1
 	}
 	return n.append(b, &f)

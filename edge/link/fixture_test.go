@@ -71,7 +71,6 @@ func (w *network) newNode(self wire.LeaseID, change func(*Config), deps Deps) *n
 	return n
 }
 
-// start runs a node and its listener.
 func (w *network) start(self wire.LeaseID, n *node) {
 	w.t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -139,9 +138,8 @@ func (w *network) serve(ctx context.Context, n *node, nc net.Conn) {
 	_ = n.Serve(ctx, nc, wire.LeaseID(binary.BigEndian.Uint64(lease[:]))) // Serve counts and closes rejected connections
 }
 
-// encrypt makes the nodes use TLS.
 func (w *network) encrypt() {
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
 	w.secure = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
 }

@@ -69,7 +69,8 @@ func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, rece
 	}
 }
 
-// linkOf returns the link of a backend. It hashes the ID, because IDs are log indexes and often follow a pattern.
+// linkOf returns the index of the link that carries a backend's flows. It hashes the ID, because IDs are log indexes and
+// often follow a pattern.
 func (l *Links) linkOf(backend wire.BackendID) int {
 	h := uint64(backend)
 	for range 2 {
@@ -103,7 +104,7 @@ const (
 	itemNotice
 )
 
-// Reasons in an itemClosed.
+// Close reasons, sent as the payload of an itemClosed.
 const (
 	closedDone byte = iota
 	closedRefused
@@ -183,7 +184,6 @@ func (l *link) receiverOf(f *Flow) Receiver {
 	return f.receiver
 }
 
-// notifyResumed notifies all flows that the link has reconnected.
 func (l *link) notifyResumed() {
 	l.mu.Lock()
 	receivers := make([]Receiver, 0, len(l.flows))
@@ -204,7 +204,6 @@ func (l *link) logPanic(where string, p any) error {
 	return errors.New("panic: " + panics.Text(p))
 }
 
-// handleOpen handles a flow that the other end has opened.
 func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error {
 	if l.s.outgoing {
 		return fmt.Errorf("flow opened by the accepting node: %w", errProtocol)
@@ -242,7 +241,6 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 	return nil
 }
 
-// handleClosed handles the end of a flow.
 func (l *link) handleClosed(id uint32, reason byte) {
 	f, receiver := l.find(id)
 	if f == nil || !l.remove(f) {
@@ -278,7 +276,7 @@ func (l *link) end(err error) {
 	clear(l.flows)
 	l.mu.Unlock()
 	if !errors.Is(err, io.EOF) {
-		err = fmt.Errorf("link to node lease %d: %w", uint64(l.s.peer), err)
+		err = fmt.Errorf("link to node lease %d ended: %w", uint64(l.s.peer), err)
 	}
 	for _, receiver := range receivers {
 		receiver.Ended(err)

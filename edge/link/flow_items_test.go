@@ -28,7 +28,7 @@ func unstartedLink(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.
 
 func refuseAll(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }
 
-// golden opens a flow, sends two frames and a notice, and closes the flow.
+// golden is the hex encoding of a link that opens a flow, sends two frames and a notice, and closes the flow.
 const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + // open
 	"02" + "000029" + "00000001" + // frames
 	"00000010" + "0200" + "00000001" + "0000000000000001" + "6869" +
@@ -124,7 +124,7 @@ func FuzzLink(f *testing.F) {
 		}, func(wire.LeaseID, []byte) {})
 		used, err := link.handleItems(data)
 		if err != nil && !errors.Is(err, errProtocol) {
-			t.Fatal(err) // a recovered panic
+			t.Fatal(err) // the input caused a panic, which the link recovered from
 		}
 		if used > len(data) || err == nil && len(data)-used > itemHead+maxFrames {
 			t.Fatalf("%d of %d bytes are used", used, len(data))

@@ -105,7 +105,7 @@ func (i *inbox) end(t testing.TB) error {
 	case err := <-i.ended:
 		return err
 	case <-time.After(testTimeout):
-		t.Fatalf("%s: it does not end", i.name)
+		t.Fatalf("%s: the flow did not end", i.name)
 		return nil
 	}
 }
@@ -114,7 +114,6 @@ func frame(text string) []byte {
 	return wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: []byte(text)})
 }
 
-// accepted is a flow that a node has accepted.
 type accepted struct {
 	*inbox
 	flow *Flow
@@ -179,7 +178,7 @@ func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
 	mustSend(t, far.flow, frame("back"))
 	want(t, in.await(t, 1), "back")
 	other := newInbox("other")
-	second := e.Flow(2, 9, 1, other) // in the same link
+	second := e.Flow(2, 9, 1, other) // both flows share one link
 	mustSend(t, second, frame("x"))
 	farSecond := <-o.flows
 	mustSend(t, f, frame("last"))
@@ -367,7 +366,7 @@ func TestAllWaitingFlowsBecomeWritable(t *testing.T) {
 func TestFlowsAreNotifiedOfReconnects(t *testing.T) {
 	w := newNetwork(t)
 	e, _ := w.router(1, nil), w.router(2, nil)
-	w.partition(true) // Resumed is called only for flows that were opened before the connection
+	w.partition(true) // open the flow while the link is down, so that connecting calls Resumed
 	in := newInbox("e")
 	f := e.Flow(2, 7, 1, in)
 	for range 3 {
@@ -548,13 +547,13 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 		select {
 		case <-done:
 		case <-time.After(testTimeout):
-			t.Fatalf("way %d: the last frame does not come", i)
+			t.Fatalf("direction %d: the last frame did not arrive", i)
 		}
 	}
 	t.Logf("%+v", e.Peers()[0])
 }
 
-// Backend IDs may all be odd, or all multiples of some number.
+// Backends must spread over the links even if their IDs are all odd or share a factor.
 func TestPatternedBackendIDsSpreadOverLinks(t *testing.T) {
 	l, _ := unstartedLink(t, refuseAll, nil)
 	for step := 1; step <= 64; step++ {

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// rawDialer speaks the link protocol by hand, as node lease 9 on link 0.
+// rawDialer writes raw link protocol messages. It identifies itself as node lease 9 and uses link 0.
 type rawDialer struct {
 	t  *testing.T
 	l  *Links
@@ -35,7 +35,6 @@ func (k rawDialer) sendHello(fresh bool) (nc net.Conn, served <-chan error) {
 	return near, done
 }
 
-// connect completes a handshake.
 func (k rawDialer) connect(fresh bool) net.Conn {
 	k.t.Helper()
 	nc, _ := k.sendHello(fresh)
@@ -47,7 +46,6 @@ func (k rawDialer) connect(fresh bool) net.Conn {
 	return nc
 }
 
-// writeItem sends one item of the link.
 func writeItem(t *testing.T, nc net.Conn, kind byte, flow uint32, body []byte) {
 	t.Helper()
 	var head [itemHead]byte
@@ -103,7 +101,7 @@ func TestLinkWhoseFirstConnectionBrokeIsRead(t *testing.T) {
 	l := startLinks(t, Deps{Notified: func(_ wire.LeaseID, body []byte) { notices <- string(body) }})
 	k := rawDialer{t: t, l: l, id: streamID{1}}
 	nc, served := k.sendHello(true)
-	nc.Close() // before the answer is read
+	nc.Close() // the dialer disconnects before reading the handshake reply
 	if err := await(t, served); err == nil {
 		t.Fatal("Serve succeeded on a closed connection")
 	}
@@ -157,7 +155,6 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 	}
 }
 
-// panicOnFlush is a Receiver that panics when it is flushed.
 type panicOnFlush struct{ *inbox }
 
 func (panicOnFlush) Flush() { panic("a bug") }

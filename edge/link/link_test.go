@@ -69,7 +69,7 @@ func receive(s *stream, window <-chan struct{}) (n uint64, err error) {
 		}
 		for k := range b {
 			if b[k] != byte(int(n)+k+12) {
-				return n, fmt.Errorf("record %d has another byte at %d", n, k)
+				return n, fmt.Errorf("record %d differs at byte %d", n, k)
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func TestShutdownSendsQueuedBytes(t *testing.T) {
 	}
 	mustRead(t, out, "goodbye")
 	if _, err := out.Read(make([]byte, 1)); err != io.EOF {
-		t.Errorf("after the goodbye: %v", err)
+		t.Errorf("unexpected error after shutdown: %v", err)
 	}
 	if <-out.done; out.ended() != io.EOF {
 		t.Errorf("it ended with %v", out.ended())
@@ -177,7 +177,7 @@ func TestQueuedBytesWaitForAConnection(t *testing.T) {
 		got <- fmt.Sprint(string(b), err)
 	}()
 	c := out.current()
-	go func() { _, _ = out.Read(make([]byte, 1)) }() // notices the break; ends with the node
+	go func() { _, _ = out.Read(make([]byte, 1)) }() // only a reader can detect the broken connection
 	if c != nil {
 		<-c.dead
 	}
@@ -203,7 +203,7 @@ func TestLostStreamEndsAndANewOneBegins(t *testing.T) {
 	b.stop()
 	again := w.node(2, nil)
 	w.breakAll()
-	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrLost) && err != io.EOF { // from the handshake or the end record
+	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrLost) && err != io.EOF { // the handshake reports ErrLost, unless the end record arrives first
 		t.Fatalf("a stream that the other node has lost: %v", err)
 	}
 	out = a.open(2, 0)
@@ -220,7 +220,7 @@ func TestAnotherLeaseEndsTheStream(t *testing.T) {
 	w.mu.Unlock()
 	out := a.open(2, 0)
 	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrWrongLease) {
-		t.Errorf("the port of node lease 2 is that of node lease 3: %v", err)
+		t.Errorf("dialing a node with the wrong lease: got %v", err)
 	}
 }
 
@@ -267,7 +267,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 	w.ports[2] = ln.Addr().String()
 	w.mu.Unlock()
 	out := a.open(2, 0)
-	go func() { _, _ = out.Read(make([]byte, 1)) }() // ends with the node
+	go func() { _, _ = out.Read(make([]byte, 1)) }()
 	for i := range 2 {
 		nc, err := ln.Accept()
 		if err != nil {
@@ -291,7 +291,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 	w := newNetwork(t)
 	a, _, out, in := pair(t, w, nil)
-	go func() { _, _ = io.Copy(io.Discard, out) }() // ends with the stream
+	go func() { _, _ = io.Copy(io.Discard, out) }()
 	for name, bad := range map[string][]byte{
 		"unknown kind": {9, 0, 0, 0}, "16 MiB of data": {kindData, 255, 255, 255}, "data of no length": {kindData, 0, 0, 0},
 		"a long ack": {kindAck, 0, 0, 9}, "an ack of unsent bytes": appendAck(nil, 1<<40),

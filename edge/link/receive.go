@@ -44,7 +44,7 @@ func (s *stream) Read(p []byte) (int, error) {
 		}
 		n, err := s.readFrom(c, p)
 		if n > 0 {
-			s.recordReceived(n) // before endRead, so that detach sees the final count
+			s.recordReceived(n) // must precede endRead, so that detach sees the final count
 		}
 		s.endRead(c)
 		switch {
@@ -182,7 +182,7 @@ func (s *stream) recordReceived(n int) {
 	switch {
 	case unacked >= uint64(s.links.cfg.AckBytes):
 		s.wakeWriter()
-	case unacked == uint64(n): // the first bytes since the last acknowledgement
+	case unacked == uint64(n): // start the timer at the first unacknowledged bytes
 		s.ackTimer.Reset(s.links.cfg.AckDelay)
 	}
 }
@@ -277,7 +277,7 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 	l.s.links.faults.Add(1)
 	f.closed.Store(true)
 	l.sendClosed(id, closedFault)
-	receiver.Ended(fmt.Errorf("flow of node lease %d: %w", uint64(l.s.peer), err))
+	receiver.Ended(fmt.Errorf("handle frames from node lease %d: %w", uint64(l.s.peer), err))
 }
 
 func (l *link) find(id uint32) (*Flow, Receiver) {

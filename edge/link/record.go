@@ -26,7 +26,7 @@ const (
 	flagFresh  = 1         // hello flag for a stream that has never connected
 )
 
-// Statuses of an answer.
+// Status codes in the reply to a hello.
 const (
 	statusOK byte = iota
 	statusUnknown

@@ -23,7 +23,7 @@ func (f *Flow) Send(batch []byte) error {
 	s.reserved.Add(n) // makes the bytes visible to Pending before they are queued
 	err := f.queue(batch)
 	s.reserved.Add(-n)
-	s.flush(false) // also after an error, to wake flows that paused because of s.reserved
+	s.flush(false) // flush even after an error, to wake flows that paused because of s.reserved
 	return err
 }
 
@@ -123,8 +123,8 @@ func (s *stream) queue(head, p []byte) error {
 	return nil
 }
 
-// pendingLocked returns the larger of the unsent bytes and the unacknowledged bytes beyond half of the ring. A sender that
-// keeps this value low never causes ErrOverflow.
+// pendingLocked returns the backlog that senders must keep low to avoid ErrOverflow. It is the number of unsent bytes, or
+// the ring's usage above half of its limit if that is larger.
 func (s *stream) pendingLocked() int {
 	return max(int(s.out.end-max(s.sent, s.out.acked)), s.out.len()-s.links.cfg.Ring/2)
 }
@@ -299,8 +299,8 @@ func (r *ring) write(p []byte) {
 	}
 }
 
-// needsPing reports whether the sampled bytes have just been sent. A ping then keeps the peer's acknowledgement delay out of
-// the sample.
+// needsPing reports whether the write that is being timed has just been sent. A ping makes the peer acknowledge it
+// immediately, so the measured latency excludes AckDelay.
 func (r *ring) needsPing(sent uint64) bool {
 	if r.sampled.IsZero() || r.pinged || sent < r.until {
 		return false

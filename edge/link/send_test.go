@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// busyConn sends another message on the flow with each write, while flow is set.
+// busyConn simulates a concurrent sender. While flow is set, each Write queues another message on it.
 type busyConn struct {
 	net.Conn
 	flow *atomic.Pointer[Flow]
@@ -87,7 +87,7 @@ func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
 	f := a.Flow(2, 5, 1, e)
 	e.flow.Store(f)
 	s := f.link.s
-	s.reserved.Add(pauseMark) // as Send does first
+	s.reserved.Add(pauseMark) // simulates another flow in the middle of Send
 	if f.Pending() < pauseMark {
 		t.Error("the flow does not wait")
 	}
@@ -117,7 +117,7 @@ func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 	if _, err := in.Read(make([]byte, 16)); err != nil {
 		t.Fatal(err)
 	}
-	go func() { _, _ = in.Read(make([]byte, 16)) }() // reads the request to acknowledge
+	go func() { _, _ = in.Read(make([]byte, 16)) }() // reads the ping, which triggers the acknowledgement
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 		counted := 0.0
 		out.out.times.Collect("x", func(name string, value float64, labels ...string) {

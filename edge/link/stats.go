@@ -121,7 +121,6 @@ func (l *Links) Collect(emit func(name string, value float64, labels ...string))
 	l.forwardTime.Collect("link_forward_seconds", emit)
 }
 
-// add adds the totals of other to p.
 func (p *Peer) add(other *Peer) {
 	p.Flows += other.Flows
 	p.Unacked += other.Unacked

@@ -32,7 +32,7 @@ var errEnd = errors.New("peer closed the stream")
 type stream struct {
 	links     *Links
 	id        streamID
-	number    int // the number of the link
+	number    int // index among the links to this peer
 	link      *link
 	peer      wire.LeaseID
 	outgoing  bool          // this node opened the stream

@@ -17,11 +17,13 @@ const (
 	leaveTTL = 10 * time.Minute
 	// maxLeaves limits the pending leaves per backend.
 	maxLeaves = 100_000
-	// maxLedgers is the number of ledgers above which the node drops the leaves of backends that are gone.
+	// maxLedgers is the number of tracked backend processes above which the node drops the pending leaves of those that are
+	// gone.
 	maxLedgers = 10_000
 )
 
-// Accounts keeps one account of users per room and backend process. It is safe for concurrent use.
+// Accounts tracks the users that each backend process has in each room, so that the backend learns of every leave. It is
+// safe for concurrent use.
 //
 // A legacy backend keeps a user until it receives UNSUBSCRIBE, even across reconnects. An account therefore counts each
 // user's sessions, and records a leave when the last one ends. The node sends the leave to every new tunnel of the process,
@@ -79,7 +81,8 @@ func (as *Accounts) edit(p Process, id wire.RoomID, change func(l *ledger, a *ac
 	change(l, a)
 }
 
-// reindex updates the ledger after a change to an account that had leavesBefore leaves.
+// reindex updates the ledger's leave count and maps after an account has changed. leavesBefore is the account's previous
+// count.
 func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
 	l.leaves += len(a.leaves) - leavesBefore
 	if len(a.leaves) > 0 {
@@ -109,7 +112,7 @@ func (a *account) endSession(user string) bool {
 	return true
 }
 
-// Enter counts a session. The caller must later call Leave, LeaveLater or Forget once.
+// Enter records a new session of a user. The caller must later call Leave, LeaveLater or Forget once.
 func (as *Accounts) Enter(p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.edit(p, s.Room, func(_ *ledger, a *account) {
@@ -141,7 +144,7 @@ func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
 	r.Later(func() { as.Report(p, &r.ID) })
 }
 
-// Forget ends a session without a leave.
+// Forget ends a session without notifying the backend.
 func (as *Accounts) Forget(p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.edit(p, s.Room, func(_ *ledger, a *account) { a.endSession(s.User) })

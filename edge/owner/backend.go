@@ -22,7 +22,7 @@ type backend struct {
 	owner  *Owner
 	id     wire.BackendID
 	tunnel atomic.Pointer[Tunnel] // nil while the backend is detached
-	graces atomic.Int32           // number of running graces
+	graces atomic.Int32           // number of grace periods in progress
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -52,7 +52,7 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	b.owner.Accounts.reportTo(t, nil) // leaves precede the sessions that reopen
+	b.owner.Accounts.reportTo(t, nil) // send pending leaves before any session reopens
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.takeOver(ctx)) {
 			return false
@@ -90,12 +90,13 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	case e.Stopped() || !b.isCurrent(t.Gen):
 	case t.goodbye || !t.named: // the backend cannot return
 		b.markGone(ctx, t.Gen)
-	case !e.Draining.Load(): // a draining node leaves the rows for its restart
+	case !e.Draining.Load(): // a draining node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)
 	}
 }
 
-// startGrace marks the backend as gone unless it starts to register again in time.
+// startGrace starts the grace period. When that expires, the backend is marked as gone unless it has begun to register
+// again.
 func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	e := b.owner.env
 	grace := e.Config.LegacyGrace
@@ -133,8 +134,8 @@ func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	}
 }
 
-// Adopt starts the grace of the backends that were attached before this node started. If the node has peers, the backends of its
-// previous lease expire with that lease instead.
+// Adopt starts the grace period of the backends that were attached before this node restarted. If the node has peers, those
+// backends expire with its previous lease instead.
 func (o *Owner) Adopt(entries []placement.Backend) {
 	alone := o.Remote.Alone()
 	for _, entry := range entries {
@@ -147,8 +148,8 @@ func (o *Owner) Adopt(entries []placement.Backend) {
 	}
 }
 
-// restartGraces starts a grace for each backend of this node that has neither a tunnel nor a grace. That happens if a grace or
-// a registration fails to commit.
+// restartGraces starts a grace period for each detached backend that has none. A failed commit can leave a backend in that
+// state, and its rooms would never move.
 func (o *Owner) restartGraces() {
 	if o.env.Draining.Load() {
 		return

@@ -20,7 +20,7 @@ type Creator interface {
 // Creates holds the creates that wait for a backend's reply. It is safe for concurrent use.
 type Creates struct{ callbacks sync.Map }
 
-// Add registers the callback of a create.
+// Add registers done to be called when the backend accepts or rejects the room.
 func (c *Creates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
 	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
 }
@@ -52,7 +52,8 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 	}
 }
 
-// RoomAccepted completes a create. If the create was already rolled back, the backend must drop the room.
+// RoomAccepted reports success to the pending Create call. If the create was already rolled back, it makes the backend drop
+// the room.
 func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	if !t.creates.Finish(id, epoch, 0) && !t.row(id).Assigns(t.Backend, epoch) {
 		t.Disown(id, epoch)

@@ -120,7 +120,7 @@ func (h *Host) KickAll(code wire.Code, reason string) {
 	}
 }
 
-// End implements room.Host. The members stay in the room's account until their clients close or discard them.
+// End implements room.Host. Accounts keeps counting each member until its Close or Discard is called.
 func (h *Host) End() {
 	h.room.Host = nil
 	h.ended.Store(true)

@@ -18,7 +18,7 @@ import (
 // all rooms that were loading.
 
 const (
-	// loadTimeout limits the wait for the first message, because some backends only ever reply.
+	// loadTimeout limits the wait for a room's first message, because some backends send nothing until a client does.
 	loadTimeout     = time.Second
 	crashTTL        = 10 * time.Minute
 	maxCrashedRooms = 100_000
@@ -32,7 +32,7 @@ type load struct {
 	done     chan struct{} // closed when finished is set
 }
 
-// finish ends the wait for the backend. It accepts a nil load.
+// finish stops waiting for the backend to load the room. It does nothing if l is nil.
 func (l *load) finish() {
 	if l != nil && !l.finished {
 		l.finished = true
@@ -83,7 +83,8 @@ func (h *Host) announceFirstUser(l *load) {
 	}
 }
 
-// announceOtherUsers completes a load. It keeps the join order, because many games treat the first player as the host.
+// announceOtherUsers subscribes the remaining users once the backend has loaded the room. It keeps the join order, because
+// many games treat the first player as the host.
 func (h *Host) announceOtherUsers(l *load) {
 	if h.load != l {
 		return
@@ -111,7 +112,8 @@ func (h *Host) endLoad() {
 	}
 }
 
-// recordCrash counts a crash for each room that the backend was taking over, and removes the rooms that have crashed one before.
+// recordCrash blames the backend's crash on each room that it was taking over. It removes the rooms that were also blamed
+// for an earlier crash.
 func (t *Tunnel) recordCrash() {
 	var fatal []*Host
 	for _, h := range t.backend.allHosts() {
@@ -125,7 +127,8 @@ func (t *Tunnel) recordCrash() {
 		}
 		h.room.Unlock()
 	}
-	// Removing a room starts the next suspect load, so the loop above must finish first.
+	// Removing a room lets the next room start loading. Remove rooms only now, so that the loop above does not blame that
+	// next room.
 	for _, h := range fatal {
 		t.env.Log.Warn("removing a room: several backends died while loading it", "app", h.room.App.String(), "room", h.room.ID.String())
 		h.room.Update(h.removeCrashingRoom)

@@ -95,13 +95,14 @@ func (m *Member) supersede() {
 	m.Kick(wire.CodeGoingAway, "")
 }
 
-// open puts the member on the host's tunnel. sendFrame is false if another session of the user shares one legacy SUBSCRIBE with it.
+// open opens the member's session on the host's tunnel. sendFrame is false if a legacy backend needs no further SUBSCRIBE
+// for the user.
 func (m *Member) open(sendFrame bool) {
 	h := m.host
 	if m.announced {
 		m.info.Resumed = true
 		m.reportLosses()
-		if m.state == memberClosed { // the client could not recover
+		if m.state == memberClosed { // the client was closed because it cannot resend lost messages
 			return
 		}
 	}

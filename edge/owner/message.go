@@ -5,7 +5,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file is the message path in both directions. It does not allocate per message.
+// This file forwards messages between members and tunnels. It does not allocate per message.
 
 // An Audience represents a room's members on one peer, so that each message is sent to that peer only once. Callers hold the
 // room's lock.
@@ -26,7 +26,8 @@ func (m *Member) Downlink() *room.Downlink {
 	return m.host.downlink
 }
 
-// Obsolete reports whether the member will never accept message seq. After Repeat, that holds for all messages still in flight.
+// Obsolete reports whether the caller must drop message seq. That is the case if the member is closed, or if the client has
+// been asked to resend the message.
 func (m *Member) Obsolete(seq uint64) bool {
 	return m.state == memberClosed || m.state == memberOpen && m.repeating && seq != m.progress.Sent+1
 }
@@ -141,7 +142,8 @@ func (b *backend) host(id wire.RoomID) *Host {
 	return b.hosts[id]
 }
 
-// confirmRow makes a tentative row firm on the backend's first frame for the room. It does not require the room's lock.
+// confirmRow records in the table that the backend has the room, if the row is still tentative. It does not require the
+// room's lock.
 func (h *Host) confirmRow() {
 	if h.tentative.Load() && h.tentative.Swap(false) {
 		h.owner.MakeFirm(h.room.Key, h.epoch)

@@ -10,7 +10,8 @@
 // The lock of a room.Room guards its Host and members. Code may take the package's other locks while holding a room's lock, but
 // never the reverse.
 //
-// The package starts one goroutine per tunnel, grace, sync, loading room and row change. The router's Env owns them.
+// Each tunnel has one goroutine. Further goroutines wait for grace periods, peers, loading rooms and commits. The router's
+// Env owns them all.
 package owner
 
 import (
@@ -108,7 +109,8 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	return o
 }
 
-// Sweep does the periodic work. The router calls it once per second.
+// Sweep expires unused tentative rows, retries pending leaves and starts missing grace periods. The router calls it once per
+// second.
 func (o *Owner) Sweep() {
 	o.expireTentativeRows()
 	o.restartGraces()

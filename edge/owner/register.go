@@ -50,7 +50,7 @@ func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal 
 	hash := sha256.Sum256([]byte(secret))
 	app = wire.AppIDOf(secret)
 	if reg.AppID != (wire.AppID{}) && reg.AppID != app {
-		// An app's ID derives from its first secret, so the ID differs for later secrets.
+		// An app's ID is the hash of its first secret only, so look up other secrets under the claimed ID.
 		if entry, ok := table.App(reg.AppID); ok && entry.HasSecret(hash) {
 			return reg.AppID, ""
 		}
@@ -62,7 +62,7 @@ func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal 
 		}
 		return app, refusedApp // the app's first secret was removed
 	}
-	if listed, ok := table.Owner(hash); ok { // a later secret, sent without the app's ID
+	if listed, ok := table.Owner(hash); ok { // the backend sent an additional secret without the app's ID
 		return listed, ""
 	}
 	if o.env.Config.OpenApps && secret != "" {

@@ -16,7 +16,8 @@ type proposal struct {
 	epoch   wire.Epoch
 }
 
-// proposeOnce starts commit unless the same proposal is in progress. A backend can trigger a proposal with every frame.
+// proposeOnce runs commit in the background, unless the same proposal is in progress. Otherwise a backend could cause one
+// commit per frame.
 func (o *Owner) proposeOnce(p proposal, commit func(ctx context.Context) error) {
 	if !o.proposing.Acquire(p, 1) {
 		return
@@ -55,7 +56,8 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// freezeWhile freezes a locked room while commit runs in the background. If refusal is not nil, the waiting joins then fail with it.
+// freezeWhile makes the sessions and joins of a locked room wait while commit runs in the background. If refusal is not nil,
+// the joins then fail with it.
 func (o *Owner) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(ctx context.Context)) {
 	r.Freeze()
 	r.Later(func() {

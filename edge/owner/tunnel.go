@@ -27,7 +27,7 @@ type Tunnel struct {
 	channels   room.Channels[Member]
 	creates    Creates
 	superseded atomic.Bool
-	isolation  chan struct{} // semaphore for suspect rooms and messages
+	isolation  chan struct{} // semaphore that serializes the rooms and messages that may have crashed a backend
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
 
 	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves wait, because the user may still have a
@@ -51,7 +51,8 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	}
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {
-		// After the loss of a table, a backend may hold a later epoch. It ignores earlier epochs until it drops the room.
+		// If the cluster has lost its table, the backend may hold a newer epoch and would ignore this one. NOT_OWNER makes
+		// it drop the room.
 		if row := t.row(h.Room); row.Backend != b.id || row.Epoch < h.Epoch {
 			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
@@ -93,7 +94,7 @@ func (t *Tunnel) key(id wire.RoomID) room.Key { return room.Key{App: t.backend.A
 
 func (t *Tunnel) row(id wire.RoomID) room.Row { return t.owner.rooms.Row(t.key(id)) }
 
-// updateMember calls change within an update of the member's room, if the channel is still open.
+// updateMember calls change inside Room.Update, unless the channel has closed.
 func (t *Tunnel) updateMember(channel uint32, change func(m *Member)) {
 	if m := t.channels.Get(channel); m != nil {
 		m.host.room.Update(func() {
@@ -125,7 +126,7 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 	})
 }
 
-// CloseSession kicks one session.
+// CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateMember(channel, func(m *Member) {
 		t.env.Stats.Kicks.Add(1)

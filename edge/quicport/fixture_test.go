@@ -27,7 +27,7 @@ func serve(t *testing.T, change func(*Config, *Deps)) *node {
 	n := &node{streams: make(chan *Stream, 10)}
 	cfg := Default()
 	cfg.TokenKey, cfg.ResetKey = [32]byte{1}, [32]byte{2}
-	https := httptest.NewTLSServer(nil) // provides a certificate, which is always the same
+	https := httptest.NewTLSServer(nil) // httptest gives every node the same certificate
 	https.Close()
 	secure := &tls.Config{Certificates: https.TLS.Certificates}
 	secure.SetSessionTicketKeys([][32]byte{{3}})

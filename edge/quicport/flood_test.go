@@ -14,7 +14,7 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 		b := make([]byte, 5+2*i)
 		_, _ = random.Read(b)
 		if i%2 == 0 {
-			copy(b, []byte{0xc0, 0, 0, 0, 1, 8}) // almost a handshake
+			copy(b, []byte{0xc0, 0, 0, 0, 1, 8}) // makes the packet look like a QUIC Initial
 		}
 		if _, err := c.transport.WriteTo(b, n.addr); err != nil {
 			t.Fatal(err)

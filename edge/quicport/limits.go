@@ -20,7 +20,7 @@ var errFull = errors.New("too many unfinished handshakes")
 type halfOpen struct {
 	mu   sync.Mutex
 	all  int
-	from map[netip.Prefix]int // keyed by both prefixes that networks returns
+	from map[netip.Prefix]int // handshakes per client address and per enclosing network
 }
 
 // unvalidated is the shared key of all unvalidated addresses, which may be forged.
@@ -31,8 +31,8 @@ func networks(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
 
-// full reports whether the handshakes of an address and its network reach the number of free slots. This keeps one address
-// or network from using all slots.
+// full reports whether an address has used its share of the handshake slots. The share shrinks with the number of free
+// slots, so one address or network can never use them all.
 func (h *halfOpen) full(from netip.Addr, most int) bool {
 	narrow, wide := networks(from)
 	h.mu.Lock()

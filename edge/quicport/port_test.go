@@ -18,7 +18,7 @@ func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
 	n, c := serve(t, nil), newClient(t)
 	c.tls.NextProtos = []string{"chess/3"}
 	_, err := c.dial(n)
-	const noApplicationProtocol = 0x100 + 120 // a TLS alert
+	const noApplicationProtocol = 0x100 + 120 // QUIC reports TLS alert 120 with an offset of 0x100
 	var refused *quic.TransportError
 	if !errors.As(err, &refused) || refused.ErrorCode != noApplicationProtocol {
 		t.Errorf("the client got %v", err)
@@ -118,13 +118,13 @@ func TestUnfinishedHandshakesAreLimited(t *testing.T) {
 	if !errors.As(err, &refused) || refused.ErrorCode != quic.ConnectionRefused {
 		t.Fatalf("the second client got %v", err)
 	}
-	for n.half.count() > 0 { // until the handshakes time out
+	for n.half.count() > 0 { // wait for the handshakes to time out
 		time.Sleep(10 * time.Millisecond)
 	}
 	c.connect(n)
 }
 
-// An attacker can forge a player's source address.
+// An attacker who forges a player's source address must not be able to lock that player out.
 func TestUnfinishedHandshakesKeepNoClientWithTheSameAddressOut(t *testing.T) {
 	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 4, time.Minute })
 	for range 4 {
@@ -138,11 +138,11 @@ func TestUnfinishedHandshakesKeepNoClientWithTheSameAddressOut(t *testing.T) {
 
 func TestUnfinishedHandshakesOfOneAddressKeepNoOtherOut(t *testing.T) {
 	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Unverified, cfg.Handshake = 3, 0, time.Minute })
-	if _, err := newClient(t).dial(n); err != nil { // it opens no stream
+	if _, err := newClient(t).dial(n); err != nil { // the client opens no stream, so its handshake stays unfinished
 		t.Fatal(err)
 	}
 	if _, err := newClient(t).dial(n); err == nil {
-		t.Fatal("the address has all places")
+		t.Fatal("one address holds all handshake slots")
 	}
 	elsewhere, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2)})
 	if err != nil {
@@ -186,10 +186,10 @@ func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	}
 }
 
-// An attacker could replay early data.
+// 0-RTT must stay disabled, because an attacker could replay early data.
 func TestNodeAcceptsNoEarlyData(t *testing.T) {
 	n, c := serve(t, nil), newClient(t)
-	c.connect(n) // gets a ticket
+	c.connect(n) // the first connection obtains a session ticket
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	conn, err := c.transport.DialEarly(ctx, n.addr, c.tls, c.quic)
@@ -227,7 +227,7 @@ func TestClientKeepsItsConnectionOnAnotherNetwork(t *testing.T) {
 func TestDatagramsGoBothWays(t *testing.T) {
 	n, c := serve(t, nil), newClient(t)
 	conn, _ := c.connect(n)
-	sent := bytes.Repeat([]byte("x"), 1_100) // the largest one that clients and nodes send
+	sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
 	if err := conn.SendDatagram(sent); err != nil {
 		t.Fatal(err)
 	}

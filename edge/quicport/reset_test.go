@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// watched is a client's socket that an attacker watches.
+// watched is a client socket that records outgoing packets, as an eavesdropper would.
 type watched struct {
 	*net.UDPConn
 	seen atomic.Pointer[[]byte] // the client's last packet with a short header
 }
 
 func (w *watched) WriteTo(b []byte, to net.Addr) (int, error) {
-	if b[0]&0x80 == 0 { // packets of the handshake get no reset
+	if b[0]&0x80 == 0 { // only packets with a short header can trigger a stateless reset
 		w.seen.Store(new(bytes.Clone(b)))
 	}
 	return w.UDPConn.WriteTo(b, to)
@@ -31,7 +31,7 @@ func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
 	for socket.seen.Load() == nil {
 		c.echo(stream, "hello")
 	}
-	packet := append(*socket.seen.Load(), make([]byte, 100)...) // a short packet triggers no reset
+	packet := append(*socket.seen.Load(), make([]byte, 100)...) // pad the packet, because a small one triggers no reset
 	observer, b := udpSocket(t), make([]byte, 2000)
 	if _, err := observer.WriteTo(packet, second.addr); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
 	if _, err := observer.WriteTo(b[:size], socket.LocalAddr()); err != nil {
 		t.Fatal(err)
 	}
-	for range 10 { // the client gets the reset before the answers
+	for range 10 { // several round trips ensure that the client has received the reset
 		c.echo(stream, "still here")
 	}
 }

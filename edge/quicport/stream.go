@@ -54,7 +54,7 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// RTT returns the average round trip.
+// RTT returns the smoothed round-trip time.
 func (s *Stream) RTT() time.Duration { return s.conn.ConnectionStats().SmoothedRTT }
 
 // CloseWrite half-closes the stream after the written bytes.
@@ -63,7 +63,7 @@ func (s *Stream) CloseWrite() error { return s.byteStream.Close() }
 // Close ends the connection at once.
 func (s *Stream) Close() error { return s.conn.CloseWithError(codeDone, "") }
 
-// Await waits until a byte can be read, without a buffer. On WebTransport it returns at once.
+// Await blocks until the stream is readable, so an idle client needs no read buffer. On WebTransport it returns immediately.
 func (s *Stream) Await() error {
 	if stream, ok := s.byteStream.(*quic.Stream); ok {
 		var b [1]byte

@@ -16,10 +16,10 @@ import (
 // Other clients support neither, and the node closes them with code 4409. They stay connected if the backend resends the whole
 // room. A backend does that after the room has moved, and a legacy backend does it after every SUBSCRIBE.
 
-// IsolationTimeout is how long a suspect message or room waits for the previous one.
+// IsolationTimeout limits how long a message or room that may have crashed a backend waits for its turn at the next backend.
 const IsolationTimeout = 3 * time.Second
 
-// delivery is the delivery state of a session.
+// delivery tracks which of a session's messages the backend has acknowledged.
 //
 // A message is suspect if its backend died before acknowledging it. The next backend receives suspect messages one at a time.
 // If that backend dies too, the node drops the message in flight, so that one message cannot crash every backend.
@@ -110,7 +110,8 @@ func (s *Session) RouteLost(gap bool) {
 	s.Pause()
 }
 
-// markSuspects marks the unacknowledged messages as suspect. It drops the first one if that was already suspect.
+// markSuspects marks unacknowledged messages as possible causes of a backend crash. It drops the first one if that was also
+// unacknowledged in the previous crash.
 func (s *Session) markSuspects() {
 	first, count := s.progress.Unacked()
 	if count == 0 {
@@ -128,7 +129,8 @@ func (s *Session) markSuspects() {
 	s.lastSuspect = max(s.lastSuspect, s.progress.Sent)
 }
 
-// beginIsolation records that the session holds the semaphore. The next acknowledgement or a timeout releases it.
+// beginIsolation records that the session holds the semaphore that serializes possible causes of a crash. The next
+// acknowledgement or a timeout releases it.
 func (s *Session) beginIsolation(semaphore chan struct{}) {
 	release := sync.OnceFunc(func() { <-semaphore })
 	s.isolation.Store(&release)

@@ -16,13 +16,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file is the message path in both directions. It does not allocate per message.
+// This file forwards messages between sessions and routes. It does not allocate per message.
 
 const (
 	// StuckReason is the close reason if a backend accepts no message of a room for Config.Hold.
 	StuckReason = "The backend does not accept messages, try again later"
-	// InlineFlushes is how many recipients of a broadcast a Batch flushes itself. A write takes about 10 µs, and the calling
-	// reader also serves other apps.
+	// InlineFlushes is the number of broadcast recipients that a Batch flushes synchronously. It is limited because each
+	// write takes about 10 µs and delays the reader, which also serves other apps.
 	InlineFlushes = 64
 	// MaxReadAhead is how many bytes a reader may deliver while background flushes are running. It bounds the clients' queues.
 	MaxReadAhead = 512 << 10
@@ -79,7 +79,7 @@ func (s *Session) Down(payload []byte) error {
 	for !s.trySend(payload, &a) {
 		if why := a.Refusal; why != nil {
 			s.room.Update(func() { s.remove(why) })
-			s.out.Close(why.Code, why.Reason) // the caller would close the connection without a reason
+			s.out.Close(why.Code, why.Reason) // close here, because the caller does not know the reason
 			return errClosed
 		}
 		s.Flush()
@@ -88,7 +88,8 @@ func (s *Session) Down(payload []byte) error {
 	return nil
 }
 
-// trySend locks the room and reports whether the message needs no further attempt.
+// trySend locks the room and attempts to send the message once. It returns false if the caller must wait and retry, or close
+// the session.
 func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	r := s.room
 	r.Lock()
@@ -145,7 +146,8 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	return false
 }
 
-// wait blocks until the next attempt is due. It sends heartbeats, because the blocked reader cannot reply to the client's.
+// wait blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
+// the client's heartbeats.
 func (s *Session) wait(a *Attempt) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
@@ -221,7 +223,7 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 // Acked forwards a backend's acknowledgement to the client. It does not require the room's lock.
 func (s *Session) Acked(b *Batch, seq uint64) {
 	previous := s.progress.Acked.Load()
-	if seq == 0 || seq < previous { // a repeated message needs its acknowledgement again
+	if seq == 0 || seq < previous { // an equal seq passes, because a resent message must be acknowledged again
 		return
 	}
 	s.progress.Acked.Store(seq)

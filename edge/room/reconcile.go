@@ -16,7 +16,8 @@ const (
 	maxBackoff = time.Second
 )
 
-// reconcile compares the room with the table and its tunnel, and takes one step. It reports whether more steps may follow.
+// reconcile makes at most one change to bring the room in line with the table and its tunnel. It reports whether the caller
+// must call it again.
 //
 // It depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {
@@ -31,7 +32,8 @@ func (r *Room) reconcile() bool {
 	case r.removed:
 		return false
 
-	// Drop stale or unused state. The room subscribes first, so that a backend change can find it between two routes.
+	// Drop a stale or unused route or host. Subscribe first, so that the room misses no backend change while it has no
+	// route.
 	case (staleHost || staleRoute) && !r.subscribed:
 		r.setSubscribed(true)
 	case staleHost || r.Host != nil && r.Host.Idle():
@@ -88,7 +90,7 @@ func (r *Room) tryBind(row Row) bool {
 	return true
 }
 
-// BackOff delays the next bind exponentially. A change of the room's row cancels the delay.
+// BackOff delays the next attempt to open a route, with exponential backoff. A change of the room's row cancels the delay.
 func (r *Room) BackOff() {
 	if time.Since(r.retryAt) > maxBackoff {
 		r.backoff = minBackoff
@@ -131,7 +133,8 @@ func (r *Room) startPlacement() {
 	})
 }
 
-// place commits a backend for the room. It runs without the lock. If it returns false and no refusal, the clients keep waiting.
+// place asks the cluster to assign the room to a backend. It runs without the lock. If it returns false and no refusal, the
+// clients keep waiting.
 func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, refusal *client.Refusal) {
 	select {
 	case slots <- struct{}{}:
@@ -173,7 +176,7 @@ func (r *Room) endHold() {
 	r.heldSince = time.Time{}
 }
 
-// resetTimer schedules an Update for the end of the backoff or the hold, whichever comes first.
+// resetTimer schedules an Update for when the backoff or Config.Hold expires, whichever comes first.
 func (r *Room) resetTimer() {
 	if r.timer != nil {
 		r.timer.Stop()

@@ -63,7 +63,7 @@ type appUser struct {
 
 type waitList struct {
 	subscribers map[Subscriber]struct{}
-	placements  chan struct{} // semaphore
+	placements  chan struct{} // semaphore that enforces maxPlacements
 }
 
 // NewRegistry returns an empty Registry.
@@ -149,7 +149,7 @@ func (g *Registry) remove(r *Room, row Row) {
 // Deny rejects joins to a room with close code 4000 for Config.DeniedTTL.
 func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.DeniedTTL) }
 
-// Sweep frees expired denials.
+// Sweep frees the expired entries that Deny has added.
 func (g *Registry) Sweep() { g.denied.Sweep() }
 
 // Subscribe registers s for changes to the app's backends.
@@ -183,7 +183,7 @@ func (g *Registry) Subscribers(app wire.AppID) []Subscriber {
 	return nil
 }
 
-// placementSlots returns the placement semaphore of an app that has a subscriber.
+// placementSlots returns the semaphore that limits an app's concurrent placements. The app must have a subscriber.
 func (g *Registry) placementSlots(app wire.AppID) chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -4,8 +4,8 @@
 // whether a route leads to a tunnel on this node or to another node. It buffers no messages: while a channel is not ready, the
 // client's reader blocks in [Session.Down].
 //
-// Every event goes through [Room.Update], which records a fact and then calls reconcile. Only reconcile binds, unbinds, places
-// and removes rooms.
+// Every event goes through [Room.Update], which applies the change and then calls reconcile. Only reconcile opens and closes
+// routes, requests placements and removes rooms.
 //
 // # Locking
 //
@@ -54,7 +54,8 @@ type Route interface {
 	Stale(row Row) bool
 	// Open announces a session to the backend. previous is the session's last channel in the same epoch, or nil.
 	Open(s *Session, previous Channel) Channel
-	// Isolation returns the semaphore that lets a ready backend handle one suspect message at a time.
+	// Isolation returns the semaphore that serializes the messages that may have crashed a previous backend. The route must
+	// be ready.
 	Isolation() chan struct{}
 	// Close ends the route. Its channels stop carrying messages, but each still needs its own Close or Discard.
 	Close()
@@ -66,7 +67,7 @@ type Host interface {
 	Stale(row Row) bool
 	// Idle reports whether the host is unused.
 	Idle() bool
-	// TunnelChanged reports whether the host needs SwitchTunnel.
+	// TunnelChanged reports whether the backend's tunnel has closed or been replaced since the last SwitchTunnel.
 	TunnelChanged() bool
 	// SwitchTunnel moves the sessions to the backend's current tunnel, or pauses them if there is none.
 	SwitchTunnel()
@@ -93,8 +94,8 @@ type Room struct {
 	sessions []*Session          // joined sessions
 	users    map[string]*Session // head of each user's list of sessions
 
-	route      Route // nil while the room is unbound
-	row        Row   // the row at the time of the last bind
+	route      Route // nil while the room has no backend to send to
+	row        Row   // the row that the latest route was opened for
 	frozen     bool  // the row is being removed
 	subscribed bool  // the registry notifies the room of backend changes
 	placing    bool  // a placement is in progress
@@ -105,7 +106,7 @@ type Room struct {
 	stuckSince time.Time // when the backend stopped accepting messages
 	retryAt    time.Time // end of the backoff
 	backoff    time.Duration
-	backingOff bool // the backoff prevented the last bind
+	backingOff bool // the room waits for retryAt before it opens a route
 
 	flushes  []Flusher // see FlushLater
 	deferred []func()  // see Later

@@ -17,7 +17,7 @@ import (
 
 // Session is one client's membership of a room. It implements client.Session, whose methods lock the room themselves.
 //
-// A session is joining until it has a channel, and closed once it has a close reason.
+// While the join is pending, the channel field is nil. After the session has ended, the closed field holds the reason.
 type Session struct {
 	// Info describes the session to the backend. The current route sets its channel number and generation.
 	Info tunnel.Session

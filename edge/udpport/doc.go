@@ -14,8 +14,8 @@
 //	│  1   │ ack u64        │ offset u64     │ 0 to 1,150 bytes   │   part of the stream
 //	└──────┴────────────────┴────────────────┴────────────────────┘
 //
-// ack is the number of bytes of the other end's stream that have arrived without a hole. offset is the position of the bytes in the
-// sender's own stream. Without bytes the datagram is an acknowledgement.
+// ack is the number of contiguous bytes received from the peer. offset is the position of the payload in the sender's
+// stream. A datagram without a payload is a pure acknowledgement.
 //
 // The receiver acknowledges every second datagram immediately, and also any duplicate or out-of-order one. Otherwise it delays
 // the acknowledgement by up to 20 ms. A receiver may drop out-of-order bytes, but this one keeps them.

@@ -63,7 +63,7 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 					t.Fatal(err)
 				}
 				if i%50 == 0 {
-					echo(t, s, "between") // the node has read them
+					echo(t, s, "between") // the echo proves that the node has read the earlier records
 				}
 			}
 			if took := heap() - before; took > 500<<10 {

@@ -27,7 +27,7 @@ type node struct {
 
 func serve(t *testing.T, change func(*Config)) *node {
 	t.Helper()
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
 	n, cfg := &node{streams: make(chan *Stream, 10)}, Default()
 	if change != nil {
@@ -36,7 +36,7 @@ func serve(t *testing.T, change func(*Config)) *node {
 	var err error
 	n.Port, err = New(cfg, Deps{Native: n.echo, Certificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		pair := &https.TLS.Certificates[0]
-		return pair, hello.SupportsCertificate(pair) // like a node with several certificates
+		return pair, hello.SupportsCertificate(pair) // a node with several certificates runs the same check
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func dial(t *testing.T, socket net.PacketConn, addr net.Addr, more ...dtls.Clien
 	return conn, nil
 }
 
-// started returns the client's end of a connection.
+// started runs a client Stream on conn until the test ends.
 func started(t *testing.T, conn net.Conn) *Stream {
 	s := client(conn)
 	t.Cleanup(func() { _ = s.Close() })

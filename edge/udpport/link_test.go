@@ -36,7 +36,7 @@ type end struct {
 	takes    func(datagram []byte) []byte // optional filter for datagrams
 }
 
-// path returns both ends, each with a latency of 20 ms.
+// path returns the two ends of an in-memory network path with a one-way latency of 20 ms.
 func path(seed uint64) (a, b *end) {
 	there, back := make(chan packet, 10_000), make(chan packet, 10_000)
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -145,7 +145,7 @@ func exchange(t *testing.T, a, b *Stream, size int) {
 		go func() {
 			got := make([]byte, size)
 			if n, err := io.ReadFull(s, got); err != nil || !bytes.Equal(got, data) {
-				t.Errorf("%d of %d bytes arrived, or others: %v", n, size, err)
+				t.Errorf("data is incomplete or corrupt after %d of %d bytes: %v", n, size, err)
 			}
 			done <- true
 		}()
@@ -286,7 +286,7 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 	})
 }
 
-// A Conn must keep its stream open until the peer has received everything.
+// Closing a pipe.Conn must keep its stream open until the peer has received all bytes.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		near, far := path(1)

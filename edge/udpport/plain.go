@@ -89,7 +89,7 @@ func (l *plainListener) idFor(addr net.Addr, nonce uint32) uint64 {
 	return uint64(nonce)<<32 | uint64(binary.BigEndian.Uint32(mac.Sum(nil))) | 1
 }
 
-// find returns the connection of a datagram, or nil. The first bytes of a stream create a connection.
+// find returns the connection that a datagram belongs to, or nil. It creates the connection if the datagram starts a stream.
 func (l *plainListener) find(id uint64, from net.Addr, datagram []byte) *plainConn {
 	l.mu.Lock()
 	c := l.conns[id]
@@ -116,7 +116,6 @@ func startsStream(b []byte) bool {
 	return len(b) > headSize && b[0] == kindStream && binary.BigEndian.Uint64(b[9:]) == 0
 }
 
-// plainConn is the connection of one client.
 type plainConn struct {
 	l    *plainListener
 	id   uint64

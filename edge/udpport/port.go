@@ -144,7 +144,6 @@ type addressOnly struct {
 func (a addressOnly) LocalAddr() net.Addr  { return a.addr }
 func (a addressOnly) RemoteAddr() net.Addr { return a.addr }
 
-// serve handles a connection until it ends.
 func (p *Port) serve(ctx context.Context, conn net.Conn) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	var rtt time.Duration

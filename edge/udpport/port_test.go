@@ -26,7 +26,7 @@ func TestStreamAndDatagramsGoBothWays(t *testing.T) {
 		echo(t, s, strings.Repeat("long ", 100_000))
 		got := make(chan []byte, 1)
 		s.OnDatagram(func(b []byte) { got <- bytes.Clone(b) })
-		sent := bytes.Repeat([]byte("x"), 1_100) // the largest one that clients and nodes send
+		sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
 		s.SendDatagram(sent)
 		select {
 		case b := <-got:
@@ -47,7 +47,7 @@ func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
 	}
 }
 
-// hello returns the first packet of a client.
+// hello captures a DTLS ClientHello packet.
 func hello(t *testing.T) []byte {
 	t.Helper()
 	trap := udpSocket(t)
@@ -157,17 +157,17 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 				for i := range b {
 					b[i] = byte(random.Uint32())
 				}
-				if i%2 == 0 { // almost a handshake
+				if i%2 == 0 { // every second packet starts like a ClientHello
 					copy(b, first[:random.IntN(len(first))])
 				}
 				out := net.PacketConn(outsider)
 				_, _ = out.WriteTo(b, n.addr)
-				_, _ = s.conn.Write(b) // from a client that has connected
+				_, _ = s.conn.Write(b) // also send the garbage over an established connection
 				if i%100 == 0 {
 					echo(t, s, "between")
 				}
 			}
-			_, _ = s.conn.Write(make([]byte, 2*maxRead)) // above the limit
+			_, _ = s.conn.Write(make([]byte, 2*maxRead)) // this datagram exceeds the node's read buffer
 			echo(t, s, "after")
 		})
 	}
@@ -272,7 +272,7 @@ func TestSettingsWithoutALimitAreRefused(t *testing.T) {
 		func(cfg *Config) { cfg.Handshake = 0 },
 		func(cfg *Config) { cfg.MaxHalfOpen = 0 },
 		func(cfg *Config) { cfg.Stall = 0 },
-		func(cfg *Config) { cfg.Plain = false }, // without a certificate
+		func(cfg *Config) { cfg.Plain = false }, // DTLS requires a certificate, and there is none
 	} {
 		cfg := Default()
 		cfg.Plain = true
@@ -288,11 +288,11 @@ func TestByteFarAheadIsDropped(t *testing.T) {
 	var r receiver
 	r.store(maxAhead, []byte("x"))
 	if r.buf != nil {
-		t.Errorf("%d bytes are held for one", cap(r.buf))
+		t.Errorf("one byte allocated a buffer of %d bytes", cap(r.buf))
 	}
 	r.store(maxAhead-1, []byte("x"))
 	if cap(r.buf) > maxAhead || len(r.later) != 1 {
-		t.Errorf("%d bytes are held for one", cap(r.buf))
+		t.Errorf("one byte allocated a buffer of %d bytes", cap(r.buf))
 	}
 }
 

@@ -60,7 +60,6 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	return ordered
 }
 
-// unread returns the bytes that can be read.
 func (r *receiver) unread() []byte { return r.buf[:r.next-r.read] }
 
 // discard drops the first n unread bytes.

@@ -83,7 +83,6 @@ func (s *Stream) handle(b []byte) {
 	}
 }
 
-// handleSegment handles one segment of the reliable stream.
 func (s *Stream) handleSegment(ack, offset uint64, b []byte) {
 	now := time.Now()
 	s.mu.Lock()
@@ -113,7 +112,6 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) {
 	}
 }
 
-// sendDelayedAck sends a delayed acknowledgement.
 func (s *Stream) sendDelayedAck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,7 +200,7 @@ func (s *Stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Await waits for a byte to read, without a buffer.
+// Await blocks until the stream is readable, so an idle client needs no read buffer.
 func (s *Stream) Await() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -281,10 +279,10 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// RTT returns the round trip during the DTLS handshake, or 0 if it is unknown.
+// RTT returns the round-trip time measured during the DTLS handshake, or 0 if it is unknown.
 func (s *Stream) RTT() time.Duration { return s.rtt }
 
-// SetDeadline sets both deadlines.
+// SetDeadline sets the read and write deadlines.
 func (s *Stream) SetDeadline(t time.Time) error {
 	return errors.Join(s.SetReadDeadline(t), s.SetWriteDeadline(t))
 }

@@ -25,7 +25,7 @@ func (w *testPort) flood(open func(ctx context.Context) error) {
 
 // QUIC frees a stream that ends right after its header, but webtransport-go retains it.
 func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the head and the end are in one packet
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // keeps each stream's header and FIN in one packet
 	for name, c := range map[string]struct {
 		open    bool
 		session byte
@@ -42,7 +42,7 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				_, _ = s.Write([]byte{0x40, 0x54, c.session}) // the type of WebTransport streams
+				_, _ = s.Write([]byte{0x40, 0x54, c.session}) // 0x54 marks a unidirectional WebTransport stream
 				return s.Close()
 			})
 		})

@@ -58,7 +58,7 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 	return s
 }
 
-// connection is a QUIC connection, which has one session.
+// connection is a QUIC connection that carries at most one WebTransport session.
 type connection struct {
 	*quic.Conn
 	used atomic.Bool
@@ -71,7 +71,6 @@ func (s *Server) Serve(_ context.Context, c *quic.Conn) {
 	_ = s.web.ServeQUICConn(c) // fails only if the connection has ended
 }
 
-// connect serves one session.
 func (s *Server) connect(w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connectionKey{}).(*connection)
 	app, err := wire.ParseAppID(r.PathValue("app"))
@@ -98,7 +97,7 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) {
 	s.serve(r.Context(), quicport.NewStream(conn.Conn, stream, session), app)
 }
 
-// refuse resets further streams until the session ends.
+// refuse resets every additional stream that the client opens, until the session ends.
 func refuse(session *webtransport.Session) {
 	for {
 		stream, err := session.AcceptStream(session.Context())

@@ -36,7 +36,7 @@ func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	w := &testPort{t: t, apps: make(chan wire.AppID, 1)}
 	cfg := quicport.Default()
 	cfg.Handshake = handshake
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
 	port, err := quicport.New(cfg, quicport.Deps{
 		TLS: &tls.Config{Certificates: https.TLS.Certificates}, Native: func(context.Context, *quicport.Stream) {},
@@ -177,7 +177,7 @@ func TestOtherRequestsAreRefused(t *testing.T) {
 		}
 	}
 	if answer, _, err := w.Dial(t.Context(), w.url("/connect/chess"), nil); err == nil || answer.StatusCode != 404 {
-		t.Errorf("a session of no app: %v, %v", answer, err)
+		t.Errorf("session with an invalid app ID: got %v, %v", answer, err)
 	}
 }
 

@@ -23,7 +23,7 @@ type Config struct {
 	TunnelStall time.Duration
 	// AcceptWait is how long a native backend may take to accept a new room.
 	AcceptWait time.Duration
-	// TentativeTTL is how long a tentative row outlives the room's last session.
+	// TentativeTTL is how long a room that its backend has not confirmed stays in the table after its last session ends.
 	TentativeTTL time.Duration
 	// DeniedTTL is how long the node rejects joins to a room that its backend did not find.
 	DeniedTTL time.Duration
@@ -43,7 +43,8 @@ type Config struct {
 	MaxLobbies int
 }
 
-// UnknownRate holds rate limits in placements per second. Each allows a burst of four seconds. Zero disables a limit.
+// UnknownRate limits joins to rooms that are not in the table, in joins per second. The burst is four times the rate. Zero
+// disables a limit.
 type UnknownRate struct {
 	PerAddr, PerUser, PerApp float64
 }
@@ -71,7 +72,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Hold >= idleLimit {
-		return fmt.Errorf("hold is %v, but must be below the idle limit of %v", c.Hold, idleLimit)
+		return fmt.Errorf("hold of %v must be shorter than the client idle timeout of %v", c.Hold, idleLimit)
 	}
 	if c.MaxTunnels <= 0 || c.MaxLobbies <= 0 || c.TunnelsPerApp <= 0 || c.TunnelsPerAddr <= 0 {
 		return errors.New("tunnel and lobby limits must be positive")

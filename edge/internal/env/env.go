@@ -22,7 +22,7 @@ const (
 	maxLogKeys  = 50
 )
 
-// Env is the environment of one router.
+// Env holds the dependencies and goroutines that the parts of one router share.
 type Env struct {
 	Config Config
 	Tunnel tunnel.Config
@@ -35,12 +35,12 @@ type Env struct {
 
 	// Draining is set once the node rejects new clients and tunnels.
 	Draining atomic.Bool
-	// BackendChanged schedules a comparison of the backend with the table. It does not block.
+	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
 
 	logged Expiring[string, struct{}]
 
-	mu     sync.Mutex // orders Go before Stop
+	mu     sync.Mutex // prevents Go from starting a goroutine after Stop
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -101,7 +101,7 @@ func (e *Env) Try(f func()) {
 	f()
 }
 
-// MayLog returns true once per key and logInterval. It keeps untrusted peers from flooding the log.
+// MayLog returns true at most once per logInterval for each key. It keeps untrusted peers from flooding the log.
 func (e *Env) MayLog(key string) bool {
 	e.logged.Sweep()
 	return e.logged.Add(key, struct{}{}, logInterval)
