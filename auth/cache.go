@@ -65,7 +65,6 @@ func (c *tokenCache) put(sum [32]byte, e cached) {
 	c.hand = (c.hand + 1) % len(c.slots)
 }
 
-// drop removes a token and moves the last entry into its slot.
 func (c *tokenCache) drop(sum [32]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,7 +24,7 @@ const (
 // fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Private addresses and plain HTTP
 // require an allowed host. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
-	allowed map[string]bool // host:port
+	allowed map[string]bool // keys have the form host:port
 	timeout time.Duration   // covers all requests for one key set
 	strict  *http.Client
 	listed  *http.Client
@@ -80,7 +80,7 @@ func refusePrivate(_, address string, _ syscall.RawConn) error {
 	return nil
 }
 
-// These IPv6 ranges embed an IPv4 address.
+// Addresses in these IPv6 ranges embed an IPv4 address, which may be private.
 var (
 	nat64     = netip.MustParsePrefix("64:ff9b::/96")
 	sixToFour = netip.MustParsePrefix("2002::/16")
@@ -89,8 +89,8 @@ var (
 // reserved lists the non-public ranges that the methods of netip.Addr miss.
 var reserved = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
-	netip.MustParsePrefix("100.64.0.0/10"), // carrier-grade NAT, Tailscale, metadata of Alibaba Cloud
-	netip.MustParsePrefix("192.0.0.0/24"),  // metadata of Oracle Cloud
+	netip.MustParsePrefix("100.64.0.0/10"), // used by carrier-grade NAT, Tailscale and Alibaba Cloud's metadata service
+	netip.MustParsePrefix("192.0.0.0/24"),  // contains Oracle Cloud's metadata service
 	netip.MustParsePrefix("198.18.0.0/15"),
 	netip.MustParsePrefix("240.0.0.0/4"),
 	netip.MustParsePrefix("64:ff9b:1::/48"),
@@ -137,7 +137,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %d", resp.StatusCode)
+		return nil, fmt.Errorf("unexpected HTTP status %d", resp.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKeySet+1))
 	if err != nil {

@@ -13,12 +13,12 @@ const (
 	maxRoom = 64
 	// maxData is the maximum size of a token's data claim.
 	maxData = 1 << 10
-	// maxCachedData is the maximum size of the data claim in a cached token.
+	// maxCachedData bounds the cache's memory. Tokens with a larger data claim are verified on every use.
 	maxCachedData = 128
 )
 
-// appKey returns the key that signed a token from an app's own server. An app has few secrets, so appKey ignores kid and
-// tries each key. The parser verifies the last one.
+// appKey returns the public key for a token from an app's own server. An app has few secrets, so appKey ignores kid and
+// tries each key. It returns the last key unchecked, because the JWT parser verifies the signature anyway.
 func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return nil, RefusedClaims

@@ -10,7 +10,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// appRig is a node that knows an app with two secrets and another app with one.
+// appRig verifies tokens for two apps. The first app has two secrets, and the second has one.
 type appRig struct {
 	*tokenRig
 	first, second, other ed25519.PrivateKey
@@ -29,7 +29,6 @@ func newAppRig(t testing.TB) *appRig {
 	return rig
 }
 
-// setKeys sets the public keys of an app.
 func (r *appRig) setKeys(app string, keys ...ed25519.PrivateKey) {
 	r.apps[app] = nil
 	for _, key := range keys {
@@ -126,14 +125,14 @@ func TestTokensOfARemovedSecretAreRefused(t *testing.T) {
 	verify(first, nil)
 	verify(second, nil)
 	rig.setKeys(testApp, rig.second)
-	verify(first, RefusedKey)       // from the cache
-	verify(first, RefusedSignature) // evicted from the cache
+	verify(first, RefusedKey)       // the token is cached, but its key was removed
+	verify(first, RefusedSignature) // the previous call evicted the token from the cache
 	verify(second, nil)
 	delete(rig.apps, testApp)
 	verify(second, RefusedKey)
 }
 
-// The cache holds many tokens, so large tokens are verified each time.
+// Caching large tokens would use too much memory, so they are verified on every use.
 func TestTokensWithLargeDataAreNotCached(t *testing.T) {
 	rig := newAppRig(t)
 	token := []byte(forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))

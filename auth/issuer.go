@@ -17,7 +17,7 @@ import (
 
 const (
 	keysFresh        = time.Hour      // age at which a key set is refreshed
-	keysUsable       = 24 * time.Hour // how long the last good set is used
+	keysUsable       = 24 * time.Hour // how long a key set stays in use while refreshes fail
 	fetchEvery       = time.Minute    // minimum interval between fetches from one issuer
 	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
 	fetchesPerS      = 10             // rate limit across all issuers
@@ -32,10 +32,10 @@ type source struct {
 	names    []string
 	audience []string
 	keys     string
-	pinned   bool // never evicted
+	pinned   bool // the key set is never evicted from the cache
 }
 
-// issuer is the key set of one source.
+// issuer holds the cached public keys of one identity provider.
 type issuer struct {
 	mu        sync.Mutex
 	keys      map[string]issuerKey
@@ -89,8 +89,8 @@ type idClaims struct {
 	Picture       string `json:"picture"`
 }
 
-// identity returns the user of the token. It has an e-mail address only if the issuer has verified it, since some issuers accept any
-// address.
+// identity returns the user that the token describes. It omits an unverified e-mail address, because some issuers let users
+// enter any address.
 func (c *idClaims) identity(kind, prefix string) Identity {
 	id := Identity{Type: kind, ID: prefix + c.Subject, Name: c.Name, Email: c.Email, Locale: c.Locale, Picture: c.Picture}
 	if c.EmailVerified != true && c.EmailVerified != "true" {
@@ -102,8 +102,8 @@ func (c *idClaims) identity(kind, prefix string) Identity {
 	return id
 }
 
-// hasNonce reports whether the client's nonce matches the token. A nonce claim of 64 hex digits is the SHA-256 of the nonce.
-// That form proves that the client requested the token.
+// hasNonce reports whether the client's nonce matches the token. A claim of 64 hex digits is compared with the SHA-256 of
+// the nonce. Only the client that requested such a token knows its nonce.
 func (c *idClaims) hasNonce(nonce string) bool {
 	if hash, err := hex.DecodeString(c.Nonce); err == nil && len(hash) == sha256.Size {
 		sum := sha256.Sum256([]byte(nonce))

@@ -237,7 +237,7 @@ func TestBadKeySets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := newTestIssuer(t) // serves valid keys
+	elsewhere := newTestIssuer(t)
 	for name, answer := range map[string]http.HandlerFunc{
 		"empty":          raw(""),
 		"not JSON":       raw("<html>"),
@@ -358,7 +358,7 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 	if err := refusePrivate("tcp", "192.0.2.1:443", nil); err != nil {
 		t.Error(err)
 	}
-	// A name that resolves to loopback is caught when it is dialled.
+	// The fetcher checks the address at dial time, so it also rejects names that resolve to loopback.
 	f := newFetcher(nil)
 	for _, address := range []string{"https://localhost:1/", "https://127.0.0.1:1/", "https://[::1]:1/"} {
 		if _, err := f.get(context.Background(), address); err == nil || !strings.Contains(err.Error(), "private address") {

@@ -12,7 +12,6 @@ import (
 	"math/big"
 )
 
-// maxKeys is the maximum number of keys read from one set.
 const maxKeys = 64
 
 // issuerKey is a public key of an issuer and its algorithm. The algorithm comes from the key, never from a token.
@@ -40,7 +39,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 		Keys []jwk `json:"keys"`
 	}
 	if err := json.Unmarshal(raw, &set); err != nil {
-		return nil, errors.New("the key set is not JSON")
+		return nil, errors.New("parse key set: invalid JSON")
 	}
 	keys := make(map[string]issuerKey)
 	for i := range set.Keys[:min(len(set.Keys), maxKeys)] {
@@ -53,7 +52,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("the key set has no usable key")
+		return nil, errors.New("parse key set: no supported signing key")
 	}
 	return keys, nil
 }

@@ -42,7 +42,7 @@ type OIDCLogin struct {
 	JWKS string
 }
 
-// Enabled reports whether the login may be used.
+// Enabled reports whether the app allows the given login method.
 func (c *LoginConfig) Enabled(method string) bool {
 	switch method {
 	case TypeAnonymous:
@@ -73,7 +73,7 @@ type rawLogin struct {
 	OIDC      json.RawMessage `json:"oidc"`
 }
 
-// named reports whether a JSON key is present and enabled.
+// named reports whether a JSON value is present and is neither null nor false.
 func named(raw json.RawMessage) bool {
 	return len(raw) > 0 && !bytes.Equal(raw, []byte("null")) && !bytes.Equal(raw, []byte("false"))
 }

@@ -89,7 +89,7 @@ func TestInvalidConfigDisablesLoginMethods(t *testing.T) {
 			}
 		}
 	}
-	// The valid parts still apply.
+	// An invalid part of the configuration must not disable the valid parts.
 	got, err := ParseLogin(json.RawMessage(`{"anonymous":{"separator":"` + strings.Repeat("-", 17) + `"},"oidc":{"a":{"issuer":"https://i","clientId":"c"},"b":7}}`))
 	if err != nil || len(got.Ignored) != 2 || !got.Enabled("anonymous") || got.NameSeparator() != "-" || !got.Enabled("a") || got.Enabled("b") {
 		t.Errorf("beside mistakes: %+v, %v", got, err)

@@ -21,7 +21,7 @@ var (
 // MaxNickname is the longest nickname in bytes.
 const MaxNickname = 128
 
-// Google writes its issuer both with and without the scheme.
+// googleIssuers lists both forms of the iss claim that Google uses.
 var googleIssuers = []string{"https://accounts.google.com", "accounts.google.com"}
 
 const googleKeys = "https://www.googleapis.com/oauth2/v3/certs"
@@ -49,7 +49,7 @@ type Providers struct {
 	logins  [logins]atomic.Uint64
 }
 
-// Login outcomes, for metrics.
+// These outcomes index the login counters.
 const (
 	loginDone = iota
 	loginDisabled
@@ -61,10 +61,10 @@ const (
 // NewProviders checks the configuration and returns the providers.
 func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.MACKey == ([32]byte{}) {
-		return nil, errors.New("login providers: a MAC key is required")
+		return nil, errors.New("auth: ProvidersConfig.MACKey is required")
 	}
 	if cfg.Clock == nil || cfg.Log == nil {
-		return nil, errors.New("login providers: a clock and a log are required")
+		return nil, errors.New("auth: ProvidersConfig.Clock and Log are required")
 	}
 	if cfg.GoogleKeys == "" {
 		cfg.GoogleKeys = googleKeys

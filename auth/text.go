@@ -47,7 +47,7 @@ func appendEscape(dst []byte, u uint16) []byte {
 	return append(dst, '\\', 'u', digits[u>>12], digits[u>>8&15], digits[u>>4&15], digits[u&15])
 }
 
-// truncateForLog truncates untrusted text to 256 bytes for the log.
+// truncateForLog keeps untrusted text from flooding the log.
 func truncateForLog(s string) string {
 	if len(s) > 256 {
 		return s[:256]

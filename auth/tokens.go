@@ -56,13 +56,13 @@ type Config struct {
 func (c *Config) complete() error {
 	switch {
 	case c.Issuer == "":
-		return errors.New("tokens: an issuer is required")
+		return errors.New("auth: Config.Issuer is required")
 	case c.KeyID == "" || len(c.KeyID) > maxKeyID:
-		return fmt.Errorf("tokens: the key id must have 1 to %d bytes", maxKeyID)
+		return fmt.Errorf("auth: Config.KeyID must be 1 to %d bytes", maxKeyID)
 	case len(c.Private) != ed25519.PrivateKeySize:
-		return errors.New("tokens: an Ed25519 private key is required")
+		return errors.New("auth: Config.Private must be an Ed25519 private key")
 	case c.Clock == nil || c.Public == nil || c.AppKeys == nil:
-		return errors.New("tokens: Clock, Public and AppKeys are required")
+		return errors.New("auth: Config.Clock, Public and AppKeys are required")
 	}
 	if c.TTL == 0 {
 		c.TTL = DefaultTTL
@@ -74,7 +74,7 @@ func (c *Config) complete() error {
 		c.CacheSize = defaultCache
 	}
 	if c.TTL < time.Second || c.MaxTTL < c.TTL || c.CacheSize < 0 {
-		return errors.New("tokens: TTL must be between 1s and MaxTTL")
+		return errors.New("auth: Config.TTL must be between 1s and MaxTTL")
 	}
 	return nil
 }
@@ -84,11 +84,11 @@ type Refusal uint8
 
 // The reasons for rejecting a token.
 const (
-	RefusedSize      Refusal = iota // empty or larger than MaxToken
-	RefusedMalformed                // invalid JWT syntax, or an unknown critical header
-	RefusedKey                      // unknown kid or app
-	RefusedSignature                // not EdDSA, or signed by another key
-	RefusedTime                     // expired, not valid yet, or valid for too long
+	RefusedSize      Refusal = iota // the token is empty or larger than MaxToken
+	RefusedMalformed                // the token has invalid syntax or an unknown critical header
+	RefusedKey                      // the token names an unknown key or app
+	RefusedSignature                // the signature is invalid or does not use EdDSA
+	RefusedTime                     // the token has expired, is not valid yet, or exceeds MaxTTL
 	RefusedClaims                   // a claim is missing, invalid or too long
 	refusals
 )

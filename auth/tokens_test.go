@@ -21,7 +21,6 @@ import (
 
 const testApp = "4e738ca5563c06cfd0018299933d58db1dd8bf97f6973dc99bf6cdc64b5550bd"
 
-// testClock is a clock that tests move by hand.
 type testClock struct{ now time.Time }
 
 func (c *testClock) time() time.Time { return c.now }
@@ -125,7 +124,7 @@ func readCSharp(token string) (map[string]any, error) {
 	}
 	for i, c := range raw {
 		if c > 0x7f {
-			raw[i] = '?' // like an ASCII decoder
+			raw[i] = '?' // an ASCII decoder replaces non-ASCII bytes
 		}
 	}
 	var typed struct {
@@ -255,7 +254,7 @@ func TestConfigRefused(t *testing.T) {
 	}
 }
 
-// forge signs any header and claims with any method.
+// forge builds a token from an arbitrary header and claims, without the checks of Mint.
 func forge(t testing.TB, method jwt.SigningMethod, key any, header, claims map[string]any) string {
 	t.Helper()
 	token := jwt.NewWithClaims(method, jwt.MapClaims(claims))
@@ -306,7 +305,7 @@ func TestVerifyRefuses(t *testing.T) {
 		return forge(t, jwt.SigningMethodEdDSA, rig.key, h, with())
 	}
 	parts := strings.Split(good, ".")
-	// Algorithm confusion: the public key is used as an HMAC key.
+	// This token attempts algorithm confusion by using the public key as an HMAC key.
 	confused := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256","kid":"n1.1"}`)) + "." + parts[1]
 	mac := hmac.New(sha256.New, rig.keys["n1.1"])
 	mac.Write([]byte(confused))

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Source finds the region that is nearest to an address. ok is false if the source knows no region. bits is the prefix length for
-// which the result holds, even if ok is false.
+// Source finds the region that is nearest to an address. ok is false if the source knows no region. bits is the prefix
+// length of the network around addr that gets the same result, even if ok is false.
 type Source interface {
 	Nearest(addr netip.Addr) (region string, bits int, why string, ok bool)
 }
@@ -32,7 +32,7 @@ func ParseOverride(text string) (Override, error) {
 	network, region, ok := strings.Cut(text, "=")
 	p, err := netip.ParsePrefix(network)
 	if !ok || err != nil || region == "" || p.Addr().Is4In6() {
-		return Override{}, fmt.Errorf("%.80q: want CIDR=REGION, such as 10.0.0.0/8=eu", text)
+		return Override{}, fmt.Errorf("invalid region override %.80q: want CIDR=REGION, such as 10.0.0.0/8=eu", text)
 	}
 	return Override{p.Masked(), region, "--dns-region " + text}, nil
 }
@@ -45,7 +45,7 @@ func (o Overrides) Nearest(addr netip.Addr) (region string, length int, why stri
 		if p.Addr().BitLen() != addr.BitLen() {
 			continue
 		}
-		if !p.Contains(addr) { // the scope of the result must exclude p
+		if !p.Contains(addr) { // lengthen the prefix, so that resolvers do not reuse the answer for clients in p
 			length = max(length, commonPrefixLen(p.Addr(), addr)+1)
 			continue
 		}
@@ -78,7 +78,7 @@ type view struct {
 	regions map[string]bool
 	exists  map[string]bool // names that have records, and their parents
 	all     pool            // nodes that may be in an answer
-	ipv4    pool            // the subset with an IPv4 address
+	ipv4    pool            // the nodes in all that have an IPv4 address
 	ready   int
 	places  map[string]coordinates // position of each region, from the location database
 	ns      []NameServer
@@ -90,7 +90,6 @@ type pool struct {
 	own     string
 }
 
-// buildView builds a view from Config.Nodes.
 func (s *Server) buildView() *view {
 	nodes := s.cfg.Nodes()
 	v := &view{
@@ -162,7 +161,7 @@ func (s *Server) distance(n *Node) time.Duration {
 type choice struct {
 	region string
 	nodes  []*Node
-	bits   int // prefix length for which the choice holds
+	bits   int // prefix length of the client network that gets the same choice
 	by     reason
 	why    []string
 }
@@ -218,10 +217,10 @@ func (s *Server) choose(v *view, p pool, addr netip.Addr, explain bool) (c choic
 // Route lists the nodes that an address is routed to.
 type Route struct {
 	Address netip.Addr
-	Network netip.Prefix // the prefix for which the route holds
+	Network netip.Prefix // all addresses in this network get the same route
 	Region  string
-	Nodes   []string // candidates for an answer
-	By      string   // override, learned, location or asked
+	Nodes   []string // each DNS answer contains one of these nodes
+	By      string   // the rule that chose Region: "override", "learned", "location" or "asked"
 	Why     []string
 }
 

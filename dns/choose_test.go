@@ -32,7 +32,8 @@ func overrides(t *testing.T, texts ...string) (out Overrides) {
 	return out
 }
 
-// The most reliable source wins, and each answer's scope covers the network that shares it.
+// Overrides take priority over measured round trips, and those over the location database. An answer's scope covers only
+// clients that get the same region.
 func TestNearestRegionIsChosen(t *testing.T) {
 	cfg := config()
 	cfg.Overrides = overrides(t, "10.0.0.0/8=us", "10.9.0.0/16=eu", "10.8.0.0/16=ap", "2001:db8:a::/48=us")
@@ -52,14 +53,14 @@ func TestNearestRegionIsChosen(t *testing.T) {
 		scope         uint8
 		by            string
 	}{
-		{"10.1.0.0/24", us, 13, "override"}, // excludes 10.8.0.0/16 and 10.9.0.0/16
+		{"10.1.0.0/24", us, 13, "override"}, // the scope must exclude the overrides for 10.8.0.0/16 and 10.9.0.0/16
 		{"10.9.1.0/24", eu, 16, "override"},
-		{"10.8.1.0/24", eu, 24, "asked"}, // no node of ap is ready
+		{"10.8.1.0/24", eu, 24, "asked"}, // the override selects region ap, which has no ready node
 		{"198.51.100.0/24", us, 24, "learned"},
 		{"198.18.0.0/24", us, 24, "location"},
-		{"203.0.113.0/24", us, 24, "location"}, // the nearer of the two ready regions
+		{"203.0.113.0/24", us, 24, "location"}, // us is the nearer of the two ready regions
 		{"100.64.0.0/24", eu, 24, "location"},
-		{"172.16.0.0/16", eu, 24, "asked"}, // narrower than the query, because the result varies within its network
+		{"172.16.0.0/16", eu, 24, "asked"}, // the scope is narrower than the query, because the result varies within the /16
 		{"2001:db8:a::/56", us, 48, "override"},
 	} {
 		p := netip.MustParsePrefix(c.network)
@@ -121,7 +122,7 @@ func TestDatabasesWithoutCoordinatesAreRefused(t *testing.T) {
 	if _, _, ok := l.find(netip.MustParseAddr("192.0.2.1")); l.Reload() == nil || !ok {
 		t.Error("half a file has replaced the database")
 	}
-	for n := 0; n < len(whole); n += 7 { // a truncated download
+	for n := 0; n < len(whole); n += 7 { // simulate downloads that were cut off at various lengths
 		if err := os.WriteFile(text, whole[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -40,7 +40,7 @@ func (c cookies) answer(received string, from netip.Addr, now time.Time) (full s
 	seconds := uint32(now.Unix())
 	if len(b) == clientCookie+ourCookie {
 		issued := binary.BigEndian.Uint32(b[clientCookie+4:])
-		age := int32(seconds - issued) // the time may wrap
+		age := int32(seconds - issued) // the signed difference stays correct when the 32-bit time wraps
 		inTime := age <= int32(cookieAge.Seconds()) && age >= -int32(cookieAhead.Seconds())
 		proved = inTime && hmac.Equal(b[clientCookie:], c.make(b[:clientCookie], from, issued))
 	}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // testServer is a running server with a fake list of nodes.
 type testServer struct {
 	*Server
-	addr string // UDP and TCP
+	addr string // the server listens here for both UDP and TCP
 
 	mu    sync.Mutex
 	nodes []Node
@@ -52,7 +52,7 @@ func config() Config {
 	}
 }
 
-// start serves on loopback until the test ends.
+// start runs a DNS server on loopback until the test ends.
 func start(t *testing.T, cfg Config, nodes []Node) *testServer {
 	t.Helper()
 	w := &testServer{nodes: nodes}
@@ -118,7 +118,6 @@ func (w *testServer) ask(t *testing.T, m *dns.Msg, network string) *dns.Msg {
 	return answer
 }
 
-// clientSubnet returns an EDNS client subnet option.
 func clientSubnet(network string) *dns.EDNS0_SUBNET {
 	p := netip.MustParsePrefix(network)
 	family := uint16(1)
@@ -128,7 +127,7 @@ func clientSubnet(network string) *dns.EDNS0_SUBNET {
 	return &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: family, SourceNetmask: uint8(p.Bits()), Address: p.Addr().AsSlice()}
 }
 
-// scope returns the scope of an answer's client subnet.
+// scope returns the prefix length for which a resolver may cache the answer.
 func scope(t *testing.T, m *dns.Msg) uint8 {
 	t.Helper()
 	if opt := m.IsEdns0(); opt != nil {

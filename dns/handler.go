@@ -14,7 +14,7 @@ type query struct {
 	question  dns.Question
 	answer    *dns.Msg
 	tcp       bool
-	from      netip.Addr // the sender
+	from      netip.Addr // source address of the query, usually a resolver
 	client    netip.Addr // the EDNS client subnet, or else the sender
 	size      int        // size limit of a UDP answer
 	validated bool       // TCP or a cookie has validated the sender's address
@@ -59,7 +59,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 		q.answer.Truncate(q.size)
 	}
 	s.counts.codes[q.answer.Rcode].Add(1)
-	_ = w.WriteMsg(q.answer) // the client retries
+	_ = w.WriteMsg(q.answer) // the client retries if the answer is lost
 }
 
 func source(a net.Addr) (from netip.Addr, tcp bool) {

@@ -12,7 +12,6 @@ import (
 	"github.com/miekg/dns"
 )
 
-// clock is a fake clock.
 type clock struct{ at atomic.Int64 }
 
 func (c *clock) Now() time.Time      { return time.Unix(1_700_000_000, c.at.Load()) }
@@ -116,7 +115,6 @@ func cookieOf(text string) *dns.EDNS0_COOKIE {
 	return &dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: text}
 }
 
-// cookieIn returns the cookie of an answer.
 func cookieIn(m *dns.Msg) string {
 	for _, o := range m.IsEdns0().Option {
 		if c, ok := o.(*dns.EDNS0_COOKIE); ok {
@@ -179,7 +177,7 @@ func TestServerCannotAmplify(t *testing.T) {
 		t.Errorf("an answer has %.1f times the bytes of its query", worst)
 	}
 
-	now.add(time.Second) // the limit has recovered
+	now.add(time.Second) // refill the rate limiter
 	conn, err := net.Dial("udp", w.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -265,7 +263,7 @@ func FuzzServeDNS(f *testing.F) {
 		if m.Unpack(b) != nil {
 			return
 		}
-		now.add(time.Second) // the limit is not reached
+		now.add(time.Second) // stay below the rate limit
 		w := &recorder{}
 		s.ServeDNS(w, m)
 		out, err := w.answer.Pack()

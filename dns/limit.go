@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// The rate and burst of answers to one unvalidated network.
+	// These limits apply per network to senders whose address is not validated by TCP or a cookie.
 	answersPerSecond = 200
 	answerBurst      = 200
 	// limiterBuckets is the number of hash buckets. Networks in the same bucket share one limit.

@@ -20,7 +20,7 @@ type Locations struct {
 // coordinates is a position in degrees.
 type coordinates struct{ latitude, longitude float64 }
 
-// sample is the number of networks in which Reload looks for coordinates.
+// sample is how many networks Reload inspects before it concludes that a database has no coordinates.
 const sample = 10_000
 
 // errNoCoordinates is returned for a database without coordinates, such as a country database.
@@ -48,14 +48,13 @@ func (l *Locations) Reload() error {
 			return fmt.Errorf("%s is not a database in MaxMind's format (.mmdb): %w", path, err)
 		}
 		if !hasCoordinates(readers[i]) {
-			return fmt.Errorf("%s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
+			return fmt.Errorf("load %s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
 		}
 	}
 	l.readers.Store(&readers)
 	return nil
 }
 
-// hasCoordinates reports whether one of the first networks has coordinates.
 func hasCoordinates(reader *maxminddb.Reader) bool {
 	n := 0
 	for network := range reader.Networks() {

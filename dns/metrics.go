@@ -6,7 +6,6 @@ import (
 	"github.com/miekg/dns"
 )
 
-// counts holds the server's metrics.
 type counts struct {
 	udp, tcp           atomic.Uint64
 	codes              [dns.RcodeBadVers + 1]atomic.Uint64

@@ -41,7 +41,7 @@ type Node struct {
 
 // Config configures a Server.
 type Config struct {
-	Zone string // such as play.example.com
+	Zone string // the zone's domain name, such as play.example.com
 	Node string // the name of this node
 	// Nodes returns the cluster's nodes. The order must be the same on every node.
 	Nodes func() []Node
@@ -153,5 +153,4 @@ func (s *Server) view() *view {
 	return v
 }
 
-// pick returns a random node.
 func pick(nodes []*Node) *Node { return nodes[rand.IntN(len(nodes))] }

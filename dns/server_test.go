@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// A resolver sends its queries for A and AAAA together. The last query before them may be hours old.
+// A resolver sends its A and AAAA queries together. Both must see a fresh list of nodes, even if the cached list is hours
+// old.
 func TestQueriesThatArriveTogetherSeeThatANodeHasDied(t *testing.T) {
 	cfg, nodes, now := config(), threeRegions(), time.Now()
 	cfg.Now = func() time.Time { return now }
 	cfg.Nodes = func() []Node {
 		for range 1000 {
-			runtime.Gosched() // the other queries arrive
+			runtime.Gosched() // let the other queries arrive during the rebuild
 		}
 		return nodes
 	}

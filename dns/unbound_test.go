@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// startUnbound starts a resolver that sends the networks of its clients, and returns its address.
+// startUnbound starts an Unbound resolver with EDNS client subnet enabled, and returns its address.
 func startUnbound(t *testing.T, server string) string {
 	t.Helper()
 	path, err := exec.LookPath("unbound")

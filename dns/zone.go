@@ -13,7 +13,7 @@ import (
 const (
 	ttl     = 30    // TTL of addresses and negative answers, in seconds
 	longTTL = 3600  // TTL of name server records, in seconds
-	maxNS   = 4     // limit of NS records without Config.NameServers
+	maxNS   = 4     // maximum number of NS records if Config.NameServers is empty
 	expiry  = 86400 // required by the SOA record, and otherwise unused
 	// challenge is the label below which an ACME server looks for its challenge.
 	challenge = "_acme-challenge"
@@ -30,7 +30,7 @@ func ParseNameServer(text string) (NameServer, error) {
 	name, address, ok := strings.Cut(text, "=")
 	addr, err := netip.ParseAddr(address)
 	if _, valid := dns.IsDomainName(name); !ok || err != nil || !valid || name == "" || strings.ContainsAny(name, `\*. `) || addr.Zone() != "" {
-		return NameServer{}, fmt.Errorf("%.80q: want LABEL=ADDRESS, such as ns1=203.0.113.53", text)
+		return NameServer{}, fmt.Errorf("invalid name server %.80q: want LABEL=ADDRESS, such as ns1=203.0.113.53", text)
 	}
 	return NameServer{strings.ToLower(name), []netip.Addr{addr.Unmap()}}, nil
 }
@@ -70,7 +70,6 @@ func (n *Node) addrs() []netip.Addr {
 	return slices.DeleteFunc([]netip.Addr{n.IPv4, n.IPv6}, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// resolve fills in the answer to a question.
 func (s *Server) resolve(q *query) {
 	name := strings.ToLower(q.question.Name)
 	transfer := q.question.Qtype == dns.TypeAXFR || q.question.Qtype == dns.TypeIXFR
@@ -120,7 +119,6 @@ func (v *view) addName(name string) {
 	}
 }
 
-// apex answers a query for the zone apex.
 func (s *Server) apex(q *query, v *view) {
 	switch q.question.Qtype {
 	case dns.TypeSOA:
@@ -129,7 +127,7 @@ func (s *Server) apex(q *query, v *view) {
 		for _, ns := range v.ns {
 			host := ns.Name + "." + s.zone
 			q.add(&dns.NS{Hdr: q.header(dns.TypeNS, longTTL), Ns: host})
-			if !q.validated { // the addresses would make the answer much longer than the query
+			if !q.validated { // glue records would amplify a query with a forged source address
 				continue
 			}
 			for _, addr := range ns.Addrs {
@@ -148,7 +146,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 	switch q.question.Qtype {
 	case dns.TypeA:
 		p = v.ipv4
-	case dns.TypeAAAA: // may be empty, because clients would prefer a distant IPv6 node to a nearby IPv4 node
+	case dns.TypeAAAA: // never fall back to a distant IPv6 node, because clients would prefer it to a nearby IPv4 node
 	default:
 		return
 	}

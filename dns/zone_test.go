@@ -24,9 +24,9 @@ func TestNamesOfTheZone(t *testing.T) {
 		{"play.example.com.", dns.TypeNS, dns.RcodeSuccess, "fra-1.play.example.com. iad-1.play.example.com."},
 		{"us.play.example.com.", dns.TypeA, dns.RcodeSuccess, "192.0.2.2"},
 		{"us.play.example.com.", dns.TypeAAAA, dns.RcodeSuccess, ""},
-		{"ap.play.example.com.", dns.TypeA, dns.RcodeSuccess, "192.0.2.1"}, // no node there is ready
+		{"ap.play.example.com.", dns.TypeA, dns.RcodeSuccess, "192.0.2.1"}, // region ap has no ready node, so another region is used
 		{"sin-1.x.play.example.com.", dns.TypeA, dns.RcodeSuccess, "192.0.2.3"},
-		{"x.play.example.com.", dns.TypeA, dns.RcodeSuccess, ""}, // the parent of a name that exists
+		{"x.play.example.com.", dns.TypeA, dns.RcodeSuccess, ""}, // this name has no records, but exists as the parent of sin-1.x
 		{"sin-1.play.example.com.", dns.TypeA, dns.RcodeNameError, ""},
 		{"none.play.example.com.", dns.TypeANY, dns.RcodeNameError, ""},
 		{`a\.b.play.example.com.`, dns.TypeA, dns.RcodeNameError, ""},
@@ -105,7 +105,7 @@ func TestNameServersAreInDifferentRegions(t *testing.T) {
 	}
 }
 
-// A replacement node joins last. The delegation in the parent zone must stay valid.
+// Replacing a node changes the join order. The NS records must stay the same, because the parent zone delegates to them.
 func TestNameServersDoNotDependOnTheOrderOfJoining(t *testing.T) {
 	var nodes []Node
 	for _, name := range []string{"b", "c", "d", "e", "a"} {
@@ -127,7 +127,7 @@ func TestInvalidZonesAreRejected(t *testing.T) {
 	}
 }
 
-// If no node is ready, all live nodes return to the answers.
+// Answers contain only ready nodes. If no node is ready, they fall back to the live nodes.
 func TestNodesThatAreNotReadyLeaveTheAnswers(t *testing.T) {
 	now := clock{}
 	cfg := config()

@@ -8,7 +8,7 @@ import (
 const (
 	// pieceSize limits one write from a backlog. It leaves space for TLS overhead in a 64 KiB buffer.
 	pieceSize = 63 << 10
-	// backlogSize is roughly the memory of an empty backlog.
+	// backlogSize approximates the memory that an empty backlog uses, in bytes.
 	backlogSize = 1 << 10
 	// largeMessage is the size above which a message extends the peer's deadline.
 	largeMessage = 64 << 10
@@ -19,10 +19,10 @@ const (
 // backlog holds a Writer's unsent bytes and its references to shared messages. A batch is a private buffer with pieces of
 // shared messages inserted into it.
 type backlog struct {
-	gathered []insert // inserts of the next batch; their positions refer to Writer.buf
+	gathered []insert // shared pieces for the next batch, with offsets into Writer.buf
 	sealed   int      // number of gathered inserts that precede Writer.buf
 
-	// The batch that is being written.
+	// These fields describe the batch that is being written.
 	own      []byte
 	at       int // offset of the first unwritten byte in own
 	ins      []insert
@@ -44,7 +44,7 @@ type insert struct {
 
 var backlogs = sync.Pool{New: func() any { return new(backlog) }}
 
-// begin starts the next batch from buf and the gathered inserts.
+// begin starts the next batch, which consists of buf and the shared pieces in l.gathered.
 func (l *backlog) begin(buf []byte) {
 	l.finish()
 	l.own, l.left = buf, len(buf)
@@ -54,8 +54,8 @@ func (l *backlog) begin(buf []byte) {
 	}
 }
 
-// seal appends the Writer's buffer, now wrapped in m, to the gathered inserts. This avoids copying a slow peer's bytes into
-// ever larger buffers.
+// seal queues the Writer's full buffer, wrapped in m, so that the Writer can start a new one. This avoids copying a slow
+// peer's bytes into ever larger buffers.
 func (l *backlog) seal(m *Shared) {
 	inner := append([]insert(nil), l.gathered[l.sealed:]...)
 	l.gathered = l.gathered[:l.sealed]

@@ -112,7 +112,6 @@ func (b *Budget) largest() (victim *Conn) {
 	return victim
 }
 
-// remove stops counting a connection.
 func (b *Budget) remove(c *Conn) {
 	delete(b.conns, c)
 	b.add(c.owner, -c.charged)
@@ -175,7 +174,7 @@ func (c *Conn) currentOwner() uint64 {
 	return c.owner
 }
 
-// releaseBudget stops counting a connection that has ended.
+// releaseBudget returns the memory of a closed connection to its Budget.
 func (c *Conn) releaseBudget() {
 	if c.budget == nil || c.budgetState.CompareAndSwap(budgetUnused, budgetReleased) {
 		return
@@ -202,7 +201,7 @@ func (b *Budget) Share(owner uint64, p []byte) *Shared {
 	return b.adopt(owner, append(TakeBuffer(len(p)), p...))
 }
 
-// adopt is Share without a copy: it takes over buf, which must come from TakeBuffer.
+// adopt is like Share but takes ownership of buf instead of copying it. buf must come from TakeBuffer.
 func (b *Budget) adopt(owner uint64, buf []byte) *Shared {
 	s := sharedPool.Get().(*Shared)
 	s.b, s.budget, s.owner = buf, b, owner
@@ -219,7 +218,7 @@ func (b *Budget) adopt(owner uint64, buf []byte) *Shared {
 // Bytes returns the message. It is valid until Release and must not be changed.
 func (s *Shared) Bytes() []byte { return s.b }
 
-// Release drops one reference.
+// Release drops one reference. The last call frees the message.
 func (s *Shared) Release() {
 	if s.refs.Add(-1) > 0 {
 		return

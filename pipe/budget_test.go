@@ -174,13 +174,13 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 		t.Error("one owner got more than a quarter")
 	}
 	late.Charge(100)
-	if !budget.Reserve(4, 250) { // closes the connection with 400
-		t.Error("a request was refused, though another owner uses more")
+	if !budget.Reserve(4, 250) { // evicts the connection that uses 400 bytes
+		t.Error("Reserve failed although another owner uses more memory")
 	}
 	eventually(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
 	last := conn(6, 200)
 	if budget.Reserve(5, 250) {
-		t.Error("a request got memory, though no other owner uses more")
+		t.Error("Reserve succeeded although no other owner uses more memory")
 	}
 	budget.Unreserve(4, 250)
 	small.Charge(-250)
@@ -192,7 +192,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	}
 }
 
-// A peer that sends an endless message uses up the budget with its own connection, which is then closed.
+// A peer that never finishes its message is disconnected when its read buffer exhausts the budget.
 func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 	budget := NewBudget(1 << 20)
 	a, peer := net.Pipe()

@@ -39,7 +39,7 @@ type Conn struct {
 	raw       syscall.RawConn // nil if the underlying connection has no file descriptor
 	writeFunc func(fd uintptr) bool
 
-	// The argument and result of writeSocket. The goroutine that set writing owns them.
+	// out and outErr are the argument and result of writeSocket. Only the goroutine that set c.writing may use them.
 	out    []byte
 	outErr syscall.Errno
 
@@ -55,7 +55,7 @@ type Conn struct {
 
 	mu         sync.Mutex // guards the fields below, unless noted otherwise
 	pending    []byte
-	onDrained  func() // see OnDrained
+	onDrained  func()
 	err        error
 	linger     *time.Timer
 	maxPending int32
@@ -67,7 +67,7 @@ type Conn struct {
 	peeked    int16 // the byte that PeekByte consumed, or -1
 	shortRead bool  // the last non-blocking read emptied the socket
 
-	outWaits bool // writeSocket may wait for the socket; has the same owner as out
+	outWaits bool // writeSocket may block; only the goroutine that set c.writing uses it
 	writing  bool // a goroutine is writing to the socket
 	closing  bool // CloseAfterFlush was called
 }
@@ -111,7 +111,6 @@ func Base(c net.Conn) *Conn {
 	}
 }
 
-// tlsRecord is the size of the largest TLS record.
 const tlsRecord = 16 << 10
 
 // enqueueAndUnlock queues p, starts the drain goroutine if needed, and unlocks c.mu. On success it returns total.
@@ -147,7 +146,7 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	return total, nil
 }
 
-// chargedSize returns the size of b for the Budget. Small buffers are free.
+// chargedSize returns how many bytes b counts against the Budget. Small buffers count as zero.
 func chargedSize(b []byte) int {
 	if cap(b) <= maxUncharged {
 		return 0

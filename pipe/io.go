@@ -238,7 +238,8 @@ func (w *Writer) empty() bool {
 	return len(w.buf) == 0 && (w.backlog == nil || w.backlog.left == 0 && len(w.backlog.gathered) == 0)
 }
 
-// skipAndUnlock finishes a Flush that does not write. If the Writer is paused, it checks whether the peer is too slow.
+// skipAndUnlock unlocks the Writer when Flush has nothing to do. If the Writer is paused, it checks whether the peer is too
+// slow.
 func (w *Writer) skipAndUnlock() error {
 	if w.paused {
 		return w.pauseAndUnlock()
@@ -358,7 +359,8 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	return n, err
 }
 
-// writeNow writes p. The caller has set writing, and writeNow resets it.
+// writeNow writes p to the socket and queues any remainder. The caller must have set c.writing, which is cleared once all
+// bytes are written.
 func (c *Conn) writeNow(p []byte) (int, error) {
 	rest, err := c.tryWrite(p, false)
 	if err != nil {

@@ -5,5 +5,4 @@ package pipe
 // unacked returns 0, because only Linux reports unacknowledged bytes.
 func (c *Conn) unacked() int { return 0 }
 
-// limitUnsent does nothing on this system.
 func (c *Conn) limitUnsent() {}

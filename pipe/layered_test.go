@@ -82,7 +82,7 @@ func TestReaderOfAStreamWaitsWithoutABuffer(t *testing.T) {
 		}
 	}()
 	for _, want := range []string{"one", "two"} {
-		below.input <- nil // the reader has been waiting until now, and no Read has been called
+		below.input <- nil // unblocks Await, which the Reader must call before Read
 		if _, err := far.Write([]byte(want)); err != nil {
 			t.Fatal(err)
 		}

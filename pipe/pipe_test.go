@@ -46,7 +46,7 @@ var connKinds = map[string]func(testing.TB) (a, b net.Conn){
 	"pipe": func(testing.TB) (a, b net.Conn) { return net.Pipe() },
 }
 
-// pattern returns n position-dependent bytes, up to 3 MiB.
+// pattern returns n bytes of test data in which reordering is detectable. n is at most 3 MiB.
 func pattern(n int) []byte { return wholePattern()[:n] }
 
 var wholePattern = sync.OnceValue(func() []byte {
@@ -57,7 +57,6 @@ var wholePattern = sync.OnceValue(func() []byte {
 	return b
 })
 
-// eventually polls f until it returns true.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
@@ -91,7 +90,7 @@ func TestWriteNeverBlocksAndLosesNothing(t *testing.T) {
 				rest = rest[n:]
 			}
 			if c.Pending() == 0 {
-				t.Fatal("the kernel took 3 MiB at once")
+				t.Fatal("the kernel accepted all 3 MiB, so nothing was queued")
 			}
 			got := readAllAsync(b)
 			eventually(t, "everything is taken", func() bool { return c.Pending() == 0 })
@@ -178,7 +177,7 @@ func TestCloseAfterFlush(t *testing.T) {
 	if got := <-readAllAsync(b); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes arrived, want %d", len(got), len(want))
 	}
-	// Our reading side is open until the peer closes too.
+	// The half-closed Conn must still be able to read.
 	if _, err := b.Write([]byte("x")); err != nil {
 		t.Error(err)
 	}
@@ -290,7 +289,7 @@ func TestReaderGrowsAsBytesArrive(t *testing.T) {
 				t.Fatalf("%q %v", p, err)
 			}
 			if cap(rd.buf) != 1<<10 {
-				t.Errorf("took %d bytes for two", cap(rd.buf))
+				t.Errorf("allocated %d bytes for 2 bytes of input", cap(rd.buf))
 			}
 			rd.Discard(2)
 			rd.Unread([]byte("the "))
@@ -343,7 +342,7 @@ func readerPair(t testing.TB, secure bool) (c net.Conn, client net.Conn) {
 	if !secure {
 		return pc, b
 	}
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its certificate
 	https.Close()
 	server := tls.Server(pc, &tls.Config{Certificates: https.TLS.Certificates, DynamicRecordSizingDisabled: true})
 	tc := tls.Client(b, &tls.Config{InsecureSkipVerify: true})
@@ -365,7 +364,7 @@ func TestTLSReaderTakesAllRecordsOfOneRead(t *testing.T) {
 	done := make(chan error, 1)
 	go func() {
 		rest, n := want, 1
-		for len(rest) > 0 { // records of every size up to 16 KiB
+		for len(rest) > 0 { // vary the write size to get TLS records of many lengths
 			n = min(n*3%20_011+1, len(rest))
 			if _, err := client.Write(rest[:n]); err != nil {
 				done <- err
@@ -459,7 +458,7 @@ func TestIdleMemory(t *testing.T) {
 	a, _ := tcpPair(t)
 	var before, after runtime.MemStats
 	keep := make([]any, 0, 3*n)
-	for range 3 { // two cycles empty the pools of earlier tests
+	for range 3 { // sync.Pool keeps the buffers of earlier tests for two GC cycles
 		runtime.GC()
 	}
 	runtime.ReadMemStats(&before)

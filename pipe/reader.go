@@ -21,7 +21,7 @@ type Reader struct {
 	buf        []byte // unread bytes are buf[r:w]
 	r, w       int
 	size       int
-	need       int // the argument of Fill
+	need       int // number of bytes that Fill is waiting for
 	charged    int // bytes charged to the Budget
 	err        error
 }

@@ -81,7 +81,7 @@ func TestSlowPeerThatMakesProgressIsNotCut(t *testing.T) {
 				began := time.Now()
 				var got []byte
 				for buf := make([]byte, 256<<10); len(got) < len(want); {
-					time.Sleep(stall * 3 / 4) // the peer's pace
+					time.Sleep(stall * 3 / 4) // the peer reads just often enough to avoid the stall timeout
 					n, err := read(buf)
 					if err != nil {
 						t.Fatalf("after %d bytes: %v (%v)", len(got), err, c.Err())
@@ -92,7 +92,7 @@ func TestSlowPeerThatMakesProgressIsNotCut(t *testing.T) {
 					t.Error("the bytes differ")
 				}
 				if took := time.Since(began); took < 2*stall {
-					t.Errorf("the peer took everything within %v", took)
+					t.Errorf("the peer read everything in %v, too fast to test the stall timeout", took)
 				}
 			})
 		})

@@ -17,7 +17,7 @@ type Writer struct {
 	mu           sync.Mutex
 	flushing     bool // a goroutine is responsible for writing the batch
 	inFlight     int  // size of the write in progress
-	yieldBackoff int  // yields that FlushShared skips after an unproductive one
+	yieldBackoff int  // how many yields FlushShared skips after a yield that added nothing to the batch
 	yieldSkips   int  // yields left to skip
 	paused       bool // flushing is suspended until the Conn calls resume
 	buf          []byte
@@ -70,7 +70,6 @@ func (w *Writer) nextFromBacklog() (out []byte, pooled bool) {
 	return out, pooled
 }
 
-// addBacklogged adds n to the bytes that the Conn counts for the backlog.
 func (w *Writer) addBacklogged(n int) {
 	if w.base != nil {
 		w.base.backlogged.Add(int64(n))
@@ -103,12 +102,11 @@ func (w *Writer) pauseAndUnlock() error {
 	err := w.err
 	w.mu.Unlock()
 	if before == nil && err != nil {
-		_ = w.base.fail(err) // calls resume
+		_ = w.base.fail(err) // fail calls w.resume
 	}
 	return err
 }
 
-// resume continues writing if the Writer is paused.
 func (w *Writer) resume() {
 	w.mu.Lock()
 	if !w.paused {

@@ -87,7 +87,7 @@ func TestCloseAfterFlushWaitsForAConcurrentWrite(t *testing.T) {
 	}
 }
 
-// fullWriter is a connection that other Writers have filled.
+// fullWriter is a destination that can report backpressure through its Full method.
 type fullWriter struct {
 	bytes.Buffer
 	full bool
@@ -96,7 +96,7 @@ type fullWriter struct {
 func (f *fullWriter) Full() bool   { return f.full }
 func (f *fullWriter) Close() error { return nil }
 
-// Many Writers share a connection. After the yield of FlushShared, others may have filled it.
+// Other Writers may fill a shared connection while FlushShared yields, so it must check for space afterwards.
 func TestFlushSharedWritesNothingToAFullConnection(t *testing.T) {
 	c := &fullWriter{full: true}
 	w := NewWriter(c)
@@ -112,7 +112,6 @@ func TestFlushSharedWritesNothingToAFullConnection(t *testing.T) {
 	}
 }
 
-// countingConn is a connection that counts the Writes to it.
 type countingConn struct {
 	net.Conn
 	mu    sync.Mutex

@@ -24,10 +24,9 @@ func Yield() {
 			return err != nil
 		})
 	}
-	runtime.Gosched() // the caller may have been woken first
+	runtime.Gosched() // the poll may have woken this goroutine before the other readers
 }
 
-// selfPipe is a pipe that the process writes to and reads from itself.
 type selfPipe struct {
 	in  syscall.RawConn
 	out *os.File

@@ -14,7 +14,6 @@ import (
 	"time"
 )
 
-// maxResponse is the size limit of an HTTP response body.
 const maxResponse = 64 << 10
 
 // API is a client for a node's public HTTP API, which logs users in and creates rooms.
@@ -45,7 +44,7 @@ type APIError struct {
 	Status int `json:"-"`
 	// Code identifies the error, such as "no_backend". It may be empty if a proxy sent the response.
 	Code string `json:"code"`
-	// Message describes the error for people.
+	// Message is a human-readable description of the error.
 	Message string `json:"message"`
 	// RetryAfter is the delay that the node recommends before a retry, or zero.
 	RetryAfter time.Duration `json:"-"`

@@ -17,7 +17,7 @@ func newTestAPI(t *testing.T, handler http.HandlerFunc) API {
 }
 
 func TestAPILogsInAndCreatesRooms(t *testing.T) {
-	// The server returns a description of the request as token and room ID.
+	// The server echoes each request in the token and room fields, so that the test can inspect it.
 	api := newTestAPI(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		request := fmt.Sprintf("%s %s [%s] %s", r.Method, r.URL, r.Header.Get("Authorization"), body)

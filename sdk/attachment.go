@@ -23,7 +23,7 @@ type attachment struct {
 	dirty      []*Room // rooms with new events since the last call to Flush
 }
 
-// input is the receiving side of one channel.
+// input tracks the incoming messages on one tunnel channel, which carries one session.
 type input struct {
 	att             *attachment
 	conn            wire.ConnID

@@ -125,7 +125,7 @@ var (
 	// ErrGone means that the room, the session or the client has ended.
 	ErrGone = errors.New("the room or session has ended")
 	// ErrTooBig means that the message is larger than MaxMessage.
-	ErrTooBig = errors.New("the message is too big")
+	ErrTooBig = errors.New("message exceeds the size limit")
 )
 
 // loginJSON encodes the configuration for the backend's registration.

@@ -23,7 +23,8 @@ const (
 	maxMessage = 15 << 20
 	// writeTimeout is how long a write may make no progress before the connection is closed.
 	writeTimeout = 10 * time.Second
-	// dialTimeout limits a client's dial and handshake together. For a backend, it is the upper bound for backoff.timeout.
+	// dialTimeout limits a client's dial and handshake together. It also caps a backend's dial timeout, which grows after
+	// failures.
 	dialTimeout = 10 * time.Second
 	// connectTimeout is a backend's initial timeout for dialing. Registration gets the same time again. The backend must get
 	// past an unresponsive address before its rooms move, 7.5 seconds after their node fails.
@@ -48,7 +49,7 @@ type Backend struct {
 
 	mu     sync.Mutex
 	rooms  map[wire.RoomID]*Room
-	ending map[wire.RoomID]<-chan struct{} // Room.finished of dropped rooms whose Gone has not returned
+	ending map[wire.RoomID]<-chan struct{} // removed rooms whose Gone handler is pending; each channel closes when it returns
 	att    *attachment                     // nil while detached
 }
 
@@ -59,7 +60,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 	for _, addr := range cfg.Addrs {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return nil, fmt.Errorf("sdk: address %q: %w", addr, err)
+			return nil, fmt.Errorf("sdk: invalid address %q: %w", addr, err)
 		}
 	}
 	if cfg.Secret == "" {
@@ -190,7 +191,6 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	return true, err
 }
 
-// load returns the load to report in a heartbeat.
 func (b *Backend) load() tunnel.Load {
 	n := uint64(max(b.sessions.Load(), 0))
 	load := tunnel.Load{Sessions: n}
@@ -247,7 +247,6 @@ func (b *Backend) suspend(att *attachment) {
 	}
 }
 
-// roomsLocked returns all rooms. The caller holds b.mu.
 func (b *Backend) roomsLocked() []*Room {
 	all := make([]*Room, 0, len(b.rooms))
 	for _, r := range b.rooms {
@@ -256,7 +255,6 @@ func (b *Backend) roomsLocked() []*Room {
 	return all
 }
 
-// evictAll evicts every room when the backend stops.
 func (b *Backend) evictAll() {
 	b.mu.Lock()
 	all := b.roomsLocked()
@@ -274,8 +272,8 @@ func (b *Backend) drop(r *Room) {
 	b.dropLocked(r)
 }
 
-// reject rejects a room and drops it in one critical section. Otherwise a new session could join the rejected room, or
-// create a room on an uplink that is about to close.
+// reject notifies the node that a room failed to start, and removes the room under the same lock. Otherwise a new session
+// could join the rejected room, or create a room on an uplink that is about to close.
 func (b *Backend) reject(r *Room, att *attachment, code wire.Code, reason string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

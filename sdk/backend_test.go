@@ -380,7 +380,7 @@ func TestLargeMessages(t *testing.T) {
 // certificate returns a server configuration for 127.0.0.1 and a root pool that trusts it.
 func certificate(t *testing.T) (*tls.Config, *x509.CertPool) {
 	t.Helper()
-	https := httptest.NewTLSServer(nil) // provides a certificate
+	https := httptest.NewTLSServer(nil) // started only for its certificate
 	https.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(https.Certificate())

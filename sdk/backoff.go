@@ -72,7 +72,7 @@ func (b *backoff) reset() {
 	b.tried, b.delay = 0, minBackoff/2
 }
 
-// apply applies a close code's reconnect policy to the next attempt.
+// apply adjusts the next attempt to a close code's reconnect policy.
 func (b *backoff) apply(r wire.Reconnect) {
 	switch r {
 	case wire.ReconnectNow:

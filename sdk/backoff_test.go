@@ -108,7 +108,7 @@ func TestClientSkipsRefusedAddresses(t *testing.T) {
 	peer.nc.Close()
 	second := b.nextClient(t)
 	if took := time.Since(start); took > time.Second {
-		t.Errorf("at the next node after %v", took)
+		t.Errorf("reaching the next node took %v", took)
 	}
 	if !second.resumed || second.body.Client != peer.body.Client {
 		t.Error("client ID changed")

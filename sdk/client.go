@@ -157,10 +157,10 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	app, err := wire.ParseAppID(cfg.App)
 	if err != nil {
-		return nil, fmt.Errorf("sdk: %w", err)
+		return nil, fmt.Errorf("sdk: invalid ClientConfig.App: %w", err)
 	}
 	if _, err := wire.RoomOf(app, cfg.Room); err != nil {
-		return nil, fmt.Errorf("sdk: %w", err)
+		return nil, fmt.Errorf("sdk: invalid ClientConfig.Room: %w", err)
 	}
 	if len(cfg.Version) > wire.MaxVersionText {
 		return nil, fmt.Errorf("sdk: ClientConfig.Version exceeds %d bytes", wire.MaxVersionText)
@@ -189,7 +189,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 func checkAddr(addr string) error {
 	u, err := url.Parse(addr)
 	if err != nil {
-		return fmt.Errorf("sdk: address %q: %w", addr, err)
+		return fmt.Errorf("sdk: invalid address %q: %w", addr, err)
 	}
 	switch u.Scheme {
 	case "ws", "wss":

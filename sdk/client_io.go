@@ -11,12 +11,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// outbox is the writing side of one connection.
+// outbox queues and writes the outgoing frames of one connection.
 type outbox struct {
 	c     *Client
 	t     transport
 	ready chan struct{}
-	// renewing is true while renew runs.
+	// renewing is true during a token renewal, so that renewals never overlap.
 	renewing atomic.Bool
 
 	mu               sync.Mutex

@@ -243,7 +243,6 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 	}
 }
 
-// reassembler reassembles a fragmented message.
 type reassembler struct {
 	seq  uint64
 	size int
@@ -281,7 +280,7 @@ func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 	if f.Flags&wire.Cont == 0 {
 		if int(f.Size) > limit {
-			return nil, fmt.Errorf("message of %d bytes: %w", f.Size, ErrTooBig)
+			return nil, fmt.Errorf("receive %d bytes: %w", f.Size, ErrTooBig)
 		}
 		*m = reassembler{seq: f.Seq, size: int(f.Size), buf: append([]byte(nil), f.Payload...)}
 		return nil, nil

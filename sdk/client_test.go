@@ -147,7 +147,7 @@ func TestClientReconnectsResendsAndReportsGaps(t *testing.T) {
 		t.Error("the client did not repeat exactly the messages after the dropped one")
 	}
 	j.expect(t, "gap 0-0 lost 1 certain false")
-	second.nc.Close() // before it acknowledges anything else
+	second.nc.Close() // disconnect without acknowledging the remaining messages
 	third := next()
 	third.accept(3, 4)
 	if string(third.data(3)) != "m3" || string(third.data(4)) != "m4" {
@@ -272,7 +272,7 @@ func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 		}
 	}
 	c.startAt(2)
-	c.next = 2 // 2 and 3 are sent
+	c.next = 2 // mark messages 2 and 3 as sent
 	c.handleAck(4)
 	if c.next != 0 || len(c.pending) != 2 || c.pending[0].seq != 4 {
 		t.Errorf("kept %v, the next is at %d", c.pending, c.next)

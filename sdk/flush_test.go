@@ -67,7 +67,6 @@ func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 	})
 }
 
-// Flush also waits for messages that the client has dropped from its full send buffer.
 func TestFlushWaitsForMessagesThatTheClientHasDropped(t *testing.T) {
 	c, err := NewClient(ClientConfig{Addrs: []string{"ws://localhost"}, App: testApp, Room: "5", Keep: messageOverhead + 1})
 	if err != nil {

@@ -89,7 +89,7 @@ func TestDoRunsBetweenHandlers(t *testing.T) {
 	if err := room.Do(func() { j.record("%d", count); panic("in a timer") }); !errors.Is(err, ErrGone) {
 		t.Errorf("Do returned %v after a panic", err)
 	}
-	c.awaitLine(t, "released 2 1") // as after a panic in a handler
+	c.awaitLine(t, "released 2 1") // a panic in Do releases the room, like a panic in a handler
 	a.Downlink(2, 1).Released()
 	a.Flush()
 	j.expect(t, "load 2", fmt.Sprint(2*each), "gone 2")

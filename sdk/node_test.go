@@ -119,7 +119,6 @@ func (peer *nodeClient) readHandshake() error {
 	return peer.body.Decode(payload)
 }
 
-// wsServerTransport is the server side of a WebSocket transport.
 type wsServerTransport struct{ nc net.Conn }
 
 func (w *wsServerTransport) read(b []byte) ([]byte, error) {
@@ -132,7 +131,7 @@ func (w *wsServerTransport) extendWriteDeadline() error { return nil }
 
 func (w *wsServerTransport) close() { w.nc.Close() }
 
-// accept completes the handshake.
+// accept completes the handshake. next and down are the first sequence numbers from and to the client.
 func (peer *nodeClient) accept(next, down uint64) {
 	body := wire.ConnectedBody{Room: 5, Next: next, Down: down}
 	hello, _ := wire.OurHello().Answer(wire.OurHello())
@@ -156,7 +155,6 @@ func (peer *nodeClient) send(all ...wire.Frame) {
 	peer.write(b)
 }
 
-// next returns the client's next frame.
 func (peer *nodeClient) next() wire.Frame {
 	peer.t.Helper()
 	var f wire.Frame
@@ -167,7 +165,7 @@ func (peer *nodeClient) next() wire.Frame {
 	return f
 }
 
-// data reads one whole message.
+// data reads and reassembles the client's message with sequence number seq.
 func (peer *nodeClient) data(seq uint64) []byte {
 	peer.t.Helper()
 	var whole []byte

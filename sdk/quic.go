@@ -17,15 +17,14 @@ import (
 
 const (
 	quicProtocol = "trunkline/1"
-	// quicAckTimeout is the minimum time that the client waits for a packet after a write. It then probes from a new socket for
-	// up to migrationTimeout.
+	// quicAckTimeout is the minimum time that the client waits for a response to a write. Without a response, it tries to
+	// reach the node from a new socket for up to migrationTimeout.
 	quicAckTimeout   = 400 * time.Millisecond
 	migrationTimeout = 1100 * time.Millisecond
 	// quicHandshakeTimeout is the idle timeout during the handshake.
 	quicHandshakeTimeout = 2 * time.Second
 	// maxSockets limits the number of sockets that one connection opens for migration.
-	maxSockets = 16
-	// maxQueuedDatagrams is the capacity of the datagram send queue.
+	maxSockets         = 16
 	maxQueuedDatagrams = 64
 )
 
@@ -79,7 +78,6 @@ func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config
 	return t, nil
 }
 
-// openSocket binds a new UDP socket.
 func (t *quicTransport) openSocket() (*quic.Transport, error) {
 	if len(t.sockets) == maxSockets {
 		return nil, errors.New("too many connection migrations")
@@ -151,7 +149,7 @@ func (t *quicTransport) monitor() {
 		case <-t.conn.Context().Done():
 			return
 		}
-		// A packet received after m may have been sent before it. Confirm with the next write or a ping.
+		// A packet that arrives after m may have left the node before it died. Check again with the next write or a ping.
 		if t.unresponsive(m) || len(t.wrote) == 0 && t.unresponsive(t.ping()) {
 			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
 			return

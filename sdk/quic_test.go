@@ -26,8 +26,8 @@ type quicNode struct {
 	in     frameReader
 }
 
-// faultySocket simulates loss, delay and node failure. Once dying is set, it drops all packets, except for one outgoing
-// packet after the first dropped read.
+// faultySocket simulates loss, delay and node failure. Once dying is set, it drops all packets except one late outgoing
+// packet. That packet imitates one still in flight when the node died.
 type faultySocket struct {
 	net.PacketConn
 	dying   atomic.Bool
@@ -152,7 +152,7 @@ func TestUnreliableMessagesOnQUICAreDatagrams(t *testing.T) {
 	if string(b) != string(want) {
 		t.Errorf("the datagram is %x, want %x", b, want)
 	}
-	if err := c.SendUnreliable(make([]byte, wire.MaxDatagram)); err != nil { // too large for a datagram
+	if err := c.SendUnreliable(make([]byte, wire.MaxDatagram)); err != nil { // with its header, this message is too large for a datagram
 		t.Fatal(err)
 	}
 	if f := n.next(); f.Flags != wire.Unreliable || f.Seq != 2 || len(f.Payload) != wire.MaxDatagram {
@@ -283,7 +283,7 @@ func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 	}
 }
 
-// A player may send only datagrams, and a spectator may send nothing.
+// The client must detect a dead node even if it sends only datagrams, or nothing at all.
 func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 	t.Parallel()
 	position := func(flags wire.Flags) []byte {

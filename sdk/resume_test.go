@@ -273,7 +273,7 @@ func TestSessionThatItsRoomHasForgottenGetsAGap(t *testing.T) {
 	h, left := recordingHandlers(j), make(chan string, 2)
 	h.Leave = func(r *Room, s *Session) {
 		r.mu.Lock()
-		for range maxEndedSessions { // other clients leave
+		for range maxEndedSessions { // push older sessions out of the room's history
 			r.recordEnded(&Session{})
 		}
 		r.mu.Unlock()

@@ -45,11 +45,11 @@ type Room struct {
 	name           string // empty if only the ID is known
 	phase          phase
 	att            *attachment   // nil while detached
-	up             tunnel.Uplink // the most recent uplink, which belongs to upAtt
+	up             tunnel.Uplink // sends the room's frames on the tunnel upAtt
 	upAtt          *attachment
 	sessions       map[clientKey]*Session
 	broadcasted    bool           // Broadcast or SendUser was called since the last detach
-	ended          []endedSession // oldest first
+	ended          []endedSession // recently ended sessions, oldest first
 	endedTruncated bool           // an entry was dropped from ended
 	joining        *Session       // the session whose Join handler is running, or nil
 	inbox          []event
@@ -264,7 +264,6 @@ func (r *Room) start() {
 	}
 }
 
-// maxIdleWorkers is the maximum number of idle workers.
 const maxIdleWorkers = 64
 
 // worker runs the handlers of one room after another. Reusing the goroutine avoids

@@ -37,13 +37,14 @@ type event struct {
 	done        chan error // evDo: receives the result
 }
 
-// backlogThreshold is the inbox length at which a room starts to drop unreliable messages and sessions that closed before joining.
+// backlogThreshold is the inbox length at which a room counts as overloaded. It then drops unreliable messages, and skips
+// sessions that closed before joining.
 const backlogThreshold = 1024
 
 // maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped.
 const maxUnreliableBytes = 64 << 10
 
-// maxSpareArena is the size limit for an arena that a room reuses.
+// maxSpareArena is the size of the largest payload buffer that a room keeps for reuse.
 const maxSpareArena = 64 << 10
 
 // work runs handlers until the inbox is empty.
@@ -180,7 +181,7 @@ func (r *Room) open(e *event) {
 	if !current {
 		return
 	}
-	if !joined { // even if the session has switched channels, because this channel's messages come next
+	if !joined { // join even if the session has moved to another channel, because this channel's messages are queued next
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		err := r.call("Join", func() error {
@@ -211,7 +212,6 @@ func (r *Room) open(e *event) {
 	}
 }
 
-// leave calls the Leave handler.
 func (r *Room) leave(s *Session) {
 	if r.b.handlers.Leave == nil {
 		return
@@ -272,7 +272,6 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 	}
 }
 
-// do runs a function that was passed to Do.
 func (r *Room) do(f func()) error {
 	r.mu.Lock()
 	current := r.phase == phaseActive

@@ -21,7 +21,7 @@ type Session struct {
 
 	// Guarded by room.mu.
 	att      *attachment // the tunnel that carries channel
-	conn     wire.ConnID // the client connection behind channel
+	conn     wire.ConnID // identifies the client's connection to its node
 	channel  uint32
 	firstSeq uint64 // sequence number of the first message on channel
 	lastSent uint64 // sequence number of the last message sent to the client
@@ -98,7 +98,7 @@ func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	return true
 }
 
-// trimInbox removes the events of skipped sessions when the inbox is full. The caller holds r.mu.
+// trimInbox removes the events of sessions that skipSession discarded, once the inbox is full. The caller holds r.mu.
 func (r *Room) trimInbox() {
 	n := len(r.inbox)
 	if n < backlogThreshold || n < cap(r.inbox) {

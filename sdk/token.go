@@ -8,7 +8,6 @@ import (
 	"strings"
 )
 
-// token returns the token to send.
 func (c *Client) token(ctx context.Context, renew bool) (string, error) {
 	if c.cfg.TokenSource == nil {
 		return c.cfg.Token, nil

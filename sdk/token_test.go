@@ -23,7 +23,7 @@ func cachedTokens() func(context.Context, bool) (string, error) {
 	}
 }
 
-// A node that was restarted with new keys rejects the token that the program has stored.
+// A node that restarts with new keys rejects the stored token. The client must then request a new one from TokenSource.
 func TestClientReplacesARejectedToken(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeTokenExpired} {
 		t.Run(code.String(), func(t *testing.T) {

@@ -44,11 +44,10 @@ type transport interface {
 	close()
 }
 
-// dial connects to one of ClientConfig.Addrs.
 func (c *Client) dial(ctx context.Context, addr string) (transport, error) {
 	u, err := url.Parse(addr)
 	if err != nil {
-		return nil, fmt.Errorf("address %q: %w", addr, err)
+		return nil, fmt.Errorf("invalid address %q: %w", addr, err)
 	}
 	tlsConfig := c.tlsConfigFor(u)
 	switch u.Scheme {
@@ -70,7 +69,6 @@ func (c *Client) dial(ctx context.Context, addr string) (transport, error) {
 	return dialWebSocket(ctx, u, c.cfg.App, tlsConfig)
 }
 
-// tlsConfigFor returns the TLS configuration for a node.
 func (c *Client) tlsConfigFor(u *url.URL) *tls.Config {
 	if c.tlsConfig.ServerName != "" {
 		return c.tlsConfig
@@ -191,7 +189,6 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// handleControl handles a WebSocket ping or close frame.
 func (t *wsTransport) handleControl(h ws.Header) error {
 	if h.Length > ws.MaxControlFramePayloadSize {
 		return errors.New("malformed WebSocket control frame")

@@ -59,7 +59,6 @@ func (j *eventLog) await(t testing.TB, count int) []string {
 	}
 }
 
-// awaitLine waits for a line that equals want.
 func (j *eventLog) awaitLine(t testing.TB, want string) {
 	t.Helper()
 	for n := 0; ; {
@@ -71,7 +70,6 @@ func (j *eventLog) awaitLine(t testing.TB, want string) {
 	}
 }
 
-// awaitPrefix waits for a line that starts with want.
 func (j *eventLog) awaitPrefix(t testing.TB, want string) {
 	t.Helper()
 	for n := 0; ; {
@@ -182,7 +180,6 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// nextTunnel waits for the next tunnel.
 func (c *tunnelNode) nextTunnel(t testing.TB) *nodeTunnel {
 	t.Helper()
 	select {

@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// While a room has no backend, its node reads nothing from the client and sends heartbeats.
+// While a room has no backend, the node stops reading from the client. The node's heartbeats must keep the client's write
+// from timing out.
 func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := NewClient(ClientConfig{Addrs: []string{"tcp://node:1"}, App: testApp, Room: "5"})

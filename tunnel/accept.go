@@ -42,7 +42,6 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	return reg, t, nil
 }
 
-// registrationError returns the Error for a failed registration.
 func registrationError(ctx context.Context, err error) *Error {
 	var e *Error
 	switch {
@@ -56,7 +55,7 @@ func registrationError(ctx context.Context, err error) *Error {
 	return fail(ReasonPeer, err)
 }
 
-// sniff detects the kind by the first byte and reads the registration.
+// sniff detects the legacy or native protocol from the first byte, and reads the registration.
 func sniff(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	b, err := r.Fill(1)
 	if err != nil {

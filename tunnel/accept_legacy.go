@@ -93,7 +93,7 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 	}
 }
 
-// discard drops n bytes, and keeps no more than one read of them in memory.
+// discard skips n bytes of input without buffering all of them.
 func discard(r *pipe.Reader, n int) error {
 	for n > 0 {
 		b, err := r.Fill(1)

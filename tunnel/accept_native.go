@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. It
-// leaves space for a fragment while three quarters of the credit are outstanding.
+// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. A
+// full fragment must still fit when three quarters of the window are in use.
 const (
 	window    = 1 << 20
 	minWindow = 8 * wire.MaxFragment
@@ -35,7 +35,6 @@ func readFrame(r *pipe.Reader, f *wire.Frame) (done func(), err error) {
 	}
 }
 
-// frameError converts an error from package wire to an Error.
 func frameError(err error) *Error {
 	switch {
 	case errors.Is(err, wire.ErrTooBig):
@@ -66,7 +65,8 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 	}
 }
 
-// acceptNative reads the hello, Register and Hold frames. It replies only to reject them, and leaves acceptance to Confirm.
+// acceptNative reads the hello and the Register and Hold frames. It replies only if they are invalid. Confirm sends the
+// reply to a valid registration.
 func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	theirs, err := readHello(r)
 	if err != nil {
@@ -112,10 +112,10 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 		return nil, 0, fail(ReasonRegistration, errors.New("login configuration is not valid JSON"))
 	}
 	if body.Credit < minWindow {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("window of %d bytes is too small", body.Credit))
+		return nil, 0, fail(ReasonRegistration, fmt.Errorf("flow control window of %d bytes is below the minimum of %d", body.Credit, minWindow))
 	}
 	if int(body.Held) > cfg.MaxHolds {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("too many held rooms: %d", body.Held))
+		return nil, 0, fail(ReasonRegistration, fmt.Errorf("registration lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
 	}
 	reg := &Registration{
 		Kind: Native, Secret: wire.Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
@@ -132,7 +132,7 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	return reg, credit, err
 }
 
-// readHolds reads Hold frames until it has n rooms.
+// readHolds reads the list of n rooms that a reconnecting backend still hosts.
 func readHolds(r *pipe.Reader, n int) ([]Held, error) {
 	var holds []Held
 	var batch []wire.Held

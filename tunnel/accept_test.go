@@ -73,7 +73,7 @@ func TestLegacyRegistrations(t *testing.T) {
 					t.Fatal(err)
 				}
 				if got := sink.all(); len(got) != 1 || got[0] != "user 1 0 u after" {
-					t.Fatalf("after the registration came %q", got)
+					t.Fatalf("got %q after the registration", got)
 				}
 			})
 		}
@@ -226,7 +226,7 @@ func TestSecretsDoNotPrint(t *testing.T) {
 	}
 }
 
-// Accept skips the held rooms of an unknown app, which could otherwise occupy 16 MiB.
+// Accept must not read the room list of an unknown app's backend, because the list could use 16 MiB.
 func TestHoldsOfAnUnknownAppAreNotRead(t *testing.T) {
 	cfg := testConfig()
 	cfg.Known = func(r *Registration) bool { return r.Secret == "known" }

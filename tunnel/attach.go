@@ -3,7 +3,6 @@ package tunnel
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -116,7 +115,6 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	return newAttachment(c, &f)
 }
 
-// sendRegister writes hello, Register and Hold frames.
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 	body := wire.RegisterBody{
 		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(reg.Holds)), Credit: window,
@@ -142,7 +140,7 @@ func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 		return nil, fail(ReasonFrame, err)
 	}
 	if body.Credit < minWindow {
-		return nil, fail(ReasonFrame, errors.New("the node's window is too small"))
+		return nil, fail(ReasonFrame, fmt.Errorf("the node's flow control window is below the minimum of %d bytes", minWindow))
 	}
 	if beat := time.Duration(body.HeartbeatMs) * time.Millisecond; beat > 0 {
 		beats := (c.cfg.Silence + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
@@ -186,7 +184,6 @@ func (a *Attachment) Arrived(u Uplink) bool {
 	return a.ackedHeartbeat.Load()-left > int64(a.cfg.Heartbeat)*3/2
 }
 
-// handleFrame handles one frame from the node.
 func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	switch f.Type {
 	case wire.GoAway:

@@ -16,7 +16,7 @@ func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
 	l := p.near.Downlink(5, 9)
 	l.Open(s)
-	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
+	for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
 		l.Data(s, seq, make([]byte, 30<<10), false)
 	}
 	l.Close(s, 61, wire.CodeRoomNotFound)
@@ -37,9 +37,9 @@ func (d *drainingCarrier) Pending() int {
 		return d.memoryCarrier.Pending()
 	}
 	d.near.urgent.Store(true)
-	go d.near.Flush() // required by Carrier.Pending
+	go d.near.Flush() // a Carrier's owner must call Flush when congestion ends
 	for d.near.urgent.Load() {
-		runtime.Gosched() // until Flush has begun
+		runtime.Gosched() // wait until Flush has started
 	}
 	return highWater
 }
@@ -57,7 +57,7 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 		return l, s
 	}
 	stuck, s := open(1)
-	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
+	for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
 		stuck.Data(s, seq, make([]byte, 30<<10), false)
 		c.near.Flush()
 		c.next(1 << 20)
@@ -77,12 +77,12 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	}
 }
 
-// Stuck rooms have filled the tunnel's queues. Another room must resume as soon as the connection drains, even without input
-// from the backend.
+// Rooms without credit have filled the tunnel's queues. Another room must resume as soon as the connection drains, even
+// without input from the backend.
 func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark
-	cfg.Heartbeat, cfg.Silence = 20*time.Second, time.Minute // a heartbeat would wake the message
+	cfg.Heartbeat, cfg.Silence = 20*time.Second, time.Minute // a heartbeat would wake the sender and hide a missed wakeup
 	t.Run("connection", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, nativePair(t, cfg, Registration{})) })
 	t.Run("carried", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, carrierPair(t, cfg)) })
 }
@@ -103,7 +103,7 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 		return l, s
 	}
 	stuck, s := open(1)
-	for seq := uint64(1); seq <= 60; seq++ { // more than the credit
+	for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
 		stuck.Data(s, seq, chunk, false)
 		p.near.Flush()
 	}
@@ -150,7 +150,7 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 	}
 }
 
-// Many rooms with handlers that hang fill their queues. Another room of the backend still sends and gets messages.
+// Many rooms fill their queues because their handlers hang. Another room on the same tunnel must still send and receive.
 func TestManyStuckRoomsDoNotHoldAnother(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = 4 * cfg.RoomMark
@@ -198,7 +198,7 @@ func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
 	l.Open(s)
 	for seq := range uint64(200) {
 		if seq == 190 {
-			chunk = make([]byte, window) // more than its credit
+			chunk = make([]byte, window) // this message exceeds the room's credit
 		}
 		for wait := l.Admit(len(chunk)); wait != nil; wait = l.Admit(len(chunk)) {
 			p.near.Flush()

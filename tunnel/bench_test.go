@@ -49,7 +49,7 @@ func (discardCarrier) Send([]byte) error { return nil }
 func (discardCarrier) Pending() int      { return 0 }
 func (discardCarrier) Charge(int)        {}
 
-// quietNear is silentSink for a Near.
+// quietNear is a NearSink that discards all messages.
 type quietNear struct{ silentSink }
 
 // forwarders returns a setup function for each forwarding path. Each setup returns a function that forwards n frames.

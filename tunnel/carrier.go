@@ -33,7 +33,7 @@ func (c carrierTransport) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Close does nothing, because the owner closes the carrier.
+// Close does nothing, because the code that created the Carrier closes it.
 func (c carrierTransport) Close() error { return nil }
 
 // Full applies backpressure to the Writer. Without it, carriers that share a link could all send at once and overflow the
@@ -44,8 +44,8 @@ func (c carrierTransport) charge(n int) { c.Charge(n) }
 
 func (c carrierTransport) pending() int { return c.Pending() }
 
-// flushWhenWritable relies on Pending to register the waiter. If the Carrier has space, another goroutine is about to send
-// the batch.
+// flushWhenWritable relies on the Carrier's owner, which calls Flush after Pending has reported congestion. If the Carrier
+// has space, another goroutine is about to send the batch.
 func (c carrierTransport) flushWhenWritable() bool {
 	if c.Full() {
 		return true
@@ -106,8 +106,8 @@ func (c *carrierMux) Queued() int {
 	return n + c.transport.pending()
 }
 
-// Near is the end of a flow at the client's node. It acts like the node's end of a native tunnel, without registration or
-// heartbeats. All methods except Receive are safe for concurrent use.
+// Near connects a client's node to a backend that is attached to another node. It acts like the node's end of a native
+// tunnel, without registration or heartbeats. All methods except Receive are safe for concurrent use.
 type Near struct{ carrierMux }
 
 // NearSink handles the frames that a Near receives. A Near never calls Load, Leaving, CloseUser or Flush.
@@ -170,8 +170,8 @@ func (n *Near) Close(reason string) {
 	n.Fail(fail(reason, nil))
 }
 
-// Far is the end of a flow at the owner node. It acts like the backend's end of a native tunnel. All methods except Receive are
-// safe for concurrent use.
+// Far is the peer of a [Near], on the node that holds the backend's tunnel. It acts like the backend's end of a native
+// tunnel. All methods except Receive are safe for concurrent use.
 type Far struct{ carrierMux }
 
 // NewFar returns a Far that sends over c.

@@ -262,7 +262,7 @@ func TestRoomsShareACarrierFairly(t *testing.T) {
 				ahead += len(f.Payload)
 			case f.Type == wire.Data:
 				if ahead > 512<<10 || ack < 0 {
-					t.Fatalf("the small message came after %d bytes, the acknowledgement after %d", ahead, ack)
+					t.Fatalf("the small message arrived after %d bytes, the acknowledgement after %d", ahead, ack)
 				}
 				return
 			}
@@ -298,7 +298,7 @@ func FuzzCarried(f *testing.F) {
 		_ = far.Receive(data, newRecorder())
 		for _, l := range slices.Concat(near.partial, far.partial) { // the declared size must not drive allocation
 			if n := cap(l.part.buf); n > 2*wire.MaxFragment+2*len(data) {
-				t.Fatalf("%d bytes are held for %d that came", n, len(data))
+				t.Fatalf("buffered %d bytes for %d bytes of input", n, len(data))
 			}
 		}
 		near.Flush()

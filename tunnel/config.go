@@ -22,12 +22,12 @@ type Config struct {
 	// MaxMessage is the largest payload in bytes. The maximum is 16 MiB minus 2 KiB, so that every legacy frame starts with
 	// 0x00.
 	MaxMessage int
-	// MaxAssembly bounds the unfinished native messages of one tunnel, in bytes.
+	// MaxAssembly limits the total size of the fragmented messages that a tunnel reassembles at once, in bytes.
 	MaxAssembly int
-	// MaxHolds is how many rooms a native registration may hold.
+	// MaxHolds limits the rooms that a reconnecting native backend may list in its registration.
 	MaxHolds int
-	// Known, if set, reports whether the node serves the app of a native registration. If it returns false, Accept skips the
-	// held rooms, and the caller must reject the registration.
+	// Known, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
+	// read Registration.Holds, and the caller must reject the registration.
 	Known func(*Registration) bool
 	// RoomMark and TunnelMark are the high-water marks for queued bytes, per room and per tunnel. Above them, Admit applies
 	// backpressure.
@@ -82,7 +82,7 @@ func (c *Config) Validate() error {
 	case c.RoomMark <= 0 || c.TunnelMark < c.RoomMark:
 		return errors.New("tunnel: RoomMark must be between 1 and TunnelMark")
 	case c.MaxSkip < 0 || c.MaxHolds < 0:
-		return errors.New("tunnel: limits must not be negative")
+		return errors.New("tunnel: MaxSkip and MaxHolds must not be negative")
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (c *Config) PipeOptions(stall time.Duration) pipe.Options {
 	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: stall}
 }
 
-// core holds the state that every tunnel end needs, with or without its own connection.
+// core holds the state that is common to tunnels over a connection and tunnels over a Carrier.
 type core struct {
 	kind Kind
 	cfg  Config
@@ -120,7 +120,6 @@ func (c *conn) setReadTimeout(d time.Duration) {
 	}
 }
 
-// readError converts an error from the reader to an Error.
 func (c *conn) readError(err error) *Error {
 	var e *Error
 	var connErr error
@@ -148,7 +147,7 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 		runTimers := func() error { timers(); return nil }
 		if err := c.guard(runTimers); err != nil {
 			c.end(c.readError(err))
-			_ = c.guard(runTimers) // the second run wakes blocked senders
+			_ = c.guard(runTimers) // after a panic, run the timers again so that they wake blocked senders
 		}
 	})
 	err := c.readError(c.guard(read))
@@ -184,7 +183,8 @@ const (
 	// probeIdle is the shortest keepalive idle time that the kernel supports.
 	probeIdle = time.Second
 	probePoll = 50 * time.Millisecond
-	// ackMargin exceeds one kernel clock tick. It excludes acknowledgements that arrived just before a probe.
+	// ackMargin keeps Probe from counting a TCP acknowledgement that arrived just before it started. It exceeds one kernel
+	// clock tick.
 	ackMargin = 12 * time.Millisecond
 )
 

@@ -7,7 +7,7 @@ import (
 
 // Counters holds the metrics of all tunnels in a process. The zero value is ready to use. A nil *Counters counts nothing.
 type Counters struct {
-	accepted, framesIn, framesOut [Native + 1]atomic.Uint64 // by Kind
+	accepted, framesIn, framesOut [Native + 1]atomic.Uint64 // indexed by Kind
 	skipped                       atomic.Uint64
 	dropped                       [dropEnd]atomic.Uint64
 

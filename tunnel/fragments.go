@@ -11,17 +11,18 @@ import (
 // The receiver buffers fragments until a message is complete. The sender therefore keeps the total size of its unfinished
 // messages within half of Config.MaxAssembly.
 //
-// A started message must be able to finish regardless of other rooms. The receiver withholds up to half a window until the
-// message is consumed, and batches another eighth. So a large message starts only when its room has more credit than that.
+// A started message must be able to finish regardless of other rooms. The receiver may withhold half a window of credit
+// until the message is consumed, and another eighth to batch Credit frames. A large message therefore starts only when its
+// room has more than five eighths of a window.
 
-// finishLarge releases the room's share of the assembly limit after its message was sent or dropped.
+// finishLarge stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped.
 func (r *muxRoom) finishLarge() {
 	r.m.unfinished -= r.sendingSize
 	r.sendingSize = 0
 	r.wakeNextLarge()
 }
 
-// wakeNextLarge removes the room from mux.largeWaiters and schedules the next waiting room.
+// wakeNextLarge removes r from the rooms that wait to send a fragmented message, and schedules the next one.
 func (r *muxRoom) wakeNextLarge() {
 	m := r.m
 	if r.waitsForLarge {

@@ -25,7 +25,7 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 	arrived := make(chan struct{}, 2*rooms+10*stuck)
 	p.handler.onData = func(ch uint32, b []byte) {
 		if ch <= stuck {
-			return // without returning credit
+			return // withhold the credit, so that the room stays blocked
 		}
 		mu.Lock()
 		down[ch] = len(b) == len(large)
@@ -50,7 +50,7 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 		}
 	}
 	p.near.Flush()
-	p.handler.await(t, stuck+rooms) // the rooms are open at the backend's end
+	p.handler.await(t, stuck+rooms) // wait until the backend has opened all rooms
 	for i := wire.RoomID(stuck + 1); i <= stuck+rooms; i++ {
 		p.far.Uplink(i, 1).ToAll(0, large, false)
 	}

@@ -75,7 +75,7 @@ func FuzzNativeReader(f *testing.F) {
 			held += cap(l.part.buf)
 		}
 		if held > 2*len(data)+64<<10 || tun.partialBytes > cfg.MaxAssembly {
-			t.Fatalf("%d bytes are held and %d promised for %d that came", held, tun.partialBytes, len(data))
+			t.Fatalf("buffered %d bytes and reserved %d for %d bytes of input", held, tun.partialBytes, len(data))
 		}
 	})
 }

@@ -46,7 +46,7 @@ func (m *connMux) runTimers() {
 		case <-drain.C:
 			m.Flush()
 		case <-beat.C:
-			// Count ticks instead of elapsed time, so that a suspended process does not blame the peer.
+			// Count ticks instead of elapsed time, so that a pause of this process does not look like a silent peer.
 			silent += m.cfg.Heartbeat
 			if now := m.c.lastRead.Load(); now != lastRead {
 				silent, lastRead = 0, now
@@ -68,11 +68,10 @@ func (m *connMux) heartbeat() {
 		load := m.load()
 		f.Size, f.Index = load.Permille, load.Sessions
 	}
-	m.lastHeartbeat.Store(int64(f.Seq)) // before sending, so that no later frame counts as older than the heartbeat
+	m.lastHeartbeat.Store(int64(f.Seq)) // store first, so that the acknowledgement never confirms a frame sent after the heartbeat
 	m.sendControl(&f)
 }
 
-// recordRTT handles the acknowledgement of a heartbeat.
 func (m *connMux) recordRTT(seq uint64) {
 	sent := time.Duration(seq)
 	if now := m.c.elapsed(); sent >= 0 && sent <= now {

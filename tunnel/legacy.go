@@ -149,7 +149,7 @@ func (t *legacy) runTimers() {
 	}
 }
 
-// wakeDrained wakes the callers that may continue, and reports whether others still wait.
+// wakeDrained wakes the blocked senders whose queued bytes have drained, and reports whether others are still blocked.
 func (t *legacy) wakeDrained() bool {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
@@ -201,8 +201,8 @@ type legacyRoom struct {
 	wait  chan struct{}
 }
 
-// shareMark records the room's byte total at an offset in the tunnel's output. The newest drained mark gives the room's
-// queued bytes to within shareStep.
+// shareMark records how many bytes a room had sent when the tunnel's output reached offset. Once the output has drained past
+// offset, those bytes are no longer queued. This estimates a room's queue to within shareStep.
 type shareMark struct{ offset, total uint64 }
 
 const (
@@ -212,7 +212,7 @@ const (
 	legacyOverhead = 24
 )
 
-// add appends a frame with n bytes of user and data. It drops a frame that is too large.
+// add appends a frame whose user ID and payload total n bytes. It drops a frame that is too large.
 func (r *legacyRoom) add(n int, frame func([]byte) []byte) {
 	if n+legacyOverhead > hathora.MaxFrame {
 		r.t.cfg.Counters.drop(dropTooBig)

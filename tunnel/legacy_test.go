@@ -173,7 +173,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	}
 }
 
-// Admit also admits a message above TunnelMark.
+// A message larger than TunnelMark must be admitted, or its sender would block forever.
 func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, _ := legacyTunnel(t, cfg)
@@ -337,7 +337,7 @@ func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var sink Sink // nil: every call panics
+	var sink Sink // a nil Sink panics on every call
 	if err := tun.Run(context.Background(), sink); ReasonOf(err) != ReasonPanic {
 		t.Fatal(err)
 	}
@@ -357,7 +357,7 @@ func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
 	}
 }
 
-// A legacy backend gets unreliable messages like all others. They are dropped while its connection does not keep up.
+// A legacy backend receives unreliable messages as ordinary ones. The tunnel drops them while the connection is congested.
 func TestLegacyTunnelDropsUnreliableMessagesInsteadOfQueueing(t *testing.T) {
 	cfg := testConfig()
 	tun, raw, _, _ := legacyTunnel(t, cfg)

@@ -28,7 +28,7 @@ type mux struct {
 
 	lastHeartbeat atomic.Int64 // sequence number of the last heartbeat sent, or 0
 	needsSchedule atomic.Bool  // a room is ready or a sender is blocked
-	urgent        atomic.Bool  // the batch may have frames that cannot wait
+	urgent        atomic.Bool  // FlushUrgent must write the batch without delay
 
 	chans struct {
 		sync.Mutex
@@ -59,7 +59,7 @@ type channel struct {
 	closedLocal, closedRemote bool
 }
 
-// maxHalfClosed bounds the channels that the other end leaves half open.
+// maxHalfClosed limits the channels that this end has closed and the peer has not.
 const maxHalfClosed = 1 << 16
 
 func newMux(c *core, b transport, peerWindow int) *mux {
@@ -172,7 +172,6 @@ func (m *mux) removeChannel(id uint32, ch *channel) {
 	delete(ch.room.chans, id)
 }
 
-// removeChannels deletes all channels of a room.
 func (m *mux) removeChannels(r *muxRoom) {
 	m.chans.Lock()
 	defer m.chans.Unlock()

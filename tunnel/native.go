@@ -49,7 +49,7 @@ func (t *native) sendClose(reason string) {
 	t.Flush()
 }
 
-// codeOf maps a reason to a close code. A code with the same name has priority.
+// codeOf returns the close code whose name equals reason, or else a code for that kind of failure.
 func codeOf(reason string) wire.Code {
 	for _, info := range wire.Codes() {
 		if info.Name == reason {

@@ -147,7 +147,6 @@ func nativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T, p *pair) {
 	}
 }
 
-// creditOf returns a room's remaining credit.
 func (m *mux) creditOf(room wire.RoomID) int {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
@@ -220,7 +219,7 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 		t.Fatal("the stuck room may go on")
 	default:
 	}
-	p.far.Uplink(1, 9).Consumed(wire.MaxFragment) // too little to trigger a Credit frame
+	p.far.Uplink(1, 9).Consumed(wire.MaxFragment) // this amount is too small to trigger a Credit frame
 	for range 40 {
 		p.far.Uplink(1, 9).Consumed(len(chunk))
 	}
@@ -228,7 +227,7 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 	select {
 	case <-wait:
 	case <-time.After(testTimeout):
-		t.Fatal("credit came back, and the room still waits")
+		t.Fatal("the room is still blocked after its credit was returned")
 	}
 }
 
@@ -283,7 +282,7 @@ func TestRoomsTakeTurns(t *testing.T) {
 		case f.Type == wire.Data:
 			done()
 			if ahead > 512<<10 || beat < 0 {
-				t.Fatalf("the small message came after %d bytes, the heartbeat after %d", ahead, beat)
+				t.Fatalf("the small message arrived after %d bytes, the heartbeat after %d", ahead, beat)
 			}
 			return
 		}
@@ -411,7 +410,7 @@ func notOwnerDropsQueuedFrames(t *testing.T, p *pair) {
 	}
 	old.NotOwner()
 	next := p.near.Downlink(5, 9)
-	p.near.Downlink(5, 8).NotOwner() // a late reply to a frame of the old epoch
+	p.near.Downlink(5, 8).NotOwner() // a late reply for the old epoch must not affect the new one
 	n := &Session{Channel: 2, Room: 5, Epoch: 9, User: "u"}
 	next.Open(n)
 	next.Data(n, 1, []byte("new"), false)

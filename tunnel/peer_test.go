@@ -169,7 +169,7 @@ type running struct {
 	err    chan error
 }
 
-// start runs one end until the test ends.
+// start runs one end of a tunnel in the background until the test finishes.
 func start(t testing.TB, run func(ctx context.Context) error) *running {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &running{cancel: cancel, err: make(chan error, 1)}
@@ -185,7 +185,7 @@ func start(t testing.TB, run func(ctx context.Context) error) *running {
 	return r
 }
 
-// ended waits for Run and returns its reason.
+// ended waits for Run to return, and returns the Reason of its error.
 func (r *running) ended(t testing.TB) string {
 	t.Helper()
 	select {

@@ -73,7 +73,6 @@ func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, 
 	}
 }
 
-// handleFrame handles one frame from the backend.
 func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	switch f.Type {
 	case wire.GoAway:

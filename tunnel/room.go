@@ -17,13 +17,13 @@ type muxRoom struct {
 	epoch wire.Epoch
 
 	// Guarded by the lock of m.w.
-	queue         []byte // frames, each after a record header; queue[head:] is unsent
+	queue         []byte // queued frames, each with a prefix of recordHeader bytes; queue[head:] is unsent
 	head          int
 	credit        int
 	sendingSize   int      // size of the message that is partly sent, or 0
 	waitsForLarge bool     // the room is in m.largeWaiters
 	lastSent      int64    // m.lastHeartbeat when the last frame was sent, or nothingSent or frameDropped
-	seq           uint64   // groups the fragments of messages without a channel
+	seq           uint64   // numbers broadcasts and NewRoom messages, so that the peer can match their fragments
 	next          *muxRoom // next room in the m.ready list
 	wait          chan struct{}
 	minBlocked    int         // size of the smallest message that Admit has blocked
@@ -82,7 +82,7 @@ func (r *muxRoom) reserve(n int) {
 	}
 }
 
-// chargedSize returns the size of a queue for the memory budget. Small queues are free.
+// chargedSize returns how many bytes a queue counts against the memory budget. Small queues count as zero.
 func chargedSize(queue []byte) int {
 	if cap(queue) <= readBuffer {
 		return 0
@@ -143,7 +143,6 @@ func (r *muxRoom) endIfIdle() {
 	r.m.w.Release(b)
 }
 
-// removeLocked removes the room from the mux.
 func (r *muxRoom) removeLocked() {
 	r.clear()
 	if r.m.rooms[r.id] == r {

@@ -24,7 +24,7 @@ func (r *muxRoom) Admit(n int) <-chan struct{} {
 func (r *muxRoom) waitFor(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
-	// Even the largest message is admitted once half of the mark is free.
+	// Count a message as at most half of each limit, so that even the largest one is eventually admitted.
 	room, tunnel := r.m.cfg.RoomMark, r.m.cfg.TunnelMark
 	if !r.active() || r.canSendNow(len(b), n) || !r.aboveMarks(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
 		return nil
@@ -39,8 +39,8 @@ func (r *muxRoom) waitFor(n int) <-chan struct{} {
 	return r.wait
 }
 
-// canSendNow reports whether a message of n bytes can skip the queue. Such a message ignores the tunnel's limit, so stuck
-// rooms cannot block it.
+// canSendNow reports whether a message of n bytes can skip the queue. Such a message is exempt from TunnelMark, so the full
+// queues of other rooms cannot block it.
 func (r *muxRoom) canSendNow(batched, n int) bool {
 	return r.head == len(r.queue) && r.m.hasSpace(batched) && r.canStart(n)
 }
@@ -212,7 +212,8 @@ func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	m.w.Release(b)
 }
 
-// markUrgent records that the batch has frames that cannot wait. The caller holds the lock, so that a later Flush writes the frame.
+// markUrgent makes FlushUrgent write the batch without delay. The caller holds the lock, so that a later Flush includes the
+// caller's frame.
 func (m *mux) markUrgent() {
 	if !m.urgent.Load() {
 		m.urgent.Store(true)
@@ -280,7 +281,7 @@ func (m *mux) schedule(b []byte) []byte {
 	return b
 }
 
-// markReady appends the room to the ready list if it can send.
+// markReady adds the room to the round-robin schedule if its first queued frame may be sent.
 func (r *muxRoom) markReady() {
 	if r.next != nil || !r.sendable() {
 		return
@@ -297,7 +298,8 @@ func (r *muxRoom) markReady() {
 // sendable reports whether the first queued frame may be sent.
 func (r *muxRoom) sendable() bool { return r.head < len(r.queue) && r.canSendFrame(r.peekRecord()) }
 
-// peekRecord decodes the record header of the first queued frame.
+// peekRecord returns the credit cost of the first queued frame. total is the message size for a first fragment, and 0
+// otherwise.
 func (r *muxRoom) peekRecord() (cost, total int) {
 	head := r.queue[r.head:]
 	return int(binary.BigEndian.Uint32(head)), int(binary.BigEndian.Uint32(head[4:]))

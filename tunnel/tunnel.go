@@ -57,12 +57,12 @@ type Registration struct {
 	MaxMessage int
 	// Login is the login configuration in the legacy JSON form, or nil.
 	Login json.RawMessage
-	// Holds are the rooms that a native backend still has.
+	// Holds lists the rooms that a reconnecting native backend still has in memory.
 	Holds []Held
 }
 
-// End is the node's end of a backend's tunnel. It is a Tunnel if this node has the connection, and a Near if another node has it.
-// Any goroutine may call the methods.
+// End is a node's handle for sending to a backend. It is a [Tunnel] if the backend is attached to this node, and a [Near]
+// otherwise. Its methods are safe for concurrent use.
 type End interface {
 	Kind() Kind
 	// Downlink returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces
@@ -105,7 +105,7 @@ type Downlink interface {
 	// Data sends one message of a session. Unreliable messages bypass Admit, are numbered separately, and are dropped under
 	// congestion.
 	Data(s *Session, seq uint64, payload []byte, unreliable bool)
-	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the number after its last message.
+	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the sequence number of its last message plus one.
 	Close(s *Session, seq uint64, code wire.Code)
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
@@ -120,14 +120,14 @@ type Downlink interface {
 
 // Session describes one client's membership of a room.
 type Session struct {
-	// Channel names the session on this tunnel from OPEN to CLOSE. It is never 0.
+	// Channel identifies the session on this tunnel while it is open. It is never 0.
 	Channel uint32
 	Room    wire.RoomID
 	Epoch   wire.Epoch
 	Gen     wire.Gen
 	Conn    wire.ConnID
 	Client  wire.ClientID
-	// Next is the number of the first message that follows OPEN.
+	// Next is the sequence number of the first message on this channel.
 	Next uint64
 	User string
 	// Resumed reports whether the client had an earlier session, on any node.
@@ -138,7 +138,7 @@ type Session struct {
 
 // Load is a native backend's load report.
 type Load struct {
-	// Permille is 1000 when the backend is full.
+	// Permille is the backend's utilization, from 0 (idle) to 1000 (full).
 	Permille uint32
 	// Sessions is the number of sessions on the backend.
 	Sessions uint64

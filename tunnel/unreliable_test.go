@@ -43,7 +43,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 	}
 }
 
-// The connection does not keep up. Unreliable messages are dropped and counted, and reliable ones wait.
+// A congested tunnel drops and counts unreliable messages, and queues reliable ones.
 func TestUnreliableMessagesAreDroppedUnderCongestion(t *testing.T) {
 	cfg := testConfig()
 	near := NewNear(newMemoryCarrier(), cfg)

@@ -4,24 +4,24 @@ import "encoding/binary"
 
 // Size limits of the handshake and join fields, in bytes.
 const (
-	MaxSecret      = 1 << 10  // an app's secret
-	MaxBackendName = 256      // the name of a backend
-	MaxRegion      = 64       // the name of a region
-	MaxLogin       = 16 << 10 // the login configuration, JSON
-	MaxHeld        = 1 << 20  // rooms that one registration may name
-	MaxVersionText = 64       // the version of a backend or client
-	MaxName        = 256      // a user's display name
-	MaxJoinData    = 1 << 10  // the data in a user's token
-	MaxAddr        = 64       // a client's address
-	MaxTransport   = 32       // the name of a client's transport
+	MaxSecret      = 1 << 10
+	MaxBackendName = 256
+	MaxRegion      = 64
+	MaxLogin       = 16 << 10 // limits the login configuration as JSON
+	MaxHeld        = 1 << 20  // limits the number of rooms that a registration lists
+	MaxVersionText = 64       // limits the program version of a backend or client
+	MaxName        = 256      // limits a user's display name
+	MaxJoinData    = 1 << 10  // limits the data claim of a token
+	MaxAddr        = 64
+	MaxTransport   = 32
 )
 
-// RegisterBody is the Payload of a Register frame, which identifies a backend. Hold frames follow it, and list Held rooms in
-// total.
+// RegisterBody is the Payload of a Register frame, which identifies a backend. The Hold frames that follow it list the rooms
+// that the backend still has in memory.
 type RegisterBody struct {
 	Incarnation [16]byte // random ID of the process
 	Capacity    uint32   // preferred maximum number of rooms; 0 if unspecified
-	Held        uint32   // rooms named in the Hold frames that follow, at most MaxHeld
+	Held        uint32   // number of rooms in the Hold frames that follow, at most MaxHeld
 	Credit      uint32   // the backend's initial receive window per room, in bytes
 	MaxMessage  uint32   // largest message that the backend accepts; 0 if unspecified
 	Secret      []byte   // 1 to MaxSecret bytes
@@ -102,7 +102,7 @@ type Held struct {
 	Epoch Epoch
 }
 
-// AppendHolds appends Hold frames that name all of held.
+// AppendHolds appends as many Hold frames as are needed to list the rooms in held.
 func AppendHolds(dst []byte, held []Held) []byte {
 	for len(held) > 0 {
 		n := min(len(held), maxHolds)
@@ -138,7 +138,7 @@ type ConnectBody struct {
 	App     AppID    // defaults to the audience of the token
 	Client  ClientID // random, and stable across reconnects
 	Next    uint64   // sequence number of the client's next Data frame, starting at 1
-	Seen    uint64   // the last number that the client received, 0 if none
+	Seen    uint64   // sequence number of the last message that the client received, or 0
 	Room    []byte   // the room's name, see RoomOf
 	Token   []byte   // at most MaxToken bytes
 	Version []byte   // optional program version, at most MaxVersionText bytes

@@ -166,7 +166,7 @@ func TestHolds(t *testing.T) {
 		frames++
 	}
 	if frames != 3 || !reflect.DeepEqual(got, held) {
-		t.Errorf("%d rooms in %d frames came through", len(got), frames)
+		t.Errorf("decoded %d rooms from %d frames", len(got), frames)
 	}
 	if AppendHolds(nil, nil) != nil {
 		t.Error("an empty list takes a frame")

@@ -12,9 +12,9 @@ type Reconnect string
 // The reconnect policies. A client reconnects with the same room and token.
 const (
 	ReconnectNever     Reconnect = "never"
-	ReconnectNow       Reconnect = "now"       // at once, to the same node
-	ReconnectElsewhere Reconnect = "elsewhere" // at once, to another node if the client knows one
-	ReconnectLater     Reconnect = "later"     // with exponential backoff
+	ReconnectNow       Reconnect = "now"       // reconnect immediately to the same node
+	ReconnectElsewhere Reconnect = "elsewhere" // reconnect immediately, to another node if possible
+	ReconnectLater     Reconnect = "later"     // reconnect with exponential backoff
 )
 
 // The codes that Trunkline itself sends. 4000 to 4003 are those of the Hathora Coordinator.

@@ -10,17 +10,17 @@ import (
 
 // Sizes of the native format. A payload longer than MaxFragment travels as several frames.
 const (
-	MaxFragment = 32 << 10         // bytes of payload in one frame
-	MaxFrame    = 34 << 10         // bytes of one whole frame, its length field included
-	MaxDatagram = 1_100            // bytes of a datagram frame; fits the MTU of every path
-	MaxMessage  = 16 << 20         // bytes of a reassembled message; nodes and apps set lower limits
-	MaxUser     = 1 << 10          // bytes of a user's name
-	MaxReason   = 123              // bytes of a close reason, as in WebSocket
-	MaxToken    = 8 << 10          // bytes of a token
-	headerSize  = 4 + bodyStart    // length, type, flags
-	bodyStart   = 2                // type, flags
-	heldSize    = 16               // one Held
-	maxHolds    = MaxFragment / 16 // Held in one frame
+	MaxFragment = 32 << 10 // maximum payload of one frame
+	MaxFrame    = 34 << 10 // maximum size of a frame, including its length prefix
+	MaxDatagram = 1_100    // maximum size of a datagram frame, chosen to fit the MTU of every path
+	MaxMessage  = 16 << 20 // maximum size of a reassembled message; nodes and apps set lower limits
+	MaxUser     = 1 << 10  // maximum size of a user ID
+	MaxReason   = 123      // maximum size of a close reason, as in WebSocket
+	MaxToken    = 8 << 10
+	headerSize  = 4 + bodyStart    // size of the length prefix, type and flags
+	bodyStart   = 2                // a frame's fields start after its type and flags
+	heldSize    = 16               // encoded size of a Held
+	maxHolds    = MaxFragment / 16 // maximum number of rooms in one Hold frame
 )
 
 // Errors returned by Decode and SplitFrame. The caller must close the connection after any of them.
@@ -39,9 +39,9 @@ type Frame struct {
 	Type    Type
 	Flags   Flags
 	Channel uint32 // the session on this connection; 0 is the connection itself, or a client's only session
-	Seq     uint64 // sequence number; only groups fragments in Broadcast and NewRoom
-	Room    RoomID //
-	Epoch   Epoch  //
+	Seq     uint64 // sequence number; Broadcast and NewRoom use it only to match fragments
+	Room    RoomID
+	Epoch   Epoch
 	Gen     Gen    //
 	Conn    ConnID //
 	Client  ClientID
@@ -49,7 +49,7 @@ type Frame struct {
 	Index   uint64 // meaning depends on Type; see the package comment
 	Size    uint32 // total message size in a first fragment; otherwise depends on Type
 	User    []byte // at most MaxUser bytes
-	Payload []byte // at most MaxFragment bytes; in Close, RoomRefuse and GoAway a reason
+	Payload []byte // at most MaxFragment bytes; holds the reason in Close, RoomRefuse and GoAway
 }
 
 // AppendFrame appends the encoded frame to dst, and truncates a reason to MaxReason. It allocates only to grow dst. It
@@ -263,9 +263,9 @@ const (
 	fCode                      // u16
 	fIndex                     // u64
 	fSize                      // u32
-	fUser                      // u16 length, bytes
-	fPayload                   // the rest
-	fReason                    // the rest, at most MaxReason
+	fUser                      // has a u16 length prefix
+	fPayload                   // extends to the end of the frame
+	fReason                    // extends to the end of the frame, up to MaxReason bytes
 	fFirst                     // marks a first fragment, which carries Size
 )
 

@@ -16,7 +16,7 @@ const (
 	gClient        = "a0a1a2a3a4a5a6a7a8a9aaabacadaeaf"
 )
 
-// goldens are written by hand from the package doc, one column per field.
+// goldens are frames that were encoded by hand from the package comment. Spaces separate the fields.
 var goldens = []struct {
 	name  string
 	frame Frame
@@ -210,7 +210,7 @@ func TestSplitRefusesBeforeTheBytesAreThere(t *testing.T) {
 		{"ffffffff", MaxFrame, ErrTooBig},
 		{"00008800", MaxFrame, ErrTooBig},
 		{"000087fd", MaxFrame, ErrTooBig},
-		{"000087fd", 1 << 30, ErrTooBig}, // max cannot be lifted beyond MaxFrame
+		{"000087fd", 1 << 30, ErrTooBig}, // MaxFrame applies even if max is larger
 		{"000087fc", MaxFrame, nil},
 		{"00000100", 255, ErrTooBig},
 		{"000000fb", 255, nil},
@@ -276,7 +276,7 @@ func TestReasonsAreClippedBetweenCharacters(t *testing.T) {
 	body, _, _ := SplitFrame(AppendFrame(nil, &f), MaxFrame)
 	var got Frame
 	if err := got.Decode(body); err != nil || len(got.Payload) != MaxReason-1 {
-		t.Errorf("a long reason came through as %d bytes, %v", len(got.Payload), err)
+		t.Errorf("a long reason was decoded as %d bytes, %v", len(got.Payload), err)
 	}
 }
 

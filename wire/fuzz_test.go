@@ -55,7 +55,7 @@ func FuzzFrame(f *testing.F) {
 				t.Fatalf("%x was read as %+v, which is written as %x", rest[:n], frame, enc)
 			}
 			if again.Decode(enc[4:]) != nil || !same(again, frame) {
-				t.Fatalf("%+v came back as %+v", frame, again)
+				t.Fatalf("round trip of %+v returned %+v", frame, again)
 			}
 			rest = rest[n:]
 		}
@@ -104,11 +104,11 @@ func checkIDs(t *testing.T, s string) {
 	})
 	got, err := ParseRoomID(s)
 	alphabet := strings.Trim(strings.ToLower(s), "0123456789abcdefghijklmnopqrstuvwxyz") == "" && s != "" && len(s) <= MaxRoomName
-	if strings.ContainsRune(s, '\u212a') { // the Kelvin sign is a k in lower case
+	if strings.ContainsRune(s, '\u212a') { // the Kelvin sign lowercases to an ASCII k, but is not a base-36 digit
 		alphabet = false
 	}
 	want, ok := new(big.Int), false
-	if alphabet { // math/big allocates for input of any length
+	if alphabet { // skip other input, because math/big would allocate for it
 		want, ok = want.SetString(s, 36)
 	}
 	if ok = ok && want.IsUint64(); ok != (err == nil) {
@@ -118,6 +118,6 @@ func checkIDs(t *testing.T, s string) {
 		t.Errorf("%q is %v, want %s", s, got, want.Text(36))
 	}
 	if again, err := ParseRoomID(got.String()); err != nil || again != got {
-		t.Errorf("%v came back as %v, %v", got, again, err)
+		t.Errorf("round trip of %v returned %v, %v", got, again, err)
 	}
 }

@@ -94,7 +94,7 @@ func TestRoomNames(t *testing.T) {
 		"lobby":                   36406366,
 		"mf9g063v08f":             0x0123456789abcdef,
 		"3w5e11264sgsf":           1<<64 - 1,
-		"3w5e11264sgsg":           0x33e7211ebf495a85, // above 64 bits, so a name
+		"3w5e11264sgsg":           0x33e7211ebf495a85, // overflows uint64, so RoomOf hashes it as a name
 		"Lobby":                   0x2d71e3229e059358,
 		"0lobby":                  0x89b00211a3656c92,
 		"Café №7":                 0x92e7a556a1055df2,

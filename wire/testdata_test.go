@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "write the JSON files in testdata")
 
-// Codecs in other languages are tested with testdata/frames.json. It has the golden frames as numbers, and IDs and bytes as hex.
+// The codecs in other languages are tested against testdata/frames.json, so the file must match the golden frames.
 func TestGoldenFramesForOtherLanguages(t *testing.T) {
 	type golden struct {
 		Name  string         `json:"name"`

@@ -2,7 +2,7 @@ package wire
 
 import "fmt"
 
-// Type is the type of a frame.
+// Type identifies the kind of a frame and determines its fields.
 type Type uint8
 
 // The frame types. Type 0 is invalid, so zero bytes never parse as a frame.
@@ -43,12 +43,12 @@ const (
 // Flags modify a frame. Decode rejects flags that are invalid for the frame's type.
 type Flags uint8
 
-// The flags. Except and ToUser are mutually exclusive. A Broadcast with neither goes to every session of the room.
+// Except and ToUser are mutually exclusive. A Broadcast with neither flag goes to every session of the room.
 const (
 	More       Flags = 1 << iota // further fragments of this message follow
 	Cont                         // this fragment continues a message
-	Unreliable                   // may be dropped rather than delay others; never fragmented
-	Resumed                      // Open, Connect: the client had a session before
+	Unreliable                   // the message may be dropped under congestion, and is never fragmented
+	Resumed                      // the client of an Open or Connect had an earlier session
 	Except                       // a Broadcast skips the session on Channel
 	ToUser                       // a Broadcast reaches only the sessions of User
 )

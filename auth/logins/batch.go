@@ -27,8 +27,8 @@ var (
 	errBatch   = errors.New("login batch is truncated, corrupt or from another version")
 )
 
-// Export returns up to 700 logins written after cursor, oldest first, and the next cursor. A nil or foreign cursor starts at
-// the beginning. The batch is nil if nothing has changed.
+// Export returns up to 700 logins written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
+// another store, Export starts at the oldest login. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	lineage := s.back.storeID()
 	var seq uint64

@@ -41,8 +41,8 @@ var (
 const (
 	// sweepBatch is the number of logins that a sweep reads per transaction.
 	sweepBatch = 4096
-	// maxFile limits the file's size, without free pages. At the limit, new logins replace the least recently changed ones. Any client can
-	// log in with a nickname, and the table needs the rest of the disk.
+	// maxFile limits the file's size, excluding free pages. At the limit, new logins replace the least recently changed
+	// ones. Nickname logins need no credentials, so any client could otherwise fill the disk.
 	maxFile = 4 << 30
 )
 
@@ -53,7 +53,7 @@ type bolt struct {
 	path string
 	db   *bbolt.DB
 	id   [16]byte
-	max  int64 // bytes
+	max  int64 // file size limit in bytes
 }
 
 func openBolt(path string) (*bolt, error) {
@@ -78,7 +78,7 @@ func (b *bolt) open() (err error) {
 		OpenFile:     func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
 	})
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
-		panic(err) // bbolt also panics on corruption, and recovered handles both
+		panic(err) // b.recovered handles this like bbolt's own panics on corruption
 	}
 	return err
 }
@@ -185,7 +185,7 @@ func (b *bolt) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.evictOldest(tx, 2*changed) // the factor allows for fragmentation
+		return b.evictOldest(tx, 2*changed) // evict twice as many logins as were written, because pages fragment
 	})
 	return changed, err
 }

@@ -60,7 +60,7 @@ func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := os.Getpagesize()
-	for at := 2 * page; at < len(file); at += page { // all pages with logins are lost
+	for at := 2 * page; at < len(file); at += page { // zero the pages that contain logins
 		if bytes.Contains(file[at:min(at+page, len(file))], []byte("user1")) {
 			clear(file[at : at+page])
 		}
@@ -77,7 +77,7 @@ func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 	mustFlush(t, s)
 }
 
-// The corruption is in a page that bbolt reads on open.
+// The store must also recover if the corrupt page is one that bbolt reads while opening the file.
 func TestFileThatCannotBeOpenedIsReplacedAtTheNextStart(t *testing.T) {
 	page := os.Getpagesize()
 	for name, damage := range map[string]func(file []byte) []byte{

@@ -71,7 +71,6 @@ func (s *Store) watch() <-chan struct{} {
 	return s.changed
 }
 
-// notifyChange wakes the polls that wait for a change.
 func (s *Store) notifyChange() {
 	s.mu.Lock()
 	changed := s.changed
@@ -119,7 +118,6 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 	}
 }
 
-// follow polls one peer until ctx is done.
 func (s *Store) follow(ctx context.Context, p Peer) {
 	failing := false
 	for ctx.Err() == nil {

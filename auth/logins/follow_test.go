@@ -55,14 +55,13 @@ func startFollowing(t *testing.T, s *Store, o *peerList) (stop func()) {
 	return stop
 }
 
-// awaitLogin waits until a store has a login.
 func awaitLogin(t *testing.T, s *Store, id string) {
 	t.Helper()
 	for {
 		changed := s.watch()
 		if got, ok := s.Get(appA, id); ok {
 			if got != kept(id) {
-				t.Errorf("login %s came over as %+v", id, got)
+				t.Errorf("login %s was replicated as %+v", id, got)
 			}
 			return
 		}
@@ -140,7 +139,7 @@ func TestFollowResumesFromSavedCursor(t *testing.T) {
 	awaitLogin(t, b, "while away")
 	// Only the response that was in flight at shutdown may be repeated.
 	if n := records.Load(); n > 8 {
-		t.Errorf("%d records came over again", n)
+		t.Errorf("%d records were replicated again, want at most 8", n)
 	}
 }
 
@@ -153,7 +152,7 @@ func TestFailedPollIsRetried(t *testing.T) {
 	flaky := Peer{Name: "a", Poll: func(ctx context.Context, q []byte) ([]byte, error) {
 		switch asked.Add(1) {
 		case 1:
-			return nil, errors.New("no way there")
+			return nil, errors.New("peer is unreachable")
 		case 2:
 			return []byte("short"), nil
 		}

@@ -18,7 +18,7 @@ type sequencedRecord struct {
 	seq uint64
 }
 
-// memory stores records in memory.
+// memory is the storage of a Store that was opened without a path.
 type memory struct {
 	id  [16]byte
 	max int
@@ -28,7 +28,7 @@ type memory struct {
 	order *list.List // of *sequencedRecord, oldest first
 	byKey map[key]*list.Element
 	byID  map[string][][32]byte
-	peers map[string][]byte // cursors
+	peers map[string][]byte // replication cursor of each peer
 }
 
 func newMemory(max int) *memory {

@@ -24,8 +24,8 @@ const (
 	// DefaultRetention is how long a login is kept after it was last seen.
 	DefaultRetention = 365 * 24 * time.Hour
 
-	maxQueue   = 1 << 16 // logins not written yet
-	maxBatch   = 1 << 12 // logins in one transaction
+	maxQueue   = 1 << 16 // maximum number of logins waiting to be written
+	maxBatch   = 1 << 12 // maximum number of logins per transaction
 	linger     = 50 * time.Millisecond
 	retry      = time.Second
 	sweepEvery = time.Hour
@@ -49,7 +49,6 @@ type key struct {
 	id  string
 }
 
-// record is a stored login.
 type record struct {
 	key
 	kind, name string
@@ -68,7 +67,7 @@ func (r *record) newer(old *record) bool {
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
 
-// storage stores records. It is implemented by memory and bolt.
+// storage holds the records that a Store has written. It is implemented by memory and bolt.
 type storage interface {
 	// write merges the records and returns the number of changes. The newer record of a key wins.
 	write(records []record) (changed int, err error)
@@ -94,8 +93,8 @@ type Store struct {
 	wake chan struct{} // signals that logins are queued
 
 	mu      sync.Mutex
-	queued  queue // waiting for Run
-	writing queue // being written
+	queued  queue // logins that Run has yet to write
+	writing queue // logins in the current transaction
 	closed  bool
 	changed chan struct{} // closed at the next change; nil without waiters
 
@@ -108,7 +107,7 @@ func Open(path string, cfg Config) (*Store, error) {
 		cfg.Retention = DefaultRetention
 	}
 	if cfg.Retention < time.Hour || cfg.Clock == nil || cfg.Log == nil {
-		return nil, errors.New("login store: a clock, a log and a retention of at least an hour are required")
+		return nil, errors.New("open login store: Clock and Log are required, and Retention must be at least 1h")
 	}
 	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), queued: newQueue(), writing: newQueue()}
 	if path == "" {

@@ -62,7 +62,7 @@ func ann(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id, Email: "ann@example.org"}
 }
 
-// kept returns the fields of ann that the store may keep.
+// kept returns the test user's identity with only the fields that the store persists.
 func kept(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id}
 }
@@ -111,7 +111,7 @@ func TestPutGetFind(t *testing.T) {
 		check("queued")
 		mustFlush(t, s)
 		check("written")
-		put(t, s, appB, "1") // queued for one app, written for the other
+		put(t, s, appB, "1") // the ID is now queued for appB and already written for appA
 		if _, ok := s.Find("1"); ok {
 			t.Error("an id of two apps was found, one of them queued")
 		}
@@ -275,7 +275,6 @@ func TestRunWritesAndSweeps(t *testing.T) {
 	})
 }
 
-// failing is a storage that fails some writes.
 type failing struct {
 	storage
 	left int
@@ -329,7 +328,7 @@ func TestSweep(t *testing.T) {
 	forEachStorage(t, func(t *testing.T, path string) {
 		clock := newClock()
 		s := open(t, path, clock)
-		for i := range sweepBatch + 10 { // more than one batch
+		for i := range sweepBatch + 10 { // forces the sweep to use two transactions
 			put(t, s, appA, fmt.Sprintf("old-%d", i))
 		}
 		put(t, s, appB, "old-1")
@@ -353,7 +352,7 @@ func TestSweep(t *testing.T) {
 		if n := s.removed.Load(); n != sweepBatch+10 {
 			t.Errorf("%d removed", n)
 		}
-		for _, id := range []string{"new", "old-1"} { // old-1 is known to one app only now
+		for _, id := range []string{"new", "old-1"} { // only one app still has old-1, so Find succeeds
 			if _, ok := s.Find(id); !ok {
 				t.Errorf("%s is gone", id)
 			}
@@ -431,7 +430,7 @@ func TestExportImport(t *testing.T) {
 		mustFlush(t, from)
 		cursor, n = copyAll(from, to, cursor)
 		if n != 2*exportMax+5 {
-			t.Errorf("%d came over", n)
+			t.Errorf("the first copy replicated %d logins", n)
 		}
 		if got, ok := to.Find("7"); !ok || got != kept("7") {
 			t.Errorf("found %+v, %v", got, ok)
@@ -448,12 +447,12 @@ func TestExportImport(t *testing.T) {
 		mustFlush(t, from)
 		next, n := copyAll(from, to, cursor)
 		if n != 1 {
-			t.Errorf("%d came over after one change", n)
+			t.Errorf("replicated %d logins after one change", n)
 		}
 		if _, n := copyAll(from, to, next); n != 0 {
-			t.Errorf("%d came over after none", n)
+			t.Errorf("replicated %d logins without a change", n)
 		}
-		// A cursor of another store starts at the beginning.
+		// Export starts at the oldest login if the cursor comes from another store.
 		batch, _, err := from.Export(binary.BigEndian.AppendUint64(bytes.Repeat([]byte{9}, 16), 1<<40))
 		if err != nil || batch == nil {
 			t.Errorf("with another store's cursor: %d bytes, %v", len(batch), err)

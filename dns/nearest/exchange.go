@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// maxAnswer limits the measurements in one answer. An answer has a sequence number of 8 bytes, then 10 bytes per measurement.
+	// maxAnswer limits the measurements in one poll response. A response has an 8-byte sequence number, then 10 bytes per
+	// measurement.
 	maxAnswer   = 1000
 	measurement = 10
 )
@@ -43,7 +44,7 @@ func (m *Map) ServePoll(question []byte) ([]byte, error) {
 	return out, nil
 }
 
-// Merge stores the measurements in a node's answer. It ignores nodes that were not passed to SetNodes.
+// Merge stores the measurements from a node's ServePoll response. It ignores nodes that were not passed to SetNodes.
 func (m *Map) Merge(node string, answer []byte) error {
 	if len(answer) < 8 || len(answer) > 8+measurement*maxAnswer || (len(answer)-8)%measurement != 0 {
 		return errMessage

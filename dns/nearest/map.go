@@ -17,7 +17,8 @@ const (
 	replaceAfter, expireAfter = 24, 14 * 24
 	// unit is the resolution of a stored round trip.
 	unit = 100 * time.Microsecond
-	// Prefix lengths of a network and of its block. The networks of a block serve as estimates for each other.
+	// A network is a /24 or /48, and a block is 16 adjacent networks. An unmeasured network is estimated from the others in
+	// its block.
 	networkBits4, blockBits4 = 24, 20
 	networkBits6, blockBits6 = 48, 44
 	blockSize                = 1 << (networkBits4 - blockBits4)
@@ -29,7 +30,7 @@ type network uint64
 const (
 	ipv4 network = iota + 1
 	ipv6
-	aNode  // a node; the prefix is the hash of its name
+	aNode  // marks a cluster node, whose name is hashed to form the prefix
 	family = 56
 	prefix = 1<<48 - 1
 )
@@ -61,7 +62,6 @@ type sample struct {
 	hour uint16 // time of the measurement; may wrap
 }
 
-// nodeSamples holds the measurements of one node.
 type nodeSamples struct {
 	region   string
 	networks map[network]sample
@@ -69,7 +69,7 @@ type nodeSamples struct {
 	seen     time.Time
 }
 
-// Node is a node of the cluster.
+// Node describes a cluster member for [Map.SetNodes].
 type Node struct {
 	Name, Region string
 	RTT          time.Duration // round trip from this node; 0 if unknown
@@ -126,8 +126,8 @@ func (m *Map) record(n network, rtt time.Duration) {
 	m.written++
 }
 
-// keep stores a round trip and returns true, unless a recent sample is at least as fast. If the node's share is full, keep
-// evicts a random network.
+// keep stores a round trip and returns true, unless a recent sample is at least as fast. If the node has used up its share
+// of MaxNetworks, keep evicts a random network.
 func (m *Map) keep(c *nodeSamples, n network, rtt uint16) bool {
 	hour := m.hour()
 	old, known := c.networks[n]

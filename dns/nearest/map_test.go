@@ -34,7 +34,7 @@ func (w *testCluster) between(a, b string, away time.Duration) {
 // exchange copies new measurements between all pairs of nodes.
 func (w *testCluster) exchange() {
 	w.Helper()
-	for range 3 { // distances apply once every node has received them
+	for range 3 { // the round trips between nodes take several exchanges to reach every node
 		for name, m := range w.maps {
 			var nodes []Node
 			for other := range w.maps {
@@ -88,7 +88,7 @@ func TestEveryNodeRoutesAMeasuredNetworkToItsNearestRegion(t *testing.T) {
 	w.note("fra", "8.8.8.8", 30*time.Millisecond)
 	w.note("fra", "2a00::1", 5*time.Millisecond)
 	w.exchange()
-	w.expect("8.8.8.1", "", 24) // 10 ms from hel would be possible
+	w.expect("8.8.8.1", "", 24) // hel has not measured the client and could be only 10 ms away
 	w.expect("2a00:0:0:1::", "fra", 48)
 	w.note("hel", "8.8.8.3", 12*time.Millisecond)
 	w.exchange()
@@ -106,7 +106,7 @@ func TestAdjacentNetworksProvideEstimates(t *testing.T) {
 	}
 	w.exchange()
 	w.expect("8.8.15.1", "hel", 24)
-	w.note("hel", "8.8.15.1", 250*time.Millisecond) // rules out a round trip of 70 ms from fra
+	w.note("hel", "8.8.15.1", 250*time.Millisecond) // a client this far from hel cannot be 70 ms from fra
 	w.exchange()
 	w.expect("8.8.15.1", "sin", 24)
 }

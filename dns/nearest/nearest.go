@@ -21,7 +21,7 @@ type region struct {
 	name    string
 	ready   bool
 	samples []*nodeSamples
-	rtts    []uint16 // the round trips to all regions, or unknown
+	rtts    []uint16 // round trip to each region; unmeasured entries are unknown
 }
 
 // setRegions groups the measurements by region and computes the round trips between regions.
@@ -116,8 +116,8 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true
 }
 
-// estimate returns own, with each unknown round trip replaced by the median of the block. some is false if no region has measured any
-// network of the block.
+// estimate fills the gaps in own, which holds each region's measured round trip to n. It uses the median of the adjacent
+// networks in n's block. some is false if no region has measured any of them.
 func (m *Map) estimate(n network, own []uint16, hour uint16) (all []uint16, some bool) {
 	for i, rtt := range own {
 		if rtt == unknown {
@@ -131,8 +131,9 @@ func (m *Map) estimate(n network, own []uint16, hour uint16) (all []uint16, some
 	return all, some
 }
 
-// best returns the ready region with the smallest round trip. rtts may include estimates, and own has only measurements. A missing or
-// impossible estimate is replaced by the region's lower bound. sure is false if such a region wins.
+// best returns the ready region with the smallest round trip to a client. rtts includes estimates, and own has only
+// measurements. A region without a plausible estimate is ranked by the lower bound from least. sure is false if that region
+// ranks first.
 func (m *Map) best(rtts, own []uint16) (best int, sure bool) {
 	best, nearest := -1, uint16(unknown)
 	for i, rtt := range rtts {

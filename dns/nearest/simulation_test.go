@@ -16,7 +16,7 @@ import (
 
 var connections = flag.Int("connections", 10_000, "connections of the simulation")
 
-// city is a row of testdata/cities.csv: round trips in milliseconds between a server there and servers in the regions.
+// city is a line of testdata/cities.csv. It holds the round trips from one city to each region, in milliseconds.
 //
 // They were measured by WonderNetwork on 19 and 20 July 2020: https://wonderproxy.com/blog/a-day-in-the-life-of-the-internet/.
 // Each is the least of 30 pings, as the median over the day. The weights follow the populations roughly.
@@ -62,13 +62,13 @@ type simulation struct {
 	*testing.T
 	random   *rand.Rand
 	regions  []string
-	cities   []city // the regions come first
+	cities   []city // the first entries are the cities that host regions
 	maps     []*Map
 	networks []simulated
 	sums     []float64 // cumulative client weights of the networks
 }
 
-// simulated is a simulated /24 network.
+// simulated is a /24 network of clients.
 type simulated struct {
 	addr     netip.Addr
 	at       *city
@@ -88,7 +88,7 @@ func simulate(t *testing.T) *simulation {
 			block++
 			for k := range 16 {
 				n := simulated{netip.AddrFrom4([4]byte{11, byte(block >> 4), byte(block<<4 | k), 1}), &s.cities[i], &s.cities[i], 3 + 15*s.random.Float64()}
-				if s.random.Float64() < 0.1 { // located outside its block, unknown to databases
+				if s.random.Float64() < 0.1 { // one network in ten is in another city than its neighbours, and the database misses that
 					n.at = &s.cities[s.random.IntN(len(s.cities))]
 				}
 				total += math.Pow(1-s.random.Float64(), -1/1.2) // a few networks have many clients

@@ -144,7 +144,7 @@ func (h *TCPHandshake) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(h.State))
 }
 
-// Kinds of the frames that a client writes on port 7148.
+// These constants identify the frames that a legacy TCP client sends.
 const (
 	ClientData byte = 0
 	ClientPong byte = 1
@@ -180,9 +180,9 @@ func AppendServerFrame(dst, payload []byte) []byte {
 	return seal(append(dst, payload...), start)
 }
 
-// FirstChunk returns the bytes that the server must write first on port 7148, in their own segment. The Hathora SDK expects
-// a leading 0x00 and passes that chunk to the application unframed. If message starts with 0x00, it is the chunk and sent is
-// true. Otherwise the chunk is one 0x00, and the caller sends message as a frame.
+// FirstChunk returns the first bytes to send to a legacy TCP client, in their own TCP segment. The Hathora SDK expects a
+// leading 0x00 and passes that chunk to the application unframed. If message starts with 0x00, FirstChunk returns it with
+// sent set to true. Otherwise it returns a single 0x00, and the caller sends message as a frame.
 func FirstChunk(message []byte) (chunk []byte, sent bool) {
 	if len(message) > 0 && message[0] == 0 {
 		return message, true

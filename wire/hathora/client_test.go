@@ -39,7 +39,7 @@ func TestFirstMessagesRefused(t *testing.T) {
 		"19" + tokenHx:                        ErrFirst, // matchmaker clients start with a length
 		"7b7d":                                ErrFirst,
 		"00":                                  ErrFirst,
-		"01" + tokenHx:                        ErrFirst, // a join without a state
+		"01" + tokenHx:                        ErrFirst, // the join request lacks a room ID
 		"00" + tokenHx[:20]:                   ErrFirst,
 		"00" + tokenHx + "01":                 ErrFirst,
 		"00" + tokenHx + "0123456789":         ErrFirst,

@@ -48,12 +48,12 @@ func FuzzStoreFrame(f *testing.F) {
 		}
 		if fromErr == nil {
 			if again, err := DecodeFromStore(writeFromStore(from)[4:]); err != nil || !same(again, from) {
-				t.Errorf("%+v came back as %+v, %v", from, again, err)
+				t.Errorf("round trip of %+v returned %+v, %v", from, again, err)
 			}
 		}
 		if toErr == nil {
 			if again, err := DecodeToStore(writeToStore(to)[4:]); err != nil || !same(again, to) {
-				t.Errorf("%+v came back as %+v, %v", to, again, err)
+				t.Errorf("round trip of %+v returned %+v, %v", to, again, err)
 			}
 		}
 	})
@@ -119,7 +119,7 @@ func FuzzRegistration(f *testing.F) {
 		}
 		r.AuthInfo, again.AuthInfo = compact(r.AuthInfo), compact(again.AuthInfo)
 		if !reflect.DeepEqual(again, r) {
-			t.Errorf("%+v came back as %+v", r, again)
+			t.Errorf("round trip of %+v returned %+v", r, again)
 		}
 	})
 }
@@ -132,7 +132,7 @@ func compact(raw json.RawMessage) json.RawMessage {
 	return b.Bytes()
 }
 
-// FuzzFirstMessage covers a client's first message on both ports.
+// FuzzFirstMessage fuzzes the handshake parsers for WebSocket and TCP clients.
 func FuzzFirstMessage(f *testing.F) {
 	f.Add(true, []byte(token))
 	f.Add(false, unhex("00"+tokenHx+"0123456789abcdef"))
@@ -153,7 +153,7 @@ func FuzzFirstMessage(f *testing.F) {
 		if firstErr == nil {
 			again, err := ParseFirst(text, first.Append([]byte{}))
 			if err != nil || !reflect.DeepEqual(again, first) {
-				t.Errorf("%+v came back as %+v, %v", first, again, err)
+				t.Errorf("round trip of %+v returned %+v, %v", first, again, err)
 			}
 		}
 		if !text {
@@ -167,15 +167,15 @@ func FuzzFirstMessage(f *testing.F) {
 		}
 		enc, err := connect.Append(nil)
 		if err != nil || len(enc) > MaxConnect {
-			return // escaping can exceed the limit
+			return // JSON escaping can push the re-encoded message over the size limit
 		}
 		if again, err := ParseConnect(enc); err != nil || again != connect {
-			t.Errorf("%+v came back as %+v, %v", connect, again, err)
+			t.Errorf("round trip of %+v returned %+v, %v", connect, again, err)
 		}
 	})
 }
 
-// checkTCP runs every decoder of port 7148 on data.
+// checkTCP runs every decoder of the TCP client protocol on data.
 func checkTCP(t *testing.T, data []byte) {
 	t.Helper()
 	var h TCPHandshake
@@ -188,7 +188,7 @@ func checkTCP(t *testing.T, data []byte) {
 		}
 		enc := h.Append(nil)
 		if again, m, err := ParseTCPHandshake(enc); err != nil || m != len(enc) || !reflect.DeepEqual(again, h) {
-			t.Errorf("%+v came back as %+v, %v", h, again, err)
+			t.Errorf("round trip of %+v returned %+v, %v", h, again, err)
 		}
 		data = data[n:]
 	}

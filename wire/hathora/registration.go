@@ -24,9 +24,9 @@ var (
 	ErrRegistration = errors.New("malformed registration")
 )
 
-// Registration is a store's first message. Only AppSecret is required, and unknown keys are ignored.
+// Registration is a legacy backend's first message. Only AppSecret is required, and unknown keys are ignored.
 type Registration struct {
-	AppID       string          `json:"appId,omitempty"` // server-sdk 0.4.1 only
+	AppID       string          `json:"appId,omitempty"` // only server-sdk 0.4.1 sends this field
 	AppSecret   string          `json:"appSecret"`
 	StoreID     string          `json:"storeId,omitempty"`
 	StoreRegion string          `json:"storeRegion,omitempty"`

@@ -7,10 +7,10 @@ import (
 // MaxUVarint is the largest value that bin-serde can write.
 const MaxUVarint = 1<<42 - 1
 
-// maxUVarintBytes limits non-minimal encodings, which bin-serde accepts.
+// maxUVarintBytes limits the encoded size of a UVarint, because bin-serde accepts leading zero groups.
 const maxUVarintBytes = 8
 
-// Errors of every decoder in this package.
+// The decoders in this package return these errors for malformed input.
 var (
 	ErrShort    = errors.New("frame is truncated")
 	ErrTrailing = errors.New("frame has trailing bytes")
@@ -45,7 +45,7 @@ func UVarint(b []byte) (v uint64, n int, err error) {
 	return 0, 0, nil
 }
 
-// AppendString appends s with its length.
+// AppendString appends s with a UVarint length prefix.
 func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(AppendUVarint(dst, uint64(len(s))), s...)
 }

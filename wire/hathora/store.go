@@ -14,7 +14,7 @@ const (
 	MaxPayload = 15 << 20
 )
 
-// Types of the frames that the coordinator writes to a store.
+// A node sends these frame types to a legacy backend.
 const (
 	NewState    byte = 0
 	Subscribe   byte = 1
@@ -23,14 +23,14 @@ const (
 	Connected   byte = 4
 )
 
-// Types of the frames that a store writes to the coordinator.
+// A legacy backend sends these frame types to a node.
 const (
 	SendMessage     byte = 0
 	CloseConnection byte = 1
 	Ping            byte = 2
 )
 
-// StoreFrame is one frame of port 7147 in either direction. User and Data alias the bytes decoded.
+// StoreFrame is a frame to or from a legacy backend, which Hathora calls a store. User and Data alias the decoder's input.
 type StoreFrame struct {
 	Type  byte
 	State wire.RoomID
@@ -43,12 +43,12 @@ func AppendNewState(dst []byte, state wire.RoomID, user string, data []byte) []b
 	return appendStore(dst, NewState, state, user, data)
 }
 
-// AppendSubscribe appends SUBSCRIBE_USER.
+// AppendSubscribe appends SUBSCRIBE_USER, which announces a user's first connection to a room.
 func AppendSubscribe(dst []byte, state wire.RoomID, user string) []byte {
 	return appendStore(dst, Subscribe, state, user, nil)
 }
 
-// AppendUnsubscribe appends UNSUBSCRIBE_USER.
+// AppendUnsubscribe appends UNSUBSCRIBE_USER, which announces that a user's last connection to a room has closed.
 func AppendUnsubscribe(dst []byte, state wire.RoomID, user string) []byte {
 	return appendStore(dst, Unsubscribe, state, user, nil)
 }
@@ -65,17 +65,17 @@ func AppendConnected(dst []byte, appID string) []byte {
 	return seal(AppendString(dst, appID), start)
 }
 
-// AppendSendMessage appends SEND_MESSAGE, as a store does.
+// AppendSendMessage appends SEND_MESSAGE, which carries a backend's message to a user.
 func AppendSendMessage(dst []byte, state wire.RoomID, user string, data []byte) []byte {
 	return appendStore(dst, SendMessage, state, user, data)
 }
 
-// AppendCloseConnection appends CLOSE_CONNECTION, as a store does.
+// AppendCloseConnection appends CLOSE_CONNECTION, which asks the node to disconnect a user.
 func AppendCloseConnection(dst []byte, state wire.RoomID, user string) []byte {
 	return appendStore(dst, CloseConnection, state, user, nil)
 }
 
-// AppendPing appends PING, as a store does every 10 s.
+// AppendPing appends PING, the keepalive that a legacy backend sends every 10 s.
 func AppendPing(dst []byte) []byte { return append(dst, 0, 0, 0, 1, Ping) }
 
 func appendStore(dst []byte, kind byte, state wire.RoomID, user string, data []byte) []byte {
@@ -127,7 +127,7 @@ func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	return b[4:n:n], n, nil
 }
 
-// DecodeFromStore reads the body of a frame that a store wrote.
+// DecodeFromStore parses the body of a frame from a legacy backend.
 func DecodeFromStore(body []byte) (StoreFrame, error) {
 	switch {
 	case len(body) == 0:
@@ -144,7 +144,7 @@ func DecodeFromStore(body []byte) (StoreFrame, error) {
 	return StoreFrame{Type: Ping}, nil
 }
 
-// DecodeToStore reads the body of a frame that the coordinator wrote.
+// DecodeToStore parses the body of a frame that a node sent to a legacy backend.
 func DecodeToStore(body []byte) (StoreFrame, error) {
 	if len(body) == 0 {
 		return StoreFrame{}, ErrShort

@@ -123,7 +123,7 @@ func TestStoreFramesRefused(t *testing.T) {
 		{"01 0123456789abcdef 016100", ErrTrailing, ErrTrailing},
 		{"01 0123456789abcdef ffffffffff7f", ErrShort, ErrShort},
 		{"01 0123456789abcdef ffffffffffffffffffff7f", ErrShort, ErrShort},
-		{"01 0123456789abcdef 80800161", nil, nil}, // non-minimal length, which bin-serde accepts
+		{"01 0123456789abcdef 80800161", nil, nil}, // bin-serde accepts a length with leading zeros
 		{"00 0123456789abcdef 03eda080", nil, nil}, // a lone surrogate is accepted
 	}
 	for _, c := range cases {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The README shows the backend of this program.
+// The README quotes main.go, and the two must stay in sync.
 func TestReadmeShowsThisBackend(t *testing.T) {
 	program, err := os.ReadFile("main.go")
 	if err != nil {

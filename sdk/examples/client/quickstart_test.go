@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The quick start shows this program without its imports.
+// The quick start quotes main.go without its imports, and the two must stay in sync.
 func TestQuickStartShowsThisClient(t *testing.T) {
 	program, err := os.ReadFile("main.go")
 	if err != nil {

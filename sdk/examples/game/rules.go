@@ -18,7 +18,7 @@ const (
 // match is the state of one room. It needs no lock, because a room's handlers run one at a time.
 type match struct {
 	secret  int
-	guesses map[string]int // by user
+	guesses map[string]int // number of guesses per user
 }
 
 func handlers() sdk.Handlers {
