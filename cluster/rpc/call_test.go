@@ -287,7 +287,7 @@ func TestOneDialServesAllCallers(t *testing.T) {
 }
 
 // The node port closes the connections of a revoked node and rejects its dials.
-func TestARevokedNodeIsOutAtOnce(t *testing.T) {
+func TestCallsFailUntilARedialSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		running, accept := f.start(t.Context(), hang, nil), f.beforeDial

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -18,6 +19,19 @@ func TestIdentitySurvivesARestart(t *testing.T) {
 	}
 	if got, want := fmt.Sprintf("%#v", first), fmt.Sprintf("node key %x", first.KeyHash()); got != want {
 		t.Errorf("the identity prints as %s", got)
+	}
+}
+
+func TestWorldReadableIdentityIsRejected(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "node.key")
+	if _, err := OpenIdentity(path); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(path, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenIdentity(path); err == nil || !strings.Contains(err.Error(), "chmod 600") {
+		t.Errorf("got %v, want an error that suggests chmod 600", err)
 	}
 }
 

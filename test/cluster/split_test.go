@@ -29,6 +29,23 @@ func TestIsolatedNodeRejoins(t *testing.T) {
 	l.verify()
 }
 
+// All links are cut for longer than a lease. Every node fails its health check, and all players are served afterwards.
+func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
+	w := startScenario(t)
+	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	for _, n := range w.nodes {
+		w.net.Cut(n.Host, w.net.Hosts...)
+	}
+	harness.Within(t, 20*time.Second, "all health checks to fail", func() bool { return !slices.ContainsFunc(w.nodes, (*harness.Node).Ready) })
+	time.Sleep(testenv.Scale(3*time.Second, time.Minute))
+	w.heal()
+	harness.Within(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
+	for _, n := range w.nodes {
+		n.WaitReady()
+	}
+	l.verify()
+}
+
 // Two followers cannot reach each other. Status reports the pair, and the sessions between them resume afterwards.
 func TestSessionsSurviveACutLink(t *testing.T) {
 	w := startScenario(t)

@@ -19,16 +19,19 @@ func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	})
 }
 
-// When a follower is killed and restarted, the other nodes keep their leases.
+// The leader does not change, and the other nodes keep their leases.
 func TestFollowerKilledAndRestarted(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(2, 10) {
-			before, n := w.leases(), w.Follower()
+			before, leader, n := w.leases(), w.Leader(), w.Follower()
 			w.kill(n)
 			w.waitAcks(50)
 			n.Start().Joined()
 			w.waitAcks(20)
 			w.checkLeasesKept(before, w.others(n)...)
+			if now := w.Leader(); now != leader {
+				w.t.Errorf("the leader changed from %s to %s", leader.Name, now.Name)
+			}
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 func TestSlowDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
-		leader.Disk.Slow(testenv.Scale(150*time.Millisecond, 300*time.Millisecond))
+		leader.Disk.Slow(300 * time.Millisecond)
 		syncs := leader.Disk.Syncs()
 		time.Sleep(testenv.Scale(4*time.Second, 30*time.Second))
 		w.waitAcks(5)

@@ -124,7 +124,7 @@ func (n *Node) Launch() {
 		cmd.Args = append(cmd.Args, "--join", n.Join.Node)
 	}
 	n.Process = Start(n.t, n.Name, cmd, nil)
-	n.dumpStacks = true
+	n.isNode = true
 }
 
 // Start starts or restarts the node and waits until it is ready.

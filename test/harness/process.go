@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,9 +17,9 @@ import (
 // Process is a child process that logs to a file.
 type Process struct {
 	*process.Process
-	t          *testing.T
-	name, log  string
-	dumpStacks bool // whether a failed test appends the goroutine stacks to the log
+	t         *testing.T
+	name, log string
+	isNode    bool // a node must not crash, and dumps its goroutine stacks if the test fails
 }
 
 // Start starts a process and kills it when the test ends. If onLine is not nil, it receives the standard output instead
@@ -39,11 +40,13 @@ func Start(t *testing.T, name string, cmd *exec.Cmd, onLine func(string)) *Proce
 	return p
 }
 
+var crashPattern = regexp.MustCompile(`(?m)^(panic|fatal error): `)
+
 func (p *Process) cleanUp() {
 	if p.t.Failed() {
 		log := p.Log()
 		p.t.Logf("log of %s:\n%s", p.name, log[max(0, len(log)-6<<10):])
-		if p.dumpStacks {
+		if p.isNode {
 			p.Signal(syscall.SIGQUIT)
 			Poll(Slack, func() bool { return !p.Running() })
 		}
@@ -52,6 +55,10 @@ func (p *Process) cleanUp() {
 	log := p.Log()
 	if i := strings.Index(log, "DATA RACE"); i >= 0 {
 		p.t.Errorf("%s: %.6000s", p.name, log[i:])
+	}
+	// Most checks of a cluster skip the nodes that are not running, so they would miss a crash.
+	if at := crashPattern.FindStringIndex(log); at != nil && p.isNode {
+		p.t.Errorf("%s crashed: %.6000s", p.name, log[at[0]:])
 	}
 	if secret := testenv.SecretPattern.FindString(log); secret != "" {
 		p.t.Errorf("%s contains the secret %.24s", p.log, secret)

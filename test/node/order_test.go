@@ -88,12 +88,13 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 
 func (p *player) checkRepliesAscend(t *testing.T) {
 	t.Helper()
-	last := map[string]int{} // order is checked per backend, because SDK clients resend unacknowledged messages after a move
+	last, seen := 0, map[string]bool{}
 	for _, r := range p.replies.All() {
 		n, _ := strconv.Atoi(r.Text)
-		if n <= last[r.Backend] {
-			t.Fatalf("%s received reply %q after %d", p.user, r.Text, last[r.Backend])
+		mayRepeat := p.kind == native && !seen[r.Backend] // SDK clients resend unacknowledged messages to a new backend
+		if n <= last && !mayRepeat {
+			t.Fatalf("%s received reply %q after %d", p.user, r.Text, last)
 		}
-		last[r.Backend] = n
+		last, seen[r.Backend] = n, true
 	}
 }
