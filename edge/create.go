@@ -119,13 +119,33 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	if backend != nil {
 		backend.Disown(placed.Room, placed.Epoch)
 	}
-	// The rollback must run even if the caller has disconnected.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.env.Config.AcceptWait)
-	defer cancel()
-	if err := r.env.Placer.Remove(ctx, q.App, placed.Room, placed.Epoch); err != nil {
-		r.env.ProposalFailed("remove", q.App, placed.Room, err)
-	}
+	r.rollBack(q.App, placed)
 	return err
+}
+
+// rollBack removes the pending row of a failed create, even if the caller has disconnected. It waits up to Config.AcceptWait.
+// Without a leader it keeps retrying in the background, because the sweeper spares the rows of live nodes.
+func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
+	done := make(chan struct{})
+	r.env.Go(func(ctx context.Context) {
+		defer close(done)
+		for {
+			err := r.env.Placer.Remove(ctx, app, placed.Room, placed.Epoch)
+			if err == nil {
+				return
+			}
+			r.env.ProposalFailed("remove", app, placed.Room, err)
+			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
+			if !temporary || !env.Sleep(ctx, createBackoff) {
+				return
+			}
+		}
+	})
+	select {
+	case <-done:
+	case <-time.After(r.env.Config.AcceptWait):
+	case <-r.env.Done():
+	}
 }
 
 // creator returns the tunnel or flow to a backend, or nil.

@@ -274,6 +274,21 @@ func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 	})
 }
 
+func TestFailedCreateIsRolledBackAfterAnElection(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.backend(tunnel.Native, secret, "silent")
+		w.placer.leaderless.Store(true)
+		if _, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"}); err == nil {
+			t.Fatal("the create succeeded")
+		}
+		w.placer.leaderless.Store(false)
+		time.Sleep(time.Second)
+		if n := len(w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10)); n != 0 {
+			t.Errorf("%d rows left behind", n)
+		}
+	})
+}
+
 func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")

@@ -36,7 +36,7 @@ type fakePlacer struct {
 
 	placing, placed func() // when not nil, called before and after a room is placed
 
-	leaderless  atomic.Bool  // Barrier and Gone fail
+	leaderless  atomic.Bool  // Barrier, Gone and Remove fail
 	loseReplies atomic.Bool  // registrations commit but return an error
 	delay       atomic.Int64 // the time.Duration that a registration takes
 
@@ -186,6 +186,9 @@ func (p *fakePlacer) Firm(_ context.Context, app wire.AppID, id wire.RoomID, epo
 }
 
 func (p *fakePlacer) Remove(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	if p.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
 	return p.errOf(p.apply(&placement.Remove{App: app, Room: id, Epoch: epoch}))
 }
 
