@@ -127,9 +127,12 @@ func (s *soak) countFault(what string) {
 	s.faults[what]++
 }
 
-// killOrStop ends a process with a random choice of SIGKILL or SIGTERM.
+// killOrStop ends a process with SIGKILL and SIGTERM in turn, so that even a short run includes a crash.
 func (s *soak) killOrStop(what string, p *harness.Process) {
-	if s.random.IntN(2) == 0 {
+	s.mu.Lock()
+	kill := s.faults[what+" killed"] <= s.faults[what+" stopped"]
+	s.mu.Unlock()
+	if kill {
 		p.Kill()
 		s.countFault(what + " killed")
 	} else {
