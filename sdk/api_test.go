@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 )
@@ -49,6 +50,20 @@ func TestAPIReturnsErrorResponses(t *testing.T) {
 		_, err := api.Create(t.Context(), "token", nil)
 		if got, ok := errors.AsType[*APIError](err); !ok || *got != want {
 			t.Errorf("Create returned %v, want %+v", err, want)
+		}
+	}
+}
+
+func TestAPINamesInvalidFields(t *testing.T) {
+	for api, want := range map[API]string{
+		{App: "app"}:                          "API.URL",
+		{URL: "localhost:1", App: "app"}:      "API.URL",
+		{URL: "127.0.0.1:1", App: "app"}:      "API.URL",
+		{URL: "ws://127.0.0.1:1", App: "app"}: "API.URL",
+		{URL: "http://127.0.0.1:1"}:           "API.App",
+	} {
+		if _, err := api.LoginAnonymous(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%+v: got %v, want an error about %s", api, err, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -115,4 +116,21 @@ func TestClientSkipsRefusedAddresses(t *testing.T) {
 	}
 	second.accept(1, 1)
 	j.expect(t, "disconnected", "connected 5 resumed true")
+}
+
+func TestNoPortHintAfterAWebSocketUpgrade(t *testing.T) {
+	node := newFakeNode(t, true)
+	c, err := NewClient(ClientConfig{Addrs: []string{node.addr()}, App: testApp, Room: "5", Token: "a-token"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	failed := make(chan error, 1)
+	go func() {
+		_, err := c.connect(t.Context(), c.addrs[0])
+		failed <- err
+	}()
+	node.nextClient(t).nc.Close()
+	if err := <-failed; err == nil || strings.Contains(err.Error(), "no node accepts") {
+		t.Errorf("got %v, want an error without a port hint", err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -100,6 +101,9 @@ func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err e
 		err = dialCtx.Err()
 	}
 	if err != nil {
+		if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct
+			return false, err
+		}
 		return false, explainPort(addr, err)
 	}
 	if c.cfg.Auto {
