@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -270,6 +272,15 @@ func (n *boundNetwork) ListenPacket(addr string) (net.PacketConn, error) {
 		return conn.(net.PacketConn), nil
 	}
 	return n.Network.ListenPacket(addr)
+}
+
+// logAttrs returns one log attribute per port, sorted by name. The suffix keeps the node port distinct from the attribute "node".
+func (b sockets) logAttrs() (attrs []any) {
+	addrs := b.addresses()
+	for _, name := range slices.Sorted(maps.Keys(addrs)) {
+		attrs = append(attrs, name+"_addr", strings.Join(addrs[name], ","))
+	}
+	return attrs
 }
 
 // writePorts atomically writes the process ID, the bound addresses and the path of the dev CA to a JSON file.

@@ -152,7 +152,7 @@ func (n *node) start(ctx context.Context) error {
 	for _, ln := range n.sockets.tcp["dns"] {
 		run.start(ctx, "dns", func(ctx context.Context) error { return n.dns.ServeStreams(ctx, ln) })
 	}
-	n.log.Info("the node is up", "version", n.proc.Version, "region", n.cfg.Region, "addresses", n.sockets.addresses())
+	n.log.With("version", n.proc.Version, "region", n.cfg.Region).Info("the node is up", n.sockets.logAttrs()...)
 	if n.dev != nil {
 		n.announceDev()
 	}

@@ -49,6 +49,7 @@ func startNode(t *testing.T, args ...string) *testNode {
 		a.out.await(t, "Ctrl-C stops it")
 	} else {
 		a.err.await(t, "the node is up")
+		a.err.await(t, "node_addr")
 	}
 	a.readPorts(t)
 	return a
