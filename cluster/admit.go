@@ -222,6 +222,8 @@ func (n *Node) commitJoin(ctx context.Context, from nodeport.Peer, req joinReque
 			return a, fmt.Errorf("pin node key: %w", err)
 		}
 	}
+	n.admitting.Store(node)
+	defer n.admitting.Store("")
 	if err := n.updateState(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, n.table.Index()+1) }); err != nil {
 		return a, err
 	}

@@ -44,10 +44,16 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 	index := n.table.Index() // read first, so that info is at least as new
 	info, known := n.table.NodeInfo(p.NodeID)
 	_, held := n.LeaseUntil()
+	joining := n.acceptorIsJoining(p) // read before the keys and the incarnation, which the join response changes
+	authenticated, sameIncarnation := n.hasSecret(p) || n.hasMemberKey(p), n.sameIncarnation(p)
 	switch pinned := info.Key == p.KeyHash; {
-	case !n.hasSecret(p) && !n.hasMemberKey(p):
+	case !authenticated && joining && p.Inbound && n.cfg.Invite != nil: // the secrets arrive with the join response
+		return nodeport.ErrJoining
+	case !authenticated:
 		return nodeport.ErrNoSharedSecret
-	case !n.sameIncarnation(p):
+	case !sameIncarnation && joining:
+		return nodeport.ErrJoining
+	case !sameIncarnation:
 		return fmt.Errorf("node %q belongs to another cluster or generation, or has not joined yet", p.NodeID)
 	case pinned && info.Revoked:
 		return fmt.Errorf("node %q is revoked", p.NodeID)
@@ -60,6 +66,14 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 	}
 	// The local table is too old to have the peer's key. The peer may be the leader, which alone can update the table.
 	return nil
+}
+
+// acceptorIsJoining reports whether the dialed end of the connection has no cluster yet.
+func (n *Node) acceptorIsJoining(p nodeport.Peer) bool {
+	if p.Inbound {
+		return !n.state().Cluster.exists()
+	}
+	return p.Incarnation == id128{}
 }
 
 // sameIncarnation reports whether p is in this node's cluster and generation.

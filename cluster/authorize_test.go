@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -154,5 +155,78 @@ func TestRemovedNodeNeedsTheSecretToReturn(t *testing.T) {
 		if len(leader.Table().Leases()) != 1 {
 			t.Error("the node has got a lease with its old key")
 		}
+	})
+}
+
+func TestJoiningNodeRejectsMembersWithoutAWarning(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		leader := c.Leader()
+		invited, withKey := c.Add("n2", "eu"), c.Add("n3", "eu")
+		useInvites(c, map[string]*trust.Invite{"n2": invite(t, leader, time.Hour)})
+		unlock := cluster.LockServers(leader.Get()) // delays the join responses
+		invited.Start()
+		withKey.Start()
+		time.Sleep(time.Second)
+		member := cluster.Credentials(leader.Get())
+		expectDial(t, member, invited, nodeport.Raft, "raft: node is still joining")
+		expectDial(t, member, invited, nodeport.Link, "link: node is still joining")
+		expectDial(t, member, withKey, nodeport.Control, "control: node is still joining")
+		const warning = `level=WARN msg="node port`
+		if strings.Contains(c.Log(), warning) {
+			t.Error("a member's connection caused a warning")
+		}
+		member.Keys = trust.NewKeys(c.Keys.Name())
+		expectDial(t, member, withKey, nodeport.Control, "no secret in common")
+		c.Until("the wrong key causes a warning", func() bool { return strings.Contains(c.Log(), warning) })
+		unlock()
+		invited.Joined()
+		withKey.Joined()
+	})
+}
+
+// logHook is called with each log line.
+type logHook func(line string)
+
+func (h logHook) Write(line []byte) (int, error) {
+	h(string(line))
+	return len(line), nil
+}
+
+func TestLeaderKeepsTheAddressOfANodeDuringItsAdmission(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		leader, kept := c.Leader(), make(chan bool, 1)
+		hook := logHook(func(line string) {
+			if strings.Contains(line, "adding a replica") {
+				addr, err := cluster.RefreshedPeerAddr(leader.Get(), "n2")
+				kept <- addr != "" && err == nil
+			}
+		})
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Log = slog.New(slog.NewTextHandler(hook, nil)) }
+		leader.Restart().Joined()
+		c.Add("n2", "eu").Start().Joined()
+		if len(kept) == 0 || !<-kept {
+			t.Error("the leader had no address for the new replica")
+		}
+	})
+}
+
+func TestNewNodeWaitsForAnElectionBeforeItWarns(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		leaderless, n := c.Add("n2", "eu"), c.Add("n3", "eu")
+		c.Partition([]string{"n1"}, []string{"n2", "n3"})
+		n.Join = []string{leaderless.Host.Addr(clustertest.NodePort)}
+		leaderless.Start()
+		defer leaderless.Kill()
+		n.Start()
+		defer n.Kill()
+		warned := func() bool { return strings.Contains(c.Log(), `yet; retrying" node=n3`) }
+		time.Sleep(3 * time.Second)
+		if warned() {
+			t.Error("the node has warned before an election could finish")
+		}
+		c.Until("the node warns", warned)
 	})
 }

@@ -49,3 +49,9 @@ func Credentials(n *Node) nodeport.Config {
 func Probe(ctx context.Context, n *Node, addr string) error {
 	return n.callJoin(ctx, addr, "", true).err
 }
+
+// RefreshedPeerAddr updates the state file from the table, and then returns its address for a peer.
+func RefreshedPeerAddr(n *Node, peer string) (string, error) {
+	err := n.updateState(n.copyFromTable)
+	return n.state().Peers[peer].Addr, err
+}

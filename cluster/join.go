@@ -22,6 +22,7 @@ const (
 	joinTimeout       = 5 * time.Second  // timeout of one round of join calls
 	probeTimeout      = 2 * time.Second  // shorter timeout for rounds that delay a restart or only check membership
 	maxJoinPeers      = 8                // most peers to call per round after the replica has started
+	electionGrace     = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxSurveyInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
 
@@ -42,6 +43,7 @@ type joiner struct {
 	nextSurvey time.Time       // time of the next call to unresponsive join addresses, or zero
 
 	rejectedSince map[rpc.Code]time.Time
+	firstFailure  time.Time // start of electionGrace
 	lastDuplicate time.Time // time of the last rejection with codeCopy
 }
 
@@ -328,12 +330,18 @@ func (j *joiner) logFailure(results []joinResult) {
 		return
 	}
 	var reasons []string
+	onlyLeaderMissing := true
 	for _, r := range results {
 		if r.err != nil && !errors.Is(r.err, context.Canceled) {
 			reasons = append(reasons, r.describe())
+			onlyLeaderMissing = onlyLeaderMissing && errors.Is(r.err, ErrNoLeader)
 		}
 	}
 	if _, elected := n.Leader(); elected && len(reasons) == 0 { // the election has interrupted the round
+		return
+	}
+	j.firstFailure = cmp.Or(j.firstFailure, time.Now())
+	if onlyLeaderMissing && !n.state().Joined && time.Since(j.firstFailure) < electionGrace { // routine while a cluster forms
 		return
 	}
 	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))

@@ -61,6 +61,7 @@ type Node struct {
 
 	bootstrap     atomic.Pointer[bootstrapStatus] // nil unless the node waits for a new cluster
 	staleGuard    atomic.Pointer[staleGuard]      // nil unless the node has been the only voter since it started
+	admitting     atomic.Value                    // ID of the node whose join this leader is committing, as a string
 	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses
 	gossipProfile uint8                           // the profile that gossip was opened with
 	admissions    map[string]admission            // latest admission of each node; guarded by Leader.serversLock

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -134,6 +133,7 @@ func (n *Node) watch(ctx context.Context) error {
 
 // copyFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
 func (n *Node) copyFromTable(s *nodeState) {
+	admitting := n.admitting.Load() // read first, so that a finished admission appears in the leases
 	current, members := n.LeaseID() != 0, map[string]bool{}
 	for _, lease := range n.table.Leases() {
 		s.setPeerAddr(lease.Node, lease.NodeAddr, uint64(lease.ID))
@@ -146,11 +146,18 @@ func (n *Node) copyFromTable(s *nodeState) {
 		members[nodeOf(server.ID)] = true
 	}
 	for node, p := range s.Peers {
-		info, _ := n.table.NodeInfo(node)
-		p.Key = info.Key[:]
-		s.Peers[node] = p
+		switch {
+		case members[node]:
+			info, _ := n.table.NodeInfo(node)
+			p.Key = info.Key[:]
+			s.Peers[node] = p
+		case node == admitting: // Raft needs the address as soon as the replica is added
+			p.Key = nil
+			s.Peers[node] = p
+		default:
+			delete(s.Peers, node)
+		}
 	}
-	maps.DeleteFunc(s.Peers, func(node string, _ peerState) bool { return !members[node] })
 	s.Cluster.Incarnation, s.Cluster.Generation = n.table.Incarnation(), n.table.Generation()
 }
 

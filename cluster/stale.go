@@ -115,5 +115,9 @@ func (n *Node) dialReplica(ctx context.Context, server string) (net.Conn, error)
 			return nil, fmt.Errorf("compare logs with node %s: %w", node, cmp.Or(err, ErrNoLeader))
 		}
 	}
-	return n.port.Dial(ctx, addr, node, nodeport.Raft)
+	conn, err := n.port.Dial(ctx, addr, node, nodeport.Raft)
+	if errors.Is(err, nodeport.ErrJoining) {
+		return nil, consensus.ErrPeerJoining
+	}
+	return conn, err
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -164,7 +165,11 @@ func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
 			if !ok {
 				return nil, fmt.Errorf("node %s has no lease", name)
 			}
-			return n.cluster.Call(ctx, to.ID, methodLogins, request)
+			response, err := n.cluster.Call(ctx, to.ID, methodLogins, request)
+			if errors.Is(err, nodeport.ErrJoining) {
+				return nil, logins.ErrPeerJoining
+			}
+			return response, err
 		}})
 	}
 	return out, changed

@@ -31,6 +31,9 @@ const (
 	maxFollowed = 4096
 )
 
+// ErrPeerJoining is returned by Peer.Poll while the peer is still joining the cluster. Follow retries without a warning.
+var ErrPeerJoining = errors.New("peer is still joining")
+
 var errResponse = errors.New("peer sent a truncated or incompatible login batch")
 
 // ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to 10 s
@@ -128,6 +131,10 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 			continue
 		case ctx.Err() != nil:
 			return
+		case errors.Is(err, ErrPeerJoining):
+			s.cfg.Log.Debug("cannot fetch logins from peer yet; retrying", "peer", p.Name, "err", err)
+			pause(ctx, pollRetryDelay)
+			continue
 		case !failing:
 			s.cfg.Log.Warn("cannot fetch logins from peer; retrying", "peer", p.Name, "err", err)
 		}

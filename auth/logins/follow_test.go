@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/trunkline-edge/trunkline/auth"
 )
@@ -186,4 +188,23 @@ func TestInvalidCursorIsRejected(t *testing.T) {
 	if _, err := a.ServePoll(t.Context(), []byte("x")); !errors.Is(err, errBatch) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestJoiningPeerCausesNoWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		s := open(t, "", newClock())
+		s.cfg.Log = slog.New(slog.NewTextHandler(&out, nil))
+		ctx, cancel := context.WithTimeout(t.Context(), 3*pollRetryDelay)
+		defer cancel()
+		next := ErrPeerJoining
+		s.follow(ctx, Peer{Name: "a", Poll: func(context.Context, []byte) ([]byte, error) {
+			err := next
+			next = errors.New("unreachable")
+			return nil, err
+		}})
+		if got := out.String(); strings.Contains(got, "joining") || !strings.Contains(got, "unreachable") {
+			t.Errorf("want a warning for the second error only, got:\n%s", got)
+		}
+	})
 }

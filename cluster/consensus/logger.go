@@ -14,6 +14,9 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 )
 
+// ErrPeerJoining is returned by Config.Dial while the peer is still joining the cluster. The replica retries without a warning.
+var ErrPeerJoining = errors.New("peer is still joining")
+
 // newRaftLogger forwards raft's log to slog. It rate-limits warnings and errors, and logs everything else at debug level.
 func newRaftLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
@@ -58,5 +61,5 @@ func isRoutine(msg string, err error) bool {
 		closed := []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, raft.ErrTransportShutdown}
 		return slices.ContainsFunc(closed, func(target error) bool { return errors.Is(err, target) })
 	}
-	return false
+	return errors.Is(err, ErrPeerJoining)
 }

@@ -18,6 +18,10 @@ var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give
 // ErrInvitesUnavailable replaces ErrNoSharedSecret while a node's table may lack the dialer's invite. Any dialer receives its text.
 var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common, and invites cannot be checked until the peer has rejoined its cluster")
 
+// ErrJoining means that the dialed node has not received its join response yet. Members learn of a new node first, so this is routine.
+// Any dialer receives this rejection, and it is not authenticated.
+var ErrJoining = errors.New("node is still joining")
+
 const maxHello = 4 << 10
 
 // hello is the first message in each direction: a big-endian u16 length, followed by JSON. The dialer sends first.
@@ -26,7 +30,7 @@ type hello struct {
 	Kind     Kind          `json:"kind,omitzero"`
 	Proofs   []trust.Proof `json:"proofs,omitzero"`
 	Rejected bool          `json:"rejected,omitzero"`
-	Reason   string        `json:"reason,omitzero"` // cause of a rejection; unauthenticated dialers see only ErrInvitesUnavailable
+	Reason   string        `json:"reason,omitzero"` // cause of a rejection; unauthenticated dialers see only ErrInvitesUnavailable and ErrJoining
 }
 
 func writeHello(w io.Writer, h hello) error {
@@ -88,6 +92,8 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 		return fmt.Errorf("read hello: %w", err)
 	case reply.Rejected && reply.Reason == "":
 		return ErrNoSharedSecret
+	case reply.Rejected && reply.Reason == ErrJoining.Error():
+		return ErrJoining
 	case reply.Rejected:
 		return fmt.Errorf("rejected by peer: %.256s", reply.Reason)
 	case nodeID != "" && reply.NodeID != nodeID:
@@ -127,7 +133,7 @@ func (p *Port) handshakeInbound(c *Conn) error {
 	}
 	if err := p.authorize(c); err != nil {
 		reply = hello{Rejected: true}
-		if proved || errors.Is(err, ErrInvitesUnavailable) {
+		if proved || errors.Is(err, ErrInvitesUnavailable) || errors.Is(err, ErrJoining) {
 			reply.Reason = fmt.Sprintf("%.256s", err)
 		}
 		_ = writeHello(conn, reply)

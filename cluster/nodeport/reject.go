@@ -17,6 +17,7 @@ const (
 	TooLarge     Reason = "too large"     // the handshake exceeded its size limit
 	BadHandshake Reason = "bad handshake" // TLS failed, or the hello was invalid
 	Unauthorized Reason = "unauthorized"  // Config.Authorize returned an error
+	Joining      Reason = "joining"       // Config.Authorize returned ErrJoining
 	UnknownKind  Reason = "unknown kind"  // the kind has neither a handler nor a listener
 	Evicted      Reason = "evicted"       // too many connections were pending
 	TooMany      Reason = "too many"      // the peer reached its connection limit
@@ -25,7 +26,7 @@ const (
 	Expired      Reason = "expired"       // a Join connection stayed open for too long
 )
 
-var reasons = []Reason{NotTLS, Stalled, TooLarge, BadHandshake, Unauthorized, UnknownKind, Evicted, TooMany, BacklogFull, Panicked, Expired}
+var reasons = []Reason{NotTLS, Stalled, TooLarge, BadHandshake, Unauthorized, Joining, UnknownKind, Evicted, TooMany, BacklogFull, Panicked, Expired}
 
 type rejection struct {
 	reason Reason
@@ -36,6 +37,9 @@ func (r *rejection) Unwrap() error { return r.error }
 
 // reasonOf classifies the error of a handshake.
 func reasonOf(err error) Reason {
+	if errors.Is(err, ErrJoining) {
+		return Joining
+	}
 	if r, ok := errors.AsType[*rejection](err); ok {
 		return r.reason
 	}
@@ -55,5 +59,9 @@ func (p *Port) reject(c *Conn, reason Reason, err error, attrs ...any) {
 	if err != nil {
 		attrs = append(attrs, "err", fmt.Sprintf("%.256s", err))
 	}
-	p.log.Log(slog.LevelWarn, string(reason), "node port: connection rejected", attrs...)
+	level := slog.LevelWarn
+	if reason == Joining {
+		level = slog.LevelDebug
+	}
+	p.log.Log(level, string(reason), "node port: connection rejected", attrs...)
 }
