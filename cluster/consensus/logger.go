@@ -55,7 +55,7 @@ func isRoutine(msg string, err error) bool {
 	switch msg {
 	case "failed to get previous log":
 		return errors.Is(err, raft.ErrLogNotFound)
-	case "previous log term mis-match", "appendEntries rejected, sending older logs":
+	case "previous log term mis-match", "appendEntries rejected, sending older logs", "skipping application of old log":
 		return true
 	case "failed to decode incoming command":
 		closed := []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, raft.ErrTransportShutdown}

@@ -41,6 +41,7 @@ func TestRoutineRaftWarningsAreHidden(t *testing.T) {
 	peer := raft.Server{ID: "n2.9", Address: "n2.9", Suffrage: raft.Nonvoter}
 	l.Warn("failed to get previous log", "previous-index", 8, "error", raft.ErrLogNotFound)
 	l.Warn("appendEntries rejected, sending older logs", "peer", peer, "next", 1)
+	l.Warn("skipping application of old log", "index", 8)
 	l.Error("failed to decode incoming command", "error", fmt.Errorf("read: %w", net.ErrClosed))
 	l.Error("failed to heartbeat to", "peer", peer, "error", fmt.Errorf("dial: %w", ErrPeerJoining))
 	if out.Len() > 0 {
