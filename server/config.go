@@ -27,66 +27,66 @@ type Config struct {
 
 	BootstrapExpect int `help:"Number of nodes to wait for before forming a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
-	Profile   string `help:"Timeout profile, fixed when the cluster forms. Use 'multi-region' if voters are more than 10 ms apart." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
+	Profile   string `help:"Timeout profile, fixed when the cluster forms. The 'multi-region' profile is for latencies above 10ms between voters." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time until a dead node is removed: at least 10m, or 0 for never. Must be the same on every node." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time before the cluster removes a dead node (at least 10m), or 0 to disable removal. Must be the same on every node." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Hosts for listen addresses that omit one. Default for 'trunkline serve': all interfaces. The gossip and node ports use only the first." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	BindAddr      []string `help:"Hosts to bind when a listen address has only a port. Default for 'trunkline serve': all interfaces. Gossip and node ports bind only the first host." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
-	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. With 'trunkline serve', --tls off disables both." default:"true" negatable:"" group:"Addresses"`
+	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Always false for 'trunkline serve --tls off'." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
-	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients (DTLS), or 'off'. With --tls off, it requires --insecure-udp." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
-	InsecureUDP   bool     `name:"insecure-udp" help:"Whether UDP clients connect without encryption. Safe only on trusted networks." group:"Addresses"`
+	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients (DTLS), or 'off'. If --tls is 'off', the listener requires --insecure-udp." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Gossip address advertised to other nodes. Default: the bound address or the first private address. The advertised node port is PORT+1." placeholder:"HOST[:PORT]" group:"Addresses"`
-	PublicURL     string   `name:"public-url" help:"Public URL that the node advertises to clients. Default: the Host header of each request." placeholder:"URL" group:"Addresses"`
+	AdvertiseAddr string   `help:"Gossip address to advertise to other nodes. The advertised node port is the gossip port plus 1. Default: the bound address or the machine's first private address." placeholder:"HOST[:PORT]" group:"Addresses"`
+	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. If omitted, the node derives the URL from each request's Host header." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"JSON file to write the bound addresses to." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
 	ProxyFrom     []string `help:"Networks of proxies and load balancers that are trusted to report client addresses: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
-	ProxyProtocol string   `help:"Client ports that expect a PROXY protocol header from the --proxy-from networks. 'tcp' means only --tcp-addr." enum:"all,tcp,none" placeholder:"WHERE" default:"all" group:"Addresses"`
+	ProxyProtocol string   `help:"Client ports that expect a PROXY protocol header from the --proxy-from networks. The value 'tcp' selects only --tcp-addr." enum:"all,tcp,none" placeholder:"WHERE" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
-	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. Default for 'trunkline dev': a generated certificate." placeholder:"FILE" group:"TLS"`
-	TLSKey  []string `name:"tls-key" help:"PEM private keys (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
+	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. If omitted, 'trunkline dev' generates a certificate." placeholder:"FILE" group:"TLS"`
+	TLSKey  []string `name:"tls-key" help:"PEM private key files (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
 
 	ACMEDomain   []string `name:"acme-domain" help:"Host names to obtain ACME certificates for, at most 100. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
-	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting it, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
+	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting this flag, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
 	ACMEServer   string   `name:"acme-server" help:"Directory URL of the ACME server." placeholder:"URL" default:"https://acme-v02.api.letsencrypt.org/directory" group:"TLS"`
-	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and redirects to HTTPS, usually :80. If omitted, the ACME server validates on port 443." placeholder:"[HOST]:PORT" group:"TLS"`
+	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and redirects to HTTPS, usually :80. If omitted, the node answers challenges on port 443." placeholder:"[HOST]:PORT" group:"TLS"`
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
-	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53. Default: up to four nodes. Must be the same on every node." placeholder:"LABEL=ADDRESS" group:"DNS"`
-	DNSRegion  []string `name:"dns-region" help:"Fixed regions for client networks, such as 10.0.0.0/8=eu. They override measured round trips and --geo-db." placeholder:"CIDR=REGION" group:"DNS"`
-	GeoDB      []string `name:"geo-db" help:"City databases in MaxMind format (.mmdb), searched in order and reloaded on SIGHUP." placeholder:"FILE" group:"DNS"`
-	PublicAddr []string `name:"public-addr" help:"Addresses of this node in DNS responses, at most one IPv4 and one IPv6. Default: the advertised address." placeholder:"IP" group:"DNS"`
+	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53. Must be the same on every node. If omitted, the zone lists up to four nodes as name servers." placeholder:"LABEL=ADDRESS" group:"DNS"`
+	DNSRegion  []string `name:"dns-region" help:"Mappings from client networks to regions, such as 10.0.0.0/8=eu. A mapping overrides measured latency and --geo-db." placeholder:"CIDR=REGION" group:"DNS"`
+	GeoDB      []string `name:"geo-db" help:"GeoIP city databases in MaxMind format (.mmdb), in search order. The node reloads the files on SIGHUP." placeholder:"FILE" group:"DNS"`
+	PublicAddr []string `name:"public-addr" help:"IP addresses of the node in DNS responses, at most one per address family. Default: the advertised IP address." placeholder:"IP" group:"DNS"`
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"App admission mode: 'listed' (only apps from 'trunkline apps create') or 'open' (any backend secret)." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
-	URLTokens      bool     `name:"url-tokens" help:"Whether to accept tokens in WebSocket URLs. Some Hathora SDKs require it." default:"true" negatable:"" group:"Apps and tokens"`
-	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of login tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
+	Apps           string   `help:"App admission mode: 'listed' accepts only apps from 'trunkline apps create', and 'open' accepts any app secret." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Required by some Hathora SDKs." default:"true" negatable:"" group:"Apps and tokens"`
+	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of user tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
 	LoginRetention Duration `help:"Time to keep a login after its last use." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
 
 	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
-	MaxMessage       Size      `help:"Maximum size of a client message, up to 15MiB. Apps can override it." placeholder:"SIZE" default:"1MiB" group:"Limits"`
-	BufferMemory     Size      `help:"Memory budget for messages and request bodies in transit. 0 means a quarter of the memory available to the process." placeholder:"SIZE" default:"0" group:"Limits"`
-	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum client connections per IPv4 address or IPv6 /64, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"1000" group:"Limits"`
-	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum messages per second read from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"10000" group:"Limits"`
-	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum bytes per second read from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"SIZE" default:"16MiB" group:"Limits"`
-	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum logins per second from one IPv4 address or IPv6 /64. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"20" group:"Limits"`
-	LimitConnsPerApp ConnLimit `help:"Maximum client connections per app: a number, 0 (no limit) or 'half' (of the file descriptor limit)." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+	MaxMessage       Size      `help:"Maximum size of a client message, up to 15MiB. Apps can override this limit." placeholder:"SIZE" default:"1MiB" group:"Limits"`
+	BufferMemory     Size      `help:"Memory budget for messages and request bodies in transit, or 0 for a quarter of the memory available to the process." placeholder:"SIZE" default:"0" group:"Limits"`
+	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections per IPv4 address or IPv6 /64 prefix, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"1000" group:"Limits"`
+	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages per second from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"10000" group:"Limits"`
+	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes per second from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"SIZE" default:"16MiB" group:"Limits"`
+	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum number of logins per second from one IPv4 address or IPv6 /64 prefix. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"20" group:"Limits"`
+	LimitConnsPerApp ConnLimit `help:"Maximum number of client connections per app, 'half' for half the file descriptor limit, or 0 for no limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
 
-	BackendWait Duration `help:"Maximum time that a join or create request waits for a backend." placeholder:"TIME" default:"5s" group:"Failure"`
+	BackendWait Duration `help:"Maximum time to wait for a backend when a client joins or creates a room." placeholder:"TIME" default:"5s" group:"Failure"`
 	Hold        Duration `help:"Time to keep clients connected while their room has no reachable backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`
-	Grace       Duration `help:"Grace period for a native backend to reconnect before its rooms move." placeholder:"TIME" default:"1s" group:"Failure"`
-	LegacyGrace Duration `help:"Grace period for a legacy backend to reconnect before its rooms move." placeholder:"TIME" default:"3s" group:"Failure"`
-	TunnelStall Duration `help:"Timeout for disconnecting a backend that has stopped reading." placeholder:"TIME" default:"10s" group:"Failure"`
+	Grace       Duration `help:"Grace period for a native backend to reconnect and keep its rooms." placeholder:"TIME" default:"1s" group:"Failure"`
+	LegacyGrace Duration `help:"Grace period for a legacy backend to reconnect and keep its rooms." placeholder:"TIME" default:"3s" group:"Failure"`
+	TunnelStall Duration `help:"Time to wait before disconnecting a backend that has stopped reading from its tunnel." placeholder:"TIME" default:"10s" group:"Failure"`
 	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
 
 	AdminTokenFile string `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`

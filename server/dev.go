@@ -25,10 +25,10 @@ const DevSecret = "dev-secret"
 // DevConfig holds the settings of `trunkline dev`.
 type DevConfig struct {
 	Config
-	Nodes       int      `help:"Number of nodes (1 to 9), on consecutive addresses from 127.0.0.1. macOS requires loopback aliases." placeholder:"N" default:"1" group:"Node"`
-	RTT         []string `name:"rtt" help:"Regions to simulate with realistic latency: us, eu or ap. Nodes are assigned round-robin." placeholder:"REGION" group:"Node"`
-	TLSName     []string `name:"tls-name" help:"Additional host names for the dev certificate." placeholder:"HOST" group:"TLS"`
-	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. The node then binds all interfaces by default." group:"Addresses"`
+	Nodes       int      `help:"Number of nodes, from 1 to 9. Nodes bind consecutive addresses starting at 127.0.0.1. On macOS, each additional address requires a loopback alias." placeholder:"N" default:"1" group:"Node"`
+	RTT         []string `name:"rtt" help:"Regions to simulate with realistic latency: us, eu or ap. Nodes are assigned to regions in round-robin order." placeholder:"REGION" group:"Node"`
+	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" group:"TLS"`
+	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 }
 
 // Check validates the settings and adjusts the default addresses to --bind-addr and --allow-remote.

@@ -13,8 +13,8 @@ type echoCommand struct {
 	protocolFlags
 	loadFlags
 	PerRoom count   `default:"10" help:"Number of connections per room."`
-	Window  count   `default:"${window}" help:"Number of messages in flight per connection. Ignored with --rate."`
-	Rate    float64 `placeholder:"N" help:"Fixed number of messages per second per connection. Default: as many as possible."`
+	Window  count   `default:"${window}" help:"Number of messages in flight per connection. Ignored if --rate is set."`
+	Rate    float64 `placeholder:"N" help:"Number of messages per second per connection. If omitted, clients send as fast as --window allows."`
 	Peers   bool    `help:"Whether to also measure HAProxy and nginx, if they are installed."`
 	remoteFlags
 }

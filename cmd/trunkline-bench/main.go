@@ -47,25 +47,25 @@ var defaults = kong.Vars{
 }
 
 type commonFlags struct {
-	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: trunkline in this program's directory."`
-	Against string `type:"existingfile" placeholder:"FILE" help:"Second Trunkline binary to compare with, in alternating rounds."`
-	Nodes   count  `default:"${nodes}" help:"Size of a cluster to measure in addition to a single node."`
-	Disk    bool   `help:"Whether the nodes store their data on disk. Default: in memory."`
+	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
+	Against string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
+	Nodes   count  `default:"${nodes}" help:"Number of nodes in the cluster to measure. The benchmark also measures a single node."`
+	Disk    bool   `help:"Whether to store node data on disk instead of in memory."`
 	Conns   count  `default:"${conns}" help:"Number of client connections."`
-	Rounds  count  `default:"3" help:"Number of runs of each benchmark."`
-	JSON    bool   `help:"JSON output with the results of every round."`
+	Rounds  count  `default:"3" help:"Number of rounds per benchmark."`
+	JSON    bool   `help:"Whether to print JSON instead of text."`
 }
 
 type protocolFlags struct {
-	Transport []string `default:"${transport}" enum:"${transports},all" help:"Client transports: ${enum}. The legacy transports use the Hathora protocol over WebSocket."`
-	Native    bool     `default:"${native}" help:"Whether to use a native backend (Go SDK) instead of a legacy one."`
+	Transport []string `default:"${transport}" enum:"${transports},all" help:"Client transports to measure: ${enum}. The legacy transports use the Hathora protocol over WebSocket."`
+	Native    bool     `default:"${native}" help:"Whether to use a native backend (Go SDK) instead of a legacy backend."`
 }
 
 type loadFlags struct {
 	Size     int           `default:"64" help:"Message size in bytes, at least 16."`
-	Duration time.Duration `default:"${duration}" help:"Length of each measurement."`
+	Duration time.Duration `default:"${duration}" help:"Duration of each measurement."`
 	Warmup   time.Duration `default:"500ms" help:"Time under load before each measurement."`
-	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Directory for CPU profiles of the nodes in the last round. Profiling slows the nodes down."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Directory for the nodes' CPU profiles from the last round. Profiling slows the nodes."`
 }
 
 // count is a flag value that must be positive.

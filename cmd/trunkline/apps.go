@@ -32,15 +32,15 @@ type appsCommand struct {
 
 // secretFlags lets the operator supply an app secret.
 type secretFlags struct {
-	SecretFile      string `help:"File (mode 0600) with the app secret. Default: a generated secret." placeholder:"FILE"`
+	SecretFile      string `help:"File (mode 0600) with the app secret. If omitted, a new secret is generated." placeholder:"FILE"`
 	AllowWeakSecret bool   `help:"Whether to accept a secret shorter than 22 characters."`
 }
 
 type appSettings struct {
-	Name       *string      `help:"Name of the app, which commands accept in place of its ID." placeholder:"NAME"`
+	Name       *string      `help:"Name of the app. Commands accept the name in place of the app ID." placeholder:"NAME"`
 	MaxRooms   *int         `help:"Maximum number of rooms, or 0 for the node's default." placeholder:"N"`
 	MaxMessage *server.Size `help:"Maximum size of a client message, or 0 for the node's --max-message." placeholder:"SIZE"`
-	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Only Hathora server-sdk 0.5.0 needs it." negatable:""`
+	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`
 	Login      string       `help:"JSON file that overrides the backends' login configuration, or 'none' to remove the override." placeholder:"FILE"`
 }
 
@@ -68,7 +68,7 @@ func (s *appSettings) change() (admin.SettingsChange, error) {
 type appCreateCommand struct {
 	adminFlags
 	outputFlags
-	ID      string `name:"id" help:"Existing app ID to keep when migrating from Hathora. Default: the SHA-256 of the secret." placeholder:"APP"`
+	ID      string `name:"id" help:"Existing app ID to keep when migrating from Hathora. Default: the SHA-256 hash of the app secret." placeholder:"APP"`
 	AppName string `arg:"" optional:"" name:"name" help:"Name of the app, equivalent to --name."`
 	secretFlags
 	appSettings

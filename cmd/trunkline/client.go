@@ -21,7 +21,7 @@ import (
 
 // adminFlags selects the node that a command calls.
 type adminFlags struct {
-	Admin          []string `help:"Admin API address of the node. If several are given, the first reachable one is used." placeholder:"URL" default:"http://127.0.0.1:7180"`
+	Admin          []string `help:"Admin API URLs of one or more nodes. The command uses the first reachable node." placeholder:"URL" default:"http://127.0.0.1:7180"`
 	AdminTokenFile string   `help:"File (mode 0600) with the bearer token for the admin API." placeholder:"FILE"`
 	AdminCA        string   `name:"admin-ca" help:"PEM file with additional CA certificates to trust for the admin API." placeholder:"FILE"`
 }

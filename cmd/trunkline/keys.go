@@ -17,7 +17,7 @@ import (
 
 type keygenCommand struct {
 	Name   string `arg:"" optional:"" default:"trunkline" help:"Name of the cluster."`
-	Output string `short:"o" help:"Key file to create (mode 0600). Default: standard output." placeholder:"FILE"`
+	Output string `short:"o" help:"Key file to create (mode 0600). If omitted, the command writes to standard output." placeholder:"FILE"`
 }
 
 func (c *keygenCommand) Run(w *cli) error {
@@ -87,7 +87,7 @@ func (c *keyStatusCommand) Run(ctx context.Context, w *cli, client *admin.Client
 type keyAddCommand struct {
 	adminFlags
 	outputFlags
-	SecretFile string `help:"Key file (mode 0600) with the secret to add, from 'trunkline keygen -o FILE'. Default: a new secret." placeholder:"FILE"`
+	SecretFile string `help:"Key file (mode 0600) with the secret to add, from 'trunkline keygen -o FILE'. If omitted, a new secret is generated." placeholder:"FILE"`
 }
 
 func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {

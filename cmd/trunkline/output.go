@@ -16,7 +16,7 @@ import (
 )
 
 type outputFlags struct {
-	JSON bool `name:"json" help:"JSON output instead of text."`
+	JSON bool `name:"json" help:"Whether to print JSON instead of text."`
 }
 
 // print writes v as JSON if --json is set. Otherwise it calls rows and aligns the columns.

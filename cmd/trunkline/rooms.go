@@ -10,7 +10,7 @@ import (
 )
 
 type appFilter struct {
-	App string `help:"Name, ID or ID prefix of the app to filter by. Default: all apps." placeholder:"APP"`
+	App string `help:"Name, ID or ID prefix of the app to filter by. If omitted, the list covers all apps." placeholder:"APP"`
 }
 
 func (f *appFilter) selectedApp() string { return f.App }
@@ -49,7 +49,7 @@ func tunnelState(b admin.Backend) string {
 type roomsCommand struct {
 	queryFlags
 	appFilter
-	Limit int    `help:"Maximum number of rooms to list, 1 to 10000." placeholder:"N" default:"1000"`
+	Limit int    `help:"Maximum number of rooms to list, from 1 to 10000." placeholder:"N" default:"1000"`
 	After string `help:"Pagination cursor, as printed at the end of the previous page." placeholder:"APP/ROOM"`
 }
 
@@ -112,7 +112,7 @@ type tokenCommand struct {
 	adminFlags
 	outputFlags
 	devAppFlag
-	User string `help:"User ID. Default: a new anonymous user." placeholder:"ID"`
+	User string `help:"User ID for the token. If omitted, the token identifies a new anonymous user." placeholder:"ID"`
 	Name string `help:"Display name of the user." placeholder:"NAME"`
 }
 

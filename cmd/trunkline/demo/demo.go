@@ -29,10 +29,10 @@ const (
 type Options struct {
 	Clients int           `default:"25" placeholder:"N" help:"Number of clients."`
 	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms."`
-	Rate    float64       `default:"20" placeholder:"N" help:"Messages per second per client."`
-	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time before the first failure."`
-	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to keep running after each recovery."`
-	Keep    bool          `help:"Whether the cluster keeps running after the summary."`
+	Rate    float64       `default:"20" placeholder:"N" help:"Number of messages per second per client."`
+	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time to run before the first failure."`
+	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to run after each recovery."`
+	Keep    bool          `help:"Whether to keep the cluster running after the demo ends."`
 }
 
 // Validate checks the ranges of the flags.
