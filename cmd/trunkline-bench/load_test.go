@@ -19,6 +19,7 @@ func newTestLoad(t *testing.T, size int, alter func([]byte) []byte) *load {
 	t.Cleanup(l.close)
 	l.spawn(func() error {
 		for n := 1; ; n++ {
+			//lint:ignore SA1019 The test controls the size of the frames.
 			f, err := ws.ReadFrame(far)
 			if err != nil {
 				return err

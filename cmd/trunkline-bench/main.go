@@ -21,6 +21,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
+//lint:file-ignore SA5008 Kong accepts repeated set tags.
+
 type commands struct {
 	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
 	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
