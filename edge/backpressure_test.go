@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A backend stops accepting one room's messages. The node closes that room's blocked clients after the hold, and other rooms
-// keep working.
+// A backend stops accepting one room's messages. The node closes that room's blocked clients after Config.Hold, and other
+// rooms keep working.
 func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")

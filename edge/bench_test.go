@@ -24,7 +24,6 @@ func (t nullTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 	return ctx.Err()
 }
 
-// nullOut discards all messages.
 type nullOut struct{ client.Out }
 
 func (*nullOut) Registered()          {}
@@ -74,7 +73,7 @@ func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Si
 	return r, a, joined
 }
 
-// BenchmarkFrame measures one frame through the router on a single node.
+// BenchmarkFrame measures the cost of routing one frame on a single node.
 func BenchmarkFrame(b *testing.B) {
 	payload := make([]byte, 64)
 	b.Run("down", func(b *testing.B) {
@@ -105,7 +104,7 @@ func BenchmarkFrame(b *testing.B) {
 	})
 }
 
-// BenchmarkRemoteFrame measures one frame between a flow and a tunnel on the owner node.
+// BenchmarkRemoteFrame measures the cost of forwarding one frame between a flow and a tunnel on the owner node.
 func BenchmarkRemoteFrame(b *testing.B) {
 	payload := make([]byte, 64)
 	r, a, _ := benchRoom(b, tunnel.Legacy, 0)
@@ -137,7 +136,6 @@ func BenchmarkRemoteFrame(b *testing.B) {
 	})
 }
 
-// nullFlow discards all frames.
 type nullFlow struct{}
 
 func (nullFlow) Send([]byte) error { return nil }

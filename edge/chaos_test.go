@@ -52,7 +52,7 @@ func TestRandomFaultsLeaveNoState(t *testing.T) {
 	}
 }
 
-// app returns the secret of backend i. Legacy and native backends use separate apps, so rooms never move between the two
+// app returns the app secret of backend i. Legacy and native backends use separate apps, so rooms never move between the two
 // kinds.
 func (s *chaosRun) app(i int) string {
 	return fmt.Sprintf("the secret of %s backends", s.kinds[i%len(s.kinds)])
@@ -160,7 +160,8 @@ func (s *chaosRun) collect(i int) {
 	}
 }
 
-// healAndCheck repairs everything, checks that the remaining clients are served, and lets them leave.
+// healAndCheck undoes all faults and checks that the remaining clients can reach their backends. It then disconnects the
+// clients and checks that no state is left.
 func (s *chaosRun) healAndCheck() {
 	s.logf("rest")
 	for i := range 3 {

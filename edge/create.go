@@ -27,7 +27,8 @@ var (
 	errNoTunnel = errors.New("backend has no tunnel")
 )
 
-// Create creates a room and returns once its backend has it. It waits up to Config.BackendWait for the app to have a backend.
+// Create creates a room and returns once a backend has accepted it. Create waits up to Config.BackendWait for the app to
+// have a backend.
 //
 // Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig and api.ErrBusy.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
@@ -70,7 +71,8 @@ type backendSignal chan struct{}
 
 func (s backendSignal) BackendsChanged() { env.Wake(s) }
 
-// tryBackends makes up to createAttempts attempts. Each one commits a pending row with a new ID and avoids the previous backend.
+// tryBackends tries up to createAttempts times to create the room. Each attempt commits a pending row with a new room ID,
+// and avoids the backend of the previous attempt.
 func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.RoomID, error) {
 	if r.env.Draining.Load() {
 		return 0, api.ErrBusy
@@ -123,8 +125,9 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	return err
 }
 
-// rollBack removes the pending row of a failed create, even if the caller has disconnected. It waits up to Config.AcceptWait.
-// Without a leader it keeps retrying in the background, because the sweeper spares the rows of live nodes.
+// rollBack removes the pending row of a failed create, even if the client has disconnected. It waits up to Config.AcceptWait
+// for the commit, and then keeps retrying in the background. The retries are necessary because the leader does not expire
+// the pending rows of live nodes.
 func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	done := make(chan struct{})
 	r.env.Go(func(ctx context.Context) {

@@ -215,10 +215,10 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 	})
 }
 
-// A create waits while the only backend restarts, because old SDKs do not retry it.
+// Create waits while the app's only backend restarts, because old SDKs do not retry a failed request.
 func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
-		for _, away := range []time.Duration{0, 500 * time.Millisecond, 4 * time.Second} { // only the last delay exceeds the grace period
+		for _, away := range []time.Duration{0, 500 * time.Millisecond, 4 * time.Second} {
 			withNode(t, nil, func(w *testNode) {
 				b := w.backend(kind, secret, "s1")
 				w.breakTunnel(b)
@@ -303,7 +303,7 @@ func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	})
 }
 
-// A backend sends many frames for an unconfirmed room without sessions. The node proposes to confirm the row only once.
+// A backend sends many frames for a room that has a tentative row and no sessions. The node calls Placer.Firm only once.
 func TestRowIsMadeFirmOnce(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")

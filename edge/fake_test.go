@@ -62,9 +62,9 @@ type fakeTunnel struct {
 	mu        sync.Mutex
 	frames    []string
 	downlinks map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
-	full      chan struct{}                // if set, Admit makes callers wait for it
+	full      chan struct{}                // if set, Admit returns this channel, which blocks senders
 	only      wire.RoomID                  // if set, full applies only to this room
-	allowance int                          // number of messages to admit despite full
+	allowance int                          // number of messages to admit even though the full field is set
 }
 
 func newFakeTunnel(kind tunnel.Kind) *fakeTunnel {
@@ -81,8 +81,8 @@ func (f *fakeTunnel) note(format string, args ...any) {
 	}
 }
 
-// block makes senders wait until full is closed. If only is nonzero, it blocks just that room. A nil channel unblocks the
-// tunnel.
+// block makes senders wait until the channel full is closed. A nonzero room ID restricts the block to that room. A nil
+// channel unblocks the tunnel.
 func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
 	f.full, f.only = full, only
@@ -294,7 +294,7 @@ func testLog() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// backend attaches a fake backend and waits until it is served.
+// backend attaches a fake backend and waits until all goroutines are idle.
 func (w *testNode) backend(kind tunnel.Kind, secret, name string) *fakeTunnel {
 	tun := newFakeTunnel(kind)
 	w.attach(tun, secret, name)
@@ -340,7 +340,7 @@ type player struct {
 	app, user string
 }
 
-// join adds a client to a room and fails the test if it is refused.
+// join adds a client to a room. It fails the test if the node refuses the client.
 func (w *testNode) join(secret string, id wire.RoomID, user string) *player {
 	w.t.Helper()
 	p, refusal := w.tryJoin(secret, id, user)

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// handlingTime is how long the backend takes to handle a message.
+// handlingTime is how long a fake backend takes to handle one message.
 const handlingTime = 100 * time.Microsecond
 
 // crashingBackends runs native backends that crash on the message "fatal". A replacement attaches half a second after each
@@ -71,7 +71,7 @@ func (f *crashingBackends) runBackend(ctx context.Context, name string) {
 	}
 }
 
-// repeater imitates an SDK client. It sends its messages in order and repeats them on request.
+// repeater imitates an SDK client. It sends its messages in order and resends them on request.
 type repeater struct {
 	fakeOut
 	again atomic.Uint64
@@ -105,7 +105,8 @@ func (c *repeater) run(session client.Session, messages []string, stop <-chan st
 	}
 }
 
-// The node sends a fatal message to two backends, then drops it and notifies the client. All other messages are handled.
+// After a message has crashed two backends, the node drops the message and notifies its sender. All other messages are
+// handled.
 func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		f := &crashingBackends{testNode: owner, handled: make(map[string]int)}

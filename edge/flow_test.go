@@ -81,7 +81,8 @@ func (e *carriedEnd) Resumed() {}
 
 func (e *carriedEnd) Ended(err error) { e.ended <- err }
 
-// late is a link.Receiver that looks up the tunnel.Near on each call, because the flow must be opened first.
+// late is a link.Receiver that looks up the tunnel.Near on each call. Opening a flow requires a receiver, but the Near can
+// be created only once the flow exists.
 type late struct{ r *nearAndFar }
 
 func (l late) Receive(batch []byte) error { return l.r.near.Load().Receive(batch) }
@@ -192,7 +193,7 @@ func (r *nearAndFar) breakAll() {
 	r.conns = nil
 }
 
-// sessions opens n sessions in separate rooms and waits until the far end has them.
+// sessions opens n sessions in separate rooms, and waits until the far end has received their OPEN frames.
 func (r *nearAndFar) sessions(t testing.TB, n int, opened <-chan struct{}) []*tunnel.Session {
 	var out []*tunnel.Session
 	near := r.near.Load().near

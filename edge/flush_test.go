@@ -23,7 +23,7 @@ func (w *testNode) acceptSessions(b *fakeTunnel, all []*player) {
 	})
 }
 
-// The tunnel's reader keeps reading during a large broadcast, so a reply to one client does not wait for it.
+// The tunnel's reader keeps reading during a large broadcast, so the broadcast does not delay a reply to another client.
 func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -140,7 +140,7 @@ func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 	})
 }
 
-// A broadcast is sent to other nodes before it is written to the clients of the owner.
+// The owner node sends a broadcast to its peers before it writes to its own clients.
 func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

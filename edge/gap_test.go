@@ -35,7 +35,8 @@ func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode))
 	}
 }
 
-// A tunnel loses messages and reconnects within the grace. An SDK client repeats them, and the node closes any other client.
+// A tunnel loses messages, and the backend reconnects within the grace period. An SDK client is asked to resend its lost
+// messages. A client without the SDK is closed if it lost any.
 func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -70,7 +71,7 @@ func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 	})
 }
 
-// A backend's GAP reaches an SDK client. The node closes any other client.
+// The node forwards a backend's GAP frame to an SDK client, and closes a client without the SDK.
 func TestGapsOfABackendReachItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -158,7 +159,7 @@ func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
 	})
 }
 
-// loseMessage cuts the flow of room 7 while the backend sends a message to its first session.
+// loseMessage cuts the node's first inbound flow, and then makes the backend send a message to channel 1.
 func (w *testNode) loseMessage(b *fakeTunnel) {
 	w.r.bridge.Inbound()[0].Cut()
 	w.fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("lost"), false) })
@@ -207,8 +208,8 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 	})
 }
 
-// The owner of a room is unreachable for a while, and then the backend attaches to another node. The backend does not know
-// which of its messages are still at the former owner.
+// The owner node is unreachable for a while, and then the backend attaches to another node. The backend cannot know which
+// messages the former owner node failed to forward, so the clients' node must report the gap.
 func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Native, secret, "s1")
@@ -227,8 +228,8 @@ func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 	})
 }
 
-// The node acknowledges messages in place of a legacy backend. When a native backend follows, the client repeats only messages
-// that were sent to the native one.
+// The node acknowledges messages on behalf of a legacy backend. After the room has moved to a native backend, the client
+// must never be asked to resend those acknowledged messages.
 func TestClientRepeatsNothingThatALegacyBackendHad(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		old := owner.backend(tunnel.Legacy, secret, "s1")
@@ -277,7 +278,8 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 	})
 }
 
-// A node reads nothing for a moment, while the backend sends two large messages and a small one to its clients.
+// A peer briefly stops reading while the backend sends two large messages and a small one to the peer's client. The small
+// message must still arrive.
 func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
@@ -302,7 +304,7 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 	})
 }
 
-// Several nodes stop reading. The backend waits for all of them under one shared deadline.
+// Several peers stop reading. The tunnel's reader waits for all of them under one shared deadline.
 func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 	withCluster(t, 5, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

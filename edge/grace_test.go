@@ -37,7 +37,7 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 	})
 }
 
-// The backend reconnects immediately, but an election delays its registration beyond the grace.
+// The backend reconnects immediately, but an election delays its registration beyond the grace period.
 func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")

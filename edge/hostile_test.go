@@ -54,7 +54,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 				t.Errorf("%v: %d frames were counted as dropped", kind, n)
 			}
 			w.breakTunnel(foreign)
-			time.Sleep(10 * time.Second) // outlasts the grace
+			time.Sleep(10 * time.Second) // wait for the grace period to expire
 		}
 		p.send("still here")
 		want(t, "backend", own.take(), `data 7 ann 1 "still here"`)
@@ -143,7 +143,7 @@ func TestNamesAreQuotedInTheLog(t *testing.T) {
 	}
 }
 
-// brokenPlacer commits nothing.
+// brokenPlacer fails every Register and Place call.
 type brokenPlacer struct{ *fakePlacer }
 
 func (brokenPlacer) Register(context.Context, placement.RegisterRequest) (placement.Attached, error) {
@@ -154,7 +154,6 @@ func (brokenPlacer) Place(context.Context, placement.PlaceRequest) (placement.Ro
 	return placement.Row{}, errors.New("disk full")
 }
 
-// Repeated failures do not flood the log.
 func TestRepeatedFailuresAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -188,7 +187,6 @@ func TestRepeatedFailuresAreLoggedOnce(t *testing.T) {
 	})
 }
 
-// The limits per user and per app apply across all addresses.
 func TestUnknownRoomsAreLimitedPerUserAndApp(t *testing.T) {
 	for name, c := range map[string]struct {
 		rate        UnknownRate

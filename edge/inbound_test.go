@@ -26,7 +26,7 @@ func (noReceiver) Writable()            {}
 func (noReceiver) Resumed()             {}
 func (noReceiver) Ended(error)          {}
 
-// inboundFlow returns an inbound flow on which the test plays the peer.
+// inboundFlow returns a new inbound flow. The test acts as the peer by calling the flow's methods directly.
 func inboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inbound {
 	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }

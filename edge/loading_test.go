@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// builderBackend imitates a backend from Hathora's builder. A SUBSCRIBE for an unloaded room loads it in 20 ms and resets its
-// user list. The backend echoes a listed user's messages to all listed users, and drops other messages.
+// builderBackend imitates a backend from Hathora's builder. On a SUBSCRIBE for an unloaded room, it loads the room in 20 ms
+// and resets the room's subscribers. It echoes a subscriber's messages to all subscribers, and drops other messages.
 type builderBackend struct {
 	*fakeTunnel
 	events chan string                // frames, and "loaded ROOM USER" at the end of a load
@@ -115,7 +115,7 @@ func TestAllPlayersResumeOnABackendThatLoadsRoomsLate(t *testing.T) {
 	}
 }
 
-// checkAllReceive makes every player send a message, and fails unless every player gets all of them.
+// checkAllReceive makes every player send a message, and fails the test unless every player receives every message.
 func checkAllReceive(t *testing.T, when string, players []*player) {
 	t.Helper()
 	for _, p := range players {

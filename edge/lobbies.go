@@ -7,7 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Lobbies returns up to limit public lobbies of an app, newest first. An empty region matches all regions.
+// Lobbies returns up to limit of the app's public lobbies that were created on this node, newest first. An empty region
+// matches all regions.
 func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
 	return r.lobbies.newest(app, region, limit)
 }
@@ -23,7 +24,8 @@ type lobbies struct {
 	total int                // weight of all lobbies
 }
 
-// weight returns the cost of lobbies against the limit. Each costs 1, plus 1 per 256 bytes of initialConfig.
+// weight returns how much the given lobbies count against Config.MaxLobbies. Each lobby counts as 1, plus 1 per 256 bytes of
+// initialConfig.
 func weight(list ...api.Lobby) (n int) {
 	for i := range list {
 		n += 1 + len(list[i].InitialConfig)/256
@@ -48,8 +50,8 @@ func (l *lobbies) add(app wire.AppID, id wire.RoomID, lobby api.Lobby) {
 	l.total += weight(lobby)
 }
 
-// makeSpaceLocked frees a quarter of the limit. It drops the lobbies of ended rooms first, and then the oldest lobbies of the
-// largest app.
+// makeSpaceLocked reduces the total weight to at most three quarters of the limit. It drops the lobbies of ended rooms
+// first, and then the oldest lobbies of the app with the most weight.
 func (l *lobbies) makeSpaceLocked() {
 	for app := range l.app {
 		l.pruneLocked(app)
@@ -66,7 +68,7 @@ func (l *lobbies) makeSpaceLocked() {
 	}
 }
 
-// pruneLocked drops the lobbies of one app whose rooms have ended.
+// pruneLocked drops an app's lobbies whose rooms have ended, and returns the remaining lobbies.
 func (l *lobbies) pruneLocked(app wire.AppID) []api.Lobby {
 	list := l.app[app]
 	kept := list[:0]
@@ -90,7 +92,7 @@ func (l *lobbies) keepLocked(app wire.AppID, kept []api.Lobby) {
 	}
 }
 
-// newest returns up to limit public lobbies, newest first, and drops those whose rooms have ended.
+// newest returns up to limit public lobbies, newest first. It also prunes the app's lobbies.
 func (l *lobbies) newest(app wire.AppID, region string, limit int) []api.Lobby {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -141,7 +141,7 @@ func (c *testCluster) cut(from, to int, down bool) {
 	}
 }
 
-// awaitTimers waits for short timers, such as delayed acknowledgements.
+// awaitTimers advances fake time until short timers, such as the acknowledgement delay, have fired.
 func awaitTimers() {
 	time.Sleep(time.Second)
 	synctest.Wait()

@@ -20,8 +20,8 @@ type fakeLog struct {
 	placers []*fakePlacer
 }
 
-// fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless the next
-// field is set.
+// fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless
+// fakePlacer.next selects another backend.
 type fakePlacer struct {
 	t     *testing.T
 	table *placement.Table
@@ -117,7 +117,8 @@ func (p *fakePlacer) errOf(r placement.Result) error {
 func (p *fakePlacer) Table() *placement.Table { return p.table }
 func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
-// choose returns p.next if it is set, or else the first backend other than avoid.
+// choose returns p.next if that is one of the app's backends. Otherwise it returns the first backend, skipping avoid if
+// possible.
 func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
 	list := p.table.Backends(app)
 	p.mu.Lock()

@@ -264,7 +264,8 @@ func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 	})
 }
 
-// The leader is far away, and a backend with many rooms dies. The clients of other apps still get new rooms at once.
+// Placements are slow, and a backend with many rooms dies. Another app's new room must not wait behind the rooms that are
+// moving.
 func TestManyRoomsThatMoveHoldUpNoOtherApp(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const rooms = 3000

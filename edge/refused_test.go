@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A native backend keeps a session until the node closes it, even if it cannot load the room.
+// The node must close the sessions of a refused room, because a native backend keeps each session until it receives CLOSE.
 func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -20,7 +20,7 @@ func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	})
 }
 
-// The last client leaves before the backend rejects the room. The node still ends the room's downlink.
+// The last client leaves before the backend refuses the room. The node still ends the room's downlink.
 func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -33,7 +33,8 @@ func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	})
 }
 
-// A client joins while a rejected room is closing. The node must either reject the client or forward its messages.
+// A client joins while the node is closing a room that the backend refused. The node must either close the client or forward
+// its messages.
 func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Native, secret, "s1")
@@ -51,7 +52,7 @@ func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 	})
 }
 
-// closingOut calls closing when the client is closed.
+// closingOut is a fakeOut whose Close method calls a test hook.
 type closingOut struct {
 	*fakeOut
 	closing func()

@@ -70,7 +70,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// refusals returns how many tunnels were refused for a reason.
+// refusals returns how many tunnels were refused with the given reason.
 func (r *Router) refusals(reason string) (count uint64) {
 	r.Collect(func(name string, n float64, labels ...string) {
 		if name == "edge_tunnels_refused_total" && labels[1] == reason {
@@ -80,8 +80,8 @@ func (r *Router) refusals(reason string) (count uint64) {
 	return count
 }
 
-// A full tunnel port evicts an unregistered connection to admit a new one. If all connections have registered, it rejects
-// the new one.
+// At MaxTunnels, the node evicts an unregistered connection to admit a new connection. If all connections have registered,
+// the node refuses the new connection.
 func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	const most = 4
 	r, dial := tunnelPort(t, func(c *Config) { c.MaxTunnels = most })
@@ -113,7 +113,6 @@ func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	}
 }
 
-// A tunnel without TLS is accepted only from the networks that the operator has listed.
 func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 	for name, networks := range map[string][]netip.Prefix{
 		"none": nil, "others": {netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("::/0")},
@@ -151,7 +150,8 @@ type strictHandler struct{ tunnel.Handler }
 
 func (strictHandler) Flush() {}
 
-// A close code stops a native backend from retrying if its secret is unknown or a newer tunnel has replaced it.
+// A native backend must not reconnect if its secret is unknown or its tunnel was replaced. The node signals both cases with
+// a close code.
 func TestNativeBackendsGetPermanentCloseCodes(t *testing.T) {
 	attach := func(conn net.Conn) (*tunnel.Attachment, error) {
 		reg := tunnel.Registration{Kind: tunnel.Native, Secret: "secret", BackendName: "s1", Incarnation: [16]byte{1}}

@@ -488,8 +488,8 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	}
 }
 
-// A legacy backend attaches to another node and still has a user there. The new node refuses the user's session, because the
-// room was released meanwhile. The backend still gets UNSUBSCRIBE for the user.
+// A legacy backend attaches to a new node while one of its users is connected to the old node. The new node refuses the
+// user's session, because the room was released meanwhile. The backend must still receive UNSUBSCRIBE for the user.
 func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[1].backend(tunnel.Legacy, secret, "s1")

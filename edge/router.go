@@ -6,8 +6,9 @@
 //   - Package owner serves the backends whose tunnels end at this node.
 //   - Package bridge connects the sessions of one node to the backends of another.
 //
-// The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and proposes
-// changes through a [Placer]. It never chooses a backend, and it stores no application data beyond messages in transit.
+// The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and
+// proposes changes through a [Placer]. It never chooses a backend. The only application data that it stores are lobbies and
+// messages in transit.
 //
 // [New] starts no goroutines. [Router.Run] owns the goroutines of all parts, and returns after they have ended.
 package edge
@@ -48,9 +49,9 @@ type Deps struct {
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If it is nil, tunnels on peers count as dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
-	// OnAttached is called with the app of each backend that attaches to this node.
+	// OnAttached, if set, is called with the app of each backend that attaches to this node.
 	OnAttached func(app wire.AppID)
-	// Links configures the links. It defaults to link.Default.
+	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
 	Links *link.Config
 	// Memory limits the buffers of tunnels, flows and broadcasts. It defaults to no limit.
 	Memory *pipe.Budget
@@ -97,7 +98,8 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	return r, nil
 }
 
-// backends implements room.Backends. It hides from rooms whether a backend is on this node.
+// backends implements room.Backends. It chooses a local or a remote route, so rooms need not know where their backend is
+// attached.
 type backends struct{ *Router }
 
 func (b backends) Route(rm *room.Room, row room.Row) room.Route {
@@ -109,7 +111,7 @@ func (b backends) Route(rm *room.Room, row room.Row) room.Route {
 
 func (b backends) Unused(key room.Key, row room.Row) { b.owner.ExpireIfTentative(key, row) }
 
-// Run follows the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
+// Run watches the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
 func (r *Router) Run(ctx context.Context) error {
 	r.owner.Adopt(r.startBackends)
 	r.startBackends = nil

@@ -78,7 +78,7 @@ func TestRoomThatItsBackendDoesNotHaveLeavesNoRow(t *testing.T) {
 		p := w.join(secret, 7, "ann")
 		b.take()
 		w.fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
-		want(t, "backend", b.take(), "") // a tentative room gets no UNSUBSCRIBE
+		want(t, "backend", b.take(), "") // the node sends no UNSUBSCRIBE for a room that the backend did not find
 		p.leave()
 		if _, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
@@ -143,7 +143,7 @@ func TestRoomsMoveWhenTheGraceExpires(t *testing.T) {
 		want(t, "the other backend", b2.take(), "")
 		time.Sleep(200*time.Millisecond + loadTimeout)
 		want(t, "the other backend", b2.take(), `open 7 ann; data 7 ann 1 "held"`)
-		// The first backend returns and may still list ann.
+		// The first backend reconnects, and may still consider ann subscribed.
 		back := w.backend(tunnel.Legacy, secret, "s1")
 		want(t, "the returned backend", back.take(), "confirm; close 7 ann")
 		w.fromBackend(back, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("zombie")) })
@@ -410,7 +410,8 @@ func TestBackendsReceiveClientDetails(t *testing.T) {
 	})
 }
 
-// The node drops an unreliable message that would have to wait. Reliable messages keep consecutive numbers.
+// Unreliable messages overtake blocked reliable messages, and are dropped while the backend has no tunnel. They use no
+// sequence numbers.
 func TestUnreliableMessagesNeverWait(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
 		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {

@@ -15,7 +15,7 @@ type Attachment struct {
 	Remote    string // the backend's address
 	Version   string // reported by the backend
 	RTT       time.Duration
-	Queued    int // bytes that wait for the backend
+	Queued    int // bytes queued for the backend
 	Sessions  int // this node's sessions in the backend's rooms
 }
 

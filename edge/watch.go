@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// watch passes changes of the table, tunnels and flows to the parts of the router, one at a time.
+// watch waits for changes to the table, tunnels and flows, and applies them one at a time until ctx is canceled.
 func (r *Router) watch(ctx context.Context) {
 	table, index := r.env.Table, r.startIndex
 	var changes []placement.Change
@@ -75,7 +75,7 @@ func (r *Router) applyAll() {
 
 // backendChanged closes stale connections to a backend, reconciles the affected rooms, and sends the pending leaves.
 func (r *Router) backendChanged(app wire.AppID, id wire.BackendID) {
-	entry, live := r.env.LiveBackend(id) // read first, so that SendSynced cannot confirm a later move
+	entry, live := r.env.LiveBackend(id) // read first, so that SendSynced cannot confirm a move that Follow has not seen
 	if !r.owner.Follow(id) {
 		return
 	}

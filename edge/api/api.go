@@ -1,11 +1,11 @@
 // Package api serves a node's public HTTP API: logins, room creation, user lookups, lobbies, JWKS, health checks and the
 // JavaScript client.
 //
-// It rejects oversized or slow request bodies, disabled or rate-limited logins, creates without a valid token, and reused
-// idempotency keys. Errors are JSON objects with "code" and "message". Any origin may call the API, because cookies are
-// never credentials. Tokens, secrets and bodies are never logged.
+// It limits the size and duration of request bodies, and the rate of logins. Creating a room requires a valid token, and
+// retries are deduplicated by Idempotency-Key. Errors are JSON objects with "code" and "message". Any origin may call the
+// API, because cookies are never credentials. Tokens, secrets and bodies are never logged.
 //
-// The package starts no goroutines. Requests run on those of the http.Server.
+// The package starts no goroutines. Its handlers run on the http.Server's goroutines.
 package api
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-// DefaultLogins is the default limit of logins per second and address.
+// DefaultLogins is the default value of Config.LoginsPerSecond.
 const DefaultLogins = 20
 
 // Config configures the API.
@@ -34,7 +34,7 @@ type Config struct {
 	PublicURL string
 	// LoginsPerSecond limits logins per IPv4 address or IPv6 /64. The burst is twice the rate. The default is DefaultLogins.
 	LoginsPerSecond float64
-	// LiftLoopback exempts loopback addresses from the limit.
+	// LiftLoopback exempts loopback addresses from LoginsPerSecond.
 	LiftLoopback bool
 	// Secure reports whether the request arrived over TLS. The default checks r.TLS.
 	Secure func(r *http.Request) bool
@@ -83,8 +83,8 @@ func New(cfg Config, deps Deps) (*API, error) {
 	return a, nil
 }
 
-// routes registers every endpoint with its method. Without the method, ServeMux would
-// report that patterns of the same shape conflict.
+// routes registers all endpoints. Each pattern includes its HTTP method, because ServeMux would otherwise reject overlapping
+// paths as conflicts.
 func (a *API) routes() {
 	for _, r := range [...]struct {
 		pattern, name string
@@ -172,7 +172,8 @@ func preflight(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// unmatched responds with 404 or 405 when no pattern matches. ServeMux decides which.
+// unmatched writes a JSON error for a request that matches no pattern. It runs ServeMux's fallback handler to choose between
+// 404 and 405.
 func (a *API) unmatched(w http.ResponseWriter, r *http.Request, found http.Handler) {
 	probe := &discard{header: http.Header{}}
 	found.ServeHTTP(probe, r)
@@ -216,7 +217,7 @@ func parsePublicURL(s string) (*endpoint, error) {
 	return e, nil
 }
 
-// parseHost parses and validates a Host header. The result may be shown to other clients.
+// parseHost parses a host with an optional port. It validates the host strictly, because responses include the result.
 func parseHost(hostport string, secure bool) (*endpoint, bool) {
 	e := &endpoint{host: hostport, port: 80, transport: "tcp"}
 	if secure {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	bodyStart = 10 * time.Second // longest allowed pause
+	bodyStart = 10 * time.Second // longest allowed pause while reading a body
 	bodyRate  = 1 << 10          // minimum average rate, in bytes per second
 	bodyPiece = 16 << 10         // initial buffer size
 )
@@ -58,7 +58,8 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 	}
 }
 
-// nextSize doubles the buffer size, up to the announced or allowed length. One extra byte detects an oversized body.
+// nextSize returns the next size of a growing body buffer. The size is capped at one byte above the announced or allowed
+// length, so that readBody can detect an oversized body.
 func nextSize(size, announced, max int) int {
 	limit := max + 1
 	if announced >= 0 {

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	createTimeout  = 30 * time.Second // bounds a create after its client disconnects
+	createTimeout  = 30 * time.Second // limits a request with an Idempotency-Key, which can outlive its client
 	maxLobbies     = 1000
 	maxRegion      = 64
-	lobbyOverhead  = 4 << 10 // size of a lobby's JSON, excluding initialConfig
+	lobbyOverhead  = 4 << 10 // bytes allowed in a lobby request in addition to initialConfig
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
@@ -35,8 +35,8 @@ func credential(r *http.Request) string {
 	return value
 }
 
-// userOf verifies the request's token, and returns the same error for every failure. It rejects tokens that are restricted
-// to one room.
+// userOf returns the user ID in the request's token. It returns the given problem if the token is invalid, belongs to
+// another app or is restricted to one room.
 func (a *API) userOf(r *http.Request, app wire.AppID, otherwise *problem) (string, error) {
 	v, err := a.deps.Tokens.Verify([]byte(credential(r)))
 	if err != nil || v.App != app.String() || v.Room != "" {
@@ -70,8 +70,8 @@ func (a *API) create(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// createOnce creates the room once per Idempotency-Key. A create with a key continues after its client disconnects, because a
-// retry may await the result.
+// createOnce creates at most one room per Idempotency-Key. If the request has a key, creation continues after the client
+// disconnects, because a retry may be waiting for the result.
 func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateRequest) (created, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
@@ -166,7 +166,7 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 		in.InitialConfig = json.RawMessage("{}")
 	}
 	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: user, CreatedAt: a.deps.Clock()}
-	listed := l // Create keeps the pointer, so it needs a copy
+	listed := l // a copy, because l is modified below
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
 		listed.InitialConfig = in.InitialConfig
 	}
@@ -181,7 +181,8 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// isRegion reports whether a region name is empty, or short and printable. Other clients see the name.
+// isRegion reports whether s has at most maxRegion bytes of printable ASCII without spaces. Region names are restricted
+// because lobby listings show them to other clients.
 func isRegion(s string) bool {
 	if len(s) > maxRegion {
 		return false
@@ -243,8 +244,8 @@ func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// registerApp returns a new app ID and secret under --apps open. It stores nothing, because the ID is the hash of the
-// secret.
+// registerApp responds with a new app ID and secret, unless Config.Listed is set. It stores nothing, because the ID is the
+// hash of the secret.
 func (a *API) registerApp(w http.ResponseWriter, r *http.Request) error {
 	if a.cfg.Listed {
 		return problemRegister

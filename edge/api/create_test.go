@@ -56,7 +56,7 @@ func TestCreateIsVerbatim(t *testing.T) {
 	}
 }
 
-// oneRoomTokens also accepts one token that is restricted to a room.
+// oneRoomTokens wraps Tokens to accept the string "one room" as a token that is restricted to one room.
 type oneRoomTokens struct{ Tokens }
 
 func (o oneRoomTokens) Verify(token []byte) (auth.Verified, error) {
@@ -238,7 +238,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 	if _, replayed, _ := at.do(context.Background(), key(0), key(0), now, made); replayed {
 		t.Error("the oldest was not forgotten")
 	}
-	// Unfinished creates block new ones only if they fill the whole cache.
+	// A cache that is full of unfinished attempts rejects new requests.
 	full := newAttempts(most)
 	for i := range most {
 		if _, first, err := full.begin(key(i), key(i), now); !first || err != nil {
@@ -331,7 +331,8 @@ func TestLobbyCreate(t *testing.T) {
 	expect(t, "no backend", r.do("POST", path, `{"visibility":"public"}`, "Authorization", token), 503, "no_backend")
 }
 
-// Players choose a public lobby by its initialConfig, so the listing includes it. The node drops long and private configs.
+// Players choose a public lobby by its initialConfig, so listings include that field. The node does not store the field if
+// it is too large or the lobby is private.
 func TestShortConfigsOfPublicLobbiesAreKept(t *testing.T) {
 	r := newRig(t, nil)
 	token := r.token(testApp, "ann")

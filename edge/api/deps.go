@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Errors of [Rooms.Create] that map to specific responses.
+// The API maps these errors from [Rooms.Create] to specific HTTP responses.
 var (
 	ErrNoBackend    = errors.New("no backend of the app is connected")
 	ErrTooManyRooms = errors.New("the app has reached its limit of rooms")
@@ -44,10 +44,10 @@ type Logins interface {
 type Apps interface {
 	// Allowed reports whether the node serves the app. With --apps open it always returns true.
 	Allowed(app wire.AppID) bool
-	// Login returns the app's pinned login configuration. The fallback is the merged configuration of the live backends, and
-	// then that of the last backend.
+	// Login returns the login configuration that an operator has set for the app. Without one, it merges the configurations
+	// of the live backends. If no backend is live, it returns the last backend's configuration.
 	Login(app wire.AppID) auth.LoginConfig
-	// MaxMessage is the largest create body in bytes.
+	// MaxMessage returns the app's maximum message size in bytes, which also limits the body of a create request.
 	MaxMessage(app wire.AppID) int
 	// HasSecret reports whether the secret belongs to the app.
 	HasSecret(app wire.AppID, secret wire.Secret) bool
@@ -61,32 +61,32 @@ type Lobby struct {
 	InitialConfig                 json.RawMessage `json:",omitempty"` // kept for public lobbies, up to MaxLobbyConfig bytes
 }
 
-// MaxLobbyConfig is the size of the largest initialConfig in the list of lobbies, in bytes.
+// MaxLobbyConfig is the size in bytes of the largest initialConfig that lobby listings include.
 const MaxLobbyConfig = 4 << 10
 
-// CreateRequest asks for a new room. Data is valid during the call only.
+// CreateRequest describes a room to create. Data is valid only until Rooms.Create returns.
 type CreateRequest struct {
 	App            wire.AppID
 	User           string
 	Data           []byte
 	Region         string // optional
-	Lobby          *Lobby // nil for a plain create; Room is not set yet
+	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
 	IdempotencyKey string // informational; the API has already deduplicated the request
 }
 
 // Rooms creates and lists rooms.
 type Rooms interface {
-	// Create returns when the room exists. Errors other than ErrNoBackend, ErrTooManyRooms, ErrTooBig and ErrBusy become
-	// status 500.
+	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
+	// ErrTooManyRooms, ErrTooBig, ErrBusy and context errors.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
-	// Status reports whether clients may connect. It returns false only while a create waits for its backend. An unknown
-	// room counts as active, because the first join assigns it to a backend.
+	// Status reports whether clients may join a room. It returns false only while the room is being created. An unknown room
+	// counts as active, because the first join assigns it to a backend.
 	Status(app wire.AppID, room wire.RoomID) (active bool)
 }
 
-// Region is a region and the URL of one of its nodes. An empty URL means this node.
+// Region holds a region's name and the URL of one of its nodes. An empty URL means this node.
 type Region struct{ Name, URL string }
 
 // Deps holds the dependencies of the API. Only Memory and WebTransport are optional.

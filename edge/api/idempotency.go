@@ -32,8 +32,9 @@ type attempt struct {
 	err     error
 }
 
-// attempts caches successful creates by app, user and Idempotency-Key for ten minutes. When full, it evicts the oldest
-// finished one. A failed create can be retried.
+// attempts caches the results of create requests by app, user and Idempotency-Key for ten minutes. Failures are not cached,
+// so clients can retry them. A full cache evicts its oldest entry, or rejects the new request if that entry is still in
+// progress.
 type attempts struct {
 	max int
 
@@ -46,7 +47,7 @@ func newAttempts(max int) *attempts {
 	return &attempts{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
 }
 
-// digest hashes parts with an unambiguous encoding.
+// digest hashes parts. It prefixes each part with its length, so that moving a boundary changes the hash.
 func digest(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var n [8]byte
@@ -58,8 +59,8 @@ func digest(parts ...[]byte) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// do calls run once per key. A repeated request with the same key waits while run is in
-// progress, and gets the result of the first one.
+// do calls run, unless an attempt with the same key is cached or in progress. In that case it waits for the earlier attempt
+// and returns its result.
 func (t *attempts) do(ctx context.Context, key, request [sha256.Size]byte, now time.Time, run func() (created, error)) (made created, replayed bool, err error) {
 	a, first, err := t.begin(key, request, now)
 	if err != nil {

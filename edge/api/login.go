@@ -18,7 +18,7 @@ const (
 	maxUserID    = 255
 )
 
-// mayLogin applies the login rate limit of the request's address.
+// mayLogin reports whether the client's address is within the login rate limit, and counts the request against that limit.
 func (a *API) mayLogin(r *http.Request) bool {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the server has already applied the headers of trusted proxies
 	from := remote.Addr()
@@ -81,8 +81,8 @@ type loginBody struct {
 	Nonce    string `json:"nonce"`
 }
 
-// readLogin parses a login body as JSON or as a form. It ignores Content-Type, because several Hathora SDKs omit it or set
-// it wrongly.
+// readLogin parses a login body as JSON or as a form. JSON is accepted with any Content-Type, because several Hathora SDKs
+// omit the header or set it wrongly. A form requires application/x-www-form-urlencoded.
 func readLogin(contentType string, body []byte) (loginBody, error) {
 	var in loginBody
 	body = bytes.TrimSpace(body)
@@ -115,7 +115,7 @@ func writeProfile(w http.ResponseWriter, id auth.Identity) {
 	writeJSON(w, http.StatusOK, profile{Type: id.Type, ID: id.ID, Name: id.Name})
 }
 
-// user returns the profile of a user, if only one app has that user ID. It needs no token.
+// user responds with a user's profile, and requires no token. A user ID that exists in several apps counts as not found.
 func (a *API) user(w http.ResponseWriter, r *http.Request) error {
 	id := r.PathValue("id")
 	if id == "" || len(id) > maxUserID {
@@ -132,8 +132,8 @@ func (a *API) user(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// appUser returns the profile of a user of the app. It needs the app's secret or one of
-// its tokens.
+// appUser responds with the profile of one of the app's users. The request must carry the app's secret or a token for the
+// app.
 func (a *API) appUser(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {

@@ -131,7 +131,7 @@ func TestLoginConfigured(t *testing.T) {
 	if identity, ok := r.deps.Logins.Get(testApp.String(), "42"); !ok || identity.Name != "Ann" || identity.Email != "" {
 		t.Errorf("the store has %+v, %v", identity, ok)
 	}
-	// An identity that does not fit into a token is a server error.
+	// Mint rejects an identity without an ID, which the API reports as a server error.
 	p.id, p.err = auth.Identity{Type: "google"}, nil
 	expect(t, "no id", r.do("POST", path+"google", `{"idToken":"the-token"}`), 500, "internal")
 	if strings.Contains(r.log.String(), "the-token") || strings.Contains(r.log.String(), "ann@example.org") {

@@ -21,8 +21,8 @@ const (
 	lobbyCacheSize = 256
 )
 
-// WithPeerLobbies extends the lobby listings of local with the lobbies of other nodes, which fetch returns. Results of
-// fetch are cached briefly, because listings require no authentication.
+// WithPeerLobbies wraps local so that its lobby listings include the lobbies that fetch returns from other nodes. Results of
+// fetch are cached briefly, so that unauthenticated listing requests do not each query every peer.
 func WithPeerLobbies(local Rooms, fetch func(LobbyQuery) []Lobby) Rooms {
 	return &peerLobbies{Rooms: local, fetch: fetch}
 }

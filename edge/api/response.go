@@ -21,7 +21,6 @@ type problem struct {
 	retry   int
 }
 
-// Error returns the code.
 func (p *problem) Error() string { return p.code }
 
 var (
@@ -138,10 +137,10 @@ func (r *recorder) WriteHeader(status int) {
 	r.ResponseWriter.WriteHeader(status)
 }
 
-// Unwrap gives http.ResponseController the connection's writer.
+// Unwrap lets http.ResponseController reach the underlying ResponseWriter.
 func (r *recorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-// discard is a ResponseWriter that drops the response.
+// discard is a ResponseWriter that records the status and headers, and drops the body.
 type discard struct {
 	header http.Header
 	status int

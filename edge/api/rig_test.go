@@ -29,7 +29,7 @@ var (
 	unlistedApp = wire.AppIDOf("unlisted")
 )
 
-// testRooms creates rooms with consecutive IDs, unless a test overrides it.
+// testRooms creates rooms with consecutive IDs, unless the test sets the create hook.
 type testRooms struct {
 	mu      sync.Mutex
 	asked   []CreateRequest
@@ -197,7 +197,7 @@ func (r *rig) token(app wire.AppID, user string) string {
 	return token
 }
 
-// expect checks the status and the error code of a response. An empty code expects success.
+// expect checks the status and the error code of a response. Pass an empty code for a successful response.
 func expect(t *testing.T, name string, w *httptest.ResponseRecorder, status int, code string) {
 	t.Helper()
 	var got struct{ Code, Message string }

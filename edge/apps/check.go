@@ -21,7 +21,7 @@ const (
 	maxSecretLength = 1024
 )
 
-// ErrInUse means that a name or secret belongs to another app.
+// ErrInUse is returned when a name or secret already belongs to another app.
 var ErrInUse = errors.New("already in use")
 
 // CheckSecret returns an error if the secret has an invalid length or belongs to another app.

@@ -19,7 +19,7 @@ const MaxMessageLimit = 15 << 20
 // Policy combines the app settings in the table with the node's defaults.
 type Policy struct {
 	Table *placement.Table
-	// Open admits apps that no operator has created.
+	// Open allows unlisted apps, which no operator has created.
 	Open              bool
 	DefaultMaxMessage int
 }
@@ -45,8 +45,8 @@ func (p Policy) MaxMessage(app wire.AppID) int {
 // Login returns the app's login configuration.
 func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
 
-// parseLogin disables all logins if raw is invalid. Falling back to an empty configuration would enable anonymous and
-// nickname logins.
+// parseLogin parses a login configuration. If raw is invalid, the result disables all logins. Falling back to an empty
+// configuration would enable anonymous and nickname logins.
 func parseLogin(raw json.RawMessage) auth.LoginConfig {
 	cfg, err := auth.ParseLogin(raw)
 	if err != nil {
@@ -55,7 +55,8 @@ func parseLogin(raw json.RawMessage) auth.LoginConfig {
 	return cfg
 }
 
-// HasSecret reports whether secret belongs to the app. The secret of an unlisted app is the one that hashes to its ID.
+// HasSecret reports whether secret belongs to the app. For an unlisted app, p.Open must be set and the secret must hash to
+// the app's ID.
 func (p Policy) HasSecret(app wire.AppID, secret wire.Secret) bool {
 	hash := wire.AppIDOf(string(secret))
 	if a, _ := p.Table.App(app); a.Listed {

@@ -13,7 +13,7 @@ import (
 const (
 	// tableTimeout is how long a peer's request waits for this node's table to catch up.
 	tableTimeout = 5 * time.Second
-	// slowAfter is the number of waiting requests at which the peer must stop reading a client.
+	// slowAfter is the number of queued requests from one client at which this node asks the peer to pause that client.
 	slowAfter = 1024
 	// maxBacklogRequests and maxBacklogBytes limit the backlogs of one flow. A peer that respects its credit stays far below them.
 	maxBacklogRequests = 100_000
@@ -46,8 +46,8 @@ type request struct {
 
 // backlog holds the requests of one room that wait for the table, the tunnel or space on the tunnel.
 //
-// A link's reader serves many rooms and must not block, so a separate goroutine drains the backlog. Waiting messages keep their
-// credit, which slows down only their own room.
+// A link's reader serves many rooms and must not block, so a separate goroutine drains the backlog. The peer regains a
+// message's flow-control credit only when the message leaves the backlog. Credit is per room, so other rooms are unaffected.
 type backlog struct {
 	wake chan struct{}
 
@@ -107,7 +107,8 @@ func (rr *remoteRoom) dequeue() (next request, ok bool) {
 	return rr.queue[0], true
 }
 
-// charge counts waiting requests against the flow's limits and the app's memory budget. Negative arguments undo it.
+// charge counts queued requests against the flow's limits and the app's memory budget. Negative arguments release an earlier
+// charge.
 func (in *Inbound) charge(bytes, requests int) {
 	in.backlogBytes.Add(int64(bytes))
 	in.backlogRequests.Add(int64(requests))
@@ -119,7 +120,7 @@ func (in *Inbound) Queued() (toBackend, toPeer int) {
 	return int(in.backlogBytes.Load()), in.far.Queued() - in.flow.Pending()
 }
 
-// drain handles the backlog in order, starting with its first request q, until it is empty.
+// drain handles the queued requests in order until the backlog is empty. q is the first request in the backlog.
 func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	defer rr.in.env.Recover(rr.in.Cut)
 	var f forwarded
@@ -146,7 +147,8 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	rr.in.far.Flush()
 }
 
-// handle attempts a request without blocking. If it is not done, the caller retries after retry or rr.wake fires.
+// handle attempts a request without blocking. If done is false, the caller must try again when the retry channel or rr.wake
+// fires.
 func (rr *remoteRoom) handle(q *request, f *forwarded) (done bool, retry <-chan struct{}) {
 	switch s := q.session; {
 	case q.kind == requestRelease || rr.closed.Load():

@@ -5,8 +5,8 @@
 // as an [Inbound] flow, and adds each session to an owner.Host. Flows use native frames, even for legacy backends. A broadcast
 // crosses a flow once, and no frame takes more than one hop.
 //
-// The bridge never trusts a peer's view of the table. If the owner node's table is behind a request, the request waits. If the
-// table contradicts it, the owner node replies NOT_OWNER and the room retries with backoff.
+// The bridge never trusts a peer's view of the table. If the owner node's table lags behind the peer's, the peer's request
+// waits. If the table contradicts the request, the owner node replies NOT_OWNER and the room retries with backoff.
 //
 // The lock of a room.Room guards the room's routes, channels and remote sessions. Code may take the package's other locks while
 // holding a room's lock, but never the reverse.
@@ -114,7 +114,7 @@ func (b *Bridge) peers() (peers []wire.LeaseID) {
 // Alone implements owner.Remote.
 func (b *Bridge) Alone() bool { return len(b.peers()) == 0 }
 
-// Probe implements owner.Remote. A peer that does not reply in time counts as having no tunnel.
+// Probe implements owner.Remote. It returns false if the peer does not reply within probeTimeout.
 func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
 	if b.deps.Probe == nil {
 		return false
@@ -199,7 +199,8 @@ func (b *Bridge) Inbound() (flows []*Inbound) {
 	return flows
 }
 
-// await waits until done returns true, and checks it whenever the channel from changed closes. It returns false on timeout or cancel.
+// await blocks until done returns true. It calls done again each time the channel returned by changed is closed. It returns
+// false if the timeout expires or ctx is canceled first.
 func await(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -230,7 +231,7 @@ type meteredFlow struct {
 	memory *pipe.Conn
 }
 
-// meter wraps a flow. The budget treats the flow like a connection, and calls cut to close it.
+// meter registers a flow with the memory budget as if it were a connection. The budget calls cut to close the flow.
 func (b *Bridge) meter(flow Flow, cut func()) meteredFlow {
 	return meteredFlow{flow, pipe.NewConn(closerConn{close: cut}, pipe.Options{Budget: b.env.Memory})}
 }

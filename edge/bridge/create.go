@@ -77,7 +77,8 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 	rr.in.far.Flush()
 }
 
-// NotOwner frees the room of a create that the peer has abandoned. RowChanged notifies the backend once the row is removed.
+// NotOwner frees the flow's state for a room whose creation the peer has abandoned. RowChanged notifies the backend once the
+// row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
 
 // RowChanged completes or rolls back a peer's create according to the room's row.

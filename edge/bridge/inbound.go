@@ -17,7 +17,7 @@ import (
 // This file handles the messages of a flow on the owner node. It does not allocate unless a message has to wait.
 
 const (
-	// ackDelay is how long acknowledgements wait to share a write with a message.
+	// ackDelay is how long acknowledgements are delayed so that they can share a write with a message.
 	ackDelay = time.Millisecond
 	// throttleTimeout is how long a tunnel's reader waits for slow peers. It is far below the tunnel's heartbeat timeout.
 	throttleTimeout = 3 * time.Second
@@ -75,7 +75,8 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 	}
 }
 
-// forward reports whether it sent or dropped the message. If so, it returns the message's credit to the peer.
+// forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
+// dropped, the peer regains its credit.
 func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
 	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
 		why := a.Refusal
@@ -212,8 +213,9 @@ func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, 
 	return rr.accepted
 }
 
-// throttle blocks while the queue to the peer is full, which slows the backend down. It closes the flow at the deadline. If
-// deadline is zero and throttle must wait, it chooses a deadline and returns it. A link's reader must not call throttle.
+// throttle blocks while the queue to the peer is full, which slows the backend down. It closes the flow if the deadline
+// passes or the link is disconnected. If deadline is zero and throttle must wait, it chooses a deadline and returns it. A
+// link's reader must not call throttle.
 func (in *Inbound) throttle(deadline time.Time) time.Time {
 	limit := in.env.Tunnel.MaxMessage + in.env.Tunnel.TunnelMark/2
 	for in.far.Queued() > limit && !in.ended.Load() {

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Nodes exchange two notices about legacy backends, which track users instead of sessions.
+// Nodes exchange two kinds of notices about legacy backends, which track users instead of sessions.
 //
 // When such a backend attaches to a new node, every peer reopens its sessions there and then sends "synced". Until then the new
 // owner node cannot know whether a user has left. A "leaves" notice lists users whose leave the backend may have missed.
@@ -33,7 +33,7 @@ const (
 	maxSyncNotices  = 100_000
 	maxEarlyNotices = 10_000
 
-	// syncTimeout is how long a new owner node waits for its peers.
+	// syncTimeout is how long a new owner node waits for the "synced" notices of its peers.
 	syncTimeout = 5 * time.Second
 )
 
@@ -80,7 +80,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	}
 	if out := b.Connect(entry.ID); out != nil {
 		for _, s := range sessions {
-			out.mu.Lock() // keeps leaveIfUnused from ending the downlink in between
+			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
 			owner.SendNativeLeave(out.near, entry.Gen, out.channels.Add(nil), &s)
 			out.leaving[s.Room] = s.Epoch
 			out.mu.Unlock()

@@ -245,7 +245,8 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 	})
 }
 
-// NotOwner makes a room retry with backoff, because the two nodes' tables disagree.
+// NotOwner handles the peer's rejection of a room, which means that the two nodes' tables disagree. The room retries with
+// backoff.
 func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	out.creates.Finish(id, epoch, wire.CodeTryLater)
 	if rt := out.route(id); rt != nil && rt.row.Epoch == epoch {

@@ -45,7 +45,7 @@ type remoteSession struct {
 	member  *owner.Member
 	room    atomic.Pointer[room.Room] // nil until the table has confirmed the room
 	backlog atomic.Int32              // the session's requests in the room's backlog
-	slowed  bool                      // the peer holds the client's messages; guarded by backlog.mu
+	slowed  bool                      // the peer was asked to pause the client; guarded by backlog.mu
 
 	// The room's lock guards these fields.
 	info     tunnel.Session

@@ -31,7 +31,8 @@ const (
 	flowClosed // the backend has moved, or the flow was idle
 )
 
-// Connect returns the flow to a backend on a peer, and opens it if necessary. It returns nil if no flow is possible right now.
+// Connect returns the flow to a backend on a peer, opening it if necessary. It returns nil if the backend is not on a peer,
+// or if its previous flow is still closing.
 func (b *Bridge) Connect(id wire.BackendID) *Outbound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -103,7 +104,7 @@ func (out *Outbound) close() {
 	}
 }
 
-// Ended handles a broken flow. Its rooms wait for reopenDelay and then open a new one.
+// Ended handles a broken flow. The flow's rooms wait for reopenDelay and then open a new flow.
 func (out *Outbound) Ended(err error) {
 	if !out.state.CompareAndSwap(flowOpen, flowBroken) {
 		return
@@ -124,7 +125,7 @@ func (out *Outbound) Ended(err error) {
 	})
 }
 
-// shutDown unbinds the rooms first, so that no client sends into a closed flow.
+// shutDown closes the flow. It closes the rooms' routes first, so that no client sends into a closed flow.
 func (out *Outbound) shutDown(err error) {
 	out.updateRooms()
 	out.flow.Close()
@@ -209,7 +210,8 @@ type route struct {
 	closed   atomic.Bool
 }
 
-// Route returns a route for a locked room whose backend is on a peer. It returns nil if no flow is possible right now.
+// Route returns a route for a room whose backend is on a peer, or nil if Connect returns no flow. The caller must hold r's
+// lock.
 func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	out := b.Connect(row.Backend)
 	if out == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// dialLoop keeps an outgoing stream connected, with exponential backoff. A connection that delivers no record counts as a
-// failed attempt.
+// dialLoop keeps an outgoing stream connected, and retries failed attempts with exponential backoff. A connection that
+// delivers no record counts as a failed attempt.
 func (s *stream) dialLoop(ctx context.Context) {
 	backoff := s.links.cfg.Redial
 	for {
@@ -67,7 +67,7 @@ func (s *stream) connect(ctx context.Context) error {
 	return nil
 }
 
-// handshake sends the hello, and attaches the connection if the peer accepts it.
+// handshake sends the hello. If the peer replies with statusOK, handshake attaches the connection.
 func (s *stream) handshake(nc net.Conn) error {
 	if err := nc.SetDeadline(time.Now().Add(s.links.cfg.Handshake)); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	return s.attach(nc, peerReceived)
 }
 
-// Serve attaches an incoming connection to its link, or closes it and returns an error. The caller must have verified that
+// Serve attaches an incoming connection to its link. On error it closes the connection. The caller must have verified that
 // the peer holds the given lease.
 func (l *Links) Serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error {
 	err := l.serve(ctx, nc, from)
@@ -140,8 +140,9 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	return nil
 }
 
-// streamOf returns the stream for a hello. A new stream replaces the link's previous one. Its reader starts immediately,
-// because the first connection may break before it is attached.
+// streamOf returns the stream that a hello names, or nil if the hello tries to resume an unknown stream. For a fresh hello
+// it creates a stream, which replaces the link's previous stream. The new stream's reader starts immediately, because the
+// first connection may break before it is attached.
 func (l *Links) streamOf(h *hello) (s *stream, fresh bool) {
 	key := streamKey{h.from, int(h.link)}
 	l.mu.Lock()

@@ -12,11 +12,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Errors that end a single flow. A flow that the peer closes normally ends with io.EOF.
+// These errors end a single flow. A flow that the peer closes normally ends with io.EOF.
 var (
-	// ErrRefused means that the peer does not have the backend.
+	// ErrRefused means that the peer's Deps.Accept rejected the flow, or that the link has too many flows.
 	ErrRefused = errors.New("link: peer refused the flow")
-	// ErrFault means that the peer received invalid frames.
+	// ErrFault means that the peer failed to handle the flow's frames.
 	ErrFault = errors.New("link: peer received invalid frames")
 )
 
@@ -27,9 +27,11 @@ const MaxNotice = 1 << 10
 type Receiver interface {
 	// Receive handles a batch of complete frames and must not retain it. An error closes the flow.
 	Receive(batch []byte) error
-	// Flush writes the output of Receive. It is called when no more input is buffered, even if the flow has ended.
+	// Flush writes any output that Receive has queued. It is called when no more input is buffered, even if the flow has
+	// ended.
 	Flush()
-	// Writable resumes a sender that Flow.Pending has paused. It may run concurrently with the other methods.
+	// Writable is called when the link has space again after Flow.Pending reported a full backlog. It may run concurrently
+	// with the other methods.
 	Writable()
 	// Resumed is called when the link has reconnected. It may run concurrently with the other methods.
 	Resumed()
@@ -37,8 +39,8 @@ type Receiver interface {
 	Ended(err error)
 }
 
-// Flow is one end of the channel that carries a backend's frames between two nodes. Its methods never block and are safe for
-// concurrent use.
+// A Flow carries one backend's frames between two nodes. Each node has a Flow for its own end. The methods never block and
+// are safe for concurrent use.
 type Flow struct {
 	link *link // nil if the flow was opened after shutdown
 	id   uint32
@@ -87,7 +89,8 @@ func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) err
 	return l.open(to, l.linkOf(backend)).link.sendItem(itemNotice, 0, body)
 }
 
-// Close ends the flow after its queued frames. A Receiver call in progress still completes, followed by a flush.
+// Close ends the flow. Frames that are already queued are still sent. A Receive call that is in progress completes, and is
+// followed by a Flush call.
 func (f *Flow) Close() {
 	if f.closed.Swap(true) || f.link == nil {
 		return
@@ -156,7 +159,7 @@ func (l *link) open(backend wire.BackendID, gen wire.Gen, receiver Receiver) *Fl
 	return f
 }
 
-// remove removes a flow from the link. It returns false if the flow was not on it.
+// remove removes f from the link. It returns false if f was already removed.
 func (l *link) remove(f *Flow) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -120,7 +120,7 @@ type accepted struct {
 	from wire.LeaseID
 }
 
-// router is a node that accepts flows to backends below 100.
+// router is a node that accepts flows to backends with IDs below 100.
 type router struct {
 	*node
 	flows     chan accepted
@@ -444,8 +444,8 @@ func TestBatchOfAnySizeIsCutBetweenFrames(t *testing.T) {
 	}
 }
 
-// sendNumbered sends numbered frames in random batches, and marks the last one. It stops once enough is closed and the
-// minimum count is reached.
+// sendNumbered sends numbered frames in random batches, and marks the last frame. It stops once it has sent minCount frames
+// and the channel named enough is closed.
 func sendNumbered(f *Flow, in *inbox, rng *rand.Rand, minCount int, enough <-chan struct{}) error {
 	var batch []byte
 	for i := 0; ; i++ {

@@ -20,8 +20,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // last is the number that marks the final record.
 const last = 1<<64 - 1
 
-// send writes numbered records of random length, followed by a final record. It stops once enough is closed and the minimum
-// count is reached. window limits the records in transit.
+// send writes numbered records of random length, followed by a final record. It stops once it has written minCount records
+// and the channel named enough is closed. The capacity of window limits the records in transit.
 func send(s *stream, rng *rand.Rand, minCount int, enough <-chan struct{}, window chan<- struct{}) error {
 	for i := uint64(0); ; i++ {
 		window <- struct{}{}
@@ -48,7 +48,7 @@ func send(s *stream, rng *rand.Rand, minCount int, enough <-chan struct{}, windo
 	}
 }
 
-// receive reads until the last record and compares every byte.
+// receive reads the output of send up to the final record, and verifies every byte.
 func receive(s *stream, window <-chan struct{}) (n uint64, err error) {
 	var head [12]byte
 	for ; ; n++ {

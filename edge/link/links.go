@@ -23,7 +23,7 @@ type Config struct {
 	Links int
 	// Ring limits the unacknowledged bytes of a link. Above the limit, the link ends.
 	Ring int
-	// AckBytes and AckDelay are the size and age of unacknowledged input that trigger a standalone acknowledgement.
+	// A link sends a standalone acknowledgement once AckBytes of input are unacknowledged, or once AckDelay has passed.
 	AckBytes int
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout.
@@ -92,7 +92,7 @@ type Links struct {
 	// startReader starts the reader of a stream. Tests replace it.
 	startReader func(s *stream) bool
 
-	ctx  context.Context // ends with Run
+	ctx  context.Context // canceled when Run shuts down
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 

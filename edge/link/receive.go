@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the receiving side of a link: from records to items, and from items to the receivers of flows.
+// This file implements the receiving side of a link. It parses records into items, and passes the items to the flows'
+// receivers.
 
 // readLoop dispatches items to flows until the stream ends, and then ends the flows.
 func (l *link) readLoop(context.Context) {
@@ -60,7 +61,7 @@ func (s *stream) Read(p []byte) (int, error) {
 	}
 }
 
-// beginRead waits for a connection and records that Read uses it.
+// beginRead waits for a connection and marks it as in use by Read.
 func (s *stream) beginRead() (*connection, error) {
 	for {
 		s.mu.Lock()
@@ -157,7 +158,8 @@ func recordLength(b []byte) (kind byte, n int, err error) {
 	return 0, 0, fmt.Errorf("invalid record of kind %d with %d bytes: %w", kind, n, errProtocol)
 }
 
-// fill returns the unread bytes of a connection, at least n of them. Before it waits for input, it lets the flows flush.
+// fill waits until at least n bytes are buffered, and returns all buffered bytes. It flushes the flows' receivers before it
+// blocks.
 func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	if b := c.r.Buffered(); len(b) >= n {
 		return b, nil
@@ -167,7 +169,8 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	return c.r.Fill(n)
 }
 
-// extendDeadline extends the read deadline. It skips the update if the last one is recent.
+// extendDeadline moves the read deadline to Config.Silence from now. To save work, it does nothing if the deadline was set
+// recently.
 func (s *stream) extendDeadline(c *connection) {
 	if now := time.Now(); now.Sub(c.deadlineSet) >= min(time.Second, s.links.cfg.Heartbeat) {
 		c.deadlineSet = now
@@ -254,7 +257,6 @@ func (l *link) handleItem(kind byte, id uint32, body []byte) error {
 	return nil
 }
 
-// handleFrames passes a batch to its flow.
 func (l *link) handleFrames(id uint32, batch []byte) {
 	f, receiver := l.find(id)
 	if receiver == nil {

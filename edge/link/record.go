@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The kinds of records.
+// Record kinds.
 const (
 	kindData byte = iota + 1
 	kindAck

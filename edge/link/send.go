@@ -12,9 +12,11 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// This file holds the sending side of a link: from a flow into the ring, and from the ring to the connection.
+// This file implements the sending side of a link. Flows copy their frames into a ring buffer, and flush writes the buffer
+// to the connection.
 
-// Send sends a copy of a batch of complete frames. The link buffers any bytes that it cannot write immediately.
+// Send sends a batch of complete frames, and does not retain the slice. The link buffers any bytes that it cannot write
+// immediately.
 func (f *Flow) Send(batch []byte) error {
 	if f.link == nil {
 		return net.ErrClosed
@@ -92,8 +94,8 @@ func (f *Flow) Pending() int {
 	return n
 }
 
-// Connected reports whether the link has a connection. Frames sent without one are lost if the peer's lease expires before
-// it reconnects.
+// Connected reports whether the link has a connection. Frames sent while the link is disconnected are lost if the peer's
+// lease expires before the link reconnects.
 func (f *Flow) Connected() bool { return f.link != nil && f.link.s.up.Load() }
 
 // put queues a header and its payload, and lets writeLoop flush them.
@@ -123,8 +125,8 @@ func (s *stream) queue(head, p []byte) error {
 	return nil
 }
 
-// pendingLocked returns the backlog that senders must keep low to avoid ErrOverflow. It is the number of unsent bytes, or
-// the ring's usage above half of its limit if that is larger.
+// pendingLocked returns the backlog that senders must keep low to avoid ErrOverflow. The backlog is the larger of two
+// values: the unsent bytes, and the unacknowledged bytes in excess of half of Config.Ring.
 func (s *stream) pendingLocked() int {
 	return max(int(s.out.end-max(s.sent, s.out.acked)), s.out.len()-s.links.cfg.Ring/2)
 }
@@ -267,7 +269,7 @@ type ring struct {
 	acked uint64 // position of the oldest byte
 	end   uint64 // position after the newest byte
 
-	// One write in sampleEvery is timed, from the write to its acknowledgement.
+	// These fields sample the latency from a write to its acknowledgement.
 	times   *histogram.Histogram
 	writes  uint64
 	sampled time.Time // start of the current sample; zero if there is none
@@ -299,8 +301,8 @@ func (r *ring) write(p []byte) {
 	}
 }
 
-// needsPing reports whether the write that is being timed has just been sent. A ping makes the peer acknowledge it
-// immediately, so the measured latency excludes AckDelay.
+// needsPing reports whether the sampled write has just been sent. The caller then sends a ping, which makes the peer
+// acknowledge immediately. This keeps AckDelay out of the measured latency.
 func (r *ring) needsPing(sent uint64) bool {
 	if r.sampled.IsZero() || r.pinged || sent < r.until {
 		return false
@@ -319,7 +321,7 @@ func (r *ring) grow(need int) {
 	r.buf, r.head = buf, 0
 }
 
-// read fills p with the bytes at the given position. They must be in the ring.
+// read fills p with the bytes that start at the given position. The whole range must be in the ring.
 func (r *ring) read(p []byte, from uint64) {
 	if len(p) == 0 {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// busyConn simulates a concurrent sender. While flow is set, each Write queues another message on it.
+// busyConn simulates a concurrent sender. While flow is set, each Write sends another message on that flow.
 type busyConn struct {
 	net.Conn
 	flow *atomic.Pointer[Flow]
@@ -29,7 +29,6 @@ func (c busyConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Send returns even if other goroutines keep sending.
 func TestSendReturnsWhileOthersSend(t *testing.T) {
 	w := newNetwork(t)
 	b := w.router(2, nil)

@@ -16,8 +16,8 @@ type counts struct {
 // Peer describes the links to and from another node.
 type Peer struct {
 	Lease wire.LeaseID
-	// Links counts the links in both directions, and Connected those with a connection. Since is the start of the longest
-	// current disconnection.
+	// Links is the number of links in both directions. Connected is the number of those links that have a connection. Since
+	// is the start of the longest ongoing disconnection, or zero if there is none.
 	Links, Connected int
 	Since            time.Time
 	// Flows counts the flows in both directions.

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Errors that end a link. If the peer shuts down normally, the link ends with io.EOF.
+// These errors end a link. If the peer shuts down normally, the link ends with io.EOF.
 var (
 	// ErrOverflow means that the unacknowledged bytes exceeded Config.Ring.
 	ErrOverflow = errors.New("link: too many unacknowledged bytes")
@@ -166,8 +166,8 @@ func (s *stream) detach(ctx context.Context) error {
 	}
 }
 
-// fail ends the stream with err, unless it has already ended. It unregisters the stream first, so that a retry opens a new
-// one.
+// fail ends the stream with err, unless the stream has already ended. It unregisters the stream first, so that a caller that
+// retries gets a new stream.
 func (s *stream) fail(err error) {
 	s.links.unregister(s)
 	s.mu.Lock()
@@ -203,8 +203,8 @@ const (
 	readBuffer = 64 << 10
 	// maxWrite limits the data in one write. It leaves space for record headers in a 256 KiB buffer.
 	maxWrite = 256<<10 - 64
-	// maxBacklog is the number of pending bytes at which flush stops writing. Its sum with maxWrite must stay below the
-	// limit of a pipe.Conn.
+	// maxBacklog is the number of bytes buffered in the connection at which flush stops writing. maxBacklog+maxWrite must
+	// stay below the write buffer limit of a pipe.Conn.
 	maxBacklog = 256 << 10
 )
 
@@ -214,7 +214,8 @@ func (s *stream) current() *connection {
 	return s.conn
 }
 
-// heartbeat pings the peer and frees the empty ring if nothing was written since the last tick.
+// heartbeat pings the peer if nothing was written since the last tick. In that case it also frees the ring's buffer if the
+// ring is empty.
 func (s *stream) heartbeat() {
 	s.mu.Lock()
 	idle := s.silent

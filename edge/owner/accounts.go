@@ -13,12 +13,12 @@ import (
 const (
 	// confirmDelay is how long a tunnel must keep working before a leave counts as received. Legacy backends acknowledge nothing.
 	confirmDelay = 10 * time.Second
-	// leaveTTL is how long a leave waits for its backend to return.
+	// leaveTTL is how long the node keeps a pending leave for a backend that is unreachable.
 	leaveTTL = 10 * time.Minute
 	// maxLeaves limits the pending leaves per backend.
 	maxLeaves = 100_000
-	// maxLedgers is the number of tracked backend processes above which the node drops the pending leaves of those that are
-	// gone.
+	// maxLedgers limits the number of backend processes with pending leaves. Above the limit, the node drops the leaves of
+	// backends that are gone.
 	maxLedgers = 10_000
 )
 
@@ -26,8 +26,8 @@ const (
 // safe for concurrent use.
 //
 // A legacy backend keeps a user until it receives UNSUBSCRIBE, even across reconnects. An account therefore counts each
-// user's sessions, and records a leave when the last one ends. The node sends the leave to every new tunnel of the process,
-// until one tunnel has worked for confirmDelay. A new session of the user cancels the leave.
+// user's sessions, and records a leave when the last session ends. The node sends the leave to every new tunnel of the
+// process, until one tunnel has worked for confirmDelay. The leave is canceled if the user joins again.
 //
 // A native backend tracks sessions itself. Its accounts hold only the sessions that ended while it was unreachable.
 //
@@ -122,7 +122,8 @@ func (as *Accounts) Enter(p Process, s *tunnel.Session) {
 	}
 }
 
-// Leave ends a session whose backend is reachable. It reports whether the caller must send the leave to the tunnel sentTo.
+// Leave records the end of a session whose backend is reachable. It reports whether the caller must send the leave on the
+// tunnel that sentTo identifies.
 func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send bool) {
 	if p.Native {
 		return true
@@ -134,7 +135,8 @@ func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send
 	return send
 }
 
-// LeaveLater ends a session of a locked room, and sends the leave as soon as the backend can receive it.
+// LeaveLater records the end of a session, and sends the leave as soon as the backend can receive it. The caller must hold
+// r's lock.
 func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.Leave(p, s, Attachment{})
@@ -160,8 +162,8 @@ func (as *Accounts) setLoading(p Process, id wire.RoomID, loading bool) {
 	as.edit(p, id, func(_ *ledger, a *account) { a.loading = loading })
 }
 
-// filter calls keep for each leave of a process, and deletes the leave if keep returns false. If only is not nil, filter visits
-// just that room. It skips rooms that are loading.
+// filter calls keep for each leave of a process, and deletes the leave if keep returns false. It skips rooms that are
+// loading. A non-nil room ID restricts the call to that room.
 func (as *Accounts) filter(p Process, only *wire.RoomID, keep func(*leave) bool) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
@@ -182,7 +184,7 @@ func (as *Accounts) filter(p Process, only *wire.RoomID, keep func(*leave) bool)
 	}
 }
 
-// MarkUnsent makes the next Report resend the leaves of a process. If only is not nil, it affects just that room.
+// MarkUnsent makes the next Report resend the leaves of a process. A non-nil room ID restricts the call to that room.
 func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
 	as.filter(p, only, func(lv *leave) bool {
 		lv.sentTo = Attachment{}
@@ -190,8 +192,8 @@ func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
 	})
 }
 
-// Report sends the pending leaves of a process to its current tunnel, if that is reachable. If only is not nil, it sends just the
-// leaves of that room. The caller must hold no lock.
+// Report sends a process its pending leaves, if its current tunnel is reachable. A non-nil room ID restricts the call to
+// that room. The caller must hold no lock.
 func (as *Accounts) Report(p Process, only *wire.RoomID) {
 	o := as.owner
 	entry, ok := o.lookup(p)
@@ -207,7 +209,8 @@ func (as *Accounts) Report(p Process, only *wire.RoomID) {
 	}
 }
 
-// reportTo sends leaves to a tunnel on this node. It queues them under the lock, so a leave cannot follow the user's next SUBSCRIBE.
+// reportTo sends pending leaves to a tunnel on this node. It queues them while holding as.mu, so that a leave cannot arrive
+// after the user's next SUBSCRIBE.
 func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
 	if t.syncing.Load() {
 		return
@@ -228,8 +231,8 @@ func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
 	}
 }
 
-// SendUnsent calls send for each leave that has not gone to the given tunnel yet, and deletes the confirmed leaves.
-// It holds the lock of Accounts during the calls.
+// SendUnsent calls send for each leave that has not been sent to the given tunnel yet, and deletes the leaves that count as
+// received. It holds as.mu while calling send.
 func (as *Accounts) SendUnsent(p Process, only *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
 	now := time.Now()
 	as.filter(p, only, func(lv *leave) bool {
@@ -247,7 +250,8 @@ func (as *Accounts) SendUnsent(p Process, only *wire.RoomID, to Attachment, send
 	})
 }
 
-// SendNativeLeave ends a session that was open on an earlier connection. CLOSE needs a channel, so it reopens the session first.
+// SendNativeLeave ends a session that was open on an earlier connection. It reopens the session first, because a CLOSE frame
+// must refer to an open channel.
 func SendNativeLeave(conn tunnel.End, gen wire.Gen, channel uint32, s *tunnel.Session) {
 	s.Gen, s.Channel, s.Resumed = gen, channel, true
 	downlink := conn.Downlink(s.Room, s.Epoch)
@@ -271,7 +275,7 @@ func (as *Accounts) sweep() {
 	for i, p := range pending {
 		entry, live := as.owner.lookup(p)
 		if live && as.owner.Remote.IsPeer(entry.Node) && !as.owner.Remote.Reachable(&entry) {
-			as.MarkUnsent(p, nil) // the link may end without delivering them
+			as.MarkUnsent(p, nil) // the link may end before it delivers the leaves
 		}
 		as.Report(p, nil)
 		useful := live || !p.Native && i < maxLedgers

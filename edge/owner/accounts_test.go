@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// Legacy leaves can wait for leaveTTL outside the memory budget, so they must stay small.
+// A legacy backend's pending leaves must be small. They are kept for up to leaveTTL and do not count against the memory
+// budget.
 func TestLegacyLeaveDropsTheJoinBody(t *testing.T) {
 	as := Accounts{ledgers: make(map[Process]*ledger)}
 	as.Leave(Process{}, &tunnel.Session{Room: 7, User: "ann", Join: make([]byte, 1024)}, Attachment{})

@@ -16,7 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// backend is a backend that has attached to this node. It outlives its tunnels until the table marks it as gone.
+// backend holds the state of a backend that has attached to this node. The state persists across tunnels until the table
+// marks the backend as gone.
 type backend struct {
 	Process
 	owner  *Owner
@@ -58,7 +59,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 			return false
 		}
 	}
-	if !b.isCurrent(t.Gen) { // checked after the swap, because Follow may have run just before it
+	if !b.isCurrent(t.Gen) { // check after the swap, because an earlier Follow call could not see t
 		return false
 	}
 	b.updateRooms()
@@ -73,7 +74,8 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	return true
 }
 
-// detach pauses the backend's rooms after the reader of t has returned, and starts the grace.
+// detach pauses the backend's rooms after the reader of t has returned. It starts the grace period if the backend may
+// reconnect.
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.Try(t.Flush)
@@ -88,15 +90,14 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	b.log().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", t.goodbye)
 	switch {
 	case e.Stopped() || !b.isCurrent(t.Gen):
-	case t.goodbye || !t.named: // the backend cannot return
+	case t.goodbye || !t.named: // the backend will not reconnect under this name
 		b.markGone(ctx, t.Gen)
 	case !e.Draining.Load(): // a draining node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)
 	}
 }
 
-// startGrace starts the grace period. When that expires, the backend is marked as gone unless it has begun to register
-// again.
+// startGrace starts a grace period, after which the backend is marked as gone unless it has begun to register again.
 func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	e := b.owner.env
 	grace := e.Config.LegacyGrace
@@ -106,7 +107,7 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	b.graces.Add(1)
 	e.Go(func(ctx context.Context) {
 		defer b.graces.Add(-1)
-		// A backend cannot register while the cluster has no leader, so the grace starts only once there is one.
+		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
 		if err := e.Placer.Barrier(ctx); err != nil {
 			e.Stats.ProposalsFailed.Add(1)
 			return
@@ -121,7 +122,7 @@ func (b *backend) absent() bool {
 	return b.tunnel.Load() == nil && b.owner.registering.Used(b.Process) == 0
 }
 
-// markGone frees the backend's rows in the table. Every node then moves its rooms.
+// markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
 func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	e := b.owner.env
 	switch err := e.Placer.Gone(ctx, b.id, gen); {
@@ -148,8 +149,8 @@ func (o *Owner) Adopt(entries []placement.Backend) {
 	}
 }
 
-// restartGraces starts a grace period for each detached backend that has none. A failed commit can leave a backend in that
-// state, and its rooms would never move.
+// restartGraces starts a grace period for each detached backend that is not in one. This happens after a failed commit.
+// Without a new grace period, the backend's rooms would never move.
 func (o *Owner) restartGraces() {
 	if o.env.Draining.Load() {
 		return
@@ -160,13 +161,13 @@ func (o *Owner) restartGraces() {
 			continue
 		}
 		if entry, ok := o.env.LiveBackend(id); ok && entry.Node == o.env.Node {
-			b.startGrace(entry.Gen, time.Second) // allows a tunnel that has just registered to attach
+			b.startGrace(entry.Gen, time.Second) // the extra second lets a tunnel that has just registered attach
 		}
 	}
 }
 
-// Follow applies a backend's table entry to its tunnel and rooms. It returns false while a superseded tunnel is still closing.
-// The end of that tunnel triggers another call.
+// Follow reconciles a backend's tunnel and rooms with the table. It returns false while a superseded tunnel is still
+// closing. The router calls Follow again when that tunnel has ended.
 func (o *Owner) Follow(id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)
 	b := o.find(id)

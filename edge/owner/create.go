@@ -17,7 +17,7 @@ type Creator interface {
 	Done() <-chan struct{}
 }
 
-// Creates holds the creates that wait for a backend's reply. It is safe for concurrent use.
+// Creates tracks the Create calls that are waiting for a backend's reply. It is safe for concurrent use.
 type Creates struct{ callbacks sync.Map }
 
 // Add registers done to be called when the backend accepts or rejects the room.
@@ -25,7 +25,7 @@ func (c *Creates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
 	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
 }
 
-// Finish passes code to the callback of a create, and reports whether the create was pending.
+// Finish calls the callback registered for the room and epoch with code. It reports whether a callback was registered.
 func (c *Creates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
 	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
 	if ok {
@@ -34,7 +34,7 @@ func (c *Creates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool 
 	return ok
 }
 
-// Create implements Creator. A legacy backend sends no reply, so its create succeeds once the frame is written.
+// Create implements Creator. A legacy backend sends no reply, so Create reports success once it has flushed the frame.
 func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
 		done(wire.CodeTooBig)

@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Host connects one room to its backend's tunnel for one epoch. It implements room.Host. All methods require the room's lock.
+// Host connects one room to its backend's tunnel for one epoch. It implements room.Host. Its exported methods require the
+// room's lock.
 type Host struct {
 	owner     *Owner
 	room      *room.Room
@@ -32,8 +33,8 @@ func hostOf(r *room.Room) *Host {
 	return h
 }
 
-// Host returns the host of a locked room, and creates it if necessary. It returns nil unless the table assigns the room to the
-// given backend and epoch on this node.
+// Host returns r's host, creating it if necessary. It returns nil unless the table assigns the room to the given backend and
+// epoch on this node. The caller must hold r's lock.
 func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *Host {
 	row := o.rooms.Row(r.Key)
 	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
@@ -58,7 +59,8 @@ func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *Host {
 	return h
 }
 
-// Stale implements room.Host. If the backend has moved, the host waits for the end of the old tunnel to keep messages in order.
+// Stale implements room.Host. If the backend has moved to another node, the host becomes stale only once the old tunnel has
+// ended. This keeps messages in order.
 func (h *Host) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
 }

@@ -20,8 +20,8 @@ const (
 	handshakeTimeout = 5 * time.Second
 	acceptBackoff    = 50 * time.Millisecond
 	tlsHandshakeByte = 0x16
-	// maxPendingBytes limits the write queue of a tunnel. It exceeds tunnel.Config.TunnelMark by several of the largest
-	// messages, because several rooms may be admitted at once.
+	// maxPendingBytes limits the write queue of a tunnel. It leaves space for several maximum-size messages above
+	// tunnel.Config.TunnelMark, because several rooms may pass that check at the same time.
 	maxPendingBytes = 64 << 20
 )
 
@@ -58,7 +58,8 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 	}
 }
 
-// admit starts serving a connection. At the limit it evicts an unregistered one, so idle connections cannot lock backends out.
+// admit starts serving a connection. At Config.MaxTunnels it evicts a connection that has not registered, so that idle
+// connections cannot lock backends out.
 func (o *Owner) admit(nc net.Conn, tlsConfig *tls.Config) {
 	if o.env.Draining.Load() {
 		o.refuse(nc, refusedDraining)

@@ -13,9 +13,9 @@ import (
 // A backend from Hathora's builder loads a room on the first SUBSCRIBE. A second SUBSCRIBE restarts the load and loses the first
 // user. The host therefore announces one user, and announces the others after the backend's first message.
 //
-// Some backends crash on a SUBSCRIBE for a room that they do not have. If a backend dies while taking over rooms, the next one
-// loads those rooms one at a time. If that backend dies too, the node removes the room that it was loading. A third crash removes
-// all rooms that were loading.
+// Some backends crash on a SUBSCRIBE for a room that they do not have. If a backend dies while taking over rooms, the next
+// backend loads those rooms one at a time. If the second backend dies too, the node removes the room that was loading. After
+// a third crash, the node removes all rooms that were loading.
 
 const (
 	// loadTimeout limits the wait for a room's first message, because some backends send nothing until a client does.
@@ -26,7 +26,7 @@ const (
 
 // load tracks a room that a legacy backend is loading. The room's lock guards it.
 type load struct {
-	takeover bool          // the room had users before
+	takeover bool          // the room had users before this tunnel loaded it
 	started  bool          // the first user has been announced
 	finished bool          // the backend has replied, or the load was canceled
 	done     chan struct{} // closed when finished is set
@@ -84,7 +84,7 @@ func (h *Host) announceFirstUser(l *load) {
 }
 
 // announceOtherUsers subscribes the remaining users once the backend has loaded the room. It keeps the join order, because
-// many games treat the first player as the host.
+// many games give the first player a special role.
 func (h *Host) announceOtherUsers(l *load) {
 	if h.load != l {
 		return
@@ -112,8 +112,8 @@ func (h *Host) endLoad() {
 	}
 }
 
-// recordCrash blames the backend's crash on each room that it was taking over. It removes the rooms that were also blamed
-// for an earlier crash.
+// recordCrash counts the backend's crash against each room that the backend was taking over. It removes a room that had
+// started loading and was also involved in an earlier crash.
 func (t *Tunnel) recordCrash() {
 	var fatal []*Host
 	for _, h := range t.backend.allHosts() {

@@ -11,17 +11,17 @@ import (
 type Client interface {
 	// Deliver queues a message for the client.
 	Deliver(b *room.Batch, payload []byte, unreliable bool)
-	// Acked reports that the backend has handled the client's messages up to seq.
+	// Acked is called when the backend has handled the client's messages up to seq.
 	Acked(b *room.Batch, seq uint64)
-	// Accepted reports that the backend has accepted the session.
+	// Accepted is called when the backend has accepted the session.
 	Accepted(b *room.Batch)
-	// Pause reports that the backend has lost its tunnel.
+	// Pause is called when the backend has lost its tunnel.
 	Pause()
-	// Resume reports that the member accepts messages.
+	// Resume is called when the member is ready to forward the client's messages.
 	Resume()
-	// Repeat requests the client's messages again, starting with number first.
+	// Repeat asks the client to resend its messages, starting at sequence number first.
 	Repeat(first uint64)
-	// Gap reports that messages to the client may be lost.
+	// Gap notifies the client that it may have missed messages.
 	Gap()
 	// Close disconnects the client.
 	Close(code wire.Code, reason string)
@@ -36,7 +36,7 @@ const (
 	memberClosed
 )
 
-// Member is the owner node's state of one session. It implements room.Channel. All methods require the room's lock.
+// Member holds the owner node's state for one session. It implements room.Channel. All methods require the room's lock.
 type Member struct {
 	info   *tunnel.Session
 	client Client
@@ -45,7 +45,7 @@ type Member struct {
 
 	state     memberState
 	announced bool // the member was open on this or an earlier tunnel
-	repeating bool // the member waits for the first repeated message
+	repeating bool // the member is waiting for the first resent message
 	progress  room.Progress
 }
 
@@ -57,15 +57,16 @@ type memberKey struct {
 
 func (m *Member) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
 
-// NewMember returns a member that is not in a room yet. The member updates info whenever it opens.
+// NewMember returns a member that is not in a room yet. The member retains info, and updates it each time the session opens
+// on a tunnel.
 func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 	m := &Member{info: info, client: c, serial: o.lastMember.Add(1)}
 	m.progress.Start(info.Next)
 	return m
 }
 
-// Add puts a member into the room and announces it as soon as possible. If a node has opened the same session twice, the newer
-// member replaces the older one.
+// Add adds m to the room, and announces m to the backend as soon as possible. If a node has opened the same session twice,
+// the newer member replaces the older one.
 func (h *Host) Add(m *Member) {
 	m.host = h
 	h.owner.Accounts.Enter(h.backend.Process, m.info)

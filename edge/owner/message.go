@@ -12,9 +12,9 @@ import (
 type Audience interface {
 	// ToUser queues a message for a user, and reports whether the user has a session in the audience.
 	ToUser(b *room.Batch, user, payload []byte) bool
-	// ToAll queues a broadcast and returns the number of recipients. except may be nil.
+	// ToAll queues a broadcast and returns the number of recipients. If except is not nil, that client is skipped.
 	ToAll(b *room.Batch, except Client, payload []byte, unreliable bool) int
-	// Evict reports that the host has ended. The audience must close or discard its members.
+	// Evict is called when the host has ended. The audience must close or discard its members.
 	Evict()
 }
 
@@ -84,7 +84,8 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 	t.batch.Count(payload, 1)
 }
 
-// ToAll forwards a broadcast. Other nodes come first, so that they write to their clients in parallel with this node.
+// ToAll forwards a broadcast. It queues the message for peers first, so that they can write to their clients in parallel
+// with this node.
 func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
 	h := t.lockHost(id, epoch)
 	if h == nil {

@@ -1,6 +1,6 @@
 // Package owner serves the backends whose tunnels end at this node.
 //
-// It accepts and registers tunnels, runs the grace of a broken tunnel, and confirms or removes the rows of its backends' rooms.
+// It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
 // [Accounts] ensures that a backend is notified of every leave.
 //
@@ -54,7 +54,8 @@ type Attachment struct {
 	Gen     wire.Gen
 }
 
-// Process identifies a backend by name. It stays the same if the backend returns after its grace and gets a new ID.
+// Process identifies a backend by name. Unlike the backend's ID, it stays the same if the backend reconnects after its grace
+// period.
 type Process struct {
 	App         wire.AppID
 	Name        string
@@ -157,8 +158,8 @@ func (o *Owner) find(id wire.BackendID) *backend {
 	return o.backends[id]
 }
 
-// findOrAdd returns the backend with the given ID, or nil if it is gone. It reads the table under the lock, so it cannot undo a
-// removal by Follow.
+// findOrAdd returns the backend with the given ID, adding it if necessary. It returns nil if the backend is gone. It reads
+// the table while holding o.mu, so that it cannot re-add a backend that Follow has just removed.
 func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// registerRate limits the registrations per app and second, because each one costs a commit.
+	// registerRate is the maximum number of registrations per second for one app. Each registration costs a commit.
 	registerRate     = 100
 	registerAttempts = 5
 	probeTimeout     = 3 * time.Second
@@ -158,15 +158,17 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 	return refusedTaken
 }
 
-// commitRegistration proposes a registration. The backend's grace cannot expire during the call.
+// commitRegistration proposes a registration. While the call runs, an expiring grace period does not mark the backend as
+// gone.
 func (o *Owner) commitRegistration(ctx context.Context, p Process, q placement.RegisterRequest) (placement.Attached, error) {
 	o.registering.Acquire(p, 0)
 	defer o.registering.Release(p)
 	return o.env.Placer.Register(ctx, q)
 }
 
-// supersede decides whether a new tunnel may replace the one in previous. A native backend proves its identity with its
-// incarnation, so its new tunnel always wins. Two legacy processes may share a name, so the old tunnel wins if it is alive.
+// supersede decides whether a new tunnel may replace the backend's previous tunnel. A native backend proves its identity
+// with its incarnation, so its new tunnel always wins. Two legacy processes may share a name, so the old tunnel wins if it
+// is alive.
 func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (refusal string) {
 	if o.Remote.IsPeer(previous.Node) {
 		if !previous.Native && o.Remote.Probe(ctx, previous) {
@@ -187,7 +189,8 @@ func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (ref
 	return ""
 }
 
-// refuseDuplicate delays the refusal with exponential backoff, because legacy SDKs reconnect forever.
+// refuseDuplicate rejects a backend whose name is in use. It first sleeps with exponential backoff, because legacy SDKs
+// reconnect forever.
 func (o *Owner) refuseDuplicate(ctx context.Context, p Process) (refusal string) {
 	delay := min(max(2*o.duplicates.Take(p), minDuplicateDelay), maxDuplicateDelay)
 	o.duplicates.Add(p, delay, duplicateTTL)

@@ -16,7 +16,7 @@ type proposal struct {
 	epoch   wire.Epoch
 }
 
-// proposeOnce runs commit in the background, unless the same proposal is in progress. Otherwise a backend could cause one
+// proposeOnce runs commit in the background, unless the same proposal is in progress. This keeps a backend from causing one
 // commit per frame.
 func (o *Owner) proposeOnce(p proposal, commit func(ctx context.Context) error) {
 	if !o.proposing.Acquire(p, 1) {
@@ -30,7 +30,7 @@ func (o *Owner) proposeOnce(p proposal, commit func(ctx context.Context) error) 
 	})
 }
 
-// MakeFirm records in the background that the backend has the room.
+// MakeFirm records in the table that the backend has the room. The commit runs in the background.
 func (o *Owner) MakeFirm(key room.Key, epoch wire.Epoch) {
 	o.mu.Lock()
 	delete(o.tentative, key)
@@ -40,7 +40,7 @@ func (o *Owner) MakeFirm(key room.Key, epoch wire.Epoch) {
 	})
 }
 
-// dropStrayFrame handles a frame for a room without sessions. That is normal if the last session has just left.
+// dropStrayFrame handles a frame for a room without sessions. Such frames are expected just after the last session has left.
 func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	row, native := t.row(id), t.backend.Native
 	if row.Backend != t.Backend || native && row.Epoch != epoch {
@@ -89,7 +89,8 @@ func (o *Owner) removeUnknownRoom(key room.Key, epoch wire.Epoch) {
 	})
 }
 
-// ExpireIfTentative schedules the removal of an unused tentative row, unless a peer is responsible for it.
+// ExpireIfTentative schedules an unused tentative row for removal after Config.TentativeTTL, unless the row's owner node is
+// a peer.
 func (o *Owner) ExpireIfTentative(key room.Key, row room.Row) {
 	if row.Tentative && !o.Remote.IsPeer(row.Node) {
 		o.mu.Lock()

@@ -12,7 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Tunnel is one registered connection of a backend. It implements tunnel.Sink, whose methods only the connection's reader calls.
+// Tunnel is one registered connection of a backend. It implements tunnel.Sink. Only the connection's reader may call the
+// Sink methods.
 type Tunnel struct {
 	Attachment
 	Conn       tunnel.Tunnel
@@ -22,7 +23,7 @@ type Tunnel struct {
 	env        *env.Env
 	owner      *Owner
 	backend    *backend
-	named      bool // the backend chose its name, so it can reconnect under it
+	named      bool // the backend chose its own name, so it is recognized when it reconnects
 	maxMessage int  // 0 if the backend did not state a limit
 	channels   room.Channels[Member]
 	creates    Creates
@@ -30,8 +31,8 @@ type Tunnel struct {
 	isolation  chan struct{} // semaphore that serializes the rooms and messages that may have crashed a backend
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
 
-	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves wait, because the user may still have a
-	// session on one of those nodes.
+	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves are delayed meanwhile, because the
+	// user may still have a session on one of those nodes.
 	syncing atomic.Bool
 
 	// Only the reader uses these fields.
@@ -51,8 +52,8 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	}
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {
-		// If the cluster has lost its table, the backend may hold a newer epoch and would ignore this one. NOT_OWNER makes
-		// it drop the room.
+		// If the cluster has lost its table, the backend may have a newer epoch than the row, and would ignore the row's
+		// epoch. NOT_OWNER makes the backend drop the room.
 		if row := t.row(h.Room); row.Backend != b.id || row.Epoch < h.Epoch {
 			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
@@ -79,7 +80,8 @@ func (t *Tunnel) closeSuperseded() {
 	t.Conn.Close(wire.CodeTakenOver.String())
 }
 
-// takeOver closes the tunnel in favor of a newer one and waits for its reader. It returns false if ctx is canceled first.
+// takeOver closes t in favor of a newer tunnel, and waits for t's reader to return. It returns false if ctx is canceled
+// first.
 func (t *Tunnel) takeOver(ctx context.Context) bool {
 	t.closeSuperseded()
 	select {
@@ -118,7 +120,8 @@ func (t *Tunnel) Gap(channel uint32) {
 	t.updateMember(channel, func(m *Member) { m.client.Gap() })
 }
 
-// Repeat closes the session. A working tunnel loses no messages, so the request indicates a bug.
+// Repeat handles a backend's request to resend messages by closing the session. A working tunnel loses no messages, so the
+// request indicates a bug.
 func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 	t.updateMember(channel, func(m *Member) {
 		t.env.Stats.StreamHoles.Add(1)
@@ -161,7 +164,8 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	}
 }
 
-// RoomRefused fails a create, or closes the sessions of a room that the backend cannot load.
+// RoomRefused reports failure to the room's pending Create call. Without such a call, the backend has failed to load an
+// existing room, and RoomRefused closes the room's sessions.
 func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
 	if t.creates.Finish(id, epoch, wire.CodeTryLater) {
 		return
@@ -183,5 +187,5 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 // Load publishes the load that the backend reports.
 func (t *Tunnel) Load(load tunnel.Load) { t.env.Placer.Report(t.Backend, load.Permille, load.Sessions) }
 
-// Leaving records that the backend is shutting down, so its rooms move without a grace.
+// Leaving records that the backend is shutting down, so its rooms move without a grace period.
 func (t *Tunnel) Leaving() { t.goodbye = true }

@@ -10,13 +10,15 @@ import (
 
 // This file decides how a session recovers from lost messages.
 //
-// A native backend acknowledges each message that it has handled, and an SDK client repeats the others. Messages to a client are
-// never repeated, so an SDK client receives a GAP frame instead.
+// A native backend acknowledges each message that it has handled, and an SDK client resends unacknowledged messages.
+// Messages to a client are never resent. An SDK client that may have missed some receives a GAP frame.
 //
-// Other clients support neither, and the node closes them with code 4409. They stay connected if the backend resends the whole
-// room. A backend does that after the room has moved, and a legacy backend does it after every SUBSCRIBE.
+// Other clients can neither resend messages nor handle gaps, so the node closes them with code 4409. They stay connected
+// only if the backend resends the room's whole state. Every backend does so after the room has moved, and a legacy backend
+// also after each SUBSCRIBE.
 
-// IsolationTimeout limits how long a message or room that may have crashed a backend waits for its turn at the next backend.
+// IsolationTimeout limits the wait for a backend's isolation semaphore. The semaphore serializes the messages and rooms that
+// may have crashed the previous backend.
 const IsolationTimeout = 3 * time.Second
 
 // delivery tracks which of a session's messages the backend has acknowledged.
@@ -51,7 +53,7 @@ func (p *Progress) Unacked() (first, count uint64) {
 // reopen moves the session to the room's new route. previous is the row of the old route.
 func (s *Session) reopen(previous Row) {
 	moved := previous.Epoch != s.room.row.Epoch
-	if !previous.Native { // messages to a legacy backend are never repeated
+	if !previous.Native { // messages to a legacy backend are never resent
 		s.progress.Acked.Store(s.progress.Sent)
 	}
 	if s.sdk && moved {
@@ -110,8 +112,8 @@ func (s *Session) RouteLost(gap bool) {
 	s.Pause()
 }
 
-// markSuspects marks unacknowledged messages as possible causes of a backend crash. It drops the first one if that was also
-// unacknowledged in the previous crash.
+// markSuspects marks unacknowledged messages as possible causes of a backend crash. If the oldest of them was already
+// suspect after the previous crash, markSuspects drops that message.
 func (s *Session) markSuspects() {
 	first, count := s.progress.Unacked()
 	if count == 0 {
@@ -129,8 +131,8 @@ func (s *Session) markSuspects() {
 	s.lastSuspect = max(s.lastSuspect, s.progress.Sent)
 }
 
-// beginIsolation records that the session holds the semaphore that serializes possible causes of a crash. The next
-// acknowledgement or a timeout releases it.
+// beginIsolation records that the session has acquired the isolation semaphore. The session releases the semaphore at the
+// next acknowledgement, or after IsolationTimeout.
 func (s *Session) beginIsolation(semaphore chan struct{}) {
 	release := sync.OnceFunc(func() { <-semaphore })
 	s.isolation.Store(&release)

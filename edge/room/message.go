@@ -19,15 +19,17 @@ import (
 // This file forwards messages between sessions and routes. It does not allocate per message.
 
 const (
-	// StuckReason is the close reason if a backend accepts no message of a room for Config.Hold.
+	// StuckReason is the close reason sent to a client when the backend has accepted none of the room's messages for
+	// Config.Hold.
 	StuckReason = "The backend does not accept messages, try again later"
-	// InlineFlushes is the number of broadcast recipients that a Batch flushes synchronously. It is limited because each
-	// write takes about 10 µs and delays the reader, which also serves other apps.
+	// InlineFlushes is the maximum number of broadcast recipients that a Batch flushes synchronously. Each write takes about
+	// 10 µs and delays the reader, which may also serve other apps.
 	InlineFlushes = 64
 	// MaxReadAhead is how many bytes a reader may deliver while background flushes are running. It bounds the clients' queues.
 	MaxReadAhead = 512 << 10
 
-	// minSharedSize is the size from which recipients share one copy of a broadcast. Copying smaller messages is faster.
+	// minSharedSize is the size of the smallest broadcast whose recipients share one buffer. Smaller messages are faster to
+	// copy.
 	minSharedSize     = 4 << 10
 	heartbeatInterval = time.Second
 )
@@ -38,9 +40,9 @@ var errClosed = errors.New("session is closed")
 type Channel interface {
 	// Downlink returns the room's downlink to the backend, or nil while the channel is not ready.
 	Downlink() *Downlink
-	// Send queues a message on a ready channel.
+	// Send queues a message. The channel must be ready.
 	Send(seq uint64, payload []byte, unreliable bool)
-	// Close ends the channel and notifies the backend as soon as it is reachable. Later calls do nothing.
+	// Close ends the channel. The backend is notified as soon as it is reachable. Later calls do nothing.
 	Close(code wire.Code)
 	// Discard ends the channel without notifying the backend.
 	Discard()
@@ -117,8 +119,8 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	return false
 }
 
-// Admit reports whether the caller may send a reliable message on downlink now. Otherwise it stores the reason in a. The same rules
-// apply to the clients of every node.
+// Admit reports whether the caller may send a reliable message on downlink now. If not, it updates the Attempt with a
+// refusal or with the event to wait for. Admit is used for both local and remote clients.
 func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
@@ -135,7 +137,7 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 		stats.FramesDown.Add(1)
 		return true
 	}
-	// The node does not read a blocked client and would miss its disconnect, so the wait needs a limit.
+	// Limit the wait. The node does not read from a blocked client, so it would never notice a disconnect.
 	stats.WaitsForSpace.Add(1)
 	now := time.Now()
 	a.Since, r.stuckSince = cmp.Or(a.Since, now), cmp.Or(r.stuckSince, now)
@@ -186,7 +188,8 @@ func (s *Session) Flush() {
 	}
 }
 
-// Datagram forwards an unreliable message to the backend, or drops it if it would have to wait.
+// Datagram forwards an unreliable message to the backend without blocking. It drops the message if the channel is not ready
+// or the message is too big.
 func (s *Session) Datagram(payload []byte) {
 	var conn Flusher
 	func() {
@@ -234,7 +237,7 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 	b.Add(&s.output)
 }
 
-// ToUser queues a message for each session of a user, and reports whether there was one.
+// ToUser queues a message for each session of a user, and reports whether the user has any sessions.
 func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	head := r.users[string(user)]
 	for s := head; s != nil; s = s.next {
@@ -243,7 +246,8 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	return head != nil
 }
 
-// ToAll queues a message for all accepted sessions except the one on channel except. It returns the number of recipients.
+// ToAll queues a message for every accepted session whose channel number differs from except. It returns the number of
+// recipients.
 func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
 	var shared *pipe.Shared
 	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
@@ -274,7 +278,8 @@ type Output struct {
 	dirty atomic.Bool // the output is in a Batch
 }
 
-// Batch collects the outputs that the reader of a tunnel or flow has queued messages for. Only that reader uses it.
+// Batch collects the outputs that have queued messages, so that each is flushed once. A Batch belongs to the reader of one
+// tunnel or flow, and is not safe for concurrent use.
 type Batch struct {
 	Env *env.Env
 
@@ -298,7 +303,8 @@ func (b *Batch) Count(payload []byte, recipients int) {
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
 
-// Flush writes to all outputs. After a large broadcast it leaves most of them to a goroutine. The caller must hold no lock.
+// Flush flushes all outputs. After a large broadcast, a background goroutine flushes all but the first InlineFlushes. The
+// caller must hold no lock.
 func (b *Batch) Flush() {
 	if b.background != nil {
 		b.limitReadAhead()
@@ -392,7 +398,7 @@ func (c *Channels[T]) Remove(n uint32) {
 	delete(c.open, n)
 }
 
-// Get returns the value of a channel number, or nil.
+// Get returns the value stored under channel number n, or nil.
 func (c *Channels[T]) Get(n uint32) *T {
 	c.mu.Lock()
 	v := c.open[n]

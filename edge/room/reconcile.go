@@ -42,7 +42,7 @@ func (r *Room) reconcile() bool {
 		r.route.Close()
 		r.route = nil
 
-	// Follow the backend's tunnel.
+	// Switch to the backend's current tunnel.
 	case r.Host != nil && r.Host.TunnelChanged():
 		r.Host.SwitchTunnel()
 

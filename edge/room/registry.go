@@ -30,7 +30,7 @@ type Backends interface {
 
 // A Subscriber waits for a backend of an app.
 type Subscriber interface {
-	// BackendsChanged is called after a backend of the app has attached, moved or gone.
+	// BackendsChanged is called after a backend of the app attaches, detaches, moves or is marked as gone.
 	BackendsChanged()
 }
 
@@ -173,7 +173,7 @@ func (g *Registry) Unsubscribe(app wire.AppID, s Subscriber) {
 	}
 }
 
-// Subscribers returns a snapshot of the rooms and creates that wait for a backend of the app.
+// Subscribers returns a snapshot of the app's subscribers: the rooms and Create calls that are waiting for a backend.
 func (g *Registry) Subscribers(app wire.AppID) []Subscriber {
 	g.mu.Lock()
 	defer g.mu.Unlock()

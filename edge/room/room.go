@@ -9,9 +9,9 @@
 //
 // # Locking
 //
-// A node has one lock per room. It also guards the room's state in packages owner and bridge, so a message takes one lock in
-// each direction. Methods of Room and Session require the lock unless their comment says otherwise. Code that holds the lock
-// only appends to memory queues, and defers writes with [Room.FlushLater].
+// Each room has one lock, which also guards the room's state in packages owner and bridge. Forwarding a message therefore
+// needs no second lock for that state. Methods of Room and Session require the lock unless their comment says otherwise.
+// Code that holds the lock only appends to in-memory queues, and defers writes with [Room.FlushLater].
 //
 // # Goroutines
 //
@@ -35,7 +35,7 @@ type Key struct {
 	ID  wire.RoomID
 }
 
-// Row is a room's table row. It is the zero value if the table has none.
+// Row is a room's entry in the table. The zero value means that the room is not in the table.
 type Row placement.Row
 
 // Placed reports whether the row assigns the room to a live backend.
@@ -77,7 +77,7 @@ type Host interface {
 	End()
 }
 
-// Room is this node's state of one room. It exists while the room has sessions, joins, a host or a pending row change.
+// Room holds this node's state for one room. It exists while the room has sessions, joins, a host or a pending row change.
 type Room struct {
 	Key
 	sync.Mutex
@@ -112,7 +112,8 @@ type Room struct {
 	deferred []func()  // see Later
 }
 
-// Update locks the room, calls the optional change and reconciles the room. It then unlocks the room and runs the deferred work.
+// Update locks the room, calls change if it is not nil, and reconciles the room. It then unlocks the room and runs the work
+// queued by FlushLater and Later.
 func (r *Room) Update(change func()) {
 	r.Lock()
 	r.updateAndUnlock(change)
@@ -197,7 +198,8 @@ func (r *Room) LearnName(join []byte) {
 	}
 }
 
-// Describe locks the room and returns its name and the number of this node's sessions. It accepts a nil room.
+// Describe locks the room and returns its name and the number of its sessions on this node. It returns zero values if r is
+// nil.
 func (r *Room) Describe() (name string, sessions int) {
 	if r == nil {
 		return "", 0

@@ -25,7 +25,7 @@ type Session struct {
 	room   *Room
 	out    client.Out
 	output Output
-	sdk    bool // the client can repeat messages and handle gaps
+	sdk    bool // the client can resend messages and handle gaps
 
 	channel  Channel
 	closed   *client.Refusal
@@ -96,7 +96,8 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	return s
 }
 
-// awaitAdmission waits without the lock until reconcile admits the session, or returns why the join failed.
+// awaitAdmission blocks until reconcile admits the session, or returns the reason why the join failed. The caller must not
+// hold the room's lock.
 func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) {
 	r := s.room
 	r.Lock()
@@ -170,7 +171,7 @@ func (s *Session) Pause() {
 	env.Wake(s.wake)
 }
 
-// Resume wakes the client's reader, because the channel has become ready.
+// Resume wakes the client's reader. It is called when the channel becomes ready.
 func (s *Session) Resume() { env.Wake(s.wake) }
 
 // Leave ends the session after the client has disconnected.

@@ -49,7 +49,8 @@ type UnknownRate struct {
 	PerAddr, PerUser, PerApp float64
 }
 
-// idleLimit is the time after which a silent client counts as dead. The node does not read held clients, so Hold must be shorter.
+// idleLimit is the time after which a silent client counts as dead. Hold must be shorter, because the node stops reading
+// from a client whose message is waiting for a backend.
 const idleLimit = 45 * time.Second
 
 // Validate returns an error for the first invalid field.

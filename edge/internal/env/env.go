@@ -1,6 +1,6 @@
-// Package env holds the dependencies that the parts of package edge share: configuration, table, log and counters.
+// Package env holds the dependencies that package edge and its subpackages share: configuration, table, log and counters.
 //
-// It contains no routing logic. It owns the goroutines of all parts: [Env.Go] starts them and [Env.Wait] waits for them.
+// It contains no routing logic. It owns the router's goroutines: [Env.Go] starts them and [Env.Wait] waits for them.
 package env
 
 import (
@@ -46,7 +46,7 @@ type Env struct {
 	wg     sync.WaitGroup
 }
 
-// New returns an Env for the node of placer.
+// New returns an Env that uses placer's table and lease.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
 	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID()}
 	e.logged.Limit = maxLogKeys
@@ -66,14 +66,14 @@ func (e *Env) Go(f func(ctx context.Context)) {
 	}
 }
 
-// Stop cancels the context of all goroutines.
+// Stop cancels the context that Go passes to its goroutines.
 func (e *Env) Stop() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.cancel()
 }
 
-// Wait blocks until all goroutines have returned.
+// Wait blocks until all goroutines started by Go have returned.
 func (e *Env) Wait() { e.wg.Wait() }
 
 // Done returns a channel that Stop closes.
@@ -82,7 +82,7 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// Recover stops a panic, logs it and calls the optional cleanup. The caller must defer it.
+// Recover recovers from a panic, logs it and calls cleanup, which may be nil. The caller must defer Recover directly.
 func (e *Env) Recover(cleanup func()) {
 	p := recover()
 	if p == nil {

@@ -7,10 +7,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Placer commits changes to the table. A method returns once this node's table contains the change. Package placement defines the
-// errors.
+// Placer commits changes to the table. Its methods return once this node's table contains the change. Their errors are
+// defined in package placement.
 type Placer interface {
-	// Table returns this node's copy of the table. Callers only read it.
+	// Table returns this node's copy of the table. Callers must not modify it.
 	Table() *placement.Table
 	// LeaseID returns this node's lease.
 	LeaseID() wire.LeaseID
