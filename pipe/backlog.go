@@ -6,18 +6,18 @@ import (
 )
 
 const (
-	// pieceSize limits one write from a backlog. It leaves space for TLS overhead in a 64 KiB buffer.
+	// pieceSize is the maximum size of one write from a backlog. It leaves space for TLS overhead in a 64 KiB buffer.
 	pieceSize = 63 << 10
 	// backlogSize approximates the memory that an empty backlog uses, in bytes.
 	backlogSize = 1 << 10
-	// largeMessage is the size above which a message extends the peer's deadline.
+	// largeMessage is the size above which the peer gets extra time to read a message.
 	largeMessage = 64 << 10
 	// slowestRate is the lowest rate at which a peer may read large messages, in bytes per second.
 	slowestRate = 16 << 10
 )
 
-// backlog holds a Writer's unsent bytes and its references to shared messages. A batch is a private buffer with pieces of
-// shared messages inserted into it.
+// backlog holds a Writer's unsent bytes and its references to shared messages. Each batch consists of a buffer of copied
+// bytes, and a list of shared pieces to insert at given offsets in that buffer.
 type backlog struct {
 	gathered []insert // shared pieces for the next batch, with offsets into Writer.buf
 	sealed   int      // number of gathered inserts that precede Writer.buf
@@ -35,7 +35,7 @@ type backlog struct {
 	deadline time.Time
 }
 
-// insert is a piece of a shared message. It is written before own[at].
+// insert is a piece of a shared message, to be written at offset at of the batch's buffer.
 type insert struct {
 	at  int
 	p   []byte
@@ -54,8 +54,8 @@ func (l *backlog) begin(buf []byte) {
 	}
 }
 
-// seal queues the Writer's full buffer, wrapped in m, so that the Writer can start a new one. This avoids copying a slow
-// peer's bytes into ever larger buffers.
+// seal moves the Writer's buffer, which m wraps, into l.gathered, so that the Writer can start a new buffer. This avoids
+// copying a slow peer's bytes into ever larger buffers.
 func (l *backlog) seal(m *Shared) {
 	inner := append([]insert(nil), l.gathered[l.sealed:]...)
 	l.gathered = l.gathered[:l.sealed]
@@ -115,8 +115,8 @@ func (l *backlog) advance(n int) {
 	}
 }
 
-// piece returns the next bytes to write and removes them from the batch. It copies small spans into one buffer, which the
-// caller then returns to the pool. Otherwise the bytes are valid until the next call.
+// piece removes the next bytes to write from the batch and returns them. If copied is true, p combines several small spans,
+// and the caller must pass p to ReturnBuffer. Otherwise p is valid until the next call.
 func (l *backlog) piece() (p []byte, copied bool) {
 	release(l.ins[l.released:l.next])
 	l.released = l.next

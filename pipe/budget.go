@@ -6,12 +6,15 @@ import (
 	"sync/atomic"
 )
 
-// ErrMemory means that an exhausted Budget closed the connection because it used the most memory.
+// ErrMemory means that the connection was closed to free memory, because its Budget was exhausted.
 var ErrMemory = errors.New("pipe: out of buffer memory")
 
-// Budget limits the buffer memory of many connections and requests. Small buffers are not counted. When the limit is reached,
-// the Budget closes the largest connection of the owner that uses the most memory. An owner is a number that the caller
-// chooses, such as one per app. All methods are safe for concurrent use. A nil Budget has no limit.
+// Budget limits the total buffer memory of many connections and requests. Small buffers are not counted.
+//
+// Usage is tracked per owner, an ID that the caller chooses, for example one for each app. When the limit is reached, the
+// Budget finds the owner that uses the most memory and closes that owner's largest connection.
+//
+// All methods are safe for concurrent use. A nil Budget has no limit.
 type Budget struct {
 	max int64
 
@@ -57,7 +60,7 @@ func (b *Budget) Unreserve(owner uint64, n int) {
 	b.add(owner, -int64(n))
 }
 
-// Used returns the number of bytes in use, and of connections that the Budget has closed.
+// Used returns the number of bytes in use and the number of connections that the Budget has closed.
 func (b *Budget) Used() (bytes int64, cuts uint64) {
 	if b == nil {
 		return 0, 0
@@ -75,7 +78,10 @@ func (b *Budget) add(owner uint64, n int64) {
 }
 
 // free closes connections until n bytes are available, and reports whether it succeeded. It spares owners that use at most
-// threshold bytes. A shared message stays in memory until its last connection closes, so a later call may close more.
+// threshold bytes.
+//
+// Closing a connection may free less than expected, because other connections can refer to the same shared messages. A later
+// call then closes more connections.
 func (b *Budget) free(n, threshold int64) bool {
 	for b.used-b.freeing+n > b.max {
 		c := b.largest()
@@ -87,7 +93,7 @@ func (b *Budget) free(n, threshold int64) bool {
 		b.freeing += backlogged
 		b.remove(c)
 		c.evicted.Store(true)
-		go func() { // the caller may hold locks
+		go func() { // fail needs locks that the caller may hold
 			_ = c.fail(ErrMemory)
 			b.mu.Lock()
 			b.freeing -= backlogged
@@ -129,8 +135,8 @@ const (
 // weight returns an upper bound for the bytes that closing the connection frees.
 func (c *Conn) weight() int64 { return c.charged + c.backlogged.Load() }
 
-// Charge adds n bytes to the connection's Budget, or returns them if n is negative. The Budget may then close this
-// connection or another.
+// Charge counts n more bytes against the connection's Budget. A negative n releases bytes. If the charge exhausts the
+// Budget, this connection or another may be closed.
 func (c *Conn) Charge(n int) {
 	b := c.budget
 	if b == nil || n == 0 {
@@ -215,7 +221,7 @@ func (b *Budget) adopt(owner uint64, buf []byte) *Shared {
 	return s
 }
 
-// Bytes returns the message. It is valid until Release and must not be changed.
+// Bytes returns the message's contents. The slice is valid until Release and must not be modified.
 func (s *Shared) Bytes() []byte { return s.b }
 
 // Release drops one reference. The last call frees the message.

@@ -97,7 +97,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// A slow peer is disconnected when its oldest unread byte exceeds MaxDelay.
+// A peer that keeps reading is still disconnected once it falls more than MaxDelay behind.
 func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer := memoryConn(Options{Stall: time.Minute, MaxDelay: 30 * time.Second})
@@ -123,7 +123,7 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	})
 }
 
-// A large message may take longer than MaxDelay, and so may the small ones behind it.
+// The peer may take longer than MaxDelay to read a large message and the small messages queued behind it.
 func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer := memoryConn(Options{Stall: 10 * time.Second, MaxDelay: 30 * time.Second})
@@ -263,7 +263,7 @@ func TestReservationsEvictNoIdleConnections(t *testing.T) {
 	}
 }
 
-// The budget ignores charges to a closed connection, because they would never be returned.
+// The budget ignores charges to a closed connection, because nothing would ever release them.
 func TestBudgetCountsNothingForEndedConnections(t *testing.T) {
 	budget := NewBudget(1 << 20)
 	for _, before := range []int{0, 100} {

@@ -16,13 +16,13 @@ var ErrSlow = errors.New("pipe: peer is too slow")
 
 // Options limits the data that a Conn buffers for a slow peer.
 type Options struct {
-	// MaxPending limits the bytes waiting for the kernel, up to 2 GiB. A larger Write succeeds if the kernel accepts the
-	// excess.
+	// MaxPending limits the bytes that are buffered because the kernel has not accepted them yet. Values above 2 GiB are
+	// capped. A single Write may be larger, as long as its buffered remainder fits.
 	MaxPending int
-	// Stall is the timeout for a peer that reads nothing while bytes are pending.
+	// Stall is how long a peer may read nothing while bytes are pending, before it is disconnected.
 	Stall time.Duration
-	// MaxDelay limits how long a byte may wait in a Writer. Large messages get more time. If it is positive, unsent bytes
-	// wait in the Writer instead of the Conn.
+	// MaxDelay, if positive, makes a Writer keep its unsent bytes until the Conn has drained. A peer that does not read that
+	// backlog within MaxDelay is disconnected. Large messages get more time.
 	MaxDelay time.Duration
 	// Budget limits the memory of all connections that share it. Nil means unlimited.
 	Budget *Budget
@@ -44,12 +44,12 @@ type Conn struct {
 	outErr syscall.Errno
 
 	queued     atomic.Int64 // bytes waiting in the Conn
-	backlogged atomic.Int64 // bytes that wait in the Writer's backlog
+	backlogged atomic.Int64 // bytes waiting in the Writer's backlog
 
 	budget      *Budget
 	budgetState atomic.Int32 // budgetUnused, budgetCharged or budgetReleased
 	evicted     atomic.Bool  // the budget is closing the connection
-	// Guarded by the lock of budget.
+	// Guarded by budget.mu.
 	owner   uint64
 	charged int64
 
@@ -67,7 +67,7 @@ type Conn struct {
 	peeked    int16 // the byte that PeekByte consumed, or -1
 	shortRead bool  // the last non-blocking read emptied the socket
 
-	outWaits bool // writeSocket may block; only the goroutine that set c.writing uses it
+	outWaits bool // whether writeSocket waits for a full socket; owned like out and outErr
 	writing  bool // a goroutine is writing to the socket
 	closing  bool // CloseAfterFlush was called
 }
@@ -154,8 +154,7 @@ func chargedSize(b []byte) int {
 	return cap(b)
 }
 
-// drain writes pending bytes until there are none. It is the only writer
-// while it runs.
+// drain writes pending bytes until there are none. No other goroutine writes to the socket while drain runs.
 func (c *Conn) drain() {
 	for {
 		c.mu.Lock()
@@ -218,7 +217,7 @@ func (c *Conn) writeAll(p []byte) error {
 	return nil
 }
 
-// OnDrained registers f to run whenever the kernel has accepted all pending bytes, and when the Conn closes. f must not
+// OnDrained registers f to run whenever the queue of pending bytes becomes empty, and when the Conn closes. f must not
 // block.
 func (c *Conn) OnDrained(f func()) {
 	c.mu.Lock()
@@ -274,8 +273,9 @@ func (c *Conn) fail(cause error) error {
 // CloseAfterFlush rejects further writes, sends the pending bytes, and then half-closes the connection. The caller should
 // read until an error occurs and then call Close.
 //
-// The Conn closes itself if the peer has received everything but stays open for linger. It also closes if the peer reads
-// nothing for Options.Stall. Without a file descriptor, only Stall applies.
+// If the peer has received everything but does not close its end, the Conn closes itself after linger. The Conn also closes
+// if the peer reads nothing for Options.Stall. Delivery cannot be confirmed without a file descriptor, so such a Conn always
+// waits for Stall.
 func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	c.mu.Lock()
 	if c.err != nil || c.closing {
@@ -313,7 +313,7 @@ func (c *Conn) lingerLocked(linger time.Duration, before int, idle time.Duration
 	})
 }
 
-// closeWrite half-closes the connection if it supports that, and closes it otherwise.
+// closeWrite half-closes the connection, or closes it fully if half-closing is unsupported.
 func (c *Conn) closeWrite() {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()

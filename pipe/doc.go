@@ -11,6 +11,7 @@
 //
 // # Goroutines
 //
-// A Conn runs one goroutine while it has pending bytes. A Writer moves to a new goroutine if one Flush needs too many
-// writes. A Budget starts a goroutine to close a connection. Each exits when its work is done or the connection closes.
+// A Conn runs one goroutine while it has pending bytes. A Flush that needs many writes continues in a new goroutine. A
+// Budget starts a goroutine to close a connection. Each of these goroutines exits when its work is done or the connection
+// closes.
 package pipe

@@ -15,9 +15,10 @@ import (
 
 // This file holds the fast path: reading a socket, writing a batch that the kernel accepts at once, and the buffer pool.
 
-// Fill reads until at least n bytes are unread, and returns all unread bytes. The slice is valid until the next call. The
-// caller must limit n. If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if
-// there are none.
+// Fill reads until at least n bytes are buffered, and returns all buffered bytes. The slice is valid until the next Fill,
+// Discard, Unread or Close. The buffer grows to hold n bytes, so the caller must bound n.
+//
+// If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if there are none.
 func (rd *Reader) Fill(n int) ([]byte, error) {
 	rd.need = n
 	for rd.w-rd.r < n {
@@ -59,7 +60,8 @@ func (rd *Reader) Close() {
 	}
 }
 
-// makeSpace ensures that the buffer can hold one more byte. The buffer grows only as bytes arrive.
+// makeSpace ensures that the buffer can hold at least one more byte. It grows the buffer only when full, so a peer cannot
+// force a large allocation just by announcing a large message.
 func (rd *Reader) makeSpace() {
 	switch {
 	case rd.buf == nil:
@@ -88,7 +90,7 @@ func (rd *Reader) readPlain(fd uintptr) bool {
 	return rd.finishRead(n, err)
 }
 
-// readTLS is the RawConn callback for TLS. It decrypts all records from one read of the socket.
+// readTLS is the RawConn callback for TLS. It decrypts records until the socket is empty or the buffer is full.
 func (rd *Reader) readTLS(fd uintptr) bool {
 	rd.makeSpace()
 	rd.base.rawFD, rd.base.shortRead = int32(fd), false
@@ -104,8 +106,8 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 	return rd.finishRead(got, err)
 }
 
-// finishRead reports whether a read produced bytes or an error. It ignores an error that follows bytes, because the next
-// read repeats it.
+// finishRead reports whether a read produced bytes or an error. If the read produced both, the error is ignored, because the
+// next read will return it again.
 func (rd *Reader) finishRead(n int, err error) bool {
 	if n > 0 {
 		return true
@@ -176,7 +178,8 @@ func (w *Writer) Acquire() []byte {
 	return w.buf
 }
 
-// Release stores the batch that Acquire returned and unlocks the Writer. It discards the batch if the connection has failed.
+// Release makes b the current batch and unlocks the Writer. b is the result of Acquire plus any appended bytes. It is
+// discarded if the connection has failed.
 func (w *Writer) Release(b []byte) {
 	if w.err != nil || len(b) == 0 {
 		ReturnBuffer(b)
@@ -197,7 +200,7 @@ func (w *Writer) Flush() error {
 }
 
 // FlushShared is like Flush but first yields, so that other goroutines can add to the batch. Under load, one system call
-// then carries many messages. If yielding adds nothing, FlushShared skips it with exponential backoff.
+// then carries many messages. After a yield that adds nothing, later calls yield exponentially less often.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
 	if w.flushing || w.empty() {
@@ -223,8 +226,8 @@ func (w *Writer) FlushShared() error {
 	return w.writeAndUnlock()
 }
 
-// full reports whether the destination applies backpressure through an optional Full method. The destination's owner must
-// then call Flush later.
+// full reports whether the destination has a Full method that returns true. The Writer then keeps its batch, and the
+// destination's owner must call Flush once there is space.
 func (w *Writer) full() bool {
 	if w.base != nil {
 		return false
@@ -238,8 +241,8 @@ func (w *Writer) empty() bool {
 	return len(w.buf) == 0 && (w.backlog == nil || w.backlog.left == 0 && len(w.backlog.gathered) == 0)
 }
 
-// skipAndUnlock unlocks the Writer when Flush has nothing to do. If the Writer is paused, it checks whether the peer is too
-// slow.
+// skipAndUnlock ends a flush without writing and returns the Writer's error. If the Writer is paused, skipAndUnlock also
+// disconnects a peer that has fallen too far behind.
 func (w *Writer) skipAndUnlock() error {
 	if w.paused {
 		return w.pauseAndUnlock()
@@ -249,7 +252,8 @@ func (w *Writer) skipAndUnlock() error {
 	return err
 }
 
-// writeAndUnlock writes until the batch is empty or the Conn has pending bytes. The caller must have set w.flushing.
+// writeAndUnlock writes until the batch is empty, a write fails, or the Writer has to pause. The caller must hold w.mu and
+// have set w.flushing.
 func (w *Writer) writeAndUnlock() error {
 	for calls := 0; w.err == nil && !w.empty(); calls++ {
 		if calls == maxWritesPerFlush {
@@ -293,7 +297,7 @@ func (w *Writer) writeAndUnlock() error {
 	return err
 }
 
-// next returns the bytes for the next write. If pooled is true, the caller returns them to the pool.
+// next returns the bytes for the next write. If pooled is true, the caller must pass out to ReturnBuffer after writing.
 func (w *Writer) next() (out []byte, pooled bool) {
 	if w.backlog == nil && (len(w.buf) <= pieceSize || w.base == nil || w.base.maxDelay == 0) {
 		out, w.buf = w.buf, nil
@@ -302,7 +306,7 @@ func (w *Writer) next() (out []byte, pooled bool) {
 	return w.nextFromBacklog()
 }
 
-// send writes p with one system call, even over TLS.
+// send writes p to the destination. Over TLS, it combines the records into one socket write.
 func (w *Writer) send(p []byte) (err error) {
 	if upper, ok := w.c.(*tls.Conn); ok && w.base != nil {
 		_, err = w.base.WriteLayered(upper, p)
@@ -332,8 +336,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.writeNow(p)
 }
 
-// WriteLayered writes p to upper, a layer over c such as *tls.Conn. It sends all TLS records in one system call. The records
-// must fit in MaxPending bytes.
+// WriteLayered writes p to upper, a layer over c such as *tls.Conn. It collects the resulting TLS records and passes them to
+// the kernel together, which saves system calls. The records must fit in MaxPending bytes.
 func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	if len(p) <= tlsRecord {
 		return upper.Write(p)
@@ -415,8 +419,8 @@ func (c *Conn) writeSocket(fd uintptr) bool {
 	return true
 }
 
-// resumeLater reports whether w has to pause because the Conn still has pending bytes. The Conn calls w.resume when they are
-// written. Without MaxDelay a Writer never pauses.
+// resumeLater reports whether w has to pause because the Conn still has pending bytes. If so, the Conn calls w.resume after
+// writing those bytes. Without MaxDelay a Writer never pauses.
 func (c *Conn) resumeLater(w *Writer) bool {
 	if c.maxDelay == 0 || c.queued.Load() == 0 {
 		return false
@@ -432,7 +436,7 @@ func (c *Conn) resumeLater(w *Writer) bool {
 	return true
 }
 
-// Pending returns how many bytes wait for the kernel, in the Conn and in the backlog of its Writer.
+// Pending returns the number of bytes that the kernel has not accepted yet, including the backlog of the Conn's Writer.
 func (c *Conn) Pending() int { return int(c.queued.Load() + c.backlogged.Load()) }
 
 const (
@@ -443,7 +447,8 @@ const (
 // pools holds buffers of 1, 4, 16, 64, 256 and 1,024 KiB. It stores pointers, because storing a slice would allocate.
 var pools [6]sync.Pool
 
-// sizeClass returns the index and buffer size of the smallest pool that fits n bytes. The index may be out of range.
+// sizeClass returns the index and buffer size of the smallest pool that fits n bytes. If no pool is large enough, index is
+// at least len(pools).
 func sizeClass(n int) (index, size int) {
 	index = (bits.Len(uint(max(n, 1)-1)/minBuffer) + 1) / 2
 	return index, minBuffer << (2 * index)
@@ -461,8 +466,8 @@ func TakeBuffer(n int) []byte {
 	return make([]byte, 0, size)
 }
 
-// ReturnBuffer recycles b if its capacity matches a pool. The caller must not use b afterwards, and must not pass a later
-// part of a buffer.
+// ReturnBuffer recycles b if its capacity matches a pool's buffer size. b must start at the beginning of its underlying
+// array, and the caller must not use it afterwards.
 func ReturnBuffer(b []byte) {
 	if index, size := sizeClass(cap(b)); index < len(pools) && size == cap(b) {
 		pools[index].Put(unsafe.SliceData(b))

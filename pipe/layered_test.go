@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TLS splits a large message into records. One system call writes them all, in order with the messages before and after.
+// TLS splits a large message into records. WriteLayered must not make a system call for each record, or reorder messages.
 func TestRecordsOfOneWriteTakeOneCall(t *testing.T) {
 	secure, client := readerPair(t, true)
 	c := Base(secure)

@@ -8,7 +8,8 @@ import (
 )
 
 // Non-blocking socket calls return within microseconds, so they use RawSyscall and bypass the scheduler. syscall.Read and
-// syscall.Write would wake the runtime's monitor thread. That cost 40% of the CPU time at 5,000 messages per second.
+// syscall.Write would wake the runtime's monitor thread. At 5,000 messages per second, those wakeups took 40% of the CPU
+// time.
 
 func readFD(fd int, p []byte) (int, error) { return rawIO(syscall.SYS_READ, fd, p) }
 

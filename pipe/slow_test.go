@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// socket is one end of a socket pair. Its writes wait on the fake clock of synctest.
+// socket is one end of a socket pair. Blocked writes poll with time.Sleep, so that deadlines follow synctest's fake clock.
 type socket struct {
 	net.Conn // only used for Close
 	fd       int

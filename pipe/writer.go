@@ -35,8 +35,8 @@ func NewWriter(c io.WriteCloser) *Writer {
 	return w
 }
 
-// Append appends p to the buffer b that Acquire returned. If p is a part of the shared message m, Append keeps a reference to
-// m instead of a copy. m may be nil.
+// Append appends p to the buffer b that Acquire returned. If m is nil, Append copies p. Otherwise p must be a slice of
+// m.Bytes(), and the Writer keeps a reference to m instead of copying.
 func (w *Writer) Append(b, p []byte, m *Shared) []byte {
 	if m == nil {
 		return append(Grow(b, len(p)), p...)
@@ -86,7 +86,7 @@ func (w *Writer) pauseAndUnlock() error {
 		w.addBacklogged(n)
 	}
 	pending := len(w.buf) + int(w.base.backlogged.Load())
-	// The first call registers the Conn with its Budget.
+	// Even an empty backlog is charged, because the Budget can evict only connections with a nonzero charge.
 	if held := backlogSize + cap(w.buf) + cap(l.own); held != l.charged {
 		w.base.Charge(held - l.charged)
 		l.charged = held

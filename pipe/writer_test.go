@@ -96,7 +96,8 @@ type fullWriter struct {
 func (f *fullWriter) Full() bool   { return f.full }
 func (f *fullWriter) Close() error { return nil }
 
-// Other Writers may fill a shared connection while FlushShared yields, so it must check for space afterwards.
+// FlushShared must check for space after yielding, because other Writers may have filled a shared connection in the
+// meantime.
 func TestFlushSharedWritesNothingToAFullConnection(t *testing.T) {
 	c := &fullWriter{full: true}
 	w := NewWriter(c)
@@ -127,7 +128,7 @@ func (c *countingConn) Write(p []byte) (int, error) {
 }
 
 func TestFlushSharedBatchesRunnableGoroutines(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // other goroutines run only when the first one yields
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that goroutines interleave only when they yield
 	c := &countingConn{}
 	w := NewWriter(c)
 	var all sync.WaitGroup

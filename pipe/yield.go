@@ -9,8 +9,8 @@ import (
 
 // Yield lets other goroutines run, including those whose network input has just arrived.
 //
-// runtime.Gosched is insufficient, because a busy runtime polls the network only every 10 ms. Yield forces a poll by writing
-// a byte to an OS pipe and waiting for it.
+// runtime.Gosched is insufficient, because a busy runtime polls the network only every 10 ms. Yield writes a byte to an OS
+// pipe and waits until the network poller reports the pipe as readable.
 func Yield() {
 	if p := yieldPipe(); p != nil {
 		written := false
@@ -33,7 +33,7 @@ type selfPipe struct {
 	b   [1]byte // owned by the goroutine that is in Read
 }
 
-// yieldPipe returns the pipe that Yield uses, or nil if it cannot be opened.
+// yieldPipe returns the OS pipe for Yield, or nil if no pipe can be opened.
 var yieldPipe = sync.OnceValue(func() *selfPipe {
 	if !rawSockets {
 		return nil
