@@ -63,7 +63,8 @@ func legacyRegistration(text []byte) (*Registration, error) {
 	return reg, nil
 }
 
-// skipFrames discards frames while the next byte is 0x00, which starts every legacy frame. It never buffers a whole frame.
+// skipFrames discards the legacy frames that precede the registration, without waiting to buffer each frame in full. It
+// recognizes a frame by its first byte, which is always 0x00.
 func skipFrames(r *pipe.Reader, cfg *Config) error {
 	for skipped := 0; ; {
 		b, err := r.Fill(1)

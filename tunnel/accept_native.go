@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. A
-// full fragment must still fit when three quarters of the window are in use.
+// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. It
+// is large enough to fit a full fragment when three quarters of the window are in use.
 const (
 	window    = 1 << 20
 	minWindow = 8 * wire.MaxFragment

@@ -20,16 +20,16 @@ type Handler interface {
 	Open(s Session)
 	// Data delivers one message of a session. Call Uplink.Consumed after handling a reliable message.
 	Data(channel uint32, seq uint64, payload []byte, unreliable bool)
-	// Closed is called once when the node closes a session, even if this end closed it first. Reply with Uplink.CloseSession
-	// after the last message.
+	// Closed is called once when the node closes a session, even if this end closed the session first. Reply with
+	// Uplink.CloseSession after sending the session's last message.
 	Closed(channel uint32, seq uint64, code wire.Code)
-	// Released confirms Uplink.Release.
+	// Released is called when the node confirms an Uplink.Release.
 	Released(room wire.RoomID, epoch wire.Epoch)
 	// NotOwner is called when the room has moved to another backend.
 	NotOwner(room wire.RoomID, epoch wire.Epoch)
 	// GoAway asks the backend to reconnect to another node.
 	GoAway()
-	// Flush writes the output of earlier calls. It is called when no more input is buffered.
+	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
 	Flush()
 }
 
@@ -71,7 +71,7 @@ func Dial(ctx context.Context, addr string, secure *tls.Config, stall time.Durat
 }
 
 // Attach registers a backend over nc and takes ownership of nc. If the node rejects the backend, the error wraps a
-// *[CodeError]. If load is not nil, another goroutine calls it before each heartbeat.
+// *[CodeError]. load, if not nil, supplies the load report for each heartbeat and is called from another goroutine.
 func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Load, cfg Config) (*Attachment, error) {
 	if err := cfg.Validate(); err != nil {
 		nc.Close()
@@ -154,7 +154,7 @@ func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 // Backend returns the backend's ID. A restarted process gets a new ID.
 func (a *Attachment) Backend() wire.BackendID { return a.backend }
 
-// Gen returns how many times the backend has attached.
+// Gen returns the backend's generation, which is the number of tunnels it has had so far.
 func (a *Attachment) Gen() wire.Gen { return a.gen }
 
 // Run passes incoming frames to h until the tunnel ends. It always returns an *[Error].
@@ -170,13 +170,14 @@ func (a *Attachment) Goodbye() {
 	a.Flush()
 }
 
-// Uplink returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces it.
+// Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
+// ends the previous sender.
 func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.room(room, epoch)}
 }
 
-// Arrived reports whether all frames of a room are known to have reached the node. The proof is an acknowledged heartbeat
-// sent well after the last frame. Call it after the tunnel has ended.
+// Arrived reports whether all frames sent on u are known to have reached the node. They count as arrived if the node
+// acknowledged a heartbeat that was sent well after the last frame. Call Arrived only after the tunnel has ended.
 func (a *Attachment) Arrived(u Uplink) bool {
 	b := a.w.Acquire()
 	left := u.room.lastSent

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The peer receives a session's CLOSE even if the room ends while it is out of credit.
+// A CLOSE frame that is queued in a room without credit must still reach the peer when the room ends.
 func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	p.handler.onData = func(uint32, []byte) {}

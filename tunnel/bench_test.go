@@ -11,7 +11,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// silentSink discards all messages.
 type silentSink struct{ *recorder }
 
 func (silentSink) ToSession(uint32, uint64, []byte, bool)              {}
@@ -49,7 +48,6 @@ func (discardCarrier) Send([]byte) error { return nil }
 func (discardCarrier) Pending() int      { return 0 }
 func (discardCarrier) Charge(int)        {}
 
-// quietNear is a NearSink that discards all messages.
 type quietNear struct{ silentSink }
 
 // forwarders returns a setup function for each forwarding path. Each setup returns a function that forwards n frames.

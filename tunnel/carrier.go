@@ -9,14 +9,15 @@ import (
 )
 
 // Carrier transports frames between a Near and a Far, in order and without loss. Its methods are called concurrently and
-// under locks, so they must not block or call back.
+// under locks, so they must not block or call into the Near or Far.
 type Carrier interface {
 	// Send queues a copy of a batch of complete frames. After an error, the Carrier's owner must end the tunnel.
 	Send(batch []byte) error
-	// Pending returns the number of bytes queued or in transit. After a result of 64 KiB or more, the Carrier's owner must
-	// call Flush once there is space. It must hold no lock during that call.
+	// Pending returns the number of bytes queued or in transit. If it returns 64 KiB or more, the Near or Far stops sending.
+	// The Carrier's owner must then call Flush once there is space, without holding any lock.
 	Pending() int
-	// Charge adds n bytes of queues and unfinished messages to the memory budget, or returns them if n is negative.
+	// Charge counts n more bytes against the memory budget, for queues and partly received messages. A negative n releases
+	// bytes.
 	Charge(n int)
 }
 
@@ -36,16 +37,16 @@ func (c carrierTransport) Write(b []byte) (int, error) {
 // Close does nothing, because the code that created the Carrier closes it.
 func (c carrierTransport) Close() error { return nil }
 
-// Full applies backpressure to the Writer. Without it, carriers that share a link could all send at once and overflow the
-// link.
+// Full makes the Writer keep its batch while the Carrier is congested. Otherwise the Carriers that share a link could all
+// send at once and overflow the link.
 func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
 func (c carrierTransport) charge(n int) { c.Charge(n) }
 
 func (c carrierTransport) pending() int { return c.Pending() }
 
-// flushWhenWritable relies on the Carrier's owner, which calls Flush after Pending has reported congestion. If the Carrier
-// has space, another goroutine is about to send the batch.
+// flushWhenWritable has nothing to arrange for a full Carrier, because the Carrier's owner calls Flush when the congestion
+// ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable yields to it.
 func (c carrierTransport) flushWhenWritable() bool {
 	if c.Full() {
 		return true
@@ -113,9 +114,9 @@ type Near struct{ carrierMux }
 // NearSink handles the frames that a Near receives. A Near never calls Load, Leaving, CloseUser or Flush.
 type NearSink interface {
 	Sink
-	// NotOwner is called when the peer does not have the room. The sink must look the room up again.
+	// NotOwner is called when the peer does not have the room. The sink must look up the room's backend again.
 	NotOwner(room wire.RoomID, epoch wire.Epoch)
-	// Pause suspends a session's messages until the next call of Acked.
+	// Pause asks the sink to stop forwarding a session's messages until the next call to Acked.
 	Pause(channel uint32)
 }
 
@@ -179,7 +180,8 @@ func NewFar(c Carrier, cfg Config) *Far {
 	return &Far{newCarrierMux(c, cfg)}
 }
 
-// Uplink returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces it.
+// Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
+// ends the previous sender.
 func (a *Far) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.room(room, epoch)}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// memoryCarrier is an in-process Carrier.
 type memoryCarrier struct {
 	mu    sync.Mutex
 	have  []byte
@@ -50,7 +49,8 @@ func (m *memoryCarrier) Pending() int {
 	return len(m.have)
 }
 
-// next removes about n bytes of complete frames. It also reports whether that ended the congestion.
+// next removes and returns about n bytes of complete frames. room reports whether the carrier has just stopped being
+// congested.
 func (m *memoryCarrier) next(n int) (batch []byte, room bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -96,7 +96,6 @@ func (m *memoryCarrier) run(ctx context.Context, take func(batch []byte) error, 
 	}
 }
 
-// nearRecorder is a NearSink that records its calls.
 type nearRecorder struct{ *recorder }
 
 func carrierPair(t testing.TB, cfg Config) *pair {

@@ -19,12 +19,12 @@ type Config struct {
 	// MaxSkip is how many bytes of frames a legacy tunnel may send before its
 	// registration.
 	MaxSkip int
-	// MaxMessage is the largest payload in bytes. The maximum is 16 MiB minus 2 KiB, so that every legacy frame starts with
-	// 0x00.
+	// MaxMessage is the maximum payload size in bytes. It must not exceed 16 MiB minus 2 KiB, so that the length prefix of
+	// every legacy frame starts with 0x00.
 	MaxMessage int
 	// MaxAssembly limits the total size of the fragmented messages that a tunnel reassembles at once, in bytes.
 	MaxAssembly int
-	// MaxHolds limits the rooms that a reconnecting native backend may list in its registration.
+	// MaxHolds limits the number of rooms that a reconnecting native backend may list in its registration.
 	MaxHolds int
 	// Known, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read Registration.Holds, and the caller must reject the registration.

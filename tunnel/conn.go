@@ -74,7 +74,7 @@ type conn struct {
 	lastRead  atomic.Int64  // nanoseconds since start
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
-	// onClose, if set, queues the last frame for the peer.
+	// onClose, if set, is called when the tunnel ends, and may send a final frame to the peer.
 	onClose func(*Error)
 }
 
@@ -99,7 +99,7 @@ func (c *conn) flushWhenWritable() bool {
 	return true
 }
 
-// end closes the connection after the queued bytes and interrupts the reader. Only the first call has an effect.
+// end flushes the queued bytes, closes the connection and interrupts the reader. Only the first call has an effect.
 func (c *conn) end(err *Error) {
 	if !c.finish(err) {
 		return
@@ -139,7 +139,7 @@ func (c *conn) readError(err error) *Error {
 	return fail(ReasonPeer, err)
 }
 
-// run runs read and timers concurrently until the tunnel ends. It waits for both and returns the cause.
+// run calls read and timers concurrently. After both have returned, it returns the error that ended the tunnel.
 func (c *conn) run(ctx context.Context, read func() error, timers func()) error {
 	stop := context.AfterFunc(ctx, func() { c.end(fail(ReasonContext, context.Cause(ctx))) })
 	var wg sync.WaitGroup
@@ -164,7 +164,7 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 	return cause
 }
 
-// guard converts a panic to an error, so that it ends only this tunnel.
+// guard calls read and converts a panic to an error, so that the panic ends this tunnel instead of the process.
 func (c *conn) guard(read func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -183,8 +183,8 @@ const (
 	// probeIdle is the shortest keepalive idle time that the kernel supports.
 	probeIdle = time.Second
 	probePoll = 50 * time.Millisecond
-	// ackMargin keeps Probe from counting a TCP acknowledgement that arrived just before it started. It exceeds one kernel
-	// clock tick.
+	// ackMargin keeps Probe from counting a TCP acknowledgement that arrived just before the probe. The kernel measures that
+	// time in clock ticks, so the margin must exceed one tick.
 	ackMargin = 12 * time.Millisecond
 )
 
@@ -207,7 +207,7 @@ func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
 }
 
 // Probe triggers a TCP keepalive and waits for an acknowledgement or any input. If TCP_INFO is unavailable, only input
-// counts. A peer with a closed receive window passes too, because it acknowledges window probes.
+// counts. Probe also succeeds if the peer has stopped reading, because the peer's kernel still acknowledges window probes.
 func (c *conn) Probe(ctx context.Context) error {
 	began, input := time.Now(), c.lastRead.Load()
 	c.setKeepAlive(probeIdle, probeIdle, 2*keepAliveCount)

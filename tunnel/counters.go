@@ -21,7 +21,6 @@ type endKey struct {
 	reason string
 }
 
-// dropReason explains why a tunnel dropped a frame.
 type dropReason uint8
 
 const (

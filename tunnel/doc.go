@@ -11,8 +11,9 @@
 // room queues its frames, and the queues are served round-robin, 32 KiB at a time. Control frames bypass the queues.
 // Unreliable messages are dropped instead of queued.
 //
-// Each room has a window of 1 MiB. A message costs its payload plus 64 bytes of credit, which the receiver returns after
-// consuming it. Legacy tunnels limit queued bytes instead. With either kind, senders must respect [Downlink.Admit].
+// Each room has a window of 1 MiB of credit. A message costs its payload size plus 64 bytes, and the receiver returns that
+// credit after consuming the message. Legacy tunnels limit queued bytes instead. On both kinds of tunnel, senders must
+// respect [Downlink.Admit].
 //
 // # Errors
 //
@@ -21,6 +22,6 @@
 //
 // # Goroutines
 //
-// Run reads in the caller's goroutine. It starts one more for timers, and waits for it before returning. Flush writes in the
-// caller's goroutine. Near and Far start no goroutines.
+// Run reads in the caller's goroutine. It starts a second goroutine for timers, which exits before Run returns. Flush writes
+// in the caller's goroutine. Near and Far start no goroutines.
 package tunnel

@@ -46,8 +46,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// ReasonOf returns the reason of an error of this package, ReasonPeer for any
-// other error, and "" for nil.
+// ReasonOf returns the Reason of the *[Error] in err's chain. It returns ReasonPeer for any other error, and "" for nil.
 func ReasonOf(err error) string {
 	if err == nil {
 		return ""

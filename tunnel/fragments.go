@@ -11,9 +11,9 @@ import (
 // The receiver buffers fragments until a message is complete. The sender therefore keeps the total size of its unfinished
 // messages within half of Config.MaxAssembly.
 //
-// A started message must be able to finish regardless of other rooms. The receiver may withhold half a window of credit
-// until the message is consumed, and another eighth to batch Credit frames. A large message therefore starts only when its
-// room has more than five eighths of a window.
+// A message that has started must be able to finish, or it would block the large messages of other rooms. The receiver may
+// withhold half a window of credit until the message is consumed, and another eighth to batch Credit frames. A large message
+// therefore starts only when its room has credit for the whole message, or three quarters of a window.
 
 // finishLarge stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped.
 func (r *muxRoom) finishLarge() {
@@ -22,7 +22,7 @@ func (r *muxRoom) finishLarge() {
 	r.wakeNextLarge()
 }
 
-// wakeNextLarge removes r from the rooms that wait to send a fragmented message, and schedules the next one.
+// wakeNextLarge removes r from largeWaiters and schedules the first room that is still waiting.
 func (r *muxRoom) wakeNextLarge() {
 	m := r.m
 	if r.waitsForLarge {

@@ -73,7 +73,7 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 	}
 }
 
-// A peer with too many unfinished messages loses its tunnel, before the receiver allocates memory for them.
+// The receiver ends the tunnel if the announced sizes of unfinished messages add up to more than MaxAssembly.
 func TestTooManyUnfinishedMessagesEndTheTunnel(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxMessage, cfg.MaxAssembly = 1<<20, 4<<20

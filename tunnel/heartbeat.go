@@ -29,7 +29,7 @@ func (m *connMux) RTT() time.Duration { return time.Duration(m.rtt.Load()) }
 // Close ends the tunnel. It keeps writing queued frames for up to Config.Linger.
 func (m *connMux) Close(reason string) { m.c.end(fail(reason, nil)) }
 
-// runTimers sends heartbeats, ends a silent tunnel, and retries Flush while the connection is congested.
+// runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested.
 func (m *connMux) runTimers() {
 	beat := time.NewTicker(m.cfg.Heartbeat)
 	defer beat.Stop()
@@ -80,7 +80,7 @@ func (m *connMux) recordRTT(seq uint64) {
 	}
 }
 
-// Probe sends a heartbeat and waits until the peer acknowledges it or a later one.
+// Probe sends a heartbeat and waits until the peer acknowledges that heartbeat or a later one.
 func (m *connMux) Probe(ctx context.Context) error {
 	sentAt := int64(m.c.elapsed())
 	m.heartbeat()

@@ -108,7 +108,7 @@ func legacyError(first bool, err error) *Error {
 	return fail(ReasonFrame, err)
 }
 
-// deliver passes one frame to sink and reports whether it was a PING. A PING needs no reply.
+// deliver passes one frame to sink and reports whether the frame was a PING. A PING needs no reply.
 func (t *legacy) deliver(body []byte, sink Sink) (ping bool, err error) {
 	f, err := hathora.DecodeFromStore(body)
 	if err != nil {
@@ -176,7 +176,7 @@ func (t *legacy) RTT() time.Duration {
 	return 0
 }
 
-// Downlink implements [End]. The legacy protocol has no epochs, so the sender of an older epoch keeps working until it is ended.
+// Downlink implements [End]. The legacy protocol has no epochs, so the Downlink of an older epoch can still send.
 func (t *legacy) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
@@ -202,7 +202,8 @@ type legacyRoom struct {
 }
 
 // shareMark records how many bytes a room had sent when the tunnel's output reached offset. Once the output has drained past
-// offset, those bytes are no longer queued. This estimates a room's queue to within shareStep.
+// offset, those bytes are no longer queued. A room adds a mark about every shareStep bytes, and uses its marks to estimate
+// its share of the tunnel's queue.
 type shareMark struct{ offset, total uint64 }
 
 const (
@@ -267,7 +268,7 @@ func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
 	r.add(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
 }
 
-// Admit blocks the sender if the tunnel exceeds TunnelMark or the room's share exceeds RoomMark.
+// Admit makes the sender wait if the tunnel's queued bytes exceed TunnelMark, or if the room's queued bytes exceed RoomMark.
 func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	t := r.t
 	if t.pending()+n <= t.cfg.RoomMark || t.dead.Load() {

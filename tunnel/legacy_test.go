@@ -236,7 +236,8 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	}
 }
 
-// A tunnel that the node closes to free memory counts as stalled. ReasonPeer would look like a backend crash.
+// A tunnel that the node closes to free memory must end with ReasonStalled. ReasonPeer would suggest that the backend
+// crashed.
 func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 	cfg := testConfig()
 	ours, theirs := sockets(t)
@@ -357,7 +358,7 @@ func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
 	}
 }
 
-// A legacy backend receives unreliable messages as ordinary ones. The tunnel drops them while the connection is congested.
+// A legacy tunnel sends unreliable messages as ordinary messages, but drops them while the connection is congested.
 func TestLegacyTunnelDropsUnreliableMessagesInsteadOfQueueing(t *testing.T) {
 	cfg := testConfig()
 	tun, raw, _, _ := legacyTunnel(t, cfg)

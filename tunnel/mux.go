@@ -46,7 +46,8 @@ type mux struct {
 type transport interface {
 	// pending returns the number of unsent bytes.
 	pending() int
-	// flushWhenWritable arranges a call of Flush when the transport has space. It returns false if it has space already.
+	// flushWhenWritable arranges for Flush to be called once the transport has space. It returns false if the transport
+	// already has space and the caller should retry now.
 	flushWhenWritable() bool
 	// charge adds n bytes to the memory budget's usage. n may be negative.
 	charge(n int)
@@ -55,11 +56,12 @@ type transport interface {
 // channel is one open session of the tunnel.
 type channel struct {
 	room                      *muxRoom
-	unreliable                uint64 // the number of the last unreliable message that this end has sent
+	unreliable                uint64 // sequence number of the last unreliable message sent
 	closedLocal, closedRemote bool
 }
 
-// maxHalfClosed limits the channels that this end has closed and the peer has not.
+// maxHalfClosed limits the number of channels that wait for the peer's CLOSE. Above the limit, closing a channel removes it
+// immediately.
 const maxHalfClosed = 1 << 16
 
 func newMux(c *core, b transport, peerWindow int) *mux {
@@ -68,8 +70,8 @@ func newMux(c *core, b transport, peerWindow int) *mux {
 	return m
 }
 
-// room returns the state of a room, creating it if it is missing or has an older epoch. For a stale epoch it returns a room
-// that has already ended.
+// room returns the muxRoom for the given epoch, creating it if necessary. A newer epoch ends and replaces the existing
+// muxRoom. An older epoch gets a muxRoom that has already ended.
 func (m *mux) room(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
@@ -120,7 +122,7 @@ func (m *mux) openChannel(id uint32, r *muxRoom) {
 	r.chans[id] = struct{}{}
 }
 
-// nextUnreliable returns the number of the next unreliable message on an open channel.
+// nextUnreliable returns the sequence number for a channel's next unreliable message.
 func (m *mux) nextUnreliable(id uint32) uint64 {
 	m.chans.Lock()
 	defer m.chans.Unlock()
@@ -150,7 +152,7 @@ func (m *mux) closeLocal(id uint32) (first bool) {
 }
 
 // closeRemote marks a channel as closed by the peer. first is false if the channel is unknown or already marked. isReply
-// reports whether this end had closed it earlier.
+// reports whether this end had already closed the channel.
 func (m *mux) closeRemote(id uint32) (first, isReply bool) {
 	m.chans.Lock()
 	defer m.chans.Unlock()
@@ -186,7 +188,8 @@ func (m *mux) removeChannels(r *muxRoom) {
 	r.chans = nil
 }
 
-// CloseChannel replies to Handler.Closed for a session whose room has ended.
+// CloseChannel closes a session in reply to Handler.Closed. Use it instead of Uplink.CloseSession if the session's room has
+// ended.
 func (m *mux) CloseChannel(channel uint32) {
 	b := m.w.Acquire()
 	first := m.closeLocal(channel)

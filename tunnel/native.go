@@ -49,7 +49,8 @@ func (t *native) sendClose(reason string) {
 	t.Flush()
 }
 
-// codeOf returns the close code whose name equals reason, or else a code for that kind of failure.
+// codeOf returns the close code for a reason, which may be a Reason constant or the name of a code. The default is
+// CodeGoingAway.
 func codeOf(reason string) wire.Code {
 	for _, info := range wire.Codes() {
 		if info.Name == reason {

@@ -153,8 +153,8 @@ func (m *mux) creditOf(room wire.RoomID) int {
 	return m.rooms[room].credit
 }
 
-// awaitAdmission waits until room 1 admits n bytes, and returns nil. If the room's credit falls below cost, it returns the
-// channel from Admit.
+// awaitAdmission waits until l admits n bytes, and returns nil. If the room's credit falls below cost first, it gives up and
+// returns the channel from Admit. l must be the Downlink of room 1.
 func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 	for {
 		if wait = l.Admit(n); wait == nil || p.nearMux.creditOf(1) < cost {
@@ -469,7 +469,7 @@ func TestEndedTunnelQueuesNothing(t *testing.T) {
 	}
 }
 
-// Concurrent senders keep the message order of each room.
+// Each room's messages arrive in order while several rooms send concurrently.
 func TestNativeUnderConcurrency(t *testing.T) { onBoth(t, nativeUnderConcurrency) }
 
 func nativeUnderConcurrency(t *testing.T, p *pair) {
@@ -563,7 +563,7 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	await(sent - limit)
 }
 
-// A message counts as arrived once the node acknowledges a sufficiently later heartbeat.
+// A message counts as arrived once the node acknowledges the second heartbeat sent after the message.
 func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	beat := int64(testConfig().Heartbeat)

@@ -55,7 +55,7 @@ func wrap(nc net.Conn, cfg Config) *pipe.Conn {
 type recorder struct {
 	mu     sync.Mutex
 	lines  []string
-	grown  chan struct{} // closed and replaced whenever lines grow
+	grown  chan struct{} // closed and replaced whenever a line is recorded
 	onData func(channel uint32, payload []byte)
 	onAll  func(payload []byte)
 }
@@ -247,7 +247,7 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	return p
 }
 
-// legacyTunnel registers a legacy backend by hand and runs the node's end.
+// legacyTunnel returns the running node end of a legacy tunnel, and the socket on which the test plays the backend.
 func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *running) {
 	t.Helper()
 	ours, theirs := sockets(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the receiving side of a native tunnel: read frames, dispatch them, and return credit.
+// This file implements the receiving side of a native tunnel, which reads frames, dispatches them, and returns credit.
 
 func (t *native) Run(ctx context.Context, sink Sink) error {
 	return t.c.run(ctx, func() error {
@@ -137,8 +137,8 @@ func (m *mux) handleBackendData(f *wire.Frame, sink Sink) error {
 	return nil
 }
 
-// handleBroadcast delivers a message to a user or to all sessions. If the room is unknown, it still delivers an unfragmented
-// message and returns the credit immediately.
+// handleBroadcast delivers a message to a user or to all sessions. If the room or epoch is unknown, the credit is returned
+// immediately and only unfragmented messages are delivered.
 func (m *mux) handleBroadcast(f *wire.Frame, sink Sink) error {
 	r := m.findRoom(f.Room)
 	if r == nil || r.epoch != f.Epoch {
@@ -264,7 +264,7 @@ func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
 	return ch.room, !ch.closedLocal
 }
 
-// checkChannel reports whether a channel is open, and counts a dropped frame otherwise.
+// checkChannel reports whether a channel is open. If not, it counts the caller's frame as dropped.
 func (m *mux) checkChannel(channel uint32) bool {
 	_, live := m.channelRoom(channel)
 	if !live {
@@ -281,7 +281,7 @@ func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	return m.addFragment(r, f)
 }
 
-// creditMessage returns the credit of a complete message. Unreliable messages cost no credit.
+// creditMessage gives the peer back the credit for a complete message. Unreliable messages cost no credit.
 func (r *muxRoom) creditMessage(f *wire.Frame) {
 	if f.Flags&wire.Unreliable == 0 {
 		r.returnCredit(withheldCredit(len(f.Payload)) + messageCost)
@@ -299,14 +299,14 @@ func (r *muxRoom) returnCredit(n int) {
 	}
 }
 
-// withheldCredit returns the credit that the receiver keeps until a message is consumed. The rest is returned as fragments
-// arrive, because a message may exceed the window.
+// withheldCredit returns how much of a message's credit the receiver keeps until the message is consumed. The receiver gives
+// back the rest as fragments arrive, so that a message larger than the window can complete.
 func withheldCredit(size int) int { return min(size, window/2) }
 
 // messageCost is the credit that a message costs in addition to its payload. It covers the receiver's memory overhead.
 const messageCost = 64
 
-// handleCredit adds returned credit to a room. It rejects every other frame type.
+// handleCredit applies a Credit frame to its room. Any other frame type is a protocol error.
 func (m *mux) handleCredit(f *wire.Frame) error {
 	if f.Type != wire.Credit {
 		return fail(ReasonType, fmt.Errorf("unexpected %v frame", f.Type))

@@ -23,7 +23,7 @@ type muxRoom struct {
 	sendingSize   int      // size of the message that is partly sent, or 0
 	waitsForLarge bool     // the room is in m.largeWaiters
 	lastSent      int64    // m.lastHeartbeat when the last frame was sent, or nothingSent or frameDropped
-	seq           uint64   // numbers broadcasts and NewRoom messages, so that the peer can match their fragments
+	seq           uint64   // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
 	next          *muxRoom // next room in the m.ready list
 	wait          chan struct{}
 	minBlocked    int         // size of the smallest message that Admit has blocked
@@ -64,8 +64,8 @@ func (r *muxRoom) sendClose(f *wire.Frame) {
 	r.m.w.Release(b)
 }
 
-// reserve ensures space for n more bytes in the queue. It compacts a queue that is at most half full, and grows it
-// otherwise.
+// reserve ensures space for n more bytes in the queue. It compacts the queue if that leaves half of the buffer free, and
+// otherwise moves the queue to a new buffer.
 func (r *muxRoom) reserve(n int) {
 	switch unsent := r.queue[r.head:]; {
 	case r.queue == nil:
@@ -117,8 +117,8 @@ func without(rooms []*muxRoom, r *muxRoom) []*muxRoom {
 	return slices.DeleteFunc(rooms, func(other *muxRoom) bool { return other == r })
 }
 
-// End removes the room and its channels. It still sends queued CLOSE frames, because the peer keeps a session until it
-// receives one.
+// End removes the room and its channels. It drops all queued frames except CLOSE frames, without which the peer would keep
+// those sessions open.
 func (r *muxRoom) End() {
 	b := r.m.w.Acquire()
 	for rest := r.queue[r.head:]; len(rest) > 0; {
@@ -134,7 +134,7 @@ func (r *muxRoom) End() {
 	r.m.removeChannels(r)
 }
 
-// endIfIdle removes the room if its queue is empty. Its channels remain until both ends have closed them.
+// endIfIdle removes the room if its queue is empty. The room's channels remain until both ends have closed them.
 func (r *muxRoom) endIfIdle() {
 	b := r.m.w.Acquire()
 	if r.head == len(r.queue) {

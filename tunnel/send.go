@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the sending side of a native tunnel: admit a message, append it to the batch or queue it, and flush.
+// This file implements the sending side of a native tunnel, which admits, queues and flushes messages.
 
 // Admit implements [Downlink].
 func (r *muxRoom) Admit(n int) <-chan struct{} {
@@ -24,7 +24,7 @@ func (r *muxRoom) Admit(n int) <-chan struct{} {
 func (r *muxRoom) waitFor(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
-	// Count a message as at most half of each limit, so that even the largest one is eventually admitted.
+	// Count a message as at most half of each limit, so that even the largest message is eventually admitted.
 	room, tunnel := r.m.cfg.RoomMark, r.m.cfg.TunnelMark
 	if !r.active() || r.canSendNow(len(b), n) || !r.aboveMarks(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
 		return nil
@@ -141,7 +141,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 }
 
 // canSendFrame reports whether a frame may be sent now. total is the message size for a first fragment, and 0 otherwise. If
-// the message must wait for others, the room joins mux.largeWaiters. The caller holds the lock.
+// the fragmented messages of other rooms must finish first, canSendFrame adds r to largeWaiters. The caller holds the lock.
 func (r *muxRoom) canSendFrame(cost, total int) bool {
 	m := r.m
 	if total == 0 {
@@ -177,12 +177,12 @@ func (r *muxRoom) recordSent(cost, total int, t wire.Type, flags wire.Flags) {
 	}
 }
 
-// lossCausesGap reports whether a client could miss data if a frame of type t is lost. Accept frames are resent after a
-// reconnect.
+// lossCausesGap reports whether a client could miss data if a frame of type t is lost. Losing an Accept or RoomAccept is
+// harmless, because the backend resends them after reconnecting.
 func lossCausesGap(t wire.Type) bool { return t != wire.Accept && t != wire.RoomAccept }
 
-// appendUnreliable appends an unreliable message to the batch or drops it. Its limit is twice highWater, so it can overtake
-// queued messages. The caller holds the lock.
+// appendUnreliable appends an unreliable message to the batch, or drops it if twice highWater bytes are unsent. Reliable
+// messages start to queue at highWater, so unreliable messages can overtake them. The caller holds the lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	if !r.m.hasSpace(len(b) - highWater) {
 		r.m.cfg.Counters.drop(dropUnreliable)
@@ -212,8 +212,8 @@ func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	m.w.Release(b)
 }
 
-// markUrgent makes FlushUrgent write the batch without delay. The caller holds the lock, so that a later Flush includes the
-// caller's frame.
+// markUrgent makes FlushUrgent write the batch without delay. The caller must hold the lock, so that the Flush that clears
+// the flag also writes the caller's frame.
 func (m *mux) markUrgent() {
 	if !m.urgent.Load() {
 		m.urgent.Store(true)

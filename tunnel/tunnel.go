@@ -33,7 +33,7 @@ func (k Kind) String() string {
 // Held identifies a room that a native backend kept from an earlier tunnel.
 type Held = wire.Held
 
-// Registration describes a backend. The backend sends it when it connects.
+// Registration is the description of itself that a backend sends on connecting.
 type Registration struct {
 	Kind Kind
 	// AppID is zero if the backend omitted it.
@@ -52,8 +52,8 @@ type Registration struct {
 	Version string
 	// Capacity is the backend's session limit, or 0 if unspecified.
 	Capacity uint32
-	// MaxMessage is the largest message that the backend accepts, or 0 if unspecified. Attach sends Config.MaxMessage
-	// instead.
+	// MaxMessage is the backend's message size limit in bytes, or 0 if unspecified. Attach ignores this field and sends
+	// Config.MaxMessage.
 	MaxMessage int
 	// Login is the login configuration in the legacy JSON form, or nil.
 	Login json.RawMessage
@@ -65,8 +65,8 @@ type Registration struct {
 // otherwise. Its methods are safe for concurrent use.
 type End interface {
 	Kind() Kind
-	// Downlink returns the sender for a room. Calls with the same room and epoch return the same value. A newer epoch replaces
-	// it.
+	// Downlink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer
+	// epoch creates a new sender.
 	Downlink(room wire.RoomID, epoch wire.Epoch) Downlink
 	// Flush writes the queued frames. It does not block.
 	Flush()
@@ -81,13 +81,13 @@ type Tunnel interface {
 	End
 	// Confirm accepts the registration. Call it once, before sending any frame. It does nothing on a legacy tunnel.
 	Confirm(backend wire.BackendID, gen wire.Gen)
-	// Greet sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires it, and other versions may crash on it. It
-	// does nothing on a native tunnel.
+	// Greet sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but it may crash other
+	// versions. Greet does nothing on a native tunnel.
 	Greet(appID string)
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
-	// Probe waits until the backend proves that it is alive, by a heartbeat reply or a TCP acknowledgement. Run must be
-	// running.
+	// Probe waits for a heartbeat reply or a TCP acknowledgement that shows the backend is alive. It works only while Run is
+	// in progress.
 	Probe(ctx context.Context) error
 	// Run passes incoming frames to sink until the tunnel ends. It always returns an *[Error].
 	Run(ctx context.Context, sink Sink) error
@@ -95,10 +95,10 @@ type Tunnel interface {
 	GoAway()
 }
 
-// Downlink queues one room's frames for the backend, in call order. [Uplink] is the opposite direction. Its methods copy their
-// payloads and never block. [End.Flush] writes the frames.
+// Downlink queues one room's frames for the backend, in call order. Its methods copy their payloads and never block.
+// [End.Flush] writes the frames. See [Uplink] for the opposite direction.
 type Downlink interface {
-	// New asks the backend to create the room (NEW_STATE).
+	// New asks the backend to create the room (NEW_STATE on a legacy tunnel).
 	New(user string, data []byte)
 	// Open announces a session (SUBSCRIBE_USER on a legacy tunnel).
 	Open(s *Session)
@@ -114,13 +114,13 @@ type Downlink interface {
 	Released()
 	// NotOwner notifies a native backend that the room has moved, and drops the room's queued frames.
 	NotOwner()
-	// End removes the room from the tunnel and drops its queued frames.
+	// End removes the room from the tunnel. A native tunnel also drops the room's queued messages.
 	End()
 }
 
 // Session describes one client's membership of a room.
 type Session struct {
-	// Channel identifies the session on this tunnel while it is open. It is never 0.
+	// Channel identifies an open session on this tunnel. It is never 0.
 	Channel uint32
 	Room    wire.RoomID
 	Epoch   wire.Epoch
@@ -174,6 +174,6 @@ type Sink interface {
 	Load(load Load)
 	// Leaving is called when a native backend announces its shutdown.
 	Leaving()
-	// Flush writes the output of earlier calls. It is called when no more input is buffered.
+	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
 	Flush()
 }

@@ -11,7 +11,7 @@ func (u Uplink) Accept() {
 	u.room.sendFrame(&wire.Frame{Type: wire.RoomAccept, Room: u.room.id, Epoch: u.room.epoch})
 }
 
-// Refuse rejects a room that the backend cannot create or load. The node closes the room's sessions with the code.
+// Refuse rejects a room that the backend cannot create or load. The node closes the room's sessions with the given code.
 func (u Uplink) Refuse(code wire.Code, reason string) {
 	u.room.sendFrame(&wire.Frame{
 		Type: wire.RoomRefuse, Room: u.room.id, Epoch: u.room.epoch, Code: code, Payload: []byte(reason),
@@ -60,8 +60,8 @@ func (u Uplink) ToAll(except uint32, payload []byte, unreliable bool) {
 	u.room.sendMessage(&f)
 }
 
-// CloseSession closes a session after its queued messages. Use it to kick a session or to reply to Handler.Closed. Only the
-// first call has an effect.
+// CloseSession closes a session once its queued messages are sent. Use it to kick a session or to reply to Handler.Closed.
+// Only the first call for a channel has an effect.
 func (u Uplink) CloseSession(channel uint32, seq uint64, code wire.Code, reason string) {
 	u.room.sendClose(&wire.Frame{Type: wire.Close, Channel: channel, Seq: seq, Code: code, Payload: []byte(reason)})
 }
@@ -81,21 +81,22 @@ func (u Uplink) Repeat(channel uint32, seq uint64) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Repeat, Channel: channel, Seq: seq})
 }
 
-// Gap notifies a session that messages before number next may have been lost.
+// Gap notifies a session that messages with sequence numbers below next may have been lost.
 func (u Uplink) Gap(channel uint32, next uint64) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Gap, Channel: channel, Seq: next, Index: next})
 }
 
-// Pause asks the client's node to suspend a session's messages until the next Ack. It bypasses the room's queue.
+// Pause asks the client's node to stop forwarding a session's messages until the next Ack. It bypasses the room's queue.
 func (u Uplink) Pause(channel uint32) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Pause, Channel: channel})
 }
 
-// Consumed returns the credit for a reliable message of n bytes that Handler.Data delivered.
+// Consumed gives the node back the credit for a reliable message of n bytes. Call it after handling a message from
+// Handler.Data.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageCost) }
 
 // Admit applies backpressure like [Downlink.Admit].
 func (u Uplink) Admit(n int) (wait <-chan struct{}) { return u.room.Admit(n) }
 
-// End removes the room from the tunnel and drops its queued frames.
+// End removes the room from the tunnel and drops its queued messages.
 func (u Uplink) End() { u.room.End() }
