@@ -93,7 +93,7 @@ func batch(kind string, seq uint64) []byte {
 	return b
 }
 
-// resetSequence lets a native client send the same numbers once more.
+// resetSequence rewinds a native client's expected sequence number, so that the same batch can be sent again.
 func resetSequence(c *client) {
 	if n, ok := c.transport.(*native); ok {
 		n.expect = 1

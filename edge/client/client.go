@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room. Only the connection's reader calls Down, Flush and Leave.
+// Session is a client's membership of a room. Down, Flush and Leave are called only from the goroutine that reads the
+// connection.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
@@ -27,17 +28,17 @@ type Session interface {
 	Leave()
 }
 
-// Out queues frames for a client, and Flush writes them. Its methods never block and are safe for concurrent use. They do
-// nothing after the connection has closed.
+// Out is the sending side of a client's connection. It queues frames until Flush is called. Its methods never block and are
+// safe for concurrent use. They do nothing after the connection has closed.
 type Out interface {
 	// Registered queues the confirmation that the client has joined. It is called once, before anything is delivered.
 	Registered()
-	// Deliver queues a copy of a message. An unreliable message has at most wire.MaxFragment bytes, and is dropped under
+	// Deliver queues a copy of a message. An unreliable message must not exceed wire.MaxFragment bytes, and is dropped under
 	// congestion.
 	Deliver(payload []byte, unreliable bool)
 	// DeliverShared is like Deliver but keeps a reference to m instead of a copy.
 	DeliverShared(m *pipe.Shared, unreliable bool)
-	// Acked notifies a native client that the backend has handled its messages up to seq.
+	// Acked notifies a native client that the backend has handled the client's messages up to seq.
 	Acked(seq uint64)
 	// Lost notifies a native client that its messages in the range [from, to) were lost. It also acknowledges all earlier
 	// messages.
@@ -46,9 +47,11 @@ type Out interface {
 	Gap()
 	// Repeat asks a native client to resend its messages, starting at next.
 	Repeat(next uint64)
-	// Repeats reports whether the client will resend the message that is being forwarded, because a Repeat is pending.
+	// Repeats reports whether Repeat was called since the reader received its current message. If so, the client will send
+	// that message again.
 	Repeats() bool
-	// Heartbeat sends a heartbeat to a native client. Call it every second while the reader is blocked.
+	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
+	// does not time out.
 	Heartbeat()
 	// Flush writes the queued frames. If the socket is full, writing continues in the background.
 	Flush()
@@ -67,21 +70,21 @@ type JoinRequest struct {
 	Addr    netip.Addr
 	Native  bool          // the client uses the native protocol
 	Client  wire.ClientID // native only
-	Next    uint64        // number of the client's next message; always 1 for legacy clients
+	Next    uint64        // sequence number of the client's next message; always 1 for legacy clients
 	Resumed bool          // the native client had an earlier session, on any node
 	Out     Out
 
 	// The fields below are passed to native backends.
 
 	RoomName  string // empty if the client used the room's ID
-	Name      string // Verified.Name
-	Data      []byte // Verified.Data
+	Name      string // the user's display name, from the token
+	Data      []byte // application data from the token
 	Transport string // "websocket", "tcp" or StreamInfo.Transport
 	RTT       time.Duration
 	Version   string // version of the client program, if known
 }
 
-// CreateRequest describes a room that a client of revision A or B creates over its WebSocket.
+// CreateRequest is a request to create a room. Only clients of Hathora revisions A and B create rooms over their WebSocket.
 type CreateRequest struct {
 	App  wire.AppID
 	User string
@@ -95,10 +98,10 @@ type Refusal struct {
 	Reason string // defaults to Code.Reason()
 }
 
-// Router finds the backend of each room.
+// Router creates rooms and connects clients to the backends of their rooms.
 type Router interface {
-	// Join adds a client to a room, and may wait for a backend. It may use r.Out before it returns. On success the caller
-	// must eventually call Session.Leave.
+	// Join adds a client to a room, and may wait for a backend. It may call methods of r.Out before returning. On success
+	// the caller must eventually call Session.Leave.
 	Join(ctx context.Context, r JoinRequest) (Session, *Refusal)
 	// Create creates a room and returns its ID.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
@@ -114,7 +117,6 @@ type Verified struct {
 	Expires time.Time // zero if the token never expires
 }
 
-// allowsRoom reports whether the token is valid for a room.
 func (v *Verified) allowsRoom(room wire.RoomID) bool {
 	if v.Room == "" {
 		return true
@@ -123,7 +125,8 @@ func (v *Verified) allowsRoom(room wire.RoomID) bool {
 	return err == nil && only == room
 }
 
-// Authenticator verifies tokens. It must be safe for concurrent use. Any error closes the client with code 4002.
+// Authenticator verifies tokens. It must be safe for concurrent use. If Verify returns an error, the server rejects the
+// client.
 type Authenticator interface {
 	Verify(token []byte) (Verified, error)
 }
@@ -161,15 +164,17 @@ type Config struct {
 	PlainFrom []netip.Prefix
 	// ProxyFrom lists the networks of load balancers and HTTP proxies that are trusted to report client addresses.
 	ProxyFrom []netip.Prefix
-	// ProxyHTTP and ProxyTCP require a PROXY header on the respective port for connections from ProxyFrom.
+	// ProxyHTTP and ProxyTCP require connections from ProxyFrom to start with a PROXY header, on the HTTP port and the TCP
+	// port respectively.
 	ProxyHTTP, ProxyTCP bool
-	// URLTokens allows revision E, whose token is part of the URL.
+	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
-	// Handshake is the timeout from accepting a connection to receiving its request.
+	// Handshake is how long a client may take to send its request after connecting.
 	Handshake time.Duration
 	// MinRate is the minimum average rate of a request body, in bytes per second.
 	MinRate int
-	// MaxHalfOpen limits the connections with an unfinished handshake. Above the limit, one of them is closed.
+	// MaxHalfOpen limits the number of unfinished handshakes. Above the limit, each new connection evicts a random
+	// handshake.
 	MaxHalfOpen int
 	// ConnsPerIP limits the connections of one IPv4 address or IPv6 /64. Zero means unlimited.
 	ConnsPerIP int
@@ -181,15 +186,17 @@ type Config struct {
 	LiftLoopback bool
 	// Ping is the ping interval for a silent client. The server disconnects a client after two missed pings.
 	Ping time.Duration
-	// Stall is the timeout for a client that reads nothing while bytes are pending.
+	// Stall is how long a client may read nothing while bytes are pending, before it is disconnected.
 	Stall time.Duration
-	// MaxDelay is how long a byte may wait for a client that reads slowly. Large messages may take longer.
+	// MaxDelay is how far a slow client may fall behind before it is disconnected. Large messages get more time.
 	MaxDelay time.Duration
-	// Linger is how long the server waits for the client's close after sending its own.
+	// Linger is how long the server waits for the client to close the connection after a close frame.
 	Linger time.Duration
-	// FirstWait is how long the server waits for a room's first message before it confirms a legacy TCP join without one.
+	// FirstWait is how long the server waits for a first message to send to a legacy TCP client. After FirstWait, it
+	// confirms the join with a single zero byte instead.
 	FirstWait time.Duration
-	// FirstPause is the delay between the first chunk and the first frame sent to a legacy TCP client.
+	// FirstPause is the delay after the first write to a legacy TCP client. Hathora's SDK needs to read that unframed write
+	// separately from the frames that follow.
 	FirstPause time.Duration
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// closeInfo is the close code and reason that a client receives.
 type closeInfo struct {
 	code   wire.Code
 	reason string
@@ -85,7 +84,7 @@ func (c *wsConn) readClose() closeInfo {
 	}
 }
 
-// awaitJoined waits until the server has registered the only client for its periodic checks.
+// awaitJoined waits until the server's timing wheel holds exactly one client.
 func (w *fixture) awaitJoined() {
 	w.t.Helper()
 	eventually(w.t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })

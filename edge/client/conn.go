@@ -36,7 +36,7 @@ type client struct {
 	throttle      throttle     // owned by the reader
 	maxMessage    int32        // in bytes
 	charged       int32        // bytes charged to the memory budget; owned by the reader
-	slot          int32        // slot in the server's timing wheel, or -1
+	slot          int32        // position in the server's timing wheel, or -1
 
 	throttled     bool // the rate limit applies
 	keepAliveOnly bool // use TCP keepalive instead of pings
@@ -94,8 +94,8 @@ func (c *client) end(code wire.Code, reason, label string) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// prepareRestart checks whether the periodic sweep interrupted the read of an idle client. If so, exitReader continues in a
-// new goroutine, which starts with a small stack.
+// prepareRestart sets c.restarting if err means that the sweep interrupted an idle client's read. exitReader then moves the
+// reader to a new goroutine, which frees the old goroutine's grown stack.
 func (c *client) prepareRestart(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) && c.wantRestart.Swap(false) {
 		c.restarting = true
@@ -104,7 +104,8 @@ func (c *client) prepareRestart(err error) {
 	}
 }
 
-// exitReader restarts the reader, or else leaves the session and closes the connection. It must be deferred.
+// exitReader starts a new reader goroutine if c.restarting is set. Otherwise it leaves the session and closes the
+// connection. It recovers panics, so it must be deferred directly.
 func (c *client) exitReader() {
 	if r := recover(); r != nil {
 		c.srv.logPanic(r)
@@ -121,7 +122,6 @@ func (c *client) exitReader() {
 	c.teardown()
 }
 
-// leaveSession calls Session.Leave and recovers from a panic in it.
 func (c *client) leaveSession() {
 	defer func() {
 		if r := recover(); r != nil {
@@ -139,7 +139,7 @@ func (c *client) teardown() {
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
 		err := discardInput(c.rd)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isStopping() {
-			break // after a timeout, keep waiting until the pipe.Conn closes itself
+			break // only a timeout continues the loop, until the pipe.Conn closes itself
 		}
 	}
 	label := c.reason()
@@ -164,7 +164,7 @@ func discardInput(rd *pipe.Reader) error {
 	}
 }
 
-// reason returns the metric label for the end of the session.
+// reason returns the metric label that describes why the connection ended.
 func (c *client) reason() string {
 	switch err := c.pc.Err(); {
 	case errors.Is(err, pipe.ErrSlow):
@@ -183,17 +183,18 @@ func (c *client) reason() string {
 // Only the reader calls read and partialSize. The append methods and sendDatagram run under the lock of the client's Writer.
 // They must not block, and may call only the Writer's Append method.
 type transport interface {
-	// read handles the complete messages in b. It returns the bytes used, and the unread bytes needed for the next call. If
-	// ok is false, the caller must stop reading. Before the join, read passes the client's request to the handshake.
+	// read handles the complete messages in b and returns the number of bytes that they used. The caller must buffer at
+	// least need bytes before the next call, or stop reading if ok is false. Until the client has joined, read passes
+	// messages to the handshake.
 	read(b []byte) (used, need int, ok bool)
 	// partialSize returns the capacity of the reassembly buffers.
 	partialSize() int
 
 	// appendJoined appends the confirmation that the client has joined.
 	appendJoined(b []byte) []byte
-	// appendMessage appends one message. If m is not nil, payload belongs to m and is appended by reference.
+	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
 	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
-	// sendDatagram sends an unreliable message outside the stream, and reports whether that was possible.
+	// sendDatagram sends an unreliable message as a datagram. It returns false if the message must use the stream instead.
 	sendDatagram(payload []byte) bool
 	// appendControl appends a native control frame. It fills in the sequence numbers of a Gap.
 	appendControl(b []byte, f wire.Frame) []byte
@@ -202,7 +203,7 @@ type transport interface {
 	// appendClose appends a close frame.
 	appendClose(b []byte, code wire.Code, reason string) []byte
 
-	// repeats reports whether a Repeat is pending.
+	// repeats implements Out.Repeats.
 	repeats() bool
 	// release stops timers and recycles buffers after the connection has closed.
 	release()

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-// counters holds the server's metrics. Forwarding a message updates none of them.
+// counters holds the server's metrics. There are no per-message counters, except for dropped messages.
 type counters struct {
 	panics     atomic.Uint64
 	pings      atomic.Uint64

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// tokenExpiry tracks when the token of a native session expires. The client can extend it with a new token.
+// tokenExpiry tracks when the token of a native session expires. The client can extend the session by sending a new token.
 type tokenExpiry struct {
 	user    string
 	room    wire.RoomID
@@ -41,7 +41,8 @@ func (t *tokenExpiry) set(expires time.Time) {
 	t.expires.Store(expires.UnixMilli())
 }
 
-// checkExpiry warns a client within the last minute of its token, and closes it when the token has expired.
+// checkExpiry warns the client when its token has less than a minute left, and closes the connection once the token has
+// expired.
 func (c *client) checkExpiry(now time.Time) {
 	if c.expiry == nil || c.expiry.expires.Load() == 0 {
 		return

@@ -34,7 +34,8 @@ var (
 	goodToken   = "good.alice.0123456789012345canary-token45678901234567890"
 )
 
-// fakeAuth accepts the tokens "good.USER.…" for testApp and "other.USER.…" for otherApp.
+// fakeAuth accepts the tokens "good.USER.…" for testApp and "other.USER.…" for otherApp. The token "bound.USER.…" is valid
+// only for testApp's room "abc".
 type fakeAuth struct{ expires time.Time }
 
 func (a fakeAuth) Verify(token []byte) (Verified, error) {
@@ -50,7 +51,7 @@ func (a fakeAuth) Verify(token []byte) (Verified, error) {
 	return Verified{}, errors.New("bad token")
 }
 
-// fakeSession is the Session that fakeRouter returns. It records the calls.
+// fakeSession passes the messages that it receives to the channel got.
 type fakeSession struct {
 	r    JoinRequest
 	out  Out
@@ -80,7 +81,7 @@ func (s *fakeSession) Leave() {
 	}
 }
 
-// fakeRouter accepts all clients. Tests may replace its hooks before the server starts.
+// fakeRouter accepts all clients unless refuse is set. Tests may set its hooks before the first client connects.
 type fakeRouter struct {
 	sessions chan *fakeSession
 	refuse   *Refusal
@@ -155,7 +156,7 @@ func (c *manualClock) AfterFunc(d time.Duration, f func()) func() bool {
 	}
 }
 
-// advance runs the timers that become due, in the caller's goroutine.
+// advance moves the clock forward by d and runs the expired timers in the caller's goroutine.
 func (c *manualClock) advance(d time.Duration) {
 	c.mu.Lock()
 	c.now = c.now.Add(d)
@@ -373,7 +374,7 @@ func (w *fixture) raw(addr net.Addr) net.Conn {
 	return c
 }
 
-// request sends a WebSocket upgrade request and returns the status line of the response.
+// request sends a WebSocket upgrade request and returns the response's status line and headers.
 func (w *fixture) request(c net.Conn, path string, headers ...string) (*wsConn, string) {
 	w.t.Helper()
 	ws := &wsConn{w.t, c, bufio.NewReader(c)}

@@ -9,7 +9,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// FuzzFrames checks that the WebSocket decoder limits its memory and returns the same messages however the input is split.
+// FuzzFrames checks that the WebSocket decoder uses bounded memory, and that its output does not depend on how the input is
+// split.
 func FuzzFrames(f *testing.F) {
 	f.Add(appendMasked(nil, 0x82, []byte("hello")), uint8(3))
 	f.Add(appendMasked(appendMasked(appendMasked(nil, 0x01, []byte("te")), 0x89, []byte("ping")), 0x80, []byte("xt")), uint8(1))

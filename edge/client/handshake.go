@@ -20,12 +20,12 @@ const (
 	sessionBuffer = 16 << 10 // read buffer size during the session
 )
 
-// handshake holds a connection's state until its client joins a room. Its goroutine then exits, which frees the stack that
-// TLS has grown.
+// handshake holds a connection's state until the client joins a room. The session then continues in a new goroutine, so that
+// it does not keep the large stack of the TLS handshake.
 type handshake struct {
 	srv        *Server
 	pc         *pipe.Conn
-	nc         net.Conn // pc, or TLS over it
+	nc         net.Conn // pc, or a *tls.Conn that wraps pc
 	rd         *pipe.Reader
 	from       netip.Addr // address of the client or of an HTTP proxy
 	addr       netip.Addr // address of the client; set by admitAddr
@@ -33,7 +33,7 @@ type handshake struct {
 	isHTTP     bool       // the HTTP server owns the connection
 
 	c        *client
-	first    func(text bool, payload []byte) bool // reads the next message of a legacy WebSocket client
+	first    func(text bool, payload []byte) bool // handles a legacy WebSocket client's messages until it joins
 	request  JoinRequest                          // Out is nil until the client has sent its request
 	revision string                               // metric label
 }
@@ -86,8 +86,8 @@ func (hs *handshake) reportRTT(rtt time.Duration) {
 	}
 }
 
-// resolveAddr determines the source address, and must run before any other read. If header is set, a trusted proxy must send
-// a PROXY header.
+// resolveAddr sets hs.from, and must run before any other read. If header is true and the peer is a trusted proxy, the
+// address comes from the PROXY header. resolveAddr returns false if that header is missing or malformed.
 func (hs *handshake) resolveAddr(header bool) bool {
 	hs.from = hs.peer()
 	if !header || !hs.srv.isProxy(hs.from) {
@@ -104,7 +104,7 @@ func (hs *handshake) resolveAddr(header bool) bool {
 	return true
 }
 
-// admitAddr counts the connection against its address's limit, and reports whether it fits.
+// admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
 func (hs *handshake) admitAddr(addr netip.Addr) bool {
 	exempt := !addr.IsValid() || hs.srv.cfg.LiftLoopback && addr.IsLoopback()
 	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
@@ -115,7 +115,7 @@ func (hs *handshake) admitAddr(addr netip.Addr) bool {
 	return true
 }
 
-// negotiateTLS performs a TLS handshake if the client starts one. It accepts other clients only if plain is set.
+// negotiateTLS performs a TLS handshake if the client starts one. It accepts a client without TLS only if plain is true.
 func (hs *handshake) negotiateTLS(cfg *tls.Config, plain bool) (ok bool) {
 	if cfg != nil {
 		first, err := hs.pc.PeekByte()
@@ -140,7 +140,7 @@ func (hs *handshake) negotiateTLS(cfg *tls.Config, plain bool) (ok bool) {
 	return plain
 }
 
-// closeGracefully sends the queued bytes and the end of the stream, and waits until the client has closed too.
+// closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close.
 func (hs *handshake) closeGracefully() {
 	hs.markComplete()
 	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
@@ -177,8 +177,8 @@ func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg
 
 var errBadToken = errors.New("token or one of its fields is too long")
 
-// newClient creates the client and moves the unread bytes to its reader. The caller must set the transport and stop using
-// hs.rd.
+// newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
+// transport and stop using hs.rd.
 func (hs *handshake) newClient(transportName string, buffer int) *client {
 	c := &client{srv: hs.srv, hs: hs, pc: hs.pc, addr: hs.addr, transportName: transportName, slot: -1}
 	c.rd = pipe.NewReader(hs.nc, buffer)
@@ -191,7 +191,7 @@ func (hs *handshake) newClient(transportName string, buffer int) *client {
 	return c
 }
 
-// join reads the client's request, and reports whether the client joined its room.
+// join reads the client's request and starts its session. On failure it closes the connection and returns false.
 func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c, need, ok := hs.c, 1, true
 	for ok && hs.request.Out == nil {
@@ -248,7 +248,7 @@ func (hs *handshake) rejectAppFull() {
 	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
 }
 
-// identify verifies the token of a first message, and closes the client if it may not join.
+// identify verifies the client's token and applies the app's policy. On failure it closes the client.
 func (hs *handshake) identify(token []byte) (claims Verified, ok bool) {
 	claims, err := hs.srv.verify(token)
 	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {

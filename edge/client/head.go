@@ -23,8 +23,8 @@ type head struct {
 	xForwardedFor, forwarded []string // the values of these headers, line by line
 }
 
-// headEnd returns the offset after the empty line that ends the head, or 0 if the head is incomplete. Earlier calls have
-// searched b[:from].
+// headEnd returns the offset after the empty line that ends the head, or 0 if the head is incomplete. from is the number of
+// bytes that earlier calls have already searched.
 func headEnd(b []byte, from int) int {
 	for i := max(0, from-3); ; {
 		k := bytes.IndexByte(b[i:], '\n')

@@ -32,7 +32,7 @@ func (hs *handshake) http(ctx context.Context) {
 	}
 	// An HTTP proxy carries many clients, so the per-address limit applies to each upgrade's client instead of the proxy.
 	if !hs.srv.isProxy(hs.from) && !hs.admitAddr(hs.from) {
-		if hs.srv.cfg.PlainHTTP { // the write cannot block, because the socket's buffer is empty
+		if hs.srv.cfg.PlainHTTP {
 			_, _ = hs.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
 		}
 		return
@@ -110,8 +110,8 @@ func (hs *handshake) reject(status int, code, message string) {
 	hs.closeGracefully()
 }
 
-// switchProtocols completes or rejects the WebSocket upgrade. If offer is set, it reports whether the client chose the
-// native subprotocol.
+// switchProtocols completes or rejects the WebSocket upgrade request in raw. If offer is true, the server supports the
+// native subprotocol, and native reports whether the client requested it.
 func (hs *handshake) switchProtocols(raw []byte, offer bool) (native, ok bool) {
 	up := ws.Upgrader{}
 	if offer {
@@ -233,8 +233,8 @@ func (s *Server) newHTTPServer() *http.Server {
 	}
 }
 
-// serveRequest wraps Deps.Handler. It sets Request.TLS and the client's address, limits header lines and slow bodies, and
-// counts panics.
+// serveRequest calls Deps.Handler with Request.TLS and the client's real address filled in. It also rejects requests with
+// too many headers, sets a deadline for reading the body, and counts panics.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if state, ok := r.Context().Value(tlsKey{}).(*tls.ConnectionState); ok {
 		r.TLS = state
@@ -242,7 +242,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && s.isProxy(from.Addr()) {
 		client := forwarded(from.Addr(), s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		w.Header().Set("Connection", "close") // an upgrade works only as the first request of a connection
+		w.Header().Set("Connection", "close") // the proxy must not reuse this connection, which can no longer be upgraded
 	}
 	lines := 0
 	for _, values := range r.Header {

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// idleRouter returns the same Session for all clients.
+// idleRouter allocates nothing per session, so it does not distort memory measurements.
 type idleRouter struct{ joined chan struct{} }
 
 type idleSession struct{}

@@ -231,7 +231,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	_, slow := w.joinD()
 	c, good := w.joinD()
 	chunk := make([]byte, 256<<10)
-	for range 200 { // 50 MiB overflow the socket buffers and the memory budget
+	for range 200 { // 50 MiB is more than the socket buffers and the memory budget can hold
 		slow.out.Deliver(chunk, false)
 		slow.out.Flush()
 	}

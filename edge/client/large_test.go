@@ -12,7 +12,7 @@ import (
 // largest is the size of the largest message that a backend can send.
 const largest = 16<<20 - 2<<10
 
-// A client that keeps reading receives the largest message, even through a small window.
+// A client that keeps reading receives a message of the maximum size, even with a small TCP receive window.
 func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
 	w := newFixture(t)
 	c, s := w.joinD()
@@ -49,7 +49,7 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 	c.expectClose(wire.CodeRoomNotFound)
 }
 
-// Pings would wait behind a large message, so a client that is receiving one is not expected to answer any.
+// The server must not ping a client that is receiving a large message, because the ping would be stuck behind the message.
 func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock))
@@ -68,7 +68,7 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	c.expect(0x82, "next")
 }
 
-// A slow client is disconnected when its oldest byte is too old, even if no new message comes.
+// The sweep disconnects a client that is more than MaxDelay behind, even if its room sends no further messages.
 func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay = time.Millisecond })

@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// legacyTCP is the transport of the legacy TCP protocol. It has no close codes, so the connection just ends.
+// legacyTCP is the transport of the legacy TCP protocol. The protocol has no close frame, so clients never receive a close
+// code.
 //
 // Hathora's SDK treats the first chunk that it reads as one unframed message. The transport therefore waits up to
 // Config.FirstWait for a message and sends it alone. Framed messages follow after Config.FirstPause.
@@ -93,8 +94,8 @@ func (t *legacyTCP) after(f func(b []byte) []byte) {
 	})
 }
 
-// open appends the unframed first chunk, unless it was already sent. sent is true if the chunk holds message, and false if
-// the caller must still send message.
+// open appends the unframed first chunk if none has been sent yet. sent reports whether the chunk contains message. If not,
+// the caller must send message in a frame.
 func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != firstAwait {
 		return b, false

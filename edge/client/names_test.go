@@ -19,7 +19,7 @@ func connectTo(room string) []byte {
 	return b
 }
 
-// Native clients may use room names. An invalid name is rejected with a reason.
+// Native clients may join a room by name. An invalid name closes the connection with CodeBadRoomID.
 func TestNativeClientsCallRoomsByName(t *testing.T) {
 	w := newFixture(t)
 	for name, known := range map[string]string{"Café №7": "Café №7", "ABC": "ABC", "abc": ""} {
@@ -54,7 +54,7 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 	}
 }
 
-// A token bound to one room is rejected for other rooms in every protocol.
+// Neither a native nor a legacy client can join a room with a token that is bound to another room.
 func TestTokenForOneRoomOpensNoOther(t *testing.T) {
 	w := newFixture(t)
 	nc := w.raw(w.tcp)

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxNativeMessage limits a native client's WebSocket messages, each of which holds one or more frames.
+// maxNativeMessage is the size limit for a native client's WebSocket messages, each of which holds one or more frames.
 const maxNativeMessage = 8 * wire.MaxFrame
 
 // native is the transport of the native protocol, over a WebSocket or a byte stream.
@@ -20,21 +20,21 @@ type native struct {
 	early         []byte // frames that followed Connect in the same WebSocket message
 
 	// Owned by the reader.
-	expect     uint64 // the number of the client's next message
-	repeatSent bool   // Repeat was sent for the number in expect
+	expect     uint64 // sequence number of the client's next message
+	repeatSent bool   // the client was already asked to resend from expect
 	size       uint32 // size of the message under reassembly, or 0
 	part       []byte // pooled reassembly buffer
 
 	// Guarded by the client's Writer, between Acquire and Release.
 	helloSent      bool
-	sent           uint64 // number of the last reliable message sent
-	sentUnreliable uint64 // number of the last unreliable message sent
+	sent           uint64 // sequence number of the last reliable message sent
+	sentUnreliable uint64 // sequence number of the last unreliable message sent
 
 	datagramThrottle throttle      // owned by the caller of receiveDatagram
-	gotUnreliable    atomic.Uint64 // number of the newest unreliable message received
+	gotUnreliable    atomic.Uint64 // sequence number of the newest unreliable message received
 
-	acked      atomic.Uint64 // the last Ack to the client
-	repeatFrom atomic.Uint64 // number in the pending Repeat, or 0
+	acked      atomic.Uint64 // last sequence number acknowledged to the client
+	repeatFrom atomic.Uint64 // if not 0, Repeat was called and the reader must rewind expect to this value
 }
 
 func newNative(c *client) *native { return &native{c: c, hello: wire.OurHello()} }

@@ -130,7 +130,7 @@ func TestClientBehindAnHTTPProxy(t *testing.T) {
 		t.Errorf("the second connection of a client: %s", status)
 	}
 
-	// The proxy must not use the connection for an upgrade later.
+	// The server closes the connection after an ordinary request, so that the proxy cannot reuse it for an upgrade.
 	c := w.raw(w.http)
 	_, _ = io.WriteString(c, "GET /status HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.Contains(string(b), "Connection: close") || !strings.HasSuffix(string(b), "192.0.2.1:0") {

@@ -20,7 +20,7 @@ var errNoProxyHeader = errors.New("missing or malformed PROXY header")
 // the header has none, as in a health check.
 func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	var space [maxProxyLine]byte
-	b := space[:len(proxySignature2)] // the minimum length of any header
+	b := space[:len(proxySignature2)] // every valid header is at least this long
 	if _, err := io.ReadFull(r, b); err != nil {
 		return netip.Addr{}, err
 	}
@@ -47,14 +47,14 @@ func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	case !ok || len(fields) != 6 || fields[1] != "TCP4" && fields[1] != "TCP6":
 		return netip.Addr{}, errNoProxyHeader
 	}
-	addr, err := netip.ParseAddr(fields[2]) // nginx writes IPv4 addresses with TCP6 too
+	addr, err := netip.ParseAddr(fields[2]) // accept either family, because nginx may label an IPv4 address TCP6
 	if err != nil {
 		return netip.Addr{}, errNoProxyHeader
 	}
 	return addr.Unmap().WithZone(""), nil
 }
 
-// beginsWithProxyHeader reports whether b starts with the signature of a PROXY header.
+// beginsWithProxyHeader reports whether the first four bytes of b match the signature of a PROXY header.
 func beginsWithProxyHeader(b []byte) bool {
 	return len(b) >= 4 && (string(b[:4]) == proxySignature1[:4] || string(b[:4]) == proxySignature2[:4])
 }
@@ -132,7 +132,8 @@ func parseNode(text string) (netip.Addr, bool) {
 	return addr.Unmap().WithZone(""), err == nil
 }
 
-// splitUnquoted splits text at separators outside quotes. Quoted values may contain client input.
+// splitUnquoted splits text at separators outside quotes. A client may control quoted values, so splitting inside them would
+// let it forge an address.
 func splitUnquoted(text, separator string) (parts []string) {
 	quoted, start := false, 0
 	for i := 0; i < len(text); i++ {

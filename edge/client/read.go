@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the path of a message from the socket to the Session, in call order.
+// This file holds the functions that carry a message from the socket to the Session, in call order.
 
 // readLoop reads and handles input until the session ends. It waits at a shallow call depth, so an idle client needs only a
 // 2 KiB stack.
@@ -91,8 +91,9 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 	}
 }
 
-// next unmasks the first frame of b in place and returns its size n. If n is 0, b must grow to need bytes. A nonzero code
-// means that the frame is invalid or the message exceeds limit.
+// next decodes the first frame of b, unmasking it in place, and returns its size n. If n is 0, the frame is incomplete and
+// the caller must retry with at least need bytes. A nonzero code means that the frame is invalid or the message exceeds
+// limit.
 func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code wire.Code) {
 	f.releaseIfDone()
 	if len(b) < 2 {
@@ -250,7 +251,8 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	return true
 }
 
-// handleData forwards reliable messages strictly in sequence. It forwards an unreliable message if it is the newest so far.
+// handleData forwards reliable messages strictly in sequence. It forwards unreliable messages unless they are duplicates or
+// out of order.
 func (n *native) handleData(f *wire.Frame) bool {
 	if f.Flags&wire.Unreliable != 0 {
 		if len(f.Payload) > int(n.c.maxMessage) {
@@ -372,11 +374,12 @@ func (c *client) chargePartial() {
 	}
 }
 
-// throttle limits a client's input with one token bucket for messages and one for bytes. Each bucket holds one second of
-// tokens. To keep idle clients small, it stores only the time at which it is empty.
+// throttle limits a client's input with two token buckets, for messages and for bytes. Each bucket holds one second's worth
+// of tokens. To save memory, a bucket is stored as the time at which its balance is zero. A time in the future means that
+// the client has exceeded its rate.
 type throttle struct {
 	frames         int   // messages read since the last check
-	messages, size int64 // when the buckets are empty, in nanoseconds of Unix time
+	messages, size int64 // the two buckets, in Unix nanoseconds
 }
 
 // check consumes tokens for the latest input and returns how long the reader must pause.
@@ -397,7 +400,7 @@ func takeTokens(empty *int64, now int64, n, perSecond int) time.Duration {
 	return time.Duration(*empty - now)
 }
 
-// allow reports whether tokens are available for one datagram, and consumes them.
+// allow reports whether the client is within its rate. If so, it consumes the tokens for one datagram.
 func (p *throttle) allow(cfg *Config, now time.Time, bytes int) bool {
 	if max(p.messages, p.size) > now.UnixNano() {
 		return false

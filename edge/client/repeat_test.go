@@ -79,7 +79,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 }
 
 // Unreliable messages are numbered separately, and may arrive between the fragments of a reliable message. The server drops
-// outdated ones.
+// unreliable messages that arrive out of order.
 func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	w := newFixture(t)
 	nc := w.raw(w.tcp)

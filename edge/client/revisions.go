@@ -84,7 +84,8 @@ func (hs *handshake) urlToken(query []byte) (claims Verified, ok bool) {
 	return claims, true
 }
 
-// echo sends a message back to the client. The handshake timeout ends the connection.
+// echo sends a message back to a client that is measuring latency. Such a client never joins, so the handshake timeout
+// eventually closes its connection.
 func (hs *handshake) echo(text bool, payload []byte) bool {
 	op := ws.OpBinary
 	if text {
@@ -105,7 +106,7 @@ func (hs *handshake) firstD(_ bool, payload []byte) bool {
 	return ok && hs.requestRoomText(claims, first.State, "d")
 }
 
-// firstABC reads the first message of the revisions that use /{appID}.
+// firstABC handles the first message of revisions A, B and C, which share the path /{appID}.
 func (hs *handshake) firstABC(ctx context.Context, t *legacyWS, text bool, payload []byte) bool {
 	f, err := hathora.ParseFirst(text, payload)
 	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
@@ -134,7 +135,8 @@ func (hs *handshake) firstABC(ctx context.Context, t *legacyWS, text bool, paylo
 	return hs.requestRoom(claims, f.State, strings.ToLower(string(f.Revision)))
 }
 
-// rejectMalformed closes a client whose first message is invalid. Only the token can cause ErrTooBig.
+// rejectMalformed closes a client whose first message is invalid. ErrTooBig always means an oversized token, so it maps to
+// CodeBadToken.
 func (hs *handshake) rejectMalformed(err error) bool {
 	if errors.Is(err, hathora.ErrTooBig) {
 		hs.c.Close(wire.CodeBadToken, "")
@@ -168,8 +170,8 @@ type route uint8
 
 const (
 	routeNone    route = iota // unknown path
-	routeApp                  // /{appID}: revision A, B or C, by the first message
-	routeConnect              // /connect/{appID}: revision D, or native by subprotocol
+	routeApp                  // /{appID}: revision A, B or C, depending on the first message
+	routeConnect              // /connect/{appID}: revision D or native, depending on the subprotocol
 	routeRoom                 // /{room}?token=: revision E
 )
 
@@ -196,8 +198,8 @@ func findRoute(path []byte) (r route, app wire.AppID, room string) {
 	return routeRoom, app, string(segment)
 }
 
-// urlToken extracts the token from a query as Hathora's server-sdk 1.1.0 does. The token is everything after the only
-// occurrence of "token=".
+// urlToken extracts the token from a query as Hathora's server-sdk 1.1.0 does. The query must contain "token=" exactly once,
+// and the rest of the query is the token.
 func urlToken(query []byte) (token string, ok bool) {
 	q := string(query)
 	if strings.Count(q, "token=") != 1 {

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// recordRTTs sends the address from each OnRTT call to clients.
+// recordRTTs installs an OnRTT hook that sends each reported address on the given channel.
 func recordRTTs(clients chan netip.Addr) option {
 	return func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.OnRTT = func(client netip.Addr, rtt time.Duration) {

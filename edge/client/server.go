@@ -33,8 +33,8 @@ type Server struct {
 	count      counters
 
 	mu         sync.Mutex
-	handshakes map[*handshake]struct{} // connections without a session, including plain HTTP requests
-	open       int                     // all connections
+	handshakes map[*handshake]struct{} // connections without a session, including the HTTP server's
+	open       int                     // number of open connections
 	stopping   bool
 	stopped    chan struct{} // closed when shutdown has closed the last connection
 
@@ -68,7 +68,8 @@ func New(cfg Config, d Deps) (*Server, error) {
 	return s, nil
 }
 
-// Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for them.
+// Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
+// goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
 	served := make(chan error, 1)
 	go func() { served <- s.httpServer.Serve(s.handoff) }()
@@ -83,7 +84,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// sweep checks one slot of the timing wheel for dead clients per tick, until ctx ends or the HTTP server fails.
+// sweep calls checkClient for every client once per ping interval, one slot of the timing wheel at a time. It returns when
+// ctx ends or the HTTP server fails.
 func (s *Server) sweep(ctx context.Context, served <-chan error) error {
 	tick := make(chan struct{}, 1)
 	for {
@@ -153,13 +155,13 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	return nil
 }
 
-// ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and closes ln. Their connections last until
-// Run's context ends.
+// ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and then closes ln. Accepted connections stay open
+// until Run's context ends.
 func (s *Server) ServeHTTP(ctx context.Context, ln net.Listener) error {
 	return s.accept(ctx, ln, (*handshake).http)
 }
 
-// ServeTCP accepts TCP clients, legacy and native, from ln until ctx ends, and closes ln.
+// ServeTCP accepts legacy and native TCP clients from ln until ctx ends, and then closes ln.
 func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
 	return s.accept(ctx, ln, (*handshake).tcp)
 }
@@ -205,8 +207,8 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// admit registers a new connection, or closes it during shutdown. Above MaxHalfOpen it evicts a random handshake, so idle
-// connections cannot lock out new clients.
+// admit registers a new connection. During shutdown it closes nc and returns nil. Above MaxHalfOpen it evicts a random
+// handshake, so that idle connections cannot lock out new clients.
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s}
 	hs.pc = pipe.NewConn(nc, pipe.Options{

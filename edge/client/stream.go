@@ -8,21 +8,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// StreamInfo describes a stream that another listener has accepted.
+// StreamInfo describes a connection passed to [Server.ServeStream].
 type StreamInfo struct {
 	// Transport is "quic", "webtransport" or "udp". It appears in metrics and logs, and is passed to backends.
 	Transport string
 	// App is the app ID from the URL, or zero if there is no URL.
 	App wire.AppID
-	// Send sends or drops one datagram. It must not block or retain the slice. It is nil if datagrams are unsupported.
+	// Send sends one datagram on a best-effort basis. It must not block or retain the slice. Send is nil if the transport
+	// has no datagrams.
 	Send func(datagram []byte)
 }
 
-// ServeStream serves the native protocol on a connection from another listener. It returns once the client has joined or was
-// rejected. nc must support read deadlines, and should have a CloseWrite method for a graceful close.
+// ServeStream serves the native protocol on a connection that the caller has accepted, such as a QUIC stream. It returns
+// once the client has joined or been rejected. nc must support read deadlines, and should have a CloseWrite method for a
+// graceful close.
 //
-// The caller passes the client's datagrams to receive, from one goroutine at a time. receive never blocks. It is nil if the
-// client was rejected.
+// The caller passes the client's datagrams to the returned function, from one goroutine at a time. That function never
+// blocks. If the client was rejected, ServeStream returns nil.
 func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte)) {
 	hs := s.admit(nc)
 	if hs == nil {
@@ -44,7 +46,6 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 	return receive
 }
 
-// sendDatagram sends a message as one datagram. It returns false if the message must use the stream instead.
 func (n *native) sendDatagram(payload []byte) bool {
 	if n.writeDatagram == nil || len(payload) > wire.MaxDatagram {
 		return false
@@ -80,7 +81,8 @@ func (n *native) receiveDatagram(datagram []byte) {
 	c.session.Datagram(f.Payload)
 }
 
-// newest reports whether seq is the highest unreliable sequence number so far. Datagrams and the stream share that sequence.
+// newest reports whether seq is the highest unreliable sequence number so far, and records it if so. Unreliable messages
+// share one sequence, whether they arrive as datagrams or on the stream.
 func (n *native) newest(seq uint64) bool {
 	for {
 		last := n.gotUnreliable.Load()

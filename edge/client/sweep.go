@@ -70,8 +70,8 @@ func (w *wheel) advance(f func(*client)) {
 	}
 }
 
-// checkClient runs once per ping interval. It pings a silent client, and disconnects it after two missed pings. It also
-// disconnects slow clients and clients with an expired token. A client with a blocked reader is exempt from pings.
+// checkClient runs once per ping interval for each client. It pings a silent client, unless the reader is too busy to see a
+// reply. It disconnects a client that has missed two pings, reads too slowly, or has an expired token.
 func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)

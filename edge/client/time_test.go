@@ -344,7 +344,8 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 	}
 }
 
-// The client's own heartbeats are stuck behind its message. It would time out without heartbeats from the node.
+// While a client sends a large message, its heartbeats are stuck behind that message and get no reply. The node must send
+// its own heartbeats, or the client would time out.
 func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock))

@@ -23,7 +23,7 @@ type wsDecoder struct {
 	part  []byte    // pooled reassembly buffer
 }
 
-// wsMessage is a complete message or a control frame. Its payload is valid until the decoder's next call.
+// wsMessage is a complete message or a control frame. Its payload is valid until wsDecoder.next is called again.
 type wsMessage struct {
 	op      ws.OpCode
 	payload []byte
@@ -37,8 +37,8 @@ func (f *wsDecoder) release() {
 	f.part, f.count = nil, 0
 }
 
-// parseClose returns the code for replying to a close frame. That is the client's code, 1000 for an empty frame, or an error
-// code for a malformed frame.
+// parseClose returns the code to send in reply to a close frame, normally the client's own code. It returns 1000 for an
+// empty frame, and an error code for a malformed frame.
 func parseClose(payload []byte) wire.Code {
 	switch {
 	case len(payload) == 0:

@@ -9,13 +9,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the path of a message from Out to the socket, followed by the control frames.
+// This file holds the functions that carry messages and control frames from Out to the socket.
 
-// minSharedSize is the size from which a message for a single client is also queued as a pipe.Shared. That avoids further
-// copies and gives the client more time to read it.
+// minSharedSize is the smallest message that Deliver wraps in a pipe.Shared, even though it has a single recipient. Package
+// pipe then avoids further copies and gives the client more time to read the message.
 const minSharedSize = 64<<10 + 1
 
-// unreliableMark is how many bytes may wait for a client before unreliable messages to it are dropped.
+// unreliableMark is the number of unsent bytes above which the server drops unreliable messages for a client.
 const unreliableMark = 64 << 10
 
 func (c *client) Deliver(payload []byte, unreliable bool) {
@@ -30,7 +30,7 @@ func (c *client) Deliver(payload []byte, unreliable bool) {
 
 func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.Bytes(), m, unreliable) }
 
-// deliver queues one message. If m is not nil, payload belongs to m and is not copied.
+// deliver queues one message. If m is not nil, payload is m.Bytes() and is queued by reference.
 func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	b := c.w.Acquire()
 	switch {
@@ -81,7 +81,7 @@ func (n *native) nextDataFrame(unreliable bool) wire.Frame {
 // append appends one frame, wrapped in a WebSocket message if necessary. The server's hello precedes the first frame.
 func (n *native) append(b []byte, f *wire.Frame) []byte { return n.appendHead(b, f, 0) }
 
-// appendHead is like append, but declares more bytes of payload that the caller appends afterwards.
+// appendHead is like append, but adds more to the encoded lengths. The caller must then append that many bytes of payload.
 func (n *native) appendHead(b []byte, f *wire.Frame, more int) []byte {
 	b = pipe.Grow(b, 128+len(f.Payload))
 	start := len(b)
@@ -137,7 +137,7 @@ func (c *client) Heartbeat() {
 	c.Flush()
 }
 
-// control queues a control frame. Legacy transports discard it.
+// control queues a control frame for a native client. It does nothing for legacy clients.
 func (c *client) control(f wire.Frame) {
 	c.queue(func(b []byte) []byte { return c.transport.appendControl(b, f) })
 }
