@@ -26,7 +26,7 @@ func (d *droppingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// The client must receive the last message and the close reason, even if their first transmission is lost.
+// Bytes written before CloseAfterFlush must reach the client, even if packet loss lasts longer than the linger time.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	const size, linger = 10_000, 20 * time.Millisecond
 	socket := &droppingSocket{PacketConn: udpSocket(t)}

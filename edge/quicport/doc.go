@@ -1,12 +1,13 @@
 // Package quicport accepts QUIC connections from clients, and selects a handler by ALPN. For trunkline/1, Deps.Native gets
 // the client's first stream. For other protocols, Deps.Others gets the connection.
 //
-// The port rejects unknown protocols, slow handshakes and handshakes above Config.MaxHalfOpen. A handshake counts until the
-// client opens its first stream. Under load, clients must validate their address with a Retry packet. 0-RTT is disabled,
-// because its data can be replayed. A client may open four streams of each kind, and the node reads only the first.
+// The port rejects unknown protocols, slow handshakes and handshakes above Config.MaxHalfOpen. A handshake counts as
+// unfinished until the client opens its first stream. Under load, the port validates client addresses with Retry packets.
+// 0-RTT is disabled, because early data can be replayed. A client may open four bidirectional and four unidirectional
+// streams, but the native protocol uses only the first bidirectional stream.
 //
-// Address tokens are valid at every node. After a restart, a stateless reset ends the client's old connection immediately. A
-// connection survives a change of the client's address.
+// Address tokens are valid at every node. A restarted node replies to packets of its old connections with a stateless reset,
+// so clients need not wait for a timeout. A connection survives a change of the client's address.
 //
 // Serve owns one goroutine per connection and waits for them before it returns. A Stream runs one goroutine while it has
 // datagrams to send.

@@ -132,7 +132,8 @@ func (c *client) echo(stream *quic.Stream, message string) {
 	}
 }
 
-// greet sends the first packets of a handshake, and does not continue it. It returns the socket and the number of bytes sent.
+// greet sends the first packets of a handshake and then abandons the handshake. It returns the socket and the number of
+// bytes sent.
 func greet(t *testing.T, n *node) (*net.UDPConn, int) {
 	t.Helper()
 	trap, out := udpSocket(t), udpSocket(t)

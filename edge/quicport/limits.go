@@ -23,10 +23,12 @@ type halfOpen struct {
 	from map[netip.Prefix]int // handshakes per client address and per enclosing network
 }
 
-// unvalidated is the shared key of all unvalidated addresses, which may be forged.
+// unvalidated stands in for every address that has not been validated. Such addresses may be forged, so they must not count
+// against the real owner's limit.
 var unvalidated = netip.IPv4Unspecified()
 
-// networks returns the network of one client, and the wider network around it. One IPv6 subscriber often has 256 /64 networks.
+// networks returns the prefix that identifies one host, and a wider prefix that contains it. Both are limited, because a
+// single IPv6 subscriber often controls 256 /64 networks.
 func networks(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
@@ -40,7 +42,8 @@ func (h *halfOpen) full(from netip.Addr, most int) bool {
 	return h.from[narrow]+h.from[wide] >= most-h.all
 }
 
-// enter counts a handshake, and reports whether it is within the limit. Concurrent calls may exceed the limit slightly.
+// enter counts a new handshake, or returns false if the address has no slots left. Concurrent calls may exceed the limit
+// slightly.
 func (h *halfOpen) enter(from netip.Addr, most int) bool {
 	if h.full(from, most) {
 		return false
@@ -70,10 +73,10 @@ func (h *halfOpen) count() int {
 }
 
 type counters struct {
-	retries atomic.Uint64 // Retry packets
-	refused atomic.Uint64 // connections above MaxHalfOpen
-	silent  atomic.Uint64 // connections without a stream
-	dropped atomic.Uint64 // datagrams to clients
+	retries atomic.Uint64 // Retry packets sent
+	refused atomic.Uint64 // connections refused because of MaxHalfOpen
+	silent  atomic.Uint64 // connections that opened no stream in time
+	dropped atomic.Uint64 // outgoing datagrams dropped from a full queue
 }
 
 // needsRetry reports whether a client must validate its address with a Retry packet.
@@ -117,7 +120,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 	}}), nil
 }
 
-// await closes the connection unless Opened is called before the timeout.
+// await starts a timer that closes the connection unless Opened is called within Config.Handshake.
 func (p *Port) await(conn *quic.Conn) {
 	pendingConnOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
 		p.count.silent.Add(1)
@@ -125,8 +128,8 @@ func (p *Port) await(conn *quic.Conn) {
 	})
 }
 
-// Opened marks the handshake as complete when the client opens its stream. It returns false after the timeout or a previous
-// call.
+// Opened records that the client has opened its first stream, which completes the handshake. It returns false if the
+// handshake has timed out or Opened was already called.
 func Opened(conn *quic.Conn) bool {
 	a := pendingConnOf(conn)
 	a.release()

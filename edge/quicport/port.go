@@ -28,11 +28,12 @@ const (
 
 // Config holds the keys and limits of a Port.
 type Config struct {
-	// TokenKey and ResetKey protect address tokens and stateless resets. They must be the same on every node.
+	// TokenKey protects address tokens, and must be the same on every node. ResetKey protects stateless resets, and must
+	// stay the same across restarts.
 	TokenKey, ResetKey [32]byte
-	// Node is the name of this node.
+	// Node is the name of this node. It makes the stateless resets of each node distinct.
 	Node string
-	// Handshake is the timeout for the TLS handshake. It applies again to the client's first stream.
+	// Handshake is the timeout for the TLS handshake. The client then has the same amount of time to open its first stream.
 	Handshake time.Duration
 	// Idle is the idle timeout of a connection.
 	Idle time.Duration
@@ -61,11 +62,12 @@ type Deps struct {
 	TLS *tls.Config
 	// Native serves a native client until its session ends. It must close the stream.
 	Native func(ctx context.Context, s *Stream)
-	// Others maps further ALPN protocols to their handlers.
+	// Others maps additional ALPN protocols to their handlers.
 	Others map[string]Handler
 }
 
-// Handler serves a connection of another protocol and returns when it has ended. It calls Opened when the client has opened its stream.
+// Handler serves a connection of a non-native protocol until the connection ends. It must call [Opened] once the client has
+// opened its stream.
 type Handler = func(ctx context.Context, c *quic.Conn)
 
 // Port accepts QUIC connections from UDP sockets.
@@ -104,8 +106,8 @@ func New(cfg Config, d Deps) (*Port, error) {
 		InitialStreamReceiveWindow: min(window, 64<<10), InitialConnectionReceiveWindow: min(window, 96<<10),
 		MaxStreamReceiveWindow: window, MaxConnectionReceiveWindow: window,
 		MaxIncomingStreams: 4, MaxIncomingUniStreams: 4,
-		// A finished WebTransport stream still counts against the limit, because webtransport-go may retain it. HTTP/3
-		// releases its own streams.
+		// Keep counting finished streams against the limits, because webtransport-go may retain their memory. The HTTP/3
+		// server explicitly releases the streams that it handles.
 		RequireStreamCreditRelease: true,
 
 		EnableDatagrams: true, EnableStreamResetPartialDelivery: true, // browsers require both for WebTransport
@@ -142,8 +144,9 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	}
 }
 
-// resetKey returns the key for stateless resets of one socket. A socket resets connections that it does not know. With a shared key,
-// an attacker could replay a packet to another socket, and get the reset for a live connection.
+// resetKey derives a separate stateless reset key for each node and socket. The port replies to packets of unknown
+// connections with a reset. If sockets shared a key, an attacker could replay a packet to another socket and obtain a valid
+// reset for a live connection.
 func (p *Port) resetKey(socket net.Addr) quic.StatelessResetKey {
 	mac := hmac.New(sha256.New, p.cfg.ResetKey[:])
 	_, _ = fmt.Fprintf(mac, "%s %s", p.cfg.Node, socket)

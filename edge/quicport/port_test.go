@@ -79,7 +79,7 @@ func TestFurtherStreamsAreFewAndDisturbNothing(t *testing.T) {
 	c.echo(first, "still here")
 }
 
-// A node must not amplify traffic to an unvalidated address.
+// A node must not send an unvalidated address more than three times the bytes that it received (RFC 9000 §8.1).
 func TestAmplificationIsAtMostThreefold(t *testing.T) {
 	for name, unverified := range map[string]int{"handshake": 1000, "retry": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestAmplificationIsAtMostThreefold(t *testing.T) {
 			out, sent := greet(t, n)
 			got, b := 0, make([]byte, 2000)
 			for {
-				// The node repeats its packets until the handshake has failed.
+				// The node retransmits until the handshake times out.
 				_ = out.SetReadDeadline(time.Now().Add(2 * time.Second))
 				size, err := out.Read(b)
 				if err != nil {

@@ -26,7 +26,7 @@ type Stream struct {
 	sending bool     // the send goroutine is running
 }
 
-// byteStream is a bidirectional stream. Close half-closes it after the written bytes.
+// byteStream is a bidirectional QUIC or WebTransport stream. Its Close method closes only the sending side.
 type byteStream interface {
 	io.ReadWriteCloser
 	SetDeadline(t time.Time) error
@@ -40,7 +40,7 @@ type datagrams interface {
 	ReceiveDatagram(ctx context.Context) ([]byte, error)
 }
 
-// NewStream returns the Stream of a connection that a Port has accepted.
+// NewStream combines a byte stream and datagrams into a Stream. conn must have been accepted by a Port.
 func NewStream(conn *quic.Conn, s byteStream, d datagrams) *Stream {
 	return &Stream{byteStream: s, conn: conn, datagrams: d, dropped: &pendingConnOf(conn).count.dropped}
 }
@@ -57,10 +57,10 @@ func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 // RTT returns the smoothed round-trip time.
 func (s *Stream) RTT() time.Duration { return s.conn.ConnectionStats().SmoothedRTT }
 
-// CloseWrite half-closes the stream after the written bytes.
+// CloseWrite closes the sending side of the stream. Bytes already written are still delivered.
 func (s *Stream) CloseWrite() error { return s.byteStream.Close() }
 
-// Close ends the connection at once.
+// Close closes the QUIC connection immediately, discarding undelivered bytes.
 func (s *Stream) Close() error { return s.conn.CloseWithError(codeDone, "") }
 
 // Await blocks until the stream is readable, so an idle client needs no read buffer. On WebTransport it returns immediately.
@@ -73,7 +73,8 @@ func (s *Stream) Await() error {
 	return nil
 }
 
-// ReceiveDatagram waits for the next datagram. Between calls, the library queues a limited number and drops the rest.
+// ReceiveDatagram waits for the next datagram. If the caller falls behind, quic-go drops the datagrams that overflow its
+// queue.
 func (s *Stream) ReceiveDatagram(ctx context.Context) ([]byte, error) {
 	return s.datagrams.ReceiveDatagram(ctx)
 }
