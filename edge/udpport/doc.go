@@ -3,7 +3,8 @@
 //
 // # Datagrams
 //
-// Inside DTLS (ALPN trunkline/1, if the client names one), a datagram begins with its kind. Numbers are big-endian.
+// Datagrams are normally encrypted with DTLS. ALPN is optional, and the protocol name is trunkline/1. The first byte of each
+// datagram identifies its kind. Numbers are big-endian.
 //
 //	 0      1
 //	┌──────┬──────────────────────────────────────────────────────┐
@@ -17,17 +18,17 @@
 // ack is the number of contiguous bytes received from the peer. offset is the position of the payload in the sender's
 // stream. A datagram without a payload is a pure acknowledgement.
 //
-// The receiver acknowledges every second datagram immediately, and also any duplicate or out-of-order one. Otherwise it delays
-// the acknowledgement by up to 20 ms. A receiver may drop out-of-order bytes, but this one keeps them.
+// The receiver immediately acknowledges every second datagram, and every duplicate or out-of-order datagram. Otherwise it
+// delays the acknowledgement by up to 20 ms. The node buffers out-of-order bytes, but a client is free to drop them.
 //
 // The sender retransmits from ack after a timeout or three duplicate acknowledgements. A client may have 64 KiB in flight, and
 // the node 128 KiB. The window shrinks after a loss.
 //
 // # Without DTLS
 //
-// With Config.Plain, nothing is encrypted, and each datagram has 8 more bytes at its beginning: the ID of the connection. A client first
-// sends 8 zero bytes. The node returns an ID that is valid for the client's address only, and stores nothing. If a client
-// changes its address, it has to connect again.
+// With Config.Plain, nothing is encrypted, and each datagram is prefixed with an 8-byte connection ID. A client requests an
+// ID by sending 8 zero bytes. The node replies without storing any state. The ID is valid only for the client's address, so
+// a client whose address changes must reconnect.
 //
 // # Limits
 //

@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// recordHead is the size of a record header: type u8, version u16, epoch u16, number u48, size u16. A connection ID
-	// precedes the size.
+	// recordHead is the size of a DTLS record header: type u8, version u16, epoch u16, number u48, size u16. It excludes the
+	// optional connection ID, which precedes the size field.
 	recordHead = 13
-	// These are the content types of handshake records and of records with a connection ID. A record with an ID encrypts its
-	// real type.
+	// typeHandshake and typeWithID are the content types of handshake records and of records with a connection ID. In a
+	// record with an ID, the real content type is encrypted.
 	typeHandshake, typeWithID = 22, 25
-	// maxHandshake limits the record numbers of a handshake in one epoch. A handshake needs about ten, plus retransmissions.
+	// maxHandshake is the record number from which a handshake record counts as late and is dropped. A real handshake needs
+	// about ten records, plus retransmissions.
 	maxHandshake = 64
 )
 
-// filteredSocket is a DTLS socket that drops late handshake records. The library would otherwise buffer up to 2 MB of forged
-// records per connection.
+// filteredSocket drops datagrams that contain late handshake records (see maxHandshake). The DTLS library would otherwise
+// buffer up to 2 MB of forged records per connection.
 type filteredSocket struct{ net.PacketConn }
 
 func (s filteredSocket) ReadFrom(b []byte) (int, net.Addr, error) {
@@ -34,8 +35,8 @@ func (s filteredSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// lateHandshake reports whether a datagram has a handshake record numbered above maxHandshake. The library accepts each
-// number only once.
+// lateHandshake reports whether a datagram contains a handshake record numbered maxHandshake or higher. The DTLS library
+// accepts each record number only once, so limiting the numbers also limits its memory.
 func lateHandshake(b []byte) bool {
 	for len(b) >= recordHead {
 		if b[0] == typeHandshake && late(binary.BigEndian.Uint64(b[3:])) {
@@ -63,7 +64,8 @@ var offered = []ciphersuite.ID{
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// suites is the DTLS library's table of cipher suites. The library's options cannot replace a built-in suite.
+// suites is the DTLS library's internal table of cipher suites. It is accessed by linkname because the library has no option
+// to replace a built-in suite.
 //
 //go:linkname suites github.com/pion/dtls/v4/internal/ciphersuite.builtinCipherSuites
 var suites map[ciphersuite.ID]ciphersuite.Suite
@@ -75,7 +77,8 @@ var filterSuites = sync.OnceFunc(func() {
 	}
 })
 
-// filteredSuite drops late handshake records that have a connection ID, and therefore an encrypted type.
+// filteredSuite drops late handshake records that have a connection ID. filteredSocket cannot recognize these records,
+// because their content type is encrypted.
 type filteredSuite struct{ ciphersuite.ConnectionSuite }
 
 func (s filteredSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ciphersuite.Protection, error) {
@@ -85,7 +88,7 @@ func (s filteredSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ci
 
 type filteredRecords struct{ ciphersuite.Protection }
 
-// Open decrypts a record. After an error, the library drops the record.
+// Open decrypts a record. It returns an error for a late handshake record, which makes the DTLS library drop the record.
 func (s filteredRecords) Open(r ciphersuite.Record, sealed []byte) ([]byte, error) {
 	b, err := s.Protection.Open(r, sealed)
 	if err == nil && late(r.RecordNumber()) && hidesHandshake(r, b) {
@@ -94,12 +97,12 @@ func (s filteredRecords) Open(r ciphersuite.Record, sealed []byte) ([]byte, erro
 	return b, err
 }
 
-// hidesHandshake reports whether a record with a connection ID is a handshake record. The real type is its last nonzero
-// byte.
+// hidesHandshake reports whether r is a handshake record with a connection ID. The real content type of such a record is the
+// last nonzero byte of its plaintext b.
 func hidesHandshake(r ciphersuite.Record, b []byte) bool {
 	if !bytes.HasSuffix(bytes.TrimRight(b, "\x00"), []byte{typeHandshake}) {
 		return false
 	}
-	head, err := r.AuthenticationData(len(b)) // this call allocates
+	head, err := r.AuthenticationData(len(b)) // checked last because it allocates
 	return err != nil || head[8] == typeWithID
 }

@@ -13,7 +13,7 @@ import (
 // typeCertificate is a handshake message type that differs from all datagram kinds.
 const typeCertificate = 11
 
-// handshakeMessage returns a complete handshake message with a future sequence number.
+// handshakeMessage returns an unfragmented handshake message with the given sequence number.
 func handshakeMessage(number uint16) []byte {
 	const size = 1300
 	whole := []byte{size >> 16, size >> 8, size & 0xff}
@@ -22,7 +22,7 @@ func handshakeMessage(number uint16) []byte {
 	return append(append(b, whole...), make([]byte, size)...)
 }
 
-// handshakeRecord returns a record without encryption.
+// handshakeRecord wraps message in an unencrypted handshake record.
 func handshakeRecord(number uint64, message []byte) []byte {
 	b := append([]byte{typeHandshake, 0xfe, 0xfd}, binary.BigEndian.AppendUint64(nil, number)...) // epoch 0
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(message))), message...)
@@ -36,7 +36,8 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-// The library buffers out-of-order handshake messages, even on an established connection.
+// The DTLS library buffers out-of-order handshake messages, even on an established connection. The port's filters must bound
+// that memory.
 func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 	for name, write := range map[string]func(conn net.Conn, socket net.PacketConn, to net.Addr, i int) error{
 		"from its address": func(_ net.Conn, socket net.PacketConn, to net.Addr, i int) error {

@@ -17,13 +17,12 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// packet is a datagram with its arrival time.
 type packet struct {
 	b  []byte
 	at time.Time
 }
 
-// end is one end of an in-memory network path. It drops, delays and duplicates datagrams pseudo-randomly.
+// end is one end of an in-memory network path. It drops, delays and reorders datagrams pseudo-randomly.
 type end struct {
 	net.Conn // nil, so unexpected calls panic
 	mu       sync.Mutex
@@ -63,8 +62,8 @@ func (e *end) Read(p []byte) (int, error) {
 	}
 }
 
-// inFakeTime runs f in a synctest bubble on one processor. With more, the race detector crashes when timers of a bubble run at the same
-// time (golang/go#78156).
+// inFakeTime runs f in a synctest bubble with GOMAXPROCS set to 1. The race detector crashes if a bubble's timers run in
+// parallel (golang/go#78156).
 func inFakeTime(t *testing.T, f func(t *testing.T)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, f)
@@ -286,7 +285,7 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 	})
 }
 
-// Closing a pipe.Conn must keep its stream open until the peer has received all bytes.
+// pipe.Conn.CloseAfterFlush must keep the stream open until the peer has received all bytes.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		near, far := path(1)

@@ -16,7 +16,7 @@ import (
 // idSize is the size of a connection's ID, with and without DTLS.
 const idSize = 8
 
-// plainListener accepts clients without DTLS. One goroutine reads the socket until it is closed.
+// plainListener accepts unencrypted clients. It runs one goroutine, which reads datagrams until the socket is closed.
 type plainListener struct {
 	net.PacketConn
 	key    [32]byte // authenticates connection IDs
@@ -35,7 +35,6 @@ func listenPlain(socket net.PacketConn) *plainListener {
 	return l
 }
 
-// Accept returns the next client.
 func (l *plainListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.accept:
@@ -51,7 +50,6 @@ func (l *plainListener) Close() error {
 	return l.PacketConn.Close()
 }
 
-// Addr returns the address of the socket.
 func (l *plainListener) Addr() net.Addr { return l.LocalAddr() }
 
 func (l *plainListener) read() {
@@ -81,7 +79,8 @@ func (l *plainListener) read() {
 	}
 }
 
-// idFor returns an ID that is valid for one address.
+// idFor returns a connection ID that is valid only for addr. The ID holds the nonce and a MAC, so the listener can verify it
+// without storing state.
 func (l *plainListener) idFor(addr net.Addr, nonce uint32) uint64 {
 	mac := hmac.New(sha256.New, l.key[:])
 	_ = binary.Write(mac, binary.BigEndian, nonce)

@@ -28,7 +28,7 @@ type Config struct {
 	Plain bool
 	// Handshake is the timeout for a DTLS handshake.
 	Handshake time.Duration
-	// MaxHalfOpen limits the unfinished handshakes. Above the limit, the port evicts a random one.
+	// MaxHalfOpen limits the number of unfinished handshakes. Above the limit, each new client evicts a random handshake.
 	MaxHalfOpen int
 	// Stall is how long the node waits for an acknowledgement before it closes the connection.
 	Stall time.Duration
@@ -41,7 +41,7 @@ func Default() Config {
 
 // Deps holds the dependencies of a Port.
 type Deps struct {
-	// Certificate returns the certificate for a client. Not needed with Config.Plain.
+	// Certificate returns the certificate to present to a client. It may be nil if Config.Plain is set.
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// Native serves a client. It may return before the connection ends.
 	Native func(ctx context.Context, s *Stream)
@@ -110,7 +110,8 @@ func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 		dtls.WithGetCertificate(func(hello *dtls.ClientHelloInfo) (*tls.Certificate, error) {
 			return p.d.Certificate(asTLS(hello, socket))
 		}),
-		// DTLS 1.3 could deadlock. The library's writer may wait for the reader, which also writes.
+		// DTLS 1.3 could deadlock. With that version, the library's Write may wait for the reading goroutine, which itself
+		// writes acknowledgements.
 		dtls.WithMaxVersion(protocol.Version1_2),
 		dtls.WithCipherSuites(offered...),
 		dtls.WithSupportedProtocols(Native),
@@ -120,8 +121,8 @@ func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 	)
 }
 
-// asTLS converts a DTLS hello for the certificate selection of crypto/tls. The DTLS library hides the client's signatures
-// and curves, and checks them itself.
+// asTLS converts a DTLS ClientHello, so that crypto/tls can select a certificate. The DTLS library does not expose the
+// client's signature schemes and curves, so asTLS assumes common values. The library checks the real values itself.
 func asTLS(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloInfo {
 	info := &tls.ClientHelloInfo{
 		ServerName: hello.ServerName, SupportedVersions: []uint16{tls.VersionTLS12}, SupportedPoints: []uint8{0},
@@ -135,7 +136,7 @@ func asTLS(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloI
 	return info
 }
 
-// addressOnly is the connection in a tls.ClientHelloInfo. Only its address methods may be called.
+// addressOnly is a stub for tls.ClientHelloInfo.Conn. All methods except LocalAddr and RemoteAddr panic.
 type addressOnly struct {
 	net.Conn
 	addr net.Addr
@@ -166,7 +167,7 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 	handler.Wait()
 }
 
-// handshake completes the handshake, unless it times out or is evicted.
+// handshake runs the DTLS handshake, subject to Config.Handshake and Config.MaxHalfOpen.
 func (p *Port) handshake(ctx context.Context, conn *dtls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Handshake)
 	defer cancel()

@@ -71,7 +71,7 @@ func hello(t *testing.T) []byte {
 }
 
 func TestAmplificationIsAtMostThreefold(t *testing.T) {
-	const handshake = 3 * time.Second // the node would repeat its packets within this time
+	const handshake = 3 * time.Second // long enough to include any retransmissions
 	first := hello(t)
 	for name, c := range map[string]struct {
 		plain bool
@@ -296,7 +296,7 @@ func TestByteFarAheadIsDropped(t *testing.T) {
 	}
 }
 
-// For any input, the node's memory stays bounded and it reads only contiguous bytes.
+// FuzzDatagrams checks that a Stream's buffers stay bounded and its offsets stay consistent for any input.
 func FuzzDatagrams(f *testing.F) {
 	part := func(ack, offset byte, data string) []byte {
 		b := make([]byte, headSize)

@@ -9,7 +9,7 @@ import (
 const (
 	// maxUnread limits the buffered bytes after the read position.
 	maxUnread = 128 << 10
-	// maxAhead limits the buffered bytes after the first hole. It equals a client's maximum window.
+	// maxAhead limits how far past the first missing byte the receiver buffers data. It equals a client's maximum window.
 	maxAhead = 64 << 10
 	// maxSpans limits the buffered out-of-order ranges.
 	maxSpans = 32
@@ -26,7 +26,8 @@ type receiver struct {
 	later []span // received ranges after next, sorted and disjoint
 }
 
-// store stores the bytes at offset. It returns false if the sender needs an immediate acknowledgement.
+// store buffers b at the given stream offset. It returns false if b is a duplicate, is out of order, fills a gap, or does
+// not fit. The caller must then acknowledge immediately.
 func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	end := offset + uint64(len(b))
 	if end < offset || end <= r.next || end-r.next > maxAhead || end-r.read > maxUnread {

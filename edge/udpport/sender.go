@@ -9,7 +9,7 @@ import (
 const (
 	// maxPart is the maximum number of stream bytes in one datagram.
 	maxPart = 1150
-	// firstWindow and maxWindow bound the bytes in flight.
+	// firstWindow and maxWindow are the initial and maximum congestion windows, in bytes.
 	firstWindow = 10 * maxPart
 	maxWindow   = 128 << 10
 	// duplicateAcks is the number of duplicate acknowledgements after which a datagram counts as lost.
@@ -106,7 +106,7 @@ func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
 	return true
 }
 
-// lost resumes sending at the first unacknowledged byte, starting with a single datagram.
+// lost handles packet loss. It rewinds to the first unacknowledged byte and shrinks the window to one datagram.
 func (s *sender) lost(now time.Time) {
 	if s.recoveryEnd == 0 {
 		s.threshold = max(s.window/2, 2*maxPart)

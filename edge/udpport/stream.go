@@ -21,9 +21,9 @@ const (
 
 const (
 	headSize = 1 + 8 + 8
-	// maxRead is larger than any valid datagram of a client.
+	// maxRead is the size of a read buffer. It exceeds the size of any valid datagram.
 	maxRead = 2048
-	// ackDelay is how long an acknowledgement waits to share a datagram with data.
+	// ackDelay is how long an acknowledgement is delayed in case outgoing data can carry it.
 	ackDelay = 20 * time.Millisecond
 )
 
@@ -32,7 +32,7 @@ var errStalled = errors.New("timed out waiting for an acknowledgement from the c
 // Stream is a client's connection. It implements net.Conn over the reliable stream, and also carries datagrams. It is safe
 // for concurrent use.
 type Stream struct {
-	conn        net.Conn // each Read and Write is a datagram
+	conn        net.Conn // each Read or Write transfers one datagram
 	stall       time.Duration
 	rtt         time.Duration
 	retransmits *atomic.Uint64 // counts retransmitted datagrams
@@ -170,7 +170,7 @@ func (s *Stream) onResendTimer() {
 	}
 }
 
-// end closes the connection. Later reads and writes return err.
+// end closes the connection. Later writes return err, and so do reads once the buffered bytes are consumed.
 func (s *Stream) end(err error) {
 	s.mu.Lock()
 	if s.err == nil {
@@ -267,7 +267,7 @@ func (s *Stream) CloseWrite() error {
 	return nil
 }
 
-// Close ends the connection at once.
+// Close closes the connection immediately, discarding unacknowledged bytes.
 func (s *Stream) Close() error {
 	s.end(net.ErrClosed)
 	return nil
@@ -293,7 +293,7 @@ func (s *Stream) SetReadDeadline(t time.Time) error { return s.limit(&s.readBy, 
 // SetWriteDeadline limits how long Write waits.
 func (s *Stream) SetWriteDeadline(t time.Time) error { return s.limit(&s.writeBy, t) }
 
-// deadline wakes the waiting goroutines when it expires.
+// deadline is a read or write deadline. Its timer wakes the goroutines that wait on Stream.changed.
 type deadline struct {
 	at    time.Time
 	timer *time.Timer
@@ -317,7 +317,7 @@ func (s *Stream) wake() {
 	s.mu.Unlock()
 }
 
-// after calls f after d. It reuses t if t is non-nil.
+// after is like time.AfterFunc, but resets t instead if t is not nil. t must have been created with the same f.
 func after(t *time.Timer, d time.Duration, f func()) *time.Timer {
 	if t == nil {
 		return time.AfterFunc(d, f)
