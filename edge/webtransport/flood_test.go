@@ -23,7 +23,8 @@ func (w *testPort) flood(open func(ctx context.Context) error) {
 	w.t.Error("the client has opened 5 streams")
 }
 
-// QUIC frees a stream that ends right after its header, but webtransport-go retains it.
+// quic-go frees a stream that ends right after its header, but webtransport-go retains it. Such streams must still count
+// against the stream limit.
 func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // keeps each stream's header and FIN in one packet
 	for name, c := range map[string]struct {
@@ -34,7 +35,7 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 			w := newTestPort(t, time.Minute)
 			if c.open {
 				w.open()
-			} else { // the client needs a stream for its settings first
+			} else { // a rejected request ensures that the client has opened its HTTP/3 control stream
 				_, _, _ = w.Dial(t.Context(), w.url("/connect/chess"), nil)
 			}
 			w.flood(func(ctx context.Context) error {

@@ -1,8 +1,8 @@
 // Package webtransport serves the native protocol to browsers over HTTP/3, on the QUIC port. A session at /connect/APP has
 // one bidirectional stream and datagrams.
 //
-// The server rejects other HTTP requests, a second session on a connection, and further bidirectional streams. Any origin
-// may connect, because cookies are never credentials.
+// The server rejects other HTTP requests, a second session on a connection, and additional bidirectional streams. Any origin
+// may connect, because the server never authenticates clients by cookie.
 //
 // webtransport-go runs about ten goroutines per idle session. Serve waits for the goroutines of its connection before it
 // returns.
@@ -27,7 +27,7 @@ const (
 	ALPN = "h3"
 	// protocol is the subprotocol that a client requests.
 	protocol = "trunkline.v1"
-	// maxHeaders is the size of the largest request head.
+	// maxHeaders limits the size of a request's headers, in bytes.
 	maxHeaders = 8 << 10
 )
 
@@ -66,7 +66,7 @@ type connection struct {
 
 type connectionKey struct{}
 
-// Serve serves a connection until it ends.
+// Serve handles HTTP/3 on c until the connection ends. It is a [quicport.Handler].
 func (s *Server) Serve(_ context.Context, c *quic.Conn) {
 	_ = s.web.ServeQUICConn(c) // fails only if the connection has ended
 }
@@ -97,7 +97,7 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) {
 	s.serve(r.Context(), quicport.NewStream(conn.Conn, stream, session), app)
 }
 
-// refuse resets every additional stream that the client opens, until the session ends.
+// refuse resets every additional bidirectional stream that the client opens, until the session ends.
 func refuse(session *webtransport.Session) {
 	for {
 		stream, err := session.AcceptStream(session.Context())
