@@ -46,10 +46,9 @@ type joinResponse struct {
 	KeyFile    []byte     `json:"key_file"`    // sent only to a caller with an invite
 	LeaderAddr string     `json:"leader_addr"` // set by a follower
 	Error      *rpc.Error `json:"error"`
-	Final      bool       `json:"final"` // the caller can skip the responses of other nodes
+	Final      bool       `json:"final"` // the outcome is decided, so the caller need not wait for other nodes
 }
 
-// admission is the result of a successful join.
 type admission struct {
 	Server string       `json:"server"`
 	Lease  wire.LeaseID `json:"lease"`
@@ -115,7 +114,7 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 		resp.LeaderAddr = addr
 		return ErrNoLeader
 	}
-	// The election may need the vote of a caller that has moved to a new address.
+	// No leader is known. Record the caller's address, because the caller may have moved and the election may need its vote.
 	if m, known := n.gossip.Load().Member(from.NodeID); (!known || m.State != gossip.Live) && n.authorizeMember(from) == nil {
 		err = n.updateState(func(s *nodeState) { s.setPeerAddr(from.NodeID, req.NodeAddr, s.Peers[from.NodeID].Index+1) })
 	}
@@ -144,7 +143,7 @@ func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (
 	if _, open := n.table.Lease(last.Lease); open && last.runID == req.RunID {
 		return last, nil
 	}
-	// The commits outlive the call, so a retry succeeds even if they take longer than the caller waits.
+	// Finish the commits even if the caller times out, so that its retry finds the admission.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admitTimeout)
 	defer cancel()
 	a, err := n.commitJoin(ctx, from, req)
@@ -156,7 +155,7 @@ func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (
 	return a, nil
 }
 
-// checkJoin returns the leader's reason to reject a request, or nil.
+// checkJoin returns an error if the leader must reject the request.
 func (n *Node) checkJoin(from nodeport.Peer, req joinRequest) error {
 	node, local := from.NodeID, req.RunID == n.runID
 	info, _ := n.table.NodeInfo(node)
@@ -186,7 +185,7 @@ func (n *Node) checkJoin(from nodeport.Peer, req joinRequest) error {
 	return n.checkAddress(node, req.NodeAddr)
 }
 
-// checkAddress returns an error if another live node has addr, or if the node is live at another address.
+// checkAddress returns an error if another live node uses addr, or if the joining node is still live at a different address.
 // A node counts as live until it has missed two renewals.
 func (n *Node) checkAddress(node, addr string) error {
 	for _, lease := range n.table.Leases() {

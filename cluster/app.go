@@ -130,7 +130,8 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	return wrapf(err, "publish key %q", kid)
 }
 
-// keyToEvict returns the newest retired key of the node with the most keys. That node restarts often, so the key has signed few tokens.
+// keyToEvict returns the newest retired key of the node with the most keys. A node with many keys restarts often, so each of
+// its keys has probably signed few tokens.
 func keyToEvict(keys []placement.Key) (kid string, ok bool) {
 	counts := map[string]int{}
 	for _, k := range keys {
@@ -150,8 +151,8 @@ func (p *Proposer) Keys() []placement.Key { return p.table.Keys() }
 
 const keyWait, keyPollInterval = 3 * time.Second, 50 * time.Millisecond
 
-// Key returns the public token key with the ID kid. The local table may lag behind a node that has just started.
-// Key waits up to 3 s for the key of such a node.
+// Key returns the public token key with the ID kid. The local table may not yet have the key of a node that has just
+// started. If kid could belong to such a node, Key waits up to 3 s for the key to arrive.
 func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
 	// Polling avoids waking one goroutine per forged token at every table change.
 	for deadline := time.Now().Add(keyWait); ; time.Sleep(keyPollInterval) {

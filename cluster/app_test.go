@@ -164,7 +164,7 @@ func TestKeyOfANodeThatHasJustStartedIsAwaited(t *testing.T) {
 		found <- ok && key.Equal(public)
 	}()
 	<-asked
-	l.ok(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{})) // another change does not end the wait
+	l.ok(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{})) // an unrelated table change must not end Key's wait
 	l.ok(l.PutKey(t.Context(), "n1.2", public))
 	if !<-found {
 		t.Fatal("the key was not found")

@@ -12,7 +12,7 @@ func (n *Node) claims() nodeport.Claims {
 	return nodeport.Claims{NodeID: s.Node, Incarnation: s.Cluster.Incarnation, PinnedAt: s.PinnedAt}
 }
 
-// self returns this node as the caller of its own handlers.
+// self returns the Peer that this node passes when it calls its own handlers directly.
 func (n *Node) self() nodeport.Peer {
 	return nodeport.Peer{Claims: n.claims(), KeyHash: n.identity.KeyHash(), Secret: n.keys.Primary().ID()}
 }
@@ -32,19 +32,20 @@ func (n *Node) authorize(p nodeport.Peer) error {
 		}
 		return nodeport.ErrNoSharedSecret
 	}
-	// A revoked node may call, so that it learns why it must stop. This node never relies on its responses.
+	// Accept join calls from a revoked node, so that it learns why it must stop. Never call a revoked node, because its
+	// responses cannot be trusted.
 	if info, _ := n.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
 		return fmt.Errorf("node %q is revoked", p.NodeID)
 	}
 	return nil
 }
 
-// authorizeMember returns an error unless p may use Raft, calls and links.
+// authorizeMember returns an error unless p is a cluster member. Only members may use Raft, RPC and link connections.
 func (n *Node) authorizeMember(p nodeport.Peer) error {
-	index := n.table.Index() // read first, so that info is at least as new
+	index := n.table.Index() // read before info, so that info reflects at least this index
 	info, known := n.table.NodeInfo(p.NodeID)
 	_, held := n.LeaseUntil()
-	joining := n.acceptorIsJoining(p) // read before the keys and the incarnation, which the join response changes
+	joining := n.acceptorIsJoining(p) // read first, because a concurrent join response changes the keys and the incarnation
 	authenticated, sameIncarnation := n.hasSecret(p) || n.hasMemberKey(p), n.sameIncarnation(p)
 	switch pinned := info.Key == p.KeyHash; {
 	case !authenticated && joining && p.Inbound && n.cfg.Invite != nil: // the secrets arrive with the join response
@@ -64,11 +65,12 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 	case info.Key != [32]byte{} && held && n.LeaseID() != 0:
 		return fmt.Errorf("node %q is pinned to another key", p.NodeID)
 	}
-	// The local table is too old to have the peer's key. The peer may be the leader, which alone can update the table.
+	// The local table is too old to have the peer's key. Accept the peer, because it may be the leader, and only the leader
+	// can bring the table up to date.
 	return nil
 }
 
-// acceptorIsJoining reports whether the dialed end of the connection has no cluster yet.
+// acceptorIsJoining reports whether the node that accepted the connection has yet to join a cluster.
 func (n *Node) acceptorIsJoining(p nodeport.Peer) bool {
 	if p.Inbound {
 		return !n.state().Cluster.exists()
@@ -78,8 +80,8 @@ func (n *Node) acceptorIsJoining(p nodeport.Peer) bool {
 
 // sameIncarnation reports whether p is in this node's cluster and generation.
 //
-// The leader dials a new replica before that node has received the join response. So a node without a cluster may accept Raft
-// connections. They wait in the listener's queue, and startReplica authorizes them again.
+// The leader dials a new replica before the joining node has received the join response. A node without a cluster therefore
+// accepts Raft connections. The connections wait in the listener's queue until startReplica authorizes them again.
 func (n *Node) sameIncarnation(p nodeport.Peer) bool {
 	dialer, acceptor := n.state().Cluster.Incarnation, id128(p.Incarnation)
 	if p.Inbound {
@@ -88,7 +90,7 @@ func (n *Node) sameIncarnation(p nodeport.Peer) bool {
 	return dialer != id128{} && (dialer == acceptor || acceptor == id128{} && p.Kind == nodeport.Raft)
 }
 
-// hasSecret reports whether p has proved a current secret of the cluster. An invite does not count.
+// hasSecret reports whether p has proved that it knows one of the cluster's current secrets. An invite does not count.
 func (n *Node) hasSecret(p nodeport.Peer) bool {
 	_, ok := n.keys.Secret(p.Secret)
 	return ok && !n.keys.Invited()

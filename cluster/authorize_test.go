@@ -57,7 +57,8 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 	})
 }
 
-// A replaced machine still has the cluster secret, so nodes must reject it even while they start and have no lease.
+// A replaced machine still has the cluster secret. A node must reject the machine's old key even while the node itself has
+// no lease.
 func TestReplacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -132,7 +133,7 @@ func TestPinnedKeyIsEnoughOnlyForMembers(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Crash()
-		time.Sleep(10 * time.Second) // the lease of its first run expires
+		time.Sleep(10 * time.Second) // wait for the lease from before the restart to expire
 		for _, kind := range []nodeport.Kind{nodeport.Control, nodeport.Join} {
 			expectDial(t, old, c.Node("n1"), kind, "no secret in common")
 		}
@@ -185,7 +186,6 @@ func TestJoiningNodeRejectsMembersWithoutAWarning(t *testing.T) {
 	})
 }
 
-// logHook is called with each log line.
 type logHook func(line string)
 
 func (h logHook) Write(line []byte) (int, error) {

@@ -13,11 +13,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// registerTimeout limits how long a native backend's registration waits for a leader. After 3 s the SDK may register at another node.
-// The older registration must not replace that one.
+// registerTimeout limits how long a native backend's registration waits for a leader. After 3 s the SDK may give up and
+// register at another node, and the abandoned registration must not overwrite the new one.
 const registerTimeout = 2500 * time.Millisecond
 
-// Register attaches a backend to this node. A known backend keeps its rows, and a native one reclaims the free rooms that it still holds.
+// Register attaches a backend to this node. A backend that is already in the table keeps its rows. A native backend also
+// reclaims the rooms in r.Holds whose rows are free.
 //
 // Register returns a *placement.HeldError if another attachment uses the name. Set r.Replace to replace that attachment.
 // It can also return placement.ErrNoApp or placement.ErrFull.

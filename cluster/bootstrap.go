@@ -15,7 +15,7 @@ import (
 // bootstrapStatus is the progress of a node with Config.BootstrapExpect that has no cluster yet.
 type bootstrapStatus struct {
 	founder    string // the node that is expected to form the cluster, if known
-	waitingFor string // description for operators
+	waitingFor string // why the cluster cannot form yet, for display to operators
 }
 
 // bootstrap forms a new cluster if the join responses show that this node is the founder.
@@ -30,7 +30,8 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	for _, r := range results {
 		if !r.failed() && r.resp.Cluster.exists() {
 			j.seenCluster = true
-			// If that node loses its disk before this one has joined, it must be able to form the cluster again.
+			// Keep naming the responder as the founder. If it loses its disk before this node has joined, it can then form
+			// the cluster again.
 			n.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
 			return nil
 		}
@@ -91,7 +92,8 @@ func (n *Node) createCluster() error {
 	})
 }
 
-// generationAt returns the minutes since 2025. A cluster that replaces a lost one therefore starts with higher epochs.
+// generationAt returns the generation of a cluster formed at now: the number of minutes since the start of 2025. A cluster
+// that replaces a lost cluster therefore starts with higher epochs.
 func generationAt(now time.Time) uint32 {
 	minutes := now.Sub(time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)) / time.Minute
 	return uint32(min(max(minutes, 1), 1<<24-1))

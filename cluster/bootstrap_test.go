@@ -65,7 +65,7 @@ func logged(c *clustertest.Cluster, node string, texts ...string) bool {
 	return false
 }
 
-// expectWaiting checks that a node is not a member and logs the given reason.
+// expectWaiting checks that n has not joined, and that it logs the given reason for waiting.
 func expectWaiting(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, what string) {
 	t.Helper()
 	c.Until(n.Name+" waits for "+what, func() bool { return logged(c, n.Name, "waiting to form the cluster", what) })
@@ -90,7 +90,7 @@ func TestFirstNodesFormOneCluster(t *testing.T) {
 	})
 }
 
-// Bootstrapping waits for every node, because an unreachable one may already have the cluster's data.
+// Bootstrapping waits for every node, because an unreachable node may already have the cluster's data.
 func TestFirstNodesWaitForEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := firstNodes(t, 3)
@@ -134,8 +134,8 @@ func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
 	})
 }
 
-// TestMembersOutliveASecondCluster rebuilds a node without --join, so it forms its own cluster. The old members reach it at its old
-// address and must stay in their cluster.
+// A node that is rebuilt without --join forms its own cluster. The old members still reach the node at its address, and must
+// not switch to the new cluster.
 func TestMembersOutliveASecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startFirstNodes(t, 3)
@@ -155,7 +155,7 @@ func TestMembersOutliveASecondCluster(t *testing.T) {
 			}
 			register(t, n, n.Name)
 		}
-		old.Kill() // the check at the end compares the tables of all running nodes
+		old.Kill() // otherwise the test's cleanup would find that the tables differ
 	})
 }
 

@@ -73,7 +73,8 @@ func TestLeasesEndWhileVotersCannotBeChanged(t *testing.T) {
 	})
 }
 
-// A backend retries at another node after 3 s without a leader. Its first registration must not be committed after that.
+// A backend gives up after 3 s and registers at another node. The first registration must time out before then, so that it
+// cannot be committed later.
 func TestAbandonedRegistrationDoesNotReplaceTheNextOne(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -22,8 +22,8 @@ const (
 	proposalOverhead = 256
 	maxCommandBytes  = placement.MaxEntry - proposalOverhead
 
-	// announceDelay is how long the leader waits for another batch before it sends an empty entry to notify followers of a
-	// commit.
+	// announceDelay is how long the leader waits for another batch after a commit. If none arrives, it sends an empty entry
+	// so that followers learn of the commit.
 	announceDelay = time.Millisecond
 	tickTimeout   = 2 * time.Second
 )
@@ -80,7 +80,8 @@ func (l *Leader) leading() bool {
 	return r != nil && r.Leading()
 }
 
-// catchUp waits until the table has all entries of earlier terms. It returns the current term, and whether this node leads it.
+// catchUp waits until the table has applied all entries of earlier terms. It returns the current term and whether this node
+// is the leader.
 func (l *Leader) catchUp(ctx context.Context) (term uint64, ok bool) {
 	if !l.leading() {
 		return 0, false
@@ -125,7 +126,8 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 	return responses, nil
 }
 
-// checkLimits returns the reason to reject a proposal, or nil. A command above the feature level would stop older nodes.
+// checkLimits returns an error if p is too large, is invalid, or has a command above the cluster's feature level. Older
+// nodes would stop on such a command.
 func (l *Leader) checkLimits(p *proposal) error {
 	if len(p.Commands) > maxCommandBytes {
 		return fmt.Errorf("proposal too large: commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)
@@ -138,7 +140,8 @@ func (l *Leader) checkLimits(p *proposal) error {
 	return p.rejection
 }
 
-// placeRoom chooses a backend for a room and adds the command to the batch. If no command is needed, it sets the status of resp.
+// placeRoom chooses a backend for a room and adds the command to the batch. If the room is already placed or cannot be
+// placed, it fills in resp instead.
 func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	row, known := l.table.Lookup(p.App, p.Room)
 	switch {
@@ -228,8 +231,10 @@ func countDone(results []placement.Result) (n uint64) {
 	return n
 }
 
-// tickLoop commits ticks, which are empty entries. A committed tick proves that this node was still the leader, so it grants all earlier renewals.
-// A tick also carries the commit index to the followers, which Raft alone would send 50 to 100 ms later.
+// tickLoop commits empty entries, called ticks. A committed tick proves that this node was still the leader, so tickLoop
+// then grants the renewals received before the tick.
+//
+// A tick also carries the commit index to the followers. Without it, they would learn the index 50 to 100 ms later.
 func (l *Leader) tickLoop(ctx context.Context) {
 	ticker := time.NewTicker(l.node.times().Tick)
 	defer ticker.Stop()
@@ -272,7 +277,7 @@ type pendingResponse struct {
 	hasRequest bool
 }
 
-// add appends commands to one entry. Their encoding has at most size bytes.
+// add appends cmds to the batch, all in the same entry. size is an upper bound for their encoded length.
 func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
 	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
 		return cmd.Kind() == placement.KindRegister || cmd.Kind() == placement.KindOpenLease
@@ -323,7 +328,7 @@ func (b *batch) respond(results []placement.Result) {
 }
 
 // A codec encodes or decodes a forwarded batch, so that one list of fields serves both directions.
-// Integers are varints, and byte strings follow their length. JSON would cost a fifth of the create throughput.
+// Integers are varints, and byte strings are length-prefixed. JSON would reduce the rate of room creation by a fifth.
 type codec struct {
 	buf              []byte
 	decoding, failed bool
@@ -381,7 +386,7 @@ func codeList[T any](c *codec, items *[]T, code func(*codec, *T)) {
 	n := uint64(len(*items))
 	codeInt(c, &n)
 	for i := uint64(0); i < n && !c.failed; i++ {
-		if c.decoding { // n is untrusted, so the list grows with the input
+		if c.decoding { // n is untrusted, so do not preallocate
 			*items = append(*items, *new(T))
 		}
 		code(c, &(*items)[i])

@@ -52,7 +52,8 @@ type Config struct {
 	// the bound port.
 	AdvertiseNode, AdvertiseGossip string
 
-	// IPv4 and IPv6 are the node's addresses for clients. DNS is true if the node serves the cluster's zone. Gossip publishes all three.
+	// IPv4 and IPv6 are the addresses at which clients reach the node. DNS is true if the node serves the cluster's DNS
+	// zone. Gossip publishes all three fields.
 	IPv4, IPv6 netip.Addr
 	DNS        bool
 
@@ -74,13 +75,14 @@ type Config struct {
 	// Extra returns additional data for the node's status. It may be nil.
 	Extra func() json.RawMessage
 
-	// SweepInterval is the time between the leader's checks of RaiseAfter, ForgetAfter, FreeRows and KeyRetention.
+	// SweepInterval is how often the leader enforces RaiseAfter, ForgetAfter, FreeRows and KeyRetention.
 	SweepInterval time.Duration
 	// ForgetAfter is how long a node may be without a lease before the leader removes it. Zero disables the removal.
 	ForgetAfter time.Duration
 	// FreeRows is how long the table keeps an unused row whose backend is gone.
 	FreeRows time.Duration
-	// KeyRetention is how long the table keeps a token key after its lease has ended. It must exceed the lifetime of a token.
+	// KeyRetention is how long the table keeps a token key after the signing node's lease has ended. It must exceed the
+	// lifetime of a token.
 	KeyRetention time.Duration
 	// SnapshotBytes is the log size that triggers a snapshot.
 	SnapshotBytes int64

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// TestCopyOfANodeDoesNotVote loses two of three voters while an older copy of one exists. The copy and the third voter would form a
-// majority that lacks committed entries.
+// Two of three voters crash, and an outdated copy of a crashed voter's data exists. If the copy could vote, it would form a
+// majority with the third voter, and committed entries would be lost.
 func TestCopyOfANodeDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n2", "n1") })
 }
@@ -46,7 +46,7 @@ func copyDoesNotVote(t *testing.T, original, other string) {
 	}
 }
 
-// copyOf starts a node with a copy of the data directory of another one.
+// copyOf starts a new node with n's ID and a copy of n's data directory.
 func copyOf(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) *clustertest.Node {
 	t.Helper()
 	twin := c.Add("twin", "eu")

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 )
 
-// recoverTable recovers a stopped node, after checking that a dry run changes nothing.
+// recoverTable recovers a stopped node, after checking that repeated dry runs succeed.
 func recoverTable(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	for range 2 {
@@ -40,7 +40,7 @@ func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 		kept, other := c.Node("n2"), c.Node("n3") // n1 never returns
 		for _, n := range []*clustertest.Node{kept, other} {
 			n.FlipBit("log-*", 200)
-			for range 2 { // a restart changes nothing
+			for range 2 { // the second start must keep the damaged files too
 				n.Start()
 				c.Until("its table is set aside", func() bool { return n.Has("aside/log-*") && !n.Has("log-*") })
 				n.Crash()
@@ -58,7 +58,8 @@ func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 	})
 }
 
-// TestRecoverRestoresATableThatWasNotReplaced recovers a node that has a new replica but has not fetched the table yet.
+// The node has moved its damaged table aside and rejoined, but has not fetched a new table yet. Recover must use the old
+// table.
 func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -77,7 +78,8 @@ func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
 	})
 }
 
-// A dry run of Recover restores the table that was set aside. That table must never run under the node's new server ID.
+// Even a dry run of Recover moves the node's previous table back into place. That table must never run under the node's new
+// server ID.
 func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -107,8 +109,8 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	})
 }
 
-// A node that has not rejoined saves no snapshot, because its stale table could replace a good backup. It must not change
-// secrets either.
+// A node that has not rejoined must refuse to save a snapshot, because its stale table could replace a good backup. The node
+// must also refuse to list or change secrets.
 func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -36,7 +36,7 @@ type dataDir struct {
 	lock *os.File
 }
 
-// path returns a path inside the directory, or "" for a node in memory.
+// path returns a path inside the directory, or "" if the node has no data directory.
 func (d *dataDir) path(elem ...string) string {
 	if d.root == "" {
 		return ""
@@ -75,7 +75,8 @@ func (d *dataDir) close() {
 	}
 }
 
-// checkFormat rejects the files of other programs and versions. It writes the format file into an empty directory.
+// checkFormat returns an error if another program or an incompatible version wrote the directory. If the directory is empty,
+// checkFormat creates the format file.
 func (d *dataDir) checkFormat() error {
 	path := d.path(raftDir, formatFile)
 	switch text, err := os.ReadFile(path); {
@@ -91,8 +92,8 @@ func (d *dataDir) checkFormat() error {
 	return osfile.WritePrivate(path, []byte(formatText))
 }
 
-// checkEmpty returns an error if the Raft directory has data. The error names missing as the file that should accompany that
-// data.
+// checkEmpty returns an error if the Raft directory has data. missing is the path of the required file that the caller did
+// not find, for use in the error.
 func (d *dataDir) checkEmpty(missing string) error {
 	entries, err := os.ReadDir(d.path(raftDir))
 	for _, e := range entries {
@@ -103,7 +104,7 @@ func (d *dataDir) checkEmpty(missing string) error {
 	return err
 }
 
-// readState reads the state file. The result has no Node if the directory is new.
+// readState reads the state file. If the directory is new, the result's Node field is empty.
 func (d *dataDir) readState() (*nodeState, error) {
 	s, path := &nodeState{Peers: map[string]peerState{}}, d.path(nodeDir, stateFile)
 	if path == "" {

@@ -20,12 +20,12 @@
 //
 // # Node leases
 //
-// A node may act for the cluster only while it holds its lease (leases.go). It holds the lease for Times.Lease after sending
-// a renewal that the leader grants. The leader ends the lease only after the longer Times.Dead, counted from the receipt of
-// the renewal (leader.go). The node's backends and locks end with its lease, and Run returns ErrLeaseOver.
+// A node may act for the cluster only while it holds its lease (leases.go). A granted renewal is valid for Times.Lease,
+// counted from when the node sent it. The leader waits for the longer Times.Dead, counted from when it received the renewal,
+// before it ends the lease (leader.go). The node then loses its backends and locks, and Run returns ErrLeaseOver.
 //
-// The leader grants a renewal only after committing an entry that it proposed later. A deposed leader therefore cannot
-// extend a lease. A new leader counts all leases from its election.
+// After receiving a renewal, the leader must commit a new entry before it grants the renewal. A deposed leader therefore
+// cannot extend a lease. A new leader treats all leases as renewed at its election.
 //
 // # Maintenance
 //

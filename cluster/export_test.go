@@ -40,7 +40,7 @@ func HandTo(ctx context.Context, n *Node, server string) error {
 	return n.replica.Load().TransferLeadership(ctx, server)
 }
 
-// Credentials returns the credentials that are stored on the node's disk.
+// Credentials returns a configuration with which a test can dial as n.
 func Credentials(n *Node) nodeport.Config {
 	return nodeport.Config{Identity: n.identity, Keys: n.keys, Claims: n.claims}
 }
@@ -50,7 +50,7 @@ func Probe(ctx context.Context, n *Node, addr string) error {
 	return n.callJoin(ctx, addr, "", true).err
 }
 
-// RefreshedPeerAddr updates the state file from the table, and then returns its address for a peer.
+// RefreshedPeerAddr updates the state file from the table, and then returns the peer's stored address.
 func RefreshedPeerAddr(n *Node, peer string) (string, error) {
 	err := n.updateState(n.copyFromTable)
 	return n.state().Peers[peer].Addr, err

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// load creates rooms on some nodes until it is stopped, and records the acknowledged ones.
+// load creates rooms continuously until it is stopped, and records the creates that were acknowledged.
 type load struct {
 	stop context.CancelFunc
 	all  sync.WaitGroup
@@ -65,8 +65,8 @@ func (l *load) count() int {
 	return len(l.acked)
 }
 
-// end stops the load and checks that every table has every acknowledged room. Only creates with an unknown outcome may add
-// further rows.
+// end stops the load and checks that every table has every acknowledged room. Any extra rows must come from creates that
+// were interrupted or had an unknown outcome.
 func (l *load) end(t testing.TB, c *clustertest.Cluster) {
 	t.Helper()
 	l.stop()
@@ -118,7 +118,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	})
 }
 
-// The table survives a restart of all nodes, and its index keeps increasing.
+// The table survives a restart of all nodes, and epochs keep increasing.
 func TestAllKilledAndRestarted(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -148,7 +148,7 @@ func TestAllKilledAndRestarted(t *testing.T) {
 	})
 }
 
-// A silent node loses its lease and its backends, and rejoins with a new lease.
+// A partitioned node loses its lease and its backends. After the partition heals, the node rejoins with a new lease.
 func TestSilentNodeLosesItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -174,7 +174,7 @@ func TestSilentNodeLosesItsLease(t *testing.T) {
 	})
 }
 
-// A revoked node stops and cannot rejoin.
+// A revoked node loses its replica and stops with ErrRevoked.
 func TestRevokedNodeIsOut(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -441,8 +441,8 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 	})
 }
 
-// Two clusters with the same name and key file never merge. A member of one that tries to join the other fails with
-// instructions.
+// Two clusters with the same name and key file never merge. A node that tries to join the other cluster stops with an error
+// that explains how to move it.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)

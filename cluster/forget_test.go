@@ -56,7 +56,8 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 	})
 }
 
-// After a stop of two days, absent nodes get five sweeps to return. The leader never removes one of only three voters.
+// After the cluster was stopped for two days, absent nodes still get five sweeps to rejoin. The leader keeps a dead voter
+// while fewer than three voters are live.
 func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 4)
@@ -88,7 +89,7 @@ func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 		if got := serverOf(c, late.Name); got != server {
 			t.Fatalf("the node's replica is %q, was %q", got, server)
 		}
-		time.Sleep(3 * sweepInterval) // the leader waits for five sweeps after the first one
+		time.Sleep(3 * sweepInterval) // the first sweep notices the absence, and the sixth removes the node
 		if got := serverOf(c, late.Name); got != "" {
 			t.Errorf("%s was not removed", got)
 		}

@@ -52,7 +52,7 @@ func TestNodeCannotActForAnother(t *testing.T) {
 	}
 }
 
-// refusesLinkOf checks that the node rejects a link from a peer that claims another node's lease.
+// refusesLinkOf checks that the node rejects a link on which peer claims to hold the given lease.
 func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 	r.t.Helper()
 	here, there := net.Pipe()
@@ -116,7 +116,7 @@ func TestAClusterIsFormedOnce(t *testing.T) {
 	}
 }
 
-// filesOf returns the files of a data directory, and those that other users could open.
+// filesOf returns all files in dir, and the subset that other users could open.
 func filesOf(t *testing.T, dir string) (files, open []string) {
 	t.Helper()
 	shut := map[string]bool{} // directories that other users cannot enter

@@ -14,16 +14,17 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Limits of invites.
+// Limits on the lifetime and number of invites.
 const (
 	MinInvite = time.Minute
 	MaxInvite = 7 * 24 * time.Hour
 	// MaxInvites limits the invites in the table, including used and expired ones.
 	MaxInvites = 256
 
-	// inviteRetention is how long an invite stays in the table after it has expired, so that a node learns why it is rejected.
+	// inviteRetention is how long an expired invite stays in the table. Until then, a node that presents the invite learns
+	// that it has expired.
 	inviteRetention = 24 * time.Hour
-	// invites is the prefix of the record names of invites.
+	// invites is the name prefix of invite records.
 	invites = "invites"
 )
 

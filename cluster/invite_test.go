@@ -51,7 +51,7 @@ func TestInviteLetsOneNodeJoin(t *testing.T) {
 		}
 		first.Restart().Joined()
 		first.Crash()
-		if err := os.Remove(file); err != nil { // simulates a lost response
+		if err := os.Remove(file); err != nil { // as if the join response with the key file had been lost
 			t.Fatal(err)
 		}
 		first.Start().Joined()
@@ -104,7 +104,7 @@ func TestInviteExpires(t *testing.T) {
 	})
 }
 
-// Revoking a node cancels all invites, because that node may have read them.
+// Revoking a node cancels all invites, because the revoked node may know their secrets.
 func TestRevokeCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -142,7 +142,7 @@ func TestDroppedSecretCancelsInvites(t *testing.T) {
 	})
 }
 
-// cannotJoin checks that an invite is unknown to the cluster.
+// cannotJoin checks that a node with invite i is rejected and receives no key file.
 func cannotJoin(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
 	t.Helper()
 	n := c.Add("uninvited", "eu")

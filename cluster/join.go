@@ -21,13 +21,16 @@ const (
 	maxJoinBackoff    = time.Second
 	joinTimeout       = 5 * time.Second  // timeout of one round of join calls
 	probeTimeout      = 2 * time.Second  // shorter timeout for rounds that delay a restart or only check membership
-	maxJoinPeers      = 8                // most peers to call per round after the replica has started
+	maxJoinPeers      = 8                // maximum number of known peers that somePeers samples
 	electionGrace     = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxSurveyInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
 
-// joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin alike.
-// Afterwards it repeats the call as a probe whenever renewals fail, because a removed or revoked node receives no more log entries.
+// joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin
+// alike.
+//
+// Afterwards it repeats the call as a probe whenever renewals fail. A removed or revoked node receives no more log entries,
+// so the probe is how it learns of its removal.
 //
 // Only the goroutine in run changes the fields.
 type joiner struct {
@@ -37,9 +40,9 @@ type joiner struct {
 
 	started     bool // the replica has been started
 	admitted    bool // the leader has granted a lease
-	seenCluster bool // another node has a cluster, so this one must not form another
+	seenCluster bool // a peer already belongs to a cluster, so this node must not form one
 
-	responded  map[string]bool // by address
+	responded  map[string]bool // addresses that have responded at least once
 	nextSurvey time.Time       // time of the next call to unresponsive join addresses, or zero
 
 	rejectedSince map[rpc.Code]time.Time
@@ -190,7 +193,8 @@ func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
 	}
 }
 
-// resolve returns all addresses of a host or host:port. If the lookup fails it returns the name, which Config.Network may know.
+// resolve returns all addresses of a host or host:port. If the lookup fails, it returns the unresolved name, because
+// Config.Network may still be able to dial it.
 func resolve(ctx context.Context, hostPort string) (addrs []string) {
 	if hostPort == "" {
 		return nil
@@ -288,7 +292,7 @@ func (j *joiner) advance(ctx context.Context, results []joinResult) error {
 	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateGap: // a copied replica must not vote
 		return nil
 	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.began) < probeTimeout:
-		return nil // the only voter gives the other nodes time to report newer data
+		return nil // before leading alone, give the other nodes time to report newer data
 	}
 	return j.start(ctx) // the election of a leader may need this replica
 }
@@ -337,7 +341,7 @@ func (j *joiner) logFailure(results []joinResult) {
 			onlyLeaderMissing = onlyLeaderMissing && errors.Is(r.err, ErrNoLeader)
 		}
 	}
-	if _, elected := n.Leader(); elected && len(reasons) == 0 { // the election has interrupted the round
+	if _, elected := n.Leader(); elected && len(reasons) == 0 { // the round was canceled because a leader was elected
 		return
 	}
 	j.firstFailure = cmp.Or(j.firstFailure, time.Now())

@@ -36,7 +36,7 @@ func TestNodeWithAnotherKeyFileIsRejected(t *testing.T) {
 	})
 }
 
-// TestNameOfALiveNodeIsNotTaken checks that a second node with that name joins only after the first has died.
+// A node that reuses the name of a live node can join only after the live node has died.
 func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -78,7 +78,7 @@ func TestSecondNodeOfANameStops(t *testing.T) {
 	})
 }
 
-// TestCopyOfALiveNodeIsRejected simulates a cloned machine. The original stays a member.
+// A clone of a running node must stop, and the original must stay a member.
 func TestCopyOfALiveNodeIsRejected(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -103,7 +103,7 @@ func TestCopyOfALiveNodeIsRejected(t *testing.T) {
 	})
 }
 
-// TestNodeThatHasLeftFreesItsName reuses the name immediately, with another key and address.
+// After a node leaves, a machine with another key and address can reuse its name immediately.
 func TestNodeThatHasLeftFreesItsName(t *testing.T) {
 	for name, choose := range map[string]func(*clustertest.Cluster) *clustertest.Node{
 		"a follower": (*clustertest.Cluster).Follower, "the leader": (*clustertest.Cluster).Leader,
@@ -177,7 +177,7 @@ func TestLoadReportsReachTheLeader(t *testing.T) {
 	})
 }
 
-// TestPlacementWaitsAfterARecovery checks that backends get time to reclaim their rooms.
+// After a recovery, the leader delays placing free rooms, so that their backends have time to reclaim them.
 func TestPlacementWaitsAfterARecovery(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

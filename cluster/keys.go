@@ -106,7 +106,8 @@ func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
 	return states, nil
 }
 
-// KeyAdd adds a secret on all nodes and returns its ID. A nil secret continues a failed KeyAdd, or else generates a new secret.
+// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd reuses the secret of the previous call if
+// that call failed, and otherwise generates a secret.
 func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
 	if pending := n.pendingKey.Load(); pending != nil && secret == nil {
 		if s, ok := n.keys.Secret(*pending); ok {
@@ -133,7 +134,8 @@ func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
 }
 
 // KeyDrop removes a secret from all nodes. It returns ErrNotYet while any node encrypts with that secret.
-// It first re-encrypts the table's records. It also cancels all invites, because a holder of the old secret may have read them.
+// It first re-encrypts the table's records. It also cancels all invites, because a holder of the old secret may have
+// decrypted the invite records.
 func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Primary }, "still encrypt with it")
 	if err == nil {

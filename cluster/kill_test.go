@@ -16,7 +16,7 @@ import (
 
 const childEnv = "TRUNKLINE_TEST_TABLE_DIR"
 
-// child runs in a subprocess. It creates rooms until it is killed, and prints each acknowledged one.
+// child runs in a subprocess. It creates rooms until it is killed, and prints the ID and epoch of each acknowledged room.
 func child(dir string) error {
 	l, err := Open(Config{DataDir: dir, NodeID: "n1", SnapshotBytes: 64 << 10})
 	if err != nil {

@@ -37,7 +37,7 @@ type Leader struct {
 	granter  granter
 
 	serversLock contextMutex         // serializes changes of the Raft configuration, and guards stableSince
-	stableSince map[string]time.Time // start of uninterrupted contact, by server ID
+	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
 	batchesStarted, batches, commands, commandsRefused, leasesExpired atomic.Uint64
 }
@@ -73,7 +73,8 @@ func waitForChange(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// runTerm runs the leader's tasks until the term ends. Each has its own goroutine, so a stuck voter change cannot delay lease expiry.
+// runTerm runs the leader's tasks until the term ends. Each task has its own goroutine, so a stuck voter change cannot delay
+// lease expiry.
 func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	l.granter.startTerm(l.table.Leases(), l.cfg.Now())
 	defer l.granter.endTerm()
@@ -170,7 +171,8 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if pending == nil {
 		return 0, ErrNoLeader
 	}
-	// The granter accepts renewals only after catchUp, so the table is current. An interrupted removal can leave a lease without a replica.
+	// The granter accepts renewals only after catchUp, so the table is current here. Check the replica too, because an
+	// interrupted removal can delete the replica and leave the lease open.
 	if _, ok := l.table.Lease(req.Lease); !ok || !l.replica().HasServer(req.Server) {
 		return 0, ErrLeaseOver
 	}
@@ -192,7 +194,7 @@ func (l *Leader) waitForGrant(ctx context.Context, pending renewal, lease wire.L
 	return l.table.Index(), nil
 }
 
-// granter tracks lease renewals during one term. It counts from the time at which the leader received a renewal.
+// granter tracks lease renewals during one term. It measures a lease from when the leader received the last renewal.
 type granter struct {
 	mu      sync.Mutex
 	leases  map[wire.LeaseID]leaseState // nil between terms
@@ -201,11 +203,11 @@ type granter struct {
 
 type leaseState struct {
 	renewed time.Time
-	applied uint64 // table index in the last renewal, or 0 before the first one
+	applied uint64 // the node's table index at its last renewal, or 0 if it has not renewed yet
 	overdue bool   // the leader is ending the lease and rejects its renewals
 }
 
-// A renewal receives one value, which reports whether the leader has granted it.
+// A renewal is a pending renewal request. The channel receives true if the leader grants the request, and false otherwise.
 type renewal chan bool
 
 func resolveRenewals(pending []renewal, granted bool) {
@@ -231,7 +233,8 @@ func (g *granter) endTerm() {
 	g.leases, g.pending = nil, nil
 }
 
-// renewAll treats every lease as just renewed. Overdue leases stay overdue, because their end may already be committed.
+// renewAll treats every lease as just renewed. Overdue leases stay overdue, because their EndLease command may already be
+// committed.
 func (g *granter) renewAll(now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -286,7 +289,7 @@ func (g *granter) markOverdue(open []placement.Lease, now time.Time, limit time.
 	return overdue
 }
 
-// sinceRenewal returns the time since the last renewal of a lease. Only the leader knows it.
+// sinceRenewal returns the time since the last renewal of a lease. known is always false on a follower.
 func (g *granter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

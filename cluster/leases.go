@@ -45,7 +45,7 @@ func TimesOf(profile uint8) Times {
 // Validate checks that a node gives up its lease before the leader ends it, and that leases survive a failover.
 func (t Times) Validate() error {
 	const (
-		driftPercent = 1                      // error in the rate of each clock
+		driftPercent = 1                      // assumed maximum drift of each clock
 		stopMargin   = time.Second            // time to stop the work that needs the lease
 		renewMargin  = 250 * time.Millisecond // lease time that remains in the worst case
 	)
@@ -75,7 +75,7 @@ type renewRequest struct {
 // renew renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease.
 func (n *Node) renew(ctx context.Context, id wire.LeaseID) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(4) // a stuck renewal must not delay the next one
+	g.SetLimit(4) // renewals may overlap, so that a stuck call does not delay the next
 	for tick := time.Tick(n.times().Renew); ; {
 		g.TryGo(func() error { return n.renewOnce(ctx, id) })
 		select {
@@ -139,7 +139,8 @@ func (n *Node) CatchUp(ctx context.Context) error {
 	return n.table.WaitIndex(ctx, index)
 }
 
-// leaseHolder tracks the deadline of this node's lease. It counts from the time at which the node sent a renewal.
+// leaseHolder tracks the deadline of this node's lease. It measures the lease from when the node sent the last granted
+// renewal.
 type leaseHolder struct {
 	mu       sync.Mutex
 	until    time.Time

@@ -139,7 +139,7 @@ func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 	}
 }
 
-// Overdue leases end in one entry, so that none waits for the commits of the others.
+// The leader ends all overdue leases in one entry, instead of waiting for a commit per lease.
 func TestDeadLeasesEndTogether(t *testing.T) {
 	n := start(t, Config{})
 	var ids []wire.LeaseID
@@ -183,7 +183,8 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 	}
 }
 
-// A tick grants only the renewals received before it. The end of the term rejects the rest.
+// A tick grants only the renewals that arrived before it was proposed. Renewals that are still pending when the term ends
+// are rejected.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	var g granter
 	start := time.Unix(0, 0)

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// The feature levels of this program and of a later one.
+// oldLevel is this version's feature level, and newLevel simulates the next version.
 const oldLevel, newLevel = placement.MaxLevel, placement.MaxLevel + 1
 
 // laterCommand simulates a command that needs the next feature level.
@@ -84,7 +84,7 @@ func TestOldVersionCannotJoin(t *testing.T) {
 	})
 }
 
-// An old version must not modify a log or snapshot from a newer one, either at startup or in Recover.
+// An old version must not modify a log or snapshot that a newer version wrote, either at startup or in Recover.
 func TestOldVersionLeavesNewerDataAlone(t *testing.T) {
 	for name, snapshotBytes := range map[string]int64{"log": 0, "snapshot": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -37,7 +37,7 @@ func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	// The peer checks its own lease ID, because it may have restarted.
+	// Send the peer's lease ID too, so that the peer can reject the link if it has restarted with a new lease.
 	head := binary.BigEndian.AppendUint64(nil, uint64(n.LeaseID()))
 	if _, err := c.Write(binary.BigEndian.AppendUint64(head, uint64(to))); err != nil {
 		_ = c.Close()

@@ -38,7 +38,7 @@ func (n *Node) Report(id wire.BackendID, permille uint32, sessions uint64) {
 	n.loads.own[id] = report{permille, sessions, n.cfg.Now()}
 }
 
-// Load returns the last report of a backend, if it is fresh.
+// Load returns the last report of a backend. ok is false if there is no report or it has expired.
 func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok bool) {
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
@@ -52,7 +52,8 @@ func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok boo
 	return r.permille, r.sessions, true
 }
 
-// ownLoads drops expired reports and returns those of this node's backends. Gossip calls it every second.
+// ownLoads returns the unexpired reports of this node's backends. It also deletes all expired reports. Gossip calls it every
+// second.
 func (n *Node) ownLoads() []gossip.Load {
 	now := n.cfg.Now()
 	n.loads.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Member describes a node, combining the table, the raft configuration and gossip.
+// Member describes a node, combining data from the table, the Raft configuration and gossip.
 type Member struct {
 	Node                 string
 	Number, Boot         uint32
@@ -86,7 +86,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	return m
 }
 
-// roles maps each node in the raft configuration to its role.
+// roles maps each node in the Raft configuration to its role.
 func (n *Node) roles() map[string]string {
 	roles := map[string]string{}
 	if r := n.replica.Load(); r != nil {
@@ -113,7 +113,7 @@ func (n *Node) addrOf(node string) string {
 		return n.nodeAddr
 	}
 	known := n.state().Peers[node]
-	// Gossip lists a node at its old address for some seconds after it has moved.
+	// Gossip keeps a moved node's old address for a few seconds, so ignore gossip if the state file is newer.
 	m, ok := n.gossip.Load().Member(node)
 	if ok && m.State == gossip.Live && m.Meta.NodeAddr != "" && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {
 		return m.Meta.NodeAddr

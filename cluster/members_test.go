@@ -34,7 +34,7 @@ func emitted(n *cluster.Node, status string) (count float64) {
 	return count
 }
 
-// The alert for a dead node must end once an operator has removed that node.
+// A dead node counts as gone only until an operator removes it, so that alerts on the members metric can clear.
 func TestMembersAreListedUntilRemoved(t *testing.T) {
 	clustertest.Bubble(t, membersAreListedUntilRemoved)
 }
@@ -86,7 +86,8 @@ func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 	})
 }
 
-// Raft may back off for longer than a lease lasts, so the node must renew its lease while it catches up.
+// After a long outage, the leader's replication backoff can be longer than a lease. The returning node must therefore renew
+// its lease while it catches up.
 func TestNodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	clustertest.Bubble(t, nodeRejoinsWithOneLeaseAfterALongOutage)
 }
@@ -105,7 +106,8 @@ func nodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	}
 }
 
-// A node keeps running if it cannot store the address of a new peer. Disks of equal size often fill up together.
+// A node keeps running if it cannot store the address of a new peer. Disks often fill up on all nodes at once, so exiting
+// could stop the whole cluster.
 func TestNodeKeepsRunningWithAFullDisk(t *testing.T) {
 	clustertest.Bubble(t, nodeKeepsRunningWithAFullDisk)
 }

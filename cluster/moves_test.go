@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// TestNodesComeBackWithEachOthersAddresses simulates containers with addresses from a pool. Each node keeps its replica.
+// Containers that get their addresses from a pool may swap addresses when they restart. Each node must keep its replica.
 func TestNodesComeBackWithEachOthersAddresses(t *testing.T) {
 	for name, moved := range map[string]int{"all": 3, "all but the leader": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +53,7 @@ func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 	c.Voters(3)
 }
 
-// TestNodeOnAnotherAddress checks that a moved node keeps its replica.
+// A node that restarts at another address keeps its replica.
 func TestNodeOnAnotherAddress(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -79,7 +79,8 @@ func TestNodeOnAnotherAddress(t *testing.T) {
 	})
 }
 
-// TestVoterOnAnotherAddressCompletesTheMajority moves one of five voters while two others are dead.
+// Two of five voters are dead when a third restarts at another address. The remaining voters need its vote to elect a
+// leader.
 func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 5)
@@ -99,7 +100,7 @@ func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 	})
 }
 
-// TestAllNodesOnOtherAddresses invalidates all stored addresses, so the nodes depend on the join address.
+// All nodes restart at new addresses, so they can find each other only through the join address.
 func TestAllNodesOnOtherAddresses(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -125,7 +126,7 @@ func TestAllNodesOnOtherAddresses(t *testing.T) {
 	})
 }
 
-// TestTwoLiveNodesWithOneAddress checks that the second node logs the conflict and joins once it has its own address.
+// A node that advertises the address of a live node logs the conflict. It can join once it has its own address.
 func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -141,7 +142,7 @@ func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 	})
 }
 
-// Addresses learned after a recovery must replace stored ones, even if the stored ones have higher log indexes.
+// An address learned after a recovery must replace the stored address, even if that was stored with a higher log index.
 func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

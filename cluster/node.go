@@ -37,7 +37,7 @@ type Node struct {
 	identity *trust.Identity
 	port     *nodeport.Port
 	client   *rpc.Client
-	gossip   atomic.Pointer[gossip.Gossip] // replaced once if the node joins a cluster with another profile
+	gossip   atomic.Pointer[gossip.Gossip] // replaced once if joining changes the node's profile or keys
 	raft     net.Listener                  // inbound Raft connections, which wait until the replica runs
 	nodeAddr string                        // advertised address of the node port
 
@@ -183,7 +183,7 @@ func (n *Node) leaderAddr() (node, addr string, ok bool) {
 	return nodeOf(id), n.addrOf(nodeOf(id)), true
 }
 
-// remoteLeader returns the leader if that is another node.
+// remoteLeader is like leaderAddr, but ok is false if this node is the leader.
 func (n *Node) remoteLeader() (node, addr string, ok bool) {
 	node, addr, ok = n.leaderAddr()
 	return node, addr, ok && node != n.cfg.NodeID

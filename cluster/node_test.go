@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 
 var app = wire.AppIDOf("secret")
 
-// node lets running embed a Node as an unexported field.
+// node is an alias, so that type running can embed a Node as an unexported field.
 type node = Node
 
 // running is a Node that runs until the test ends or stop is called.
@@ -350,7 +350,7 @@ func TestCapHoldsInABatch(t *testing.T) {
 	}
 }
 
-// After 3,000 batched creates on three backends, none has more than 1.15 times the mean.
+// After 3,000 concurrent creates, each of three backends has at most 1.15 times the mean number of rooms.
 func TestBalance(t *testing.T) {
 	l := start(t, Config{})
 	for _, s := range []string{"a", "b", "c"} {

@@ -88,7 +88,8 @@ func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 // RestoreReport describes the result of RestoreSnapshot.
 type RestoreReport struct {
 	Generation uint32 `json:"newGeneration"`
-	// Revoked lists the nodes that are revoked in the snapshot. Readmitted lists those that were revoked only in the replaced table.
+	// Revoked lists the nodes that are revoked in the snapshot. Readmitted lists the nodes that were revoked before the
+	// restore, but are not revoked in the snapshot.
 	Revoked    []string `json:"revoked,omitempty"`
 	Readmitted []string `json:"readmitted,omitempty"`
 }
@@ -167,7 +168,7 @@ func (o *offline) fetching() bool {
 	return err == nil && index == 0
 }
 
-// restoreAside moves a set-aside table back if the node has not fetched a new one.
+// restoreAside brings back the table that consensus.SetAside saved, unless the node has since fetched a new table.
 func (o *offline) restoreAside() error {
 	if !o.fetching() {
 		return nil
@@ -227,7 +228,8 @@ func (o *offline) recoverLog() error {
 	return err
 }
 
-// replace sets an unreadable table aside and creates an empty one. The state file names no replica until restore has succeeded.
+// replace moves the files of an unreadable table out of the way and creates an empty table. The state file has no server ID
+// until restore has succeeded.
 func (o *offline) replace() error {
 	o.state.dropReplica()
 	o.state.OnlyVoterTerm = 0 // the new log begins with term 1

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// The only voter keeps a damaged log, because no other node may have a complete copy.
+// The only voter must not discard a damaged log, because the other nodes might lack a complete copy.
 func TestOnlyVoterIsNotWiped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -35,8 +35,8 @@ func TestOnlyVoterIsNotWiped(t *testing.T) {
 	})
 }
 
-// TestVoterKeepsItsVoteAfterTheOthersGotTheirs crashes the only voter right after two promotions. Another voter then fails, so the
-// first vote is needed.
+// n1 is the only voter, and crashes right after promoting two other nodes. One of them then fails too. n1 must keep its
+// replica when it restarts, because the cluster needs its vote.
 func TestVoterKeepsItsVoteAfterTheOthersGotTheirs(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

@@ -24,7 +24,7 @@ const defaultClusterName = "trunkline"
 func Open(cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	n := newNode(cfg)
-	// The node port comes first, so a port conflict leaves the disk untouched.
+	// Bind the node port before opening any file, so that a port conflict leaves the disk untouched.
 	steps := []func() error{cfg.Validate, n.listen, n.dir.open, n.openKeys, n.openState, n.openPort, n.openReplica, n.openStaleGuard}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -156,7 +156,8 @@ func (n *Node) openGossip(bind string) error {
 
 var errReplicaMissing = errors.New("table files are missing")
 
-// openReplica loads the node's replica, if it has one. It sets a damaged replica aside if other nodes can supply the table.
+// openReplica loads the node's replica, if it has one. If the files are damaged and other nodes can supply the table,
+// openReplica moves the files aside and returns nil.
 func (n *Node) openReplica() error {
 	s, dir := n.state(), n.dir.path(raftDir)
 	if s.Server == "" || n.replica.Load() != nil {

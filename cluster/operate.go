@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 )
 
-// AnnounceStop notifies the other nodes that this one is about to stop, so that they direct no new clients to it.
+// AnnounceStop notifies the other nodes that this node is about to stop, so that they stop directing new clients here.
 func (n *Node) AnnounceStop(ctx context.Context) error {
 	n.draining.Store(true)
 	return ignoreNotRunning(n.gossip.Load().AnnounceLeave(ctx))
@@ -25,7 +25,7 @@ func ignoreNotRunning(err error) error {
 }
 
 // HandOver prepares a restart. It transfers the leadership and leaves the gossip pool.
-// The lease stays open until it expires, so the node keeps its backends if it returns in time.
+// The lease stays open until it expires, so the node keeps its backends if it restarts in time.
 func (n *Node) HandOver(ctx context.Context) error {
 	n.leaving.Store(true)
 	return errors.Join(n.leader.transferLeadership(ctx), ignoreNotRunning(n.gossip.Load().Leave(ctx)))
@@ -103,8 +103,8 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	return errors.Join(interrupted, err)
 }
 
-// preparePromotion records that this node is about to lose its status as the only voter. This must precede the promotion.
-// Otherwise a restart could mistake the new voter's log for newer data, and give up a vote that the cluster needs.
+// preparePromotion clears OnlyVoter in the state file. The leader must call it before promoting another node. Otherwise,
+// after restarting, this node could consider its log stale and discard its replica, whose vote the cluster needs.
 func (n *Node) preparePromotion() error {
 	return n.updateState(func(s *nodeState) { s.OnlyVoter = false })
 }

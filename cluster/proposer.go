@@ -24,7 +24,7 @@ const (
 	proposalTimeout = 10 * time.Second      // used if the caller's context has no deadline
 	forwardTimeout  = 5 * time.Second       // limit for one forwarded batch
 	retryInterval   = 50 * time.Millisecond // delay between attempts to reach the leader
-	maxConflicts    = 16                    // most attempts for a proposal that conflicts with concurrent changes
+	maxConflicts    = 16                    // maximum attempts for a proposal that conflicts with concurrent changes
 	maxForwards     = 4                     // forwarded batches in flight
 	maxForwardBytes = 256 << 10
 )
@@ -34,7 +34,7 @@ var (
 	errWithdrawn = errors.New("proposal was withdrawn before it was sent")
 )
 
-// Proposer changes the table from any node. It sends proposals to the leader and retries until one responds.
+// Proposer changes the table from any node. It sends proposals to the leader and retries until a leader responds.
 // A method that succeeds returns after the local table has applied the change. All methods are safe for concurrent use.
 //
 // If a method returns the context's error or placement.ErrStopped, its proposal was not committed.
@@ -259,7 +259,8 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 	return response{}, err
 }
 
-// retry calls attempt until it is done, ctx ends or the node stops. A change of leader triggers the next attempt at once.
+// retry calls attempt until attempt returns true, ctx ends or the node stops. A change of leader triggers the next attempt
+// at once.
 func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error {
 	for ctx.Err() == nil {
 		changed := p.node.leaderChanged()
@@ -372,7 +373,7 @@ func (b *batcher) withdraw(call *batchCall) bool {
 	return i >= 0
 }
 
-// flushFrom flushes first together with as many queued calls as fit in a batch.
+// flushFrom flushes the given call together with queued calls, which it adds until the batch reaches maxBytes.
 func (b *batcher) flushFrom(first *batchCall) {
 	runtime.Gosched() // lets runnable callers join this batch
 	var calls []*batchCall

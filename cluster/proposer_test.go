@@ -63,14 +63,14 @@ func checkGolden[T any](t *testing.T, items []T, code func(*codec, *T), want str
 	}
 }
 
-// forwardTo passes a batch from another node to the leader n.
+// forwardTo passes a batch to the leader n, as if another node had forwarded it.
 func forwardTo(n *running, batch ...*proposal) ([]response, error) {
 	body, err := n.leader.handlePropose(n.t.Context(), other, encodeBatch(batch, codeProposal))
 	responses, _ := decodeBatch(body, codeResponse)
 	return responses, err
 }
 
-// rejection returns the leader's reason to reject a proposal of another node, or "" if it accepts the proposal.
+// rejection forwards p to the leader n. It returns the reason for the rejection, or "" if n accepts p.
 func rejection(t *testing.T, n *running, p *proposal) string {
 	t.Helper()
 	responses, err := forwardTo(n, p)
@@ -170,7 +170,8 @@ func TestRequestsHaveEntriesOfTheirOwn(t *testing.T) {
 	}
 }
 
-// Proposals that queue up behind a flush share batches, except one whose context ends first.
+// Proposals that queue up during a flush are batched together. A proposal is withdrawn if its context ends while it is
+// queued.
 func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var flushed [][]response

@@ -13,7 +13,7 @@ import (
 const MaxRecord = placement.MaxRecord - trust.Sealed
 
 // PutRecord stores a named value for all nodes, encrypted with the cluster's secret.
-// It returns placement.ErrFull if the records exceed their limit in number or total size.
+// It returns placement.ErrFull if the table would exceed its limit on the number or total size of records.
 func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) error {
 	var err error
 	switch {
@@ -56,7 +56,7 @@ func (p *Proposer) DeleteRecords(ctx context.Context, root string) error {
 	return wrapf(p.commitRecord(ctx, &placement.DeleteRecords{Name: root}), "delete records %s", root)
 }
 
-// Lock acquires a cluster-wide lock. Unlock or the end of this node's lease releases it.
+// Lock acquires a cluster-wide lock, waiting if necessary. The node holds the lock until it calls Unlock or its lease ends.
 func (p *Proposer) Lock(ctx context.Context, name string) error {
 	for {
 		changed := p.table.Changed()
@@ -83,7 +83,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 	}
 }
 
-// Unlock releases a lock, even if ctx has ended. It returns nil if the lock has expired with an earlier lease.
+// Unlock releases a lock, even if ctx has ended. It returns nil if this node no longer holds the lock.
 func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	err := p.commitRecord(context.WithoutCancel(ctx), &placement.DropLock{Name: name, Lease: p.node.LeaseID()})
 	if errors.Is(err, placement.ErrStale) {
@@ -92,7 +92,8 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	return wrapf(err, "unlock %s", name)
 }
 
-// reseal re-encrypts the records that use the secret id with the primary secret, so that id can be dropped.
+// reseal finds the records encrypted with the secret id and re-encrypts them with the primary secret, so that id can be
+// dropped.
 func (p *Proposer) reseal(ctx context.Context, id trust.KeyID) error {
 	keys := p.node.Secrets()
 	for _, name := range p.table.Records("") {

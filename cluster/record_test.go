@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Every node can read a record after CatchUp, and a snapshot does not reveal it.
+// Every node can read a record after CatchUp, and snapshots do not contain the record's plaintext.
 func TestRecordIsReadAtEveryNodeAndNowhereElse(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -39,7 +39,7 @@ func TestRecordIsReadAtEveryNodeAndNowhereElse(t *testing.T) {
 	})
 }
 
-// Spread waits for all reachable nodes and skips an unreachable one.
+// Spread waits for all reachable nodes, but not for a dead node.
 func TestSpreadRecordIsAtEveryNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -155,7 +155,8 @@ func TestDamagedRecordCountsAsMissingAndIsLogged(t *testing.T) {
 	})
 }
 
-// A certificate order releases its records and locks during shutdown, which must not block.
+// A node that is obtaining a certificate deletes its records and releases its locks during shutdown. These calls must not
+// block after Leave.
 func TestNodeThatHasLeftDoesNotWaitForRecordsOrLocks(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Distant voters on a lossy network keep their leader and their leases, and survive one failover.
+// Three distant voters on a lossy network can create rooms. When the leader dies, its successor is elected before the
+// successor's lease expires.
 func TestThreeRegions(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)

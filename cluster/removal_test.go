@@ -65,7 +65,7 @@ func TestForcedRemovalLeavesAnOddNumber(t *testing.T) {
 	})
 }
 
-// One of three voters fails just before another is removed. The last voter must not depend on the failed one.
+// One of three voters fails just before a second voter is removed. The remaining voter must be able to commit alone.
 func TestRemovalKeepsTheQuorum(t *testing.T) {
 	for name, remove := range map[string]func(ctx context.Context, node, other *clustertest.Node) error{
 		"by force": func(ctx context.Context, node, other *clustertest.Node) error {
@@ -205,7 +205,8 @@ func TestLeaveSucceedsWithoutGossip(t *testing.T) {
 	})
 }
 
-// A removal is canceled between its steps. The node must not keep running with a table that no longer changes.
+// The removal is canceled after the replica is removed but before the lease ends. The node receives no more entries, so it
+// must rejoin instead of serving a stale table.
 func TestInterruptedRemovalLeavesNoOldTable(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

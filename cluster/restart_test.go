@@ -20,7 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Apps, keys, rows and backends survive a restart. Backends of the old lease can reattach under the new one.
+// Apps, keys, rows and backends survive a restart. A backend that was attached under the old lease can reattach under the
+// new lease.
 func TestRestartKeepsTheTable(t *testing.T) {
 	dir := t.TempDir()
 	l := start(t, Config{DataDir: dir})
@@ -146,7 +147,7 @@ func rowsOf(table *placement.Table) map[wire.RoomID]placement.Row {
 	return rows
 }
 
-// kept creates a data directory with some entries, and returns it with the path of its log.
+// kept runs and stops a node to populate a data directory. It returns the directory and the path of the Raft log file.
 func kept(t *testing.T) (dir, path string) {
 	t.Helper()
 	dir = t.TempDir()

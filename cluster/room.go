@@ -11,8 +11,8 @@ import (
 // bulkSize is the number of commands per proposal in bulk changes. It limits the delay for other proposals.
 const bulkSize = 1000
 
-// Place returns the row of a room on a live backend. An unknown room gets a tentative row, and a free row gets a new backend and epoch.
-// It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
+// Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a
+// free row gets a new backend and epoch. It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid}
 	for range maxConflicts {
@@ -26,7 +26,8 @@ func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placeme
 	return placement.Row{}, fmt.Errorf("place room %s: %w", r.Room, placement.ErrStale)
 }
 
-// Remove deletes a pending, tentative or free row, if it exists. It returns placement.ErrStale if the row is firm or has another epoch.
+// Remove deletes a pending, tentative or free row, if it exists. It returns placement.ErrStale if the row has another epoch,
+// or is firm and still has its backend.
 func (p *Proposer) Remove(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	return wrapf(outcomeError(p.commit(ctx, &placement.Remove{App: app, Room: room, Epoch: epoch})), "remove room %s", room)
 }
@@ -41,7 +42,7 @@ func (p *Proposer) Untaint(ctx context.Context, app wire.AppID, room wire.RoomID
 	if row, ok := p.table.Lookup(app, room); !ok || row.Taint != backendName {
 		return nil
 	}
-	// A late duplicate could clear a newer taint.
+	// Use commitOnce, because a late duplicate of this command could clear a newer taint.
 	_, err := p.commitOnce(ctx, &placement.Untaint{App: app, Room: room, BackendName: backendName})
 	return wrapf(err, "untaint room %s", room)
 }

@@ -18,7 +18,7 @@ var (
 	methodRemove  = rpc.Method[removeRequest, struct{}]{Name: "remove"}
 )
 
-// Error codes of these calls.
+// Error codes that this package's RPC handlers return.
 const (
 	codeNotLeader    rpc.Code = "not-leader"     // the call had no effect, because another node leads
 	codeDenied       rpc.Code = "denied"         // the caller lacks permission
@@ -45,7 +45,8 @@ func codeOf(err error) rpc.Code {
 	return ""
 }
 
-// handlers returns the handlers of this package, followed by Config.Handlers, which override them.
+// handlers returns this package's handlers and Config.Handlers. If both define a method, the handler in Config.Handlers
+// wins.
 func (n *Node) handlers() []rpc.Handler {
 	all := []rpc.Handler{
 		methodJoin.Handler(n.handleJoin),

@@ -174,7 +174,8 @@ func (n *Node) meta() gossip.Meta {
 	return m
 }
 
-// seeds returns the gossip addresses of other nodes. After all nodes have moved, only those from join responses are correct.
+// seeds returns the gossip addresses of other nodes. It includes the addresses from join responses, because every address in
+// the table is stale if all nodes have moved.
 func (n *Node) seeds() (addrs []string) {
 	if seeds := n.joinSeeds.Load(); seeds != nil {
 		addrs = slices.Clone(*seeds)
@@ -187,7 +188,7 @@ func (n *Node) seeds() (addrs []string) {
 	return addrs
 }
 
-// sleep waits for d. It returns the error of ctx if that is done first.
+// sleep waits for d. It returns ctx.Err() if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

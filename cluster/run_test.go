@@ -41,7 +41,7 @@ func TestNodeIsWatchedWhileItJoins(t *testing.T) {
 	})
 }
 
-// TestMemberHoldsItsLease checks that a node is ready as soon as Joined returns.
+// A node holds its lease as soon as Joined returns.
 func TestMemberHoldsItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)

@@ -61,7 +61,7 @@ func (n *Node) logPosition() (p logPosition, err error) {
 	return p, err
 }
 
-// staleGuard protects the cluster from a node that starts as the only voter.
+// staleGuard keeps a node that starts as the only voter from replicating stale data.
 //
 // Such a node can elect itself. If its data comes from a backup, it would overwrite newer entries on other nodes. So it
 // checks that its log contains a peer's last entry before it replicates to that peer.

@@ -47,8 +47,8 @@ func dataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T, join bool) {
 	c.Same()
 }
 
-// TestOldDataOfOneNodeDoesNotReplaceTheClusters starts a node with data from when it was the only voter. The other nodes must keep all
-// later entries.
+// A node starts from a backup made while it was the only voter. The other nodes must keep all entries committed since the
+// backup.
 func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 	for name, story := range map[string]struct {
 		nodes  int // nodes in the backup; the others join later
@@ -98,7 +98,8 @@ func removeNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	c.Net.SetAll(clustertest.Path{Delay: 20 * time.Millisecond})
 }
 
-// rebuildNode starts the node with an empty directory, which pins its name to a new key.
+// rebuildNode runs the node with an empty data directory, so that the cluster pins a new key for its name. It then stops the
+// node.
 func rebuildNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	n.Dir = t.TempDir()
 	n.Start().Joined()
@@ -130,7 +131,8 @@ func startFirst(c *clustertest.Cluster, n *clustertest.Node) {
 	}
 }
 
-// restartFirst lets the node lead alone several times, so its log ends in a later term than those of the others.
+// restartFirst restarts the node several times while the others are down, so that its log ends in a later term than their
+// logs.
 func restartFirst(c *clustertest.Cluster, n *clustertest.Node) {
 	others := c.Running()
 	for _, other := range others {
@@ -150,8 +152,8 @@ func startCutOff(c *clustertest.Cluster, n *clustertest.Node) {
 	c.Heal()
 }
 
-// TestOldDataFromAfterARestore restores a snapshot on a node that became the only voter in a late term. The new log restarts at term
-// 1, so entries from early terms can be newer.
+// Restoring a snapshot over a damaged table restarts the log at term 1. The node must forget the term in which it became the
+// only voter. Otherwise it would dismiss its peers' newer entries, which have lower terms, as uncommitted.
 func TestOldDataFromAfterARestore(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -239,7 +241,8 @@ func restartsWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
 	}
 }
 
-// TestOldDataOfANodeThatHasLeft uses a backup of the former only voter. The current only voter starts later.
+// The former only voter starts from a backup while the current only voter is down. The newer data must survive when the two
+// nodes meet.
 func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -259,8 +262,8 @@ func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	})
 }
 
-// TestFormerLeaderComesBackToTheOnlyVoter partitions a leader with uncommitted entries. The cluster then shrinks to one voter, which
-// restarts.
+// A partitioned leader dies with uncommitted entries. The cluster then shrinks to one voter, which restarts. The former
+// leader must be able to rejoin, although its log has entries that the voter lacks.
 func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 	for name, shrink := range map[string]func(t *testing.T, c *clustertest.Cluster, former string){
 		"it was removed": func(t *testing.T, c *clustertest.Cluster, former string) {
@@ -308,7 +311,7 @@ func dataOfOnlyVoter(t *testing.T, n *clustertest.Node) string {
 	return old
 }
 
-// hasRoom waits until all nodes are members, and fails the test if they have lost a room.
+// hasRoom waits until all nodes are members, and checks that every table has the room of p.
 func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	t.Helper()
 	time.Sleep(30 * time.Second)
@@ -320,7 +323,8 @@ func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	c.Same()
 }
 
-// Two nodes that were recovered separately both keep their tables, because only an operator can choose between them.
+// Two nodes that were recovered separately both keep their tables, because only an operator can decide which table to
+// discard.
 func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -356,7 +360,7 @@ func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 			}
 		}
 		for _, n := range apart {
-			n.Kill() // the final check would find different tables
+			n.Kill() // otherwise the test's cleanup would find that the tables differ
 		}
 	})
 }

@@ -32,7 +32,7 @@ type nodeState struct {
 // clusterInfo identifies a cluster. Before a node's first join, only Name is set.
 type clusterInfo struct {
 	Name        string `json:"name"`
-	ID          id128  `json:"id"`          // the first incarnation, which survives a recovery
+	ID          id128  `json:"id"`          // the cluster's first incarnation; a recovery does not change it
 	Incarnation id128  `json:"incarnation"` // changes with the generation
 	Generation  uint32 `json:"generation"`
 	Profile     uint8  `json:"profile"`
@@ -47,7 +47,7 @@ type peerState struct {
 	Key   []byte `json:"key,omitempty"` // hash of the pinned key
 }
 
-// setPeerAddr sets the address of another node, unless a newer one is known.
+// setPeerAddr records the address of another node as of a log index, unless the stored address is at least as recent.
 func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
 	if old := s.Peers[node]; node != s.Node && addr != "" && addr != old.Addr && index > old.Index {
 		s.Peers[node] = peerState{addr, index, old.Key}
@@ -57,7 +57,8 @@ func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
 // dropReplica marks the replica as unusable, so that the node requests a new one.
 func (s *nodeState) dropReplica() { s.Server, s.PinnedAt, s.Joined, s.Forming = "", 0, false, false }
 
-// startGeneration switches to a recovered cluster. Log indexes and pinned keys from the old generation are invalid there.
+// startGeneration switches s to the new generation c after a recovery. It clears the log indexes and pinned keys, which were
+// valid only in the old generation.
 func (s *nodeState) startGeneration(c clusterInfo) {
 	s.Cluster, s.PinnedAt = c, 0
 	for node, p := range s.Peers {

@@ -137,7 +137,8 @@ func unreachable(err error) string {
 	return err.Error()
 }
 
-// WaitingFor describes the nodes that this node needs before it can join. It returns "" if none is missing.
+// WaitingFor describes which other nodes must be up before this node can join. It returns "" if this node is not waiting for
+// any.
 func (n *Node) WaitingFor() string {
 	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
 		return "waiting to form the cluster: " + b.waitingFor

@@ -29,10 +29,11 @@ var (
 func nodeError(node string, err error) error { return fmt.Errorf("node %q %w", node, err) }
 
 const (
-	// nameTimeout is how long a new node retries while another node has its name. A dead node's lease ends sooner, even if
-	// the leader died with it.
+	// nameTimeout is how long a new node retries while another node has its name. It is long enough for a dead node's lease
+	// to end, even if the cluster must first elect a new leader.
 	nameTimeout = 40 * time.Second
-	// inviteTimeout is how long a node retries an invite that no member knows. A member that is catching up may not have it yet.
+	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
+	// have the invite's record yet.
 	inviteTimeout = 15 * time.Second
 	// duplicateGap is how long a node treats itself as a possible copy of another node after a codeCopy rejection.
 	duplicateGap = 5 * time.Second
@@ -83,13 +84,14 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	return false
 }
 
-// rejectedFor records a rejection, and reports whether the first one with this code is at least limit old.
+// rejectedFor records a rejection with the given code. It reports whether the node has been rejected with that code for at
+// least limit.
 func (j *joiner) rejectedFor(code rpc.Code, limit time.Duration) bool {
 	j.rejectedSince[code] = cmp.Or(j.rejectedSince[code], time.Now())
 	return time.Since(j.rejectedSince[code]) >= limit
 }
 
-// checkLease returns an error if the table has ended this node's lease.
+// checkLease returns an error if the table shows that this node's lease has ended.
 func (n *Node) checkLease() error {
 	id := n.LeaseID()
 	if _, open := n.table.Lease(id); open || id == 0 || n.leaving.Load() {
@@ -101,7 +103,7 @@ func (n *Node) checkLease() error {
 	return ErrLeaseOver
 }
 
-// stopIfStale stops the running replica, and with it the node, if err shows that its data is stale.
+// stopIfStale fails the replica if err shows that this node's data is stale. The failure stops the node.
 func (n *Node) stopIfStale(err error) {
 	if isStale(err) {
 		n.replica.Load().Fail(err)

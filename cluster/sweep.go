@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// minAbsentSweeps is the number of sweeps for which a leader must see a node without a lease before removing it.
-	// It lets nodes return after the whole cluster was stopped.
+	// minAbsentSweeps is the number of sweeps for which a leader must see a node without a lease before removing the node.
+	// The delay gives nodes time to rejoin after the whole cluster was stopped.
 	minAbsentSweeps = 5
-	// minLiveVoters is the number of live voters required to remove a dead one.
+	// minLiveVoters is the number of voters that must be live before the leader removes a dead voter.
 	minLiveVoters = 3
 )
 
-// A sweeper proposes the changes that depend on time, because the table has no clock. Its observations last for one term.
+// A sweeper proposes the changes that depend on time, because the table has no clock. The leader creates a new sweeper for
+// each term, so the times that it tracks start over.
 type sweeper struct {
 	*Leader
 	term        uint64
@@ -26,7 +27,7 @@ type sweeper struct {
 
 	oldestLease  wire.LeaseID
 	oldestSince  time.Time
-	orphansSwept bool // unconfirmed rows older than oldestLease have been removed
+	orphansSwept bool // pending and tentative rows older than oldestLease have been removed
 
 	level      uint16 // the feature level that all nodes have supported since levelSince
 	levelSince time.Time
@@ -121,7 +122,7 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 }
 
 // forgetNodes removes the nodes that have had no lease for Config.ForgetAfter.
-// The table records when a lease ended, so a change of leader does not restart that time.
+// The table records when a lease ended, so a new leader does not start counting from zero.
 func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	if s.cfg.ForgetAfter == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The sweep keeps younger free rows, and rows that were placed again.
+// The sweep keeps a row that has been free for less than ten minutes, or that has been placed again.
 func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})
@@ -42,7 +42,8 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	}
 }
 
-// The sweep removes the unconfirmed rows of an ended lease. It keeps the lease's key until its tokens have expired.
+// The sweep removes the pending and tentative rows of an ended lease. It keeps the lease's token key until all tokens signed
+// with that key have expired.
 func TestSweepAfterRestart(t *testing.T) {
 	dir, clock := t.TempDir(), newClock()
 	l := start(t, Config{DataDir: dir, Now: clock.now})
@@ -115,7 +116,7 @@ func TestSweepManyRows(t *testing.T) {
 	}
 }
 
-// The table keeps an expired invite so that a late node learns why it is rejected. It holds at most MaxInvites.
+// The table keeps expired invites so that a late node gets a precise error. The test also checks the MaxInvites limit.
 func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	clock := newClock()
 	l := start(t, Config{Now: clock.now})

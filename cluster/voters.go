@@ -163,7 +163,7 @@ func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req remov
 }
 
 func (l *Leader) remove(ctx context.Context, req removeRequest) error {
-	if req.Node == l.cfg.NodeID { // the next leader removes this node
+	if req.Node == l.cfg.NodeID { // hand over first, so that the next leader performs the removal
 		if err := l.promoteSuccessor(ctx); err != nil {
 			return err
 		}
@@ -187,12 +187,13 @@ func (l *Leader) remove(ctx context.Context, req removeRequest) error {
 	case r.Outcome != placement.Done:
 		return ErrNoNode
 	case req.Mode == removeRevoke:
-		return l.node.cancelInvites(ctx) // the revoked node may know their secrets
+		return l.node.cancelInvites(ctx) // the revoked node may know the invites' secrets
 	}
 	return nil
 }
 
-// removeReplicas removes a node's replicas. It adjusts the voters first, so that an odd number remains with a live majority.
+// removeReplicas removes a node's replicas. It adjusts the voters first, so that the remaining voters are odd in number and
+// a majority of them is live.
 func (l *Leader) removeReplicas(ctx context.Context, node string) error {
 	servers := slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return nodeOf(s.ID) != node })
 	if len(servers) == 0 {

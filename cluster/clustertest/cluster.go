@@ -22,8 +22,8 @@ const (
 	GossipPort = 7946
 )
 
-// LogVariable is an environment variable with the path of a file for all node logs. Use it to keep the logs of a test
-// that panics.
+// LogVariable names an environment variable. If the variable is set to a file path, all node logs are also appended to that
+// file. This preserves the logs of a test that panics.
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
 // Cluster runs nodes in one process, each on its own host. It compares the tables of the running nodes when the test
@@ -63,7 +63,7 @@ func NewCluster(t testing.TB) *Cluster {
 		t.Cleanup(func() { f.Close() })
 		c.log.file = f
 	}
-	t.TempDir() // registers the removal of directories first, so that it runs after the nodes have stopped
+	t.TempDir() // the first call registers TempDir's cleanup, which must run after c.end
 	t.Cleanup(c.end)
 	return c
 }
@@ -145,8 +145,8 @@ func (c *Cluster) Follower() *Node {
 	return nil
 }
 
-// Voters waits until every running node sees the given number of voters. Followers learn of a change later than the
-// leader.
+// Voters waits until every running node sees the given number of voters. Checking only the leader would not be enough,
+// because followers learn of a change later.
 func (c *Cluster) Voters(want int) {
 	c.t.Helper()
 	c.Until(fmt.Sprintf("there are %d voters", want), func() bool {

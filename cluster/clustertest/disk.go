@@ -13,7 +13,7 @@ import (
 type Disk struct {
 	mu      sync.Mutex
 	slow    time.Duration
-	syncErr error // returned by syncs
+	syncErr error
 	full    bool
 	stuck   chan struct{} // blocks syncs until it is closed; may be nil
 	syncs   int

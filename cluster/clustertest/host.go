@@ -14,7 +14,7 @@ import (
 
 const (
 	firstPort = 32768 // the first ephemeral port
-	backlog   = 128   // connections that wait for Accept
+	backlog   = 128   // maximum number of connections waiting for Accept
 	// dialRetry is the interval between unanswered connection attempts.
 	dialRetry = time.Second
 )
@@ -188,7 +188,7 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
-// awaitReply returns the result of a connection attempt when the peer's reply arrives.
+// awaitReply sleeps until back, the arrival time of the peer's reply, and then returns c or err.
 func awaitReply(ctx context.Context, c *conn, back time.Time, err error) (net.Conn, error) {
 	if late := sleep(ctx, back); late != nil {
 		if c != nil {
@@ -249,7 +249,7 @@ func (h *Host) end(kernel bool) {
 	}
 }
 
-// Start powers a killed host on. It responds to data on its old streams with resets.
+// Start powers a killed host on. If a peer sends data on a stream from before the Kill, the peer receives a reset.
 func (h *Host) Start() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()

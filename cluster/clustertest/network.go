@@ -75,7 +75,7 @@ func (n *Network) Host(name, addr string) *Host {
 	return h
 }
 
-// SetAll sets all current and future paths between different hosts.
+// SetAll applies p to every pair of distinct hosts, including hosts that are added later.
 func (n *Network) SetAll(p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -141,7 +141,7 @@ func (n *Network) HealPath(from, to string) {
 	n.release()
 }
 
-// Break resets all streams between two hosts and returns their number.
+// Break resets all streams between two hosts and returns how many it reset.
 func (n *Network) Break(a, b string) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -152,7 +152,7 @@ func TestBlockedStreamTimesOut(t *testing.T) {
 			t.Fatalf("the stream timed out after %v", took)
 		}
 		n.Heal()
-		b.Write([]byte("y")) // the peer has timed out
+		b.Write([]byte("y")) // a has timed out, so it responds with a reset
 		_, err = b.Read(make([]byte, 1))
 		wantError(t, err, syscall.ECONNRESET)
 	})

@@ -41,7 +41,7 @@ type nodeProcess struct {
 	err error
 }
 
-// Start starts the node. Like the real program, it restarts automatically if its lease expires.
+// Start starts the node. As in the real program, the node restarts automatically if its lease expires.
 func (n *Node) Start() *Node {
 	n.c.t.Helper()
 	n.Host.Start()
@@ -58,7 +58,7 @@ func (n *Node) Start() *Node {
 	return n
 }
 
-// Open opens the node without running it. The caller must close it.
+// Open opens the node without running it. The caller must close the result.
 func (n *Node) Open() (*cluster.Node, error) { return n.open() }
 
 // Keys returns the node's secrets.
@@ -98,7 +98,8 @@ func (n *Node) Has(pattern string) bool {
 	return err == nil && len(files) > 0
 }
 
-// FlipBit corrupts the newest matching file in a stopped node's Raft directory, at the given offset.
+// FlipBit flips one bit at the given byte offset in a file of a stopped node's Raft directory. It uses the newest file that
+// matches pattern.
 func (n *Node) FlipBit(pattern string, at int64) {
 	n.c.t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))

@@ -88,7 +88,7 @@ func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	return len(b), nil
 }
 
-// put inserts a packet in order of arrival.
+// put inserts p into c.in, keeping the queue sorted by arrival time.
 func (c *packetConn) put(p packet) {
 	i, _ := slices.BinarySearchFunc(c.in, p, func(a, b packet) int {
 		if a.at.After(b.at) {
@@ -100,7 +100,7 @@ func (c *packetConn) put(p packet) {
 	c.changed.fire()
 }
 
-// Close closes the socket. Packets that it has sent still arrive.
+// Close closes the socket. Packets that are already in flight from it are still delivered.
 func (c *packetConn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()

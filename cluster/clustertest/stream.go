@@ -92,7 +92,8 @@ func (c *conn) dropBlocked() {
 	}
 }
 
-// release delivers blocked data if its path is open again. A closed end responds with a reset.
+// release delivers blocked data whose path is open again. If the receiving end has closed meanwhile, the sender gets a
+// reset.
 func (s *stream) release() {
 	for _, c := range s.ends {
 		if c.held.IsZero() || !s.net.reaches(c.peerHost, c.host) {
@@ -173,7 +174,8 @@ func (c *conn) send(p chunk) {
 	c.changed.fire()
 }
 
-// timedOut returns the deadline for this end's blocked data, and reports whether it has passed.
+// timedOut returns the time at which the stream breaks because this end's outgoing data is blocked. It also reports whether
+// that time has passed.
 func (c *conn) timedOut(now time.Time) (time.Time, bool) {
 	if c.peer.held.IsZero() || c.stream.net.Timeout <= 0 {
 		return time.Time{}, false
@@ -182,7 +184,8 @@ func (c *conn) timedOut(now time.Time) (time.Time, bool) {
 	return until, !now.Before(until)
 }
 
-// checkState returns the error for a read or write, or else the time at which to check again. The caller holds the lock.
+// checkState returns an error if a read or write must fail now. Otherwise it returns the time at which to check again. The
+// caller holds the network's lock.
 func (c *conn) checkState(deadline time.Time) (until time.Time, err error) {
 	now := time.Now()
 	until, spent := c.timedOut(now)
@@ -314,7 +317,7 @@ func (c *conn) finish() {
 	}
 }
 
-// Close closes this end. Data that it has written still arrives.
+// Close closes this end. Data that was already written is still delivered.
 func (c *conn) Close() error {
 	c.stream.net.mu.Lock()
 	defer c.stream.net.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
-	// Cluster is the cluster's name. It labels all traffic.
+	// Cluster is the cluster's name. It is used as memberlist's label on all packets and streams.
 	Cluster string
 	Meta    Meta
 	Profile Profile
@@ -24,7 +24,8 @@ type Config struct {
 	Network nodeport.Network
 	// Bind is the listen address for TCP and UDP. Port 0 picks a port that is free for both.
 	Bind string
-	// Advertise is the ip:port at which peers reach this node. An empty value or port 0 defaults to the bound one.
+	// Advertise is the ip:port at which peers reach this node. It defaults to the bound address. Port 0 stands for the bound
+	// port.
 	Advertise string
 	// Seeds returns the ip:port addresses of the nodes that should be members.
 	Seeds func() []string
@@ -62,7 +63,7 @@ const (
 // Timing holds the settings that depend on the profile. A small cluster detects a dead node within four to six probe intervals.
 type Timing struct {
 	Probe        time.Duration // interval between probes
-	ProbeTimeout time.Duration // wait before other nodes are asked to probe
+	ProbeTimeout time.Duration // how long to wait for an ack before asking other nodes to probe
 	Suspicion    int           // suspicion timeout in probe intervals, scaled by log10 of the cluster size
 	PushPull     time.Duration // interval between full state exchanges
 	Stream       time.Duration // timeout of a TCP exchange

@@ -12,13 +12,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// delegate receives memberlist's callbacks and log lines. Most callbacks run under memberlist's lock, so none may call memberlist.
+// delegate receives memberlist's callbacks and log lines. The callbacks must not call into memberlist, because most of them
+// run under its lock.
 type delegate struct{ *Gossip }
 
 // errRejected marks errors that the delegate has logged already.
 var errRejected = errors.New("peer rejected")
 
-// NotifyAlive rejects a node with invalid metadata or of another cluster.
+// NotifyAlive rejects a node that has invalid metadata or belongs to another cluster.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, err := parseMember(n)
 	if err != nil {
@@ -28,7 +29,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return d.checkIncarnation(m)
 }
 
-// NotifyMerge rejects a join if the other side has a live node of another cluster.
+// NotifyMerge rejects a join if the peer's member list includes a live node from another cluster.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, n := range nodes {
 		m, err := parseMember(n)
@@ -104,11 +105,12 @@ func (delegate) MergeRemoteState([]byte, bool)   {}
 
 const maxLogLine = 256
 
-// Write forwards one of memberlist's log lines, such as "[WARN] memberlist: text". Warnings with the same first words share a rate limit.
+// Write forwards one of memberlist's log lines, such as "[WARN] memberlist: text". Warnings that start with the same four
+// words share a rate limit.
 func (d delegate) Write(line []byte) (int, error) {
 	level, text, _ := strings.Cut(strings.TrimSpace(string(line[:min(len(line), maxLogLine)])), " ")
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "memberlist: "), " meta:")
-	routine := level == "[DEBUG]" || level == "[INFO]" || strings.HasPrefix(text, "Refuting an alive message") // memberlist refutes after every restart
+	routine := level == "[DEBUG]" || level == "[INFO]" || strings.HasPrefix(text, "Refuting an alive message") // expected after every restart
 	switch {
 	case d.transport.closed(): // errors are expected during shutdown
 	case routine, strings.Contains(text, errRejected.Error()):

@@ -2,7 +2,7 @@ package gossip
 
 import "github.com/hashicorp/memberlist"
 
-// Tests on the simulated network are external, because clustertest imports this package.
+// Tests that use the simulated network are in package gossip_test, because clustertest imports this package.
 
 const (
 	KeySize       = keySize

@@ -1,10 +1,11 @@
-// Package gossip spreads members, their addresses and the load of their backends, using hashicorp/memberlist.
-// All of it may be stale or wrong, so gossip never moves a room or removes a voter.
+// Package gossip shares the member list, node addresses and backend loads between nodes, using hashicorp/memberlist. This
+// information may be stale or wrong, so the cluster never uses it to move a room or remove a voter.
 //
-// Traffic is encrypted with the cluster's keys and labeled with its name. The package drops anything else, and bounds packets
-// and streams before it decrypts them. It rejects nodes with invalid metadata or with another cluster incarnation.
+// Traffic is encrypted with the cluster's keys and labeled with the cluster's name. The package drops all other traffic, and
+// limits the size of packets and streams before decrypting them. It rejects nodes with invalid metadata or with another
+// cluster incarnation.
 //
-// A node keeps joining any seed that is missing from the member list, so a partition heals by itself.
+// A node keeps trying to join any seed that is missing from the member list, so the pool merges again after a partition.
 //
 // New only binds the sockets. Run owns the package's goroutines and waits for them. The goroutines of memberlist stop within
 // one probe interval after Run returns.
@@ -87,7 +88,7 @@ func (g *Gossip) AdvertiseAddr() netip.AddrPort { return g.transport.advertise }
 // Close releases the sockets. It is needed only if Run is never called.
 func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 
-// Run gossips until ctx ends. Peers then consider the node dead, unless it called Leave.
+// Run gossips until ctx ends. Peers then consider this node dead, unless Leave was called first.
 func (g *Gossip) Run(ctx context.Context) error {
 	if g.transport.closed() {
 		return errors.New("gossip: already closed")
@@ -137,7 +138,7 @@ func (g *Gossip) localMeta() Meta {
 	return g.meta
 }
 
-// UpdateMeta changes this node's metadata. Peers usually see it within a second.
+// UpdateMeta changes this node's metadata. Peers usually see the change within a second.
 // The incarnation can be set only once, and must be set before Run.
 func (g *Gossip) UpdateMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
@@ -162,7 +163,7 @@ func (g *Gossip) publish(ctx context.Context, list *memberlist.Memberlist) {
 	for !g.left.Load() {
 		select {
 		case <-g.metaChanged:
-			_ = list.UpdateNode(time.Nanosecond) // the update stays queued after the timeout
+			_ = list.UpdateNode(time.Nanosecond) // do not wait for the broadcast, which stays queued after the timeout
 		case <-tick:
 			g.sendLoads(list)
 		case <-ctx.Done():
@@ -229,7 +230,7 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 	return errors.Join(errs...)
 }
 
-// join exchanges state with one node. It adds the likely cause to memberlist's error.
+// join exchanges state with the node at addr. If the error suggests mismatched keys, join adds a hint for the operator.
 func join(list *memberlist.Memberlist, addr string) error {
 	_, err := list.Join([]string{addr})
 	if err == nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 )
 
-// These helpers forge memberlist's protocol, as an attacker with the key would.
+// These helpers forge memberlist messages, as an attacker with the key would.
 
 // sealed returns an encrypted packet.
 func sealed(label string, key, plain []byte) []byte {
@@ -245,7 +245,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	})
 }
 
-// Each of these inputs would make memberlist panic.
+// Without the transport's checks, an empty plaintext or bad padding would make memberlist panic.
 func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
@@ -355,7 +355,7 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 				synctest.Wait()
 				received.Store(0)
 				step(ring)
-				time.Sleep(20 * time.Second) // includes a full state exchange
+				time.Sleep(20 * time.Second) // long enough for a full state exchange
 				synctest.Wait()
 				if got := received.Load(); got != 20*3*2 {
 					t.Errorf("%d of 120 load messages arrived", got)

@@ -32,7 +32,8 @@ func (g *Gossip) loadKeys() error {
 	return installKeys(&g.ring, primary, all)
 }
 
-// installKeys replaces the keys of a ring. It adds new keys first and removes old ones last.
+// installKeys replaces the keys of a ring. It adds the new keys before it removes the old keys, so that decryption keeps
+// working during the change.
 func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err error) {
 	wanted := append([][]byte{primary}, all...)
 	if slices.ContainsFunc(wanted, func(key []byte) bool { return len(key) != keySize }) {
@@ -50,8 +51,8 @@ func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err er
 	return err
 }
 
-// removeKey removes a secondary key. RemoveKey shifts later keys within a slice that readers share, which is a data race.
-// So the key is first moved to the end with UseKey, which copies the slice.
+// removeKey removes a secondary key. Keyring.RemoveKey shifts the following keys in place, which races with readers of the
+// slice. To avoid the shift, removeKey first moves all other keys to the front with UseKey, which copies the slice.
 func removeKey(ring *memberlist.Keyring, key []byte) (err error) {
 	if keys := ring.GetKeys(); !bytes.Equal(keys[len(keys)-1], key) {
 		for _, other := range slices.Backward(keys) {

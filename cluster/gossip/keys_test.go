@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// The race detector reports any write to a slice that the ring has handed to a reader.
+// This test relies on the race detector to catch installKeys modifying a slice that GetKeys has returned.
 func TestInstallingKeysDoesNotDisturbReaders(t *testing.T) {
 	ring := &memberlist.Keyring{}
 	one, two, third := bytes.Repeat([]byte{1}, keySize), bytes.Repeat([]byte{2}, keySize), bytes.Repeat([]byte{3}, keySize)

@@ -16,7 +16,7 @@ const (
 	reliablePeers = 16
 )
 
-// AnnounceLeave notifies the peers that this node will leave soon. They list it as draining from then on.
+// AnnounceLeave notifies the peers that this node will leave soon. From then on, the peers list this node as draining.
 func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
@@ -45,7 +45,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		if g.left.Swap(true) {
 			return nil
 		}
-		// The delegate cannot distinguish memberlist's own leave message from a death.
+		// memberlist reports a leave and a death with the same callback, so announce the leave separately first.
 		g.members.markLeaving(g.cfg.Name)
 		if err := g.AnnounceLeave(ctx); err != nil {
 			return err
@@ -58,7 +58,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	})
 }
 
-// withList runs f and waits for its result or for ctx. Run waits for f too, because memberlist panics on Leave after Shutdown.
+// withList runs f in a goroutine, and waits until f returns or ctx ends. Run waits for f before shutting memberlist down,
+// because memberlist panics if Leave follows Shutdown.
 func (g *Gossip) withList(ctx context.Context, f func(*memberlist.Memberlist) error) error {
 	done := make(chan error, 1)
 	g.mu.Lock()

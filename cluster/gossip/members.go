@@ -104,7 +104,7 @@ func (t *memberTable) markLeaving(name string) {
 	})
 }
 
-// Limits for members that left or died.
+// The member list keeps at most maxGone members that left or died, each for up to goneRetention.
 const (
 	goneRetention = 10 * time.Minute
 	maxGone       = 256

@@ -28,7 +28,7 @@ const (
 	kindLoads      = 1
 	kindLeaving    = 2
 
-	maxMessage  = 1200 // fits in one packet on any path
+	maxMessage  = 1200 // small enough to fit in one packet at common MTUs
 	maxLoadSize = 2*binary.MaxVarintLen64 + binary.MaxVarintLen32
 )
 
@@ -38,7 +38,7 @@ func appendHeader(dst []byte, kind byte, name string) []byte {
 	return append(append(dst, messageVersion, kind, byte(len(name))), name...)
 }
 
-// appendLoads writes as many loads as fit into one message and returns the rest.
+// appendLoads appends one message with as many loads as fit. It returns the extended buffer and the remaining loads.
 func appendLoads(dst []byte, name string, loads []Load) ([]byte, []Load) {
 	dst = appendHeader(dst, kindLoads, name)
 	for len(loads) > 0 && len(dst)+maxLoadSize <= maxMessage {

@@ -125,7 +125,7 @@ func (n *node) kill() {
 	n.end()
 }
 
-// until polls the node's member list until it matches, and returns the time taken.
+// until polls the node's member list until the predicate holds, and returns the time taken.
 func (n *node) until(limit time.Duration, what string, is func(map[string]gossip.Member) bool) time.Duration {
 	n.t.Helper()
 	start := time.Now()
@@ -146,7 +146,7 @@ func (n *node) byName() map[string]gossip.Member {
 	return members
 }
 
-// lists matches a member list in which exactly these nodes are live.
+// lists returns a predicate that reports whether exactly the named nodes are live.
 func lists(names ...string) func(map[string]gossip.Member) bool {
 	return func(members map[string]gossip.Member) bool {
 		live := 0

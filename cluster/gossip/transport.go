@@ -22,13 +22,14 @@ import (
 
 const (
 	maxPacket     = 2 << 10 // memberlist sends at most 1,400 bytes
-	maxStream     = 1 << 20 // holds the state of about 3,000 nodes
+	maxStream     = 1 << 20 // enough for the state of about 3,000 nodes
 	maxStreams    = 64      // concurrent inbound streams
 	receiveBuffer = 1 << 20
 	bindAttempts  = 10
 )
 
-// transport is a memberlist.Transport. Unlike memberlist's own, it runs on any Network and bounds unauthenticated input.
+// transport implements memberlist.Transport. Unlike memberlist.NetTransport, it runs on any nodeport.Network and limits
+// unauthenticated input.
 type transport struct {
 	network          nodeport.Network
 	log              *loglimit.Logger
@@ -100,7 +101,7 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 func (t *transport) StreamCh() <-chan net.Conn           { return t.streams }
 
-// WriteTo sends a packet. It returns the socket's error unwrapped, because memberlist inspects its type.
+// WriteTo sends a packet. It does not wrap the socket's error, because memberlist inspects the error's type.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err == nil {
@@ -162,7 +163,8 @@ func (t *transport) readPacket() error {
 	return nil
 }
 
-// acceptStream passes one stream to memberlist. At the limit it closes the oldest stream, so idle ones cannot lock peers out.
+// acceptStream accepts one stream and passes it to memberlist. Above maxStreams it closes the oldest stream, so that idle
+// streams cannot lock peers out.
 func (t *transport) acceptStream() error {
 	conn, err := t.tcp.Accept()
 	if err != nil {
@@ -224,8 +226,11 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// memberlist panics on an empty plaintext, and on bad padding in its legacy encryption version 0. A key holder could crash a node
-// with one packet, so the transport rejects both. memberlist itself rejects plaintext and other labels.
+// memberlist panics if a message decrypts to zero bytes, or has bad padding under the legacy encryption version 0. Any peer
+// with the key could therefore crash a node with one packet. The transport prevents this by rejecting empty messages and
+// version 0. memberlist itself rejects unencrypted messages and foreign labels.
+//
+// These constants describe memberlist's wire format:
 //
 //	label   u8 244 | u8 length | cluster name
 //	packet  label | ciphertext

@@ -76,7 +76,8 @@ func unhex(s string) []byte {
 	return b
 }
 
-// withinMemory fails when f allocates more than twice its input and 64 KiB, in each of ten runs.
+// withinMemory fails the test if f allocates more than 2*input bytes plus 64 KiB. It tries up to ten times, because the
+// measurement includes other goroutines.
 func withinMemory(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// Interval is the usual time between two lines of one kind.
+// Interval is the recommended minimum time between two lines of the same kind.
 const Interval = 10 * time.Second
 
-// maxKinds limits the number of tracked message kinds, because peers can influence them.
+// maxKinds limits the number of tracked kinds, because a kind can be derived from a peer's input.
 const maxKinds = 256
 
 // Logger is a rate-limited logger. It is safe for concurrent use.
@@ -41,7 +41,8 @@ func (l *Logger) Warn(msg string, args ...any) { l.Log(slog.LevelWarn, msg, msg,
 // Error logs an error, at most once per interval for each msg.
 func (l *Logger) Error(msg string, args ...any) { l.Log(slog.LevelError, msg, msg, args...) }
 
-// Log writes a line unless one of the same kind was written recently. The attribute "suppressed" counts the lines skipped before it.
+// Log writes a line, unless a line of the same kind was written within the interval. If lines of that kind were skipped, the
+// next line reports their number in the attribute "suppressed".
 func (l *Logger) Log(level slog.Level, kind, msg string, args ...any) {
 	suppressed, ok := l.allow(kind)
 	if !ok {

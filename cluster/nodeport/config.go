@@ -9,7 +9,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// Limits of a port.
 const (
 	handshakeTimeout  = 5 * time.Second  // limits the TLS handshake and hello of an accepted connection
 	dialTimeout       = 10 * time.Second // includes the handshake
@@ -17,7 +16,7 @@ const (
 	maxHandshakeBytes = 32 << 10
 	maxPending        = 256 // applies separately to handshakes and to Join connections
 	maxPendingPerAddr = 64
-	maxPerNode        = 256 // accepted connections of one node
+	maxPerNode        = 256 // inbound connections from one peer node
 	listenerBacklog   = 64
 )
 
@@ -36,7 +35,8 @@ const (
 type Claims struct {
 	NodeID      string   `json:"node,omitzero"`
 	Incarnation [16]byte `json:"incarnation,omitzero"` // cluster incarnation, or zero before the first join
-	// PinnedAt is a log index at which the table had the node's key. A table below that index may not have the key yet.
+	// PinnedAt is a log index by which the node's key was pinned. A peer whose table has not reached this index may not know
+	// the key yet.
 	PinnedAt uint64 `json:"pinned_at,omitzero"`
 }
 
@@ -50,7 +50,7 @@ type Peer struct {
 	Remote  net.Addr
 }
 
-// Handler serves a connection. The port closes the connection when the handler returns, and cancels ctx when it stops.
+// Handler serves a connection. The port closes the connection when the handler returns. ctx is canceled when the port stops.
 type Handler func(ctx context.Context, conn net.Conn, peer Peer)
 
 // Config configures a Port. Only Invite, Serve and Log are optional.
@@ -59,7 +59,7 @@ type Config struct {
 	Network  Network
 	Identity *trust.Identity
 	Keys     *trust.Keys
-	// Invite looks up the secret of an invite. The port accepts proofs of such secrets on inbound Join connections only.
+	// Invite looks up the secret of an invite. A peer can authenticate with an invite only on an inbound Join connection.
 	Invite func(trust.KeyID) (trust.Secret, bool)
 	// Claims returns this node's current claims.
 	Claims func() Claims

@@ -26,7 +26,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// abort closes the connection without a TLS alert. It is safe during the handshake.
+// abort closes the connection without a TLS alert. Unlike Close, it may be called during the handshake.
 func (c *Conn) abort() {
 	c.port.untrack(c)
 	_ = c.raw.Close()

@@ -2,7 +2,7 @@ package nodeport
 
 import "net"
 
-// The tests are external, because package clustertest imports this package.
+// The tests are in package nodeport_test, because they use clustertest, which imports this package.
 
 const (
 	HandshakeTimeout  = handshakeTimeout

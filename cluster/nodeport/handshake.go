@@ -11,15 +11,17 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// ErrNoSharedSecret means that a peer neither proved a known secret nor used a trusted key. Dial returns it if the peer rejects this
-// node for that reason. Such a rejection is not authenticated.
+// ErrNoSharedSecret means that a peer neither proved knowledge of a secret nor used a trusted key. Dial also returns it if
+// the peer rejects this node for that reason. The rejection is not authenticated, so an attacker can forge it.
 var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give the new node the cluster's key file or a new invite")
 
-// ErrInvitesUnavailable replaces ErrNoSharedSecret while a node's table may lack the dialer's invite. Any dialer receives its text.
+// ErrInvitesUnavailable is returned instead of ErrNoSharedSecret by a node whose table may be too stale to have the dialer's
+// invite. The error text is sent even to unauthenticated dialers.
 var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common, and invites cannot be checked until the peer has rejoined its cluster")
 
-// ErrJoining means that the dialed node has not received its join response yet. Members learn of a new node first, so this is routine.
-// Any dialer receives this rejection, and it is not authenticated.
+// ErrJoining means that the dialed node has not received its join response yet. This is routine, because members can learn
+// of a new node before the response reaches it. The rejection is sent even to unauthenticated dialers, and is not itself
+// authenticated.
 var ErrJoining = errors.New("node is still joining")
 
 const maxHello = 4 << 10
@@ -59,7 +61,8 @@ func readHello(r io.Reader) (h hello, err error) {
 // session holds the values from a TLS handshake that are needed to authenticate the peer.
 type session struct {
 	peerKey [32]byte
-	// The challenges are exported from the TLS session, so a relayed proof is invalid. They differ, so a reflected proof is invalid too.
+	// The challenges are exported from the TLS session, so a proof is useless on any other connection. Each direction has
+	// its own challenge, so an attacker cannot reflect a proof back to its sender.
 	dialerChallenge, acceptorChallenge []byte
 }
 

@@ -42,7 +42,8 @@ func TestInviteOpensJoinConnectionsOnly(t *testing.T) {
 	expectRead(t, must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Join)), "a\n")
 }
 
-// An attacker receives a node's hello. It relays the proof to another node, and reflects it to the dialer.
+// An attacker captures the proof in a dialer's hello. The attacker then relays the proof to another node, and also sends it
+// back to the dialer.
 func TestRelayedAndReflectedProofsAreRejected(t *testing.T) {
 	a, b := run(t, config(nodeport.OS(), "a")), run(t, config(nodeport.OS(), "b"))
 	attacker := must(net.Listen("tcp", "127.0.0.1:0"))

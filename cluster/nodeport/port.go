@@ -28,7 +28,7 @@ type Port struct {
 	accepted, dialed, dialFailed, cut atomic.Uint64
 
 	mu        sync.Mutex
-	conns     map[*Conn]bool // true if the peer was authorized as a member; nil after Run
+	conns     map[*Conn]bool // the value is true for authorized members; the map is nil once Run stops
 	listeners map[Kind]*listener
 	rejected  map[Reason]uint64
 }
@@ -45,7 +45,8 @@ func New(cfg Config) *Port {
 // Addr returns the listen address.
 func (p *Port) Addr() net.Addr { return p.cfg.Listener.Addr() }
 
-// Dial connects to the node at addr, which must be nodeID unless that is empty. On success, both ends have authorized each other.
+// Dial connects to the node at addr. If nodeID is not empty, the peer must have that ID. On success, both ends have
+// authorized each other.
 func (p *Port) Dial(ctx context.Context, addr, nodeID string, kind Kind) (net.Conn, error) {
 	c, err := p.dial(ctx, addr, nodeID, kind)
 	if err != nil {
@@ -85,7 +86,7 @@ func (p *Port) authorize(c *Conn) error {
 		if err := p.trackMember(c); err != nil {
 			return err
 		}
-		err = p.cfg.Authorize(c.peer) // a concurrent Reauthorize may have missed the connection
+		err = p.cfg.Authorize(c.peer) // check again, in case Reauthorize ran just before trackMember
 	}
 	if err != nil {
 		return &rejection{Unauthorized, err}
@@ -121,7 +122,8 @@ func (p *Port) track(c *Conn) error {
 	return nil
 }
 
-// trackMember marks c as a member's connection, unless that member has too many.
+// trackMember marks c as a member's connection. It returns an error if c would exceed the member's limit of inbound
+// connections.
 func (p *Port) trackMember(c *Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -236,7 +236,7 @@ func TestRunClosesAllConnections(t *testing.T) {
 	}
 }
 
-// failingListener is a listener whose Accept returns the errors from errs first.
+// failingListener returns the errors from errs in Accept. It accepts connections normally once errs is closed.
 type failingListener struct {
 	net.Listener
 	errs chan error

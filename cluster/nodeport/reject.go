@@ -49,7 +49,7 @@ func reasonOf(err error) Reason {
 	return BadHandshake
 }
 
-// reject counts, logs and closes a connection. The error may be nil.
+// reject counts and logs a rejection, and closes c. err may be nil.
 func (p *Port) reject(c *Conn, reason Reason, err error, attrs ...any) {
 	defer c.abort()
 	p.mu.Lock()

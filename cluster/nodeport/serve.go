@@ -100,7 +100,8 @@ func (p *Port) serve(ctx context.Context, c *Conn) {
 	}
 }
 
-// hungUp reports whether the peer closed the connection. A joining node does that to its other dials once the leader has responded.
+// hungUp reports whether err means that the peer closed the connection. This is routine, because a joining node abandons its
+// other dials once the leader has responded.
 func hungUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

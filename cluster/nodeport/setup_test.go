@@ -24,7 +24,8 @@ var keys = trust.NewKeys("test")
 
 func newTLS() *tls.Config { return must(trust.OpenIdentity("")).TLS() }
 
-// config configures a port that accepts every peer with a secret, and serves all kinds except Raft with echo.
+// config returns a configuration that accepts every peer that proves a shared secret. The echo handler serves all kinds
+// except Raft.
 func config(network nodeport.Network, node string) nodeport.Config {
 	return nodeport.Config{
 		Listener: must(network.Listen("127.0.0.1:0")), Network: network, Identity: must(trust.OpenIdentity("")), Keys: keys,
@@ -64,7 +65,7 @@ func onBoth(t *testing.T, f func(t *testing.T, here, there nodeport.Network)) {
 	t.Run("loopback", func(t *testing.T) { f(t, nodeport.OS(), nodeport.OS()) })
 }
 
-// echo sends the peer's name and then echoes its input.
+// echo writes the peer's name and then echoes everything that the peer sends.
 func echo(_ context.Context, conn net.Conn, peer nodeport.Peer) {
 	if _, err := io.WriteString(conn, peer.NodeID+"\n"); err == nil {
 		_, _ = io.Copy(conn, conn)
@@ -88,7 +89,7 @@ func expectClosed(t testing.TB, c net.Conn) {
 	}
 }
 
-// waitRejected waits until the port has counted n connections for a reason.
+// waitRejected waits until the port has rejected at least n connections with reason r.
 func waitRejected(t testing.TB, p *nodeport.Port, r nodeport.Reason, n uint64) {
 	t.Helper()
 	until(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })

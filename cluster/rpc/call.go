@@ -48,7 +48,7 @@ const (
 	errorHeader   = "Rpc-Error"   // response header with the error code; the body holds the error text
 )
 
-// Call calls m on a node and waits for the response. It dials addr unless the client is connected to that node.
+// Call calls m on a node and waits for the response. It reuses a connection to the node if it can, and otherwise dials addr.
 // An empty nodeID accepts any node at addr. The handler inherits the deadline and the cancellation of ctx.
 func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID string, req Req) (resp Resp, err error) {
 	defer func() { err = c.record(m.Name, addr, nodeID, err) }()
@@ -77,7 +77,8 @@ func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID str
 	}
 }
 
-// sharedConn returns the connection to a node. Concurrent callers wait for the same dial, which outlives their contexts.
+// sharedConn returns the connection to a node, dialing if necessary. Concurrent callers share one dial, which continues even
+// if their contexts end.
 func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool) (*clientConn, error) {
 	key := connKey{nodeID: nodeID, bulk: bulk}
 	if nodeID == "" {
@@ -164,7 +165,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	return b.data.Read(p)
 }
 
-// withdraw reports whether the body is unread, and if so keeps it from being read.
+// withdraw reports whether the body is still unread. If so, all later reads fail.
 func (b *requestBody) withdraw() bool { return !b.claimed.Swap(true) }
 
 func readResponse(resp *http.Response, out any) error {
@@ -192,7 +193,7 @@ type Handler struct {
 	run  func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
 }
 
-// Handler returns a handler that serves m with f. The function must return when its context ends.
+// Handler returns a handler that serves m by calling f. f must return when its context ends.
 func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Peer, req Req) (Resp, error)) Handler {
 	run := func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 		var req Req
@@ -290,5 +291,6 @@ func decode(body []byte, out any) error {
 	return json.Unmarshal(body, out)
 }
 
-// cost returns a request's share of connBudget. Empty requests count too, so an unused budget means that no handler runs.
+// cost returns a request's share of connBudget. An empty request costs 1, so that Serve can wait for all handlers by
+// acquiring the whole budget.
 func cost(size int64) int64 { return max(size, 1) }

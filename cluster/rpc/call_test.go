@@ -25,7 +25,7 @@ var (
 
 func echoBody(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) { return body, nil }
 
-// fixture connects a client to a server through pipes. It runs in a synctest bubble.
+// fixture connects a client to a server through pipes. It must be used inside a synctest bubble.
 type fixture struct {
 	t          *testing.T
 	client     *Client
@@ -102,7 +102,7 @@ func (f *fixture) call(m Raw, body []byte) error {
 	return err
 }
 
-// start begins a call and returns when it has blocked or finished.
+// start begins a call in the background, and returns once the call has blocked or finished.
 func (f *fixture) start(ctx context.Context, m Raw, body []byte) <-chan error {
 	result := make(chan error, 1)
 	go func() {
@@ -121,7 +121,8 @@ func (f *fixture) expectCount(name string, got *atomic.Int32, want int32) {
 	}
 }
 
-// expect checks that err matches all targets, or is nil if there are none. ErrNotSent and ErrUnknown must match only if listed.
+// expect checks that err matches all targets, or is nil if there are none. It also fails if err matches ErrNotSent or
+// ErrUnknown without that error being a target.
 func expect(t *testing.T, err error, targets ...error) {
 	t.Helper()
 	want := errors.Join(targets...)
@@ -286,7 +287,7 @@ func TestOneDialServesAllCallers(t *testing.T) {
 	})
 }
 
-// The node port closes the connections of a revoked node and rejects its dials.
+// This test simulates a revocation, in which the node port closes a node's connections and rejects its dials.
 func TestCallsFailUntilARedialSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)

@@ -26,7 +26,7 @@ const (
 	maxJoinBody    = 16 << 10
 	maxJoinCalls   = 4
 	maxHeaderBytes = 4 << 10
-	maxAttempts    = 3 // attempts for a call whose connection breaks before it is sent
+	maxAttempts    = 3 // attempts per call, if connections break before the request is sent
 
 	maxTimeout      = time.Minute      // limits a handler, regardless of the caller's deadline
 	transferTimeout = 10 * time.Second // limits reading a request or writing a response
@@ -39,7 +39,8 @@ const (
 // holds a mutex while it writes. A blocked write would delay pings, and would stop the fake clock of a test.
 const requestWindow = 192 << 10
 
-// http2Settings returns the settings that both ends share. The node port has encrypted the connection already.
+// http2Settings returns the settings that both ends share. They select unencrypted HTTP/2, because the node port already
+// provides TLS.
 func http2Settings() (*http.Protocols, *http.HTTP2Config) {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
@@ -59,7 +60,7 @@ type Server struct {
 	log      *loglimit.Logger
 }
 
-// NewServer returns a server for the given handlers. If two have the same method name, the later one wins.
+// NewServer returns a server for the given handlers. If several handlers have the same method name, the last one wins.
 func NewServer(log *slog.Logger, handlers ...Handler) *Server {
 	s := &Server{handlers: make(map[string]Handler), log: loglimit.New(log, loglimit.Interval)}
 	for _, h := range handlers {
@@ -101,7 +102,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 		server.HTTP2.MaxConcurrentStreams = maxJoinCalls
 		server.HTTP2.MaxReceiveBufferPerConnection = maxJoinCalls * maxJoinBody
 	}
-	_ = server.Serve(&singleListener{conn: conn}) // returns at the second Accept, while conn is still served
+	_ = server.Serve(&singleListener{conn: conn}) // returns at once; net/http serves conn in the background
 	<-ctx.Done()
 	_ = c.budget.Acquire(context.Background(), connBudget) // waits for running handlers and rejects late ones
 }
@@ -117,7 +118,7 @@ func (l *singleListener) Accept() (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 	l.accepted = true
-	return struct{ net.Conn }{l.conn}, nil // net/http would expect ALPN if it saw a TLS connection
+	return struct{ net.Conn }{l.conn}, nil // hide the concrete type, because net/http expects ALPN on a TLS connection
 }
 
 func (l *singleListener) Close() error   { return nil }

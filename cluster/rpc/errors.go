@@ -22,8 +22,8 @@ func unknown(err error) error { return fmt.Errorf("%w: %w", ErrUnknown, err) }
 // Code identifies an Error across nodes.
 type Code string
 
-// Error is an error that keeps its identity across nodes, because errors.Is compares codes. If a handler wraps an Error, the
-// caller receives its code with the whole text.
+// Error is an error that errors.Is can match across nodes, by comparing codes. If a handler returns a wrapped Error, the
+// caller receives an Error with the same code and the text of the outer error.
 type Error struct {
 	Code Code
 	Text string
@@ -38,8 +38,8 @@ var (
 	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
 )
 
-// implied maps a code to the sentinel errors that errors.Is matches. An interrupted handler may have done part of its work,
-// so it implies ErrUnknown.
+// implied maps a code to the sentinel errors that errors.Is matches. A handler that panicked or was interrupted may have
+// done part of its work, so those codes imply ErrUnknown.
 var implied = map[Code][]error{
 	"not-sent": {ErrNotSent},
 	"unknown":  {ErrUnknown},
@@ -50,7 +50,7 @@ var implied = map[Code][]error{
 
 func (e *Error) Error() string { return e.Text }
 
-// Is reports whether target has the same code or is implied by it.
+// Is reports whether target is an Error with the same code, or a sentinel error that e's code implies.
 func (e *Error) Is(target error) bool {
 	if other, ok := target.(*Error); ok {
 		return other.Code == e.Code

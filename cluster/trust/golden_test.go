@@ -37,7 +37,7 @@ func fixedSecret(n byte) Secret {
 	return s
 }
 
-// fixedKeys returns in-memory keys whose primary secret is the first one given.
+// fixedKeys returns in-memory keys with secrets[0] as the primary secret.
 func fixedKeys(name string, secrets ...Secret) *Keys {
 	return makeKeys("", &ring{name: name, secrets: secrets})
 }

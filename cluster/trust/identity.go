@@ -15,10 +15,12 @@ import (
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// Identity is a node's Ed25519 key pair. TLS needs a certificate to carry the public key, so the node signs one itself.
+// Identity is a node's Ed25519 key pair. It includes a self-signed certificate, because TLS needs one to carry the public
+// key.
 type Identity struct{ cert tls.Certificate }
 
-// OpenIdentity reads the private key at path, and creates the file if it is missing. An empty path creates a key in memory.
+// OpenIdentity reads the private key at path, and creates the file if it is missing. If path is empty, it generates a key
+// that exists only in memory.
 func OpenIdentity(path string) (*Identity, error) {
 	key, err := readKey(path)
 	if path == "" || errors.Is(err, fs.ErrNotExist) {
@@ -86,5 +88,5 @@ func (i *Identity) TLS() *tls.Config {
 	}
 }
 
-// Format hides the private key from every verb of package fmt.
+// Format implements fmt.Formatter. It prints only the hash of the public key, so that the private key cannot leak into logs.
 func (i *Identity) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "node key %x", i.KeyHash()) }

@@ -36,7 +36,8 @@ type Invite struct {
 // IsInvite reports whether text contains the prefix of an invite. ParseInvite validates the rest.
 func IsInvite(text string) bool { return strings.Contains(text, invitePrefix) }
 
-// Reveal encodes the invite, including its secret, as one word. The prefix is followed by these bytes in base64url:
+// Reveal encodes the invite, including its secret, as a string without spaces. The string is "trunkline-invite-" followed by
+// these bytes in base64url:
 //
 //	u8 version | 16 cluster ID | 32 secret | cluster name and addresses, separated by spaces | first 4 bytes of the SHA-256
 func (i *Invite) Reveal() string {
@@ -67,7 +68,8 @@ func ParseInvite(word string) (*Invite, error) {
 	return &Invite{Cluster: names[0], ClusterID: [16]byte(b[1:]), Secret: Secret{[secretSize]byte(b[17:])}, Addrs: names[1:]}, nil
 }
 
-// Keys returns keys that contain only the invite's secret. Accept later writes the cluster's key file to path, unless path is empty.
+// Keys returns a key set that contains only the invite's secret. Keys.Accept later writes the cluster's key file to path,
+// unless path is empty.
 func (i *Invite) Keys(path string) *Keys {
 	return makeKeys(path, &ring{name: i.Cluster, secrets: []Secret{i.Secret}, invite: true})
 }

@@ -16,7 +16,7 @@ const (
 
 // Limits of a key file.
 const (
-	MaxName    = 128 // bytes of a cluster's name
+	MaxName    = 128 // maximum length of a cluster name in bytes
 	MaxSecrets = 8
 )
 
@@ -99,8 +99,8 @@ func parseRing(text []byte) (*ring, error) {
 	return r, nil
 }
 
-// ParseOneKey parses a key file with exactly one secret, or the single line `SECRET primary`. It rejects a bare secret, which could be
-// an app's secret.
+// ParseOneKey parses a key file with exactly one secret, or the single line `SECRET primary`. It rejects a secret without
+// the word "primary", because that could be an app's secret pasted by mistake.
 func ParseOneKey(text string) (Secret, error) {
 	if !strings.HasPrefix(text, keyFileMagic) {
 		text = keyFileMagic + " " + keyFileVersion + " any\n" + text

@@ -209,8 +209,8 @@ func (k *Keys) set(next *ring) {
 	close(changed)
 }
 
-// write stores next in the key file. Nodes on one machine may share the file, so it may be up to date already. An unknown secret in
-// the file indicates a manual edit, which write refuses to overwrite.
+// write stores next in the key file. Nodes on one machine may share the file, so the file may be up to date already. If the
+// file has an unknown secret, write assumes a manual edit and returns an error instead of overwriting it.
 func (k *Keys) write(old, next *ring) error {
 	if k.path == "" {
 		return nil
@@ -234,5 +234,5 @@ func (k *Keys) write(old, next *ring) error {
 	return osfile.WritePrivate(k.path, text)
 }
 
-// Format hides the secrets from every verb of package fmt.
+// Format implements fmt.Formatter. It prints only the cluster's name, so that the secrets cannot leak into logs.
 func (k *Keys) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "keys of %s", k.Name()) }

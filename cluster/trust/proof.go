@@ -11,14 +11,15 @@ type Proof struct {
 	MAC []byte `json:"mac"`
 }
 
-// Prove returns a proof of s. The challenge must be unique to one direction of one connection, so that the proof cannot be replayed.
+// Prove returns a proof that the caller knows s. The challenge must be unique to one direction of one connection, so that
+// the proof cannot be replayed.
 func (s Secret) Prove(challenge []byte) Proof {
 	mac := hmac.New(sha256.New, s.derive(labelProof, 32))
 	mac.Write(challenge)
 	return Proof{ID: s.ID(), MAC: mac.Sum(nil)}
 }
 
-// Prove returns a proof of every secret. During a rotation, the peer may know only one of them.
+// Prove returns one proof per secret, because during a rotation the peer may know only some of the secrets.
 func (k *Keys) Prove(challenge []byte) (proofs []Proof) {
 	for _, s := range k.current().secrets {
 		proofs = append(proofs, s.Prove(challenge))
@@ -26,7 +27,8 @@ func (k *Keys) Prove(challenge []byte) (proofs []Proof) {
 	return proofs
 }
 
-// Verify returns the secret of the first valid proof. The lookup function returns the secrets that the caller accepts.
+// Verify returns the secret of the first valid proof. lookup returns the secret with a given ID, if the caller accepts that
+// secret.
 func Verify(proofs []Proof, challenge []byte, lookup func(KeyID) (Secret, bool)) (Secret, bool) {
 	for _, p := range proofs[:min(len(proofs), MaxSecrets)] {
 		if s, ok := lookup(p.ID); ok && hmac.Equal(p.MAC, s.Prove(challenge).MAC) {

@@ -57,7 +57,7 @@ func (s Secret) ID() KeyID { return KeyID(hex.EncodeToString(s.derive(labelID, 8
 func (s Secret) derive(label string, size int) []byte {
 	key, err := hkdf.Key(sha256.New, s.bytes[:], nil, label, size)
 	if err != nil {
-		panic(fmt.Sprintf("trust: derive %d bytes: %v", size, err)) // HKDF fails only for sizes above 255 hashes
+		panic(fmt.Sprintf("trust: derive %d bytes: %v", size, err)) // HKDF fails only if size exceeds 255 times the hash length
 	}
 	return key
 }
