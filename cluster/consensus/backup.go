@@ -34,7 +34,7 @@ type BackupInfo struct {
 	// SavedAt and SavedBy are the time of the backup and the ID of the replica that wrote it.
 	SavedAt time.Time `json:"saved_at"`
 	SavedBy string    `json:"saved_by"`
-	// Index and Term identify the last entry in the backup.
+	// Index is the index of the last entry in the backup. Term is the replica's term at the time of the backup.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 	// Bytes is the size of the table snapshot.
@@ -121,8 +121,10 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	return info, table, nil
 }
 
-// Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader. begin
-// returns the new generation, given the saved and the current one.
+// Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader.
+//
+// begin receives the cluster info of the backup and of the current table, and returns the command that starts the new
+// generation.
 func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover) (BackupInfo, error) {
 	info, table, err := readBackup(src)
 	if err != nil {

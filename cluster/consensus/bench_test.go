@@ -121,7 +121,7 @@ func BenchmarkRestart(b *testing.B) {
 	b.ReportMetric(float64(opening.Milliseconds())/float64(b.N), "ms-opening")
 }
 
-// BenchmarkPropose measures proposals of several entries with one command each.
+// BenchmarkPropose measures throughput for different numbers of entries per proposal. Each entry has one command.
 func BenchmarkPropose(b *testing.B) {
 	for _, n := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("entries=%d", n), func(b *testing.B) {

@@ -21,7 +21,7 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if flag.Lookup("test.bench").Value.String() == "" {
-		segmentSize = 3 << 19 // small segments are faster, because opening a log reads each one in full
+		segmentSize = 3 << 19 // opening a log reads every segment in full, so small segments speed up the tests
 	}
 	goleak.VerifyTestMain(m)
 }
@@ -90,7 +90,7 @@ func (p *peer) lead(t testing.TB) {
 	until(t, "leadership", p.Leading)
 }
 
-// startOnlyVoter starts the only voter of a new cluster, with a formed table.
+// startOnlyVoter starts a new single-voter cluster and commits its Form command.
 func startOnlyVoter(t testing.TB, cfg Config) *peer {
 	t.Helper()
 	p := open(t, cfg)
@@ -178,7 +178,7 @@ func TestInMemoryReplicaNeedsNoDirectory(t *testing.T) {
 	}
 }
 
-// A long log is replaced by a snapshot, and a replica that starts from it has the same table.
+// A snapshot replaces a long log. A replica that restarts from the snapshot has the same table.
 func TestSnapshotReplacesTheLog(t *testing.T) {
 	dir := t.TempDir()
 	cfg := testConfig(dir)
@@ -231,7 +231,7 @@ func TestFlippedBitInTheLogStopsTheReplica(t *testing.T) {
 	}
 }
 
-// An entry from a later version is never skipped. The replica stops and reports its index.
+// A replica must never skip an entry of an unknown version. It stops with an error that identifies the entry.
 func TestInvalidEntryStopsTheReplica(t *testing.T) {
 	p := startOnlyVoter(t, testConfig(t.TempDir()))
 	index := p.table.Index()

@@ -1,13 +1,13 @@
-// Package consensus replicates the placement table with hashicorp/raft. It provides raft's log, vote, snapshots and
-// transport. An entry passes through propose.go, log.go, segment.go and fsm.go.
+// Package consensus replicates the placement table with hashicorp/raft. It provides raft's storage, state machine and
+// transport. To follow an entry from proposal to table, read propose.go, log.go, segment.go and fsm.go.
 //
-// The package knows nothing about nodes or leases. Its caller chooses the entries and changes the voters, for which
-// [PlanVoters] suggests the steps.
+// The package knows nothing about nodes or leases. The caller proposes the entries, and promotes and demotes replicas with
+// the help of [PlanVoters].
 //
 // A replica stops rather than diverge from the others. Run fails on an entry that the table cannot apply, on a wrong
 // checksum ([ErrCorrupt]) and after a failed sync. It also fails if the disk hangs and another voter can take over
 // ([ErrStuck]).
 //
-// New starts no goroutines. Run owns them all, including raft's, and waits for them. After ErrStuck, Run returns at once and
-// the blocked goroutines end when the disk responds.
+// New starts no goroutines. Run owns all goroutines, including raft's, and waits for them. The exception is ErrStuck: Run
+// returns without waiting, and the blocked goroutines exit when the disk responds.
 package consensus

@@ -15,9 +15,9 @@ import (
 // disk injects faults into the files of one replica.
 type disk struct {
 	mu    sync.Mutex
-	full  bool          // creating a file fails
+	full  bool          // if set, creating a file fails with ENOSPC
 	fails error         // returned by every sync
-	hangs chan struct{} // blocks every sync until it is closed
+	hangs chan struct{} // if non-nil, every sync blocks until this channel is closed
 }
 
 func (d *disk) open(path string, size int64) (File, error) {
@@ -62,7 +62,7 @@ func onDisks(t *testing.T, timing func() Timing) (*group, *[3]disk) {
 	return g, disks
 }
 
-// A leader with a hung disk still sends heartbeats, so it has to stop by itself.
+// A leader with a hung disk still sends heartbeats, so its followers never replace it. The leader must stop itself.
 func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		g, disks := onDisks(t, OneRegion)
@@ -152,7 +152,7 @@ func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
 	})
 }
 
-// No replica can take over from the only voter, so it waits for its disk.
+// A sole voter keeps waiting for a hung disk, because no other replica could take over.
 func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var d disk

@@ -37,7 +37,7 @@ func newFSM(table *placement.Table, snapshotBytes int64) *fsm {
 	return &fsm{table: table, snapshotBytes: snapshotBytes, snapshotDue: make(chan struct{}, 1), failed: make(chan struct{})}
 }
 
-// Apply applies one entry. After a failure it rejects all later entries, so the table never skips one.
+// Apply applies one entry. After a failure it rejects all later entries, so that the table never skips an entry.
 func (m *fsm) Apply(l *raft.Log) any {
 	if err := m.failure(); err != nil {
 		return applyResult{err: err}
@@ -58,8 +58,8 @@ func (m *fsm) Apply(l *raft.Log) any {
 	return applyResult{results, err}
 }
 
-// ApplyBatch implements raft.BatchingFSM. Without it, raft would not count configuration entries as applied, which blocks
-// snapshots.
+// ApplyBatch implements raft.BatchingFSM. With a plain FSM, raft does not count configuration entries as applied, and
+// refuses to take a snapshot right after a configuration change.
 func (m *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for i, l := range logs {
@@ -87,7 +87,8 @@ func (m *fsm) failure() error {
 	}
 }
 
-// Snapshot captures the table. It fails on a failed replica, because raft would drop the unapplied entries from the log.
+// Snapshot captures the table. It returns an error once the replica has failed, because raft would otherwise drop unapplied
+// entries from the log.
 func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := m.failure(); err != nil {
 		return nil, err
@@ -95,7 +96,8 @@ func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return fsmSnapshot{m.table.Snapshot()}, nil
 }
 
-// Restore replaces the table with a snapshot. A damaged snapshot fails the replica, because raft has already stored it.
+// Restore replaces the table with a snapshot. If the snapshot is unreadable, the replica stops, because raft has already
+// stored that snapshot as its latest.
 func (m *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	if err := m.table.Restore(bufio.NewReaderSize(r, 1<<20)); err != nil {

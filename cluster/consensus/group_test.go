@@ -21,7 +21,7 @@ func fastTiming() Timing {
 // stableTiming returns a timing for tests that need a stable leader.
 func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second} }
 
-// newGroup starts voters of a new cluster with a formed table.
+// newGroup starts a cluster with the given number of voters and commits its Form command.
 func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group {
 	t.Helper()
 	g := &group{t: t, net: newPipeNetwork(), change: change}

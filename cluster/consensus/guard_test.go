@@ -28,7 +28,8 @@ func (s *fullStore) StoreLogs(logs []*raft.Log) error {
 	return s.InmemStore.StoreLogs(logs)
 }
 
-// guarded runs f on its own goroutine, like raft, and returns the error with which the log aborted.
+// guarded calls f with a guardedLog around store, and returns the error passed to abort, if any. f runs on its own goroutine
+// because abort exits the calling goroutine.
 func guarded(t *testing.T, store raft.LogStore, f func(g *guardedLog)) (ended error) {
 	t.Helper()
 	abort := func(err error) error {

@@ -16,7 +16,7 @@ import (
 // segmentSize is the size of a segment file in bytes. Tests lower it.
 var segmentSize int64 = 16 << 20
 
-// logStore is a raft.MonotonicLogStore on segment files.
+// logStore is a raft.MonotonicLogStore backed by segment files.
 //
 // After a failed write or sync the disk's content is unknown, so all later writes return that error. A failure to create a
 // segment, such as on a full disk, can be retried.
@@ -24,13 +24,14 @@ type logStore struct {
 	dir  string
 	open func(path string, size int64) (File, error)
 
-	mu       sync.Mutex // held for a whole change, including its sync
+	mu       sync.Mutex // held while the log is modified and synced
 	segments []*segment // oldest first
 	broken   error
 	buf      []byte
 	disk     *diskMonitor
 
-	// lookup guards refs and first, so entries can be read during a sync. A change holds both locks.
+	// lookup guards refs and first. It is separate from mu so that entries can be read during a sync. Writers hold both
+	// locks.
 	lookup sync.RWMutex
 	refs   []entryRef // one per entry, starting at first
 	first  uint64     // index of the oldest entry, if there is one
@@ -91,7 +92,8 @@ func (s *logStore) last() uint64 {
 	return s.first + uint64(len(s.refs)) - 1
 }
 
-// trailingEntries returns how many of the newest entries fit in the given size, clamped to minTrailing and maxTrailing.
+// trailingEntries returns how many of the newest entries fit in the given size, clamped between minTrailing and maxTrailing.
+// It returns maxTrailing if the whole log fits.
 func (s *logStore) trailingEntries(bytes int64) uint64 {
 	s.lookup.RLock()
 	defer s.lookup.RUnlock()
@@ -193,7 +195,7 @@ func (s *logStore) flush(first uint64, sizes []int) error {
 	return nil
 }
 
-// createSegment starts a new segment file. Its name sorts after all existing ones, even if the log was truncated.
+// createSegment creates a segment file whose name sorts after all existing segments, even if the log was truncated.
 func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
@@ -215,7 +217,8 @@ func (s *logStore) createSegment(first uint64) (*segment, error) {
 	return seg, nil
 }
 
-// index records the entries of the batch at offset in seg. They replace all entries from first on.
+// index adds the entries of the batch at offset in seg to s.refs. They replace any existing entries with an index of first
+// or higher.
 func (s *logStore) index(seg *segment, offset int, first uint64, sizes []int) {
 	s.lookup.Lock()
 	defer s.lookup.Unlock()
@@ -250,8 +253,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	return s.flush(from, nil)
 }
 
-// dropUntil drops the entries up to and including to, and removes the unused segments. Dropped entries in a remaining
-// segment reappear after a restart, which is harmless.
+// dropUntil drops the entries whose index is <= to, and removes the segments that become unused. Dropped entries in a
+// remaining segment reappear after a restart, which is harmless.
 func (s *logStore) dropUntil(to uint64) error {
 	if to >= s.first {
 		s.lookup.Lock()
@@ -280,7 +283,7 @@ func (s *logStore) removeAll() error {
 	return nil
 }
 
-// removeOldest deletes the oldest segment file. The caller must first drop its entries from s.refs.
+// removeOldest deletes the oldest segment file. The caller must first drop the segment's entries from s.refs.
 func (s *logStore) removeOldest() error {
 	seg := s.segments[0]
 	seg.readers.Wait()
@@ -317,7 +320,8 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 
 func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs aborts if it cannot replace a deleted suffix. Raft would keep the old last index and reject every leader.
+// StoreLogs aborts if the first write after a truncation fails. Otherwise raft would keep its last index from before the
+// truncation, and reject the entries of every leader.
 func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 	err := g.LogStore.StoreLogs(logs)
 	if g.truncated.Swap(false) && err != nil {
@@ -326,8 +330,11 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// DeleteRange keeps the entries that follow a newly installed snapshot. Raft asks to delete the whole log, but still expects them.
-// If they conflict with the snapshot, DeleteRange deletes them and aborts, so raft restarts with the right last index.
+// DeleteRange deletes entries, but keeps any that follow a newly installed snapshot. After installing a snapshot, raft asks
+// to delete the whole log, yet still expects to find those later entries.
+//
+// If the log conflicts with the snapshot, DeleteRange deletes all of it and aborts, so that raft restarts with the right
+// last index.
 func (g *guardedLog) DeleteRange(from, to uint64) error {
 	first, firstErr := g.FirstIndex()
 	last, lastErr := g.LastIndex()

@@ -18,9 +18,9 @@ const segmentPrefix = "log-"
 
 // load reads all segments and builds the index.
 //
-// An invalid batch at the end of the log is a torn write. It was never acknowledged, so it is discarded. An invalid batch is
-// ErrCorrupt if a valid one follows it or if it differs from a valid one by a single bit. Heavier damage to the last batch
-// is indistinguishable from a torn write.
+// An invalid batch at the end of the log is normally a torn write. It was never acknowledged, so load discards it. However,
+// load returns ErrCorrupt if a valid batch follows, or if flipping a single bit would repair the batch. Heavier damage to
+// the last batch is indistinguishable from a torn write.
 func (s *logStore) load() error {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -84,7 +84,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 	if !newest || hasLaterBatch(b[at:]) || hasFlippedBit(b[at:]) {
 		return fmt.Errorf("%w at byte %d", ErrCorrupt, at)
 	}
-	// Zero the torn write, or its remains would follow the next batch.
+	// Zero the torn write. Otherwise a shorter batch written here would leave garbage after its end.
 	if _, err := seg.file.WriteAt(make([]byte, torn-at), int64(at)); err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 
 // nonzeroEnd returns the offset after the last nonzero byte of b, but no less than at.
 func nonzeroEnd(b []byte, at int) int {
-	var zeros [4096]byte // most of a segment is unused, and comparing blocks is much faster
+	var zeros [4096]byte // skip the unused tail in blocks, which is much faster than byte by byte
 	for len(b)-at > len(zeros) && bytes.Equal(b[len(b)-len(zeros):], zeros[:]) {
 		b = b[:len(b)-len(zeros)]
 	}
@@ -105,7 +105,8 @@ func nonzeroEnd(b []byte, at int) int {
 	return at
 }
 
-// hasLaterBatch reports whether b contains a valid batch after its start. If so, the start of b had been synced.
+// hasLaterBatch reports whether b contains a valid batch at a nonzero offset. Such a batch proves that the preceding bytes
+// were synced.
 func hasLaterBatch(b []byte) bool {
 	for at := batchAlign; at < len(b); at += batchAlign {
 		if _, ok := readBatch(b[at:]); ok {
@@ -115,7 +116,7 @@ func hasLaterBatch(b []byte) bool {
 	return false
 }
 
-// hasFlippedBit reports whether b starts with a batch that is valid except for one bit. It restores b before it returns.
+// hasFlippedBit reports whether b starts with a batch that is valid except for one bit. It modifies b temporarily.
 func hasFlippedBit(b []byte) bool {
 	if len(b) < batchHead {
 		return false

@@ -39,7 +39,7 @@ func store(t *testing.T, s *logStore, logs ...*raft.Log) {
 	}
 }
 
-// expectEntries checks that s contains exactly the given range of entries, with the terms from termOf.
+// expectEntries checks that s contains exactly the given range of entries. termOf returns the expected term of an index.
 func expectEntries(t *testing.T, s *logStore, from, to uint64, termOf func(uint64) uint64) {
 	t.Helper()
 	first, _ := s.FirstIndex()
@@ -450,7 +450,7 @@ func TestVoteIsWrittenInPlace(t *testing.T) {
 	}
 }
 
-// BenchmarkStoreLogs measures entries of 200 bytes, synced in batches.
+// BenchmarkStoreLogs measures the write throughput of 200-byte entries at several batch sizes.
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, n := range []int{1, 16, 256} {
 		b.Run(fmt.Sprintf("batch=%d", n), func(b *testing.B) {

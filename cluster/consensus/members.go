@@ -12,8 +12,8 @@ import (
 
 // Server is a replica in the raft configuration.
 //
-// A server's raft address is its ID, and Config.Dial looks up the network address. Nodes may restart with each other's
-// addresses, but raft rejects duplicate addresses and records votes by address.
+// A server's ID doubles as its raft address, and Config.Dial looks up the network address. Network addresses would be unsafe
+// there, because nodes may swap them across restarts. Raft rejects duplicate addresses and records votes by address.
 type Server struct {
 	ID    string
 	Voter bool
@@ -39,7 +39,7 @@ func (r *Replica) Servers() []Server {
 	return out
 }
 
-// HasServer reports whether the configuration contains a server.
+// HasServer reports whether the latest configuration contains a server with the given ID.
 func (r *Replica) HasServer(id string) bool {
 	return slices.ContainsFunc(r.Servers(), func(s Server) bool { return s.ID == id })
 }
@@ -54,7 +54,7 @@ func (r *Replica) Leader() (id string, ok bool) {
 	return string(leader), leader != ""
 }
 
-// change applies do to the raft configuration and waits for the commit. Its error may wrap ErrNotLeader or ErrUnknown.
+// change runs a raft configuration change and waits until it is committed. The error may wrap ErrNotLeader or ErrUnknown.
 func (r *Replica) change(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
 	err := r.callRaft(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
 	if err != nil {
@@ -90,8 +90,8 @@ func (r *Replica) Remove(ctx context.Context, id string) error {
 	return r.change(ctx, "remove", id, func(rf *raft.Raft) raft.IndexFuture { return rf.RemoveServer(raft.ServerID(id), 0, 0) })
 }
 
-// TransferLeadership transfers leadership to a voter, or to the most up-to-date one if to is empty. Proposals fail with
-// ErrNotLeader during the transfer.
+// TransferLeadership transfers leadership to the voter with the given ID. An empty ID selects the most up-to-date voter.
+// Proposals fail with ErrNotLeader during the transfer.
 func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 	if to != "" && !r.HasServer(to) {
 		return fmt.Errorf("transfer leadership: unknown server %q", to)
@@ -108,8 +108,8 @@ func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 	return nil
 }
 
-// Contact returns the send time of the latest request that a replica has acknowledged. Before the first one, it returns the
-// time of this leader's election. On a follower it returns the zero time.
+// Contact returns the send time of the latest request that the given replica has acknowledged. If there is no such request
+// yet, it returns the time of this leader's election. On a follower it returns the zero time.
 func (r *Replica) Contact(id string) time.Time {
 	switch {
 	case !r.Leading():
@@ -120,8 +120,8 @@ func (r *Replica) Contact(id string) time.Time {
 	return r.contacts.last(id)
 }
 
-// Answered reports whether a replica has acknowledged a request sent after the given time, which proves that it was alive
-// then.
+// Answered reports whether a replica has acknowledged a request that was sent after the given time. If so, the replica was
+// still alive at that time.
 func (r *Replica) Answered(id string, after time.Time) bool {
 	r.contacts.mu.Lock()
 	defer r.contacts.mu.Unlock()

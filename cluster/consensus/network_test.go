@@ -58,7 +58,8 @@ func (h *host) Close() error {
 
 func (h *host) Addr() net.Addr { return address(h.addr) }
 
-// dial connects to a replica, unless another one has taken its address.
+// dial connects to the replica with the given ID. It fails if either side is partitioned, or if another replica now listens
+// at the target's address.
 func (h *host) dial(ctx context.Context, id string) (net.Conn, error) {
 	h.f.mu.Lock()
 	to := h.f.of[id]
@@ -80,7 +81,7 @@ func (h *host) dial(ctx context.Context, id string) (net.Conn, error) {
 	return nil, errUnreachable
 }
 
-// cut isolates an address or reconnects it.
+// cut partitions addr from all other hosts, or heals the partition if cut is false.
 func (f *pipeNetwork) cut(addr string, cut bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

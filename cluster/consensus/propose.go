@@ -88,8 +88,8 @@ func (r *Replica) Barrier(ctx context.Context) error {
 	return r.callRaft(ctx, func(rf *raft.Raft) error { return rf.Barrier(0).Error() })
 }
 
-// Propose commits and applies entries in order, and returns the results of all their commands. It waits as long as this
-// replica leads. Entries of concurrent calls may interleave.
+// Propose commits and applies entries in order, and returns the results of all their commands. It has no timeout, but fails
+// if this replica stops or loses leadership. Entries of concurrent calls may interleave.
 func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err error) {
 	kept := make([][]byte, len(entries))
 	for i, e := range entries {
@@ -193,7 +193,7 @@ func (r *Replica) LastContact() time.Time {
 	return rf.LastContact()
 }
 
-// stallTimer measures how long pending operations have gone without one finishing.
+// stallTimer measures how long operations have been pending without any of them finishing.
 type stallTimer struct {
 	mu        sync.Mutex
 	pending   int

@@ -30,7 +30,8 @@ func (r *Replica) lastSnapshot() (term, index uint64, err error) {
 	return list[0].Term, list[0].Index, nil
 }
 
-// Position returns the term and index of the last entry, committed or not. Positions compare by term first.
+// Position returns the term and index of the last entry, committed or not. To find the more recent of two logs, compare the
+// terms first and then the indexes.
 func (r *Replica) Position() (term, index uint64, err error) {
 	if term, index, err = r.lastSnapshot(); err != nil {
 		return 0, 0, fmt.Errorf("list snapshots: %w", err)
@@ -46,7 +47,8 @@ func (r *Replica) Position() (term, index uint64, err error) {
 	return l.Term, last, nil
 }
 
-// Has reports whether the log contains an entry. Entries that a snapshot has replaced count as present.
+// Has reports whether the log contains the entry with the given term and index. Entries that a snapshot has replaced count
+// as present.
 func (r *Replica) Has(term, index uint64) bool {
 	if first, err := r.logs.FirstIndex(); err == nil && (first == 0 || index < first) {
 		return true
@@ -58,8 +60,8 @@ func (r *Replica) Has(term, index uint64) bool {
 // Recover starts a new cluster generation from one stopped replica, after the permanent loss of a majority of voters. Every
 // entry in its log counts as committed. The lost voters must not return with their old data.
 //
-// voters lists the new voters, including this replica, and begin returns the new generation. Recover returns the index of
-// that generation's first entry. It can be repeated after an interruption.
+// voters lists the new voters, including this replica. begin returns the command that starts the new generation. Recover
+// returns the index of that generation's first entry, and is safe to retry after an interruption.
 func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo) placement.Recover) (index uint64, err error) {
 	table := placement.New()
 	r, err := New(cfg, table)
@@ -67,7 +69,7 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 		return 0, fmt.Errorf("open replica: %w", err)
 	}
 	defer r.Close()
-	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // only encodes addresses
+	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // raft uses this transport only to encode addresses
 	err = raft.RecoverCluster(r.config(), r.fsm, r.logs, r.stable, r.snaps, trans, configuration(voters))
 	if err := cmp.Or(r.fsm.failure(), err); err != nil {
 		return 0, fmt.Errorf("replay the log: %w", err)
@@ -135,8 +137,9 @@ func eachReplicaFile(dir string, f func(path string) error) error {
 	return err
 }
 
-// SetAside moves a replica's files to a subdirectory, because they may be the last copy of the table. If an earlier copy is
-// there, SetAside keeps it and wipes the current files. After a crash, call it again.
+// SetAside moves a replica's files to a subdirectory instead of deleting them, because they may be the last copy of the
+// table. If the subdirectory already holds an earlier copy, SetAside keeps that copy and wipes the current files. It is safe
+// to retry after a crash.
 func SetAside(dir string) error {
 	aside := filepath.Join(dir, asideDir)
 	if _, err := os.Lstat(aside); !errors.Is(err, fs.ErrNotExist) {
@@ -155,7 +158,7 @@ func SetAside(dir string) error {
 	return nil
 }
 
-// RestoreAside undoes SetAside.
+// RestoreAside replaces the replica's current files with the files that SetAside saved.
 func RestoreAside(dir string) error {
 	err := SetAside(dir)
 	aside := filepath.Join(dir, asideDir)

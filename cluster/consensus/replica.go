@@ -36,7 +36,7 @@ func MultiRegion() Timing {
 type Config struct {
 	// Dir is an existing private directory for the log, the vote and snapshots. If empty, they are kept in memory.
 	Dir string
-	// ID is the replica's server ID. A replica that has lost its data needs a new ID, because it has forgotten its votes.
+	// ID is the raft server ID. A replica that has lost its data needs a new ID, or it could vote twice in one term.
 	ID string
 	// Listener accepts connections from other replicas. It is optional, and Run closes it.
 	Listener net.Listener
@@ -75,7 +75,7 @@ type Replica struct {
 
 	raft     atomic.Pointer[raft.Raft] // nil before Run
 	trans    *transport
-	ended    chan struct{} // closed when raft stops responding to requests
+	ended    chan struct{} // closed when the replica has shut down
 	running  atomic.Bool   // raft has started its goroutines
 	disk     diskMonitor
 	progress stallTimer
@@ -128,8 +128,8 @@ func (r *Replica) config() *raft.Config {
 	return c
 }
 
-// The log keeps up to SnapshotBytes of entries before a snapshot, so a follower can catch up after a short outage. These
-// constants bound the number of those entries.
+// After a snapshot, the log retains up to SnapshotBytes of its newest entries, so that a follower can catch up from a short
+// outage. These constants bound the number of retained entries.
 const (
 	maxTrailing = 4096
 	minTrailing = 64
@@ -242,7 +242,8 @@ func (r *Replica) notifyChanged() {
 	}
 }
 
-// Changed returns a channel that is closed at the next leadership change. Call it before checking the state.
+// Changed returns a channel that is closed at the next leadership change. To avoid missing a change, call it before Leading
+// or Leader.
 func (r *Replica) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -24,7 +24,7 @@ func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
 			lead := g.leader()
 			stopped := make(chan struct{})
 			half := make(chan struct{})
-			go func() { // proposes until the leader is gone
+			go func() { // keeps proposing while the leader is being stopped
 				defer close(stopped)
 				for i := range 20 {
 					results, err := lead.Propose([][]byte{placement.AppendEntry(nil, &placement.Create{App: wire.AppID{1}, Room: next, Backend: backend})})

@@ -85,8 +85,8 @@ func (r *Replica) observe(o *raft.Observation) bool {
 // Fail stops the replica and makes Run return err.
 func (r *Replica) Fail(err error) { r.fsm.fail(err) }
 
-// abort handles a storage error on which raft would panic and kill the process. It fails the replica and exits the calling
-// raft goroutine. Before raft runs, it returns err instead.
+// abort handles a storage error on which raft would panic and kill the process. It stops the replica and exits the calling
+// raft goroutine. If raft has not started yet, abort just returns err.
 func (r *Replica) abort(err error) error {
 	if r.running.Load() {
 		r.Fail(err)
@@ -133,8 +133,9 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 	}
 }
 
-// drainRequests waits for pending requests, because raft leaves some of them unresolved if it stops first. The wait has a
-// timeout in case abort has ended raft's main goroutine. A stuck disk or a restore disables that timeout.
+// drainRequests waits for pending requests, because raft never resolves some of them once it has shut down. The wait has a
+// timeout in case abort has ended raft's main goroutine. There is no timeout while the disk is stuck or a restore is
+// running.
 func (r *Replica) drainRequests(stuck bool) {
 	answered := make(chan struct{})
 	go func() {

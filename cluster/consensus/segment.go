@@ -40,7 +40,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrCorrupt means that synced data is damaged. The replica must discard its files and fetch the table from the others.
+// ErrCorrupt means that synced data is damaged. The replica must discard its files and fetch the table from its peers.
 var ErrCorrupt = errors.New("checksum mismatch")
 
 // File is a log segment or the vote file. Tests substitute slow or failing files.
@@ -115,7 +115,7 @@ func readEntry(b []byte, index uint64, l *raft.Log) error {
 // beginBatch reserves space for the header that endBatch fills in.
 func beginBatch(dst []byte) []byte { return append(dst, make([]byte, batchHead)...) }
 
-// endBatch fills in the header of the batch in dst and pads it.
+// endBatch fills in the header of the batch in dst, and pads the batch to a multiple of batchAlign.
 func endBatch(dst []byte, first uint64, count int) []byte {
 	b := dst
 	binary.BigEndian.PutUint32(b, batchMagic)
@@ -180,7 +180,7 @@ func openDisk(path string, size int64) (File, error) {
 
 type diskFile struct{ *os.File }
 
-// Sync skips the file's metadata, because its length never changes.
+// Sync flushes only the data. The file is preallocated, so its size never changes.
 func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
 
 // diskMonitor times writes for the watchdog and the metrics.

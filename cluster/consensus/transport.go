@@ -38,8 +38,9 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	return t
 }
 
-// AppendEntries delays a failure until the follower responds to a heartbeat again. Otherwise raft would back off for up to
-// 10 s and be slow to update a follower that returns.
+// AppendEntries sends a request to a follower. If replication fails, it waits for the follower's next successful heartbeat
+// before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
+// would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	reached := t.nextHeartbeat(id)
 	t.fill(args)
@@ -62,7 +63,8 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 const (
-	// minAppend is the most entries that raft puts in one AppendEntries request. It limits a request to 16 MiB.
+	// minAppend is raft's limit on the entries in one AppendEntries request. It keeps a request within 16 MiB.
+	// transport.fill adds more entries if they are small.
 	minAppend = 64
 	// fillAppend is the size in bytes up to which transport.fill extends an AppendEntries request.
 	fillAppend = 1 << 20
@@ -130,8 +132,8 @@ const targetTimeout = 10 * time.Second
 
 // stream is a raft.StreamLayer. Closing it closes all of its connections.
 //
-// A connection starts with the ID of the target replica (u8 length, then the ID). A leader may still be dialing a removed replica,
-// and must not mistake its successor on the same node for it.
+// A connection starts with the ID of the target replica (u8 length, then the ID). Without this check, a leader that dials a
+// removed replica could reach a new replica on the same node and confuse the two.
 type stream struct {
 	cfg       *Config
 	ctx       context.Context // ends at Close
@@ -201,7 +203,7 @@ func (s *stream) connect(ctx context.Context, id string) (net.Conn, error) {
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	case id == s.cfg.ID: // the only voter sends itself timeoutNow
+	case id == s.cfg.ID: // a sole voter dials itself to trigger its own election
 		near, far := net.Pipe()
 		s.enqueue(far)
 		return near, nil

@@ -22,15 +22,15 @@ var errNotFound = errors.New("not found")
 //
 //	u32 CRC-32C of all that follows it | u32 length of the text | text, JSON
 //
-// A change overwrites and syncs the first block, then the second. It needs no free space, and a crash leaves one block
-// intact. If the first block is damaged, the second one holds the last acknowledged change.
+// An update overwrites and syncs the first block, then the second. Updates therefore need no free disk space, and a crash
+// leaves at least one block intact. If the first block is damaged, the second block holds the last acknowledged update.
 const (
 	voteFile  = "vote"
 	voteBlock = 4096
 	voteHead  = 8
 )
 
-// stableStore is a raft.StableStore on the vote file.
+// stableStore is a raft.StableStore backed by the vote file.
 type stableStore struct {
 	file  File
 	disk  *diskMonitor

@@ -11,7 +11,7 @@ type Peer struct {
 	Voter bool
 	// Live means that the leader has had recent raft contact with the replica.
 	Live bool
-	// CaughtUp means that the replica is near the end of the log and has been stable for a while.
+	// CaughtUp means that the replica has nearly the whole log and has been stable long enough to be promoted.
 	CaughtUp bool
 	// Region is empty until the node's first lease.
 	Region string
@@ -25,17 +25,17 @@ type Change struct {
 	Promote bool
 }
 
-// PlanVoters returns the ordered steps toward the largest odd number of live voters, up to maxVoters. A dead voter is
-// demoted after its replacement is promoted. The leader always keeps its vote.
+// PlanVoters returns a sequence of promotions and demotions. Its goal is the largest odd number of live voters, up to
+// maxVoters. A dead voter is demoted after its replacement is promoted. The leader always keeps its vote.
 //
-// With one or two regions, replicas in the preferred region are promoted first, and the set shrinks only if a replica
-// leaves. With more regions, each gets a minority of the votes, so the cluster survives the loss of any region. That can
-// mean fewer voters.
+// With one or two regions, replicas in the preferred region are promoted first, and the number of voters drops only if a
+// replica leaves. With three or more, every region gets a minority of the votes, so that the cluster survives the loss of
+// any region. This rule may reduce the number of voters.
 //
 // Every step keeps a live majority, provided that the previous steps are committed.
 func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change {
 	p := plan{leader: leader, preferred: preferred, peers: slices.Clone(peers)}
-	// Sort by preference for a vote. IDs break ties, so the plan is deterministic.
+	// Sort the leader first, followed by the preferred region. IDs break ties, so the plan is deterministic.
 	slices.SortFunc(p.peers, func(a, b Peer) int {
 		return cmp.Or(-compareBool(a.ID == leader, b.ID == leader), -compareBool(a.Region == preferred, b.Region == preferred), cmp.Compare(a.ID, b.ID))
 	})
@@ -63,8 +63,8 @@ type plan struct {
 	steps             []Change
 }
 
-// spreadable returns the largest odd number of voters, up to most, for which no region needs to hold a majority. It returns
-// 1 if there is no such number.
+// spreadable returns the largest odd number of voters <= most that can be chosen without giving any region a majority. It
+// returns 1 if there is no such number.
 func (p *plan) spreadable(most int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
@@ -183,7 +183,8 @@ func (p *plan) replaceDead() {
 	}
 }
 
-// grow promotes replicas until there are target voters. It needs enough candidates to reach the next odd number.
+// grow promotes replicas until there are target voters. It stops early if too few candidates remain to reach the next odd
+// number.
 func (p *plan) grow(target int) {
 	for n := p.voters(); n < target; n = p.voters() {
 		need := 1 + n%2
@@ -222,7 +223,7 @@ func (p *plan) preferRegion(target int) {
 	}
 }
 
-// balance moves votes out of regions that hold half of them or more.
+// balance moves votes out of any region that holds at least half of all votes.
 func (p *plan) balance() {
 	most := (p.voters() - 1) / 2
 	overLimit := func(q *Peer) bool { return q.Live && p.inRegion(q.Region) > most }
@@ -231,7 +232,8 @@ func (p *plan) balance() {
 	}
 }
 
-// shrink demotes the voters above target, once three regions have voters.
+// shrink demotes voters until only target remain. It does nothing unless p.spread is set and at least three regions have
+// live voters.
 func (p *plan) shrink(target int) {
 	regions := map[string]bool{}
 	for _, q := range p.peers {

@@ -133,8 +133,9 @@ func steps(changes []Change) string {
 	return strings.Join(out, " ")
 }
 
-// For random inputs, every step keeps a live majority and the leader's vote. The plan is complete and independent of the
-// input order. The set shrinks only if a voter leaves or the votes are spread over regions.
+// For random inputs, every step keeps a live majority and the leader's vote. The plan is independent of the input order, and
+// planning again afterwards yields no further steps. The number of voters drops only if a replica leaves or the votes are
+// spread over regions.
 func TestPlanIsSafeStepByStep(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {

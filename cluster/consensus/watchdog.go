@@ -12,18 +12,18 @@ const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
 
-	slowDisk        = 500 * time.Millisecond         // write time that triggers a warning
-	leaderDiskLimit = 2 * time.Second                // write time that stops a stalled leader
-	diskLimit       = 5 * time.Second                // write time that stops any replica
-	stallLimit      = leaderDiskLimit + idleInterval // time without a commit that triggers a leadership transfer
+	slowDisk        = 500 * time.Millisecond         // a write that blocks this long is logged
+	leaderDiskLimit = 2 * time.Second                // a stalled leader stops if a write blocks this long
+	diskLimit       = 5 * time.Second                // any replica but a sole voter stops if a write blocks this long
+	stallLimit      = leaderDiskLimit + idleInterval // a leader transfers leadership after this long without a commit
 
 	transferTimeout = 2 * time.Second
 	transferBackoff = 5 * time.Second
-	pauseThreshold  = time.Second // gap between checks that indicates a paused process
+	pauseThreshold  = time.Second // a longer gap between checks means that the process was paused
 )
 
-// proposeWhenIdle proposes empty entries on an idle leader, so that the watchdog can detect a hung disk. A sole voter skips
-// them.
+// proposeWhenIdle proposes empty entries on an idle leader, so that the watchdog can detect a hung disk. It proposes nothing
+// while this replica is the only voter.
 func (r *Replica) proposeWhenIdle(ctx context.Context) {
 	tick := time.NewTicker(idleInterval)
 	defer tick.Stop()
