@@ -72,8 +72,8 @@ func TestMemoryPerRoom(t *testing.T) {
 	}
 }
 
-// stall applies entries of batch commands while a snapshot is being written. It returns the duration of Snapshot, and those
-// of Apply in descending order.
+// stall applies entries, each with batch commands, while a snapshot is being written. It returns how long the Snapshot call
+// took, and the durations of the Apply calls, longest first.
 func stall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen time.Duration, applies []time.Duration) {
 	began := time.Now()
 	snap := w.table.Snapshot()
@@ -137,8 +137,8 @@ func rowCounts() []int {
 	return []int{1_000_000}
 }
 
-// Apply must continue while a snapshot of a million rooms is written. BenchmarkSnapshotStall measures the target of 20 ms,
-// which a loaded machine could miss.
+// Apply must continue while a large snapshot is written. This test is lenient, because a loaded machine could miss the 20 ms
+// target. BenchmarkSnapshotStall measures the actual latency.
 func TestSnapshotStall(t *testing.T) {
 	n := rowCounts()[0]
 	w := newFixture(t)
@@ -181,7 +181,7 @@ func TestRestoreTime(t *testing.T) {
 	}
 }
 
-// BenchmarkMemory reports the bytes per room. It times the filling of the table.
+// BenchmarkMemory reports the heap bytes per room.
 func BenchmarkMemory(b *testing.B) {
 	for _, n := range rowCounts() {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
@@ -198,7 +198,7 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshotStall reports the latency of Apply during a snapshot. It times the writing of the snapshot.
+// BenchmarkSnapshotStall reports the latency of Apply while a snapshot is being written.
 func BenchmarkSnapshotStall(b *testing.B) {
 	for _, n := range rowCounts() {
 		w := newFixture(b)

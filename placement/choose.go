@@ -19,7 +19,8 @@ type Candidate struct {
 	Draining    bool
 }
 
-// load returns the larger of the reported load and the load by room count, in thousandths.
+// load returns the backend's utilization in thousandths of its capacity. It uses the reported load or the room count,
+// whichever gives the higher value.
 func (c *Candidate) load() uint64 {
 	capacity := uint64(c.Capacity)
 	if capacity == 0 {
@@ -28,7 +29,8 @@ func (c *Candidate) load() uint64 {
 	return max(uint64(c.Reported), uint64(c.Rows+c.Pending)*1000/capacity)
 }
 
-// less orders by load, then by the exact ratio of rooms to capacity, then by age.
+// less reports whether c is a better choice than d. It compares their load, then the exact ratio of rooms to capacity, and
+// finally prefers the older backend.
 func (c *Candidate) less(d *Candidate) bool {
 	if a, b := c.load(), d.load(); a != b {
 		return a < b
@@ -74,7 +76,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	return best.ID, nil
 }
 
-// keep moves the wanted candidates to the front and returns them.
+// keep moves the candidates that satisfy want to the front of cs, and returns them.
 func keep(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	n := 0
 	for i := range cs {
@@ -86,7 +88,7 @@ func keep(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	return cs[:n]
 }
 
-// prefer is like keep, but returns all candidates if none is wanted.
+// prefer is like keep, but returns all of cs if no candidate satisfies want.
 func prefer(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	if kept := keep(cs, want); len(kept) > 0 {
 		return kept

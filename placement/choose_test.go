@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// After 3,000 creates on three backends, none has more than 1.15 times the mean.
+// When 3,000 rooms are placed on three backends, no backend gets more than 15% above the mean.
 func TestBalance(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))

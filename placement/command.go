@@ -56,7 +56,7 @@ const (
 	NoBackend         // the backend is gone or belongs to another app
 	NoApp             // the app is unknown or being deleted
 	Full              // a limit is reached
-	Again             // the command collides with another one in the same entry, and can be retried
+	Again             // the command conflicts with an earlier command in its entry, and can be retried
 	Refused           // the command is invalid, or the cluster is not formed
 	Denied            // the node is revoked, or bound to another key
 )
@@ -66,7 +66,7 @@ type Result struct {
 	Outcome Outcome
 	Epoch   wire.Epoch     // new epoch after Create, Move or Claim
 	Backend wire.BackendID // backend that Register attached, or the conflicting backend
-	Gen     wire.Gen       // attachment number of Backend
+	Gen     wire.Gen       // generation of Backend
 	Node    wire.LeaseID   // lease that OpenLease opened, or the holder's lease after Register or TakeLock
 	// Known is set by a Register that reattaches an existing backend, and by a Request that is a duplicate.
 	Known bool

@@ -6,10 +6,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// SetApp creates a listed app, or replaces all its secrets and settings.
+// SetApp creates an app on behalf of an operator, or replaces all secrets and settings of an existing app. The app is marked
+// as listed.
 type SetApp struct {
 	App      wire.AppID
-	Expect   uint64   // App.Version, or 0 if the app is not listed yet
+	Expect   uint64   // expected App.Version, or 0 if the app is not listed yet
 	Secrets  []Secret // at least one, at most MaxSecrets
 	Settings AppSettings
 }
@@ -46,7 +47,8 @@ func (s *SetApp) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteApp marks an app's backends as gone and rejects new ones. The app leaves the table with its last row.
+// DeleteApp marks an app's backends as gone and blocks new registrations. The app stays in the table until its last row is
+// removed.
 type DeleteApp struct {
 	App    wire.AppID
 	Expect uint64 // expected App.Version

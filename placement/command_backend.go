@@ -7,8 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Register attaches a backend to a node. If a live backend has the same name and incarnation, it keeps its rows and its Gen
-// increases. Otherwise Register adds a backend, whose ID is the entry's index. An unknown app is added as unlisted.
+// Register attaches a backend to a node. If a live backend has the same name and incarnation, that backend reattaches: it
+// keeps its rows and its Gen increases. Otherwise Register adds a backend whose ID is the entry's index. If the app is
+// unknown, Register creates it with App.Listed unset.
 type Register struct {
 	App         wire.AppID
 	Key         [32]byte // Secret.Key for a new unlisted app
@@ -19,7 +20,8 @@ type Register struct {
 	Capacity    uint32
 	Login       json.RawMessage // stored without validation
 	Node        wire.LeaseID
-	// Replace and ReplaceGen are the attachment that a legacy registration takes over.
+	// Replace and ReplaceGen must match the ID and Gen of a live legacy backend to reattach it. Otherwise the outcome is
+	// Held.
 	Replace    wire.BackendID
 	ReplaceGen wire.Gen
 }
@@ -93,10 +95,10 @@ func (g *Register) reattach(c *content, slot uint32) Result {
 	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node, Known: true}
 }
 
-// Gone marks a backend as ended, which frees all its rows in constant time.
+// Gone records that a backend has ended. All its rows become free without being rewritten.
 type Gone struct {
 	Backend wire.BackendID
-	Gen     wire.Gen // the attachment that ended, which must be the current one
+	Gen     wire.Gen // must match the backend's current Gen
 }
 
 func (*Gone) Kind() Kind { return KindGone }
@@ -137,7 +139,8 @@ func (c *content) markGone(slot uint32) {
 	c.dropIfUnused(slot)
 }
 
-// dropIfUnused removes a gone backend that has no rows, and its app if that is now unused.
+// dropIfUnused removes the backend in slot if it is gone and has no rows. It then retires the backend's app if the app is
+// unused too.
 func (c *content) dropIfUnused(slot uint32) {
 	backend := c.backends.get(slot)
 	if !backend.Gone || c.rowsOf[slot] > 0 {
@@ -150,7 +153,7 @@ func (c *content) dropIfUnused(slot uint32) {
 	c.retireIfUnused(e)
 }
 
-// Drain sets whether a backend is excluded from new rooms. The backend keeps its current rooms.
+// Drain starts or stops draining a backend. A draining backend keeps its rooms but is not chosen for new rooms.
 type Drain struct {
 	Backend  wire.BackendID
 	Draining bool

@@ -2,7 +2,8 @@ package placement
 
 import "slices"
 
-// admit returns the node's record with key pinned, but does not store it. The outcome is Done, Denied or Full.
+// admit checks whether a node may use key, and returns Done, Denied or Full. After Done, the caller stores the returned
+// record to pin the key.
 func (c *content) admit(id string, key [32]byte) (nodeRecord, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
@@ -50,8 +51,8 @@ func (b *BindNode) apply(c *content, _ uint64) Result {
 	return Result{Outcome: outcome}
 }
 
-// Revoke ends a node's leases and denies it new ones until Unbind. The node keeps its pinned key. The outcome is Stale for
-// an unknown node.
+// Revoke ends a node's leases and bans the node until Unbind. The node keeps its pinned key. The outcome is Stale for an
+// unknown node.
 type Revoke struct {
 	NodeID string
 	At     int64 // the proposer's Unix time
@@ -74,8 +75,8 @@ func (v *Revoke) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Unbind ends a node's leases and clears its key and revocation. Its number and boot count stay, because key IDs and session
-// IDs contain them. The outcome is Stale for an unknown node.
+// Unbind ends a node's leases and clears its key and revocation. The node keeps its number and boot count, so that the key
+// IDs and session IDs built from them stay unique. The outcome is Stale for an unknown node.
 type Unbind struct {
 	NodeID string
 	At     int64 // the proposer's Unix time

@@ -105,7 +105,7 @@ func TestRepeatedBindRecordsNoChange(t *testing.T) {
 	}
 }
 
-// attach opens a lease with a key, a backend and a room.
+// attach opens a lease for a node, and gives the lease a token key and a backend with one room.
 func (w *fixture) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseID, Backend) {
 	w.t.Helper()
 	n := w.must(&OpenLease{NodeID: id, Key: key}).Node
@@ -116,7 +116,7 @@ func (w *fixture) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseI
 	return n, inst
 }
 
-// wantEnded checks that a lease has ended, along with its backend and key.
+// wantEnded checks that a lease has ended, its room is free, its key is retired and its requests are dropped.
 func (w *fixture) wantEnded(id wire.LeaseID, room wire.RoomID, at int64) {
 	w.t.Helper()
 	if _, ok := w.table.Lease(id); ok {
@@ -153,7 +153,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 	w.want(Denied, &BindNode{NodeID: "n1", Key: keyA})
 	w.want(Stale, &Gone{Backend: inst.ID, Gen: 9})
 	w.must(&Revoke{NodeID: "n1", At: 5678})
-	w.wantEnded(first, 1, 1234) // the lease keeps its original end time
+	w.wantEnded(first, 1, 1234) // a second Revoke does not change the key's retirement time
 }
 
 func TestUnboundNodeKeepsItsNumber(t *testing.T) {
@@ -235,7 +235,7 @@ func TestHashIsThatOfTheSnapshot(t *testing.T) {
 	}
 }
 
-// Unbind keeps a node's region and the time at which its last lease ended.
+// A node's record has the region of its newest lease, and the last time that any of its leases ended.
 func TestNodeRecordsLeaseEnd(t *testing.T) {
 	w := newFixture(t)
 	first := w.must(&OpenLease{NodeID: "n1", Region: "eu"}).Node

@@ -49,8 +49,8 @@ func (c *content) form(cluster ClusterInfo, macKey [32]byte) {
 	}
 }
 
-// OpenLease opens a node lease, whose ID is the entry's index. Older leases of the node stay open. It pins Key if the node
-// has no key yet. The outcome is Denied if the node is revoked or has another key.
+// OpenLease opens a node lease whose ID is the entry's index. Older leases of the node stay open. If the node has no pinned
+// key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has a different pinned key.
 type OpenLease struct {
 	NodeID string
 	Region string
@@ -154,7 +154,8 @@ func (c *content) endLeases(at int64, over func(*Lease) bool) {
 	}
 }
 
-// PutKey publishes the public key for the tokens that a node signs. The key of an existing ID cannot change.
+// PutKey publishes the public key that verifies a node's tokens. The outcome is Stale if the ID already belongs to a
+// different key, or if the lease has ended.
 type PutKey struct {
 	ID     string
 	Public [32]byte

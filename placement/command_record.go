@@ -16,10 +16,10 @@ type Record struct {
 
 func (r *Record) size() int { return len(r.Name) + len(r.Data) }
 
-// PutRecord creates or replaces a record. The outcome is Full if it would exceed MaxRecords or MaxRecordBytes.
+// PutRecord creates or replaces a record. The outcome is Full if the table would exceed MaxRecords or MaxRecordBytes.
 type PutRecord struct {
 	Name   string
-	Expect uint64 // Record.Version, or 0 to replace any version
+	Expect uint64 // expected Record.Version, or 0 to write unconditionally
 	Data   []byte // at most MaxRecord bytes
 }
 
@@ -79,8 +79,8 @@ func below(name, root string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// TakeLock acquires a lock for a lease, until DropLock or the end of the lease. The outcome is Held if any lease has the
-// lock, and Stale if the lease has ended.
+// TakeLock acquires a lock on behalf of a lease. The lease holds the lock until DropLock is applied or the lease ends. The
+// outcome is Held if the lock is already taken, even by the same lease, and Stale if the lease has ended.
 type TakeLock struct {
 	Name  string
 	Lease wire.LeaseID

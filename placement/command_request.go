@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// MaxRequests is the number of requests that the table remembers per lease. An older request is Stale, even if it was
-	// applied.
+	// MaxRequests is the number of requests that the table remembers per lease. Retrying an older request yields Stale, even
+	// if that request was applied.
 	MaxRequests = 128
 
 	// maxResultBytes limits the size of the results remembered per lease. Large results reduce the number of remembered
@@ -18,14 +18,15 @@ const (
 	maxResultBytes = 128 << 10
 )
 
-// Request applies the commands after it at most once, so that a proposer can retry after a lost response. It covers the
-// commands up to the next Request or the end of the entry. A duplicate returns the remembered results, and its own result
-// has Known set.
+// Request ensures that a group of commands is applied at most once, so that a proposer can retry after a lost response. The
+// group extends to the next Request or to the end of the entry. If the Request is a duplicate, its result has Known set and
+// its commands return their original results.
 //
-// The outcome is Stale if the lease has ended or the counter is too old. The covered commands are then Stale too, although
+// The outcome is Stale if the lease has ended or the counter is too old. The group's commands are then Stale too, although
 // they may have been applied earlier.
 //
-// Only the counter identifies a duplicate. A proposer must use a new counter to retry after an outcome such as Again.
+// Duplicates are detected by lease and counter, regardless of the commands. To retry after an outcome such as Again, a
+// proposer must therefore use a new counter.
 type Request struct {
 	Lease   wire.LeaseID
 	Counter uint64 // starts at 1 and increases with each request

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// known clears the duplicate flag in the results of a repeated request.
+// known checks that rs are the results of a duplicate request. It returns a copy with Known cleared, for comparison with the
+// original results.
 func known(t testing.TB, rs []Result) []Result {
 	t.Helper()
 	if rs[0] != (Result{Outcome: Done, Known: true}) {
@@ -182,7 +183,7 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 	}
 }
 
-// The remembered requests match a model, and stay within their size limit.
+// Random insertions into requests must agree with a plain map, apart from evictions, and must stay within the size limits.
 func TestRequestsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		q, want := &requests{}, map[uint64]int{}
@@ -215,7 +216,7 @@ func TestRequestsLikeAMap(t *testing.T) {
 	})
 }
 
-// The size limit holds for the entries with the most results and with the longest results.
+// maxResultBytes is enforced for a full entry of tiny commands, and for a full entry of commands with large results.
 func TestRememberedResultsAreBounded(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()

@@ -12,7 +12,7 @@ const (
 	TentativeRow             // a client has asked for the room, which may not exist
 )
 
-// Create adds a row for an unknown room.
+// Create assigns a new room to a backend. The outcome is Stale if the room already has a row.
 type Create struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -173,8 +173,8 @@ func (l *Release) apply(c *content, index uint64) Result {
 	return c.removeRow(l.App, row, known, l.Epoch, index)
 }
 
-// removeRow deletes a row that has the expected epoch. It keeps a row assigned in the same entry, because recreating that
-// row would reuse its epoch.
+// removeRow deletes a row that has the expected epoch. It returns Again if the current entry assigned the row, because
+// recreating the row in this entry would reuse its epoch.
 func (c *content) removeRow(app wire.AppID, row storedRow, known bool, expect wire.Epoch, index uint64) Result {
 	switch {
 	case !known:
@@ -220,8 +220,8 @@ func (u *Untaint) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Claim returns a room to a native backend that still holds it in memory. It succeeds if the row is free and has the epoch
-// Held. It also succeeds if the row is missing and Held belongs to an earlier cluster generation.
+// Claim gives a room back to a native backend that still holds it in memory. The claim succeeds if the row is free and its
+// epoch equals Held. It also succeeds if the row is missing and Held belongs to an earlier cluster generation.
 type Claim struct {
 	App     wire.AppID
 	Room    wire.RoomID

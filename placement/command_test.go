@@ -462,7 +462,8 @@ func TestIdleAppIsDeletedAtOnce(t *testing.T) {
 	}
 }
 
-// Login prefers the pinned configuration, then the union of the live backends, then the last backend.
+// Login prefers the pinned configuration, then the merged configurations of the live backends, then the configuration of the
+// last backend to leave.
 func TestLoginUnion(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()
@@ -493,7 +494,7 @@ func TestLoginUnion(t *testing.T) {
 	login(`{"pinned":{}}`)
 }
 
-// Each login reads the configuration, so an unbounded one would let an app overload a node.
+// Every login reads the merged configuration, so without a size limit an app could overload a node.
 func TestLoginOfManyBackendsIsBounded(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()

@@ -17,7 +17,8 @@ const (
 
 	maxLeases = 4096
 	maxNodes  = 1 << 16
-	// Above maxIdle idle apps, the table evicts the oldest ones. It evicts sweepIdle extra apps to amortize the search.
+	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts sweepIdle extra
+	// apps to amortize the search.
 	maxIdle   = 4096
 	sweepIdle = 256
 )
@@ -79,7 +80,7 @@ type content struct {
 	leaseAt, registerAt uint64 // last indexes used as a lease ID and as a backend ID
 	changes             []Change
 	group               requestGroup // the current Request of the entry being applied
-	results             []byte       // encoded results of that request
+	results             []byte       // encoded results of the current Request
 }
 
 func newContent() *content {
@@ -108,8 +109,8 @@ func (c *content) dropApp(e *appEntry) {
 	c.apps.drop(e.slot)
 }
 
-// retireIfUnused handles an unlisted app that has lost its last backend and row. It keeps the app as idle only if there is a login
-// configuration to remember.
+// retireIfUnused removes an unlisted app that has no backends or rows left. If the app has a login configuration and is not
+// being deleted, it is kept and marked as idle instead.
 func (c *content) retireIfUnused(e *appEntry) {
 	switch {
 	case !e.idle() || e.idleSince != 0:
@@ -204,7 +205,8 @@ func (c *content) untaint(slot uint32) {
 	}
 }
 
-// appEntry is the table's entry for an app. A recreated app gets a new entry. The Table's lock guards the fields after dead.
+// appEntry holds the state of an app. An app that is deleted and recreated gets a new appEntry. The Table's lock guards
+// appData and the fields below it.
 type appEntry struct {
 	id   wire.AppID
 	key  uint64 // first bytes of id, for hashing

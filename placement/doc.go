@@ -6,8 +6,9 @@
 //
 // # Rows
 //
-// A row assigns a room to a backend under an epoch. A new room is pending until its backend accepts it. A room that only a
-// client has named is tentative. A confirmed row is firm. A row is free when its backend is gone.
+// A row assigns a room to a backend under an epoch. The row of a newly created room is pending. If a client asks for a room
+// that the table does not know, the new row is tentative. Either kind becomes firm when the backend confirms that it has the
+// room. A row is free when its backend is gone.
 //
 // A row's taint names the room's previous backend, which may hold a stale copy. Choose avoids that backend if it can.
 //

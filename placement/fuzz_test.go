@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A table and its restored copy treat any input alike. A rejected entry changes nothing. An accepted entry keeps the
-// invariants and encodes to the same bytes.
+// A table and its restored copy must return the same results for any entry. A rejected entry changes nothing. An accepted
+// entry preserves the invariants and re-encodes to the same bytes.
 func FuzzApply(f *testing.F) {
 	for _, cmd := range samples() {
 		f.Add(AppendEntry(nil, cmd))
@@ -76,7 +76,8 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// sections builds a snapshot with valid checksums from repeated u8 tag, u16 length and payload. It adds the final section.
+// sections turns fuzz input into a snapshot with valid checksums and a final section. It reads raw as a sequence of (u8 tag,
+// u16 length, payload).
 func sections(raw []byte) []byte {
 	b := append([]byte(snapshotMagic), oldestVersion+MaxLevel)
 	add := func(tag byte, payload []byte) {
@@ -112,7 +113,8 @@ func unwrap(snapshot []byte) (raw []byte) {
 	return raw
 }
 
-// Restore either rejects an input without a change, or yields a consistent table that survives another snapshot and restore.
+// Restore either fails and leaves the table unchanged, or yields a consistent table that survives another snapshot and
+// restore.
 func FuzzRestore(f *testing.F) {
 	good := snapshotOf(f, sampleTable(f).table)
 	f.Add(good)

@@ -174,7 +174,7 @@ func restored(t *testing.T, name string) *Table {
 	return table
 }
 
-// Version 3 lacks the region of a node and the end of its last lease.
+// Snapshots of version 3, which lack NodeInfo.Region and NodeInfo.Ended, must stay readable.
 func TestSnapshotOfVersionThreeIsRead(t *testing.T) {
 	table := restored(t, "snapshot-3")
 	if info, ok := table.NodeInfo("n3"); !ok || info != (NodeInfo{Node: "n3", Number: 3, Boot: 1, Key: keyA}) {

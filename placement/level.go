@@ -14,7 +14,7 @@ const MaxLevel = 1
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of trunkline is too old")
 
-// CheckLevel returns ErrLevel if level exceeds known, the highest supported level.
+// CheckLevel returns an error that wraps ErrLevel if level > known, where known is the highest supported level.
 func CheckLevel(level, known uint16) error {
 	if level <= known {
 		return nil
@@ -30,8 +30,8 @@ func (t *Table) Level() uint16 {
 	return c.level
 }
 
-// RaiseLevel raises the feature level. Versions without support for the level reject the entry. The outcome is Stale unless
-// the level increases.
+// RaiseLevel raises the table's feature level. A node that does not support the new level fails to apply the entry. The
+// outcome is Stale unless the level increases.
 type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }

@@ -10,7 +10,7 @@ import (
 
 // This file has the arguments and errors of cluster.Proposer, so that its callers need not import package cluster.
 
-// Errors of table changes.
+// These errors are returned by proposals to change the table.
 var (
 	ErrNoBackend    = errors.New("no backend of the app accepts new rooms")
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
@@ -23,7 +23,7 @@ var (
 	ErrStopped      = errors.New("the node has stopped")
 )
 
-// HeldError identifies the attachment that blocks a registration. It wraps ErrHeld.
+// HeldError identifies the attached backend that conflicts with a registration. It wraps ErrHeld.
 type HeldError struct {
 	Backend wire.BackendID
 	Gen     wire.Gen
@@ -51,7 +51,7 @@ type Placed struct {
 	Epoch   wire.Epoch
 }
 
-// PlaceRequest asks for a live backend for a room.
+// PlaceRequest asks for a room to be assigned to a live backend.
 type PlaceRequest struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -70,8 +70,8 @@ type RegisterRequest struct {
 	Capacity    uint32          // preferred number of rooms, or 0
 	Login       json.RawMessage // optional, at most MaxLogin bytes
 	Holds       []wire.Held     // rooms that a native backend has in memory
-	// Replace and ReplaceGen name a dead attachment that this registration replaces. Native backends omit them, because the
-	// incarnation identifies the process.
+	// Replace and ReplaceGen are the ID and Gen of a legacy backend whose dead tunnel this registration replaces. Native
+	// backends omit them, because the incarnation identifies the process.
 	Replace    wire.BackendID
 	ReplaceGen wire.Gen
 }

@@ -17,8 +17,8 @@ import (
 // ErrSnapshot is returned by Restore for a truncated, corrupt or unsupported snapshot.
 var ErrSnapshot = errors.New("invalid snapshot")
 
-// Restore verifies a snapshot and then replaces the table with it atomically. After an error the table is unchanged. Restore
-// discards the history of Changes.
+// Restore verifies a snapshot and then replaces the table with it atomically. After an error the table is unchanged. After
+// success, [Table.Changes] can no longer return earlier changes.
 func (t *Table) Restore(r io.Reader) error {
 	c, err := readSnapshot(r, t.known)
 	if err != nil {
@@ -90,7 +90,8 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 	return s.c, nil
 }
 
-// next reads one section, and allocates only for bytes that it has received. The payload is valid until the next call.
+// next reads one section and returns its tag and payload. The payload is valid until the next call. The buffer grows as
+// bytes arrive, so a corrupt length cannot force a large allocation.
 func (s *restorer) next() (byte, []byte, error) {
 	s.before = s.sum.Sum(s.before[:0])
 	var head [5]byte

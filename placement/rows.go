@@ -15,7 +15,7 @@ const (
 	groupRows  = 8 // rows per probe group; see block
 )
 
-// The four words of a row.
+// A row is stored as four words, at these offsets.
 const (
 	wordRoom = iota
 	wordEpoch
@@ -42,9 +42,11 @@ type storedRow struct {
 	flags   rowFlags
 }
 
-// block is an open-addressing hash table without pointers. Each group of 8 rows has a word of 8 marks. A mark is one byte of
-// the row's hash, or 0 for an empty position. A row is stored in its start group, or in the next group with space. The marks
-// fit in the CPU cache, so a search usually loads only the matching row from memory.
+// block is an open-addressing hash table without pointers. Rows are arranged in groups of 8. A row is stored in the group
+// that its hash selects, or in the next group with space.
+//
+// Each group has one word in marks, with one byte per row. That byte comes from the row's hash, or is 0 for an empty
+// position. The marks fit in the CPU cache, so a search usually loads only the matching row from memory.
 type block struct {
 	marks []uint64
 	rows  []uint64
@@ -62,7 +64,7 @@ type shard struct {
 	version atomic.Uint64
 	block   atomic.Pointer[block]
 	used    int  // number of rows, used only by the writer
-	shared  bool // a snapshot references the block, so the writer must copy it first
+	shared  bool // a snapshot references the block, so the writer must copy it before writing
 }
 
 // seed keys the row hash. Clients choose room IDs, and could otherwise overload one shard.
@@ -83,8 +85,8 @@ func startGroup(hash uint64, n int) int {
 	return int(hi)
 }
 
-// mark returns the nonzero hash byte that a search compares before it loads a row. It is nearly independent of the shard and
-// the group.
+// mark returns the nonzero byte that a search compares before it loads a row. It uses the low bits of the hash, because the
+// high bits select the shard and the group.
 func mark(hash uint64) uint64 { return max(hash&0xff, 1) }
 
 const (
@@ -151,7 +153,7 @@ func (b *block) vacant(hash uint64) int {
 	}
 }
 
-// each calls f for every row of a block that is not being written.
+// each calls f for every row in b. The block must not be modified concurrently.
 func (b *block) each(f func(storedRow)) {
 	if b == nil {
 		return
@@ -210,8 +212,8 @@ func (s *shard) put(c *content, r storedRow) {
 	s.version.Add(1)
 }
 
-// remove deletes a row. Searches stop at a group with a gap, so it refills the gap with any row that had overflowed past
-// that group.
+// remove deletes a row. A search stops at the first group with an empty position, so remove fills the hole with any row that
+// had overflowed past this group.
 func (s *shard) remove(c *content, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
@@ -313,7 +315,8 @@ func (c *content) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
 	return out, true
 }
 
-// join fills out from a row and its backend. A lock-free caller must discard out if the shard has changed.
+// join combines a stored row with its backend and writes the result to out. A lock-free caller must discard the result if
+// the shard has changed meanwhile.
 func (c *content) join(r *storedRow, out *Row) {
 	backend := c.backends.get(r.backend)
 	if backend == nil {

@@ -23,7 +23,8 @@ import (
 // The last section has the row count and the SHA-256 of all earlier bytes. All lists are sorted, so equal tables have
 // identical snapshots.
 //
-// The version is oldestVersion plus the feature level of the table. So an older program can read snapshots until the level is raised.
+// The version byte is oldestVersion plus the table's feature level, so an older release can read snapshots until the level
+// is raised.
 const (
 	snapshotMagic = "TRKTBL\x00"
 	oldestVersion = 3 // this format lacks NodeInfo.Region and NodeInfo.Ended
@@ -70,8 +71,8 @@ type frozenApp struct {
 	ok bool
 }
 
-// Snapshot returns the current state of the table. Shards are copied on write, so its cost is independent of the number of
-// rows.
+// Snapshot returns the current state of the table. Shards are copied on write, so the cost of the call is independent of the
+// number of rows.
 func (t *Table) Snapshot() *Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -271,7 +272,7 @@ func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) 
 	}
 }
 
-// sectionWriter writes sections, sums all bytes, and keeps the first error.
+// sectionWriter writes snapshot sections and hashes everything it writes. After the first error it writes nothing more.
 type sectionWriter struct {
 	w   io.Writer
 	sum hash.Hash

@@ -34,7 +34,7 @@ type Table struct {
 // New returns an empty table at index 0. Its first command must be Form.
 func New() *Table { return NewUpTo(MaxLevel) }
 
-// NewUpTo is like New, but supports feature levels only up to known.
+// NewUpTo is like New, but the table supports feature levels only up to the given level.
 func NewUpTo(known uint16) *Table {
 	t := &Table{known: known}
 	t.content.Store(newContent())
@@ -79,7 +79,7 @@ func (t *Table) advance(index uint64) chan struct{} {
 	return woken
 }
 
-// Lookup returns the row of a room, joined with its backend. It is lock-free and does not allocate.
+// Lookup returns a room's row, including the current state of its backend. It is lock-free and does not allocate.
 func (t *Table) Lookup(app wire.AppID, room wire.RoomID) (Row, bool) {
 	return t.content.Load().lookup(app, room)
 }
@@ -114,8 +114,8 @@ func (t *Table) WaitIndex(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// Changes appends the changes after index since to dst, in order. The table keeps the last 65,536 changes, and Restore
-// discards them. If ok is false, some changes are missing and the caller must rescan the table.
+// Changes appends all changes with an index greater than since to dst, in order. The table keeps the last 65,536 changes,
+// and Restore discards them. If ok is false, some changes are missing and the caller must rescan the table.
 func (t *Table) Changes(since uint64, dst []Change) (changes []Change, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -227,8 +227,8 @@ func (h *history) after(since uint64, dst []Change) ([]Change, bool) {
 //
 //	u8 kind | u24 length | body
 //
-// Integers are big-endian, and strings follow a u16 length. An entry without commands only advances the index. One malformed
-// command invalidates the whole entry.
+// Integers are big-endian, and strings have a u16 length prefix. An entry without commands only advances the index. One
+// malformed command invalidates the whole entry.
 const entryVersion = 2
 
 // ErrEntry is returned by Apply for an entry that this version cannot decode. The caller must stop, because skipping the

@@ -8,10 +8,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Row is a room's assignment, joined with its backend. A router can thus check both epoch and gen with one lookup.
+// Row describes a room's assignment. It includes the backend's current state, so that one lookup is enough to check both
+// Epoch and Gen.
 type Row struct {
 	Backend wire.BackendID
-	Node    wire.LeaseID // the node that holds the backend's tunnel
+	Node    wire.LeaseID // lease of the node that holds the backend's tunnel
 	Epoch   wire.Epoch
 	Gen     wire.Gen // increases each time the backend reattaches
 	Native  bool     // the backend speaks the native protocol
@@ -20,7 +21,7 @@ type Row struct {
 	Tentative bool
 	// Free means that the backend is gone and the room can be placed again. Backend and Epoch describe the last assignment.
 	Free bool
-	// Taint names the room's previous backend, if that one may hold a stale copy.
+	// Taint is the name of a previous backend that may still hold a stale copy of the room, or empty.
 	Taint string
 }
 
@@ -34,14 +35,15 @@ type Backend struct {
 	Region      string   // at most MaxRegion bytes
 	Capacity    uint32   // preferred number of rooms, or 0 if undeclared
 	Node        wire.LeaseID
-	Gen         wire.Gen // counts attachments, from 1
-	Draining    bool     // gets no new rooms
+	Gen         wire.Gen // starts at 1 and increases each time the backend reattaches
+	Draining    bool     // the backend gets no new rooms
 	Gone        bool     // the backend has ended, and its rows are free
 	Rows        int      // number of assigned rooms
 	Login       json.RawMessage
 }
 
-// Lease is a node's right to act for the cluster until the leader ends it. A node opens a new one at each start.
+// Lease is a node's right to act for the cluster. A node opens a new lease each time it starts, and the leader decides when
+// the lease ends.
 type Lease struct {
 	ID     wire.LeaseID
 	Node   string // node ID, at most MaxNodeID bytes
@@ -81,7 +83,7 @@ const (
 	MultiRegion
 )
 
-// Key is the public key for the tokens that a node signs.
+// Key is the public key that verifies a node's tokens.
 type Key struct {
 	ID     string // JWT key ID, at most MaxKeyID bytes
 	Public [32]byte
@@ -106,8 +108,8 @@ type AppSettings struct {
 	Name        string // display name, at most MaxName bytes
 	MaxRooms    uint64 // defaults to DefaultMaxRooms
 	MaxMessage  uint32 // maximum size of a client message, capped by the node's limit
-	MaxConns    uint32 // client connections per node
-	Greeting    bool   // legacy tunnels are greeted with a type 4 frame
+	MaxConns    uint32 // maximum client connections per node
+	Greeting    bool   // send a CONNECTED frame to each legacy backend that registers
 	URLTokens   Switch // allows tokens in the URL (protocol revision E)
 	PinnedLogin json.RawMessage
 }
@@ -176,7 +178,7 @@ type Change struct {
 	Kind    ChangeKind
 }
 
-// Limits of entries and of the table. Apply rejects a whole entry if one of its fields is too long.
+// These constants limit the size of entries and of the table. Apply rejects a whole entry if one of its fields is too long.
 const (
 	MaxEntry        = 256 << 10 // bytes of one entry
 	MaxBackendName  = 256

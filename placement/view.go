@@ -29,7 +29,8 @@ func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	return c.backend(slot), true
 }
 
-// Named returns the live backend that matches a registration. Legacy backends have a zero incarnation.
+// Named returns the live backend with the given app, name, protocol and incarnation. Legacy backends have a zero
+// incarnation.
 func (t *Table) Named(app wire.AppID, backendName string, native bool, incarnation [16]byte) (Backend, bool) {
 	c, done := t.view()
 	defer done()
@@ -91,7 +92,7 @@ func (t *Table) backends(want func(*Backend) bool) []Backend {
 	return out
 }
 
-// App returns a listed or unlisted app, unless it is being deleted.
+// App returns the app with the given ID. An app that is being deleted counts as missing.
 func (t *Table) App(id wire.AppID) (App, bool) {
 	c, done := t.view()
 	defer done()
@@ -102,7 +103,7 @@ func (t *Table) App(id wire.AppID) (App, bool) {
 	return e.app(), true
 }
 
-// Apps returns all apps, sorted by ID.
+// Apps returns all apps that are not being deleted, sorted by ID.
 func (t *Table) Apps() []App {
 	return t.apps(func(e *appEntry) bool { return !e.deleting })
 }
@@ -112,8 +113,8 @@ func (t *Table) Deleting() []App {
 	return t.apps(func(e *appEntry) bool { return e.deleting })
 }
 
-// Owner returns the listed app that has a secret with the given SHA-256 hash. Unauthenticated peers can trigger it, so it
-// compares all secrets in constant time.
+// Owner returns the listed app that has a secret with the given SHA-256 hash. The hash may come from an unauthenticated
+// peer, so Owner checks every secret and uses constant-time comparisons.
 func (t *Table) Owner(hash [32]byte) (app wire.AppID, ok bool) {
 	c, done := t.view()
 	defer done()
@@ -146,9 +147,9 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 // maxLogins limits the total size of the backend configurations that Login merges.
 const maxLogins = 4 * MaxLogin
 
-// Login returns the login configuration of an app as a JSON object, or nil. A pinned configuration takes precedence.
-// Otherwise Login merges the configurations of the newest live backends, preferring newer ones. Without live backends it
-// uses the last backend's configuration.
+// Login returns the login configuration of an app as a JSON object, or nil. AppSettings.PinnedLogin takes precedence.
+// Otherwise Login merges the configurations of the newest live backends, and the newer backend wins a conflict. If no
+// backend is live, Login uses the configuration of the last backend to leave.
 func (t *Table) Login(app wire.AppID) json.RawMessage {
 	c, done := t.view()
 	e := c.appIndex.find(app)
@@ -211,7 +212,7 @@ func (h *roomHeap) Pop() any {
 	return last
 }
 
-// Rooms returns up to limit rows of an app, sorted by room ID and starting at from. It scans the whole table, so it is too
+// Rooms returns the first limit rooms of an app whose ID is >= from, sorted by ID. It scans the whole table, so it is too
 // slow for the data path.
 func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	var kept roomHeap
@@ -228,8 +229,8 @@ func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	return kept
 }
 
-// All yields every row in unspecified order, including those of apps being deleted. It holds no lock while it yields, so
-// only the rows of one shard are consistent with each other.
+// All yields every row in unspecified order, including the rows of apps that are being deleted. It holds no lock while it
+// yields, so the rows are not a consistent snapshot of the table.
 func (t *Table) All() iter.Seq[Room] {
 	return func(yield func(Room) bool) {
 		var part []Room
@@ -259,7 +260,8 @@ type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
 }
 
-// Stats returns consistent counts. Gone backends count while they have rows.
+// Stats returns the table's current counts. Backends counts the live backends, and Gone counts the gone backends that still
+// have rows.
 func (t *Table) Stats() Stats {
 	c, done := t.view()
 	defer done()

@@ -15,7 +15,7 @@ func (t *Table) Leases() []Lease {
 	return slices.Clone(c.leases)
 }
 
-// Lease returns an open node lease.
+// Lease returns the node lease with the given ID, if it is open.
 func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 	c, done := t.view()
 	defer done()
@@ -25,7 +25,7 @@ func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 	return Lease{}, false
 }
 
-// NodeInfo returns a node that has had a lease or a pinned key.
+// NodeInfo looks up a node by ID. The table knows every node that has ever had a lease or a pinned key.
 func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 	c, done := t.view()
 	defer done()
