@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// Size limits of the handshake and join fields, in bytes.
+// These constants limit the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
 const (
 	MaxSecret      = 1 << 10
 	MaxBackendName = 256
@@ -117,8 +117,8 @@ func AppendHolds(dst []byte, held []Held) []byte {
 	return dst
 }
 
-// DecodeHolds appends the rooms in a Hold payload to dst. It returns ErrTooBig if the total exceeds max, and ErrShort for an
-// empty payload.
+// DecodeHolds appends the rooms in a Hold payload to dst. It returns ErrTooBig if dst would grow beyond max rooms, and
+// ErrShort if the payload is empty or truncated.
 func DecodeHolds(dst []Held, p []byte, max int) ([]Held, error) {
 	if len(p) == 0 || len(p)%heldSize != 0 {
 		return dst, ErrShort
@@ -133,7 +133,7 @@ func DecodeHolds(dst []Held, p []byte, max int) ([]Held, error) {
 	return dst, nil
 }
 
-// ConnectBody is the Payload of a Connect frame, with which a client identifies itself and names its room.
+// ConnectBody is the Payload of a Connect frame. It identifies a client and the room that the client wants to join.
 type ConnectBody struct {
 	App     AppID    // defaults to the audience of the token
 	Client  ClientID // random, and stable across reconnects
@@ -179,7 +179,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 // ConnectedBody is the Payload of a Connected frame, which confirms a client's session.
 type ConnectedBody struct {
 	Room RoomID // the ID of the room, see RoomOf
-	Next uint64 // next expected sequence number; the client resends from there
+	Next uint64 // sequence number from which the client must send or resend
 	Down uint64 // sequence number of the first Data frame to the client
 }
 

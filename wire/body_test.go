@@ -9,7 +9,6 @@ import (
 	"testing"
 )
 
-// body is implemented by all handshake bodies.
 type body interface {
 	Append([]byte) []byte
 	Decode([]byte) error

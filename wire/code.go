@@ -17,7 +17,7 @@ const (
 	ReconnectLater     Reconnect = "later"     // reconnect with exponential backoff
 )
 
-// The codes that Trunkline itself sends. 4000 to 4003 are those of the Hathora Coordinator.
+// Trunkline itself sends these codes. Codes 4000 to 4003 have the same meaning as in the Hathora Coordinator.
 const (
 	CodeNormal          Code = 1000
 	CodeGoingAway       Code = 1001
@@ -51,7 +51,7 @@ type CodeInfo struct {
 	Name      string // snake case, used as a metric label
 	Reason    string // text sent to the peer, at most MaxReason bytes
 	Reconnect Reconnect
-	Advice    string // guidance for the developer; codes from 4500 concern backends
+	Advice    string // guidance for the developer
 }
 
 var codeTable = [...]CodeInfo{
@@ -98,8 +98,8 @@ func (c Code) Reason() string {
 	return fmt.Sprintf("Closed with code %d", uint16(c))
 }
 
-// Reconnect returns the reconnect policy of the code. Among custom codes, clients reconnect only after 3000 to 3499 and 4000
-// to 4499. The codes 1005 and 1006 mean that a connection ended without a code.
+// Reconnect returns the reconnect policy of the code. For custom codes, clients reconnect only if the code is in the range
+// 3000-3499 or 4000-4499. They also reconnect after 1005 and 1006, which mean that a connection ended without a code.
 func (c Code) Reconnect() Reconnect {
 	if i := c.info(); i != nil {
 		return i.Reconnect
@@ -113,10 +113,12 @@ func (c Code) Reconnect() Reconnect {
 	return ReconnectNever
 }
 
-// NewToken reports whether the node rejected the client's token. The client may retry once with a new token.
+// NewToken reports whether the code means that the client's token is invalid or expired. If so, the client may retry once
+// with a new token.
 func (c Code) NewToken() bool { return c == CodeBadToken || c == CodeTokenExpired }
 
-// CodeOfStatus maps the HTTP status of a rejected connection or login to a code. It returns 1006 for other statuses.
+// CodeOfStatus maps the HTTP status of a rejected connection or login to a code. It returns 1006 (abnormal closure) if the
+// status has no matching code.
 func CodeOfStatus(status int) Code {
 	switch status {
 	case 401:

@@ -25,9 +25,9 @@
 //
 // # Frames
 //
-// C is a client, B is a backend, and E is the client's node. O is the owner node, which holds B's tunnel. E and O may be the
-// same node. "payload" and "reason" extend to the end of the frame, up to MaxFragment and MaxReason bytes. "user" is a u16
-// length and up to MaxUser bytes.
+// In the table below, C is a client, B is a backend, and E is the client's node. O is the owner node, which holds B's
+// tunnel. E and O may be the same node. "payload" and "reason" extend to the end of the frame, up to MaxFragment and
+// MaxReason bytes respectively. "user" is a u16 length followed by up to MaxUser bytes.
 //
 //	 1 Open           │ channel u32 │ seq u64 │ room u64 │ epoch u64 │ gen u32 │ node u64 │ conn u64 │ client 16 │ user │
 //	                  │ JoinBody │
@@ -106,15 +106,17 @@
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
 //	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │
 //
-// The lease is reserved and always 0. A body contains the room's name, and RoomOf converts it to the ID used in frames.
+// The "lease ms" field is reserved and always 0. ConnectBody and JoinBody contain the room's name, which RoomOf converts to
+// the ID used in frames.
 //
 // # Unreliable messages
 //
 // A message with the flag Unreliable is dropped if it would have to wait. It is never acknowledged, resent or fragmented.
-// Unreliable messages have their own sequence numbers per channel and direction, starting at 1. The receiver drops those
-// that arrive out of order.
+// Unreliable messages have their own sequence numbers per channel and direction, starting at 1. The receiver drops any
+// unreliable message that arrives out of order.
 //
-// An unreliable message needs no credit and may overtake reliable frames, even the Open of its channel. Then it is dropped.
+// An unreliable message needs no credit and may overtake reliable frames. If it arrives before the Open of its channel, it
+// is dropped.
 //
 // # Fragments
 //

@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// Sizes of the native format. A payload longer than MaxFragment travels as several frames.
+// These constants are the sizes and limits of native frames. A payload longer than MaxFragment is split into several frames.
 const (
 	MaxFragment = 32 << 10 // maximum payload of one frame
 	MaxFrame    = 34 << 10 // maximum size of a frame, including its length prefix
-	MaxDatagram = 1_100    // maximum size of a datagram frame, chosen to fit the MTU of every path
+	MaxDatagram = 1_100    // maximum size of a datagram frame, chosen to fit the minimum IPv6 MTU
 	MaxMessage  = 16 << 20 // maximum size of a reassembled message; nodes and apps set lower limits
 	MaxUser     = 1 << 10  // maximum size of a user ID
 	MaxReason   = 123      // maximum size of a close reason, as in WebSocket
@@ -42,8 +42,8 @@ type Frame struct {
 	Seq     uint64 // sequence number; Broadcast and NewRoom use it only to match fragments
 	Room    RoomID
 	Epoch   Epoch
-	Gen     Gen    //
-	Conn    ConnID //
+	Gen     Gen
+	Conn    ConnID
 	Client  ClientID
 	Code    Code
 	Index   uint64 // meaning depends on Type; see the package comment
@@ -53,7 +53,7 @@ type Frame struct {
 }
 
 // AppendFrame appends the encoded frame to dst, and truncates a reason to MaxReason. It allocates only to grow dst. It
-// panics if Decode would reject the frame.
+// panics if the type or flags are invalid, or if Payload or User is too long.
 func AppendFrame(dst []byte, f *Frame) []byte {
 	fields, err := fieldsOf(f.Type, f.Flags)
 	if err != nil {
@@ -218,8 +218,9 @@ func (f *Frame) decodePayload(b []byte, fields field) error {
 	return nil
 }
 
-// SplitFrame returns the body and total length of the first frame in b. The length is 0 if the frame is incomplete. It
-// returns ErrTooBig or ErrShort as soon as the length prefix is out of range. max must be at most MaxFrame.
+// SplitFrame returns the body and total length of the first frame in b. The length is 0 if the frame is incomplete. If the
+// length prefix is out of range, SplitFrame returns ErrTooBig or ErrShort without waiting for the body. The size limit is
+// the smaller of max and MaxFrame.
 func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	if len(b) < 4 {
 		return nil, 0, nil
@@ -334,7 +335,7 @@ func fieldsOf(t Type, flags Flags) (field, error) {
 	return fields, nil
 }
 
-// fixedSize lists the size of each field. For a user, it counts only the length prefix.
+// fixedSize lists the encoded size of each field, indexed by bit position. For fUser, it counts only the length prefix.
 var fixedSize = [...]uint8{4, 8, 8, 8, 20, 16, 2, 8, 4, 2, 0, 0, 0}
 
 // size returns the minimum encoded size of the fields.

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// withinMemory fails if f allocates more than twice its input plus 64 KiB. It tries ten times, because other goroutines
-// allocate too.
+// withinMemory fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
+// allocations by other goroutines can inflate a measurement.
 func withinMemory(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)
@@ -94,7 +94,8 @@ func FuzzHandshake(f *testing.F) {
 	})
 }
 
-// checkIDs parses s as an app ID and as a room ID.
+// checkIDs checks that s, if it parses as an app ID or room ID, survives a round trip. It also compares ParseRoomID with
+// math/big.
 func checkIDs(t *testing.T, s string) {
 	t.Helper()
 	withinMemory(t, len(s), func() {

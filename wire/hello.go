@@ -11,17 +11,18 @@ const Magic = "TRK1"
 // HelloSize is the encoded size of a Hello, in bytes.
 const HelloSize = len(Magic) + 6
 
-// Versions of the native protocol that this package supports.
+// MinVersion and MaxVersion bound the native protocol versions that this package supports.
 const (
 	MinVersion = 1
 	MaxVersion = 1
 )
 
-// Features is a set of optional protocol features. A connection uses those that both ends offer. None is defined yet.
+// Features is a set of optional protocol features. A connection uses a feature only if both ends offer it. No features are
+// defined yet.
 type Features uint32
 
-// Hello starts each direction of a native connection. The dialer offers its versions and features, and the response contains
-// the chosen ones.
+// Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
+// set of features. The response holds the negotiated version and features.
 type Hello struct {
 	Min, Max uint8
 	Features Features
@@ -44,8 +45,8 @@ func AppendHello(dst []byte, h Hello) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(h.Features))
 }
 
-// ParseHello parses a Hello at the start of b. n is HelloSize, or 0 if b is incomplete. It returns ErrMagic at the first
-// wrong byte, and ErrVersion if the range is empty or starts at 0.
+// ParseHello parses a Hello at the start of b. n is HelloSize, or 0 if b is incomplete. It returns ErrMagic as soon as b
+// differs from Magic, and ErrVersion if the version range is empty or starts at 0.
 func ParseHello(b []byte) (h Hello, n int, err error) {
 	k := min(len(b), len(Magic))
 	if string(b[:k]) != Magic[:k] {
@@ -61,8 +62,8 @@ func ParseHello(b []byte) (h Hello, n int, err error) {
 	return h, HelloSize, nil
 }
 
-// Answer returns the response to theirs, with the highest common version and the common features. It returns ErrVersion if
-// the ranges do not overlap.
+// Answer returns the response to a peer's Hello. It selects the highest common version and the common features, or returns
+// ErrVersion if there is no common version.
 func (h Hello) Answer(theirs Hello) (Hello, error) {
 	v := min(h.Max, theirs.Max)
 	if v < h.Min || v < theirs.Min {
@@ -71,7 +72,7 @@ func (h Hello) Answer(theirs Hello) (Hello, error) {
 	return Hello{Min: v, Max: v, Features: h.Features & theirs.Features}, nil
 }
 
-// Check verifies that answer selects one version and only features that h offered.
+// Check returns ErrVersion unless answer selects a single version within h's range and a subset of h's features.
 func (h Hello) Check(answer Hello) error {
 	if answer.Min != answer.Max || answer.Min < h.Min || answer.Min > h.Max || answer.Features&^h.Features != 0 {
 		return ErrVersion

@@ -16,7 +16,7 @@ type AppID [32]byte
 // ErrAppID is returned by ParseAppID for invalid input.
 var ErrAppID = errors.New("app ID must be 64 lowercase hex digits")
 
-// Hash returns the first 8 bytes of the ID, which is already a hash.
+// Hash returns a 64-bit hash of the ID. The ID is itself a SHA-256 sum, so its first 8 bytes suffice.
 func (id AppID) Hash() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
 // ParseAppID parses an app ID. It rejects uppercase digits, because paths and table keys are case-sensitive.
@@ -54,7 +54,7 @@ func (a AppID) String() string { return hex.EncodeToString(a[:]) }
 // IsZero reports whether the ID is unset.
 func (a AppID) IsZero() bool { return a == AppID{} }
 
-// RoomID names a room within its app, for example a match or a document.
+// RoomID identifies a room, such as a match or a document, within its app.
 type RoomID uint64
 
 // ErrRoomID is returned by ParseRoomID for invalid input.
@@ -127,7 +127,7 @@ type LeaseID uint64
 // BackendID identifies a backend by the index of the log entry that registered it. IDs are never reused.
 type BackendID uint64
 
-// Gen counts the tunnels of one backend. It increases with each reconnect.
+// Gen is a backend's generation: the number of tunnels that it has had. It increases with each reconnect.
 type Gen uint32
 
 // Epoch identifies one assignment of a room to a backend. The upper 24 bits are the cluster generation, and the lower 40 are
@@ -140,8 +140,8 @@ const (
 	maxEpochCluster = 1<<24 - 1
 )
 
-// MakeEpoch combines a cluster generation and a log index. It panics on overflow, which takes 35 years at 1,000 entries per
-// second.
+// MakeEpoch combines a cluster generation and a log index. It panics if either value is too large. At 1,000 entries per
+// second, the index lasts about 35 years.
 func MakeEpoch(generation uint32, index uint64) Epoch {
 	if generation > maxEpochCluster || index > maxEpochIndex {
 		panic(fmt.Sprintf("wire: epoch of generation %d and index %d does not fit into 24 and 40 bits", generation, index))

@@ -12,8 +12,8 @@ import (
 // tokenKeyLabel separates the token key from other keys derived from an app's secret.
 const tokenKeyLabel = "trunkline app token key 1"
 
-// TokenKeyOf derives the key that an app's own servers sign tokens with. Its seed is HKDF-SHA-256 of the secret without a salt.
-// Nodes know the public half only.
+// TokenKeyOf derives the key that an app's own servers use to sign tokens. The key's seed is the unsalted HKDF-SHA-256 of
+// the secret. Nodes store only the public key.
 func TokenKeyOf(secret string) ed25519.PrivateKey {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, tokenKeyLabel, ed25519.SeedSize)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Changing the derivation would invalidate the tokens of existing programs.
+// The key derivation must never change, or nodes would reject the tokens that existing app servers sign.
 func TestTokenKeyOfASecret(t *testing.T) {
 	const want = "03f094edffd312a92d38b1a8c62c14f52eda0f52ae56cff7beef33a8252835b4" // computed with Node's crypto.hkdfSync
 	if got := hex.EncodeToString(TokenKeyOf("dev-secret").Seed()); got != want {

@@ -47,7 +47,7 @@ func TestGoldenFramesForOtherLanguages(t *testing.T) {
 	checkGolden(t, "testdata/frames.json", all)
 }
 
-// checkGolden compares a file with v as JSON, or writes it.
+// checkGolden checks that the named file holds the JSON encoding of v. With -update, it rewrites the file first.
 func checkGolden(t *testing.T, name string, v any) {
 	t.Helper()
 	want, err := json.MarshalIndent(v, "", " ")

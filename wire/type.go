@@ -5,7 +5,7 @@ import "fmt"
 // Type identifies the kind of a frame and determines its fields.
 type Type uint8
 
-// The frame types. Type 0 is invalid, so zero bytes never parse as a frame.
+// These are the frame types. Type 0 is invalid, so that a run of zeros never parses as a frame.
 const (
 	Open Type = 1 + iota
 	Data

@@ -63,7 +63,7 @@ func ParseFirst(text bool, b []byte) (First, error) {
 	return First{}, ErrFirst
 }
 
-// Append appends the message as a client writes it.
+// Append appends the encoded message to dst.
 func (f *First) Append(dst []byte) []byte {
 	switch {
 	case f.Revision == 'A':
@@ -119,8 +119,8 @@ type TCPHandshake struct {
 	State wire.RoomID
 }
 
-// ParseTCPHandshake parses the handshake at the start of b. n is its size, or 0 if it is incomplete. An oversized length
-// prefix returns ErrTooBig immediately. The caller must reject tokens shorter than MinToken.
+// ParseTCPHandshake parses the handshake at the start of b and returns its size as n, or 0 if b is incomplete. It returns
+// ErrTooBig as soon as it reads an oversized length prefix. The caller must reject tokens shorter than MinToken.
 func ParseTCPHandshake(b []byte) (h TCPHandshake, n int, err error) {
 	token, k, err := String(b, MaxToken)
 	if k == 0 {
@@ -137,7 +137,7 @@ func ParseTCPHandshake(b []byte) (h TCPHandshake, n int, err error) {
 	return TCPHandshake{Token: token, App: app, State: wire.RoomID(binary.BigEndian.Uint64(b[k+m:]))}, n, nil
 }
 
-// Append appends the handshake as a client writes it.
+// Append appends the encoded handshake to dst.
 func (h *TCPHandshake) Append(dst []byte) []byte {
 	dst = AppendString(dst, h.Token)
 	dst = AppendString(dst, h.App)
@@ -150,14 +150,14 @@ const (
 	ClientPong byte = 1
 )
 
-// AppendClientData appends one message as a client writes it.
+// AppendClientData appends a TCP client's data frame to dst.
 func AppendClientData(dst, payload []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, ClientData)
 	return seal(append(dst, payload...), start)
 }
 
-// AppendClientPong appends a pong as a client writes it.
+// AppendClientPong appends a TCP client's pong frame to dst.
 func AppendClientPong(dst []byte) []byte { return append(dst, 0, 0, 0, 1, ClientPong) }
 
 // DecodeClientFrame parses the body of a client's frame. payload aliases body.
@@ -180,9 +180,11 @@ func AppendServerFrame(dst, payload []byte) []byte {
 	return seal(append(dst, payload...), start)
 }
 
-// FirstChunk returns the first bytes to send to a legacy TCP client, in their own TCP segment. The Hathora SDK expects a
-// leading 0x00 and passes that chunk to the application unframed. If message starts with 0x00, FirstChunk returns it with
-// sent set to true. Otherwise it returns a single 0x00, and the caller sends message as a frame.
+// FirstChunk returns the first bytes to send to a legacy TCP client. The caller must send them in their own TCP segment. The
+// Hathora SDK expects this chunk to start with 0x00, and passes it to the application unframed.
+//
+// If message starts with 0x00, the chunk is message itself and sent is true. Otherwise the chunk is a single 0x00, and the
+// caller must then send message as a normal frame.
 func FirstChunk(message []byte) (chunk []byte, sent bool) {
 	if len(message) > 0 && message[0] == 0 {
 		return message, true

@@ -10,10 +10,11 @@
 //	String    UVarint length, bytes (UTF-8, not checked: the original writes lone surrogates as they are)
 //	Buffer    bytes up to the end of the frame, without a length
 //
-// # Port 7147, a backend ("store")
+// # Backends on port 7147
 //
-// The backend sends one undelimited JSON object of at most MaxRegistration bytes, and gets no response. Frames follow, and
-// may also precede the JSON. Both directions use this format:
+// Hathora calls a backend a "store", and a room a "state". The backend sends one undelimited JSON object of at most
+// MaxRegistration bytes, and gets no response. Frames follow, and may also precede the JSON. Both directions use this
+// format:
 //
 //	 0       4      5                                frame               u64     String  Buffer
 //	┌───────┬──────┬──────────────────────┐          0 NEW_STATE         state   user    data      to the store
@@ -26,11 +27,13 @@
 //	                                                 2 PING
 //
 // NEW_STATE is the first frame of a newly created state. SUBSCRIBE_USER announces a user's first connection, and
-// UNSUBSCRIBE_USER the end of the last. Only server-sdk 0.5.0 understands CONNECTED, and older versions crash on it. The
-// store sends CLOSE_CONNECTION for an unknown state or to disconnect a user. It sends PING every 10 s and expects no
-// response.
+// UNSUBSCRIBE_USER announces that the user's last connection has closed. Only server-sdk 0.5.0 understands CONNECTED, and
+// older versions crash on it. The store sends CLOSE_CONNECTION for an unknown state or to disconnect a user. It sends PING
+// every 10 s and expects no response.
 //
-// # WebSocket, a client
+// # WebSocket clients
+//
+// The path and the handshake depend on the protocol revision:
 //
 //	A  /{appID}          text token; then text state (join) or binary data (create). Create is answered by text state.
 //	B  /{appID}          binary 00 String(token) = create, 01 String(token) u64 = join. Create is answered by text state.
@@ -38,17 +41,17 @@
 //	D  /connect/{appID}  JSON {"stateId": base 36, "token"}. Answered by one empty binary message.
 //	E  /{state}?token=   nothing. No answer.
 //
-// After that each binary message is one message of the application.
+// After the handshake, each binary WebSocket message carries one application message.
 //
-// # Port 7148, a client
+// # TCP clients on port 7148
 //
-// The client writes String(token) String(appID) u64 state without a length, then frames `u32 length, u8 kind, body`
-// with kind 0 data and 1 pong. The server writes `u32 length, payload`, except that its very first bytes are special:
-// see FirstChunk.
+// The client's handshake is `String(token) String(appID) u64 state`, without a length prefix. The client then sends frames
+// of the form `u32 length, u8 kind, body`, where kind is 0 for data and 1 for a pong. The server first sends the bytes from
+// [FirstChunk], and then frames of the form `u32 length, payload`.
 //
 // # Invalid input
 //
 // The decoder rejects frames of 16 MiB or more, UVarints above 42 bits or 8 bytes, truncated strings and trailing bytes. It
-// also rejects plain-text registrations, tokens above 8 KiB, and JSON with invalid UTF-8 or over 32 levels. Memory use is
-// proportional to the input.
+// also rejects plain-text registrations, tokens above 8 KiB, and JSON that has invalid UTF-8 or is nested more than 32
+// levels deep. Memory use is proportional to the input.
 package hathora

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// withinMemory fails if f allocates more than twice its input plus 64 KiB. It tries ten times, because other goroutines
-// allocate too.
+// withinMemory fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
+// allocations by other goroutines can inflate a measurement.
 func withinMemory(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// These inputs make encoding/json allocate far more than their size.
+// The parsers must stay within their memory budget on inputs that are crafted to make encoding/json allocate heavily.
 func TestJSONTakesLittleMemory(t *testing.T) {
 	for _, s := range []string{
 		`{"a":` + strings.Repeat("[", maxDepth-1) + `"]]]["` + strings.Repeat("]", maxDepth-1) + "}",

@@ -14,7 +14,8 @@ import (
 const MaxRegistration = 64 << 10
 
 var (
-	// ErrBareText means that the backend registered with plain text, as Hathora builders of July 2021 do.
+	// ErrBareText means that the backend registered with plain text instead of JSON, as the Hathora builder did in July
+	// 2021.
 	ErrBareText = errors.New("bare-text registration is not supported")
 	// ErrNotRegistration means that the first bytes are neither a JSON object nor a frame.
 	ErrNotRegistration = errors.New("connection does not begin with a registration")
@@ -36,8 +37,8 @@ type Registration struct {
 // maxDepth limits the nesting of untrusted JSON, because the decoder allocates for each level.
 const maxDepth = 32
 
-// RegistrationScanner finds the end of a registration that arrives in pieces, looking at each byte once. The zero
-// value is ready.
+// RegistrationScanner finds the end of a registration that arrives in pieces. It examines each byte only once. The zero
+// value is ready to use.
 type RegistrationScanner struct {
 	pos   int
 	depth int
@@ -83,8 +84,8 @@ func tooDeep(text []byte) bool {
 	return false
 }
 
-// Scan returns the size of the registration at the start of b, or 0 if it is incomplete. Each call must pass the bytes of
-// the previous call plus any new ones.
+// Scan returns the size of the registration at the start of b, or 0 if the registration is incomplete. On each call, b must
+// hold all bytes received so far.
 func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 	if s.pos == 0 && len(b) > 0 && b[0] != '{' {
 		if b[0] > ' ' && b[0] < 0x7f {
@@ -122,7 +123,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 	if len(text) > MaxRegistration {
 		return Registration{}, ErrRegistrationTooBig
 	}
-	if !utf8.Valid(text) { // the decoder would expand each invalid byte to three
+	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
 		return Registration{}, fmt.Errorf("%w: not UTF-8", ErrRegistration)
 	}
 	if tooDeep(text) {

@@ -18,7 +18,7 @@ var (
 	ErrTooBig   = errors.New("frame or one of its fields is too big")
 )
 
-// AppendUVarint appends v. It panics if v exceeds MaxUVarint.
+// AppendUVarint appends v to dst in bin-serde's UVarint encoding. It panics if v exceeds MaxUVarint.
 func AppendUVarint(dst []byte, v uint64) []byte {
 	if v > MaxUVarint {
 		panic("hathora: UVarint exceeds 42 bits")
@@ -31,7 +31,7 @@ func AppendUVarint(dst []byte, v uint64) []byte {
 	return append(dst, byte(v)&0x7f)
 }
 
-// UVarint reads a UVarint from the beginning of b. n is its size, 0 when more bytes are needed.
+// UVarint decodes the UVarint at the start of b. n is the encoded size, or 0 if b is incomplete.
 func UVarint(b []byte) (v uint64, n int, err error) {
 	for i, c := range b {
 		if i == maxUVarintBytes || v > MaxUVarint>>7 {
@@ -50,8 +50,8 @@ func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(AppendUVarint(dst, uint64(len(s))), s...)
 }
 
-// String reads a String from the start of b. s aliases b. n is the encoded size, or 0 if b is incomplete. A length above max
-// returns ErrTooBig immediately.
+// String decodes the length-prefixed string at the start of b. The result aliases b, and n is the encoded size, or 0 if b is
+// incomplete. If the length exceeds max, String returns ErrTooBig without waiting for the remaining bytes.
 func String(b []byte, max int) (s []byte, n int, err error) {
 	size, k, err := UVarint(b)
 	if k == 0 {

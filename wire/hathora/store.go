@@ -10,7 +10,7 @@ import (
 const (
 	// MaxFrame is the maximum frame size, including the length prefix. The prefix must start with 0x00.
 	MaxFrame = 4 + 1<<24 - 1
-	// MaxPayload is the largest message that fits in a frame with a user ID of wire.MaxUser bytes.
+	// MaxPayload is the maximum message size. It leaves space in the frame for a user ID of wire.MaxUser bytes.
 	MaxPayload = 15 << 20
 )
 
@@ -95,8 +95,8 @@ func seal(dst []byte, start int) []byte {
 	return dst
 }
 
-// FrameSize returns the total size of the frame at the start of b, or 0 if b has fewer than 4 bytes. It returns ErrTooBig
-// for 16 MiB or more.
+// FrameSize returns the total size of the frame at the start of b, or 0 if b has fewer than 4 bytes. It returns ErrTooBig if
+// the frame would exceed MaxFrame.
 func FrameSize(b []byte) (int, error) {
 	if len(b) < 4 {
 		if len(b) > 0 && b[0] != 0 {
@@ -111,8 +111,9 @@ func FrameSize(b []byte) (int, error) {
 	return int(n), nil
 }
 
-// SplitFrame returns the body and total length of the first frame in b, for ports 7147 and 7148. The length is 0 if the
-// frame is incomplete. A length prefix above max returns ErrTooBig immediately.
+// SplitFrame returns the body and total length of the first frame in b. It works for both backends and TCP clients. The
+// length is 0 if the frame is incomplete. If the frame would exceed max, SplitFrame returns ErrTooBig without waiting for
+// the body.
 func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	n, err = FrameSize(b)
 	if err != nil {
