@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Source finds the region that is nearest to an address. ok is false if the source knows no region. bits is the prefix
-// length of the network around addr that gets the same result, even if ok is false.
+// Source finds the region that is nearest to an address. ok is false if the source has no region for addr. In either case,
+// bits is the prefix length of the network around addr for which the result holds.
 type Source interface {
 	Nearest(addr netip.Addr) (region string, bits int, why string, ok bool)
 }
@@ -45,7 +45,7 @@ func (o Overrides) Nearest(addr netip.Addr) (region string, length int, why stri
 		if p.Addr().BitLen() != addr.BitLen() {
 			continue
 		}
-		if !p.Contains(addr) { // lengthen the prefix, so that resolvers do not reuse the answer for clients in p
+		if !p.Contains(addr) { // narrow the answer's scope, so that resolvers do not reuse it for clients in p
 			length = max(length, commonPrefixLen(p.Addr(), addr)+1)
 			continue
 		}
@@ -78,13 +78,13 @@ type view struct {
 	regions map[string]bool
 	exists  map[string]bool // names that have records, and their parents
 	all     pool            // nodes that may be in an answer
-	ipv4    pool            // the nodes in all that have an IPv4 address
+	ipv4    pool            // like all, but only nodes with an IPv4 address
 	ready   int
 	places  map[string]coordinates // position of each region, from the location database
 	ns      []NameServer
 }
 
-// pool groups nodes by region. own is the region in the pool that is nearest to this node.
+// pool groups nodes by region. Its own field names the region that is nearest to this node.
 type pool struct {
 	regions map[string][]*Node
 	own     string
@@ -180,7 +180,7 @@ const (
 // String returns the reason's metric label.
 func (r reason) String() string { return [...]string{"override", "learned", "location", "asked"}[r] }
 
-// choose returns the region in p that is nearest to addr. If explain is set, the choice includes its reasons.
+// choose selects a region from p for the client at addr. If explain is set, it describes each step of the decision in c.why.
 func (s *Server) choose(v *view, p pool, addr netip.Addr, explain bool) (c choice) {
 	say := func(format string, args ...any) {
 		if explain {
@@ -214,7 +214,7 @@ func (s *Server) choose(v *view, p pool, addr netip.Addr, explain bool) (c choic
 	return c
 }
 
-// Route lists the nodes that an address is routed to.
+// Route describes where DNS sends a client, and why.
 type Route struct {
 	Address netip.Addr
 	Network netip.Prefix // all addresses in this network get the same route

@@ -32,8 +32,8 @@ func overrides(t *testing.T, texts ...string) (out Overrides) {
 	return out
 }
 
-// Overrides take priority over measured round trips, and those over the location database. An answer's scope covers only
-// clients that get the same region.
+// Overrides have the highest priority, followed by measured round trips and then the location database. An answer's scope
+// covers only clients that get the same region.
 func TestNearestRegionIsChosen(t *testing.T) {
 	cfg := config()
 	cfg.Overrides = overrides(t, "10.0.0.0/8=us", "10.9.0.0/16=eu", "10.8.0.0/16=ap", "2001:db8:a::/48=us")

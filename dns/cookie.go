@@ -15,10 +15,12 @@ import (
 type cookies struct{ key []byte }
 
 const (
-	// Lengths of the client cookie and the server cookie. The server cookie has a version, three zeros, a time and a MAC.
+	// clientCookie and ourCookie are the sizes of the client and server cookies. A server cookie consists of a version,
+	// three zero bytes, a timestamp and a MAC.
 	clientCookie = 8
 	ourCookie    = 16
-	// A cookie is valid for an hour. Its time may be five minutes ahead, because the clocks of nodes differ.
+	// A cookie is valid for an hour. Its timestamp may be up to five minutes in the future, to allow for clock skew between
+	// nodes.
 	cookieAge, cookieAhead = time.Hour, 5 * time.Minute
 )
 

@@ -4,8 +4,8 @@
 // the operator's overrides, then by learned round trips, then by a location database. The default is the region nearest to
 // this node. If no node is ready, the answers contain live nodes.
 //
-// The server rejects names outside the zone, transfers, and all operations except queries. It rate-limits senders until TCP
-// or a cookie validates their address.
+// The server rejects zone transfers, names outside the zone, and all operations except queries. It rate-limits UDP queries
+// that lack a valid cookie, because their source address may be forged.
 //
 // ServePackets and ServeStreams own the goroutines of their sockets, and wait for them before they return.
 package dns

@@ -30,7 +30,7 @@ type testServer struct {
 	nodes []Node
 }
 
-// threeRegions returns nodes in three regions. The last one is not ready.
+// threeRegions returns one node in each of three regions. The node in "ap" is not ready.
 func threeRegions() []Node {
 	at := netip.MustParseAddr
 	return []Node{

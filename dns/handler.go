@@ -15,14 +15,14 @@ type query struct {
 	answer    *dns.Msg
 	tcp       bool
 	from      netip.Addr // source address of the query, usually a resolver
-	client    netip.Addr // the EDNS client subnet, or else the sender
+	client    netip.Addr // address of the EDNS client subnet; defaults to the source address
 	size      int        // size limit of a UDP answer
 	validated bool       // TCP or a cookie has validated the sender's address
 	subnet    *dns.EDNS0_SUBNET
 }
 
-// ServeDNS answers one query. Above the rate limit, it drops every second answer and truncates the others. A real client then retries
-// by TCP, which a sender with a forged address cannot do.
+// ServeDNS answers one query. Above the rate limit, it alternates between dropping the query and sending an empty, truncated
+// answer. Truncation makes a real client retry over TCP, which a sender with a forged address cannot do.
 func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -102,7 +102,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 				q.client = client.Addr()
 			}
 		case *dns.EDNS0_COOKIE:
-			if hasCookie { // RFC 7873 ignores all cookies after the first
+			if hasCookie { // only the first cookie counts (RFC 7873)
 				continue
 			}
 			hasCookie = true

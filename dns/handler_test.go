@@ -67,7 +67,7 @@ func TestClientSubnetsAreChecked(t *testing.T) {
 	}
 }
 
-// A malformed packet gets at most a response of its own size, and the server keeps running.
+// The response to a malformed packet is at most 16 bytes larger than the packet, and the server keeps running.
 func TestMalformedPackets(t *testing.T) {
 	w := start(t, config(), threeRegions())
 	conn, err := net.Dial("udp", w.addr)
@@ -124,7 +124,7 @@ func cookieIn(m *dns.Msg) string {
 	return ""
 }
 
-// With anycast, the next query may reach another node.
+// Nodes must accept each other's cookies, because anycast may deliver a client's next query to a different node.
 func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 	now, here, there := time.Now(), newCookies([32]byte{1}), newCookies([32]byte{1})
 	from := netip.MustParseAddr("192.0.2.9")

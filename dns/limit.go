@@ -18,11 +18,12 @@ const (
 	limiterBuckets = 1 << 16
 )
 
-// limiter limits the UDP answers to each IPv4 /24 or IPv6 /56, because a query may have the forged address of a victim.
+// limiter rate-limits the UDP answers to each IPv4 /24 or IPv6 /56, so that an attacker cannot flood a victim by forging its
+// address.
 type limiter struct {
 	seed sync.Once
 	hash maphash.Seed
-	// due holds the time at which each bucket is full again, in nanoseconds.
+	// due holds the Unix time, in nanoseconds, at which each bucket regains its full burst.
 	due [limiterBuckets]atomic.Int64
 }
 

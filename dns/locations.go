@@ -105,7 +105,8 @@ func (l *Locations) find(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	return at, bits, ok
 }
 
-// nearest returns the region in nodes with the shortest distance to addr.
+// nearest returns the region that is geographically closest to addr. It considers only regions that appear in both nodes and
+// places.
 func (l *Locations) nearest(addr netip.Addr, places map[string]coordinates, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
 	at, bits, found := l.find(addr)
 	if !found {

@@ -9,13 +9,14 @@ import (
 const (
 	// PollInterval is how often a node polls its peers.
 	PollInterval = 3 * time.Second
-	// maxSilence is how long an unresponsive peer still counts as ready. Gossip can take over 10 s to detect a failed region.
+	// maxSilence is how long an unresponsive peer still counts as ready. DNS needs its own timeout because gossip can take
+	// over 10 s to detect a failed region.
 	maxSilence = 7 * time.Second
 )
 
 // Peers tracks which other nodes respond to polls. The zero value is ready for concurrent use.
 type Peers struct {
-	reports sync.Map // node name to its latest peerReport
+	reports sync.Map // maps each node name to its latest peerReport
 }
 
 type peerReport struct {
@@ -23,10 +24,10 @@ type peerReport struct {
 	at  time.Time
 }
 
-// Report records that a node has responded with its client URL.
+// Report records that a node has responded to a poll, and stores the URL at which it accepts clients.
 func (p *Peers) Report(node, url string) { p.reports.Store(node, peerReport{url, time.Now()}) }
 
-// Silent reports whether a node has stopped responding, so that clients must be sent elsewhere.
+// Silent reports whether a node has stopped responding to polls. It returns false for a node that has never responded.
 func (p *Peers) Silent(node string) bool {
 	r, known := p.reports.Load(node)
 	return known && time.Since(r.(peerReport).at) > maxSilence

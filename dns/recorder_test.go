@@ -18,7 +18,7 @@ type recorder struct {
 func (*recorder) RemoteAddr() net.Addr        { return &net.UDPAddr{IP: net.IPv4(192, 0, 2, 99), Port: 53} }
 func (r *recorder) WriteMsg(m *dns.Msg) error { r.answer = m; return nil }
 
-// failing returns a logger that fails the test on any output.
+// failing returns a logger that panics on any output.
 func failing(tb testing.TB) *slog.Logger { return slog.New(fails{slog.DiscardHandler, tb}) }
 
 type fails struct {

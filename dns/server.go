@@ -45,12 +45,12 @@ type Config struct {
 	Node string // the name of this node
 	// Nodes returns the cluster's nodes. The order must be the same on every node.
 	Nodes func() []Node
-	// NameServers replaces the nodes as the zone's name servers.
+	// NameServers lists the zone's name servers. If empty, they are chosen from the nodes that have Serves set.
 	NameServers []NameServer
 	Overrides   Overrides
 	Learned     Source     // optional
 	Locations   *Locations // optional
-	// Challenges returns the ACME TXT records of a name. Optional.
+	// Challenges returns the ACME TXT records of a name. It may be nil.
 	Challenges func(name string) []string
 	// Secret signs cookies. It must be the same on every node.
 	Secret [32]byte
@@ -93,12 +93,12 @@ func CheckZone(zone string) error {
 	return nil
 }
 
-// ServePackets answers queries by UDP until ctx ends.
+// ServePackets answers queries over UDP until ctx ends.
 func (s *Server) ServePackets(ctx context.Context, conn net.PacketConn) error {
 	return s.serve(ctx, &dns.Server{PacketConn: conn})
 }
 
-// ServeStreams answers queries by TCP until ctx ends.
+// ServeStreams answers queries over TCP until ctx ends.
 func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 	return s.serve(ctx, &dns.Server{Listener: netutil.LimitListener(ln, maxConns)})
 }
@@ -119,7 +119,7 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 		return fmt.Errorf("serve DNS: %w", err)
 	case <-ctx.Done():
 	}
-	_ = server.Shutdown() // ActivateAndServe returns its error
+	_ = server.Shutdown() // the result of ActivateAndServe is returned instead
 	return <-ended
 }
 

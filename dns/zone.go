@@ -15,7 +15,7 @@ const (
 	longTTL = 3600  // TTL of name server records, in seconds
 	maxNS   = 4     // maximum number of NS records if Config.NameServers is empty
 	expiry  = 86400 // required by the SOA record, and otherwise unused
-	// challenge is the label below which an ACME server looks for its challenge.
+	// challenge is the label of the TXT records for ACME DNS-01 challenges.
 	challenge = "_acme-challenge"
 )
 
@@ -35,7 +35,8 @@ func ParseNameServer(text string) (NameServer, error) {
 	return NameServer{strings.ToLower(name), []netip.Addr{addr.Unmap()}}, nil
 }
 
-// nameServers returns Config.NameServers. The default is up to maxNS nodes that serve the zone, in as many regions as possible.
+// nameServers returns Config.NameServers, with entries of the same name merged. If none are configured, it picks up to maxNS
+// nodes that serve the zone, from as many regions as possible.
 func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 	for _, ns := range s.cfg.NameServers {
 		if i := slices.IndexFunc(list, func(n NameServer) bool { return n.Name == ns.Name }); i >= 0 {
@@ -112,7 +113,7 @@ func (v *view) server(label string) *NameServer {
 	return nil
 }
 
-// addName marks a name below the zone and its parents as existing.
+// addName adds name and all of its parent names to v.exists. Names are relative to the zone.
 func (v *view) addName(name string) {
 	for more := true; more; _, name, more = strings.Cut(name, ".") {
 		v.exists[name] = true
@@ -187,7 +188,8 @@ func (s *Server) soa(v *view) *dns.SOA {
 
 func (q *query) add(rr dns.RR) { q.answer.Answer = append(q.answer.Answer, rr) }
 
-// header preserves the case of the queried name, because some resolvers check it.
+// header returns the header of an answer record. It preserves the case of the queried name, because some resolvers require
+// an exact match.
 func (q *query) header(kind uint16, ttl uint32) dns.RR_Header {
 	return dns.RR_Header{Name: q.question.Name, Rrtype: kind, Class: dns.ClassINET, Ttl: ttl}
 }

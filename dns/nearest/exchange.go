@@ -15,7 +15,8 @@ const (
 
 var errMessage = errors.New("malformed round-trip message")
 
-// PollRequest returns the request for a peer's new measurements. It contains the first missing sequence number.
+// PollRequest returns a request for a peer's new measurements. The request holds the first sequence number that this node
+// has not yet received.
 func (m *Map) PollRequest(node string) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -13,18 +13,18 @@ const (
 	MaxNetworks = 1 << 20
 	// maxRecent is how many of this node's latest measurements other nodes can fetch.
 	maxRecent = 1 << 16
-	// A longer round trip may replace a stored one after replaceAfter hours. A stored one expires after expireAfter hours.
+	// After replaceAfter hours, a sample may be replaced even by a slower sample. After expireAfter hours, it is ignored.
 	replaceAfter, expireAfter = 24, 14 * 24
 	// unit is the resolution of a stored round trip.
 	unit = 100 * time.Microsecond
-	// A network is a /24 or /48, and a block is 16 adjacent networks. An unmeasured network is estimated from the others in
-	// its block.
+	// A network is a /24 or /48, and a block is 16 adjacent networks. The round trip to an unmeasured network is estimated
+	// from the rest of its block.
 	networkBits4, blockBits4 = 24, 20
 	networkBits6, blockBits6 = 48, 44
 	blockSize                = 1 << (networkBits4 - blockBits4)
 )
 
-// network identifies a network. The top byte is the address family, and the low 48 bits are the prefix.
+// network is a /24 or /48 packed into an integer. The top byte is the address family, and the low 48 bits are the prefix.
 type network uint64
 
 const (
@@ -59,7 +59,7 @@ func (n network) valid() bool {
 // sample is a measured round trip.
 type sample struct {
 	rtt  uint16 // in multiples of unit; 0 if unmeasured
-	hour uint16 // time of the measurement; may wrap
+	hour uint16 // time of the measurement, in hours since the Unix epoch, modulo 1<<16
 }
 
 type nodeSamples struct {
@@ -96,7 +96,8 @@ type networkRTT struct {
 
 // New returns an empty Map for a node.
 func New(node string, now func() time.Time) *Map {
-	// Sequence numbers start at the current time, so peers see new measurements after a restart.
+	// Start the sequence numbers at the current time, so that they keep increasing across restarts. Otherwise peers would
+	// skip this node's new measurements.
 	first := uint64(now().UnixNano())
 	return &Map{node: node, now: now, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, written: first, first: first}
 }
@@ -126,8 +127,8 @@ func (m *Map) record(n network, rtt time.Duration) {
 	m.written++
 }
 
-// keep stores a round trip and returns true, unless a recent sample is at least as fast. If the node has used up its share
-// of MaxNetworks, keep evicts a random network.
+// keep stores a round trip in c, unless c has a recent sample that is at least as fast. It reports whether the round trip
+// was stored. If c has used up its share of MaxNetworks, keep evicts random networks to make room.
 func (m *Map) keep(c *nodeSamples, n network, rtt uint16) bool {
 	hour := m.hour()
 	old, known := c.networks[n]

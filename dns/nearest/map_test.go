@@ -61,7 +61,7 @@ func (w *testCluster) note(node, client string, rtt time.Duration) {
 	w.maps[node].Record(netip.MustParseAddr(client), rtt)
 }
 
-// expect checks every node's result for a client. An empty region means unknown.
+// expect checks that every node routes client to region. An empty region means that Nearest must find none.
 func (w *testCluster) expect(client, region string, bits int) {
 	w.Helper()
 	for name, m := range w.maps {

@@ -21,7 +21,7 @@ type region struct {
 	name    string
 	ready   bool
 	samples []*nodeSamples
-	rtts    []uint16 // round trip to each region; unmeasured entries are unknown
+	rtts    []uint16 // round trips to the other regions, indexed like Map.regions
 }
 
 // setRegions groups the measurements by region and computes the round trips between regions.
@@ -49,7 +49,7 @@ func (m *Map) setRegions(ready map[string]bool) {
 	m.regions = regions
 }
 
-// closest returns the smallest round trip to one of several networks.
+// closest returns the smallest round trip from r to any network in list.
 func (r *region) closest(list []network, hour uint16) uint16 {
 	rtt := uint16(unknown)
 	for _, n := range list {
@@ -69,8 +69,8 @@ func (r *region) measured(n network, hour uint16) uint16 {
 	return rtt
 }
 
-// blockMedian returns the median round trip to the block of n, or unknown if too few of its networks are measured. some reports
-// whether any is measured.
+// blockMedian returns the median round trip from r to the networks in n's block, or unknown if there are too few samples.
+// The second result reports whether the block has any samples at all.
 func (r *region) blockMedian(n network, hour uint16) (rtt uint16, some bool) {
 	var space [blockSize]uint16
 	list := space[:0]
@@ -116,8 +116,8 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true
 }
 
-// estimate fills the gaps in own, which holds each region's measured round trip to n. It uses the median of the adjacent
-// networks in n's block. some is false if no region has measured any of them.
+// estimate takes each region's measured round trip to n, and returns a copy in which unknown values are replaced by the
+// block median. The second result reports whether any region has a sample in n's block.
 func (m *Map) estimate(n network, own []uint16, hour uint16) (all []uint16, some bool) {
 	for i, rtt := range own {
 		if rtt == unknown {
@@ -131,9 +131,11 @@ func (m *Map) estimate(n network, own []uint16, hour uint16) (all []uint16, some
 	return all, some
 }
 
-// best returns the ready region with the smallest round trip to a client. rtts includes estimates, and own has only
-// measurements. A region without a plausible estimate is ranked by the lower bound from least. sure is false if that region
-// ranks first.
+// best returns the index of the ready region with the smallest round trip to a client. rtts holds measurements and
+// estimates, while own holds only measurements.
+//
+// A region without a plausible estimate is ranked by its lower bound (see region.least). If such a region ranks first, sure
+// is false.
 func (m *Map) best(rtts, own []uint16) (best int, sure bool) {
 	best, nearest := -1, uint16(unknown)
 	for i, rtt := range rtts {

@@ -18,8 +18,9 @@ var connections = flag.Int("connections", 10_000, "connections of the simulation
 
 // city is a line of testdata/cities.csv. It holds the round trips from one city to each region, in milliseconds.
 //
-// They were measured by WonderNetwork on 19 and 20 July 2020: https://wonderproxy.com/blog/a-day-in-the-life-of-the-internet/.
-// Each is the least of 30 pings, as the median over the day. The weights follow the populations roughly.
+// WonderNetwork measured the round trips on 19 and 20 July 2020:
+// https://wonderproxy.com/blog/a-day-in-the-life-of-the-internet/. Each value is the daily median of the fastest of 30
+// pings. A city's weight is roughly proportional to its population.
 type city struct {
 	latitude, longitude, weight float64
 	rtts                        []float64
@@ -88,7 +89,7 @@ func simulate(t *testing.T) *simulation {
 			block++
 			for k := range 16 {
 				n := simulated{netip.AddrFrom4([4]byte{11, byte(block >> 4), byte(block<<4 | k), 1}), &s.cities[i], &s.cities[i], 3 + 15*s.random.Float64()}
-				if s.random.Float64() < 0.1 { // one network in ten is in another city than its neighbours, and the database misses that
+				if s.random.Float64() < 0.1 { // put 10% of networks in a random city, so the database is wrong about them
 					n.at = &s.cities[s.random.IntN(len(s.cities))]
 				}
 				total += math.Pow(1-s.random.Float64(), -1/1.2) // a few networks have many clients
@@ -132,7 +133,7 @@ func (s *simulation) least(of func(region int) float64) (best int) {
 func (s *simulation) connect(database bool, measuring float64) (without, with float64) {
 	i, _ := slices.BinarySearch(s.sums, s.random.Float64()*s.sums[len(s.sums)-1])
 	n := &s.networks[i]
-	// Routes to an anycast address lead to a near node, though not always to the nearest.
+	// Anycast delivers the query to a nearby node, but not always to the nearest.
 	detours := make([]float64, len(s.regions))
 	for i := range detours {
 		detours[i] = math.Exp(0.35 * s.random.NormFloat64())
