@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxResponse is the largest response that the client reads. It fits a full page of rooms.
+// maxResponse is the size limit for a JSON response. It is large enough for a full page of rooms.
 const maxResponse = 16 << 20
 
 // Client calls a node's admin API. It is safe for concurrent use.
@@ -53,7 +53,7 @@ func (c *Client) Host() string { return c.base.Hostname() }
 
 // send sends a request with an optional JSON body. Responses other than 2xx and extraStatus become a [*Failure].
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
-	if strings.Contains(path+"/", "/../") { // JoinPath would resolve it to another endpoint
+	if strings.Contains(path+"/", "/../") { // JoinPath would resolve ".." and reach a different endpoint
 		return nil, errors.New(`".." is not a valid name or ID`)
 	}
 	params := url.Values{}
@@ -121,7 +121,7 @@ func (c *Client) readFailure(resp *http.Response) error {
 		Code string // set by the client port, which has a different error format
 	}
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
-	_ = c.read(resp, &body) // if the body is unreadable, the generic message stays
+	_ = c.read(resp, &body) // keep the generic message if the body is unreadable
 	if body.Code == "not_found" {
 		body.Error.Message = "this is the node's client port; use its admin port (default 7180)"
 	}
@@ -206,7 +206,7 @@ func (c *Client) Apps(ctx context.Context) ([]App, error) {
 	return l.Apps, err
 }
 
-// CreateApp creates an app. The node generates its secret unless req has one.
+// CreateApp creates an app. If req.Secret is empty, the node generates a secret.
 func (c *Client) CreateApp(ctx context.Context, req CreateApp) (a CreatedApp, err error) {
 	return a, c.do(ctx, http.MethodPost, "/v1/apps", nil, req, &a)
 }

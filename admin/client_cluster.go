@@ -26,7 +26,7 @@ func (c *Client) Peers(ctx context.Context) (p Peers, err error) {
 	return p, c.do(ctx, http.MethodGet, "/v1/raft/peers", nil, nil, &p)
 }
 
-// Leave removes the connected node from the cluster. The node then shuts down.
+// Leave makes the node that serves the request leave the cluster and shut down.
 func (c *Client) Leave(ctx context.Context) (r Removed, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/leave", nil, nil, &r)
 }

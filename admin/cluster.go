@@ -70,7 +70,7 @@ type NodeStatus struct {
 	SyncMillis    float64 `json:"longestSyncMillis"` // longest log sync since the node started
 }
 
-// Link is the state of a node's connection to a peer. Peers without traffic have no link.
+// Link is the state of a node's connection to a peer. A node opens a link only when it has traffic for the peer.
 type Link struct {
 	Peer      string    `json:"peer"`
 	Connected bool      `json:"connected"`
@@ -97,7 +97,7 @@ type Peers struct {
 
 // Peer is one server in the Raft configuration.
 type Peer struct {
-	ServerID      string `json:"serverId"` // node ID and the index at which the node joined
+	ServerID      string `json:"serverId"` // combines the node ID and the log index at which the node joined
 	NodeID        string `json:"nodeId"`
 	Addr          string `json:"address"`
 	Voter         bool   `json:"voter"`

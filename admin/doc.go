@@ -3,8 +3,8 @@
 // The server handles authentication, health checks, metrics, profiles and forwarding to other nodes (?node=NAME). It holds
 // no node state. Package server supplies the /v1 endpoints in [Config.Endpoints].
 //
-// With a token, the server requires it on every request except the plain health checks. Without one, it listens only on
-// loopback and rejects other Host headers. It always rejects cross-origin browser requests.
+// If a token is configured, every request except a plain health check must carry it. Otherwise the server listens only on
+// loopback, and the Host header must also name a loopback host. Cross-origin writes from browsers are always rejected.
 //
 // [Server.Run] owns the goroutines of the listeners and connections. The client starts none.
 package admin

@@ -9,7 +9,7 @@ import (
 	"net/http"
 )
 
-// An Endpoint handles one API request. The server sends the result as JSON with status 200, or status 204 if it is nil.
+// An Endpoint handles one API request. The server sends the result as JSON with status 200. A nil result has status 204.
 // Errors from [Code.Errorf] set their own status, and all other errors have status 500.
 type Endpoint func(*http.Request) (result any, err error)
 
@@ -25,7 +25,7 @@ type Code struct {
 // Codes that endpoints return.
 var (
 	BadRequest  = Code{http.StatusBadRequest, "bad_request"} // the request is malformed
-	Refused     = Code{http.StatusBadRequest, "refused"}     // the request violates a rule
+	Refused     = Code{http.StatusBadRequest, "refused"}     // the request is well-formed but not allowed
 	NotFound    = Code{http.StatusNotFound, "not_found"}
 	Exists      = Code{http.StatusConflict, "exists"}
 	NotYet      = Code{http.StatusConflict, "not_yet"}               // an earlier step is incomplete
@@ -101,7 +101,7 @@ func writeJSON(w http.ResponseWriter, code int, v any) {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(v) // fails only if the client has disconnected
+	_ = enc.Encode(v) // the status is already sent, so an error cannot be reported
 }
 
 func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
@@ -113,7 +113,8 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	writeJSON(w, failure.Status, errorBody{*failure})
 }
 
-// snapshot streams the table. An error after the first byte aborts the response, so that the client detects the truncation.
+// snapshot streams the table. If an error occurs after the first byte, it aborts the response so that the client detects the
+// truncation.
 func (s *Server) snapshot(w http.ResponseWriter, r *http.Request) {
 	out := &trackingWriter{w: w}
 	w.Header().Set("Content-Type", "application/octet-stream")

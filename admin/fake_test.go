@@ -16,7 +16,7 @@ type fakeNode struct {
 	checks  []Check
 	created int // number of successful POST /v1/apps requests
 	status  Status
-	failure error // returned by GET /v1/status and the snapshot
+	failure error // returned by GET /v1/status and GET /v1/snapshot
 	emitted func(Emit)
 
 	peer      *Server // receives the requests that are forwarded to n2

@@ -79,7 +79,8 @@ func isLoopbackHost(host string) bool {
 	return err == nil && addr.Unmap().IsLoopback()
 }
 
-// limitListener closes connections above a limit immediately, so that a runaway script cannot exhaust file descriptors.
+// limitListener limits the number of open connections, so that a runaway script cannot exhaust file descriptors. It closes
+// excess connections immediately.
 type limitListener struct {
 	net.Listener
 	slots chan struct{}

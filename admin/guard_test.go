@@ -66,7 +66,7 @@ func TestHostMustBeLoopbackWithoutToken(t *testing.T) {
 	}
 }
 
-// A page on another site can send a POST to localhost with a valid Host header.
+// The Host check alone is not enough, because a page on another site can send a POST directly to localhost.
 func TestCrossOriginAdminWritesAreRejected(t *testing.T) {
 	f := newFakeNode()
 	s := newServer(t, f, nil)

@@ -176,7 +176,7 @@ var help = map[string]string{
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
 }
 
-// helpOf returns a metric's help text, and falls back to its name.
+// helpOf returns a metric's help text. If there is none, it derives a text from the name.
 func helpOf(name string) string {
 	if text, ok := help[name]; ok {
 		return text
@@ -193,7 +193,7 @@ type MetricHelp struct {
 	Text string
 }
 
-// MetricsReference lists every known metric by name.
+// MetricsReference returns every known metric, sorted by name.
 func MetricsReference() []MetricHelp {
 	list := make([]MetricHelp, 0, len(help))
 	for _, name := range slices.Sorted(maps.Keys(help)) {

@@ -114,8 +114,8 @@ type histogram struct {
 	sum     float64
 }
 
-// add records a NAME_bucket or NAME_sum sample and reports whether it belongs to a histogram. The buckets must come before
-// the sum.
+// add reports whether a sample is part of a histogram, and records it if so. A histogram's NAME_bucket samples must come
+// before its NAME_sum.
 func (h histograms) add(name string, value float64, pairs []string) bool {
 	if base, ok := strings.CutSuffix(name, "_sum"); ok && h[base] != nil {
 		h[base].sum = value

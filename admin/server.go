@@ -36,7 +36,7 @@ type Config struct {
 	Listeners []net.Listener
 	// Token is the required bearer token. If it is empty, all listeners must be on loopback.
 	Token wire.Secret
-	// NodeID is the name of this node. Requests for any other node are forwarded.
+	// NodeID is the name of this node. Read requests whose ?node= names another node are forwarded.
 	NodeID string
 	// Pprof enables /debug/pprof/.
 	Pprof bool

@@ -46,7 +46,8 @@ type Settings struct {
 	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"` // overrides the login configuration that backends register
 }
 
-// SettingsChange is a partial update, in which nil fields are left unchanged. JSON null removes PinnedLogin.
+// SettingsChange is a partial update of Settings. A nil field leaves its setting unchanged. Setting PinnedLogin to JSON null
+// removes the override.
 type SettingsChange struct {
 	Name        *string         `json:"name,omitempty"`
 	MaxRooms    *int            `json:"maxRooms,omitempty"`
@@ -120,7 +121,7 @@ type Backend struct {
 	Kind        string  `json:"kind"` // "native" or "legacy"
 	Region      string  `json:"region"`
 	Capacity    uint32  `json:"capacity"`            // 0 if not reported
-	NodeID      string  `json:"nodeId"`              // owner node; empty if its lease has expired
+	NodeID      string  `json:"nodeId"`              // owner node; empty if that node's lease has expired
 	LeaseID     uint64  `json:"leaseId"`             // lease of the owner node
 	Gen         uint32  `json:"gen"`                 // number of times that the backend has attached
 	Load        uint32  `json:"loadPermille"`        // share of the capacity in use; 0 without a recent report
@@ -152,7 +153,7 @@ type Room struct {
 	NodeID      string `json:"nodeId,omitempty"` // owner node of the backend
 	Region      string `json:"region,omitempty"` // region of the backend
 	Epoch       uint64 `json:"epoch"`
-	Tainted     string `json:"taintedBackendName,omitempty"` // the backend that the room last moved from
+	Tainted     string `json:"taintedBackendName,omitempty"` // previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 }
 
@@ -192,7 +193,7 @@ type Route struct {
 	Address netip.Addr   `json:"address"`
 	Network netip.Prefix `json:"network"` // all clients in this network get the same region
 	Region  string       `json:"region"`
-	Nodes   []string     `json:"nodes"` // each DNS response contains one of these
+	Nodes   []string     `json:"nodes"` // candidate nodes; DNS picks one per response
 	By      string       `json:"by"`    // "override", "learned", "location" or "asked"
 	Why     []string     `json:"why"`
 }
