@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// An anonymous ID has 12 random characters and a MAC of 6. A nickname ID has 13 random characters, so the two kinds never
-// collide.
+// An anonymous ID is 12 random characters followed by a 6-character MAC. A nickname ID is 13 random characters. The lengths
+// differ, so the two kinds of ID never collide.
 const (
 	anonymousRandom = 12
 	anonymousMAC    = 6

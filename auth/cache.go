@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// cached holds the claims and the signing key of a verified token.
+// cached holds the claims of a token and the public key that verified it.
 type cached struct {
 	verified Verified
 	kid      string

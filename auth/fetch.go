@@ -21,8 +21,8 @@ const (
 	fetchTimeout = 5 * time.Second
 )
 
-// fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Private addresses and plain HTTP
-// require an allowed host. The address is checked at dial time, which prevents DNS rebinding.
+// fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Only hosts in allowed may use
+// private addresses or plain HTTP. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
 	allowed map[string]bool // keys have the form host:port
 	timeout time.Duration   // covers all requests for one key set
@@ -67,8 +67,8 @@ func newClient(control func(network, address string, c syscall.RawConn) error) *
 	}
 }
 
-// refusePrivate rejects addresses outside the public internet. Backends choose the issuers, and could otherwise reach the
-// node's private network or cloud metadata service.
+// refusePrivate rejects addresses outside the public internet. Backends choose the issuer URLs. Without this check, a
+// backend could make the node send requests to its private network or cloud metadata service.
 func refusePrivate(_, address string, _ syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -149,7 +149,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	return body, nil
 }
 
-// keySet fetches the keys of an issuer. If address is empty, it reads the URL from the discovery document.
+// keySet fetches an issuer's keys from address. If address is empty, keySet uses the URL in the issuer's discovery document.
 func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()

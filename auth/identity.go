@@ -22,7 +22,7 @@ type Verified struct {
 	// ID, Type and Name are the user's ID, login type and display name. Type is empty if the app's own server issued the
 	// token.
 	ID, Type, Name string
-	// Room restricts the token to one room. Empty allows all rooms of the app.
+	// Room, if set, restricts the token to one room. Otherwise the token is valid for all rooms of the app.
 	Room string
 	// Data is optional JSON for the backend, at most 1 KiB. The caller must not modify it.
 	Data []byte

@@ -13,7 +13,8 @@ const (
 	maxRoom = 64
 	// maxData is the maximum size of a token's data claim.
 	maxData = 1 << 10
-	// maxCachedData bounds the cache's memory. Tokens with a larger data claim are verified on every use.
+	// maxCachedData is the maximum size of the data claim of a cached token. It bounds the cache's memory use. Tokens with
+	// more data are verified on every use.
 	maxCachedData = 128
 )
 

@@ -85,7 +85,7 @@ func TestAppTokensThatAreRefused(t *testing.T) {
 		token string
 		want  Refusal
 	}{
-		// An unknown app is refused before any signature is checked.
+		// A token for an unknown app is rejected before its signature is checked.
 		"an unknown app":            {sign(rig.first, "aud", strings.Repeat("f", 64)), RefusedKey},
 		"another app's secret":      {sign(rig.other), RefusedSignature},
 		"made for another app":      {sign(rig.first, "aud", otherApp), RefusedSignature},

@@ -21,12 +21,12 @@ const (
 	fetchEvery       = time.Minute    // minimum interval between fetches from one issuer
 	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
 	fetchesPerS      = 10             // rate limit across all issuers
-	appBurst         = 2 * maxIssuers // fetches and new issuers per app; refills at one per second
+	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in issuers.allow
 	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )
 
-// source lists the accepted issuer names and audiences of an ID token, and the URL of the keys. An empty URL selects OIDC
-// discovery.
+// source describes the issuer of a login method: the accepted iss and aud claims, and the URL of the key set. If keys is
+// empty, the URL comes from OIDC discovery.
 type source struct {
 	app      string
 	names    []string
@@ -102,8 +102,8 @@ func (c *idClaims) identity(kind, prefix string) Identity {
 	return id
 }
 
-// hasNonce reports whether the client's nonce matches the token. A claim of 64 hex digits is compared with the SHA-256 of
-// the nonce. Only the client that requested such a token knows its nonce.
+// hasNonce reports whether the client's nonce matches the token's nonce claim. A claim of 64 hex digits is compared with the
+// SHA-256 of the nonce. Such a token does not reveal its nonce, so stealing the token is not enough to log in.
 func (c *idClaims) hasNonce(nonce string) bool {
 	if hash, err := hex.DecodeString(c.Nonce); err == nil && len(hash) == sha256.Size {
 		sum := sha256.Sum256([]byte(nonce))
@@ -112,7 +112,7 @@ func (c *idClaims) hasNonce(nonce string) bool {
 	return subtle.ConstantTimeCompare([]byte(nonce), []byte(c.Nonce)) == 1
 }
 
-// verify checks an identity token and its nonce. Its error is ErrCredential or ErrUnavailable.
+// verify checks an ID token and its nonce. On failure it returns ErrCredential or ErrUnavailable.
 func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (*idClaims, error) {
 	if token == "" || len(token) > MaxToken {
 		return nil, ErrCredential
@@ -121,7 +121,7 @@ func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (
 	var c idClaims
 	_, err := s.parser.ParseWithClaims(token, &c, func(t *jwt.Token) (any, error) {
 		kid, _ := t.Header["kid"].(string)
-		// Check the claims first, so that an invalid token causes no fetch.
+		// Check the claims first, so that a token with invalid claims cannot trigger a key fetch.
 		if _, critical := t.Header["crit"]; critical || !s.acceptable(&c, src) {
 			return nil, ErrCredential
 		}
@@ -160,7 +160,8 @@ func (s *issuers) acceptable(c *idClaims, src source) bool {
 	return len(c.Audience) == 1 || accepted(c.Party)
 }
 
-// key returns the issuer's key with the given kid. It refreshes a stale or incomplete key set at most once a minute.
+// key returns the issuer's key with the given kid. If the cached key set is stale or lacks kid, key refetches the set, at
+// most once a minute.
 func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, error) {
 	if !s.knows(src) && !s.allow(src.app) {
 		return issuerKey{}, ErrUnavailable
@@ -229,8 +230,8 @@ func (s *issuers) refresh(ctx context.Context, is *issuer, src source) {
 	is.fetching = nil
 }
 
-// allow rate-limits the fetches and new issuers of an app. Otherwise one app could evict the issuers of other apps and
-// exhaust the fetch budget.
+// allow reports whether the app's rate limit permits another fetch or another new issuer. Without the limit, one app could
+// evict the issuers of other apps and use up the shared fetch rate.
 func (s *issuers) allow(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,7 +254,8 @@ func (s *issuers) knows(src source) bool {
 	return s.known[src.name()] != nil
 }
 
-// issuer returns the key set of a source. If the cache is full, it evicts the least recently used one.
+// issuer returns the cache entry for src, and creates it if needed. If the cache is full, the least recently used entry is
+// evicted.
 func (s *issuers) issuer(src source) *issuer {
 	name := src.name()
 	s.mu.Lock()

@@ -48,7 +48,7 @@ func TestGoogle(t *testing.T) {
 			t.Errorf("an e-mail that is verified: %+v, %v", got, err)
 		}
 	}
-	// Entra ID copies any address that a tenant enters into the token.
+	// Unverified addresses must be dropped. Entra ID, for example, lets a tenant put any address in a token.
 	for _, unverified := range []any{nil, false, "false", "yes", 1} {
 		if got, err := rig.google(sign("email_verified", unverified)); err != nil || got.Email != "" {
 			t.Errorf("an e-mail that is not verified: %+v, %v", got, err)
@@ -62,7 +62,8 @@ func TestGoogle(t *testing.T) {
 	}
 }
 
-// The token contains only the hash of the client's nonce, so a stolen token is not enough to log in.
+// If a token contains the hash of the nonce, the client must send the nonce itself. A stolen token is then not enough to log
+// in.
 func TestNonceIsCompared(t *testing.T) {
 	rig := newProviderRig(t, newTestIssuer(t))
 	const mine = "n-0S6_WzA2Mj"
@@ -463,7 +464,7 @@ func TestIssuersAreBounded(t *testing.T) {
 	}
 }
 
-// Fetches are rate-limited, so one app's new issuers must not evict the issuers of other apps.
+// Key fetches are rate-limited, so a flood of new issuers must not evict an issuer that is in use.
 func TestIssuerInUseIsNotForgotten(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	used := rig.issuers.issuer(source{names: []string{"used"}})

@@ -11,8 +11,7 @@ import (
 // KeyID returns the kid of a node's key, in the form "node.boot".
 func KeyID(node string, boot uint64) string { return node + "." + strconv.FormatUint(boot, 10) }
 
-// JWKS returns the public keys by kid as a JSON Web Key Set (RFC 7517), ordered
-// by kid.
+// JWKS encodes keys, a map from kid to public key, as a JSON Web Key Set (RFC 7517). The output is sorted by kid.
 func JWKS(keys map[string]ed25519.PublicKey) []byte {
 	b := []byte(`{"keys":[`)
 	for i, kid := range slices.Sorted(maps.Keys(keys)) {

@@ -24,21 +24,21 @@ type LoginConfig struct {
 	Anonymous, Nickname bool
 	// Separator joins the words of an anonymous name.
 	Separator string
-	// Google lists the accepted client IDs. Empty disables Google logins.
+	// Google lists the accepted OAuth client IDs. If it is empty, Google logins are disabled.
 	Google []string
 	// OIDC maps names to custom issuers.
 	OIDC map[string]OIDCLogin
-	// Ignored has one log message for each invalid part of the configuration. Those parts are disabled.
+	// Ignored has one log message for each invalid part of the configuration that ParseLogin skipped.
 	Ignored []string
 }
 
 // OIDCLogin is one custom OpenID issuer.
 type OIDCLogin struct {
-	// Issuer is the expected iss claim, an https URL.
+	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string
 	// Audience lists the accepted client IDs. It has at least one entry.
 	Audience []string
-	// JWKS is the URL of the key set. Empty selects OIDC discovery.
+	// JWKS is the URL of the key set. If it is empty, the URL comes from OIDC discovery.
 	JWKS string
 }
 
@@ -82,8 +82,8 @@ func named(raw json.RawMessage) bool {
 //
 //	{"anonymous":{"separator"}, "nickname":{}, "google":{"clientId"}, "oidc":{name:{"issuer","clientId","jwks"}}}
 //
-// Empty input, null and {} return the zero value. Unknown keys are ignored. An invalid part is disabled and listed in
-// Ignored. The input must be a JSON object of at most 1 MiB.
+// For empty input, null or {}, ParseLogin returns the zero value. Otherwise the input must be a JSON object of at most 1
+// MiB. Unknown keys are ignored. Invalid parts are skipped and listed in Ignored.
 func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	raw = bytes.TrimSpace(raw)
 	if !named(raw) {

@@ -14,11 +14,11 @@ var (
 	ErrLoginDisabled = errors.New("login method is disabled for this app")
 	// ErrCredential means that the nickname or the ID token is invalid.
 	ErrCredential = errors.New("invalid credential")
-	// ErrUnavailable means that the fetch of the issuer's keys failed and the cached keys have expired.
+	// ErrUnavailable means that the issuer's keys could not be fetched and no usable keys are cached.
 	ErrUnavailable = errors.New("the identity provider cannot be reached")
 )
 
-// MaxNickname is the longest nickname in bytes.
+// MaxNickname is the maximum length of a nickname in bytes.
 const MaxNickname = 128
 
 // googleIssuers lists both forms of the iss claim that Google uses.
@@ -80,11 +80,12 @@ type LoginRequest struct {
 	Method string
 	// Config is the app's login configuration.
 	Config LoginConfig
-	// Nickname is the requested display name. Empty selects a random name.
+	// Nickname is the requested display name. If it is empty, the user gets a random name.
 	Nickname string
-	// IDToken is the identity token of an issuer.
+	// IDToken is the OIDC ID token for a login with Google or a custom issuer.
 	IDToken string
-	// Nonce is the client's nonce, if the token has one. The token contains it verbatim or as a SHA-256 hash.
+	// Nonce is the nonce with which the client requested IDToken, if any. The token contains the nonce verbatim or as a
+	// SHA-256 hash.
 	Nonce string
 }
 
@@ -131,7 +132,8 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	return c.identity(r.Method, r.Method+":"), nil
 }
 
-// nickname creates an identity with the given name. An empty name gets a random one, because two Hathora SDKs send no body.
+// nickname creates an identity with the given name. It generates a name if none is given, because two Hathora SDKs send the
+// login request without a body.
 func (p *Providers) nickname(name string) (Identity, error) {
 	if len(name) > MaxNickname || !utf8.ValidString(name) {
 		return Identity{}, ErrCredential

@@ -43,11 +43,11 @@ type Config struct {
 	MaxTTL time.Duration
 	// Clock returns the current time. Required.
 	Clock func() time.Time
-	// Public returns the public key of any node by its kid. Verify also calls it for cached tokens, so removing a key
+	// Public returns the node public key with the given kid. Verify also calls Public for cached tokens, so removing a key
 	// revokes its tokens immediately. Required.
 	Public func(kid string) (ed25519.PublicKey, bool)
 	// AppKeys returns one public key for each secret of an app. These keys verify tokens from the app's own servers. Verify
-	// also calls it for cached tokens. Required.
+	// also calls AppKeys for cached tokens, so removing a secret revokes its tokens immediately. Required.
 	AppKeys func(app string) []ed25519.PublicKey
 	// CacheSize is the maximum number of cached tokens. The default is 65,536.
 	CacheSize int
@@ -265,8 +265,8 @@ func (t *Tokens) recheckCached(sum [32]byte, e *cached) (Verified, error) {
 	return e.verified, nil
 }
 
-// key returns the verification key of a token. That is a node's key if this cluster issued the token, and an app's key
-// otherwise. The headers jku, x5u, x5c and jwk are ignored.
+// key returns the public key that must verify a token: a node's key if the iss claim names this cluster, and otherwise an
+// app's key. It ignores the jku, x5u, x5c and jwk headers.
 func (t *Tokens) key(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	if c.Issuer != t.cfg.Issuer {

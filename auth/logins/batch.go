@@ -59,9 +59,9 @@ func appendRecord(b []byte, r *record) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(r.seen))
 }
 
-// Import merges a batch of at most 4 MiB from another store, and returns the number of changed logins. The newer record
-// wins, so batches may be repeated or reordered. A corrupt batch changes nothing. Import skips expired records and records
-// dated more than a day ahead.
+// Import merges a batch of at most 4 MiB from another store, and returns the number of changed logins. It keeps the newer of
+// two records for a user, so batches may be repeated or reordered. A corrupt batch changes nothing. Import skips expired
+// records and records dated more than a day in the future.
 func (s *Store) Import(batch []byte) (changed int, err error) {
 	records, err := decodeBatch(batch)
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 //	changes  sequence number (8) -> app (32) | ID
 //	peers    node name -> cursor in that node's store (24)
 //
-// Each login has one entry in changes. An update moves it to the end.
+// Each login has exactly one entry in changes. Updating a login moves its entry to the end of that bucket.
 var (
 	bucketMeta    = []byte("meta")
 	bucketLogins  = []byte("logins")
@@ -41,8 +41,8 @@ var (
 const (
 	// sweepBatch is the number of logins that a sweep reads per transaction.
 	sweepBatch = 4096
-	// maxFile limits the file's size, excluding free pages. At the limit, new logins replace the least recently changed
-	// ones. Nickname logins need no credentials, so any client could otherwise fill the disk.
+	// maxFile limits the file's size, excluding free pages. Nickname logins need no credentials, so without a limit any
+	// client could fill the disk. At the limit, the least recently changed logins are evicted.
 	maxFile = 4 << 30
 )
 
@@ -116,8 +116,8 @@ func (b *bolt) view(f func(*bbolt.Tx) error) (err error) {
 	return b.db.View(f)
 }
 
-// recovered converts bbolt's panic on a corrupt file into an error. It renames the file, so the next start creates a new
-// one. The store then copies the logins from the other nodes.
+// recovered converts bbolt's panic on a corrupt file into an error. It also renames the file. After a restart, the node then
+// creates an empty store and copies the logins from its peers.
 func (b *bolt) recovered(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
@@ -130,7 +130,7 @@ func (b *bolt) storeID() [16]byte { return b.id }
 func (b *bolt) close() error      { return b.db.Close() }
 
 func (b *bolt) cursor(peer string) (cursor []byte) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only after close
+	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		cursor = bytes.Clone(tx.Bucket(bucketPeers).Get([]byte(peer)))
 		return nil
 	})
@@ -160,7 +160,7 @@ func encodeValue(r *record, seq uint64) []byte {
 	return append(v, r.name...)
 }
 
-// decodeValue copies its input, because bbolt owns that memory.
+// decodeValue decodes an entry of the logins bucket. It copies from k and v, which are valid only during the transaction.
 func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	if len(k) <= 32 || len(v) < 17 || len(v) < 17+int(v[16]) {
 		return sequencedRecord{}, false
@@ -190,7 +190,7 @@ func (b *bolt) write(records []record) (changed int, err error) {
 	return changed, err
 }
 
-// evictOldest evicts the oldest logins if the file has reached its size limit.
+// evictOldest removes up to count of the least recently changed logins if the file has reached its size limit.
 func (b *bolt) evictOldest(tx *bbolt.Tx, count int) error {
 	free := int64(b.db.Stats().FreePageN) * int64(b.db.Info().PageSize)
 	if tx.Size()-free < b.max {
@@ -236,7 +236,7 @@ func (b *bolt) put(tx *bbolt.Tx, r *record) (changed bool, err error) {
 }
 
 func (b *bolt) get(k key) (r record, ok bool) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only after close
+	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		name := k.bytes()
 		var p sequencedRecord
 		p, ok = decodeValue(name, tx.Bucket(bucketLogins).Get(name))
@@ -247,7 +247,7 @@ func (b *bolt) get(k key) (r record, ok bool) {
 }
 
 func (b *bolt) owners(id string) (apps [][32]byte) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only after close
+	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		prefix := ownerKey(id, nil)
 		c := tx.Bucket(bucketOwners).Cursor()
 		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix) && len(apps) < 2; k, _ = c.Next() {
@@ -301,7 +301,8 @@ func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error)
 	return removed, nil
 }
 
-// oldLogins returns the expired logins of one batch, and the key of the next batch. The key is nil at the end.
+// oldLogins scans up to sweepBatch logins, starting at the key from. It returns the expired logins and the key at which to
+// continue. At the end of the bucket, next is nil.
 func oldLogins(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()
 	k, v := c.Seek(from)

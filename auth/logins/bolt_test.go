@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Nickname logins need no credentials, so they must not be able to fill the disk.
+// Nickname logins need no credentials, so without a size limit any client could fill the disk.
 func TestFileIsBounded(t *testing.T) {
 	b, err := openBolt(filepath.Join(t.TempDir(), "logins.db"))
 	if err != nil {
@@ -77,7 +77,7 @@ func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 	mustFlush(t, s)
 }
 
-// The store must also recover if the corrupt page is one that bbolt reads while opening the file.
+// The store must also recover from corruption that bbolt detects while opening the file.
 func TestFileThatCannotBeOpenedIsReplacedAtTheNextStart(t *testing.T) {
 	page := os.Getpagesize()
 	for name, damage := range map[string]func(file []byte) []byte{

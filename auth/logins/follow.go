@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Each store long-polls every other store for changes after its cursor, and merges the response. Cursors are saved with the
-// logins, so replication resumes after a restart. A store also forwards merged logins, so they survive the node that
-// accepted them.
+// Each store long-polls every other store for changes, and merges the responses. It keeps one cursor per peer. Cursors are
+// saved with the logins, so replication resumes after a restart. A store also serves the logins that it has imported, so a
+// login keeps spreading after its original node is gone.
 
 // Peer is the store of another node.
 type Peer struct {
@@ -27,7 +27,7 @@ const (
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
 	maxPeer        = 128
-	// maxFollowed limits the saved cursors. Further peers are polled from the beginning after a restart.
+	// maxFollowed is the maximum number of saved cursors. A peer without a saved cursor is polled from its oldest login.
 	maxFollowed = 4096
 )
 
@@ -84,8 +84,9 @@ func (s *Store) notifyChange() {
 	}
 }
 
-// Follow replicates the stores of other nodes until ctx is done. peers returns the live peers, and a channel that is closed
-// when they change. Follow runs one goroutine per peer and waits for them before it returns.
+// Follow copies logins from the stores of other nodes until ctx is done. The peers function returns the live peers, and a
+// channel that is closed when that list changes. Follow runs one goroutine per peer, and waits for the goroutines before it
+// returns.
 func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{})) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -42,7 +42,7 @@ func (o *peerList) set(peers ...Peer) {
 
 func peer(name string, s *Store) Peer { return Peer{Name: name, Poll: s.ServePoll} }
 
-// startFollowing runs a store and its replication until the test ends or stop is called.
+// startFollowing runs s.Follow until the test ends or stop is called.
 func startFollowing(t *testing.T, s *Store, o *peerList) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

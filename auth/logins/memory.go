@@ -81,7 +81,8 @@ func (m *memory) write(records []record) (changed int, err error) {
 	return changed, nil
 }
 
-// worthWriting reports whether r differs enough from old to be written. A user who logs in repeatedly is written once a day.
+// worthWriting reports whether r should overwrite old. If only the login time has changed, the record is rewritten at most
+// once a day.
 func worthWriting(old, r *record) bool {
 	if !r.newer(old) {
 		return false

@@ -1,11 +1,11 @@
 // Package logins stores the type, ID, name and last login time of each app's users. Anonymous users are never stored.
 //
-// Logins are queued and written in batches, and lookups include the queue. A login expires after the retention time. The
-// stores of a cluster replicate each other, and the newer of two records wins.
+// Logins are queued and written in batches. Lookups also find queued logins. A login expires after [Config.Retention]. Each
+// node's store copies the logins of the other nodes, and keeps the newest record for each user.
 //
-// The package rejects invalid IDs, corrupt batches, symbolic links, and files that other users can read.
+// The store rejects invalid IDs and corrupt batches. Its file must not be a symbolic link or be readable by other users.
 //
-// [Store.Run] starts no goroutines. [Store.Follow] owns one per peer.
+// [Store.Run] starts no goroutines. [Store.Follow] owns one goroutine per peer.
 package logins
 
 import (
@@ -69,7 +69,7 @@ func (r *record) newer(old *record) bool {
 
 // storage holds the records that a Store has written. It is implemented by memory and bolt.
 type storage interface {
-	// write merges the records and returns the number of changes. The newer record of a key wins.
+	// write merges the records, keeping the newer record for each key. It returns the number of changed records.
 	write(records []record) (changed int, err error)
 	get(k key) (record, bool)
 	// owners returns up to two apps that have a user with this ID.
@@ -94,7 +94,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	queued  queue // logins that Run has yet to write
-	writing queue // logins in the current transaction
+	writing queue // logins that flush has taken from queued and is writing
 	closed  bool
 	changed chan struct{} // closed at the next change; nil without waiters
 
@@ -207,7 +207,7 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	return s.lookup(key{app: owners[0], id: id})
 }
 
-// cutoff returns the time before which logins have expired.
+// cutoff returns the oldest last-seen time that is still retained, in Unix milliseconds.
 func (s *Store) cutoff() int64 { return s.cfg.Clock().Add(-s.cfg.Retention).UnixMilli() }
 
 // Run writes queued logins and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
@@ -259,7 +259,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// flush writes the queued logins, and requeues them on failure. They stay visible to lookups throughout.
+// flush writes the queued logins. If a write fails, the remaining logins are kept for the next flush. Lookups find them
+// throughout.
 func (s *Store) flush() error {
 	for {
 		s.mu.Lock()
@@ -283,7 +284,7 @@ func (s *Store) flush() error {
 	}
 }
 
-// sweep removes old logins. It returns an error only if the file is damaged.
+// sweep removes expired logins. It returns an error only if the file is corrupt, and logs other errors.
 func (s *Store) sweep(ctx context.Context) error {
 	n, err := s.back.sweep(ctx, s.cutoff())
 	s.removed.Add(uint64(n))
@@ -296,7 +297,7 @@ func (s *Store) sweep(ctx context.Context) error {
 	return nil
 }
 
-// Close closes a store that is not running. Later lookups find nothing.
+// Close closes the store without flushing the queue. It must not be called while Run is active.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	was := s.closed

@@ -52,7 +52,6 @@ func open(t *testing.T, path string, clock *testClock) *Store {
 	return s
 }
 
-// forEachStorage runs a test on a store in memory and on one in a file.
 func forEachStorage(t *testing.T, test func(t *testing.T, path string)) {
 	t.Run("memory", func(t *testing.T) { test(t, "") })
 	t.Run("file", func(t *testing.T) { test(t, filepath.Join(t.TempDir(), "logins")) })
