@@ -105,7 +105,8 @@ func (att *attachment) sweep() {
 	}
 }
 
-// enqueue queues an event for r. The room's handlers start at the next call to Flush.
+// enqueue queues an event for r, and reports whether r accepted it. If r is idle, its handlers start at the next call to
+// Flush.
 func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	e.att = att
 	first, queued := r.push(e, payload)
@@ -197,8 +198,8 @@ func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	}
 }
 
-// unlink removes a closed channel from its session and returns the newest remaining channel, or nil. A client that switches
-// nodes briefly has two channels, which can close in either order.
+// unlink removes a closed channel from its session and returns the newest remaining channel, or nil. While a client switches
+// nodes, its session has two channels, which can close in either order.
 func (in *input) unlink() (latest *input) {
 	at := &in.session.latest
 	for *at != nil && *at != in {
@@ -239,7 +240,8 @@ func (att *attachment) GoAway() {
 	}
 }
 
-// flushOutput flushes a room's output. If other rooms are running handlers, it defers the flush to batch the writes.
+// flushOutput flushes the tunnel. If others is true, other rooms are still running handlers. The flush is then left to
+// controlLoop, so that their output can share the write.
 func (att *attachment) flushOutput(others bool) {
 	if !others {
 		att.tun.Flush()

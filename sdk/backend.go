@@ -18,12 +18,12 @@ import (
 // Messages that a handler sends are written within a millisecond, or immediately by [Room.Flush]. If a handler panics, the
 // backend logs the stack trace and releases the room. Other rooms are unaffected.
 type Handlers struct {
-	// NewRoom initializes a room that user has created. data is only valid during the call. If NewRoom returns an error, the
-	// room is offered to another backend.
+	// NewRoom initializes a new room. It receives the creator's user ID and the data of the create request. data is only
+	// valid during the call. If NewRoom returns an error, the room is offered to another backend.
 	NewRoom func(r *Room, user string, data []byte) error
-	// Load initializes a room that has moved here, for example after a crash. It also runs when a client connects to a room
-	// that was never created, such as "lobby". If Load returns an error, the room's clients are closed with code 4000. If
-	// Load is nil, NewRoom is called with an empty user and no data.
+	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
+	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
+	// default with code 4000. If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
 	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
 	// Join. Returning an error closes the session, and a *CloseError sets the code and reason. After a node failure, a user
@@ -44,12 +44,12 @@ type BackendConfig struct {
 	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn, starting with a
 	// random one.
 	Addrs []string
-	// InOrder makes the backend start with the first address, for example that of the nearest node.
+	// InOrder makes the backend start with the first address in Addrs instead of a random one.
 	InOrder bool
 	// Secret is the app's secret.
 	Secret Secret
-	// BackendName identifies this backend within its app, in at most 256 bytes. A process that replaces another one should
-	// reuse its name. The default is a random name.
+	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
+	// same name as its predecessor. The default is a random name.
 	BackendName string
 	// Region is the optional name of the backend's region, at most 64 bytes.
 	Region string
@@ -72,8 +72,8 @@ type BackendConfig struct {
 	OnAttached func(addr string)
 	// OnDetached, if set, is called when the tunnel has closed. It must not block.
 	OnDetached func(err error)
-	// RejoinWait is how long sessions have to resume after the backend reconnects. Leave is then called for the missing
-	// ones. The default is 10 seconds.
+	// RejoinWait is how long the backend waits for sessions to resume after it reconnects. Leave is called for each session
+	// that has not resumed by then. The default is 10 seconds.
 	RejoinWait time.Duration
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
@@ -109,8 +109,8 @@ type GoogleLogin struct {
 	ClientID string `json:"clientId"`
 }
 
-// CloseError is a close code with a reason. If Handlers.Join returns one, the session is closed with it. Codes 4100 to 4399
-// make the client reconnect after a delay. Codes 4600 to 4999 make it stop.
+// CloseError is a close code with a reason. Handlers.Join can return a CloseError to choose how the session is closed. After
+// codes 4100 to 4399, the client reconnects with a delay. After codes 4600 to 4999, it does not reconnect.
 type CloseError struct {
 	Code   wire.Code
 	Reason string
@@ -124,7 +124,7 @@ var (
 	ErrDetached = errors.New("the backend is not connected to a node")
 	// ErrGone means that the room, the session or the client has ended.
 	ErrGone = errors.New("the room or session has ended")
-	// ErrTooBig means that the message is larger than MaxMessage.
+	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message.
 	ErrTooBig = errors.New("message exceeds the size limit")
 )
 

@@ -26,8 +26,8 @@ const (
 	// dialTimeout limits a client's dial and handshake together. It also caps a backend's dial timeout, which grows after
 	// failures.
 	dialTimeout = 10 * time.Second
-	// connectTimeout is a backend's initial timeout for dialing. Registration gets the same time again. The backend must get
-	// past an unresponsive address before its rooms move, 7.5 seconds after their node fails.
+	// connectTimeout is a backend's initial dial timeout. Dialing and registration together may take twice as long. A
+	// backend's rooms move 7.5 seconds after its node fails, so the backend must give up on an unresponsive address sooner.
 	connectTimeout    = 3 * time.Second
 	defaultRejoinWait = 10 * time.Second
 )
@@ -49,7 +49,7 @@ type Backend struct {
 
 	mu     sync.Mutex
 	rooms  map[wire.RoomID]*Room
-	ending map[wire.RoomID]<-chan struct{} // removed rooms whose Gone handler is pending; each channel closes when it returns
+	ending map[wire.RoomID]<-chan struct{} // Room.finished of each removed room whose Gone handler has not returned yet
 	att    *attachment                     // nil while detached
 }
 
@@ -122,7 +122,8 @@ func (b *Backend) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		// Only this process can take over its own tunnel, by an abandoned registration that a slow node commits late.
+		// CodeTakenOver is not fatal. It means that a slow node committed an earlier registration of this same process,
+		// which displaced the current tunnel.
 		var code *tunnel.CodeError
 		if errors.As(err, &code) && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever &&
 			code.Code != wire.CodeTakenOver {
@@ -234,7 +235,7 @@ func (b *Backend) resume(att *attachment) {
 	}
 }
 
-// suspend detaches all rooms from a closed tunnel and drops those that are not active.
+// suspend detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
 func (b *Backend) suspend(att *attachment) {
 	b.mu.Lock()
 	b.att = nil

@@ -270,8 +270,8 @@ func TestBackendTriesEveryAddressAndHonoursGoAway(t *testing.T) {
 	<-first.ended
 }
 
-// A powered-off machine or a hung node never refuses a connection. The backend must reach the next node before its rooms
-// move, 7.5 seconds after the disconnect.
+// A powered-off machine or a hung node stays silent instead of refusing the connection. The backend must still reach the
+// next node within 7.5 seconds, or it loses its rooms.
 func TestBackendSkipsAnUnresponsiveAddressInTime(t *testing.T) {
 	t.Parallel()
 	for name, plain := range map[string]bool{"TLS": false, "plain": true} {
@@ -377,7 +377,7 @@ func TestLargeMessages(t *testing.T) {
 		"session 1 3 3145728 bytes", "session 1 4 3145728 bytes", "session 1 5 3145728 bytes")
 }
 
-// certificate returns a server configuration for 127.0.0.1 and a root pool that trusts it.
+// certificate returns a TLS server configuration for 127.0.0.1, and a root pool that trusts its certificate.
 func certificate(t *testing.T) (*tls.Config, *x509.CertPool) {
 	t.Helper()
 	https := httptest.NewTLSServer(nil) // started only for its certificate

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Thousands of clients join and leave while a handler hangs. The room only keeps those that are still connected or have sent
-// a message.
+// Thousands of clients join and leave while a handler hangs. To bound its memory, the room must discard the sessions that
+// closed without sending a message.
 func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	c.quiet = true

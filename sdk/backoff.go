@@ -29,8 +29,8 @@ type backoff struct {
 	index int
 	tried int // attempts in the current round
 	delay time.Duration
-	// timeout limits a backend's dial, and registration gets the same time again. It grows after each failed round, in case
-	// the network or DNS is slow.
+	// timeout limits a backend's dial. Dialing and registration together may take twice as long. The timeout grows after
+	// each failed round, in case the network or DNS is slow.
 	timeout time.Duration
 }
 
@@ -62,7 +62,8 @@ func (b *backoff) prefer(addr string, others []string) {
 	b.addrs, b.index = append([]string{addr}, others...), 0
 }
 
-// connected adapts the timeout to a successful dial, so that a backend on a slow network can reconnect on its first attempt.
+// connected derives the next timeout from the duration of a successful dial. A backend on a slow network can then reconnect
+// on its first attempt.
 func (b *backoff) connected(took time.Duration) {
 	b.timeout = min(max(2*took, connectTimeout), dialTimeout)
 }
@@ -107,7 +108,7 @@ func explainPort(addr string, err error) error {
 	var broken *net.OpError
 	switch {
 	case errors.As(err, &closed):
-		if closed.Code != wire.CodeProtocol && closed.Code != 1006 { // 1006 stands for an HTTP status from a server other than a node
+		if closed.Code != wire.CodeProtocol && closed.Code != 1006 { // 1006 means that some other HTTP server rejected the upgrade
 			return err
 		}
 	case errors.As(err, &silent), errors.As(err, &record), errors.Is(err, io.EOF), errors.Is(err, wire.ErrMagic):

@@ -28,7 +28,7 @@ type ClientConfig struct {
 	//
 	// Only QUIC sends unreliable messages as datagrams and survives a change of the client's IP address.
 	Addrs []string
-	// InOrder makes the client start with the first address, for example that of the nearest node.
+	// InOrder makes the client start with the first address in Addrs instead of a random one.
 	InOrder bool
 	// Auto makes a connected client measure its latency to each region in the background. The next reconnect tries the
 	// nearest region first. Auto requires WebSocket or QUIC addresses.
@@ -60,8 +60,8 @@ type ClientConfig struct {
 	OnConnected func(c Connected)
 	// OnGap is called when messages may have been lost. The application should reload the room's state.
 	OnGap func(g Gap)
-	// OnDisconnected is called when a connection has ended. The client reconnects
-	// unless Run returns.
+	// OnDisconnected is called when an established connection is lost. The client then reconnects, unless the close code
+	// forbids a retry.
 	OnDisconnected func(err error)
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
@@ -74,7 +74,7 @@ type ClientConfig struct {
 
 // Connected describes a newly established connection.
 type Connected struct {
-	// Addr is the entry of ClientConfig.Addrs that the client is connected to.
+	// Addr is the URL of the node that the client is connected to.
 	Addr string
 	// Room is the room's ID.
 	Room wire.RoomID
@@ -121,7 +121,7 @@ type Client struct {
 
 	// callbackMu serializes OnMessage and OnGap between the stream and datagram readers.
 	callbackMu     sync.Mutex
-	lastUnreliable uint64 // newest unreliable message on this connection; guarded by callbackMu
+	lastUnreliable uint64 // highest unreliable sequence number on this connection; guarded by callbackMu
 
 	mu           sync.Mutex
 	pending      []pendingMessage // unacknowledged messages, oldest first
@@ -219,8 +219,8 @@ func (c *Client) Send(data []byte) error {
 	if c.stopped {
 		return ErrGone
 	}
-	// A slow backend must not block Send, so the oldest unacknowledged messages are
-	// dropped. They are counted for OnGap.
+	// A slow backend must not block Send. To make space, drop the oldest messages that were sent but not acknowledged, and
+	// count them for OnGap.
 	for c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep && c.next > 0 {
 		c.dropOldest(1)
 		c.lost++
@@ -296,8 +296,9 @@ func (c *Client) dropOldest(n int) {
 	c.next = max(c.next-n, 0)
 }
 
-// handleAck drops the messages up to seq that this connection has sent. The acknowledgement may cover later messages from an
-// earlier connection. Those are still resent, because the node requires consecutive sequence numbers.
+// handleAck drops the pending messages up to seq, but only if they were sent on this connection. An acknowledgement can also
+// cover messages that only an earlier connection has sent. The client must resend such messages, because the node requires
+// consecutive sequence numbers.
 func (c *Client) handleAck(seq uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -317,7 +318,8 @@ func (c *Client) startAt(seq uint64) {
 	c.rewind(seq)
 }
 
-// countUpTo counts the pending messages up to seq, but no more than limit. The caller holds c.mu.
+// countUpTo returns how many of the first limit pending messages have a sequence number of at most seq. The caller holds
+// c.mu.
 func (c *Client) countUpTo(seq uint64, limit int) (n int) {
 	for n < limit && c.pending[n].seq <= seq {
 		n++
@@ -325,7 +327,7 @@ func (c *Client) countUpTo(seq uint64, limit int) (n int) {
 	return n
 }
 
-// disconnected makes the next connection resend all pending messages.
+// disconnected marks all pending messages as unsent, so that the client resends them after it reconnects.
 func (c *Client) disconnected() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

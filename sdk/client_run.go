@@ -20,7 +20,7 @@ const (
 // errGoAway ends a connection after a GoAway frame.
 var errGoAway = &CloseError{Code: wire.CodeGoingAway, Reason: "node is going away"}
 
-// errCannotResend forces a reconnect, which skips the messages that the client has dropped.
+// errCannotResend forces a reconnect. The new connection starts at the oldest message that the client still has.
 var errCannotResend = errors.New("node requested a message that is no longer in the send buffer")
 
 // Run connects to the room and reconnects whenever the connection breaks. It returns nil when ctx is canceled. If the node's
@@ -149,7 +149,8 @@ func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.Co
 	return nil, fmt.Errorf("unexpected %v frame during handshake", f.Type)
 }
 
-// serve runs one connection. It reads on the calling goroutine and starts another one for writing.
+// serve runs one connection. It reads the stream on the calling goroutine, and starts goroutines for writing and for
+// datagrams.
 func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr string, reply *wire.ConnectedBody) error {
 	resumed := c.connected
 	c.connected, c.renew = true, false
@@ -230,7 +231,8 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 				return ctx.Err() // the writer may be blocked and unable to close the connection
 			}
 			out.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
-			// The node stops reading while the room has no backend, but its heartbeat shows that it is alive.
+			// The node stops reading while the room has no backend. The heartbeat shows that the node is alive, so a blocked
+			// write may keep waiting.
 			_ = out.t.extendWriteDeadline()
 		case wire.HeartbeatAck:
 		case wire.Token:

@@ -4,20 +4,19 @@
 //
 // # Backends
 //
-// A backend opens a connection to a node, called its tunnel, so it needs no open port. It
-// authenticates with its app's secret. The cluster then assigns it new rooms (Handlers.NewRoom)
-// and existing rooms (Handlers.Load). The handlers of one room run one at a time and in order.
-// Different rooms run concurrently. Timers and game loops use [Room.Do] to change a room.
+// A backend dials out to a node, so it needs no open port. This connection is called the tunnel. The backend authenticates
+// with its app's secret. The cluster then assigns it new rooms (Handlers.NewRoom) and existing rooms (Handlers.Load). The
+// handlers of one room run one at a time and in order. Different rooms run concurrently. Timers and game loops use [Room.Do]
+// to change a room.
 //
-// If the tunnel breaks, the backend reconnects to the next address and reports its rooms.
-// Rooms that still belong to it keep their [Room] and [Session] values. If a room has moved
-// to another backend, its context is canceled and Handlers.Gone is called. The package
-// never interrupts a running handler.
+// If the tunnel breaks, the backend reconnects to the next address and reports its rooms. Rooms that still belong to the
+// backend keep their [Room] and [Session] values. If a room has moved to another backend, its context is canceled and
+// Handlers.Gone is called. The package never interrupts a running handler.
 //
 // # Clients
 //
-// A client reconnects automatically. If the node closes it with a code that forbids a retry,
-// [Client.Run] returns a [CloseError].
+// A client reconnects automatically. If the node closes the connection with a code that forbids a retry, [Client.Run]
+// returns a [CloseError].
 //
 // A client needs a token. It can get one from a node with [API.Login]. If your own server
 // authenticates users, it can create tokens with [IssueToken] instead. All tokens of a client

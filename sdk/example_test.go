@@ -48,7 +48,7 @@ func ExampleNewBackend() {
 	// to all: alice says hello
 }
 
-// These handlers broadcast the player list whenever it changes. A joining player receives it too.
+// These handlers broadcast the player list whenever it changes. A broadcast from Join also reaches the joining player.
 func ExampleHandlers() {
 	sendPlayers := func(room *sdk.Room) {
 		var users []string

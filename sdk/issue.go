@@ -26,7 +26,7 @@ type UserToken struct {
 	Name string
 	// Room restricts the token to one room. By default, the token is valid for all of the app's rooms.
 	Room string
-	// Data is an optional value that the backend receives as JSON in Info.Data. Its encoding is limited to 1 KiB.
+	// Data is an optional value that the backend receives as JSON in Info.Data. The JSON is limited to 1 KiB.
 	Data any
 	// Lifetime is how long the token is valid. The default is one hour. Nodes reject tokens that expire in more than 24
 	// hours.

@@ -42,7 +42,7 @@ func (l logRecords) await(t testing.TB, text string) string {
 	}
 }
 
-// standardLog collects the records of the standard logger, which writes to stderr by default.
+// standardLog captures the output of the standard logger until the test ends.
 func standardLog(t testing.TB) logRecords {
 	l := make(logRecords, 100)
 	before := log.Writer()
@@ -162,7 +162,7 @@ func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 		t.Errorf("no stack: %s", got)
 	}
 	c.awaitLine(t, "released 1 1")
-	// The acknowledgement comes first, so the next backend does not get the message.
+	// The message must be acknowledged before the release, or the next backend would receive it and panic too.
 	if logs := c.await(t, 0); !slices.Contains(logs, "acked 1 1") || slices.Index(logs, "acked 1 1") > slices.Index(logs, "released 1 1") {
 		t.Errorf("the message is not acknowledged before the release: %q", logs)
 	}
@@ -230,7 +230,8 @@ func TestClientLogsToTheDefaultLogger(t *testing.T) {
 	}
 }
 
-// A client that makes Join panic is closed. Otherwise it would join the next backend at once and make that one panic too.
+// If Join panics, the session must be closed. Otherwise the client would immediately join the room on the next backend and
+// cause the same panic there.
 func TestPanicInJoinClosesTheSession(t *testing.T) {
 	logs := standardLog(t)
 	c := newTunnelNode(t)

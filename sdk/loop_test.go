@@ -9,7 +9,6 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// A game loop that Load starts survives a reconnect and stops when the room leaves the backend.
 func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	tick := make(chan struct{})

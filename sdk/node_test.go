@@ -131,7 +131,8 @@ func (w *wsServerTransport) extendWriteDeadline() error { return nil }
 
 func (w *wsServerTransport) close() { w.nc.Close() }
 
-// accept completes the handshake. next and down are the first sequence numbers from and to the client.
+// accept completes the handshake. next is the sequence number of the client's next message, and down is that of the node's
+// next message.
 func (peer *nodeClient) accept(next, down uint64) {
 	body := wire.ConnectedBody{Room: 5, Next: next, Down: down}
 	hello, _ := wire.OurHello().Answer(wire.OurHello())

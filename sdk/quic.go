@@ -17,8 +17,8 @@ import (
 
 const (
 	quicProtocol = "trunkline/1"
-	// quicAckTimeout is the minimum time that the client waits for a response to a write. Without a response, it tries to
-	// reach the node from a new socket for up to migrationTimeout.
+	// quicAckTimeout is the minimum time that the client waits for any packet after a write. If none arrives, the client
+	// tries to reach the node from a new socket for up to migrationTimeout.
 	quicAckTimeout   = 400 * time.Millisecond
 	migrationTimeout = 1100 * time.Millisecond
 	// quicHandshakeTimeout is the idle timeout during the handshake.
@@ -149,7 +149,8 @@ func (t *quicTransport) monitor() {
 		case <-t.conn.Context().Done():
 			return
 		}
-		// A packet that arrives after m may have left the node before it died. Check again with the next write or a ping.
+		// A packet that arrives after m may have been sent just before the node died. So check again, with the next write or
+		// with a ping.
 		if t.unresponsive(m) || len(t.wrote) == 0 && t.unresponsive(t.ping()) {
 			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
 			return
@@ -157,8 +158,8 @@ func (t *quicTransport) monitor() {
 	}
 }
 
-// unresponsive reports whether the node has failed to send any packet since m. It tries a new socket first, because the client's
-// address may have changed.
+// unresponsive waits for a timeout and reports whether no packet has arrived since m. Before giving up, it tries a new
+// socket, because the client's address may have changed.
 func (t *quicTransport) unresponsive(m checkpoint) bool {
 	path := t.conn.ConnectionStats()
 	timeout := max(quicAckTimeout, 4*path.SmoothedRTT+12*path.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
@@ -184,7 +185,7 @@ func (t *quicTransport) ping() checkpoint {
 	return m
 }
 
-// migrate switches the connection to a new socket if the node is reachable from it.
+// migrate opens a new socket, and moves the connection to that socket if the node responds there.
 func (t *quicTransport) migrate() error {
 	ctx, cancel := context.WithTimeout(t.conn.Context(), migrationTimeout)
 	defer cancel()

@@ -26,8 +26,8 @@ type quicNode struct {
 	in     frameReader
 }
 
-// faultySocket simulates loss, delay and node failure. Once dying is set, it drops all packets except one late outgoing
-// packet. That packet imitates one still in flight when the node died.
+// faultySocket simulates loss, delay and node failure. Once dying is set, it drops all packets except one outgoing packet.
+// The exception simulates a packet that was still in flight when the node died.
 type faultySocket struct {
 	net.PacketConn
 	dying   atomic.Bool
@@ -219,7 +219,7 @@ func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
 	}
 }
 
-// Each migration attempt uses one of the node's few connection IDs, so a failed attempt must release it.
+// Each migration attempt takes one of the few connection IDs that the node has issued. A failed attempt must release its ID.
 func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

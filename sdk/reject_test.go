@@ -80,7 +80,8 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	c.awaitLine(t, "joined 3")
 }
 
-// A slow node may commit a registration that the backend has abandoned. That closes the backend's current tunnel.
+// A slow node may commit a registration that the backend has already abandoned. The backend's current tunnel is then closed
+// with CodeTakenOver, and the backend must reconnect.
 func TestBackendReconnectsAfterItsOwnLateRegistration(t *testing.T) {
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})

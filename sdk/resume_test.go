@@ -73,7 +73,7 @@ func TestUsersWithOneClientIDAreTwoSessions(t *testing.T) {
 	j.expect(t, "join 2 ann", "message ann one")
 }
 
-// A room returns to a backend while its Gone handler still runs there. Load waits for that handler.
+// A room is reassigned to a backend on which its previous Gone handler is still running. Load must wait for Gone to return.
 func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	for _, how := range []string{"released", "moved away", "lost while it was loaded"} {
 		t.Run(how, func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	}
 }
 
-// Messages that a room sends while the tunnel is down are lost, so their recipients get a gap.
+// Messages that a room sends while the tunnel is down are lost, so the backend must report a gap to their recipients.
 func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
@@ -242,8 +242,8 @@ func joinAndBreakTunnel(t *testing.T, c *tunnelNode, j *eventLog, h Handlers) (r
 	}
 }
 
-// The client stays connected, but its node finds the backend only after RejoinWait. The client has missed the broadcasts in
-// between.
+// The client stays connected to its node, but the node reopens the session only after RejoinWait. The backend must report a
+// gap, because the client missed any broadcasts in the meantime.
 func TestSessionThatReturnsAfterRejoinWaitGetsAGap(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h, left := recordingHandlers(j), make(chan string, 2)

@@ -27,7 +27,7 @@ const (
 const flushAfter = 500 * time.Microsecond
 
 // Room is a room on this backend, such as a match or a document. Handlers receive the same *Room until the room leaves the
-// backend. Its methods are safe for concurrent use. Messages sent outside of handlers are written immediately.
+// backend. Its methods are safe for concurrent use. Messages sent while no handler is running are written immediately.
 type Room struct {
 	// Data holds the application's state for the room. Handlers can access it without a lock.
 	Data any
@@ -88,13 +88,14 @@ func (r *Room) Name() string {
 	return r.name
 }
 
-// Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. It stays
-// active while the tunnel is down. If the room moves in the meantime, the context is canceled when the backend reconnects.
+// Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. A broken
+// tunnel does not cancel the context. If the room moves while the tunnel is down, the context is canceled when the backend
+// reconnects.
 func (r *Room) Context() context.Context { return r.ctx }
 
-// Do runs f in sequence with the room's handlers and waits for it, so f needs no lock. Use it from timers and other
-// goroutines. Calling it from one of the room's handlers deadlocks. If the room has left this backend, Do returns [ErrGone]
-// without running f.
+// Do runs f and waits for it to return. f never runs concurrently with the room's handlers, so it needs no lock. Use Do from
+// timers and other goroutines. Calling Do from one of the room's handlers deadlocks. If the room has left this backend, Do
+// returns [ErrGone] without running f.
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
 	first, queued := r.push(event{kind: evDo, do: f, done: done}, nil)
@@ -140,7 +141,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 			channel = except.channel
 		}
 		up.ToAll(channel, data, unreliable)
-		// The node does not send broadcasts to the new session yet.
+		// The node broadcasts only to sessions that have joined, so send the joining session its own copy.
 		if s := r.joining; s != nil && s != except && s.att == r.att && !s.joined && !s.kicked && !s.left {
 			s.sendLocked(up, data, unreliable)
 		}
@@ -162,8 +163,9 @@ func (r *Room) Flush() {
 	}
 }
 
-// Release removes the room from this backend. Save the room's data first. Only Gone is called afterwards, once the node
-// confirms the release. When a client connects to the room again, any of the app's backends may load it.
+// Release removes the room from this backend. Save the room's data first. No further Join or Message handlers run, and Gone
+// is called once the node confirms the release. When a client connects to the room again, any of the app's backends may load
+// it.
 func (r *Room) Release() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,9 +184,9 @@ func (r *Room) Release() error {
 	return nil
 }
 
-// send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so the uplink is
-// current. to is nil for a message with several recipients. An unreliable message skips the wait, and a full tunnel drops
-// it.
+// send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
+// cannot change. The recipient to is nil for Broadcast and SendUser. Unreliable messages never wait, and are dropped if the
+// tunnel is full.
 func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
@@ -342,7 +344,7 @@ func (r *Room) activate(att *attachment) bool {
 	return true
 }
 
-// call runs a handler. If the handler panics, it logs the panic and returns errPanic.
+// call runs a handler. If the handler panics, call logs the panic and returns errPanic.
 func (r *Room) call(name string, handler func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

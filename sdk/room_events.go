@@ -37,8 +37,8 @@ type event struct {
 	done        chan error // evDo: receives the result
 }
 
-// backlogThreshold is the inbox length at which a room counts as overloaded. It then drops unreliable messages, and skips
-// sessions that closed before joining.
+// backlogThreshold is the inbox length at which a room counts as overloaded. An overloaded room drops unreliable messages,
+// and skips sessions that closed before joining.
 const backlogThreshold = 1024
 
 // maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped.
@@ -171,8 +171,8 @@ func (r *Room) open(e *event) {
 	if !joined {
 		before, ok := r.lastEnded(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
-		// A client that stayed connected has missed the broadcasts since its previous session ended. If that session's
-		// record may have been dropped, assume the same.
+		// Report a gap if the client stayed connected after its previous session ended, because it missed the broadcasts in
+		// between. Also report a gap if the record of that session may have been dropped from r.ended.
 		if current && (ok && before.conn == s.conn || !ok && r.endedTruncated && s.resumed) {
 			r.up.Gap(e.channel, s.lastSent+1)
 		}
@@ -229,7 +229,7 @@ func (r *Room) setJoining(s *Session) {
 
 func (r *Room) rejectSession(s *Session, err error) {
 	if errors.Is(err, errPanic) {
-		_ = s.Close(wire.CodeInternal, "") // otherwise it would join the next backend at once and cause another panic
+		_ = s.Close(wire.CodeInternal, "") // otherwise the client would cause the same panic on the next backend
 		r.releaseAfterPanic()
 		return
 	}
@@ -257,7 +257,7 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 			}
 			return nil
 		})
-		s.lastHandled = max(s.lastHandled, e.seq) // even after a panic, because a resend would panic again
+		s.lastHandled = max(s.lastHandled, e.seq) // advance even after a panic, because a resend would panic again
 	}
 	if reliable {
 		if current && joined && !s.unacked {
@@ -328,8 +328,8 @@ func (r *Room) handleClose(e *event) {
 	r.removeSession(s, func() bool { return s.att != e.att || s.channel != e.channel })
 }
 
-// removeSession removes a session and calls Leave at most once. The tunnel's reader can resume the session concurrently, so resumed
-// is checked with r.mu held.
+// removeSession removes s and calls Leave if s had joined. It does nothing if resumed returns true. The tunnel's reader can
+// resume s concurrently, so resumed is called with r.mu held.
 func (r *Room) removeSession(s *Session, resumed func() bool) {
 	r.mu.Lock()
 	if s.left || r.phase == phaseGone || resumed() {

@@ -93,8 +93,8 @@ func TestRepliesGoToTheClientsCurrentNode(t *testing.T) {
 	c.awaitLine(t, "session 1 1 eight")
 }
 
-// A client moves to another node while its room is being loaded. Messages through the old node are handled in order. The ones
-// that the client repeats through the new node are dropped.
+// A client moves to another node while its room is loading. The backend must handle the messages from the old node in order,
+// and drop the duplicates that arrive through the new node.
 func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h := recordingHandlers(j)
@@ -126,7 +126,8 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	}
 }
 
-// The node reads nothing for a while. Unreliable messages are dropped instead of waiting, and later messages arrive.
+// While the node is not reading, SendUnreliable must drop messages instead of blocking. A later reliable message must still
+// arrive.
 func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	c := newTunnelNode(t)
 	c.stall = make(chan struct{})
@@ -158,7 +159,8 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	}
 }
 
-// A heartbeat acknowledgement confirms all earlier messages, so only sessions with later messages get a gap.
+// An acknowledged heartbeat confirms that all earlier messages reached the node. After a reconnect, the backend reports a
+// gap only in rooms that sent messages after that heartbeat.
 func TestQuietSessionsMissNothing(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is one client's membership of a room. A client that resumes after a reconnect keeps its *Session. Its methods are
-// safe for concurrent use.
+// Session is one client's membership of a room. A client that resumes after a reconnect keeps the same *Session. A Session's
+// methods are safe for concurrent use.
 type Session struct {
 	// Data holds the application's state for the session.
 	Data any
@@ -34,7 +34,7 @@ type Session struct {
 
 	// Owned by the tunnel's reader.
 	latest   *input // the most recently opened channel
-	sentData bool   // the client has sent a message
+	sentData bool   // the client has sent a reliable message
 
 	// Owned by the worker that runs the room's handlers.
 	lastHandled uint64 // sequence number of the last handled message
@@ -43,7 +43,8 @@ type Session struct {
 	acked atomic.Uint64 // sequence number of the last acknowledged message
 }
 
-// clientKey identifies a client. It includes the user, because client IDs are public and must not allow impersonation.
+// clientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over
+// another user's session.
 type clientKey struct {
 	user string
 	id   wire.ClientID
@@ -98,7 +99,8 @@ func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	return true
 }
 
-// trimInbox removes the events of sessions that skipSession discarded, once the inbox is full. The caller holds r.mu.
+// trimInbox removes the events of sessions that skipSession discarded. It scans the inbox only when the slice is about to
+// grow. The caller holds r.mu.
 func (r *Room) trimInbox() {
 	n := len(r.inbox)
 	if n < backlogThreshold || n < cap(r.inbox) {
@@ -125,8 +127,7 @@ const (
 	endedSessionTTL  = 10 * time.Minute
 )
 
-// recordEnded records the last handled message of a session that ends. The caller holds
-// r.mu.
+// recordEnded adds s to r.ended, and drops expired and excess entries. The caller holds r.mu.
 func (r *Room) recordEnded(s *Session) {
 	now := time.Now()
 	old := 0
@@ -191,8 +192,8 @@ func (s *Session) Info() Info {
 	}
 }
 
-// ClientID returns an ID that an SDK client keeps across reconnects. Other clients get a random ID. Do not treat it as a
-// secret.
+// ClientID returns the client's ID. An SDK client keeps its ID across reconnects, and other clients are assigned a random
+// ID. The ID is not a secret.
 func (s *Session) ClientID() wire.ClientID { return s.client.id }
 
 // Room returns the session's room.
@@ -219,8 +220,8 @@ func (s *Session) sendLocked(up tunnel.Uplink, data []byte, unreliable bool) {
 	up.ToSession(s.channel, s.lastSent, data, unreliable)
 }
 
-// Close sends the client's queued messages and then disconnects it with the code and reason. The reason is limited to 123
-// bytes. Later messages from the session are dropped. Leave is called if the session had joined.
+// Close disconnects the client with the given code and reason. Messages already sent to the session are delivered first. The
+// reason is limited to 123 bytes. Later messages from the session are dropped. Leave is called if the session had joined.
 func (s *Session) Close(code wire.Code, reason string) error {
 	r := s.room
 	r.mu.Lock()

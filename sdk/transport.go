@@ -210,7 +210,7 @@ func (t *wsTransport) handleControl(h ws.Header) error {
 	return nil
 }
 
-// write splits b into WebSocket messages at frame boundaries.
+// write sends b as one or more WebSocket messages. It never splits a native frame across messages.
 func (t *wsTransport) write(b []byte) error {
 	for len(b) > 0 {
 		n := 0

@@ -108,7 +108,7 @@ type tunnelNode struct {
 	quiet   bool          // omit acknowledgements and joins from the log
 	secure  *tls.Config   // nil without TLS
 	beat    atomic.Int64  // heartbeat interval, or zero for the default
-	stall   chan struct{} // if set, blocks messages to sessions until it is closed
+	stall   chan struct{} // if set, sink.ToSession blocks until this channel is closed
 	beats   chan struct{} // receives a value for each backend heartbeat
 }
 
@@ -255,7 +255,7 @@ func (s *sink) Load(tunnel.Load)             { s.beats <- struct{}{} }
 func (s *sink) Leaving()                     { s.record("leaving") }
 func (s *sink) Flush()                       {}
 
-// runBackend runs a backend until the test ends. stop ends it early and returns the result of Run.
+// runBackend runs a backend until the test ends or stop is called. stop returns the result of Run.
 func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop func() error) {
 	t.Helper()
 	if cfg.Secret == "" {

@@ -30,8 +30,8 @@ var (
 	exports = regexp.MustCompile(`(?m)^export `)
 )
 
-// Client concatenates the client's files into one module, in dependency order. Top-level names must be unique across these
-// files, and each import must be on one line.
+// Client returns the JavaScript client as one module, by concatenating its files in dependency order. Top-level names must
+// therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
 	inner := exports.ReplaceAllString(codec+api+events+transport+connection, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))

@@ -1,5 +1,5 @@
-// Command chat is a backend that stores each room's messages in a file, so that they survive a crash.
-// It never trims the files or shares them between machines, and the SDK owns all goroutines.
+// Command chat is a backend that stores each room's messages in a file, so that they survive a crash. It never trims the
+// files or shares them between machines. The SDK owns all goroutines.
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/chat

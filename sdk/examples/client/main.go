@@ -1,5 +1,4 @@
-// Command client sends each line of its input to the room lobby, and prints the
-// messages that it receives.
+// Command client sends each line of its input to the room "lobby", and prints the messages that it receives.
 //
 // It does not report missed messages. One goroutine reads the input, and the SDK owns the others.
 //

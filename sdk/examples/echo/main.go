@@ -1,5 +1,7 @@
-// Command echo is a minimal backend that broadcasts each message to its room. It stores no messages, and the SDK owns all
-// goroutines. By default, it serves the app of a local development node:
+// Command echo is a minimal backend that broadcasts each message to the sender's room. It stores no messages. The SDK owns
+// all goroutines.
+//
+// By default, echo serves the app of a local development node:
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/echo
@@ -37,7 +39,7 @@ func main() {
 	}
 }
 
-// secret returns APP_SECRET, or the development app's secret if it is unset.
+// secret returns APP_SECRET if it is set, and otherwise the development app's secret.
 func secret() sdk.Secret {
 	if s := os.Getenv("APP_SECRET"); s != "" {
 		return sdk.Secret(s)

@@ -1,7 +1,7 @@
 // Command game is a backend for a number guessing game. It shows per-room state, joins and leaves, replies, broadcasts and
 // how to reject a player.
 //
-// It does not save games across restarts, and the SDK owns all goroutines.
+// It does not save games across restarts. The SDK owns all goroutines.
 //
 //	go run ./cmd/trunkline dev
 //	go run ./sdk/examples/game

@@ -55,7 +55,7 @@ func leave(r *sdk.Room, _ *sdk.Session) {
 	_ = r.Broadcast(fmt.Appendf(nil, "%d in the room", len(r.Sessions())))
 }
 
-// guess checks a guess and starts the next match if it is correct.
+// guess replies to a player's guess. A correct guess starts the next match.
 func guess(r *sdk.Room, from *sdk.Session, data []byte) {
 	m := r.Data.(*match)
 	n, err := number(data)
