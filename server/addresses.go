@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 )
 
-// defaultNodePort is the port of --join addresses that have none.
+// defaultNodePort is used for --join addresses that omit the port.
 const defaultNodePort = "7947"
 
 // splitHost parses HOST[:PORT]. The port is empty if text has none.
@@ -62,7 +62,7 @@ func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 	return invite, addrs, nil
 }
 
-// parseNetworks parses the CIDRs and keywords of a flag.
+// parseNetworks parses a list of CIDRs and the keywords private, all and none. The flag name appears in errors.
 func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range list {
@@ -152,8 +152,8 @@ func dialable(address string, local []netip.Addr) string {
 	return netip.AddrPortFrom(preferredAddr(local), ap.Port()).String()
 }
 
-// preferredAddr returns the address that other nodes can most likely reach. It prefers private over public over loopback
-// addresses, and IPv4 over IPv6.
+// preferredAddr returns the address that other nodes can most likely reach. The order of preference is private, public,
+// loopback. Within each class, IPv4 comes before IPv6.
 func preferredAddr(addrs []netip.Addr) netip.Addr {
 	rank := func(a netip.Addr) int {
 		n := 0

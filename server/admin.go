@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// adminEndpoints returns the endpoints of the admin API. Each has a matching method on [admin.Client].
+// adminEndpoints returns the endpoints of the admin API. [admin.Client] has the methods that call them.
 func (n *node) adminEndpoints() map[string]admin.Endpoint {
 	return map[string]admin.Endpoint{
 		"GET /v1/status":        n.status,
@@ -72,7 +72,8 @@ func (n *node) initAdmin() (err error) {
 	return err
 }
 
-// afterJoin rejects requests until the node has joined, because its table may be stale or empty before that.
+// afterJoin wraps an endpoint so that it fails until the node has joined. Before the join, the node's table may be stale or
+// empty.
 func (n *node) afterJoin(endpoint admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		if !n.joined.Load() {
@@ -157,7 +158,8 @@ func (n *node) handleAdmin(ctx context.Context, _ nodeport.Peer, path []byte) ([
 	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), body...), nil
 }
 
-// apiError converts an error from package cluster to an admin API error that suggests a next step.
+// apiError converts err to an admin API error, and adds a suggested next step where it can. Unrecognized errors get the code
+// [admin.Refused].
 func apiError(err error) error {
 	is := func(target error) bool { return errors.Is(err, target) }
 	switch {
@@ -181,7 +183,8 @@ func apiError(err error) error {
 	return admin.Refused.Errorf("%v", err)
 }
 
-// temporaryErrors mean that a request did not reach the cluster, or that its outcome is unknown.
+// temporaryErrors lists the errors that are worth a retry. Either the request did not reach the cluster, or its outcome is
+// unknown.
 var temporaryErrors = []error{
 	context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
 	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,

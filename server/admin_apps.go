@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// withApp passes the {app} path parameter to an endpoint, once the node has joined.
+// withApp is like afterJoin, and also passes the parsed {app} path parameter to the endpoint.
 func (n *node) withApp(endpoint func(*http.Request, wire.AppID) (any, error)) admin.Endpoint {
 	return n.afterJoin(func(r *http.Request) (any, error) {
 		id, err := parseHexID("app ID", r.PathValue("app"))
@@ -26,7 +26,8 @@ func (n *node) withApp(endpoint func(*http.Request, wire.AppID) (any, error)) ad
 	})
 }
 
-// parseHexID parses an app ID or a secret's fingerprint. The error omits text, which might be a secret passed by mistake.
+// parseHexID parses an app ID or a secret's fingerprint. The error does not quote the input, in case the operator passed a
+// secret by mistake.
 func parseHexID(kind, text string) (wire.AppID, error) {
 	id, err := wire.ParseAppID(text)
 	if err != nil {
@@ -74,8 +75,8 @@ func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
-// secretOrGenerated returns the given secret, or a new one if it is empty. Only a generated secret is sent back to the
-// operator.
+// secretOrGenerated returns given as the secret, or generates a secret if given is empty. The second result is set only for
+// a generated secret, so that responses never echo the operator's own secret.
 func secretOrGenerated(given string) (secret, generated string) {
 	if given == "" {
 		generated = string(wire.NewSecret())
@@ -83,8 +84,8 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
-// appChangeError converts the error of a validated app change. Unlike apiError, it reports unexpected errors as internal
-// errors.
+// appChangeError is like apiError, but for an app change that has already passed validation. An unrecognized error is then
+// not the operator's fault, so it is returned unchanged and causes status 500.
 func appChangeError(err error) error {
 	converted := apiError(err)
 	if f, ok := errors.AsType[*admin.Failure](converted); ok && f.Code == admin.Refused.Name && !errors.Is(err, placement.ErrFull) {
@@ -107,7 +108,8 @@ func (n *node) createApp(r *http.Request) (any, error) {
 		return nil, apiError(err)
 	}
 	secret, settings := placement.SecretOf(text), tableSettings(req.Settings)
-	// An unlisted app may have live backends, so only its own secret can claim its ID.
+	// The ID may belong to an unlisted app with live backends. Allow listing that app only with the secret from which its ID
+	// is derived.
 	if _, ok := n.cluster.Table().App(id); ok && id != secret.Hash {
 		return nil, apiError(placement.ErrAppExists)
 	}

@@ -187,7 +187,7 @@ type sessionsRequest struct {
 	Backends []wire.BackendID    `json:"backends"`
 }
 
-// sessionCounts is the response to a sessionsRequest, in the same order.
+// sessionCounts is the response to a sessionsRequest. Each count has the same index as its room or backend in the request.
 type sessionCounts struct {
 	Rooms    map[string][]int `json:"rooms"`
 	Backends []int            `json:"backends"`

@@ -90,7 +90,7 @@ func TestClusterSecretIsRotated(t *testing.T) {
 	}
 }
 
-// A node that has not joined must report that, instead of serving a stale or empty table.
+// Before it has joined, a node must return an error instead of data from a stale or empty table.
 func TestTableIsUnavailableBeforeJoin(t *testing.T) {
 	n, _ := startNode(t)
 	n.joined.Store(false)
@@ -142,7 +142,7 @@ func TestStatusShowsNodesThatAreGone(t *testing.T) {
 	}
 }
 
-// An oversized request or response would silently omit the sessions of other nodes.
+// If the request or response exceeded the RPC size limit, countSessions would silently omit the sessions of other nodes.
 func TestSessionCountsFitInOneRPC(t *testing.T) {
 	app := strings.Repeat("f", 64)
 	q, a := sessionsRequest{Rooms: map[string][]string{}}, sessionCounts{Rooms: map[string][]int{}}

@@ -130,7 +130,8 @@ func (n *node) openLogins() (err error) {
 	return nil
 }
 
-// initTokens generates the signing key for this run. The private key never leaves memory.
+// initTokens sets up tokens and login providers. It generates a new signing key on each start, and keeps the private key
+// only in memory.
 func (n *node) initTokens() error {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -138,7 +139,7 @@ func (n *node) initTokens() error {
 	}
 	mac := n.cluster.MACKey()
 	n.publicKey, n.keyID = public, auth.KeyID(n.cfg.NodeID, uint64(n.cluster.Lease().Boot))
-	// The issuer derives from a cluster secret, so it survives restarts and differs between clusters.
+	// Derive the issuer name from a cluster secret, so that the name is stable across restarts and unique to the cluster.
 	issuer := sha256.Sum256(append([]byte("trunkline issuer "), mac[:]...))
 	n.tokens, err = auth.NewTokens(auth.Config{
 		Issuer: "trunkline-" + hex.EncodeToString(issuer[:8]), KeyID: n.keyID, Private: private,

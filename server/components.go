@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// components runs the parts of a node. Each has its own context, so they can be stopped one by one in reverse start order.
+// components runs the long-lived parts of a node. Each component has its own context, so that stop can cancel them one at a
+// time, in reverse start order.
 type components struct {
 	list []*component
 	// failed receives the error of the first component that stops unexpectedly.
@@ -22,7 +23,7 @@ type component struct {
 
 func newComponents() *components { return &components{failed: make(chan error, 1)} }
 
-// start runs a component in a new goroutine. Only stop cancels the component, even if ctx is canceled earlier.
+// start runs a component in a new goroutine. The component ignores the cancellation of ctx, and runs until stop is called.
 func (s *components) start(ctx context.Context, name string, run func(ctx context.Context) error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &component{name: name, cancel: cancel, done: make(chan struct{})}

@@ -129,7 +129,8 @@ func (s *Config) LoadFiles() (err error) {
 	return err
 }
 
-// maxSecretFile is the maximum size of a secret file, in bytes. A PEM key file may also contain its certificate chain.
+// maxSecretFile is the maximum size of a secret file, in bytes. The limit is generous, because a PEM key file may also
+// contain a certificate chain.
 const maxSecretFile = 1 << 20
 
 // ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.
@@ -140,7 +141,7 @@ func ReadSecret(flag, path string) (string, error) {
 		return "", fmt.Errorf("read %s: %w", flag, err)
 	}
 	defer func() { _ = f.Close() }()
-	// Check the open file, because the path could be replaced in the meantime.
+	// Stat the open file and not the path, which could refer to a different file by now.
 	switch info, err := f.Stat(); {
 	case err != nil:
 		return "", fmt.Errorf("read %s: %w", flag, err)

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// maxHold is the idle timeout of clients, which --hold must stay below.
+	// maxHold is the exclusive upper bound for --hold. It equals the idle timeout of clients.
 	maxHold        = 45 * time.Second
 	maxACMEDomains = 100
-	// maxACMEName is the maximum length of a domain. A certificate's record name contains the domain twice and must fit the
-	// table's limit.
+	// maxACMEName is the maximum length of an --acme-domain. The table limits the length of record names, and the name of a
+	// certificate's record contains the domain twice.
 	maxACMEName = 90
 )
 

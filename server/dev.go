@@ -33,14 +33,15 @@ type DevConfig struct {
 
 // Check validates the settings and adjusts the default addresses to --bind-addr and --allow-remote.
 func (c *DevConfig) Check() error {
-	// The default admin port follows --bind-addr, so a second node needs only that flag.
+	// Make the default admin address use --bind-addr, so that a second dev node needs no other flag to avoid port conflicts.
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
 	return cmp.Or(c.Config.Check(), c.checkNodes(), c.checkLoopback())
 }
 
-// Dev runs development nodes until they receive a stop signal or one fails. The caller must validate c with [DevConfig.Check].
+// Dev runs one or more development nodes until a stop signal arrives or a node fails. The caller must validate c with
+// [DevConfig.Check].
 func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 	r, err := newRunner(&c.Config, proc)
 	if err != nil {
@@ -60,7 +61,8 @@ func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 	return c.runNodes(ctx, r)
 }
 
-// openCA opens the user's dev CA. If that fails, it creates a temporary CA, which remove deletes.
+// openCA opens the dev CA in the user's cache directory, or falls back to a temporary CA. The caller must call remove, which
+// deletes the CA only if it is temporary.
 func (c *DevConfig) openCA(proc Process) (ca *certs.DevCA, remove func(), err error) {
 	dir, err := proc.CacheDir()
 	if err == nil {
@@ -80,8 +82,8 @@ func (c *DevConfig) openCA(proc Process) (ca *certs.DevCA, remove func(), err er
 	return ca, remove, err
 }
 
-// checkLoopback rejects non-loopback addresses unless --allow-remote is set. If that flag is set without such an address,
-// the node binds all interfaces.
+// checkLoopback rejects non-loopback listen addresses unless --allow-remote is set. With --allow-remote and only loopback
+// addresses, it changes the default --bind-addr to all interfaces.
 func (c *DevConfig) checkLoopback() error {
 	for _, l := range c.listenFlags() {
 		hosts, err := l.hosts(c.BindAddr)
@@ -100,7 +102,7 @@ func (c *DevConfig) checkLoopback() error {
 	return nil
 }
 
-// certificateHosts returns the hosts of the dev certificate other than localhost.
+// certificateHosts returns the host names and addresses that the dev certificate must cover in addition to localhost.
 func (c *DevConfig) certificateHosts() []string {
 	out := slices.Clone(c.TLSName)
 	if public, err := url.Parse(c.PublicURL); err == nil && public.Hostname() != "" {
@@ -140,7 +142,8 @@ type devNode struct {
 // httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.
 const httpsPort = "443"
 
-// listenHTTPS binds an additional client port, unless --client-addr was changed. A failure only shows up in the banner.
+// listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind
+// error is not fatal, and is shown in the banner.
 func (d *devNode) listenHTTPS(s *Config, b sockets, port string) {
 	host, given, _ := net.SplitHostPort(s.ClientAddr) // validated by Check
 	if given != "8080" || s.TLS == "off" {

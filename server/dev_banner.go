@@ -18,7 +18,7 @@ func (n *node) announceDev() {
 	}
 }
 
-// banner returns the startup text of dev: the bound addresses, the dev app and example commands.
+// banner returns the text that `trunkline dev` prints at startup: the bound addresses, the dev app and example commands.
 func (r runner) banner(addrs map[string][]string) string {
 	nodes, storage, udp := "one node", "everything in memory", "DTLS"
 	if len(r.dev.others) > 0 {
@@ -67,8 +67,9 @@ var clientProtocols = map[string]string{
 	"both": "HTTP and WebSocket, TLS or plain",
 }
 
-// bannerExamples is the second half of the banner. The chat example only connects to the default address. The browser
-// example runs on one of the node's own pages, because other sites may block local connections.
+// bannerExamples is the second half of the banner. For a custom tunnel address it suggests the echo example, because the
+// chat example has a fixed address. The browser snippet runs on one of the node's own pages, because other sites may block
+// local connections.
 var bannerExamples = template.Must(template.New("").Parse(`
 {{- $url := print "http://" .Client}}{{if eq .TLS "on"}}{{$url = print "https://" .Client}}{{end}}
 {{- $admin := ""}}{{if ne .Admin "127.0.0.1:7180"}}{{$admin = print " --admin http://" .Admin}}{{end}}

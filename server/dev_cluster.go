@@ -56,7 +56,8 @@ func (c *DevConfig) checkNodes() error {
 	return nil
 }
 
-// nodeConfigs returns the configuration of each node. Node i binds 127.0.0.i, and all nodes join the first.
+// nodeConfigs returns the configuration of each node. Node i binds 127.0.0.i, counting from 1. The first node forms the
+// cluster, and the others join it.
 func (c *DevConfig) nodeConfigs() []Config {
 	if c.Nodes == 1 {
 		return []Config{c.Config}

@@ -14,7 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// devConfig parses flags of dev, binding localhost by default.
+// devConfig parses and validates the flags of `trunkline dev`. The default --bind-addr is localhost.
 func devConfig(t *testing.T, args string) *DevConfig {
 	t.Helper()
 	var c DevConfig

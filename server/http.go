@@ -80,8 +80,8 @@ type borrowedListener struct{ *net.TCPListener }
 
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
-// adminListeners returns the admin listeners. They use TLS if they are reachable from other machines and the node has a
-// certificate. Local clients may still use plain HTTP, so `trunkline health` works without flags.
+// adminListeners returns the admin listeners. All of them use TLS if the node has TLS enabled and any of them is reachable
+// from other machines. Loopback clients may still use plain HTTP, so `trunkline health` works without flags.
 func (n *node) adminListeners() []net.Listener {
 	isLoopback := func(addr net.Addr) bool { return addr.(*net.TCPAddr).IP.IsLoopback() }
 	list := slices.Clone(n.sockets.tcp["admin"])

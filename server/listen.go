@@ -56,7 +56,7 @@ type bindHost struct {
 	optional bool // skipped if the machine lacks this address
 }
 
-// hosts returns the hosts to bind. If the address has no host, it uses bind, the value of --bind-addr.
+// hosts returns the hosts to bind. If l.addr omits the host, they come from bind, the value of --bind-addr.
 func (l listenFlag) hosts(bind []string) ([]bindHost, error) {
 	host, port, err := net.SplitHostPort(l.addr)
 	if err != nil {
@@ -121,7 +121,7 @@ func newSockets() sockets {
 	return sockets{tcp: map[string][]net.Listener{}, udp: map[string][]net.PacketConn{}}
 }
 
-// listenAll binds all ports of the node. If one fails, it closes the others.
+// listenAll binds all ports of the node. On error, it closes the sockets that it has already bound.
 func (s *Config) listenAll() (sockets, error) {
 	b := newSockets()
 	var inUse []listenFlag
@@ -274,7 +274,8 @@ func (n *boundNetwork) ListenPacket(addr string) (net.PacketConn, error) {
 	return n.Network.ListenPacket(addr)
 }
 
-// logAttrs returns one log attribute per port, sorted by name. The suffix keeps the node port distinct from the attribute "node".
+// logAttrs returns one log attribute per socket name, in sorted order. The _addr suffix prevents a clash with the logger's
+// "node" attribute.
 func (b sockets) logAttrs() (attrs []any) {
 	addrs := b.addresses()
 	for _, name := range slices.Sorted(maps.Keys(addrs)) {

@@ -162,7 +162,8 @@ func TestUDPCanBeTurnedOff(t *testing.T) {
 	}
 }
 
-// The second call must try a real bind, which fails here because the first socket is still open.
+// The first Listen returns the socket that is already bound. A second Listen must bind a new socket, which fails here
+// because the first is still open.
 func TestBoundSocketsAreHandedOutOnce(t *testing.T) {
 	b, err := loopbackConfig().listenAll()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// minBufferMemory is the default budget if the machine's memory is small or unknown.
+// minBufferMemory is the lower bound for the default of --buffer-memory. It also applies if the memory limit is unknown.
 const minBufferMemory = 128 << 20
 
 // bufferMemory returns --buffer-memory, which defaults to a quarter of the process's memory limit.
@@ -20,8 +20,8 @@ func (s *Config) bufferMemory() int64 {
 	return max(memoryLimit("/")/4, minBufferMemory)
 }
 
-// memoryLimit returns the minimum of GOMEMLIMIT, physical memory and the cgroup limits, or 0 if all are unknown. It reads
-// proc and sys under root.
+// memoryLimit returns the minimum of GOMEMLIMIT, physical memory and the cgroup limits, or 0 if all are unknown. It resolves
+// /proc and /sys relative to root, which tests can replace.
 func memoryLimit(root string) int64 {
 	limit := debug.SetMemoryLimit(-1)
 	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}

@@ -40,7 +40,8 @@ func (n *node) collectCertificates(emit admin.Emit) {
 	if n.acme != nil {
 		n.acme.Collect(emit)
 	}
-	// If certificates share their first name, report the earliest expiry.
+	// The label is a certificate's first domain name. If several certificates have the same label, report the earliest
+	// expiry.
 	first := map[string]time.Time{}
 	for _, c := range n.certificates() {
 		if at, known := first[c.Names[0]]; !c.Expires.IsZero() && (!known || c.Expires.Before(at)) {

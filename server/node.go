@@ -41,7 +41,8 @@ var (
 	errNoLease  = errors.New("the node has no lease because it cannot reach the leader")
 )
 
-// node is one run of a node, from binding its ports to shutdown. A restart creates a new node.
+// node holds the components of a running node, from binding its ports to shutdown. Each in-process restart creates a new
+// node value.
 type node struct {
 	runner
 	started    time.Time
@@ -53,7 +54,7 @@ type node struct {
 	sockets sockets
 	acme    *certs.ACME // nil without --acme-domain
 	tls     *tls.Config // nil with --tls off
-	quicTLS *tls.Config // used by QUIC, which dev serves even with --tls off
+	quicTLS *tls.Config // like tls, but also set in dev with --tls off
 	tickets certs.Tickets
 	cluster *cluster.Node
 	logins  *logins.Store
@@ -87,7 +88,8 @@ func (n *node) ready() error {
 	case !n.joined.Load():
 		return errNotUp
 	}
-	// The lease outlasts a leader election, so the node stays in the load balancer during one.
+	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
+	// using the node while a new leader is elected.
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return errNoLease
 	}
@@ -125,11 +127,12 @@ func (n *node) start(ctx context.Context) error {
 	}
 	run.start(ctx, "session tickets", n.renewTickets)
 	run.start(ctx, "router", n.router.Run)
-	// Tunnels start before clients, so that backends can reconnect before clients request their rooms.
+	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {
 		run.start(ctx, "tunnels", func(ctx context.Context) error { return n.router.ServeTunnels(ctx, ln, n.tls) })
 	}
-	// The UDP ports start before the client server and so stop after it, which lets clients receive their last frames.
+	// Components stop in reverse order. Start the UDP ports before the client server, so that they are still open when it
+	// sends its last frames.
 	for _, socket := range n.sockets.udp["quic"] {
 		run.start(ctx, "quic", func(ctx context.Context) error { return n.quic.Serve(ctx, socket) })
 	}
@@ -159,7 +162,8 @@ func (n *node) start(ctx context.Context) error {
 	return nil
 }
 
-// shutdown stops the node gracefully. Canceling drain skips the wait for clients.
+// shutdown stops the node gracefully. If the drain context is canceled, shutdown stops waiting for clients to move to other
+// nodes.
 func (n *node) shutdown(ctx, drain context.Context) error {
 	// Fail the readiness check first, so that load balancers and DNS send new clients elsewhere.
 	n.draining.Store(true)
@@ -180,7 +184,7 @@ func (n *node) shutdown(ctx, drain context.Context) error {
 	defer cancel()
 	err := n.components.stop(stopCtx)
 	n.sockets.close()
-	// If the node never joined, the login store is still open and would block a restart.
+	// If the node never joined, logins.Run never ran and the store is still open. Its file lock would block a restart.
 	return errors.Join(err, n.logins.Close())
 }
 
@@ -193,6 +197,6 @@ func (n *node) drain(ctx context.Context) {
 	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
 		n.log.Warn("failed to drain clients", "err", err)
 	}
-	// Backends move last, because they serve the remaining clients until then.
+	// Drain backends last, because clients need them until the clients have moved.
 	n.router.Drain()
 }

@@ -75,7 +75,8 @@ func TestDrainingNodeIsNotReady(t *testing.T) {
 	}
 }
 
-// The listener must accept connections again, even if a silent client was connected when the joining server stopped.
+// After serveWhileJoining stops, the listener must still accept connections, even if an idle client was connected at the
+// time.
 func TestJoiningServerLeavesListenersOpen(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

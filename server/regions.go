@@ -20,7 +20,8 @@ import (
 // maxClientURL is the maximum length of the client URL that a peer reports.
 const maxClientURL = 300
 
-// publicNodes returns the nodes that clients can be sent to. It includes dead members, so a failed region keeps its DNS name.
+// publicNodes returns the cluster's nodes for DNS and region discovery. It includes dead nodes, marked as not ready, so that
+// a failed region keeps its DNS name.
 func (n *node) publicNodes() (out []dns.Node) {
 	for _, m := range n.cluster.Members() {
 		if m.Revoked {
@@ -50,7 +51,7 @@ type regionCache struct {
 	list []api.Region
 }
 
-// regions returns the URL of one ready node per region. This node represents its own region if it is ready.
+// regions returns the URL of one ready node per region. For the local region, it prefers this node.
 func (n *node) regions() []api.Region {
 	o := &n.regionCache
 	o.mu.Lock()
@@ -100,8 +101,8 @@ func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// pollPeers periodically fetches the round-trip measurements and client URLs of the other nodes. The poll also serves as
-// their DNS health check.
+// pollPeers periodically fetches the round-trip measurements and client URLs of the other nodes. The poll doubles as a
+// health check: a peer that stops responding is left out of DNS responses.
 func (n *node) pollPeers(ctx context.Context) error {
 	tick := time.NewTicker(dns.PollInterval)
 	defer tick.Stop()

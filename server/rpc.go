@@ -57,7 +57,7 @@ func jsonHandler[Request, Response any](n *node, handle func(context.Context, Re
 	}
 }
 
-// serveLink passes an inbound link connection to the router and waits until it is closed.
+// serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done.
 func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
 	if !n.joined.Load() {
 		return // the peer retries
@@ -129,7 +129,8 @@ func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, requ
 	return responses
 }
 
-// callPeers calls all other nodes concurrently and passes each successful response to use, one at a time.
+// callPeers calls method on all other nodes concurrently. It passes each successful response to the use callback. Calls to
+// use never overlap.
 func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, use func(node string, response []byte)) {
 	var mu sync.Mutex
 	var g errgroup.Group

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// duplicateSignalWindow is the period in which a second signal is ignored. Supervisors often signal both the process and
-	// its group.
+	// duplicateSignalWindow is how long after the first stop signal further signals are ignored. Supervisors often signal
+	// both the process and its process group, which must not force the shutdown.
 	duplicateSignalWindow = 200 * time.Millisecond
 	// forceTimeout limits the shutdown after a second signal.
 	forceTimeout = 2 * time.Second
 
-	// stableUptime is the uptime that resets the restart backoff.
+	// stableUptime is how long a node must run before its restart backoff is reset.
 	stableUptime = time.Minute
 	minBackoff   = time.Second
 	maxBackoff   = 30 * time.Second
@@ -29,7 +29,7 @@ const (
 
 var errForced = errors.New("shutdown forced by a second signal before all clients had moved")
 
-// Process connects a node to the process that runs it.
+// Process holds the output, logger and signal channels that the main program provides to a node.
 type Process struct {
 	Version string
 	// Stdout receives the startup banner of Dev.
@@ -37,7 +37,7 @@ type Process struct {
 	Log    *slog.Logger
 	// LogLevel is the level of Log. The node sets it from its configuration.
 	LogLevel *slog.LevelVar
-	// Stop delivers shutdown signals. The first starts a graceful shutdown, and the second forces it.
+	// Stop delivers shutdown signals. The first signal starts a graceful shutdown, and a second signal cuts the drain short.
 	Stop <-chan os.Signal
 	// Reload delivers requests to reload files and the log level.
 	Reload <-chan os.Signal

@@ -34,8 +34,9 @@ const (
 type ACMEConfig struct {
 	Email   string
 	Domains []string // lowercase names, each with its own certificate
-	Server  string   // URL of the directory
-	// Zone is the DNS zone that the nodes serve, if any. Names in it use DNS-01 challenges, which wildcards require.
+	Server  string   // URL of the ACME directory
+	// Zone is the DNS zone that the nodes serve, if any. Domains in the zone use DNS-01 challenges, the only kind that can
+	// validate a wildcard.
 	Zone string
 	// TLSAddr and HTTPAddr are the addresses on which the node serves ServerConfig and Handler. An empty HTTPAddr disables HTTP-01.
 	TLSAddr, HTTPAddr string
@@ -102,7 +103,7 @@ func (a *ACME) Run(ctx context.Context) error {
 	close(a.loaded)
 	for every := time.Second; sleep(ctx, every); {
 		every = a.checkEvery()
-		r.cache.SetOptions(a.cacheOptions(every)) // an earlier call would race with the cache's goroutine
+		r.cache.SetOptions(a.cacheOptions(every)) // calling this before the first sleep would race with the cache's goroutine
 		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
 			a.cfg.Log.Error("certificate renewal check failed", "err", err)
 		}
@@ -187,7 +188,7 @@ func (a *ACME) obtain(ctx context.Context, config *certmagic.Config, domain stri
 			if _, err = config.CacheManagedCertificate(ctx, domain); err == nil {
 				return
 			}
-			// The key and certificate can mismatch if a node crashed while storing them. Renewing replaces both.
+			// The stored key and certificate may not match if a node crashed between writing them. Renewing replaces both.
 			err = errors.Join(err, config.RenewCertAsync(ctx, domain, false))
 		}
 		if ctx.Err() != nil {

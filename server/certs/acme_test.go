@@ -129,7 +129,8 @@ func handshake(t *testing.T, config *tls.Config, name string, protocols ...strin
 	return client.ConnectionState().PeerCertificates[0].Raw, nil
 }
 
-// A corrupt record triggers a new order, and a temporary certificate keeps health checks working meanwhile.
+// If the stored certificate is corrupt, the node orders a new one. Meanwhile it serves a self-signed certificate, so that
+// health checks keep working.
 func TestACMEFailureFallsBackToTemporaryCertificate(t *testing.T) {
 	w := startRejectedACME(t, func(server, name string) map[string][]byte {
 		issuer := (&certmagic.ACMEIssuer{CA: server}).IssuerKey()

@@ -4,8 +4,8 @@
 // If a certificate file becomes invalid, the last valid certificate stays in use. Clients cannot trigger ACME orders by
 // requesting unknown names.
 //
-// The caller runs [Reloading.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates, though one
-// certmagic request may outlive it.
+// The caller runs [Reloading.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates. A request that
+// certmagic has started may still be in flight when ACME.Run returns.
 package certs
 
 import (
@@ -66,8 +66,8 @@ func (r *Reloading) stat() (out [2]fs.FileInfo, err error) {
 	return out, nil
 }
 
-// Check reloads the files if they have changed, and reports whether it replaced the certificate. Invalid files cause one
-// error per change, and the old certificate stays in use.
+// Check reloads the files if they have changed, and reports whether it replaced the certificate. If the new files are
+// invalid, Check returns an error and keeps the old certificate. It does not retry until the files change again.
 func (r *Reloading) Check() (bool, error) {
 	seen, err := r.stat()
 	if err != nil {

@@ -35,7 +35,8 @@ const (
 	renewBefore = 24 * time.Hour
 )
 
-// DevCA is the certificate authority of `trunkline dev`. It is stored per user, so clients keep trusting it across restarts.
+// DevCA is the certificate authority of `trunkline dev`. It is stored on disk, so clients that trust it keep working after a
+// restart.
 type DevCA struct {
 	// File is the path of the CA certificate in PEM format.
 	File string
@@ -47,8 +48,8 @@ type DevCA struct {
 	pair  *tls.Certificate
 }
 
-// OpenDevCA opens the CA in dir, and creates a new one if it is missing, corrupt or about to expire. The leaf certificate
-// covers localhost and hosts.
+// OpenDevCA opens the CA in dir. If the CA is missing, corrupt or about to expire, OpenDevCA creates a new one. The leaf
+// certificate is valid for localhost and the given hosts.
 func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 	err := os.MkdirAll(filepath.Dir(dir), 0o700)
 	if err == nil {
@@ -139,7 +140,7 @@ func (d *DevCA) create(keyFile string) error {
 
 // replace writes a PEM file that only its owner can read. It replaces a symlink instead of following it.
 func replace(path, kind string, der []byte) error {
-	_ = os.Remove(path) // OpenPrivate fails if the file remains
+	_ = os.Remove(path) // if this fails, the exclusive open below reports an error
 	f, err := osfile.OpenPrivate(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY)
 	if err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 // nanoseconds.
 const dnsRecords = "acme-dns"
 
-// challengeTTL is the age at which a challenge record is ignored. A node that crashes during an order leaves its record behind.
+// challengeTTL is the age after which a challenge record is ignored. Records must expire, because a node that crashes during
+// an order never deletes its record.
 const challengeTTL = time.Hour
 
 // Challenges returns the TXT records of a name such as _acme-challenge.play.example.com.
@@ -51,7 +52,7 @@ func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
 	return nil
 }
 
-// Wait blocks until all name servers have the challenge record.
+// Wait blocks until all reachable nodes have the challenge record.
 func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.Spread(ctx) }
 
 // CleanUp deletes the challenge record that Present stored.

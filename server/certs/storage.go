@@ -40,8 +40,8 @@ func (s storage) Store(ctx context.Context, key string, value []byte) error {
 	return s.PutRecord(ctx, key, value)
 }
 
-// Load returns a record. If a challenge is missing, Load waits for replication, because another node may have just stored
-// it.
+// Load returns the record with the given key. If a challenge record is missing, another node may have just stored it, so
+// Load waits for replication and looks again.
 func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 	data, ok := s.Record(key)
 	if !ok && strings.Contains(key, "/challenge_tokens/") {

@@ -2,7 +2,8 @@ package certs
 
 import "crypto/tls"
 
-// Tickets holds TLS session ticket keys. Nodes with the same keys accept each other's tickets. It is safe for concurrent use.
+// Tickets holds TLS session ticket keys, and is safe for concurrent use. Nodes with the same keys accept each other's
+// tickets.
 type Tickets struct{ keys tls.Config }
 
 // Set replaces the keys. The first key encrypts new tickets, and all keys can decrypt.
