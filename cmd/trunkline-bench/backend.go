@@ -17,7 +17,7 @@ import (
 // backendCommand runs a backend that echoes each message to its sender or broadcasts it to the room.
 type backendCommand struct {
 	Tunnel     string `arg:""`
-	Secret     string `env:"BENCH_SECRET"` // a command line would be visible to other users
+	Secret     string `env:"BENCH_SECRET"` // passed in the environment, because other users can see command lines
 	Native     bool
 	Broadcast  bool
 	Unreliable bool // requires Native
@@ -76,11 +76,11 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 	return b.serve()
 }
 
-// legacyBatch is the size of a legacy backend's reads and writes.
+// legacyBatch is the target size in bytes of a legacy backend's reads and writes.
 const legacyBatch = 256 << 10
 
-// legacyBackend implements the protocol of @hathora/server-sdk 0.5.1. It batches its I/O like a
-// node, so that it leaves most of the CPU to the node.
+// legacyBackend implements the protocol of @hathora/server-sdk 0.5.1. It batches reads and writes to leave most of the CPU
+// to the node under test.
 type legacyBackend struct {
 	broadcast bool
 	nc        net.Conn

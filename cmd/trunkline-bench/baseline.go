@@ -95,7 +95,8 @@ func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error 
 	}
 }
 
-// echoWebSocket responds to all messages of one read with a single write, as a node does.
+// echoWebSocket echoes the messages that arrive on nc. Like a node, it batches all messages from one read into a single
+// write.
 func (b *baselineCommand) echoWebSocket(nc net.Conn) {
 	defer nc.Close()
 	if _, err := ws.Upgrade(nc); err != nil {
@@ -129,7 +130,8 @@ func (b *baselineCommand) flushToAll(from *conn) error {
 	return nil
 }
 
-// echoStream echoes s until it fails. It avoids io.Copy, which would use splice or a 32 KiB buffer per connection.
+// echoStream echoes data on s until a read or write fails. It avoids io.Copy, which would use splice or allocate a 32 KiB
+// buffer per connection.
 func echoStream(s io.ReadWriteCloser) {
 	defer s.Close()
 	buf := make([]byte, 4<<10)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// A read buffer starts at minBuffer, which holds any datagram, and doubles when a read fills it.
-	// It only exceeds maxBuffer to hold a single large message.
+	// A read buffer starts at minBuffer, which is large enough for any datagram. The buffer doubles whenever a read fills
+	// it, but grows beyond maxBuffer only to fit a single large message.
 	minBuffer = 2 << 10
 	maxBuffer = 64 << 10
 	// maxMessage is the default message size limit of a node.
@@ -125,7 +125,8 @@ func (c *conn) discard() error {
 	}
 }
 
-// nextFrame decodes the next native frame in the buffer and reports whether there was one.
+// nextFrame decodes the next buffered native frame into f. It returns false if the frame is incomplete, and turns a Close
+// frame into an error.
 func (c *conn) nextFrame(f *wire.Frame) (bool, error) {
 	body, n, err := wire.SplitFrame(c.unread, wire.MaxFrame)
 	if err != nil || n == 0 {

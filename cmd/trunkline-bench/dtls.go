@@ -23,7 +23,7 @@ const (
 type dtlsConn struct {
 	net.Conn
 	sent, received uint64 // stream offsets
-	unreliable     bool   // reads and writes are unreliable messages
+	unreliable     bool   // whether Read and Write use unreliable messages instead of the stream
 	in, unread     []byte
 	out            []byte
 }
@@ -49,7 +49,7 @@ func (d *dtlsConn) datagrams() net.Conn {
 	return d
 }
 
-// Read returns the next bytes of the stream, or the next unreliable message.
+// Read returns the next unreliable message if d.unreliable is set, and the next bytes of the stream otherwise.
 func (d *dtlsConn) Read(p []byte) (int, error) {
 	for len(d.unread) == 0 {
 		if d.unreliable {
@@ -83,7 +83,7 @@ func (d *dtlsConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Write sends p on the stream, or each frame of p as an unreliable message.
+// Write sends each frame in p as an unreliable message if d.unreliable is set. Otherwise it sends p on the stream.
 func (d *dtlsConn) Write(p []byte) (int, error) {
 	if !d.unreliable {
 		return len(p), d.writeStream(p)

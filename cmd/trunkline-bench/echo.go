@@ -52,7 +52,7 @@ func (c *echoCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err != nil || c.Rate > 0 {
 		return result, err
 	}
-	// At full load, latency only reflects the queue length. Measure it with one message in flight.
+	// At full load, latency mostly reflects queueing. So measure latency in a second run with only one message in flight.
 	single := *c
 	single.Conns, single.Window, single.Profile = 1, 1, ""
 	unloaded, err := single.measureLoad(ctx, t)

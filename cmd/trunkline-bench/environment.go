@@ -87,8 +87,8 @@ func (e *environment) startCluster(ctx context.Context, cfg clusterConfig) (*ser
 	return s, err
 }
 
-// startApp starts a backend and returns once the server can create rooms on it.
-// The backend serves a new app unless its secret is set.
+// startApp starts a backend and waits until creating a room succeeds. If backend.Secret is empty, the backend registers a
+// new app with a random secret.
 func (e *environment) startApp(ctx context.Context, s *server, tr transport, backend backendCommand) (*target, error) {
 	secret := cmp.Or(backend.Secret, rand.Text())
 	_, err := e.startChild(ctx, []string{
@@ -132,7 +132,7 @@ func (e *environment) startChild(ctx context.Context, args []string, env ...stri
 	return e.group.Start(ctx, process.Command{Name: args[0], Args: args, Env: env, Ready: true})
 }
 
-// exitWithParent exits a child process when its parent stops it or dies.
+// exitWithParent exits this process when ctx is canceled or standard input is closed, as it is when the parent dies.
 func exitWithParent(ctx context.Context) {
 	process.WaitForParent(ctx)
 	os.Exit(0)

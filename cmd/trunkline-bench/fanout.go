@@ -63,8 +63,8 @@ type fanout struct {
 	inFlight chan struct{}  // semaphore with one slot per broadcast in the window
 }
 
-// probe broadcasts a probe and returns an error until every client has received one.
-// A node confirms a connection slightly before the backend adds it to the room.
+// probe returns nil if every client has received a probe message. Otherwise it broadcasts another probe and returns an
+// error. Probing is necessary because a node confirms a connection slightly before the backend adds the client to the room.
 func (f *fanout) probe() error {
 	missing := len(f.conns) - int(f.joined.Load())
 	if missing == 0 {

@@ -50,8 +50,8 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 	return sample{MemoryMiB: after / (1 << 20), KiBPerConn: (after - before) / 1024 / float64(c.Conns)}, err
 }
 
-// memoryAfterGC forces the garbage collection that an idle Go process runs every two minutes.
-// It then waits and returns the resident memory in bytes.
+// memoryAfterGC forces a garbage collection on the server, waits for c.Duration and returns the resident memory in bytes.
+// Left alone, an idle Go process would collect garbage only every two minutes.
 func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, error) {
 	for _, admin := range s.adminURLs {
 		if _, err := httpGet(ctx, admin+"/debug/pprof/heap?gc=1"); err != nil {

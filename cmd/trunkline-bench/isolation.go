@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	// quietApps is the number of low-traffic apps whose latency is measured. Four ensures that some share a link with the
-	// broadcasting app.
+	// quietApps is the number of low-traffic apps whose latency is measured. There are several, so that some of them share a
+	// link with the broadcasting app.
 	quietApps         = 4
 	quietConns        = 10 // connections per app
 	quietRate         = 20 // messages per second per connection
 	broadcastInterval = 100 * time.Millisecond
 )
 
-// The scenarios of the isolation benchmark. Broadcasts by another server show how much of the
-// added latency comes from sharing the machine's CPUs.
+// These are the scenarios of the isolation benchmark. The separateBroadcasts scenario is a control that shows how much
+// latency comes from sharing the machine's CPUs.
 const (
 	noBroadcasts       = "no broadcasts"
 	separateBroadcasts = "broadcasts by another server"

@@ -40,8 +40,8 @@ type load struct {
 	expected  atomic.Int64 // deliveries that the messages sent so far should cause
 	received  atomic.Int64
 	latencies *latencies
-	recording atomic.Bool // the warmup has ended
-	draining  atomic.Bool // senders must stop
+	recording atomic.Bool // set once the warmup has ended
+	draining  atomic.Bool // set when the senders must stop
 }
 
 func newLoad(ctx context.Context, flags loadFlags, conns []*conn) *load {
@@ -133,7 +133,7 @@ func (l *load) measure(s *server) (sample, error) {
 		if err := l.wait(s); err != nil {
 			return 0, err
 		}
-		// On a busy machine, a short measurement can end before its first message.
+		// On a busy machine, a short measurement can end before any message arrives. Extend it until the first arrival.
 		err := retry(l.ctx, deliveryTimeout, func() error {
 			if l.received.Load() == before {
 				return errors.New("no messages received")
@@ -178,7 +178,8 @@ func (l *load) drain() (lost int64, err error) {
 	return 0, retry(l.ctx, deliveryTimeout, check)
 }
 
-// measureRate runs work, which returns a number of operations. It returns their rate and their cost on the server.
+// measureRate calls work, which returns the number of operations that it performed. The resulting sample contains the rate
+// of operations and the server's CPU and memory use.
 func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (sample, error) {
 	before, err := s.usage(ctx)
 	if err != nil {
@@ -217,7 +218,7 @@ func newLatencies() *latencies {
 	return &l
 }
 
-// record adds one latency sample, now minus start, for each of starts.
+// record adds one latency sample for each start time, measured up to now.
 func (l *latencies) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

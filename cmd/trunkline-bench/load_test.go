@@ -11,8 +11,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// newTestLoad returns a load with one connection to an in-memory echo server. The server takes a
-// millisecond per message and passes the 100th message through alter, which returns nil to drop it.
+// newTestLoad returns a load with one connection to an in-memory echo server that takes a millisecond per message. The
+// server replaces the 100th message with the result of alter, or drops the message if that result is nil.
 func newTestLoad(t *testing.T, size int, alter func([]byte) []byte) *load {
 	near, far := net.Pipe()
 	l := newLoad(t.Context(), loadFlags{Size: size, Duration: time.Second}, []*conn{newConn(near, true)})
@@ -67,7 +67,7 @@ func TestFaultyServerFailsTheMeasurement(t *testing.T) {
 	}
 }
 
-// timeoutConn times out reads like the connection of a datagram transport.
+// timeoutConn fails a read after lossTimeout, as the datagram transports do.
 type timeoutConn struct{ net.Conn }
 
 func (c timeoutConn) Read(p []byte) (int, error) {

@@ -1,9 +1,9 @@
 // Command trunkline-bench measures the throughput, latency, CPU time and memory of Trunkline
 // nodes. It compares them with a bare echo server, HAProxy, nginx or another Trunkline binary.
 //
-// Each benchmark is a table. In every round, each row starts fresh processes on loopback, puts
-// load on them and stops them. Nodes are ordinary `trunkline dev` processes. CPU time and memory
-// come from /proc, so they are only reported on Linux.
+// Each benchmark prints a table with one row per configuration. Every round measures each configuration with fresh processes
+// on loopback. Nodes are ordinary `trunkline dev` processes. Their CPU time and memory are read from /proc, and are
+// therefore reported only on Linux.
 //
 // A benchmark fails if a connection closes, or if a reliable message is lost, corrupted or
 // reordered. Each measurement waits for the goroutines and processes that it started.

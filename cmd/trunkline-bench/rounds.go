@@ -73,7 +73,7 @@ func (f *commonFlags) binary() string {
 // run measures all rows and writes the report. Each round starts with a different row, so that
 // a drift in the machine's speed affects all rows equally.
 func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error {
-	debug.SetGCPercent(800) // the load generator shares the CPUs with the nodes
+	debug.SetGCPercent(800) // collect garbage less often, to leave more CPU time to the nodes
 	for round := range int(f.Rounds) {
 		for i := range rows {
 			r := rows[(round+i)%len(rows)]

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// concurrency is the number of clients that connect at once. A QUIC server queues at most 32.
+// concurrency is the number of clients that connect at once. It matches the length of quic-go's accept queue.
 const concurrency = 32
 
 // target is an app on a server, together with the transport that its clients use.
@@ -35,7 +35,7 @@ func newTarget(s *server, tr transport, app string) *target {
 	}
 }
 
-// prepare logs in users and creates rooms until the target has the given numbers of them.
+// prepare logs in users and creates rooms until t has at least the requested number of each.
 func (t *target) prepare(ctx context.Context, users, rooms int) error {
 	defer t.api.HTTPClient.CloseIdleConnections() // idle connections would count toward the node's memory
 	if err := extend(ctx, &t.tokens, users, t.api.LoginAnonymous); err != nil {

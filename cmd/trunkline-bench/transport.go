@@ -48,7 +48,7 @@ var legacyTransport = transports[0]
 // datagramConn is a stream that can also carry datagrams.
 type datagramConn interface {
 	// datagrams returns a connection that sends and receives each frame as one datagram.
-	// Its Read returns os.ErrDeadlineExceeded after lossTimeout.
+	// Read on that connection returns os.ErrDeadlineExceeded if no datagram arrives within lossTimeout.
 	datagrams() net.Conn
 }
 

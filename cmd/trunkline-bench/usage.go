@@ -38,8 +38,8 @@ func (s *server) usage(ctx context.Context) (usage, error) {
 	return u, err
 }
 
-// addProcess adds a process and its descendants, such as the workers of nginx.
-// It adds nothing if the process has exited or the system has no /proc.
+// addProcess adds the usage of a process and its descendants, such as nginx workers, to u. It adds nothing if the process
+// has exited or the system has no /proc.
 func (u *usage) addProcess(pid string) {
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
 	// The process name may contain spaces, so fields are counted from its closing parenthesis.

@@ -94,8 +94,8 @@ type frame struct {
 	payload []byte
 }
 
-// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the
-// frame is incomplete. The parser of gobwas/ws needs an io.Reader, which would add two copies.
+// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the frame is incomplete. It
+// avoids the gobwas/ws parser, whose io.Reader interface would cost two extra copies.
 func splitFrame(b []byte) (f frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil

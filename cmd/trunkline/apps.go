@@ -210,7 +210,8 @@ type appKeyCommand struct {
 	SecretFile string `required:"" help:"File (mode 0600) with one of the app's secrets." placeholder:"FILE"`
 }
 
-// Run prints the private key as PEM (PKCS #8), or as a JSON Web Key. It needs no node.
+// Run derives the private key locally, without contacting a node. It prints a JSON Web Key with --json, and PEM (PKCS #8)
+// otherwise.
 func (c *appKeyCommand) Run(w *cli) error {
 	secret, err := server.ReadSecret("--secret-file", c.SecretFile)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// mustFail runs a command against the node and expects an error that contains why.
+// mustFail runs a command against the node and checks that it fails with the given text in its error message.
 func (a *testNode) mustFail(t *testing.T, why string, args ...string) {
 	t.Helper()
 	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
@@ -73,7 +73,7 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 	}
 }
 
-// An unlisted app can have live backends and clients, so another app must not claim its ID.
+// A new app must not take the ID of an unlisted app, which may have live backends and clients.
 func TestNewAppCannotClaimExistingID(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")

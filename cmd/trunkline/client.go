@@ -35,7 +35,7 @@ type queryFlags struct {
 
 func (f *queryFlags) targetNode() string { return f.Node }
 
-// appID is the full ID of the app that a command's flag or argument selects. It is empty for all apps.
+// appID is the full ID of the app selected on the command line. An empty ID means all apps.
 type appID = string
 
 // bindAdmin resolves the *admin.Client and appID parameters of the selected command's Run method.

@@ -31,7 +31,8 @@ func TestOversizedCAFileIsRejected(t *testing.T) {
 	}
 }
 
-// An argument of ".." must be rejected. As a secret's fingerprint, it would resolve to the URL that deletes the app.
+// The argument ".." must be rejected. Otherwise the URL that deletes the secret ".." would resolve to the URL that deletes
+// the whole app.
 func TestArgumentsCannotSelectAnotherEndpoint(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("unexpected request %s %s", r.Method, r.URL)

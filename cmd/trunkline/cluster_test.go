@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// stoppedNodeWithSnapshot runs node n1 with one app, and returns its data directory and a snapshot file.
+// stoppedNodeWithSnapshot starts a node, creates an app, saves a snapshot and stops the node. It returns the paths of the
+// data directory and the snapshot.
 func stoppedNodeWithSnapshot(t *testing.T) (dir, snapshot string) {
 	dir, snapshot = t.TempDir(), writeFile(t, "table.snap", "old", 0o644)
 	a := startNode(t, "serve", "--tls", "off", "--node-id", "n1", "--data-dir", dir)

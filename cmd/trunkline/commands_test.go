@@ -13,7 +13,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and generated docs")
 
-// golden compares got with a file in testdata.
+// golden compares got with the named file in testdata. With -update, it rewrites the file instead.
 func golden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)

@@ -74,7 +74,8 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	return c.relayInput(ctx, cancel, client, w.stdin, ended)
 }
 
-// relayInput sends the input until it ends or the client stops, and then waits --wait for replies.
+// relayInput sends input lines until the input ends or the client stops. After the last line, it keeps the client running
+// for c.Wait so that replies can arrive.
 func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFunc, client *sdk.Client, in io.Reader, ended <-chan error) error {
 	typed := make(chan error, 1)
 	go func() { typed <- c.sendLines(ctx, client, in) }()

@@ -86,7 +86,7 @@ func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Clien
 	return nil
 }
 
-// discoverNodes returns the client URL and status of each reachable node. It fails if there is none.
+// discoverNodes returns the client URL and status of each reachable node. It returns an error if no node is reachable.
 func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, statuses []admin.Status, err error) {
 	for _, node := range nodes {
 		var status admin.Status
@@ -112,7 +112,7 @@ type tokenSource struct {
 	last      string
 }
 
-// token returns the cached token, or fetches a new one if renew is set.
+// token returns the cached token. It fetches a new token on the first call and whenever renew is set.
 func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
 	if m.last != "" && !renew {
 		return m.last, nil
@@ -125,8 +125,8 @@ func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
 	return t.Token, nil
 }
 
-// certifiedName returns a host name that every node has a certificate for, or "". Nodes report IP addresses, which
-// certificates rarely cover.
+// certifiedName returns a host name for which every node has a certificate, or "" if there is no such name. The client
+// verifies this name because it dials IP addresses, which certificates rarely cover.
 func certifiedName(nodes []admin.Status) string {
 	for _, first := range nodes[0].Certificates {
 		for _, name := range first.Names {

@@ -105,7 +105,7 @@ func TestConnectSendsLongInputWhole(t *testing.T) {
 	a.expectEcho(t, strings.Repeat("hello\n", 100_000), "abc")
 }
 
-// A public certificate has host names only, and the node reports an IP address.
+// Public certificates usually cover only host names, but connect dials the IP address that the node reports.
 func TestConnectAcceptsACertificateWithoutTheNodesAddress(t *testing.T) {
 	t.Parallel()
 	cert, key := writeFile(t, "cert.pem", "", 0o600), writeFile(t, "key.pem", "", 0o600)

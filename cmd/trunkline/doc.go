@@ -1,4 +1,4 @@
-// Trunkline runs a node, and provides the commands that operate one.
+// Trunkline is the command for running and administering Trunkline nodes.
 //
 // This package parses the command line and prints results. Package server runs the node and defines its flags. Most other
 // commands call a node through package admin.

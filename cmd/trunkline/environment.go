@@ -27,8 +27,8 @@ func environment(list []string) map[string]string {
 	return out
 }
 
-// assignVariables assigns environment variables to the node settings and the admin connection flags. Other flags get none,
-// because a stray TRUNKLINE_YES would skip every confirmation.
+// assignVariables decides which flags can be set from the environment. Only node settings and admin connection flags
+// qualify. Otherwise a stray variable such as TRUNKLINE_YES could skip every confirmation prompt.
 func (s *sources) assignVariables(k *kong.Kong) {
 	for _, command := range k.Model.Leaves(false) {
 		configuresNode := hasFlag(command.Flags, "config")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A node that leaves must exit instead of rejoining, even right after its start.
+// A node must exit after leaving the cluster instead of rejoining, even if it has only just started.
 func TestNodeExitsAfterLeave(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

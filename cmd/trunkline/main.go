@@ -66,7 +66,7 @@ func notify(command string, signals, hangups chan<- os.Signal) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 }
 
-// exitPanic unwinds the parser when kong wants to exit, as it does after --help.
+// exitPanic carries an exit status from kong to run. The exit hook panics with it to stop parsing, for example after --help.
 type exitPanic int
 
 // run executes a command line and returns the exit status.
@@ -105,7 +105,7 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 // renamed maps former command names to their replacements.
 var renamed = map[string]string{"states": "rooms", "instances": "backends"}
 
-// withAliases rewrites the common spellings of --help and version.
+// withAliases translates "help", "-v", "--version" and an empty command line into arguments that the parser accepts.
 func withAliases(args []string) []string {
 	switch {
 	case len(args) == 0:

@@ -128,7 +128,7 @@ func (a *testNode) mustRun(t *testing.T, stdin string, args ...string) string {
 	return term.out.String()
 }
 
-// httpClient keeps no idle connections, which parallel tests would share.
+// httpClient disables keep-alives so that parallel tests do not share connections.
 var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 func fetch(t *testing.T, c *http.Client, url string) (int, string) {
@@ -224,7 +224,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\nworld\n", "abc")
-	// The reply can arrive before the room's confirmation is committed, so poll for it.
+	// The reply can arrive while the room is still tentative, so poll until the room is firm.
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
 		if !strings.Contains(a.mustRun(t, "", "where", "abc"), "tentative") {
 			break
@@ -322,7 +322,7 @@ func TestListedAppLifecycle(t *testing.T) {
 		t.Fatalf("status %d: %s", status, a.err.String())
 	}
 
-	// The app, its settings and the token's key survive a restart.
+	// The app, its settings and the key that signed the token must survive a restart.
 	b := startNode(t, args...)
 	var list admin.AppList
 	if err := json.Unmarshal([]byte(b.mustRun(t, "", "apps", "list", "--json")), &list); err != nil {
@@ -350,7 +350,7 @@ func TestSecondSignalStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev", "--drain", "10m")
 	startEcho(t, a)
-	// The drain is spread over five minutes, so some of these clients are still connected at the second signal.
+	// The node disconnects clients gradually over five minutes, so some are still connected when the second signal arrives.
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait)
 	for range 8 {

@@ -51,7 +51,8 @@ func row(t io.Writer, cells ...any) {
 	_, _ = io.WriteString(t, "\n")
 }
 
-// printable returns data as text, quoted if it could control the terminal.
+// printable returns data as a string that is safe to print to a terminal. It quotes data that contains invalid UTF-8 or
+// unprintable characters other than tabs.
 func printable(data []byte) string {
 	if !utf8.Valid(data) || bytes.ContainsFunc(data, func(r rune) bool { return !unicode.IsPrint(r) && r != '\t' }) {
 		return strconv.Quote(string(data))

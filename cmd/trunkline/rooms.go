@@ -116,7 +116,6 @@ type tokenCommand struct {
 	Name string `help:"Display name of the user." placeholder:"NAME"`
 }
 
-// devAppFlag selects one app and defaults to the dev app.
 type devAppFlag struct {
 	App string `help:"Name, ID or ID prefix of the app." placeholder:"APP" default:"dev"`
 }

@@ -62,7 +62,7 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 	if _, err := os.Lstat(c.File); err == nil && !c.Overwrite {
 		return fmt.Errorf("%s already exists; choose another file or pass --overwrite", c.File)
 	}
-	// Verify a temporary file first, so that a failed download cannot replace a good snapshot.
+	// Download to a temporary file and verify it first, so that a failed download cannot replace a good snapshot.
 	var out snapshotOutput
 	err := osfile.Replace(c.File, func(f *os.File) (err error) {
 		if err = client.Snapshot(ctx, f); err == nil {

@@ -122,7 +122,7 @@ func clusterRows(t io.Writer, c *admin.ClusterStatus) {
 	row(t, "NODE", "REGION", "ROLE", "APPLIED", "COMMITTED", "BEHIND", "CONTACT", "LEASE", "SESSIONS", "TUNNELS", "LINKS", "VERSION")
 	for _, n := range c.Nodes {
 		if n.Error != "" {
-			continue // listed below, because a short row would break the column alignment
+			continue // print this node after the table, because its short row would break the column alignment
 		}
 		role := n.Role
 		if n.NodeID == c.Leader {
@@ -166,7 +166,8 @@ func formatLevel(c *admin.ClusterStatus) string {
 	return fmt.Sprintf("level %d (%d waits for %s)", c.Level, next, strings.Join(behind, " "))
 }
 
-// formatTolerance describes how many more voters, and whether a whole region, can fail without losing the quorum.
+// formatTolerance describes how many more voters can fail before the cluster loses its quorum. The text also states if the
+// cluster can survive the loss of any one region.
 func formatTolerance(c *admin.ClusterStatus) string {
 	responding, largest, regions := 0, 0, map[string]int{}
 	for _, n := range c.Nodes {

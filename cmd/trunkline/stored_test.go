@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Forwarded messages must never reach the disk, and docs/what-is-stored.md must list every file of a node.
+// Forwarded messages must never reach the disk, and docs/what-is-stored.md must list every file in the data directory.
 func TestNoGameDataIsStored(t *testing.T) {
 	t.Parallel()
 	const payload, nickname = "canary-move-pawn-e4", "canary-nickname"

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// backend replies to each message with the message and its own name.
+// backend echoes each message with the backend's name appended.
 type backend struct {
 	*sdk.Backend
 	name string
@@ -34,7 +34,8 @@ func (d *demo) startBackends(ctx context.Context) error {
 }
 
 func (d *demo) startBackend(ctx context.Context, b *backend, firstNode int) (err error) {
-	// Canceling Backend.Run would be a clean shutdown. A crash stops the backend's relays instead.
+	// Canceling Backend.Run would shut the backend down cleanly. To simulate a crash, connect through TCP relays that
+	// b.crash can close.
 	var alive context.Context
 	alive, b.crash = context.WithCancel(ctx)
 	addrs := make([]string, nodeCount)

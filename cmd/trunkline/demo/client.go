@@ -13,7 +13,7 @@ import (
 type client struct {
 	id          int
 	addr        string // the node that the client is connected to
-	nodeKilled  bool   // set when the demo kills this client's node, which makes a disconnect expected
+	nodeKilled  bool   // whether the next disconnect is expected because the demo killed this client's node
 	gapReported bool
 
 	sent      int
@@ -31,7 +31,7 @@ func (d *demo) countHandled(data []byte) {
 	defer d.mu.Unlock()
 	var id, number int
 	if _, err := fmt.Sscan(string(data), &id, &number); err != nil || id < 0 || id >= len(d.clients) {
-		return // sent by a client outside the demo
+		return // ignore messages from clients outside the demo
 	}
 	switch c := d.clients[id]; {
 	case number <= c.handled:
@@ -43,8 +43,8 @@ func (d *demo) countHandled(data []byte) {
 	}
 }
 
-// countReply counts a reply of the form "CLIENT NUMBER BACKEND". Each backend must reply in order,
-// but a room's next backend may repeat messages that the previous one had not acknowledged.
+// countReply counts a reply of the form "CLIENT NUMBER BACKEND". Replies from one backend must arrive in order. After a room
+// moves, the new backend may reply again to messages that the old backend had not acknowledged.
 func (c *client) countReply(data []byte) error {
 	var id, number int
 	var backend string

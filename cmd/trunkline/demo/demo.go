@@ -25,7 +25,7 @@ const (
 	stepTimeout = 30 * time.Second
 )
 
-// Options are the flags of the command.
+// Options holds the flags of `trunkline demo`.
 type Options struct {
 	Clients int           `default:"25" placeholder:"N" help:"Number of clients."`
 	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms."`
@@ -59,7 +59,7 @@ type demo struct {
 
 	mu      sync.Mutex // guards the fields below and the fields of all clients
 	clients []*client
-	stopped bool // the clients have stopped sending
+	stopped bool // whether the clients must stop sending
 }
 
 // Run runs the demo and prints its progress to out. It returns an error if Trunkline breaks a guarantee.
@@ -181,7 +181,7 @@ replies received   %5d
     lost           %5d  (replies in flight can be lost in a failure; the SDK then calls OnGap)
 `
 
-// waitForReplies waits until every client has b's reply to a message that it sent after this call.
+// waitForReplies waits until b has replied to a new message from every client, and returns the elapsed time.
 func (d *demo) waitForReplies(ctx context.Context, b *backend) (time.Duration, error) {
 	start := time.Now()
 	sent := make(map[*client]int)
@@ -209,7 +209,7 @@ func (d *demo) waitFor(ctx context.Context, done func() bool) error {
 	return context.Cause(ctx)
 }
 
-// pause waits and prints status lines in the meantime. It returns early if the demo fails.
+// pause sleeps for the given duration while printing periodic status lines. It returns early if ctx is canceled.
 func (d *demo) pause(ctx context.Context, duration time.Duration) error {
 	end := time.After(duration)
 	for {
