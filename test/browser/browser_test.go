@@ -11,7 +11,7 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// fixture is a cluster and a browser page. The page's global variable `options` has the nodes and the app.
+// fixture is a cluster and a browser page. The page's global variable `options` holds the node URLs and the app ID.
 type fixture struct {
 	*harness.Page
 	t       *testing.T

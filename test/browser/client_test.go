@@ -78,7 +78,8 @@ func TestPageCreatesARoom(t *testing.T) {
 func TestPageLearnsWhyItIsRefused(t *testing.T)               { checkRejection(t, 0) }
 func TestPageLearnsByWebTransportWhyItIsRefused(t *testing.T) { checkRejection(t, 1) }
 
-// checkRejection checks that a permanent rejection reaches the page, after the given number of WebTransport sessions.
+// checkRejection checks that the page learns the code and reason of a permanent rejection. The page must open exactly the
+// given number of WebTransport sessions; 0 selects WebSocket.
 func checkRejection(t *testing.T, sessions int) {
 	w := newFixture(t, 1)
 	w.backend(sdk.Handlers{
@@ -119,8 +120,8 @@ func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 	}
 }
 
-// The first node stops gracefully and the second is killed. The page continues at the third, and the backend receives
-// every message once.
+// The first node stops gracefully and the second is killed. The page must fail over to the third node, and the backend must
+// receive every message exactly once.
 func TestPageOutlivesItsNodes(t *testing.T) {
 	w := newFixture(t, 3)
 	w.echoBackend()
@@ -162,7 +163,7 @@ func TestPageOutlivesItsNodes(t *testing.T) {
 	}
 }
 
-// A paused node closes no connection, so the client must detect the silence.
+// A paused node keeps its connections open, so the client must detect the failure with a timeout.
 func TestPageLeavesASilentNode(t *testing.T) {
 	w := newFixture(t, 2)
 	w.echoBackend()

@@ -10,11 +10,11 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// The chat example keeps messages that are typed while there is no backend, and delivers them to the next one.
+// The chat page queues messages while the room has no backend, and delivers them once a new backend attaches.
 func TestChatPage(t *testing.T) {
 	w := newFixture(t, 1)
 	var mu sync.Mutex
-	var lines []string // outlives the backend, like the example's file
+	var lines []string // survives a backend restart, like the history file of the real example
 	chat := sdk.Handlers{
 		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
 			mu.Lock()

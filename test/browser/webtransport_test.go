@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// A page can send a message while it is closing, and its user leaves immediately afterwards.
+// A message sent from a pagehide handler must reach the backend, and the session must end promptly afterwards.
 func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 	w, handled := newFixture(t, 1), make(chan string, 3)
 	w.backend(sdk.Handlers{
@@ -34,7 +34,8 @@ func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 	}
 }
 
-// The page counts the datagrams, because unreliable messages also arrive on the stream.
+// Unreliable messages could also travel on the stream, so delivery alone proves nothing. The page therefore counts the
+// datagrams.
 func TestUnreliableMessagesOfPagesAreDatagrams(t *testing.T) {
 	w := newFixture(t, 1)
 	w.backend(sdk.Handlers{

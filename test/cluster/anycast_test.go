@@ -33,7 +33,8 @@ protocol kernel { ipv4 { export all; }; }
 template bgp region { local as 64500; passive; bfd on; error wait time 1, 1; ipv4 { import all; export none; }; }
 `
 
-// lookUp returns the address of a name at a DNS server, or "". It accepts replies only from the server's address.
+// lookUp queries a DNS server for the IPv4 address of name, and returns "" on failure. It ignores replies from any address
+// other than the server's.
 func lookUp(t *testing.T, from *faultnet.Host, network, server, name string, timeout time.Duration) string {
 	conn, err := from.Dial(t.Context(), network, server+":53")
 	if err != nil {
@@ -47,7 +48,7 @@ func lookUp(t *testing.T, from *faultnet.Host, network, server, name string, tim
 	return answer.Answer[0].(*dns.A).A.String()
 }
 
-// speaker is a host with BIRD. On a node it also runs the service trunkline-anycast.
+// speaker is a host that runs the BGP daemon BIRD. If the host has a node, it also runs the trunkline-anycast service.
 type speaker struct {
 	t             *testing.T
 	host          *faultnet.Host
@@ -68,7 +69,7 @@ func (s *speaker) startBIRD() {
 	s.bird = harness.Start(s.t, "bird-"+s.host.Name, cmd, nil)
 }
 
-// unit returns the command for a key of the systemd unit, such as ExecStart.
+// unit returns the command that trunkline-anycast.service specifies for a key such as ExecStart.
 func (s *speaker) unit(key string) *exec.Cmd {
 	text, err := os.ReadFile(anycastFiles + "trunkline-anycast.service")
 	harness.Check(s.t, err)
@@ -152,8 +153,8 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	reaches(w.nodes[2])
 }
 
-// firstResponseExcept queries the anycast address every 10 ms. It returns the time of the first response from a node other
-// than gone.
+// firstResponseExcept queries the anycast address every 10 ms and returns the time of the first response. It ignores
+// responses from the given node.
 func firstResponseExcept(t *testing.T, client *faultnet.Host, gone *harness.Node) time.Time {
 	t.Helper()
 	var responses eventlog.Log[time.Time]

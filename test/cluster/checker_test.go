@@ -75,7 +75,7 @@ func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte
 	if err != nil {
 		return 0, sum, err
 	}
-	table := all[:len(all)-sha256.Size] // the header and the final checksum differ between nodes
+	table := all[:len(all)-sha256.Size] // hash only the table, because the header and the final checksum differ between nodes
 	return info.Index, sha256.Sum256(table[int64(len(table))-info.Bytes:]), nil
 }
 
@@ -83,7 +83,7 @@ func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte
 func (l *load) checkCreates() {
 	l.t.Helper()
 	keys := map[string]string{} // maps each room to the key that its backend received
-	// A legacy backend does not acknowledge a create, so its event may arrive after the response.
+	// A legacy backend does not acknowledge creates, so its "created" event may arrive after the node has responded.
 	harness.Until(l.t, "the backends to report every create", func() bool {
 		for _, e := range l.events("created") {
 			keys[e.Room] = e.Key
@@ -174,8 +174,9 @@ var appModel = porcupine.NondeterministicModel{
 	DescribeOperation: describe,
 }
 
-// row is the model's state for one room. Lookups are local and may be stale, but they never go backwards, even across
-// restarts. A node knows every room that it has acknowledged.
+// row is the model's state for one room. A lookup reads the node's local table, so it may be stale. However, a node must
+// never return an older epoch than before, even after a restart. It must also find every room whose creation it has
+// acknowledged.
 type row struct {
 	created        bool
 	epoch, backend uint64    // the newest values that any node has returned

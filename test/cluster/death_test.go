@@ -30,7 +30,7 @@ func TestLeadersDieInARow(t *testing.T) {
 	l.verify()
 }
 
-// An election is shorter than a lease, so load balancers keep sending clients.
+// An election finishes before the nodes' leases expire, so the nodes keep passing the load balancer's health check.
 func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 	w := startScenario(t)
 	leader := w.nodes.Leader()

@@ -5,6 +5,6 @@
 // A test starts a scenario, adds a workload and injects a fault. Then load.verify checks that all tables match, that
 // every acknowledged create exists once, and that the history is linearizable.
 //
-// TRUNKLINE_SOAK_TIME=60m runs the message soak for that long, with ten times as many clients. See package harness for
-// the other settings.
+// Set TRUNKLINE_SOAK_TIME to a duration such as 60m to run the soak test for that long, with ten times as many clients. See
+// package harness for the other settings.
 package cluster

@@ -23,7 +23,7 @@ import (
 type plan struct {
 	backends int
 	kind     string          // backend protocol; defaults to native
-	players  int             // a third each use the legacy protocol, the SDK over TCP and the SDK over WebSocket
+	players  int             // split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
 	tunnels  []string        // addresses for the backends; defaults to those of all running nodes
 	edges    harness.Cluster // nodes for the players; defaults to all running nodes
 	pace     time.Duration   // interval between a player's messages; defaults to 100 ms
@@ -31,7 +31,7 @@ type plan struct {
 	kills    bool            // whether nodes are killed
 }
 
-// load is a running workload: backends and players on the nodes' hosts, and requests to the control plane.
+// load is a running workload. It runs backends and players on the nodes' hosts, and sends requests to the control plane.
 type load struct {
 	*scenario
 	history  eventlog.Log[event]
@@ -44,7 +44,7 @@ type load struct {
 	stopRequests func()
 }
 
-// startLoad returns once every player has received a reply.
+// startLoad starts the workload that p describes, and waits until every player has received a reply.
 func (w *scenario) startLoad(p plan) *load {
 	w.t.Helper()
 	running := w.nodes.Running()
@@ -147,7 +147,7 @@ func (l *load) create(at *harness.Node) (room string) {
 	return e.Room
 }
 
-// waitCreate retries a create until it succeeds.
+// waitCreate creates a room through the given node, retrying until it succeeds.
 func (l *load) waitCreate(at *harness.Node) (room string) {
 	l.t.Helper()
 	harness.Until(l.t, "a create at "+at.Name, func() bool {
@@ -161,7 +161,8 @@ func (l *load) acknowledged() []event {
 	return l.history.Filter(func(e event) bool { return e.Op == "create" && e.Result == "ok" })
 }
 
-// lookUp looks up a created room. It prefers recent rooms, which some nodes may not know yet.
+// lookUp asks a node for a random room that the workload has created. It favors recent rooms, which may not have reached
+// every node yet.
 func (l *load) lookUp(at *harness.Node, random *rand.Rand) {
 	created := l.acknowledged()
 	if random.IntN(4) > 0 {

@@ -57,7 +57,7 @@ func (w *scenario) randomNode() *harness.Node {
 	return running[w.random.IntN(len(running))]
 }
 
-// heal removes all network faults. It fails the test if they dropped no packet.
+// heal removes all cuts and packet loss. It fails the test if no packet was dropped, because then the fault had no effect.
 func (w *scenario) heal() {
 	w.t.Helper()
 	w.net.Heal()
@@ -67,7 +67,7 @@ func (w *scenario) heal() {
 	}
 }
 
-// setLoss sets the packet loss of all links, and realistic delays between regions.
+// setLoss sets the packet loss of all links. It also adds realistic delays between regions.
 func (w *scenario) setLoss(loss float64) {
 	rtt := map[string]time.Duration{"us eu": 80 * time.Millisecond, "eu ap": 150 * time.Millisecond, "us ap": 220 * time.Millisecond}
 	w.net.SetPaths(func(from, to *faultnet.Host) netsim.Path {

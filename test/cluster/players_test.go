@@ -79,7 +79,8 @@ func (g *playerGroup) runNative(p player) error {
 	return client.Run(context.Background())
 }
 
-// runLegacy connects with revision D, and moves to the next address after each failure.
+// runLegacy runs a player that uses revision D of the Hathora protocol. The player tries the next address after each
+// failure.
 func (g *playerGroup) runLegacy(p player) {
 	var current atomic.Pointer[legacyclient.WebSocket]
 	go g.sendNumbers(p, func(data []byte) error {

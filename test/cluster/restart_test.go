@@ -44,8 +44,8 @@ func TestNodeAdvertisesItsNewAddress(t *testing.T) {
 	})
 }
 
-// Three nodes bootstrap with identical flags, and then the leader loses its disk twice. With those flags it rejoins.
-// Without them it forms a second cluster, and the other members keep running.
+// The leader loses its data directory twice. The first time, it restarts with --join and --bootstrap-expect and must rejoin.
+// The second time, it restarts without those flags and forms a new cluster, which must not affect the other nodes.
 func TestRebuiltMachine(t *testing.T) {
 	w := newScenario(t, oneRegion)
 	bootstrap := []string{"--join", w.nodes[0].IP + "," + w.nodes[1].IP + "," + w.nodes[2].IP, "--bootstrap-expect", "3"}

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The other nodes replicate a login and keep it across a restart.
+// A login is replicated to the other nodes and survives their restart.
 func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	w, app := startScenario(t), harness.NewApp("logins")
 	origin := w.randomNode()
@@ -105,7 +105,7 @@ func checkCannotJoin(t *testing.T, n *harness.Node) {
 	n.Kill()
 }
 
-// The other nodes close all sockets to a revoked node and accept no new ones.
+// The other nodes close all their connections to a revoked node and prevent it from reconnecting.
 func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	w := startScenario(t)
 	others, revoked := w.nodes[:2], w.nodes[2]
@@ -132,7 +132,7 @@ func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	l.verify()
 }
 
-// Garbage on the node and gossip ports uses little memory, causes few log lines and delays no client.
+// A node that receives garbage on its node and gossip ports must not use much memory, flood its log or delay its clients.
 func TestClusterPortsRejectOutsiders(t *testing.T) {
 	w := newScenario(t, oneRegion)
 	w.nodes[:2].Start()

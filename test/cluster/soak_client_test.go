@@ -71,15 +71,16 @@ type soakClient struct {
 	sent       int            // number of the last message
 	answered   int            // highest number that was answered
 	last       time.Time      // time of the last answer, or of the first message
-	gapped     bool           // OnGap was called since the last answer
-	missed     bool           // OnGap was called since the last broadcast
+	gapped     bool           // whether OnGap has been called since the last answer
+	missed     bool           // whether OnGap has been called since the last broadcast
 	broadcasts map[string]int // the last broadcast number, by soakRoom ID
 	gaps       int            // number of OnGap calls
 	lost       int            // messages that the SDK reported as lost
-	addr       string         // node of the last connection
+	addr       string         // address of the node that the client last connected to
 }
 
-// run runs one client from login to departure. It returns an error if a guarantee was violated.
+// run logs in, joins a room and sends messages until the client's lifetime ends. It returns an error if the client fails or
+// stops receiving answers.
 func (c *soakClient) run(closing context.Context) error {
 	c.room = c.group.Rooms[c.random.IntN(len(c.group.Rooms))]
 	c.broadcasts = map[string]int{}
@@ -143,7 +144,7 @@ func (c *soakClient) addrs() (addrs []string) {
 	return addrs
 }
 
-// login tries random nodes until one succeeds.
+// login logs in anonymously, retrying at random nodes until harness.Timeout expires.
 func (c *soakClient) login() (token string, err error) {
 	for began := time.Now(); time.Since(began) < harness.Timeout; {
 		host := c.group.Hosts[c.random.IntN(len(c.group.Hosts))]
@@ -158,7 +159,7 @@ func (c *soakClient) login() (token string, err error) {
 
 var shortLived = &http.Transport{DisableKeepAlives: true}
 
-// send sends the next message. Most have 64 bytes, and 1% have up to 100 KiB.
+// send sends the next message. Most messages are 64 bytes long, but 1% have a random size of up to 100 KiB.
 func (c *soakClient) send(client *sdk.Client) error {
 	c.mu.Lock()
 	c.sent++ // count first, because the reply may arrive before Send returns
@@ -224,7 +225,8 @@ func (c *soakClient) onMessage(data []byte) {
 	}
 }
 
-// soakBackend is a backend process that replies to every message and sends a numbered broadcast for every tenth.
+// soakBackend is a backend process that replies to every message. After every tenth message from a client, it also sends a
+// numbered broadcast.
 type soakBackend struct {
 	Name   string
 	Addrs  []string

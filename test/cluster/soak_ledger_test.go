@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// soakLedger accounts for messages while a soak runs. It forgets a client's messages after checking them.
+// soakLedger tracks which messages the backends have handled during a soak. To save memory, it discards a client's records
+// after checking them.
 type soakLedger struct {
 	mu         sync.Mutex
 	loads      map[string]uint32   // maps each soakRoom ID to a nonzero number
-	handled    map[string][]uint32 // for each client, the number of the soakRoom that handled each message, or 0
+	handled    map[string][]uint32 // by client and message: the number of the soakRoom that handled the message, or 0
 	finished   []event             // clients that have left and are not checked yet
 	holds      map[string]event    // each backend's latest report of its rooms and sessions
 	attached   map[string]bool     // backends that have attached
@@ -47,7 +48,8 @@ func (l *soakLedger) record(e event) {
 	}
 }
 
-// recordHandled records which soakRoom first handled a message. A duplicate is allowed only after the room was loaded again.
+// recordHandled records which soakRoom first handled a message. Handling the message again is a violation unless the room
+// was reloaded in between.
 func (l *soakLedger) recordHandled(e event) {
 	load := l.loads[e.Backend]
 	if load == 0 {
@@ -86,7 +88,8 @@ func (l *soakLedger) check(before time.Time) {
 	l.finished = rest
 }
 
-// checkClient looks for lost messages. A loss is a violation unless the room was reloaded between the surrounding messages.
+// checkClient looks for messages that no backend has handled. Such a loss is allowed only if the SDK reported it, or if the
+// room may have been reloaded at that point.
 func (l *soakLedger) checkClient(e event) {
 	l.clients++
 	l.messages += e.N
@@ -114,7 +117,7 @@ func (l *soakLedger) checkClient(e event) {
 	}
 }
 
-// report fails the test with the violations since the last call.
+// report fails the test for each violation recorded since the last call.
 func (l *soakLedger) report(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()

@@ -48,8 +48,8 @@ type soak struct {
 	faults map[string]int // number of injected faults of each kind
 }
 
-// Connections, nodes and backends fail at random while clients connect, send and leave. Every message in either
-// direction arrives, or the client gets a gap. After all clients have left, no session or room remains.
+// Connections, nodes and backends fail at random while clients connect, send and leave. While a room stays on its backend,
+// every message must arrive or be reported through OnGap. After all clients have left, no session or room may remain.
 func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
 	s := startSoak(t)
 	before := s.heaps()
@@ -127,7 +127,8 @@ func (s *soak) countFault(what string) {
 	s.faults[what]++
 }
 
-// killOrStop ends a process with SIGKILL and SIGTERM in turn, so that even a short run includes a crash.
+// killOrStop ends a process. Successive calls alternate between SIGKILL and SIGTERM, so that even a short run includes a
+// crash.
 func (s *soak) killOrStop(what string, p *harness.Process) {
 	s.mu.Lock()
 	kill := s.faults[what+" killed"] <= s.faults[what+" stopped"]
@@ -168,8 +169,8 @@ func (s *soak) heaps() (all []int) {
 	return all
 }
 
-// waitMemoryReleased waits until every node uses about as much memory as before the clients connected. An idle node collects garbage
-// every two minutes.
+// waitMemoryReleased waits until every node's heap is back to about its size before the clients connected. The timeout is
+// long because an idle node collects garbage only every two minutes.
 func (s *soak) waitMemoryReleased(before []int) {
 	var now []int
 	if !harness.Poll(5*time.Minute, func() bool {

@@ -46,7 +46,8 @@ func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 	l.verify()
 }
 
-// Two followers cannot reach each other. Status reports the pair, and the sessions between them resume afterwards.
+// Two followers cannot reach each other. The cluster status must list them as unreachable, and the sessions that cross their
+// link must resume once it is restored.
 func TestSessionsSurviveACutLink(t *testing.T) {
 	w := startScenario(t)
 	leader := w.nodes.Leader()

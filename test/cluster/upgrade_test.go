@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Three nodes of the last release are upgraded to this tree under load, one at a time, and then downgraded.
+// Three nodes are upgraded under load from the last release to the current code, one at a time. They are then downgraded
+// again.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	released, commit := buildRelease(t) // build before the parallel tests start, so that the compiler does not slow them down
 	w := newScenario(t, oneRegion)
@@ -23,7 +24,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	w.nodes.Start().WaitHealthy()
 	l := w.startLoad(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, moves: true})
 	for _, binary := range []string{"", released} {
-		leader := w.nodes.Leader() // restart the leader last, so that each version leads followers of the other
+		leader := w.nodes.Leader() // restart the leader last, so that both versions get to lead a mixed cluster
 		for _, n := range append(w.nodes.Running(leader), leader) {
 			n.Stop()
 			n.Binary = binary
@@ -44,7 +45,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	l.checkHandled(end)
 }
 
-// checkHandled checks that a backend has handled every message that an SDK client accepted before a time.
+// checkHandled checks that the backends have handled every message that an SDK client sent before the given time.
 func (l *load) checkHandled(before time.Time) {
 	t := l.t
 	t.Helper()
@@ -68,7 +69,7 @@ func (l *load) checkHandled(before time.Time) {
 	t.Logf("backends have handled all %d messages of SDK clients", sent)
 }
 
-// newestRelease matches the first heading of a version in the changelog, and the commit below it.
+// newestRelease matches a version heading in the changelog and captures the commit hash below it.
 var newestRelease = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
 
 // buildRelease builds the newest version in the changelog. It uses the flags of `make build` to share the build cache.

@@ -30,7 +30,7 @@ func (l *load) waitServed() {
 	}
 }
 
-// playersAvoiding returns the connected players whose messages do not pass through a node.
+// playersAvoiding returns the connected players whose messages do not pass through n.
 func (l *load) playersAvoiding(n *harness.Node) (users []string) {
 	rooms, addrs := n.Rooms(l.app), map[string]string{}
 	for _, e := range l.history.All() {
@@ -75,7 +75,8 @@ func (l *load) checkNoDisconnect(since time.Time) {
 	}
 }
 
-// checkNoMove checks that the firm rooms still have their epochs. Pending creates may have been rolled back.
+// checkNoMove checks that every room that was firm still has the same epoch. It skips other rooms, because a pending create
+// may have been rolled back.
 func (l *load) checkNoMove(n *harness.Node, before map[string]admin.Room) {
 	l.t.Helper()
 	after := n.Rooms(l.app)

@@ -32,7 +32,8 @@ auth-zone:
   for-downstream: no
 `
 
-// delegate starts a resolver on a host. Its root zone has the records that the command in docs/operations/dns.md prints.
+// delegate starts a resolver on host whose root zone delegates to the nodes. It obtains the delegation records with the dig
+// command from docs/operations/dns.md.
 func (w *scenario) delegate(host *faultnet.Host) {
 	t, dir := w.t, w.t.TempDir()
 	var records []byte
@@ -56,7 +57,8 @@ func resolve(t *testing.T, host *faultnet.Host, name string) string {
 func browse(t *testing.T, host *faultnet.Host) func(code string) string {
 	file := filepath.Join(t.TempDir(), "resolv.conf")
 	harness.Check(t, os.WriteFile(file, []byte("nameserver 127.0.0.1\n"), 0o644))
-	// `ip netns exec` creates a mount namespace. The benchmarking flags let the page clear its DNS cache.
+	// The bind mount affects only Chromium, because `ip netns exec` creates a mount namespace. The benchmarking flags let
+	// the page clear its DNS cache.
 	page := harness.OpenPageOn(t, host, "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, file,
 		"chromium", "--no-proxy-server", "--enable-benchmarking", "--enable-net-benchmarking")
 	return func(code string) (result string) {
@@ -68,7 +70,8 @@ func browse(t *testing.T, host *faultnet.Host) func(code string) string {
 	}
 }
 
-// trainRoute connects from a host to a node until all nodes route that host to the node's region.
+// trainRoute repeatedly connects from a host to a node. It returns once all nodes have learned that this node's region is
+// the nearest to addr.
 func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.Node) {
 	w.t.Helper()
 	client := http.Client{Timeout: harness.Timeout, Transport: &http.Transport{DialContext: from.Dial, DisableKeepAlives: true}}
@@ -83,16 +86,16 @@ func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.
 	}
 }
 
-// One region has the browser's node, the room's backend, the leader and a name server. It fails without closing any
-// connection. DNS caches expire after one second, except in a soak.
+// A whole region fails without closing its connections. That region contains the browser's node, the room's backend, the
+// leader and a name server. To keep the test short, DNS caches expire after one second, except during a soak.
 func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	testenv.NeedTools(t, "unbound", "dig")
 	w := newScenario(t, threeRegions, "laptop:eu")
 	laptop, eu, us, public := w.net.Host("laptop"), w.nodes[0], w.nodes[1], netip.MustParseAddr("198.51.100.7")
-	laptop.SendFrom(public) // nodes do not measure private addresses
+	laptop.SendFrom(public) // nodes measure round-trip times only for clients with public addresses
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)
 	run := browse(t, laptop)
-	w.setLoss(0) // adds the delays before the start, because nodes remember the shortest round trip
+	w.setLoss(0) // add the delays before the nodes start, because they remember the shortest round-trip time
 	w.nodes.Start()
 	w.delegate(laptop)
 	app := harness.NewApp("zone")
@@ -134,7 +137,8 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	}
 }
 
-// Gossip still reaches the node through the leader, so only the failed direct probes can remove it from the answers.
+// Two nodes are cut off from each other, but still exchange gossip through the leader. Failed direct probes alone must
+// remove the unreachable node from the DNS answers.
 func TestASilentNodeLeavesTheAnswersWithoutGossip(t *testing.T) {
 	w := newScenario(t, threeRegions)
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// This is the README's cluster. The backend connects to the first node, a WebSocket client to the second and a TCP
-// client to the third.
+// The test uses a three-node cluster like the one in the README. The backend connects to the first node, a WebSocket client
+// to the second and a TCP client to the third.
 func TestThreeNodesActAsOne(t *testing.T) {
 	t.Parallel()
 	nodes, a := harness.NewCluster(t, 3, harness.NewServe).Start(), newApp()

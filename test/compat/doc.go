@@ -1,5 +1,5 @@
-// Package compat tests trunkline processes with the published Hathora packages, which `make npm` installs in the node
-// directory. Packages legacyclient and legacybackend cover the older protocol revisions.
+// Package compat tests trunkline processes against the published Hathora packages, which `make npm` installs in
+// test/compat/node. Packages legacyclient and legacybackend cover the older protocol revisions.
 //
 // The tests never contact Hathora's hosted service, and each stops the processes that it starts.
 //

@@ -10,8 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// builderBackend behaves like the backends that Hathora's builder generates. Each SUBSCRIBE for an unloaded room starts a
-// load and resets the room's user list. The backend broadcasts messages from listed users and drops all others.
+// builderBackend behaves like the backends that Hathora's builder generates. Each SUBSCRIBE for an unloaded room starts an
+// asynchronous load, which resets the room's user list when it completes. The backend broadcasts messages from users on that
+// list and drops all other messages.
 type builderBackend struct {
 	*legacybackend.Backend
 	snapshot string // first message to each user who joins
@@ -60,7 +61,8 @@ func (g *builderBackend) subscribed(b *legacybackend.Backend, f legacybackend.Fr
 	_ = b.Send(f.Room, f.User, []byte(g.snapshot))
 }
 
-// A builder-style backend restarts, and later another one takes over its rooms. All players continue.
+// A builder-style backend restarts, and later a different backend takes over its rooms. All players must stay connected and
+// keep receiving broadcasts.
 func TestBuilderGameSurvivesRestartAndMove(t *testing.T) {
 	t.Parallel()
 	const rooms, players = 20, 5

@@ -20,8 +20,8 @@ type app struct{ harness.App }
 
 func newApp() app { return app{harness.NewApp("compat")} }
 
-// startBackend starts a backend with the published server SDK and waits until the node lists it. The SDK's register()
-// resolves as soon as the socket connects.
+// startBackend starts a backend with the published server SDK and waits until the node lists it. Waiting for the SDK's
+// register() is not enough, because that call resolves as soon as the socket connects.
 func (a app) startBackend(t *testing.T, n *target, store string, env ...string) *program {
 	t.Helper()
 	base := []string{"COORDINATOR_HOST=" + n.tunnels.IP, "APP_SECRET=" + a.Secret, "STORE_ID=" + store}
@@ -45,7 +45,7 @@ func named(store string) func(admin.Backend) bool {
 	return func(i admin.Backend) bool { return i.Connected && i.BackendName == store }
 }
 
-// attachBackend calls dialBackend for store-1 and waits until the node lists it.
+// attachBackend connects an in-process backend named store-1 and waits until the node lists it.
 func (a app) attachBackend(t *testing.T, n *target, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
 	t.Helper()
 	b := a.dialBackend(t, n, a.Registration("store-1"), on)
@@ -162,7 +162,6 @@ func (p *player) expectAfter(t *testing.T, want string, other func(string) bool)
 	}
 }
 
-// checkEcho checks one round trip through the backend.
 func (p *player) checkEcho(t *testing.T, text string) {
 	t.Helper()
 	p.send(t, "echo "+text)

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// TestServerSDKFramesBeforeTheRegistration relies on this behaviour of the published SDK. It registers with one JSON
-// object without a delimiter. When it reconnects by host name, it may send frames before that object.
+// The published SDK registers by sending a JSON object with no delimiter. When the SDK reconnects by host name, it may send
+// frames before that object. TestServerSDKFramesBeforeTheRegistration relies on this behaviour.
 func TestThePublishedSDKTalksBeforeItRegisters(t *testing.T) {
 	t.Parallel()
 	at := harness.NewIP()

@@ -103,7 +103,8 @@ func TestRegistrationHasNoEndMark(t *testing.T) {
 	})
 }
 
-// checkRoom creates a room, checks one round trip, and checks that the backend receives no unsolicited frames.
+// checkRoom creates a room and checks one round trip. It also checks that the backend receives NEW_STATE first and never
+// receives a greeting.
 func (a app) checkRoom(t *testing.T, n *target, b *legacybackend.Backend) {
 	t.Helper()
 	a.awaitBackend(t, n, connected)
@@ -196,8 +197,8 @@ func (a app) runSession(ctx context.Context, n *target, token string, messages i
 	return id, nil
 }
 
-// The old SDK keeps its list of users across a reconnect. The node subscribes the remaining users again and unsubscribes
-// those who left.
+// Hathora's server SDK keeps its list of users across a reconnect. The node must resubscribe the users who are still
+// connected, and unsubscribe the users who left in the meantime.
 func TestUsersAfterAReconnect(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev, "--legacy-grace", "20s"), newApp()

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// program is a script in the node directory. It reads commands and prints events as JSON lines.
+// program is a running Node.js script from test/compat/node. It reads commands and prints events as JSON lines.
 type program struct {
 	*harness.Process
 	log  eventlog.Log[event]
@@ -57,7 +57,7 @@ func startScript(t *testing.T, script string, env ...string) *program {
 	return p
 }
 
-// await returns the next matching event and skips the ones before it.
+// await waits for the next matching event, discarding any earlier events.
 func (p *program) await(t *testing.T, what string, match func(event) bool) (e event) {
 	t.Helper()
 	e, p.next = p.awaitFrom(t, p.next, what, match)

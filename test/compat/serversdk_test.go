@@ -108,7 +108,7 @@ func TestServerSDKKilledComesBackUnderTheSameName(t *testing.T) {
 	}
 }
 
-// When the old SDK reconnects, it sends its queued frames before the registration.
+// When Hathora's server SDK reconnects, it sends its queued frames before the registration.
 func TestServerSDKFramesBeforeTheRegistration(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
@@ -153,7 +153,7 @@ func restart(t *testing.T, signal syscall.Signal) {
 	n.stop(signal)
 	n.nodes.StartTogether()
 
-	// The clients reconnect before the backends, which wait one to two seconds.
+	// The clients reconnect first, because the backends wait one to two seconds before retrying.
 	for _, s := range members {
 		p := a.joinAs(t, n, s.room, s.token, s.user)
 		if where := p.backendName(t); where != s.backend {

@@ -23,7 +23,8 @@ func (a app) joinTCP(t *testing.T, n *target, room string) *player {
 	return &player{conn: c, user: user}
 }
 
-// A first message that begins with 0x00, like a builder snapshot, arrives unframed and in its own chunk.
+// If the backend's first message begins with 0x00, as builder snapshots do, the node sends it without a length prefix. The
+// client's first read must return only that message.
 func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()
@@ -31,7 +32,7 @@ func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	room, _, _ := a.newRoom(t, n)
 	p := a.joinTCP(t, n, room)
 	backend.await(t, "subscribeUser", isFor("subscribe", room, p.user))
-	// Send three at once. The node must delay the second to keep it out of the first chunk.
+	// Send three messages at once. The node must delay the second message to keep it out of the client's first read.
 	for _, message := range []string{"00736e6170", "6f6e65", "74776f"} {
 		backend.do(t, map[string]any{"do": "send", "room": room, "user": p.user, "hex": message})
 	}
@@ -41,7 +42,7 @@ func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	p.checkEcho(t, "and back")
 }
 
-// The node sends a single 0x00 before any other first message.
+// If the backend's first message does not begin with 0x00, the node sends a lone 0x00 byte ahead of it.
 func TestTCPFirstMessageThatBeginsOtherwise(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()
@@ -90,7 +91,7 @@ func TestTCPWritesRightAfterTheHandshake(t *testing.T) {
 	p.expect(t, "two")
 }
 
-// The TCP protocol has no close codes, so the node only closes the connection.
+// The TCP protocol has no close codes, so the node rejects a client by closing the connection.
 func TestTCPRefusalsEndTheConnection(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()

@@ -175,14 +175,14 @@ func TestUpperCaseAndZeroLedIDsAreTheSameRoom(t *testing.T) {
 			backend.await(t, "subscribeUser by URL", isFor("subscribe", room, userE))
 		})
 	}
-	// The old protocol allows the ID 0.
+	// The legacy protocol allows room ID 0.
 	zero := a.join(t, n, "0")
 	backend.await(t, "subscribeUser of room 0", isFor("subscribe", "0", zero.user))
 	largest := a.join(t, n, "3w5e11264sgsf")
 	backend.await(t, "subscribeUser of the largest room", isFor("subscribe", "3w5e11264sgsf", largest.user))
 }
 
-// Old SDKs use the close reason as their error text, so every close code needs one.
+// Hathora's SDKs use the close reason as their error text, so every close code must come with a reason.
 func TestCloseCodesHaveReasons(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev, "--backend-wait", "200ms"), newApp()
@@ -210,7 +210,7 @@ func TestCloseCodesHaveReasons(t *testing.T) {
 	}
 	expectClose(t, open(ws.JoinD(ctx, other.ID, foreign, "abc")), 4001)
 
-	// A backend sends CLOSE_CONNECTION for an unknown room, which the client sees as 4000.
+	// A backend rejects an unknown room with CLOSE_CONNECTION, which reaches the client as close code 4000.
 	id, err := legacyclient.ParseState("unknown")
 	harness.Check(t, err)
 	late := open(ws.JoinC(ctx, a.ID, token, id))

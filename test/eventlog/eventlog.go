@@ -25,7 +25,8 @@ func (l *Log[T]) Add(event T) {
 	l.notify()
 }
 
-// Close ends all waits for further events with err. Only the first call has an effect.
+// Close marks the end of the log. Wait and Next then return err instead of blocking for more events. Only the first call has
+// an effect.
 func (l *Log[T]) Close(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,7 +57,7 @@ func (l *Log[T]) All() []T {
 	return slices.Clip(l.events)
 }
 
-// Filter returns the matching events so far.
+// Filter returns the recorded events for which match returns true.
 func (l *Log[T]) Filter(match func(T) bool) (found []T) {
 	for _, event := range l.All() {
 		if match(event) {
@@ -66,7 +67,8 @@ func (l *Log[T]) Filter(match func(T) bool) (found []T) {
 	return found
 }
 
-// Wait returns the first matching event at or after position from, and the position that follows it.
+// Wait blocks until the log contains a matching event at index from or later. It returns the first such event and the index
+// at which to resume.
 func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event T, next int, err error) {
 	for {
 		l.mu.Lock()
@@ -91,13 +93,14 @@ func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event 
 	}
 }
 
-// Next waits for the oldest event that it has not returned yet. Only one goroutine at a time may call it.
+// Next returns the next unread event, waiting for it if necessary. It must not be called concurrently.
 func (l *Log[T]) Next(ctx context.Context) (event T, err error) {
 	event, l.next, err = l.Wait(ctx, l.next, func(T) bool { return true })
 	return event, err
 }
 
-// WaitClosed waits for Close and returns its error, or the error of ctx.
+// WaitClosed waits until the log is closed and returns the error passed to Close. If ctx is canceled first, it returns the
+// cause.
 func (l *Log[T]) WaitClosed(ctx context.Context) error {
 	_, _, err := l.Wait(ctx, 0, func(T) bool { return false })
 	return err

@@ -1,8 +1,9 @@
 // Package faultnet attaches real processes to the simulated links of package netsim.
 //
-// In a [Network], each host is a network namespace with a TUN device, and the test process forwards the packets. No
-// packet leaves the namespaces. This needs root, /dev/net/tun and iproute2. [TCPProxy] and [UDPProxy] need no
-// privileges, and put links in front of one loopback port.
+// In a [Network], each host is a network namespace with a TUN device, and the test process forwards the packets. No packet
+// leaves the namespaces. A Network requires root, /dev/net/tun and iproute2.
+//
+// [TCPProxy] and [UDPProxy] need no privileges. They inject faults into the traffic to a single loopback port.
 //
 // The package runs one goroutine for each host and each proxied socket. They end with the test.
 package faultnet

@@ -72,7 +72,8 @@ func (h *Host) inside(f func() error) error {
 	enter = func() {
 		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		if unix.Gettid() == unix.Getpid() {
-			// The main thread never exits and represents the process in /proc, so use another thread.
+			// The main thread must stay in its namespace, because it never exits and represents the process in /proc. Retry
+			// on another thread.
 			defer runtime.UnlockOSThread()
 			entered := make(chan struct{})
 			go func() { defer close(entered); enter() }()
@@ -136,7 +137,8 @@ func (h *Host) Listen(address string) (ln net.Listener, err error) {
 	return ln, err
 }
 
-// SendFrom sets the host's source address to one outside 10.77.0.0/16.
+// SendFrom makes the host use addr, which may lie outside 10.77.0.0/16, as its source address. It adds a return route on
+// every other host.
 func (h *Host) SendFrom(addr netip.Addr) {
 	h.AddAddr(addr)
 	h.ip("route replace 10.77.0.0/16 src %s dev %s", addr, device)
@@ -163,7 +165,7 @@ func (h *Host) Uplink(router *Host) (own, gateway netip.Addr) {
 	return own, gateway
 }
 
-// AddAddr gives the host another address, and removes that address from its previous host.
+// AddAddr adds addr to the host. If another host has that address, AddAddr removes it from there first.
 func (h *Host) AddAddr(addr netip.Addr) {
 	if previous := h.network.hostAt(addr); previous != nil {
 		previous.removeAddr(addr)

@@ -16,8 +16,8 @@ import (
 type Network struct {
 	Hosts []*Host
 
-	links  map[[2]*Host]*link // by sender and receiver
-	routes sync.Map           // from netip.Addr to *Host
+	links  map[[2]*Host]*link // keyed by sender and receiver
+	routes sync.Map           // maps netip.Addr to *Host
 }
 
 type link struct {
@@ -100,7 +100,7 @@ func (n *Network) Cut(h *Host, others ...*Host) {
 	}
 }
 
-// Reset resets every TCP connection that sends a packet between two hosts, until Heal is called.
+// Reset makes the network answer every TCP packet between a and b with a reset to both ends, until Heal is called.
 func (n *Network) Reset(a, b *Host) {
 	n.links[[2]*Host{a, b}].reset.Store(true)
 	n.links[[2]*Host{b, a}].reset.Store(true)

@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/netsim"
 )
 
-// checkReachable dials a closed port. Only a reachable host refuses the connection.
+// checkReachable tests reachability by dialing a closed port. A reachable host refuses the connection; otherwise the dial
+// times out.
 func checkReachable(t *testing.T, from *Host, to netip.Addr, want bool) {
 	t.Helper()
 	timeout := 200 * time.Millisecond

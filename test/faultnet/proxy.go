@@ -29,8 +29,8 @@ func (p *proxy) start(t *testing.T, addr net.Addr, socket io.Closer, serve func(
 	})
 }
 
-// TCPProxy forwards connections to a target. Its links support only cuts. A cut link discards data, so call Reset before
-// restoring it.
+// TCPProxy forwards TCP connections to a target. Its links can be cut, but their delay and loss are ignored. A cut discards
+// bytes from the middle of the streams, so call Reset before restoring a link.
 type TCPProxy struct {
 	proxy
 	conns []net.Conn
@@ -83,7 +83,7 @@ func copyStream(from, to net.Conn, link *netsim.Link) {
 	}
 }
 
-// Reset resets all open connections.
+// Reset aborts all open connections with a TCP RST.
 func (p *TCPProxy) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +97,7 @@ func (p *TCPProxy) Reset() {
 // UDPProxy is a NAT router in front of a target. It uses a separate source port for each client.
 type UDPProxy struct {
 	proxy
-	mappings map[netip.AddrPort]net.Conn // by client address; nil if the client is blocked
+	mappings map[netip.AddrPort]net.Conn // sockets to the target, keyed by client address; nil for a blocked client
 }
 
 // StartUDPProxy starts a proxy that runs until the test ends.
@@ -157,7 +157,8 @@ func (p *UDPProxy) SetPath(path netsim.Path) {
 // Rebind gives every client a new source port.
 func (p *UDPProxy) Rebind() { p.closeMappings(false) }
 
-// Block permanently drops the packets of all current client sockets, as if they had left their network.
+// Block permanently drops all packets to and from the current client addresses. Clients can still get through from a new
+// socket.
 func (p *UDPProxy) Block() { p.closeMappings(true) }
 
 func (p *UDPProxy) closeMappings(block bool) {

@@ -13,8 +13,9 @@ func isTCP(packet []byte) bool {
 	return len(packet) >= ipHeader+tcpHeader && packet[0] == 0x45 && packet[9] == 6 && packet[ipHeader+13]&flagRST == 0
 }
 
-// resets returns the two packets that end the connection of a TCP segment. Each end accepts a reset with the sequence number that it
-// expects next. For the sender of the segment, that is the number that the segment acknowledges.
+// resets returns an RST packet for each end of the TCP connection that packet belongs to. An end accepts a reset only with
+// the sequence number that it expects next. The sender expects packet's acknowledgment number, and the receiver expects
+// packet's sequence number.
 func resets(packet []byte) (toSender, toReceiver []byte) {
 	src, dst, segment := packet[12:16], packet[16:20], packet[ipHeader:]
 	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])

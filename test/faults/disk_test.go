@@ -28,8 +28,8 @@ func TestSlowDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// Another node takes over within six seconds, although Raft heartbeats do not need the disk. The old leader exits, and
-// rejoins once its disk works.
+// A leader whose disk hangs can still send Raft heartbeats. Another node must nevertheless take over within six seconds. The
+// old leader exits, and rejoins after a restart with a working disk.
 func TestHangingDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -42,7 +42,7 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 			w.t.Errorf("the election took %v, want at most 6s", took)
 		}
 		w.waitAcks(20)
-		leader.Disk.Heal() // unblocks the goroutines, which a real process would not wait for
+		leader.Disk.Heal() // unlike a real process, an in-process node cannot exit while goroutines are blocked on the disk
 		if err := leader.Ended(); err == nil {
 			w.t.Error("the node exited without an error")
 		}

@@ -31,11 +31,11 @@ type kind uint8
 
 const (
 	create  kind = iota // adds a pending row with a new ID
-	place               // returns the row, adding it or replacing its backend if necessary
-	firm                // confirms a pending or tentative row
+	place               // returns the room's row, first assigning a backend if necessary
+	firm                // makes a pending or tentative row firm
 	remove              // deletes a row that is pending, tentative or without a backend
 	release             // deletes any row
-	move                // replaces a backend that is gone, if the epoch matches
+	move                // reassigns a room whose backend is gone, if the epoch matches
 	look                // reads the row from the final table
 )
 
@@ -87,8 +87,8 @@ func newHistory() *history { return &history{began: time.Now()} }
 
 func (h *history) now() time.Duration { return time.Since(h.began) }
 
-// add records a completed operation. It omits failures without an effect, so the model rejects any change that they
-// caused.
+// add records a completed operation. It omits failed operations that should have had no effect. If such an operation did
+// change the table, the model rejects the unexplained change.
 func (h *history) add(e entry, err error) {
 	e.ret, e.outcome = h.now(), outcomeOf(err)
 	h.mu.Lock()
@@ -98,7 +98,8 @@ func (h *history) add(e entry, err error) {
 		h.unknownCreates++
 	case e.kind == create && e.outcome == stale: // every attempt conflicted, so no row was added
 	case e.kind == place && (e.outcome == noEffect || e.outcome == stale || e.outcome == done && e.epoch <= e.expect):
-		// The node read its local table, which may be stale, or gave up after assigning a backend that then left.
+		// These results need not be linearizable. Either the node read its possibly stale local table, or it gave up after
+		// the assigned backend left.
 		h.tries = append(h.tries, e)
 	case e.outcome == noEffect, e.kind == move && e.outcome == stale: // a move is also rejected if the backend is live
 	default:
@@ -175,8 +176,9 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	checkModel(t, append(all, h.inferredAssignments(t, all)...))
 }
 
-// inferredAssignments infers the intermediate assignments of place operations. A node retries if the assigned backend has already
-// left. The caller never sees that epoch, but another operation may.
+// inferredAssignments returns entries for assignments that place operations made but never reported. If the assigned backend
+// has already left, the node retries and returns only the final epoch. Other operations may still observe the intermediate
+// epoch, so the model needs an entry for it.
 func (h *history) inferredAssignments(t *testing.T, all []entry) (found []entry) {
 	type key struct {
 		room  wire.RoomID

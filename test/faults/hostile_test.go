@@ -26,7 +26,8 @@ var (
 // denied reports whether a node rejected a call.
 func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
-// proposalRejected reports whether the leader rejected a single proposal. The response starts with the count and the status.
+// proposalRejected reports whether the leader rejected a batch of one proposal. Such a response starts with the batch size,
+// 1, followed by the rejection status, 6.
 func proposalRejected(response []byte) bool { return bytes.HasPrefix(response, []byte{1, 6}) }
 
 // An attacker has the key of a non-voter. The nodes reject its impersonations and forged proposals, and keep working.
@@ -123,7 +124,7 @@ func forgeries(r *rand.Rand) map[string][]byte {
 	}
 }
 
-// sendCorrupted sends randomly corrupted proposals. Some may be valid, but none may stop a node.
+// sendCorrupted sends randomly corrupted proposals. Some may happen to be valid, but the node must survive all of them.
 func (h *impostor) sendCorrupted(w *scenario, to *clustertest.Node) {
 	good := placement.AppendCommand(nil, &placement.Move{App: app, Room: 1, Expect: 1, To: 1})
 	for range testenv.Scale(300, 5000) {

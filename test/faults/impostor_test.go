@@ -67,7 +67,7 @@ func encodeProposal(request placement.Request, commands []byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, uint64(request.Lease)), request.Counter)
 }
 
-// propose sends commands to the leader and returns the result of the first.
+// propose sends cmds to the given node as one proposal, and returns the result of the first command.
 func (h *impostor) propose(to *clustertest.Node, cmds []placement.Command) (placement.Outcome, wire.Epoch, error) {
 	var body []byte
 	for _, cmd := range cmds {

@@ -78,8 +78,8 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 	})
 }
 
-// A leader that is isolated, or whose disk hangs, renews no lease. Otherwise its successor would not know about the
-// renewal.
+// A leader must not renew leases while it is isolated or its disk hangs, because the next leader would not know about those
+// renewals.
 func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 	for name, fault := range map[string]func(w *scenario, leader *clustertest.Node){
 		"cut off": func(w *scenario, leader *clustertest.Node) { w.cutOff(leader) },
@@ -110,7 +110,7 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 					latest = seen // keep the last values seen before the election
 					return true
 				})
-				// Keep watching the old leader, which cannot renew its lease at the new one.
+				// Keep watching only the old leader. The other nodes can now renew their leases with the new leader.
 				for end := time.Now().Add(testenv.Scale(time.Second, 4*time.Second)); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 					look(leader)
 				}
@@ -137,7 +137,7 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 func TestRevokedNodeIsOut(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()
-		n := w.Node("n3") // the workload uses the key of n1
+		n := w.Node("n3") // avoid n1, because the workload's impostor uses its key
 		thief := newImpostor(w.t, w.Cluster, n.Name)
 		if _, err := thief.call(w.Node("n1"), methodStatus, []byte("{}")); err != nil {
 			w.t.Fatalf("call before the revocation: %v", err)

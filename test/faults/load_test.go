@@ -84,8 +84,8 @@ func (a *actor) run(ctx context.Context, act func(*actor)) {
 	}
 }
 
-// pickNode reserves a request slot at a random node and returns a function that releases it. It returns nil if that node is
-// stopped or busy. The limit keeps an isolated node from blocking all actors.
+// pickNode reserves a request slot at a random node. It returns the node and a function that releases the slot, or nil if
+// the node is stopped or busy. Limiting the slots keeps an isolated node from blocking all actors.
 func (a *actor) pickNode() (*cluster.Node, func()) {
 	all := a.All()
 	node := all[a.rand.IntN(len(all))]
@@ -115,7 +115,7 @@ func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e
 	return e, err
 }
 
-// createOne creates a room, then randomly confirms and removes it.
+// createOne creates a room. It then decides at random whether to make the room firm and whether to remove it.
 func (a *actor) createOne() {
 	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
@@ -151,8 +151,8 @@ func (a *actor) onRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, err
 
 func (a *actor) hot() wire.RoomID { return wire.RoomID(1 + a.rand.IntN(hotRooms)) }
 
-// placeOne places a contended room and sometimes removes it. Only one actor confirms rooms, because a node handles a
-// repeated confirmation from its local table.
+// placeOne places a contended room and sometimes removes it or makes it firm. Only one actor makes these rooms firm, because
+// a node answers a repeated Firm call from its possibly stale local table.
 func (a *actor) placeOne() {
 	wanted := entry{kind: place, room: a.hot(), expect: a.history.newest()}
 	e, err := a.request(wanted, func(ctx context.Context, n *cluster.Node, e *entry) error {
@@ -206,9 +206,9 @@ type backend struct {
 	incarnation [16]byte
 	id          wire.BackendID
 	gen         wire.Gen
-	node        wire.LeaseID // the owner node
-	unsure      wire.Gen     // registrations with an unknown outcome since gen
-	gone        bool         // a removal had an unknown outcome
+	node        wire.LeaseID // lease of the owner node
+	unsure      wire.Gen     // number of registrations with an unknown outcome since the last successful one
+	gone        bool         // whether a removal with an unknown outcome may have been applied
 	turn        int
 }
 

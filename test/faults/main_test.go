@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// The leak check ignores memberlist's last probe, which outlives its shutdown.
+// The leak check ignores memberlist's probe goroutine, which can still be running after memberlist has shut down.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }

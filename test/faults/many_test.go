@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Memory use and the times for snapshots, restores, lookups and restarts grow at most linearly with the number of rooms.
+// With a large table, memory use and the durations of snapshots, restores, lookups and restarts must stay within their
+// budgets.
 func TestManyRooms(t *testing.T) {
 	many := testenv.Scale(100_000, 1_000_000)
 	w := form(t, 3)

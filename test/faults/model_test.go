@@ -12,11 +12,11 @@ import (
 type row struct {
 	exists bool
 	soft   bool       // whether the row is pending or tentative
-	epoch  wire.Epoch // 0 means an unknown epoch greater than last
+	epoch  wire.Epoch // 0 if the epoch is only known to exceed row.last
 	last   wire.Epoch // the highest known epoch
 }
 
-// withEpoch returns the row with the given epoch, and reports whether that epoch is possible.
+// withEpoch reports whether r could currently have the given epoch. If so, it returns a copy of r with that epoch.
 func (r row) withEpoch(epoch wire.Epoch) (row, bool) {
 	if !r.exists || r.epoch != epoch && (r.epoch != 0 || epoch <= r.last) {
 		return r, false

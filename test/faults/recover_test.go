@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Two of three voters are lost, along with entries that only they had. The third starts a new generation. The two return
-// with their data and adopt the new table, although they are a majority of the old voters.
+// Two of three voters fail, along with log entries that only they had. The third voter is recovered into a new generation.
+// When the failed voters return with their data, they must adopt the new table even though they were a majority.
 func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.waitAcks(100)
@@ -76,8 +76,8 @@ func TestTwoClustersStayApart(t *testing.T) {
 	if ours == theirs {
 		t.Fatal("both clusters have the same incarnation")
 	}
-	// Run b1 at the address of a2. It may take several attempts until a1 dials that address while a2 has a
-	// lease.
+	// Run b1 at the address of a2. The conflict appears only if a1 dials that address before a2's lease expires, which may
+	// take several attempts.
 	for range 8 {
 		a2.Kill()
 		b.Crash()
@@ -116,7 +116,7 @@ func TestTwoClustersStayApart(t *testing.T) {
 	}
 }
 
-// bothLoggedConflict reports whether a1 and b1 have logged the conflict and how to join.
+// bothLoggedConflict reports whether a1 and b1 have each logged a line that mentions the other cluster and --join.
 func bothLoggedConflict(c *clustertest.Cluster) bool {
 	said := map[string]bool{}
 	for line := range strings.Lines(c.Log()) {
@@ -127,7 +127,7 @@ func bothLoggedConflict(c *clustertest.Cluster) bool {
 	return said["node=a1"] && said["node=b1"]
 }
 
-// poll reports whether a condition becomes true in time.
+// poll reports whether done returns true within the given time.
 func poll(within time.Duration, done func() bool) bool {
 	every := time.NewTicker(20 * time.Millisecond)
 	defer every.Stop()

@@ -40,7 +40,8 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.checkLeasesKept(before, w.All()...)
 	w.Until("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
 
-	// Raft's election timers ignore the seed, and split votes occasionally prolong an election. So check the median.
+	// Check the median of three elections, because a split vote occasionally prolongs one. The test's seed does not control
+	// Raft's election timers.
 	var elections []time.Duration
 	for range 3 {
 		before, leader := w.leases(), w.Leader()

@@ -53,7 +53,7 @@ func (w *scenario) startLoad() {
 	w.waitAcks(50)
 }
 
-// waitAcks waits for the given number of additional acknowledgements.
+// waitAcks waits until the given number of further create and place operations have succeeded.
 func (w *scenario) waitAcks(by int) {
 	w.t.Helper()
 	want := w.history.acks() + by
@@ -103,7 +103,6 @@ func (w *scenario) leases() map[string]wire.LeaseID {
 	return out
 }
 
-// checkLeasesKept checks that the nodes still have their earlier leases.
 func (w *scenario) checkLeasesKept(before map[string]wire.LeaseID, nodes ...*clustertest.Node) {
 	w.t.Helper()
 	for _, n := range nodes {

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// waitGossip waits until the nodes list each other as live, and returns the time that took.
+// waitGossip waits until the nodes list each other as live, and returns the elapsed time.
 func (w *scenario) waitGossip(nodes ...*clustertest.Node) time.Duration {
 	w.t.Helper()
 	began := time.Now()
@@ -53,7 +53,7 @@ func TestSplitHealsByItself(t *testing.T) {
 	})
 }
 
-// There is no leader while all nodes are isolated, and no data is lost. The partition outlasts all leases.
+// All nodes are isolated from each other for longer than a lease lasts. No node may remain leader, and no data may be lost.
 func TestEveryNodeAlone(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.Partition([]string{"n1"}, []string{"n2"}, []string{"n3"})
@@ -74,7 +74,7 @@ func TestEveryNodeAlone(t *testing.T) {
 	})
 }
 
-// A follower loses its lease if either direction to the leader is cut. The other nodes keep theirs.
+// A follower loses its lease if its traffic to or from the leader is cut. The other nodes keep their leases.
 func TestOneWayCuts(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for _, towards := range []bool{true, false} {
@@ -85,8 +85,8 @@ func TestOneWayCuts(t *testing.T) {
 	})
 }
 
-// cutOneWay cuts one direction between a follower and the leader until the follower's lease expires. It returns false if
-// the leader changed, which bypasses the cut.
+// cutOneWay cuts one direction between a follower and the leader until the follower's lease expires. It returns false if the
+// leader changed, because the follower can then renew its lease despite the cut.
 func (w *scenario) cutOneWay(towards bool) bool {
 	w.t.Helper()
 	leader, n := w.Leader(), w.Follower()
@@ -168,8 +168,8 @@ func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 	})
 }
 
-// The leader applies a proposal, but the connection breaks before the response arrives. The retry must not apply it
-// again.
+// The leader applies a proposal, but the connection breaks before the response arrives. When the follower retries, the
+// leader must not apply the proposal again.
 func TestLostResponseIsNotAppliedTwice(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, broken := w.leases(), 0

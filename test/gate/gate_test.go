@@ -42,7 +42,8 @@ func TestStatementsAreCovered(t *testing.T) {
 	}
 }
 
-// statements counts the statements in a coverage profile. It merges the blocks that several test binaries report.
+// statements returns the numbers of covered and total statements in a coverage profile. A block that several test binaries
+// report is counted once.
 func statements(t *testing.T, profile string) (covered, all int) {
 	t.Helper()
 	f, err := os.Open(profile)

@@ -26,7 +26,7 @@ func NewApp(name string) App {
 // DevApp is the app that the examples use by default.
 var DevApp = App{"dev", "dev-secret", wire.AppIDOf("dev-secret").String()}
 
-// Token mints a token for a user through the admin API.
+// Token issues a token for a user through the admin API.
 func (a App) Token(t *testing.T, n *Node, user string) string {
 	t.Helper()
 	token, err := n.AdminAPI().MintToken(t.Context(), a.ID, admin.TestToken{User: user})

@@ -46,7 +46,7 @@ type Reply struct {
 	At                             time.Time // time at which the client received the reply
 }
 
-// ParseReply parses a message from a Backend. The names are empty if the message is malformed.
+// ParseReply parses a message from a Backend. If the message is malformed, only Text and At are set.
 func ParseReply(data []byte) Reply {
 	if f := strings.SplitN(string(data), " ", 5); len(f) == 5 {
 		return Reply{f[0], f[1], f[2], f[3], f[4], time.Now()}
@@ -54,7 +54,7 @@ func ParseReply(data []byte) Reply {
 	return Reply{Text: string(data), At: time.Now()}
 }
 
-// Attach starts the backend and waits until the node has its tunnel. Addrs defaults to that node.
+// Attach starts the backend and waits until n lists it as connected. If b.Addrs is nil, the backend connects to n.
 func (b Backend) Attach(t *testing.T, n *Node) *Process {
 	t.Helper()
 	if b.Addrs == nil {
@@ -161,7 +161,7 @@ func (b Backend) runLegacyTunnel() error {
 	}
 	defer conn.Close()
 	b.emit(Event{Op: "attached", Addr: b.Addrs[0]})
-	// Pings provoke a reset if the node's address has moved to another host.
+	// If the node's address moves to another host, a ping triggers a TCP reset, which makes the backend reconnect.
 	pinging, stop := context.WithCancel(context.Background())
 	defer stop()
 	go Repeat(pinging, time.Second, func(int) { conn.Ping() })

@@ -23,7 +23,8 @@ func NewCluster(t *testing.T, size int, newNode func(*testing.T, ...string) *Nod
 	return c
 }
 
-// Add names a node n1, n2, ... and gives it a copy of the cluster's key file. Later nodes join the first one.
+// Add appends n to the cluster and gives it a copy of the cluster's key file. Nodes are named n1, n2 and so on, and all
+// later nodes join n1.
 func (c *Cluster) Add(n *Node) {
 	n.t.Helper()
 	n.Name, n.KeyFile = fmt.Sprint("n", len(*c)+1), filepath.Join(n.t.TempDir(), "cluster.key")

@@ -16,7 +16,7 @@
 // These variables apply in addition to those of package testenv:
 //
 //	TRUNKLINE_BINARY=PATH  an existing trunkline binary; by default the harness builds one
-//	TRUNKLINE_RACE=1       that binary has the race detector
+//	TRUNKLINE_RACE=1       the binary is built with the race detector
 //	TRUNKLINE_LOGS=DIR     the directory in which to keep the logs
 package harness
 
@@ -38,16 +38,16 @@ import (
 var (
 	// WorkDir is a temporary directory that exists until all tests have finished.
 	WorkDir string
-	// Race reports whether the trunkline binary has the race detector.
+	// Race reports whether the trunkline binary is built with the race detector.
 	Race = os.Getenv("TRUNKLINE_RACE") != ""
 
 	logDir  string
 	lastLog atomic.Uint32
-	builds  sync.Map // from a program's name to the function that builds it once
+	builds  sync.Map // maps a program's name to a function that builds it once
 )
 
-// Main runs the tests of a package, or a role if StartRole started this process. Pass a zero value of each role that the
-// package defines.
+// Main runs the tests of a package. If this process was started by StartRole, Main runs the requested role instead. Pass a
+// pointer to a zero value of each role that the package defines.
 func Main(m *testing.M, roles ...Role) {
 	runRole(append(roles, new(Backend)))
 	var err error
@@ -77,13 +77,15 @@ func Binary(t *testing.T) string {
 	return BuildGo(t, "cmd/trunkline")
 }
 
-// BuildGo builds the program in a directory of this module once, and returns its path.
+// BuildGo builds the program in dir, relative to the module root, and returns the binary's path. Later calls reuse the
+// binary.
 func BuildGo(t *testing.T, dir string) string {
 	t.Helper()
 	return build(t, dir, fmt.Sprintf("go build -race=%t -o OUT github.com/trunkline-edge/trunkline/%s", Race, dir))
 }
 
-// BuildC compiles a C file with OpenSSL once, and returns the program's path. The compiler may include flags.
+// BuildC compiles a C file, links it with OpenSSL and returns the binary's path. Later calls reuse the binary. The compiler
+// argument may include flags.
 func BuildC(t *testing.T, compiler, file string) string {
 	t.Helper()
 	name := strings.Fields(compiler)[0]
@@ -94,7 +96,8 @@ func BuildC(t *testing.T, compiler, file string) string {
 	return build(t, file+"."+name, compiler+" -O1 -Wall -Wextra -Werror -o OUT "+file+" -lssl -lcrypto")
 }
 
-// build runs a command once per name, with the argument OUT replaced by the returned path.
+// build runs a build command at most once per name and returns the output path. It substitutes that path for the word OUT in
+// the command.
 func build(t *testing.T, name, command string) string {
 	t.Helper()
 	path, args := filepath.Join(WorkDir, filepath.Base(name)+".bin"), strings.Fields(command)

@@ -34,7 +34,7 @@ type Node struct {
 	Host      *faultnet.Host // nil on loopback
 	Args, Env []string
 	Join      *Node
-	Binary    string // defaults to the binary of this source tree
+	Binary    string // defaults to a build of the current code
 	DataDir   string // empty for `trunkline dev`
 	KeyFile   string // empty outside a cluster
 
@@ -42,7 +42,7 @@ type Node struct {
 	portsFile string
 }
 
-// The random offset keeps concurrent test binaries apart.
+// Loopback addresses are allocated from a random offset, so that concurrent test binaries are unlikely to collide.
 var (
 	firstIP = rand.Uint32()
 	usedIPs atomic.Uint32
@@ -54,7 +54,7 @@ func NewIP() string {
 	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256%190, n/254%256, 1+n%254)
 }
 
-// SetIP points the node's addresses at the default ports of ip.
+// SetIP sets the addresses at which the test reaches the node to ip with the default ports.
 func (n *Node) SetIP(ip string) {
 	n.IP = ip
 	n.Ports = process.Ports{
@@ -87,7 +87,7 @@ func NewServe(t *testing.T, flags ...string) *Node {
 	return newServe(t, nil, ip, append([]string{"--bind-addr", ip, "--admin-addr", ip + ":7180"}, flags...))
 }
 
-// NewServeOn is like NewServe, on a host of a simulated network.
+// NewServeOn is like NewServe, but runs the node on a host of a simulated network.
 func NewServeOn(t *testing.T, host *faultnet.Host) *Node {
 	return newServe(t, host, host.Addr.String(), []string{"--region", host.Region})
 }
@@ -135,7 +135,7 @@ func (n *Node) Start() *Node {
 	return n
 }
 
-// WaitReady waits until the node is ready. It stops the test if the node exits.
+// WaitReady waits until the node is ready. It fails the test if the node exits.
 func (n *Node) WaitReady() {
 	n.t.Helper()
 	Until(n.t, n.Name+" to be ready", func() bool {
@@ -187,7 +187,7 @@ func (n *Node) Do(method, url string, header http.Header, body string) (status i
 	return res.StatusCode, string(data)
 }
 
-// Get calls Do for a path on the client port. The token may be empty.
+// Get sends a GET request for path to the client port and returns the same results as Do. The token may be empty.
 func (n *Node) Get(path, token string) (status int, body string) {
 	return n.Do(http.MethodGet, "http://"+n.Client+path, http.Header{"Authorization": strings.Fields(token)}, "")
 }
@@ -204,7 +204,7 @@ func (n *Node) AdminAPI() *admin.Client {
 	return client
 }
 
-// RootCAs returns the CA of a dev node.
+// RootCAs returns a certificate pool with the CA of a dev node.
 func (n *Node) RootCAs() *x509.CertPool {
 	pem, err := os.ReadFile(n.CAFile)
 	Check(n.t, err)
@@ -213,7 +213,7 @@ func (n *Node) RootCAs() *x509.CertPool {
 	return pool
 }
 
-// Metric returns the sum of the matching series. The name may include labels, as in `name{key="value"}`.
+// Metric returns the sum of all series of the named metric. The name may include labels, as in `name{key="value"}`.
 func (n *Node) Metric(name string) (sum float64) {
 	n.t.Helper()
 	status, body := n.Do(http.MethodGet, "http://"+n.Admin+"/metrics", nil, "")
@@ -273,7 +273,7 @@ func (n *Node) Members() map[string]admin.Member {
 	return members
 }
 
-// Peers returns the node's view of Raft, or the zero value if the request fails.
+// Peers returns the node's view of the Raft configuration, or the zero value if the request fails.
 func (n *Node) Peers() admin.Peers {
 	peers, _ := n.AdminAPI().Peers(n.t.Context())
 	return peers

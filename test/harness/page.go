@@ -71,7 +71,7 @@ func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...strin
 	server.Start()
 	t.Cleanup(server.Close)
 
-	profile, err := os.MkdirTemp(WorkDir, "") // Chromium's helper processes may still write to it after the test
+	profile, err := os.MkdirTemp(WorkDir, "") // avoid t.TempDir, because Chromium's helper processes may still be writing during cleanup
 	Check(t, err)
 	args = append(args, "--headless", "--no-first-run", "--disable-background-networking", "--disable-component-update",
 		"--disable-sync", "--disable-gpu", "--user-data-dir="+profile)
@@ -109,7 +109,7 @@ func (p *Page) Eval(ctx context.Context, code string, value any) error {
 	return json.Unmarshal(result.Value, value)
 }
 
-// Run is like Eval, but stops the test on an error or after Timeout.
+// Run is like Eval, but fails the test on an error or after Timeout.
 func (p *Page) Run(code string, value any) {
 	p.t.Helper()
 	Check(p.t, p.Eval(Context(p.t), code, value))

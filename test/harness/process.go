@@ -19,11 +19,11 @@ type Process struct {
 	*process.Process
 	t         *testing.T
 	name, log string
-	isNode    bool // a node must not crash, and dumps its goroutine stacks if the test fails
+	isNode    bool // whether cleanUp checks for crashes and, if the test failed, requests a goroutine dump
 }
 
-// Start starts a process and kills it when the test ends. If onLine is not nil, it receives the standard output instead
-// of the log. The test fails if the log contains a secret or a data race.
+// Start starts a process and kills it when the test ends. Output goes to a log file, except that a non-nil onLine receives
+// the lines of standard output. The test fails if the log contains a secret or a data race report.
 func Start(t *testing.T, name string, cmd *exec.Cmd, onLine func(string)) *Process {
 	t.Helper()
 	p := &Process{t: t, name: name, log: LogPath(t, name+".log")}
@@ -72,7 +72,7 @@ func (p *Process) Log() string {
 	return string(data)
 }
 
-// Kill sends SIGKILL and waits for the exit. It returns the time just before the signal.
+// Kill sends SIGKILL and waits for the process to exit. It returns the time just before it sent the signal.
 func (p *Process) Kill() time.Time {
 	at := time.Now()
 	p.Process.Kill()
@@ -80,22 +80,22 @@ func (p *Process) Kill() time.Time {
 	return at
 }
 
-// Stop sends SIGTERM and waits for the exit.
+// Stop sends SIGTERM and waits for the process to exit.
 func (p *Process) Stop() {
 	p.t.Helper()
 	p.Terminate()
 	_ = p.Wait()
 }
 
-// Wait returns the exit error of the process. It stops the test after Timeout.
+// Wait waits for the process to exit and returns its exit error. It fails the test after Timeout.
 func (p *Process) Wait() error {
 	p.t.Helper()
 	Until(p.t, p.name+" to exit", func() bool { return !p.Running() })
 	return p.Process.Wait()
 }
 
-// LimitMemory returns a function that checks the peak memory use of the process. The peak may exceed the current use by
-// the given MiB.
+// LimitMemory records the current memory use of the process. The returned function fails the test if peak memory use has
+// exceeded that baseline by more than mib MiB.
 func (p *Process) LimitMemory(mib int) (check func()) {
 	if Race {
 		mib *= 8

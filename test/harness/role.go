@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 )
 
-// Role is test code that runs in its own process, so that it can be killed or placed on another host. A role is a
-// pointer to a struct. The child process receives its exported fields.
+// Role is test code that runs in its own process, so that it can be killed or placed on another host. A role must be a
+// pointer to a struct, whose exported fields are passed to the child process as JSON.
 type Role interface{ Run() error }
 
 const roleVariable = "HARNESS_ROLE"
@@ -31,10 +31,11 @@ type Event struct {
 	Result                          string `json:",omitempty"` // ok, missing, exists or unknown
 }
 
-// Time returns e.At as a time.
+// Time returns e.At as a time.Time.
 func (e Event) Time() time.Time { return time.Unix(0, e.At) }
 
-// Emit sends an event from a role to its test. The write is unbuffered, so the event survives a kill.
+// Emit sends an event from a role to its test. The write is unbuffered, so the event arrives even if the process is killed
+// right afterwards.
 func Emit(e Event) {
 	e.At = time.Now().UnixNano()
 	_ = json.NewEncoder(os.Stdout).Encode(e)
@@ -57,7 +58,8 @@ func StartRole(t *testing.T, host *faultnet.Host, name string, role Role, onEven
 	})
 }
 
-// runRole returns only if this process was not started by StartRole.
+// runRole runs the role that StartRole requested and then exits the process. It returns immediately if no role was
+// requested.
 func runRole(roles []Role) {
 	name, fields, ok := strings.Cut(os.Getenv(roleVariable), " ")
 	if !ok {

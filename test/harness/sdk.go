@@ -9,14 +9,14 @@ import (
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 )
 
-// SDKBackend is a backend in the test process.
+// SDKBackend is a native backend that runs inside the test process.
 type SDKBackend struct {
 	Attached eventlog.Log[string] // the address of each new tunnel
 	Stop     func()
 }
 
-// Serve runs a backend with the given handlers and waits for its first tunnel. It tries the addresses in order. By
-// default it loads any room.
+// Serve starts a backend with the given handlers and waits until it attaches. The backend tries addrs in order. If handlers
+// sets neither Load nor NewRoom, the backend accepts every room.
 func (a App) Serve(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBackend {
 	t.Helper()
 	if handlers.Load == nil && handlers.NewRoom == nil {
@@ -36,7 +36,8 @@ func (a App) Serve(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBac
 	return b
 }
 
-// Client is an SDK client in the test process. If it fails, its logs are closed with the error.
+// Client is an SDK client that runs inside the test process. If the client fails, Connects, Messages and Gaps are closed
+// with its error.
 type Client struct {
 	*sdk.Client
 	Connects eventlog.Log[sdk.Connected]

@@ -16,7 +16,7 @@ const (
 	Slack = 2 * time.Second
 )
 
-// Check stops the test if err is not nil.
+// Check calls t.Fatal if err is not nil.
 func Check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -41,13 +41,13 @@ func Poll(timeout time.Duration, done func() bool) bool {
 	return true
 }
 
-// Until polls done until it returns true. It stops the test after Timeout.
+// Until polls done until it returns true, and fails the test after Timeout.
 func Until(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	Within(t, Timeout, what, done)
 }
 
-// Within is like Until, for a timeout that is part of the tested behaviour.
+// Within is like Until, but with a custom timeout. Use it when the time limit is part of the behaviour under test.
 func Within(t *testing.T, timeout time.Duration, what string, done func() bool) {
 	t.Helper()
 	if !Poll(timeout, done) {
@@ -55,7 +55,7 @@ func Within(t *testing.T, timeout time.Duration, what string, done func() bool) 
 	}
 }
 
-// Retry calls try until it succeeds. After the timeout it stops the test with the last error.
+// Retry calls try until it succeeds. If the timeout expires first, Retry fails the test with the last error.
 func Retry(t *testing.T, timeout time.Duration, try func() error) {
 	t.Helper()
 	var err error
@@ -66,7 +66,7 @@ func Retry(t *testing.T, timeout time.Duration, try func() error) {
 	Check(t, err)
 }
 
-// Next waits for the next event of a log. It stops the test after Timeout.
+// Next waits for the next event in log and returns it. The test fails if the log is closed or Timeout expires first.
 func Next[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
 	t.Helper()
 	event, err := log.Next(Context(t))
@@ -76,7 +76,8 @@ func Next[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
 	return event
 }
 
-// Go runs f in a goroutine until the test ends or stop is called. Stop cancels the context and waits for f.
+// Go runs f in a new goroutine. The returned function cancels f's context and waits for f to return. It is also called when
+// the test ends.
 func Go(t *testing.T, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -89,7 +90,7 @@ func Go(t *testing.T, f func(context.Context)) (stop func()) {
 	return stop
 }
 
-// Repeat calls f with 1, 2, 3, ... at an interval until ctx ends.
+// Repeat calls f once per interval until ctx is canceled. The argument n counts the calls, starting at 1.
 func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
 	for n, tick := 1, time.Tick(interval); ctx.Err() == nil; n++ {
 		select {
@@ -100,7 +101,7 @@ func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
 	}
 }
 
-// Every calls f at an interval in a new goroutine, until the test ends or stop is called.
+// Every calls f once per interval in a new goroutine, until the test ends or stop is called.
 func Every(t *testing.T, interval time.Duration, f func(n int)) (stop func()) {
 	return Go(t, func(ctx context.Context) { Repeat(ctx, interval, f) })
 }

@@ -44,8 +44,8 @@ type authority struct {
 	open  chan struct{} // blocks requests until all nodes have started
 }
 
-// startWithACME starts an authority that validates names on the given ports, and a cluster that orders certificates from
-// it.
+// startWithACME starts an ACME server and a cluster that orders certificates from it. The server validates HTTP challenges
+// on the plain port and TLS challenges on the secure port.
 func startWithACME(t *testing.T, plain, secure, size int, flags ...string) (*authority, harness.Cluster) {
 	t.Helper()
 	a := &authority{nodes: harness.NewCluster(t, size, harness.NewServe), roots: x509.NewCertPool(), open: make(chan struct{})}
@@ -66,7 +66,7 @@ func startWithACME(t *testing.T, plain, secure, size int, flags ...string) (*aut
 		case <-r.Context().Done():
 			return
 		}
-		if strings.Contains(r.URL.Path, "renewal") { // pebble's own suggestion ignores the certificate's lifetime
+		if strings.Contains(r.URL.Path, "renewal") { // override pebble's renewal window, which ignores the certificate's lifetime
 			at := time.Now().Add(renewAfter)
 			w.Header().Set("Content-Type", "application/json")
 			w.Header().Set("Retry-After", "3600")
@@ -119,7 +119,8 @@ func (a *authority) serialOf(addr, name string) (string, error) {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.Text(16), nil
 }
 
-// waitNewCertificate waits until all client ports present the same certificate, with a serial number that is not in before.
+// waitNewCertificate waits until all nodes serve the same certificate, and returns its serial number. It ignores
+// certificates with the given earlier serial numbers.
 func (a *authority) waitNewCertificate(t *testing.T, nodes harness.Cluster, before ...string) (serial string) {
 	t.Helper()
 	harness.Until(t, "a new certificate at all nodes", func() bool {
@@ -182,7 +183,7 @@ func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
 	}
 }
 
-// The ACME server cannot reach the TLS port, so it validates the name by HTTP at any node.
+// The ACME server cannot reach the TLS port, so it uses the HTTP challenge. Any node must be able to answer that challenge.
 func TestCertificateIsOrderedByHTTP(t *testing.T) {
 	t.Parallel()
 	a, nodes := startWithACME(t, plainPort, 9, 2, "--acme-http-addr", fmt.Sprint(":", plainPort))

@@ -94,7 +94,7 @@ func (p *player) roundTrip(text string) (harness.Reply, error) {
 	return reply, err
 }
 
-// checkServedBy checks which backend replies to a new message.
+// checkServedBy sends a message and checks that the named backend replies.
 func (p *player) checkServedBy(t *testing.T, backend string) {
 	t.Helper()
 	if reply, err := p.roundTrip("ping"); err != nil || reply.Backend != backend {
@@ -109,7 +109,7 @@ func (p *player) firstReply(t *testing.T, match func(harness.Reply) bool) harnes
 	return reply
 }
 
-// checkUndisturbed checks that the player is on its first connection and has received only its own replies.
+// checkUndisturbed checks that the player has never been disconnected and has received only its own replies.
 func (p *player) checkUndisturbed(t *testing.T) {
 	t.Helper()
 	if err := p.replies.Err(); err != nil {
@@ -122,7 +122,7 @@ func (p *player) checkUndisturbed(t *testing.T) {
 	}
 }
 
-// checkClosed waits until the node closes the connection of a legacy player.
+// checkClosed waits until the node closes a legacy player's connection, and checks the close code.
 func (p *player) checkClosed(t *testing.T, want wire.Code) {
 	t.Helper()
 	if err := p.replies.WaitClosed(harness.Context(t)); closeCode(err) != want {

@@ -19,9 +19,9 @@ import (
 // longGrace keeps rooms from moving, even on a busy machine.
 const longGrace = "--grace=10s"
 
-// SDK clients and a backend send each other numbered messages. Meanwhile the backend's connection repeatedly drops data, in one
-// direction or both, and then breaks. The backend handles every message once and in order. A client that misses messages of the
-// backend gets a gap.
+// SDK clients and a backend exchange numbered messages while the tunnel repeatedly drops data and then breaks. The backend
+// must handle every message exactly once and in order. A client that misses messages from the backend must be notified
+// through OnGap.
 func TestBrokenTunnelsLoseNothingSilently(t *testing.T) {
 	t.Parallel()
 	for name, nodes := range map[string]int{"one node": 1, "two nodes": 2} {
@@ -80,7 +80,7 @@ type sender struct {
 	received eventlog.Log[string] // "reply N", "broadcast N" or "gap LOST"
 }
 
-// startDelivery returns once every client has received a message.
+// startDelivery starts the backend and the clients, and waits until every client has received a message.
 func startDelivery(t *testing.T, nodes harness.Cluster, tunnels []string) *delivery {
 	t.Helper()
 	a, d := harness.NewApp("delivery"), &delivery{senders: map[string]*sender{}}
@@ -117,7 +117,7 @@ func (d *delivery) handle(room *sdk.Room, from *sdk.Session, data []byte) {
 	}
 }
 
-// verify stops the clients and accounts for the messages in both directions.
+// verify stops sending and checks that no message in either direction was duplicated, reordered or silently lost.
 func (d *delivery) verify(t *testing.T) {
 	t.Helper()
 	time.Sleep(100 * time.Millisecond) // let some messages flow after the last fault

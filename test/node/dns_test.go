@@ -17,7 +17,7 @@ const zone = "play.example.com"
 
 var dnsClient = &dns.Client{Net: "tcp", Timeout: harness.Timeout}
 
-// query returns the values of a name's records at a node.
+// query sends a DNS query to the node and returns the values of the answer records.
 func query(t *testing.T, c *harness.Node, name string, kind uint16) (values []string) {
 	t.Helper()
 	response, _, err := dnsClient.Exchange(new(dns.Msg).SetQuestion(name+".", kind), c.IP+":5353")
@@ -48,7 +48,8 @@ func startRegions(t *testing.T, regions []string, flags ...string) (nodes harnes
 	return nodes.Start()
 }
 
-// Nodes ignore clients with private addresses, so each region has measured only the other node.
+// Nodes do not measure clients with private addresses. Each region therefore has exactly one measurement: the round-trip
+// time to the other node.
 func TestNodesShareRoundTripTimes(t *testing.T) {
 	t.Parallel()
 	nodes := startRegions(t, []string{"eu", "us"})

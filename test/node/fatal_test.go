@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// The node drops a message after it has crashed two backends. Its client gets a gap and continues.
+// The node drops a message that has crashed two backends. The sender is notified through OnGap, and its later messages are
+// delivered.
 func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t, "--grace", "100ms").Start()

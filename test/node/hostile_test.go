@@ -56,8 +56,8 @@ func (h *connectionHolder) Run() error {
 	return nil
 }
 
-// Ten thousand connections stall during their handshake. They use little memory and time out. Existing clients are
-// unaffected, and new ones succeed after retrying.
+// Ten thousand connections stall during their handshake. The node must spend little memory on them and eventually close
+// them. Existing clients must be unaffected, and new clients must be able to connect, possibly after retrying.
 func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 	t.Parallel()
 	const conns = 10_000
@@ -140,7 +140,7 @@ func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 	w.checkUnaffected(t)
 }
 
-// closes writes to a port and reports whether the node closes the connection.
+// closes sends data to addr and reports whether the node then closes the connection.
 func closes(t *testing.T, addr string, data []byte) bool {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, harness.Timeout)

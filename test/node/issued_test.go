@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// nodeExample returns the example for Node in docs/logins.md.
+// nodeExample returns the Node.js example from docs/logins.md.
 func nodeExample(t *testing.T) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/logins.md")

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// Native backends handle each client's messages exactly once and in order. When a backend dies, only legacy clients may
-// lose messages, and the node counts those.
+// Each native backend handles a client's messages in order and without duplicates. When a backend dies, only legacy clients
+// may lose messages, and the node's metrics must count every lost message.
 func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	t.Parallel()
 	const messages, killAfter, victim = 1000, 300, "backend-1"

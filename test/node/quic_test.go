@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// withTLS returns the flags for a self-signed certificate, which also enables QUIC.
+// withTLS generates a self-signed certificate and returns the flags that make a node use it. Enabling TLS also enables QUIC.
 func withTLS(t *testing.T) []string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -45,7 +45,7 @@ func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 		token, user := a.Login(t, c, "Annabel")
 		waitLoginWritten(t, c, user)
 		_, next := a.Login(t, c, "Bob")
-		waitLoginWritten(t, c, next) // a later write shows that the first transaction is committed
+		waitLoginWritten(t, c, next) // once the second login is on disk, the first must have been committed
 
 		c.Kill()
 		c.Start()

@@ -46,7 +46,8 @@ func (p *probe) finish(t *testing.T) (median, worst time.Duration) {
 	return p.times[len(p.times)/2], slices.Max(p.times)
 }
 
-// bystander probes the node under test. A second probe at an idle node measures how busy the machine is.
+// bystander is a well-behaved client that measures round-trip times through the node under test. Its baseline probe uses an
+// idle node, to show how much delay comes from a busy machine.
 type bystander struct {
 	*probe
 	baseline *probe
@@ -93,7 +94,7 @@ func joinFrom(t *testing.T, source string, c *harness.Node, a harness.App, token
 	return ws, conn, err
 }
 
-// The node disconnects clients that never read before they use much memory, and counts the reason.
+// The node must disconnect clients that stop reading before their buffers grow large. Its metrics must record the reason.
 func TestClientThatNeverReadsIsCut(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		const clients = 20
@@ -118,8 +119,8 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 	})
 }
 
-// A legacy backend that never reads blocks only its own clients. The node closes its tunnel after --tunnel-stall and
-// keeps the clients.
+// A legacy backend that never reads blocks only its own clients. After --tunnel-stall, the node closes the backend's tunnel
+// but keeps those clients connected.
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	t.Parallel()
 	const stall = 3 * time.Second

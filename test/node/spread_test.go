@@ -29,7 +29,8 @@ func TestEveryMessageReachesTheBackendOfItsRoom(t *testing.T) {
 		}
 		checkRoomsUnchanged(t, c, blue, nil)
 
-		// Blue has not created these rooms, so joining places them on its own backends.
+		// These room IDs exist only in the red app. When blue clients join them, the node places separate rooms on blue
+		// backends.
 		players := append(joinMany(t, c, red, clients, used), joinMany(t, c, blue, clients, used)...)
 		var g errgroup.Group
 		for _, p := range players {

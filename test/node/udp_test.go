@@ -35,7 +35,7 @@ func startExample(t *testing.T, cmd *exec.Cmd) *example {
 
 func (e *example) printed(line string) bool { return slices.Contains(e.lines.All(), line) }
 
-// compileC checks that a program in sdk/c compiles as C++, and returns its C99 build.
+// compileC compiles a program in sdk/c as both C++ and C99, and returns the path of the C99 binary.
 func compileC(t *testing.T, name string) string {
 	t.Helper()
 	harness.BuildC(t, "g++ -x c++ -std=c++11 -Wconversion -pedantic", "../../sdk/c/"+name+".c")

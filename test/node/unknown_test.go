@@ -18,7 +18,7 @@ import (
 func TestConnectionsToRandomIDsLeaveNoRows(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		const addresses, attempts = 5, 300
-		c, a := harness.NewServe(t).Start(), harness.NewApp(kind) // dev does not rate-limit loopback addresses
+		c, a := harness.NewServe(t).Start(), harness.NewApp(kind) // use serve, because dev does not rate-limit loopback addresses
 		harness.Backend{App: a, Kind: kind, Name: "backend-1", RejectAll: true}.Attach(t, c)
 		random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
 		var rejected, limited atomic.Int64
@@ -54,7 +54,7 @@ func TestConnectionsToRandomIDsLeaveNoRows(t *testing.T) {
 		if rejected.Load() == 0 || limited.Load() == 0 || limited.Load() != counted {
 			t.Errorf("%d connections were rejected and %d limited; the node counted %d as limited", rejected.Load(), limited.Load(), counted)
 		}
-		// Tentative rows expire after a minute anyway, so the timeout must be shorter.
+		// Wait less than a minute, because after that the tentative rows would expire by themselves.
 		harness.Within(t, 30*time.Second, "the rows to be removed", func() bool { return len(c.Rooms(a)) == 0 })
 	})
 }

@@ -26,10 +26,11 @@ func subnet(location string) string {
 	return fmt.Sprintf("198.19.%d", slices.Index(locations, location))
 }
 
-// cloud implements the part of the OpenStack API that the module uses. Routing rules enforce its security groups.
+// cloud is a fake OpenStack that implements the API calls that the Terraform module uses. It simulates security groups with
+// routing rules.
 type cloud struct {
 	t                         *testing.T
-	cgroups, empty, reachable string // directory paths
+	cgroups, empty, reachable string // directories: the cgroup2 mount, an empty one for boot.sh, and the one that setSSH writes to
 
 	mu       sync.Mutex
 	count    int
@@ -37,7 +38,7 @@ type cloud struct {
 	objects  map[string]object   // by location/kind/id
 	machines map[string]*machine // by name
 	userData []string            // user data of all machines so far
-	failNext string              // the location that fails at its next request for a machine
+	failNext string              // location that goes down when it is next asked to create a machine
 	down     string
 }
 
@@ -87,7 +88,7 @@ func (c *cloud) running() (machines map[string]*machine) {
 	return machines
 }
 
-// setDown disconnects or reconnects a location's API and machines. The caller holds the lock.
+// setDown disconnects or reconnects a location's API and machines. The caller must hold c.mu.
 func (c *cloud) setDown(location string, down bool) {
 	verb := "delete"
 	if c.down, c.failNext = "", ""; down {
@@ -158,7 +159,7 @@ func (c *cloud) answer(r *http.Request, body map[string]object) (int, object) {
 		delete(c.objects, key)
 		c.remove(kind, found)
 		return http.StatusNoContent, nil
-	case path[2] == "action": // the module only stops machines
+	case path[2] == "action": // the only action that the module requests is stopping a machine
 		_, _ = c.machines[found["name"].(string)].run("systemctl", "stop", "trunkline")
 		found["status"] = "SHUTOFF"
 		return http.StatusAccepted, nil

@@ -23,7 +23,7 @@ type machine struct {
 	init               *process.Process
 }
 
-// ip runs commands of iproute2, one per line.
+// ip runs a batch of iproute2 commands, one per line.
 func (c *cloud) ip(format string, args ...any) {
 	lines := fmt.Sprintf(format, args...)
 	cmd := exec.Command("ip", "-batch", "-")
@@ -78,7 +78,7 @@ func (c *cloud) setSSH(m *machine, reachable bool) {
 	}
 }
 
-// kill ends all processes of a machine and keeps its logs.
+// kill saves a machine's logs, checks them for secrets and then kills all of the machine's processes.
 func (c *cloud) kill(m *machine) {
 	c.setSSH(m, false)
 	log, _ := m.run("sh", "-c", "cat /var/log/trunkline-setup.log; journalctl --no-pager")

@@ -23,7 +23,8 @@ const (
 	nodesSh     = "../../nodes.sh"
 )
 
-// secrets holds the prefixes of invites and key files. The test adds the cluster's secret.
+// secrets lists strings that must never appear in output. It starts with the prefixes of invites and key files, and
+// deployment.create adds the cluster secret.
 var secrets = []string{"trunkline-invite-", "trunkline-key "}
 
 func hasSecret(text string) bool {
@@ -52,7 +53,7 @@ func newOperator(t *testing.T, folder string) *operator {
 	harness.Check(t, err)
 	o := &operator{dir: filepath.Join(root, folder), vars: object{}, env: []string{
 		"PATH=" + testdata + ":" + os.Getenv("PATH"), "HOME=" + root, "TF_CLI_ARGS=-no-color", fmt.Sprint("WAIT=", stepTimeout.Seconds()),
-		"TF_CLI_ARGS_apply=-parallelism=100", // the provider sleeps for most resources
+		"TF_CLI_ARGS_apply=-parallelism=100", // the provider mostly sleeps while it creates resources, so overlap the waits
 		"OS_AUTH_URL=http://" + gateway + "/v3", "OS_USERNAME=ann", "OS_PASSWORD=password", "OS_PROJECT_NAME=shop",
 	}}
 	o.run(t, "tofu", "init", "-plugin-dir", providers)

@@ -83,7 +83,7 @@ func (d *deployment) create(t *testing.T) {
 		t.Errorf("init prints no status with the profile multi-region:\n%s", out)
 	}
 	d.fails(t, "exists already", nodesSh, "init", "cluster.key")
-	harness.Check(t, os.Remove(filepath.Join(d.dir, "cluster.key"))) // later nodes need invites
+	harness.Check(t, os.Remove(filepath.Join(d.dir, "cluster.key"))) // later nodes must be able to join with invites alone
 }
 
 func (d *deployment) names() []string { return slices.Sorted(maps.Keys(d.cloud.running())) }
@@ -117,8 +117,8 @@ func (d *deployment) healthy(t *testing.T, nodes int) {
 	})
 }
 
-// roomsAreReachable checks the first client, and then an old and a new room at each node. Creating the new room requires
-// a quorum.
+// roomsAreReachable checks that d.firstClient still receives echoes. It then joins an existing room and a new room through
+// each node. Creating the new room proves that the cluster has a quorum.
 func (d *deployment) roomsAreReachable(t *testing.T, nodes ...string) {
 	checkEcho(t, d.firstClient)
 	for _, name := range nodes {
@@ -193,7 +193,8 @@ func (d *deployment) wrongPackage(t *testing.T) {
 	d.run(t, nodesSh, "replace", first)
 }
 
-// The new machine of bhs-1 has the changed variables, so it announces the anycast address.
+// bhs-1 is always among the replaced nodes. Its new machine picks up the settings from changeVariables, so it must announce
+// the anycast address.
 func (d *deployment) replace(t *testing.T) {
 	harness.Start(t, "bird", exec.Command("bird", "-f", "-c", "testdata/router.conf", "-s", filepath.Join(harness.WorkDir, "bird.ctl")), nil)
 	before, leader, other := d.cloud.running(), d.status(t).Leader, "bhs-1"
@@ -259,7 +260,8 @@ func (d *deployment) abandonRegion(t *testing.T) {
 	d.run(t, nodesSh, "ssh", d.names()[0], "trunkline", "force-remove", "--yes", "sgp-1")
 }
 
-// An operator with a new address has no SSH until the firewall has changed. No machine may be deleted without SSH.
+// An operator whose IP address has changed cannot use SSH until the firewall is updated. So nodes.sh must apply firewall
+// changes without SSH access, but must refuse to delete machines.
 func TestApplyChangesTheFirewallWithoutSSH(t *testing.T) {
 	o := newOperator(t, "examples")
 	harness.Check(t, os.WriteFile(filepath.Join(o.dir, "main.tf"), []byte(`

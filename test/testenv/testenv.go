@@ -40,8 +40,8 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// SeedRapid gives property tests a fixed seed, except during a soak. Call it from TestMain. The flag -rapid.seed
-// overrides it.
+// SeedRapid gives property tests a fixed seed, except during a soak. Call it from TestMain. An explicit -rapid.seed flag
+// takes precedence.
 func SeedRapid() {
 	if f := flag.Lookup("rapid.seed"); f != nil && !soaking() {
 		_ = f.Value.Set("1")
@@ -67,11 +67,13 @@ func NeedTools(t testing.TB, programs ...string) {
 	}
 }
 
-// SecretPattern matches text that must never be logged: the tests' canaries, tokens, private keys, key files and invites.
+// SecretPattern matches text that must never be logged: tokens, private keys, key files, invites and the "canary-" markers
+// that tests put in secrets and payloads.
 var SecretPattern = regexp.MustCompile(
 	`canary-(secret|payload|token)|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]{16,}|BEGIN [A-Z ]*PRIVATE KEY|[\w-]{43} primary|trunkline-invite-[\w-]{20}`)
 
-// HasTools reports whether all programs are on the PATH. It records missing ones in a subtest that calls NeedTools.
+// HasTools reports whether all programs are on the PATH. If a program is missing, HasTools reports it in a subtest that is
+// skipped, or that fails in CI.
 func HasTools(t *testing.T, programs ...string) bool {
 	for _, program := range programs {
 		if _, err := exec.LookPath(program); err != nil {

@@ -24,7 +24,7 @@ const (
 //	"!"   a message of 1 MiB
 type backend struct {
 	app     harness.App
-	tunnel  *faultnet.TCPProxy // nil unless the case cuts it
+	tunnel  *faultnet.TCPProxy // nil unless testCase.cutsTunnel is set
 	players map[string]*player // keyed by user ID
 }
 

@@ -15,10 +15,10 @@ type testCase struct {
 	name string
 	room string // defaults to a room that accepts all clients
 	run  func(ctx context.Context, p *player) error
-	// inject injects the fault once all players are ready.
+	// inject, if set, causes the case's fault. It is called once all players are ready.
 	inject     func(w *fixture, backends []*backend)
-	stopsNode  bool // the case needs its own cluster
-	cutsTunnel bool // the backends connect through a proxy
+	stopsNode  bool // whether the case stops a node and therefore needs its own cluster
+	cutsTunnel bool // whether the backends connect through a proxy that inject can reset
 }
 
 var cases = []testCase{
@@ -55,8 +55,8 @@ func checkJoin(ctx context.Context, p *player) error {
 	return nil
 }
 
-// checkSharedRoom checks that each client receives all reliable messages of every other client in order, and some unreliable
-// ones.
+// checkSharedRoom checks that the player receives every client's reliable broadcasts in order. It must also receive at least
+// one unreliable broadcast from each client.
 func checkSharedRoom(ctx context.Context, p *player) error {
 	const count = 50
 	message := func(user string, i int) string { // the longer messages span several datagrams
@@ -79,7 +79,7 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 		return err
 	}
 	present := len(p.backend.players)
-	last := fmt.Sprintf(" %d ", count) // marks the final message, which a client sends after an unreliable message from every client
+	last := fmt.Sprintf(" %d ", count) // a client sends this final number once it has received an unreliable message from every client
 	for i, finished := 0, false; senders(p.broadcasts, last) < present; i++ {
 		<-time.After(time.Duration(i) * pace) // back off, so that a busy machine can catch up
 		if err := p.sendUnreliable(fmt.Appendf(nil, "~*%s %d", p.user, i)); err != nil {
@@ -106,7 +106,7 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 	return nil
 }
 
-// senders counts the clients with a message that contains part.
+// senders returns the number of distinct clients that sent a message containing part.
 func senders(messages []string, part string) int {
 	users := map[string]bool{}
 	for _, m := range messages {
@@ -174,7 +174,7 @@ func checkUnreliable(ctx context.Context, p *player) error {
 	return nil
 }
 
-// checkGap checks that a broken tunnel causes a gap, and loses none of the client's messages.
+// checkGap checks that the client reports a gap when the tunnel breaks, and can still exchange messages afterwards.
 func checkGap(ctx context.Context, p *player) error {
 	if err := p.sendThroughFault(ctx); err != nil {
 		return err
@@ -188,12 +188,12 @@ func checkGap(ctx context.Context, p *player) error {
 // failoverLimit is the time limit for reaching another node. The backend may have to reconnect too.
 const failoverLimit = 10 * time.Second
 
-// checkFailover checks that the client continues at another node.
+// checkFailover checks that the client reconnects to another node and can exchange messages again.
 func checkFailover(ctx context.Context, p *player) error {
 	if err := p.sendThroughFault(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, failoverLimit) // the limit starts now, right after the node has exited
+	ctx, cancel := context.WithTimeout(ctx, failoverLimit) // start the clock only after the fault
 	defer cancel()
 	for p.node == 0 {
 		if _, err := p.until(ctx, "another node", func(e event) bool { return e.What == "connected" }); err != nil {

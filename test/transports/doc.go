@@ -1,7 +1,7 @@
-// Package transports runs one table of cases with every client on every transport. The backend is at the client's node,
-// at another node, or at a standalone node.
+// Package transports runs the same test cases with every client SDK on each of its transports. The cases run on a standalone
+// node and in a cluster, with the backend on the client's node and on another node.
 //
 // Legacy clients are left to package compat. Each test stops the processes and goroutines that it starts.
 //
-// A driver hides which client is in use: package sdk, sdk/js in Chromium, or a program with sdk/c or sdk/godot.
+// The driver interface gives the cases one API for all clients: the Go SDK, sdk/js in Chromium, sdk/c and sdk/godot.
 package transports

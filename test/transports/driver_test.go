@@ -13,7 +13,7 @@ import (
 type driver interface {
 	send(messages ...[]byte) error
 	sendUnreliable(message []byte) error
-	// leave waits until the backend has acknowledged all messages, and ends the client.
+	// leave waits until the backend has acknowledged all messages, and then closes the client.
 	leave(ctx context.Context) error
 	Next(ctx context.Context) (event, error)
 }
@@ -25,7 +25,7 @@ type kind struct {
 	// open starts a client that tries the nodes in turn.
 	open    func(w *fixture, at destination) driver
 	tools   []string // programs that must be installed
-	largest int      // the client's message size limit, or 0
+	largest int      // maximum message size in bytes, or 0 if the client can send 1 MiB
 }
 
 // destination identifies the room and the nodes that a client connects to.

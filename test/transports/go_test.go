@@ -18,7 +18,7 @@ type goClient struct {
 	client *harness.Client
 }
 
-// inGo describes the Go SDK's client. The addr function selects the transport.
+// inGo returns a kind that uses the Go SDK. The addr function returns a node's URL, whose scheme selects the transport.
 func inGo(name, transport string, addr func(*harness.Node) string) kind {
 	return kind{name: name, transport: transport, open: func(w *fixture, at destination) driver {
 		var addrs []string

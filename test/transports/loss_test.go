@@ -20,8 +20,8 @@ const (
 	oneWay = 50 * time.Millisecond
 )
 
-// Messages cross a lossy network in both directions. Reliable messages serve as a control, because a loss must delay
-// those.
+// Messages cross a lossy network in both directions. Reliable messages serve as a control: a lost packet must delay them,
+// which shows that the test can detect delays.
 func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 	direct := harness.NewLocalDev(t).Start()
 	b := startBackend(t, clients, direct.Tunnel)
@@ -48,7 +48,7 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 			if lost < 5 || reliableLate <= late {
 				t.Error("too few packets were lost for a meaningful result")
 			}
-			if after > lost/2 { // a busy machine delays random messages
+			if after > lost/2 { // tolerate some late messages, because a busy machine adds random delays
 				t.Errorf("%d of %d lost messages delayed the next one", after, lost)
 			}
 		})
@@ -58,8 +58,8 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 // trips holds the round-trip time of each message, or 0 if it was lost.
 type trips []time.Duration
 
-// count returns the numbers of lost messages, late messages, and late messages that follow a loss. Late means half a round
-// trip slower than usual.
+// count returns the numbers of lost messages, late messages, and late messages that directly follow a loss. A message is
+// late if its round-trip time exceeds the median by more than oneWay.
 func (all trips) count() (lost, late, after int) {
 	usual := slices.Sorted(slices.Values(all))[len(all)/2]
 	for i, d := range all {

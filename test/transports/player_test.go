@@ -16,8 +16,8 @@ import (
 // pace is the interval between a client's messages during a fault.
 const pace = 20 * time.Millisecond
 
-// player runs one case with one client. It checks that the backend handles each message once and in order. It also
-// checks that replies arrive in order, with a gap for any that are missing.
+// player runs one case with one client. It checks that the backend handles each message once and in order. It also checks
+// that replies arrive in order, and that the client reports a gap if any are missing.
 type player struct {
 	kind
 	driver
@@ -31,7 +31,7 @@ type player struct {
 
 	sent       []string
 	replies    int      // the number of replies received or skipped
-	gap        bool     // the last event was a gap
+	gap        bool     // whether the client has reported a gap since the last reply
 	broadcasts []string // messages to the whole room
 	unreliable []string
 	node       int // index of the connected node

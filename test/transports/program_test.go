@@ -17,8 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// program drives a client in a separate process. Its arguments are the room, the token and the nodes' ports. It prints
-// one event per line, and reads the commands "send BASE64", "loose BASE64" (unreliable) and "leave".
+// program drives a client in a separate process. The process takes the room, the token and the nodes' ports as arguments,
+// and prints one event per line. It reads the commands "send BASE64", "loose BASE64" (send unreliably) and "leave".
 type program struct {
 	events
 	process *harness.Process
@@ -31,8 +31,8 @@ func inC(name, transport string) kind {
 	}}
 }
 
-// inGodot returns the client of sdk/godot, running at less than 20 frames per second. It reads its commands from a
-// socket.
+// inGodot returns a kind that uses sdk/godot. The engine runs at less than 20 frames per second, and reads its commands from
+// a TCP socket instead of standard input.
 func inGodot(name, transport string) kind {
 	const engine = "godot3-server"
 	return kind{name: name, transport: transport, tools: []string{engine}, largest: 32 << 10, open: func(w *fixture, at destination) driver {

@@ -61,7 +61,7 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 	}
 }
 
-// runAll runs a case with all clients concurrently, because its fault affects all of them.
+// runAll runs the case for all clients and layouts concurrently, so that the fault needs to be injected only once.
 func (c *testCase) runAll(w *fixture, clients []kind, layouts map[string]layout) {
 	var backends []*backend
 	players := map[string]*player{}

@@ -47,7 +47,7 @@ func (f Frame) String() string {
 	return fmt.Sprintf("%s %x %s %q", names[f.Type], f.Room, f.User, f.Data)
 }
 
-// Backend is the connection of one backend.
+// Backend is a legacy backend's connection to a node.
 type Backend struct {
 	// Frames holds the received frames. It is closed when the connection ends.
 	Frames eventlog.Log[Frame]
@@ -56,8 +56,8 @@ type Backend struct {
 	read sync.WaitGroup
 }
 
-// Dial connects to addr and sends first as the registration. If on is not nil, the reading goroutine calls it for each
-// frame.
+// Dial connects to addr and sends the given bytes as the registration. If the callback is not nil, the reading goroutine
+// calls it for each received frame.
 func Dial(ctx context.Context, addr string, first []byte, on func(*Backend, Frame)) (*Backend, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)
@@ -136,7 +136,7 @@ func (b *Backend) Send(room uint64, user string, data []byte) error {
 	return b.write(sendMessage, room, user, data)
 }
 
-// Kick closes the connections of a user of a room.
+// Kick asks the node to close all of a user's connections to a room.
 func (b *Backend) Kick(room uint64, user string) error {
 	return b.write(closeConnection, room, user, nil)
 }
@@ -162,7 +162,7 @@ func (b *Backend) Write(raw []byte) error {
 	return nil
 }
 
-// Close ends the connection and waits for the reader.
+// Close closes the connection and waits for the reading goroutine to exit.
 func (b *Backend) Close() {
 	b.conn.Close()
 	b.read.Wait()

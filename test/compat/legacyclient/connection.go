@@ -37,7 +37,7 @@ type connection struct {
 // Next waits for the next message. After the last message it returns a *Closed.
 func (c *connection) Next(ctx context.Context) (Message, error) { return c.in.Next(ctx) }
 
-// Close closes the socket without sending a close frame, and waits for the reader.
+// Close closes the socket without sending a close frame, and waits for the reading goroutine to exit.
 func (c *connection) Close() {
 	c.conn.Close()
 	c.read.Wait()

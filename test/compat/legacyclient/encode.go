@@ -14,7 +14,6 @@ func appendUVarint(b []byte, n uint64) []byte {
 	return append(b, groups[i:]...)
 }
 
-// appendString writes the length of s in bytes, then s.
 func appendString(b []byte, s string) []byte {
 	return append(appendUVarint(b, uint64(len(s))), s...)
 }
@@ -32,7 +31,7 @@ func FirstC(token string, state uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString([]byte{0}, token), state)
 }
 
-// Handshake returns the first bytes of the TCP protocol.
+// Handshake returns the bytes that a TCP client sends to join a room.
 func Handshake(token, app string, state uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString(appendString(nil, token), app), state)
 }

@@ -9,13 +9,13 @@ import (
 	"net"
 )
 
-// ErrFirstByte reports a first chunk that does not begin with 0x00, which the published client rejects.
+// ErrFirstByte means that the node's first byte was not 0x00. The published client fails in that case too.
 var ErrFirstByte = errors.New("unknown message type in the first chunk")
 
 // firstChunk is the size of the published client's read buffer.
 const firstChunk = 64 << 10
 
-// TCP is one connection on port 7148. Writing is safe for concurrent use.
+// TCP is a client connection that uses Hathora's TCP protocol. Send and Pong may be called concurrently.
 type TCP struct{ connection }
 
 // DialTCP connects and sends the handshake. Like the published client, it treats the first read as one unframed message.

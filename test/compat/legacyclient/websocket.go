@@ -17,13 +17,13 @@ import (
 type Dialer struct {
 	Base    string                                                            // "ws://host:port" or "wss://host:port"
 	TLS     *tls.Config                                                       // used for wss:// URLs
-	NetDial func(ctx context.Context, network, addr string) (net.Conn, error) // optional
+	NetDial func(ctx context.Context, network, addr string) (net.Conn, error) // optional replacement for the default TCP dialer
 }
 
-// WebSocket is one open WebSocket connection. Writing is safe for concurrent use.
+// WebSocket is a client's WebSocket connection. Send and SendText may be called concurrently.
 type WebSocket struct{ connection }
 
-// Open connects to a path and sends nothing.
+// Open completes the WebSocket handshake for path without sending any message.
 func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 	conn, early, _, err := ws.Dialer{TLSConfig: d.TLS, NetDial: d.NetDial}.Dial(ctx, d.Base+path)
 	if err != nil {
@@ -103,7 +103,7 @@ func (w *WebSocket) Send(data []byte) error { return w.write(binaryFrame(data)) 
 // SendText sends one text message.
 func (w *WebSocket) SendText(s string) error { return w.write(text(s)) }
 
-// SendParts sends one binary message as a frame per part, with a ping between them.
+// SendParts sends one fragmented binary message. Each part becomes a frame, with a ping between consecutive frames.
 func (w *WebSocket) SendParts(parts ...[]byte) error {
 	for i, part := range parts {
 		op := ws.OpContinuation
@@ -122,7 +122,7 @@ func (w *WebSocket) SendParts(parts ...[]byte) error {
 	return nil
 }
 
-// Leave sends a close frame and closes the connection. Code 0 sends an empty frame.
+// Leave sends a close frame and closes the connection. If code is 0, the frame has no status code.
 func (w *WebSocket) Leave(code int) {
 	var body []byte
 	if code != 0 {
@@ -187,5 +187,5 @@ func readFrame(r io.Reader) (ws.Frame, error) {
 	return f, err
 }
 
-// ParseState parses a room ID like the published clients: base 36, in any case, with optional leading zeros.
+// ParseState parses a base-36 room ID. Like the published clients, it ignores case and leading zeros.
 func ParseState(s string) (uint64, error) { return strconv.ParseUint(s, 36, 64) }

@@ -1,5 +1,5 @@
-// Command hcloud stands in for Hetzner's provider in `tofu test`, where a mock needs only a schema. It has the arguments that the module
-// uses, written from the provider's documentation.
+// Command hcloud is a stub of Hetzner's Terraform provider for `tofu test`, which needs only a schema to mock a provider.
+// The schema follows the provider's documentation and covers only the arguments that the module uses.
 package main
 
 import (
