@@ -21,7 +21,7 @@ const module = "github.com/trunkline-edge/trunkline"
 // An importRule limits the imports of a folder. It also applies to subfolders without their own rule.
 type importRule struct {
 	folder string
-	// allowed lists the importable folders of this module. "*" allows all.
+	// allowed lists the folders of this module that may be imported. "*" allows any folder.
 	allowed []string
 	// reason is printed with a violation.
 	reason string
@@ -290,7 +290,7 @@ var dependencies = []dependency{
 // Any test file may import these modules.
 var testDependencies = []string{"go.uber.org/goleak", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "github.com/letsencrypt/pebble/v2", "github.com/miekg/dns", "github.com/maxmind/mmdbwriter", "golang.org/x/tools"}
 
-// bans lists the forbidden standard packages of a folder.
+// bans lists the standard library packages that a folder must not import.
 var bans = []struct {
 	folder  string
 	imports string
@@ -318,7 +318,7 @@ const (
 var vagueName = regexp.MustCompile(`^(utils?|helpers?|commons?|misc|managers?|pkg)$`)
 
 type source struct {
-	name    string // path from the root
+	name    string // path relative to the module root
 	folder  string
 	test    bool
 	lines   int
@@ -459,7 +459,7 @@ func TestPackagesHaveAComment(t *testing.T) {
 	}
 }
 
-// This test finds comments that a rename has missed.
+// This test catches doc comments that were not updated when their identifier was renamed.
 func TestCommentsBeginWithTheNameTheyDescribe(t *testing.T) {
 	identifier := regexp.MustCompile(`^[a-z]+[A-Z]\w*`)
 	for _, s := range sources(t) {
@@ -508,7 +508,7 @@ func TestEveryRuleHasAReason(t *testing.T) {
 	}
 }
 
-// ruleFor returns the rule of the nearest folder that has one.
+// ruleFor returns the rule for folder, falling back to the rule of its nearest ancestor.
 func ruleFor(folder string) (importRule, bool) {
 	for {
 		if i := slices.IndexFunc(importRules, func(r importRule) bool { return r.folder == folder }); i >= 0 {

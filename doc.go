@@ -10,5 +10,5 @@ import (
 //go:embed VERSION
 var version string
 
-// Version returns the version in the file VERSION, such as "0.1.0".
+// Version returns the module's release version, such as "0.1.0". It is embedded from the VERSION file.
 func Version() string { return strings.TrimSpace(version) }

@@ -17,20 +17,21 @@ var bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 30 * time.Second,
 }
 
-// Histogram counts durations. Its zero value is ready, and it is safe for concurrent use.
+// Histogram counts durations in fixed buckets. It is safe for concurrent use, and the zero value is ready to use.
 type Histogram struct {
 	buckets [len(bounds) + 1]atomic.Uint64 // the last bucket is +Inf
 	sum     atomic.Int64                   // nanoseconds
 }
 
-// Observe counts one duration. It allocates nothing.
+// Observe adds d to the histogram without allocating.
 func (h *Histogram) Observe(d time.Duration) {
 	i, _ := slices.BinarySearch(bounds[:], d)
 	h.buckets[i].Add(1)
 	h.sum.Add(int64(d))
 }
 
-// Collect emits the cumulative buckets as NAME_bucket and the total as NAME_sum. The name must end in _seconds.
+// Collect emits the cumulative bucket counts as NAME_bucket, and the sum of all durations as NAME_sum. Durations are
+// reported in seconds, so name must end in _seconds.
 func (h *Histogram) Collect(name string, emit func(name string, value float64, labels ...string)) {
 	n := uint64(0)
 	for i := range h.buckets {

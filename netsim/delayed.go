@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxInFlight   = 16 << 20        // Write blocks once a connection has this many bytes in flight
+	maxInFlight   = 16 << 20        // Write blocks while more than this many bytes are in flight
 	lingerTimeout = 5 * time.Second // time allowed to deliver a closed connection's remaining data
 )
 
@@ -21,8 +21,8 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// From is a Network that dials from a given IP address. By default all loopback connections come from 127.0.0.1, so
-// their receiver cannot distinguish its peers.
+// From is a Network that dials from a given IP address. Without it, all loopback connections come from 127.0.0.1, and a
+// listener cannot tell its peers apart.
 type From struct {
 	Network
 	IP net.IP
@@ -46,7 +46,7 @@ func (d Delayed) oneWay(to net.Addr) time.Duration {
 	return d.RTT(host) / 2
 }
 
-// Dial returns a delayed connection after one round trip.
+// Dial connects to addr and waits one round-trip time to simulate the handshake. The returned connection delays its writes.
 func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	nc, err := d.Network.Dial(ctx, addr)
 	if err != nil {
@@ -62,7 +62,7 @@ func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
-// Listen returns a listener that accepts delayed connections.
+// Listen returns a listener whose connections delay their writes.
 func (d Delayed) Listen(addr string) (net.Listener, error) {
 	ln, err := d.Network.Listen(addr)
 	if err != nil {

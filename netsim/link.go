@@ -1,8 +1,8 @@
-// Package netsim simulates network delay, packet loss and cuts. It does not model bandwidth or duplicate packets.
+// Package netsim simulates network delay, packet loss and partitions. It does not model bandwidth or duplicate packets.
 //
-// A [Path] describes one direction between two hosts, and a [Link] carries packets along it. [Delayed] puts links in
-// front of real sockets for `trunkline dev --rtt`. Tests attach processes with test/faultnet, and in-memory sockets with
-// cluster/clustertest.
+// A [Path] describes the delay and loss from one host to another, and a [Link] applies them to packets. [Delayed] wraps real
+// sockets in links for `trunkline dev --rtt`. In tests, test/faultnet applies the simulation to real processes, and
+// cluster/clustertest applies it to in-memory sockets.
 //
 // A Link runs one goroutine while it has packets in flight. It does not need to be closed.
 package netsim
@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Path describes one direction between two hosts. The zero value delivers every packet immediately.
+// Path describes the delay and loss from one host to another. The zero value has neither.
 type Path struct {
 	Delay  time.Duration
 	Jitter time.Duration // upper bound of a random additional delay
@@ -29,10 +29,10 @@ func (p Path) Arrival(random *rand.Rand) time.Time {
 	return time.Now().Add(delay)
 }
 
-// Drops reports whether the next packet is lost.
+// Drops reports whether to drop a packet. It returns true with probability p.Loss.
 func (p Path) Drops(random *rand.Rand) bool { return p.Loss > 0 && random.Float64() < p.Loss }
 
-// maxQueue is the number of packets in flight at which a link drops new ones, like a router.
+// maxQueue is the maximum number of packets in flight on a link. Send drops packets beyond this limit.
 const maxQueue = 4000
 
 // Link delivers packets in order along a Path. It is safe for concurrent use.
@@ -50,7 +50,7 @@ type packet struct {
 	deliver func()
 }
 
-// NewLink returns a link without faults. The seed determines its loss and jitter.
+// NewLink returns a link with no delay or loss. The seed makes any loss and jitter added by SetPath reproducible.
 func NewLink(seed uint64) *Link { return &Link{random: rand.New(rand.NewPCG(seed, 1))} }
 
 // SetPath sets the delay and loss of future packets.

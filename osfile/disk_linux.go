@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Allocate extends a file to size and reserves its disk space if the system supports that.
+// Allocate extends f to size bytes. It also reserves the disk space if the file system supports fallocate.
 func Allocate(f *os.File, size int64) error {
 	err := unix.Fallocate(int(f.Fd()), 0, 0, size)
 	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {
@@ -17,5 +17,5 @@ func Allocate(f *os.File, size int64) error {
 	return os.NewSyscallError("fallocate", err)
 }
 
-// SyncData syncs the content of a file. It may skip metadata such as timestamps.
+// SyncData flushes the contents of f to disk. It may skip metadata such as timestamps.
 func SyncData(f *os.File) error { return os.NewSyscallError("fdatasync", unix.Fdatasync(int(f.Fd()))) }

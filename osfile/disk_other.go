@@ -4,8 +4,8 @@ package osfile
 
 import "os"
 
-// Allocate extends a file to size and reserves its disk space if the system supports that.
+// Allocate sets the length of f to size bytes. Unlike the Linux version, it does not reserve disk space.
 func Allocate(f *os.File, size int64) error { return f.Truncate(size) }
 
-// SyncData syncs the content of a file. It may skip metadata such as timestamps.
+// SyncData flushes the contents and metadata of f to disk.
 func SyncData(f *os.File) error { return f.Sync() }

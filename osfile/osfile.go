@@ -40,7 +40,7 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 	return f, nil
 }
 
-// ReadPrivate reads a file of at most limit bytes, with the checks of OpenPrivate.
+// ReadPrivate opens a file with OpenPrivate and returns its contents. It fails if the file is larger than limit bytes.
 func ReadPrivate(path string, limit int64) ([]byte, error) {
 	f, err := OpenPrivate(path, os.O_RDONLY)
 	if err != nil {
@@ -80,7 +80,8 @@ func Replace(path string, write func(*os.File) error) error {
 	return SyncDir(dir)
 }
 
-// MakePrivateDir creates a directory with mode 0700. An existing path must be a real directory that only its owner can access.
+// MakePrivateDir creates a directory with mode 0700. If path already exists, it must be a directory that only its owner can
+// access, and not a symbolic link.
 func MakePrivateDir(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

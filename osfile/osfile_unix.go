@@ -11,14 +11,14 @@ import (
 
 // Flags for os.OpenFile.
 const (
-	noFollow = syscall.O_NOFOLLOW // fail with syscall.ELOOP if the file is a link
-	noWait   = syscall.O_NONBLOCK // do not wait for the other end of a pipe
+	noFollow = syscall.O_NOFOLLOW // fail with syscall.ELOOP if the file is a symbolic link
+	noWait   = syscall.O_NONBLOCK // do not block if the file is a named pipe
 )
 
 // Private reports whether mode grants access to the owner only.
 func Private(mode fs.FileMode) bool { return mode.Perm()&0o077 == 0 }
 
-// Lock locks a file until it is closed. It returns false if another process has locked it.
+// Lock tries to take an exclusive lock on f without blocking. It returns false if the file is already locked.
 func Lock(f *os.File) (bool, error) {
 	err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

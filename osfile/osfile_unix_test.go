@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Between fork and exec, a child process has all files of its parent open.
+// Between fork and exec, a child process shares all of its parent's file descriptors. The test simulates this with dup.
 func TestUnlockedFileCanBeLockedWhileAChildHasItOpen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	lock := func() *os.File {

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Flags for os.OpenFile. Windows needs neither, because only administrators can create links and a file cannot be a pipe.
+// Windows has no O_NOFOLLOW or O_NONBLOCK. By default only administrators can create symbolic links, and named pipes live
+// outside the file system.
 const (
 	noFollow = 0
 	noWait   = 0
@@ -17,7 +18,7 @@ const (
 // Private returns true: Windows has no modes, and files inherit the access rights of their directory.
 func Private(fs.FileMode) bool { return true }
 
-// Lock locks a file until it is closed. It returns false if another process has locked it.
+// Lock tries to take an exclusive lock on f without blocking. It returns false if the file is already locked.
 func Lock(f *os.File) (bool, error) {
 	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &windows.Overlapped{})
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {

@@ -9,7 +9,8 @@ import (
 	"runtime/debug"
 )
 
-// Text returns the type of the recovered value p. For a runtime error it returns the message, which contains no user data.
+// Text returns a description of the recovered value p that is safe to log. For a runtime error, this is the error message,
+// which contains no user data. For any other value, it is only the type name.
 func Text(p any) string {
 	if err, ok := p.(runtime.Error); ok {
 		return err.Error()
@@ -17,8 +18,8 @@ func Text(p any) string {
 	return fmt.Sprintf("%T", p)
 }
 
-// Attr returns the Text and the stack of a recovered panic as a log attribute. Call it within the deferred function that
-// recovers.
+// Attr returns a log attribute with Text(p) and the current stack. Call it from the deferred function that recovered p, so
+// that the stack shows where the panic occurred.
 func Attr(p any) slog.Attr {
 	return slog.Group("", "panic", Text(p), "stack", string(debug.Stack()))
 }

@@ -2,7 +2,8 @@ package process
 
 import "syscall"
 
-// attributes creates a process group, and has the kernel kill the child when the starting thread exits.
+// attributes puts the child in its own process group. It also asks the kernel to kill the child when the parent thread
+// exits.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,7 +4,7 @@ package process
 
 import "syscall"
 
-// attributes creates a process group. These systems have no signal for the death of the parent.
+// attributes puts the child in its own process group. There is no portable equivalent of Linux's Pdeathsig.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

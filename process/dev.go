@@ -20,18 +20,18 @@ type Ports struct {
 	TCP    string
 	UDP    string // empty without TLS
 	Admin  string
-	Node   string // the address that other nodes join
-	CAFile string // the CA certificate of `trunkline dev`
+	Node   string // the address that other nodes pass to --join
+	CAFile string // path of the CA certificate that `trunkline dev` generates
 }
 
-// Dev is a running `trunkline dev`.
+// Dev is a running `trunkline dev` process.
 type Dev struct {
 	*Process
 	Ports
 }
 
-// DevArgs returns the arguments for a `trunkline dev` that listens on free ports of 127.0.0.1 and writes them to
-// portsFile.
+// DevArgs returns the arguments to run `trunkline dev` on free loopback ports. The node writes the addresses that it binds
+// to portsFile.
 func DevArgs(portsFile string) []string {
 	args := []string{"dev", "--bind-addr", "127.0.0.1", "--ports-file", portsFile}
 	for _, port := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
@@ -115,7 +115,7 @@ func ReadPorts(file string) (Ports, error) {
 		return Ports{}, err
 	}
 	var p struct {
-		Client, Tunnel, TCP, UDP, Admin, Node [1]string // json discards further addresses
+		Client, Tunnel, TCP, UDP, Admin, Node [1]string // encoding/json drops the elements that do not fit in an array
 		CAFile                                string
 	}
 	if err := json.Unmarshal(text, &p); err != nil {

@@ -53,7 +53,7 @@ func (g *Group) Run(ctx context.Context) error {
 	return nil
 }
 
-// Stop terminates all children and waits for them. It kills children that take more than 3 seconds.
+// Stop terminates all children and waits for them to exit. It kills any child that is still running after 3 seconds.
 func (g *Group) Stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -67,7 +67,8 @@ func (g *Group) Stop() {
 	}
 }
 
-// Start starts a child. If the child does not become ready, the error includes its last output.
+// Start starts a child process. If c.Ready is set, Start waits for the child's first line of standard output. If that line
+// never arrives, the error includes the child's most recent output.
 func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	ready := make(chan string, 1)
 	p, err := g.add(c, func(line string) {
@@ -122,5 +123,5 @@ func (g *Group) add(c Command, onLine func(string)) (p *Process, err error) {
 // Line returns the first line of standard output if Command.Ready was set.
 func (p *Process) Line() string { return p.line }
 
-// Tail returns the last 4 KiB of output from a child of a Group.
+// Tail returns the last 4 KiB of the child's combined output. It is empty unless the child was started by a Group.
 func (p *Process) Tail() string { return p.tail.String() }

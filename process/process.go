@@ -1,7 +1,8 @@
-// Package process starts child processes that do not outlive their parent. It never restarts a process, and it signals
-// processes only by ID.
+// Package process starts child processes and ties their lifetime to the parent's. It never restarts a process, and it
+// signals processes only by ID.
 //
-// On Linux the kernel kills a child when its parent dies. On other systems the child sees the end of its standard input.
+// On Linux the kernel kills a child when its parent dies. On other systems the child must exit by itself when its standard
+// input is closed; see [WaitForParent].
 //
 // Each Process owns one goroutine, which ends when the child exits.
 package process
@@ -18,7 +19,7 @@ import (
 
 // Process is a handle to a running or exited child process.
 type Process struct {
-	// Stdin writes to the child's standard input. It is nil if the command had its own input.
+	// Stdin writes to the child's standard input. It is nil if the caller set cmd.Stdin.
 	Stdin io.WriteCloser
 
 	cmd  *exec.Cmd
@@ -84,7 +85,7 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
-// Kill sends SIGKILL without waiting for the exit.
+// Kill sends SIGKILL without waiting for the child to exit.
 func (p *Process) Kill() { p.Signal(syscall.SIGKILL) }
 
 // Terminate closes the child's standard input and sends SIGTERM.
@@ -95,7 +96,8 @@ func (p *Process) Terminate() {
 	p.Signal(syscall.SIGTERM)
 }
 
-// WaitForParent blocks a child until ctx ends or its parent closes its standard input.
+// WaitForParent blocks until ctx is canceled or standard input is closed. A child process calls it to detect that the parent
+// has died or called Terminate.
 func WaitForParent(ctx context.Context) {
 	closed := make(chan struct{})
 	go func() {

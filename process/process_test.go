@@ -115,10 +115,10 @@ func TestKill(t *testing.T) {
 	}
 	p.Kill()
 	<-p.Done()
-	p.Kill() // has no effect after the exit
+	p.Kill() // killing an exited process must be harmless
 }
 
-// The kernel kills the children of a process that had no chance to stop them.
+// A parent that receives SIGKILL cannot stop its children, so the kernel must kill them.
 func TestChildrenDieWithAKilledParent(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux kills a child when its parent dies")

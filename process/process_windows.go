@@ -7,7 +7,8 @@ import (
 
 func attributes() *syscall.SysProcAttr { return nil }
 
-// kill supports only SIGKILL. On Windows a child stops gracefully when its standard input is closed.
+// kill ignores every signal except SIGKILL. On Windows, Terminate can only ask a child to stop by closing its standard
+// input.
 func kill(p *os.Process, s syscall.Signal) {
 	if s == syscall.SIGKILL {
 		_ = p.Kill()

@@ -10,7 +10,8 @@ import (
 
 const maxBuckets = 1 << 16
 
-// Buckets keeps one token bucket per key. It evicts buckets when it has 65,536 of them, so it needs no periodic cleanup.
+// Buckets keeps one token bucket per key. It holds at most 65,536 buckets and evicts some on reaching that limit, so it
+// needs no periodic cleanup.
 type Buckets[K comparable] struct {
 	limit rate.Limit
 	burst int
@@ -24,7 +25,7 @@ func NewBuckets[K comparable](perSecond float64, burst int) *Buckets[K] {
 	return &Buckets[K]{limit: rate.Limit(perSecond), burst: max(1, burst), buckets: make(map[K]*rate.Limiter)}
 }
 
-// Allow reports whether the key's bucket has a token, and consumes it.
+// Allow tries to take a token from the key's bucket and reports whether it succeeded.
 func (b *Buckets[K]) Allow(key K, now time.Time) bool {
 	if b.limit == 0 {
 		return true
@@ -42,7 +43,8 @@ func (b *Buckets[K]) Allow(key K, now time.Time) bool {
 	return bucket.AllowN(now, 1)
 }
 
-// evictLocked deletes all full buckets. It then deletes random ones until an eighth of the map is free, which keeps scans rare.
+// evictLocked deletes all full buckets, which behave the same as new ones. It then deletes arbitrary buckets until an eighth
+// of the capacity is free, so that this scan runs rarely.
 func (b *Buckets[K]) evictLocked(now time.Time) {
 	maps.DeleteFunc(b.buckets, func(_ K, bucket *rate.Limiter) bool { return bucket.TokensAt(now) >= float64(b.burst) })
 	for key := range b.buckets {

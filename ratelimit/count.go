@@ -8,7 +8,8 @@ type Quota[K comparable] struct {
 	used map[K]int
 }
 
-// Acquire reports whether key holds fewer than limit resources, and counts one more if so. A limit of 0 means unlimited.
+// Acquire tries to reserve one resource for key. It returns false if key already holds limit resources. A limit of 0 means
+// unlimited.
 func (q *Quota[K]) Acquire(key K, limit int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -49,8 +50,8 @@ func (q *Quota[K]) Len() int {
 
 // HalfOpen is a bounded set of connections with an unfinished handshake. The zero value is ready to use.
 //
-// A full set evicts a random member, so idle connections cannot lock out new ones. Evictions mostly hit the peer with the
-// most connections.
+// When the set is full, Add evicts a random connection, so stalled handshakes cannot lock out new clients. The peer with the
+// most connections is the most likely to lose one.
 type HalfOpen[C comparable] struct {
 	mu    sync.Mutex
 	conns map[C]struct{}
@@ -90,12 +91,13 @@ func (h *HalfOpen[C]) Len() int {
 	return len(h.conns)
 }
 
-// MaxLabels is the number of labels that a Tally keeps.
+// MaxLabels is the maximum number of labels that a Tally counts separately.
 const MaxLabels = 64
 
 // Tally counts events by label, such as rejections by reason. The zero value is ready to use.
 //
-// Peers choose some labels, so a Tally keeps MaxLabels of them and counts the rest as "other".
+// Some labels come from untrusted peers. To bound its memory, a Tally keeps only the first MaxLabels labels and counts the
+// rest as "other".
 type Tally struct {
 	mu     sync.Mutex
 	counts map[string]int64

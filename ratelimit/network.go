@@ -1,4 +1,5 @@
-// Package ratelimit limits how often a key may act and how many resources it may hold. A key is typically a network, a user or an app.
+// Package ratelimit limits the rate of events and the number of resources per key. A key is typically a network, a user or
+// an app.
 //
 // The package only counts. The caller chooses the limits, passes in the time and closes connections. All types are safe for
 // concurrent use, and the package starts no goroutines.
@@ -16,7 +17,7 @@ func Addr(a net.Addr) netip.Addr {
 	return addrPort.Addr().Unmap()
 }
 
-// Host returns the network that limits treat as one address: an IPv4 /32 or an IPv6 /64.
+// Host returns the prefix that counts as a single host for rate limiting: a /32 for IPv4 or a /64 for IPv6.
 func Host(addr netip.Addr) netip.Prefix { return Network(addr, 32, 64) }
 
 // Network returns the network of addr, with a prefix length of bits4 for IPv4 and bits6 for IPv6.
