@@ -95,7 +95,7 @@ func (t *quicTransport) read(b []byte) ([]byte, error) {
 	b, err := readSome(t.stream, t.stream, b)
 	t.requestPing()
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.ErrorMessage != "" {
-		err = errors.New(closed.ErrorMessage)
+		err = errors.New("the QUIC connection was closed: " + closed.ErrorMessage)
 	}
 	return b, err
 }
