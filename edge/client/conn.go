@@ -90,6 +90,11 @@ func (c *client) end(code wire.Code, reason, label string) {
 		return
 	}
 	c.closeLabel.Store(&label)
+	if t, ok := c.transport.(*legacyTCP); ok && len(t.delayed) > 0 {
+		c.w.Release(b)
+		c.Flush()
+		return // endPause sends the delayed frames and completes the close
+	}
 	c.w.Release(c.transport.appendClose(b, code, reason))
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }

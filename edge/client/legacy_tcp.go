@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -77,19 +78,17 @@ func (t *legacyTCP) hello(b []byte) (used, need int, ok bool) {
 }
 
 func (t *legacyTCP) appendJoined(b []byte) []byte {
-	t.after(func(b []byte) []byte { b, _ = t.open(b, nil); return b })
+	t.after(t.c.srv.cfg.FirstWait, func() {
+		t.c.queue(func(b []byte) []byte { b, _ = t.open(b, nil); return b })
+	})
 	return b
 }
 
 // after schedules f for the end of the current phase, and flushes its output.
-func (t *legacyTCP) after(f func(b []byte) []byte) {
-	wait := t.c.srv.cfg.FirstWait
-	if t.phase == firstPause {
-		wait = t.c.srv.cfg.FirstPause
-	}
+func (t *legacyTCP) after(wait time.Duration, f func()) {
 	t.stopTimer = t.c.srv.deps.Clock.AfterFunc(wait, func() {
 		defer t.c.closeOnPanic()
-		t.c.queue(f)
+		f()
 		t.c.Flush()
 	})
 }
@@ -104,17 +103,22 @@ func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
 	if t.stopTimer != nil {
 		t.stopTimer()
 	}
-	t.after(t.finish)
+	t.after(t.c.srv.cfg.FirstPause, t.endPause)
 	chunk, sent := hathora.FirstChunk(message)
 	return append(pipe.Grow(b, len(chunk)), chunk...), sent
 }
 
-// finish ends the pause and appends the delayed frames.
-func (t *legacyTCP) finish(b []byte) []byte {
+// endPause queues the delayed frames, and completes a close that was waiting for them.
+func (t *legacyTCP) endPause() {
+	b := t.c.w.Acquire()
+	closing := t.c.closed.Load() != 0 && len(t.delayed) > 0
 	t.phase = firstDone
 	b = append(pipe.Grow(b, len(t.delayed)), t.delayed...)
 	t.releaseDelayed()
-	return b
+	t.c.w.Release(b)
+	if closing {
+		t.c.w.CloseAfterFlush(t.c.srv.cfg.Linger)
+	}
 }
 
 func (t *legacyTCP) releaseDelayed() {

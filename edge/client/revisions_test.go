@@ -345,6 +345,21 @@ func TestLegacyTCP(t *testing.T) {
 			t.Errorf("then %q", got)
 		}
 	})
+	t.Run("close during the pause", func(t *testing.T) {
+		c := w.raw(w.tcp)
+		_, _ = c.Write(hello.Append(nil))
+		s := w.session()
+		s.out.Deliver([]byte("{}"), false)
+		s.out.Close(wire.CodeNormal, "")
+		chunk := make([]byte, 100)
+		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
+			t.Errorf("first chunk %q", chunk[:n])
+		}
+		clock.advance(w.srv.cfg.FirstPause)
+		if b, err := io.ReadAll(c); err != nil || string(b) != "\x00\x00\x00\x02{}" {
+			t.Errorf("then %q %v", b, err)
+		}
+	})
 	t.Run("backend silent", func(t *testing.T) {
 		w := newFixture(t)
 		c := w.raw(w.tcp)
