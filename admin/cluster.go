@@ -47,27 +47,26 @@ type ClusterStatus struct {
 
 // NodeStatus is the status that one node reports.
 type NodeStatus struct {
-	NodeID        string  `json:"nodeId"`
-	Error         string  `json:"error,omitempty"` // set if the node did not respond
-	LeaseID       uint64  `json:"leaseId"`
-	Region        string  `json:"region"`
-	Version       string  `json:"version"`
-	Level         uint16  `json:"featureLevel"` // highest supported feature level
-	Role          string  `json:"role"`         // "voter", "non-voter", "joining"
-	Leader        string  `json:"leader"`
-	Term          uint64  `json:"term"`
-	LastIndex     uint64  `json:"lastIndex"`
-	CommitIndex   uint64  `json:"commitIndex"`
-	AppliedIndex  uint64  `json:"appliedIndex"`
-	Lag           uint64  `json:"lag"`               // committed entries that this node has not applied
-	ContactMillis int64   `json:"lastContactMillis"` // time since the last contact with the leader; -1 if there was none
-	LeaseHeld     bool    `json:"leaseHeld"`
-	LeaseMillis   int64   `json:"leaseLeftMillis"`
-	Draining      bool    `json:"draining"`
-	Sessions      int     `json:"sessions"`
-	Tunnels       int     `json:"tunnels"`
-	Links         []Link  `json:"links"`
-	SyncMillis    float64 `json:"longestSyncMillis"` // longest log sync since the node started
+	NodeID        string `json:"nodeId"`
+	Error         string `json:"error,omitempty"` // set if the node did not respond
+	LeaseID       uint64 `json:"leaseId"`
+	Region        string `json:"region"`
+	Version       string `json:"version"`
+	Level         uint16 `json:"featureLevel"` // highest supported feature level
+	Role          string `json:"role"`         // "voter", "non-voter", "joining"
+	Leader        string `json:"leader"`
+	Term          uint64 `json:"term"`
+	LastIndex     uint64 `json:"lastIndex"`
+	CommitIndex   uint64 `json:"commitIndex"`
+	AppliedIndex  uint64 `json:"appliedIndex"`
+	Lag           uint64 `json:"lag"`               // committed entries that this node has not applied
+	ContactMillis int64  `json:"lastContactMillis"` // time since the last contact with the leader; -1 if there was none
+	LeaseHeld     bool   `json:"leaseHeld"`
+	LeaseMillis   int64  `json:"leaseLeftMillis"`
+	Draining      bool   `json:"draining"`
+	Sessions      int    `json:"sessions"`
+	Tunnels       int    `json:"tunnels"`
+	Links         []Link `json:"links"`
 }
 
 // Link is the state of a node's connection to a peer. A node opens a link only when it has traffic for the peer.
@@ -77,7 +76,6 @@ type Link struct {
 	Unacked   int       `json:"unackedBytes"`
 	Breaks    uint64    `json:"breaks"`
 	Since     time.Time `json:"since"` // time at which Connected last changed
-	Error     string    `json:"error,omitempty"`
 }
 
 // Pair identifies two responsive nodes that cannot reach each other.
@@ -85,7 +83,6 @@ type Pair struct {
 	From  string    `json:"from"` // the reporting node
 	To    string    `json:"to"`
 	Since time.Time `json:"since"`
-	Error string    `json:"error,omitempty"`
 }
 
 // Peers is the response to GET /v1/raft/peers.
@@ -171,21 +168,18 @@ func (c *ClusterStatus) Summarize() {
 		n.Lag = committed - min(committed, n.AppliedIndex)
 		for _, l := range n.Links {
 			if !l.Connected && responded[l.Peer] {
-				c.addPair(Pair{From: n.NodeID, To: l.Peer, Since: l.Since, Error: l.Error})
+				c.addPair(Pair{From: n.NodeID, To: l.Peer, Since: l.Since})
 			}
 		}
 	}
 }
 
-// addPair records a pair once, regardless of direction. It prefers a report that includes an error.
+// addPair records a pair once, regardless of direction.
 func (c *ClusterStatus) addPair(p Pair) {
-	i := slices.IndexFunc(c.Unreachable, func(o Pair) bool {
+	known := slices.ContainsFunc(c.Unreachable, func(o Pair) bool {
 		return o.From == p.To && o.To == p.From || o.From == p.From && o.To == p.To
 	})
-	switch {
-	case i < 0:
+	if !known {
 		c.Unreachable = append(c.Unreachable, p)
-	case c.Unreachable[i].Error == "":
-		c.Unreachable[i] = p
 	}
 }

@@ -58,8 +58,8 @@ func fakeCluster() admin.ClusterStatus {
 		Cluster: "shop", Incarnation: "0123456789abcdef0123456789abcdef", Generation: 1, Profile: "one-region", Region: "eu", AskedAt: "n1",
 		Leader: "n1", Term: 7, Voters: []string{"n1", "n2", "n4"}, MaxVoters: 5, Level: 1,
 		Nodes: []admin.NodeStatus{
-			{NodeID: "n1", LeaseID: 4, Region: "eu", Version: "v1.2.3", Level: 1, Role: "voter", Leader: "n1", Term: 7, LastIndex: 120, CommitIndex: 119, AppliedIndex: 119, LeaseHeld: true, LeaseMillis: 5400, Sessions: 800, Tunnels: 2, SyncMillis: 3.5, Links: []admin.Link{{Peer: "n2", Connected: true, Unacked: 4096, Since: fakeNow}, {Peer: "n3", Connected: true, Breaks: 2, Since: fakeNow}}},
-			{NodeID: "n2", LeaseID: 9, Region: "eu", Version: "v1.2.3", Level: 1, Role: "voter", Leader: "n1", Term: 7, LastIndex: 120, CommitIndex: 118, AppliedIndex: 117, ContactMillis: 40, LeaseHeld: true, LeaseMillis: 5100, Draining: true, Links: []admin.Link{{Peer: "n1", Connected: true, Since: fakeNow}, {Peer: "n3", Since: fakeNow, Error: "dial 10.0.0.3:7947: i/o timeout"}}},
+			{NodeID: "n1", LeaseID: 4, Region: "eu", Version: "v1.2.3", Level: 1, Role: "voter", Leader: "n1", Term: 7, LastIndex: 120, CommitIndex: 119, AppliedIndex: 119, LeaseHeld: true, LeaseMillis: 5400, Sessions: 800, Tunnels: 2, Links: []admin.Link{{Peer: "n2", Connected: true, Unacked: 4096, Since: fakeNow}, {Peer: "n3", Connected: true, Breaks: 2, Since: fakeNow}}},
+			{NodeID: "n2", LeaseID: 9, Region: "eu", Version: "v1.2.3", Level: 1, Role: "voter", Leader: "n1", Term: 7, LastIndex: 120, CommitIndex: 118, AppliedIndex: 117, ContactMillis: 40, LeaseHeld: true, LeaseMillis: 5100, Draining: true, Links: []admin.Link{{Peer: "n1", Connected: true, Since: fakeNow}, {Peer: "n3", Since: fakeNow}}},
 			{NodeID: "n3", LeaseID: 12, Region: "us", Version: "v1.2.4", Level: 2, Role: "non-voter", Leader: "n1", Term: 7, LastIndex: 90, CommitIndex: 90, AppliedIndex: 88, ContactMillis: 1500, Links: []admin.Link{{Peer: "n2", Since: fakeNow}}},
 			{NodeID: "n4", Error: "no answer within 2s", Links: []admin.Link{}},
 		},

@@ -139,11 +139,7 @@ func clusterRows(t io.Writer, c *admin.ClusterStatus) {
 		}
 	}
 	for _, p := range c.Unreachable {
-		text := fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339))
-		if p.Error != "" {
-			text += ": " + p.Error
-		}
-		row(t, text)
+		row(t, fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339)))
 	}
 }
 
