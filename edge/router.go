@@ -145,7 +145,7 @@ func (r *Router) ServeTunnels(ctx context.Context, ln net.Listener, tlsConfig *t
 
 // ServeLink hands a peer's connection to its link, or closes the connection if the handshake fails.
 func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) {
-	if err := r.bridge.Links.Serve(ctx, nc, from); err != nil && ctx.Err() == nil && r.env.MayLog("link") {
+	if err := r.bridge.Links.Serve(ctx, nc, from); err != nil && ctx.Err() == nil && r.env.MayLog("link", "") {
 		r.env.Log.Warn("link connection refused", "node", uint64(from), "err", err)
 	}
 }

@@ -142,7 +142,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		}
 		if err != nil {
 			o.env.Stats.ProposalsFailed.Add(1)
-			if o.env.MayLog("register " + app.String()) {
+			if o.env.MayLog("register", app.String()) {
 				o.env.Log.Error("registering a backend failed", "app", app.String(), "name", fmt.Sprintf("%.256s", p.Name), "err", err)
 			}
 			return refusedTable

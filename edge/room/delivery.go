@@ -122,7 +122,7 @@ func (s *Session) markSuspects() {
 	if r := s.room; first <= s.lastSuspect {
 		s.progress.Acked.Store(first)
 		s.out.Lost(first, first+1)
-		if r.env.MayLog("dropped " + r.App.String()) {
+		if r.env.MayLog("dropped", r.App.String()) {
 			r.Later(func() {
 				r.env.Log.Warn("dropping a message: two backends died while handling it", "app", r.App.String(), "room", r.ID.String())
 			})

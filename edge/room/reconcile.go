@@ -153,7 +153,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, ref
 		return false, &client.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its limit of rooms"}
 	}
 	r.env.Stats.ProposalsFailed.Add(1)
-	if r.env.MayLog("place " + r.App.String()) {
+	if r.env.MayLog("place", r.App.String()) {
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	return false, Refusal(wire.CodeInternal)
@@ -161,7 +161,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, ref
 
 func (r *Room) expireHold() {
 	r.env.Stats.HoldsExpired.Add(1)
-	if r.env.MayLog("hold " + r.App.String()) {
+	if r.env.MayLog("hold", r.App.String()) {
 		r.Later(func() {
 			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold", "app", r.App.String(), "hold", r.env.Config.Hold)
 		})

@@ -38,7 +38,7 @@ type Env struct {
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
 
-	logged Expiring[string, struct{}]
+	logged sync.Map // an *Expiring of recent keys for each kind of log line
 
 	mu     sync.Mutex // prevents Go from starting a goroutine after Stop
 	ctx    context.Context
@@ -49,7 +49,6 @@ type Env struct {
 // New returns an Env that uses placer's table and lease.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
 	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID()}
-	e.logged.Limit = maxLogKeys
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
 }
@@ -102,9 +101,12 @@ func (e *Env) Try(f func()) {
 }
 
 // MayLog returns true at most once per logInterval for each key. It keeps untrusted peers from flooding the log.
-func (e *Env) MayLog(key string) bool {
-	e.logged.Sweep()
-	return e.logged.Add(key, struct{}{}, logInterval)
+// Each kind has its own limit of maxLogKeys, so a flood cannot silence other kinds. Kinds must come from a fixed set.
+func (e *Env) MayLog(kind, key string) bool {
+	v, _ := e.logged.LoadOrStore(kind, &Expiring[string, struct{}]{Limit: maxLogKeys})
+	keys := v.(*Expiring[string, struct{}])
+	keys.Sweep()
+	return keys.Add(key, struct{}{}, logInterval)
 }
 
 // ProposalFailed counts and logs a failed row change. It logs at debug level, because losing a compare-and-set is normal.
