@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,7 +28,7 @@ const (
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
 	maxPeer        = 128
-	// maxFollowed is the maximum number of saved cursors. A peer without a saved cursor is polled from its oldest login.
+	// maxFollowed is the maximum number of saved cursors. The cursors of further peers are lost at a restart.
 	maxFollowed = 4096
 )
 
@@ -124,11 +125,12 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 
 func (s *Store) follow(ctx context.Context, p Peer) {
 	failing := false
+	cursor := s.back.cursor(p.Name)
 	for ctx.Err() == nil {
-		err := s.pollOnce(ctx, p)
+		next, err := s.pollOnce(ctx, p, cursor)
 		switch {
 		case err == nil:
-			failing = false
+			cursor, failing = next, false
 			continue
 		case ctx.Err() != nil:
 			return
@@ -145,28 +147,28 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 	}
 }
 
-func (s *Store) pollOnce(ctx context.Context, p Peer) error {
+// pollOnce imports one batch and returns the next cursor.
+func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	cursor := s.back.cursor(p.Name)
 	answer, err := p.Poll(ctx, cursor)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(answer) < cursorLength {
-		return errResponse
+		return nil, errResponse
 	}
-	next, batch := answer[:cursorLength], answer[cursorLength:]
+	next, batch := slices.Clone(answer[:cursorLength]), answer[cursorLength:]
 	if len(batch) > 0 {
 		if _, err := s.Import(batch); err != nil {
-			return err
+			return nil, err
 		}
 	} else if len(cursor) == cursorLength && string(cursor[:16]) == string(next[:16]) &&
 		binary.BigEndian.Uint64(cursor[16:]) == binary.BigEndian.Uint64(next[16:]) {
-		return nil
+		return next, nil
 	}
 	if err := s.back.saveCursor(p.Name, next); err != nil {
-		return fmt.Errorf("save login cursor for %s: %w", p.Name, err)
+		return nil, fmt.Errorf("save login cursor for %s: %w", p.Name, err)
 	}
-	return nil
+	return next, nil
 }

@@ -208,3 +208,24 @@ func TestJoiningPeerCausesNoWarning(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowAdvancesWhenNoMoreCursorsCanBeSaved(t *testing.T) {
+	s, origin := open(t, "", newClock()), open(t, "", newClock())
+	for i := range maxFollowed {
+		if err := s.back.saveCursor(fmt.Sprint(i), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	polls := 0
+	s.follow(ctx, Peer{Name: "new", Poll: func(ctx context.Context, cursor []byte) ([]byte, error) {
+		if polls++; polls == 2 {
+			cancel()
+			if len(cursor) == 0 {
+				t.Error("the second poll has no cursor")
+			}
+		}
+		return origin.ServePoll(ctx, cursor)
+	}})
+}
