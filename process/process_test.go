@@ -134,11 +134,13 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 	}
 	syscall.Kill(middle.PID(), syscall.SIGKILL)
 	<-middle.Done()
+	deadline := time.Now().Add(30 * time.Second)
 	for alive(pid) {
-		if t.Context().Err() != nil {
+		if time.Now().After(deadline) {
+			syscall.Kill(pid, syscall.SIGKILL)
 			t.Fatal("the grandchild is still running")
 		}
-		runtime.Gosched()
+		<-time.After(time.Millisecond)
 	}
 }
 

@@ -119,9 +119,10 @@ func (c *soakClient) run(closing context.Context) error {
 		}
 		c.mu.Lock()
 		done, late := c.answered == c.sent, time.Since(c.last)
+		addr, answered := c.addr, c.answered
 		c.mu.Unlock()
 		if late > silenceLimit {
-			return fmt.Errorf("no answer for %v at %s: sent %d, answered up to %d", late.Round(time.Second), c.addr, c.sent, c.answered)
+			return fmt.Errorf("no answer for %v at %s: sent %d, answered up to %d", late.Round(time.Second), addr, c.sent, answered)
 		}
 		if done && leaving.Err() != nil {
 			break
