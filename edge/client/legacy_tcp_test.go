@@ -1,0 +1,114 @@
+package client
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/hathora"
+)
+
+func TestLegacyTCP(t *testing.T) {
+	clock := newManualClock()
+	w := newFixture(t, withClock(clock))
+	hello := hathora.TCPHandshake{Token: []byte(goodToken), App: []byte(testApp.String()), State: 7}
+	read := func(c io.Reader, n int) string {
+		t.Helper()
+		b := make([]byte, n)
+		if n, err := io.ReadFull(c, b); err != nil {
+			t.Fatalf("read %q: %v", b[:n], err)
+		}
+		return string(b)
+	}
+	t.Run("first message raw", func(t *testing.T) {
+		c := w.raw(w.tcp)
+		_, _ = c.Write(hathora.AppendClientData(hello.Append(nil), []byte("early")))
+		s := w.session()
+		if m := s.next(t); m != "early" || s.r.Room != 7 {
+			t.Errorf("%q to %v", m, s.r.Room)
+		}
+		s.out.Deliver([]byte("\x00snapshot"), false)
+		s.out.Deliver([]byte("hi"), false)
+		s.out.Flush()
+		chunk := make([]byte, 100)
+		n, _ := c.Read(chunk)
+		if string(chunk[:n]) != "\x00snapshot" {
+			t.Errorf("first chunk %q", chunk[:n])
+		}
+		clock.advance(w.srv.cfg.FirstPause)
+		if got := read(c, 6); got != "\x00\x00\x00\x02hi" {
+			t.Errorf("then %q", got)
+		}
+		_, _ = c.Write(hathora.AppendClientPong(nil))
+		_, _ = c.Write(hathora.AppendClientData(nil, nil))
+		if m := s.next(t); m != "" {
+			t.Errorf("empty message came as %q", m)
+		}
+		s.out.Close(wire.CodeRoomNotFound, "")
+		if b, err := io.ReadAll(c); err != nil || len(b) != 0 {
+			t.Errorf("at the end %q %v", b, err)
+		}
+		s.left(t)
+	})
+	t.Run("first message framed", func(t *testing.T) {
+		c := w.raw(w.tcp)
+		_, _ = c.Write(hello.Append(nil))
+		s := w.session()
+		s.out.Deliver([]byte("{}"), false)
+		s.out.Flush()
+		chunk := make([]byte, 100)
+		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
+			t.Errorf("first chunk %q", chunk[:n])
+		}
+		clock.advance(w.srv.cfg.FirstPause)
+		if got := read(c, 6); got != "\x00\x00\x00\x02{}" {
+			t.Errorf("then %q", got)
+		}
+	})
+	t.Run("close during the pause", func(t *testing.T) {
+		c := w.raw(w.tcp)
+		_, _ = c.Write(hello.Append(nil))
+		s := w.session()
+		s.out.Deliver([]byte("{}"), false)
+		s.out.Close(wire.CodeNormal, "")
+		chunk := make([]byte, 100)
+		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
+			t.Errorf("first chunk %q", chunk[:n])
+		}
+		clock.advance(w.srv.cfg.FirstPause)
+		if b, err := io.ReadAll(c); err != nil || string(b) != "\x00\x00\x00\x02{}" {
+			t.Errorf("then %q %v", b, err)
+		}
+	})
+	t.Run("backend silent", func(t *testing.T) {
+		w := newFixture(t)
+		c := w.raw(w.tcp)
+		_, _ = c.Write(hello.Append(nil))
+		s := w.session()
+		if got := read(c, 1); got != "\x00" {
+			t.Errorf("first chunk %q", got)
+		}
+		s.out.Deliver(nil, false)
+		s.out.Flush()
+		if got := read(c, 4); got != "\x00\x00\x00\x00" {
+			t.Errorf("then %q", got)
+		}
+	})
+	for name, b := range map[string][]byte{
+		"short token": (&hathora.TCPHandshake{Token: []byte("short"), App: []byte(testApp.String())}).Append(nil),
+		"bad token":   (&hathora.TCPHandshake{Token: []byte(strings.Repeat("x", 40)), App: []byte(testApp.String())}).Append(nil),
+		"bad app":     (&hathora.TCPHandshake{Token: []byte(goodToken), App: []byte("app")}).Append(nil),
+		"huge frame":  append(hello.Append(nil), 0x7f, 0xff, 0xff, 0xff),
+		"bad kind":    append(hello.Append(nil), 0, 0, 0, 1, 9),
+		"empty frame": append(hello.Append(nil), 0, 0, 0, 0),
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := w.raw(w.tcp)
+			_, _ = c.Write(b)
+			if b, err := io.ReadAll(c); err != nil || len(b) > 0 && string(b) != "\x00" {
+				t.Errorf("got %q %v", b, err)
+			}
+		})
+	}
+}
