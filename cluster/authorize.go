@@ -26,6 +26,9 @@ func (n *Node) authorize(p nodeport.Peer) error {
 		return n.authorizeMember(p)
 	}
 	if p.Secret == "" && !n.hasMemberKey(p) {
+		if p.Inbound && n.keys.Invited() { // this node has no secret to check the peer against
+			return nodeport.ErrJoining
+		}
 		n.counts.joinsRejected.Add(1)
 		if p.Inbound && n.state().Cluster.exists() && n.LeaseID() == 0 {
 			return nodeport.ErrInvitesUnavailable

@@ -55,3 +55,8 @@ func RefreshedPeerAddr(n *Node, peer string) (string, error) {
 	err := n.updateState(n.copyFromTable)
 	return n.state().Peers[peer].Addr, err
 }
+
+// ForgetPeers removes the addresses and keys of all peers from the state file.
+func ForgetPeers(n *Node) error {
+	return n.updateState(func(s *nodeState) { clear(s.Peers) })
+}

@@ -209,3 +209,17 @@ func TestInvitedNodeWaitsForAQuorum(t *testing.T) {
 		invited.Joined()
 	})
 }
+
+// An invited node has no cluster secret yet. Its rejection must not stop the only node that can admit it.
+func TestLoneNodeRestartsWhileAnInvitedNodeWaitsAtItsJoinAddress(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		lone, invited := c.Node("n1"), c.Add("n2", "eu")
+		useInvites(c, map[string]*trust.Invite{"n2": invite(t, lone, time.Hour)})
+		lone.Crash()
+		invited.Start()
+		lone.Join = []string{invited.Host.Addr(clustertest.NodePort)}
+		lone.Start().Joined()
+		invited.Joined()
+	})
+}

@@ -380,3 +380,27 @@ func TestBackupWithADroppedSecretFormsNoSecondCluster(t *testing.T) {
 		}
 	})
 }
+
+// A restarted member without a leader rejects an unknown secret with ErrInvitesUnavailable.
+func TestBackupWithADroppedSecretStopsWhileItsPeerRestarts(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		n, peer := c.Node("n1"), c.Add("n2", "eu")
+		backup := copyData(t, n)
+		peer.Start().Joined()
+		n.Crash()
+		peer.Crash()
+		peer.Start()
+		defer peer.Kill()
+
+		// Simulate the removal of n1. Otherwise the peer would accept its pinned key.
+		if err := cluster.ForgetPeers(peer.Get()); err != nil {
+			t.Fatal(err)
+		}
+		n.Dir, n.Join = backup, []string{peer.Host.Addr(clustertest.NodePort)}
+		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "current key file") {
+			t.Errorf("Run returned %v, want a request for the current key file", err)
+		}
+	})
+}

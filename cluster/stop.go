@@ -52,7 +52,7 @@ func (j *joiner) fatalError(results []joinResult) error {
 			return r.err
 		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.Invited() && j.rejectedFor(codeBadInvite, inviteTimeout):
 			return invalidInvite("it was cancelled, expired long ago, or belongs to another cluster")
-		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && aboutToLeadAlone:
+		case (errors.Is(r.err, nodeport.ErrNoSharedSecret) || errors.Is(r.err, nodeport.ErrInvitesUnavailable)) && aboutToLeadAlone:
 			// The data may be a backup from before the other nodes joined and the secret was rotated.
 			return fmt.Errorf("the node at %s has another cluster secret: start with the current key file, or without --join to run alone", r.addr)
 		case errors.Is(r.err, errOtherCluster) && aboutToLeadAlone:

@@ -97,6 +97,8 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 		return ErrNoSharedSecret
 	case reply.Rejected && reply.Reason == ErrJoining.Error():
 		return ErrJoining
+	case reply.Rejected && reply.Reason == ErrInvitesUnavailable.Error():
+		return ErrInvitesUnavailable
 	case reply.Rejected:
 		return fmt.Errorf("rejected by peer: %.256s", reply.Reason)
 	case nodeID != "" && reply.NodeID != nodeID:
