@@ -32,7 +32,7 @@ func (p *Proposer) Remove(ctx context.Context, app wire.AppID, room wire.RoomID,
 	return wrapf(outcomeError(p.commit(ctx, &placement.Remove{App: app, Room: room, Epoch: epoch})), "remove room %s", room)
 }
 
-// Release deletes the row of a room that its backend has released. It returns placement.ErrStale if the row has another epoch.
+// Release deletes a row in any state, after a release or a failed create. It returns placement.ErrStale if the row has another epoch.
 func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
 }

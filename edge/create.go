@@ -125,19 +125,19 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	return err
 }
 
-// rollBack removes the pending row of a failed create, even if the client has disconnected. It waits up to Config.AcceptWait
-// for the commit, and then keeps retrying in the background. The retries are necessary because the leader does not expire
-// the pending rows of live nodes.
+// rollBack removes the row of a failed create, even if the caller has disconnected. It waits up to Config.AcceptWait.
+// Without a leader it keeps retrying in the background, because the sweeper spares the rows of live nodes.
 func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	done := make(chan struct{})
 	r.env.Go(func(ctx context.Context) {
 		defer close(done)
 		for {
-			err := r.env.Placer.Remove(ctx, app, placed.Room, placed.Epoch)
+			// Release also deletes a firm row. A Firm call that returned an error may still have committed.
+			err := r.env.Placer.Release(ctx, app, placed.Room, placed.Epoch)
 			if err == nil {
 				return
 			}
-			r.env.ProposalFailed("remove", app, placed.Room, err)
+			r.env.ProposalFailed("release", app, placed.Room, err)
 			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
 			if !temporary || !env.Sleep(ctx, createBackoff) {
 				return

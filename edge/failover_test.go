@@ -424,3 +424,16 @@ func TestAllLeavesBeforeABreakAreResent(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedCreateIsRolledBackIfItsConfirmationCommitted(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.backend(tunnel.Legacy, secret, "s1")
+		w.placer.loseReplies.Store(true)
+		if _, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"}); err == nil {
+			t.Fatal("the create succeeded")
+		}
+		if n := len(w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10)); n != 0 {
+			t.Errorf("%d rows left behind", n)
+		}
+	})
+}

@@ -36,8 +36,8 @@ type fakePlacer struct {
 
 	placing, placed func() // when not nil, called before and after a room is placed
 
-	leaderless  atomic.Bool  // Barrier, Gone and Remove fail
-	loseReplies atomic.Bool  // registrations commit but return an error
+	leaderless  atomic.Bool  // Barrier, Gone and Release fail
+	loseReplies atomic.Bool  // Register and Firm commit but return an error
 	delay       atomic.Int64 // the time.Duration that a registration takes
 
 	elected atomic.Pointer[time.Time] // Barrier and Gone block until this time
@@ -183,17 +183,21 @@ func (p *fakePlacer) Firm(_ context.Context, app wire.AppID, id wire.RoomID, epo
 	if p.firm != nil {
 		p.firm()
 	}
-	return p.errOf(p.apply(&placement.Firm{App: app, Room: id, Epoch: epoch}))
+	res := p.apply(&placement.Firm{App: app, Room: id, Epoch: epoch})
+	if p.loseReplies.Load() {
+		return placement.ErrUnknown
+	}
+	return p.errOf(res)
 }
 
 func (p *fakePlacer) Remove(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
-	if p.leaderless.Load() {
-		return context.DeadlineExceeded
-	}
 	return p.errOf(p.apply(&placement.Remove{App: app, Room: id, Epoch: epoch}))
 }
 
 func (p *fakePlacer) Release(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	if p.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
 	return p.errOf(p.apply(&placement.Release{App: app, Room: id, Epoch: epoch}))
 }
 
