@@ -216,7 +216,7 @@ func TestRequestsLikeAMap(t *testing.T) {
 	})
 }
 
-// maxResultBytes is enforced for a full entry of tiny commands, and for a full entry of commands with large results.
+// The table enforces maxResultBytes for a full entry of tiny commands, and for a full entry of commands with large results.
 func TestRememberedResultsAreBounded(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()
