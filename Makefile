@@ -75,16 +75,18 @@ lint: $(GOFUMPT) $(STATICCHECK) ## check formatting, vet, staticcheck, the impor
 
 UNIT     = $$(go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
 GO_TEST := go test -count=1 -timeout 20m -v
+# The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
+RACE    := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
 
 build-race:
-	CGO_ENABLED=1 go build -race -o $(BUILD)/race/ ./cmd/trunkline
+	CGO_ENABLED=1 go build $(RACE) -o $(BUILD)/race/ ./cmd/trunkline
 
 compile-unit:
-	CGO_ENABLED=1 go list -race -test -export $(UNIT) >/dev/null
+	CGO_ENABLED=1 go list $(RACE) -test -export $(UNIT) >/dev/null
 
 # Tests that measure memory skip under the race detector, so the second command runs the skipped tests without it.
 unit: ## run the tests of each package with the race detector
-	@$(call logged,unit,env CGO_ENABLED=1 $(GO_TEST) -race -exec 'env CGO_ENABLED=0' $(UNIT))
+	@$(call logged,unit,env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env CGO_ENABLED=0' $(UNIT))
 	@skipped=$$(sed -nE 's/^--- SKIP: ([^ ]+).*/\1/p' $(BUILD)/logs/unit.log | paste -sd '|' -); [ -z "$$skipped" ] || \
 	go test -count=1 -run "^($$skipped)$$" $$(grep -rlE "^func ($$skipped)\(" --include='*_test.go' ./* | sed 's,/[^/]*$$,,' | sort -u)
 
