@@ -147,7 +147,7 @@ func (o *Owner) refuse(nc net.Conn, reason string) {
 
 func (o *Owner) logRefusal(addr net.Addr, reason string, attrs ...any) {
 	o.env.Stats.TunnelsRefused.Add(reason, 1)
-	if o.env.MayLog(reason, fmt.Sprint(attrs)) {
+	if o.env.MayLog(reason, fmt.Sprint(attrs...)) {
 		o.env.Log.With("reason", reason, "remote", addr.String()).Warn("tunnel refused", attrs...)
 	}
 }
