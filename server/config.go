@@ -18,21 +18,21 @@ import (
 type Config struct {
 	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
 
-	NodeID  string `help:"Unique, stable name of the node (lowercase letters, digits, dots and dashes). Default for 'trunkline serve': the host name." placeholder:"NAME" dev:"dev" group:"Node"`
+	NodeID  string `help:"Unique, stable name of the node. Default for 'trunkline serve': the host name." placeholder:"NAME" dev:"dev" group:"Node"`
 	Region  string `help:"Region of the node. New rooms prefer backends in the same region." default:"local" placeholder:"NAME" group:"Node"`
 	DataDir string `help:"Directory for the node's persistent data. Required by 'trunkline serve'." placeholder:"DIR" group:"Node"`
 
-	KeyFile string   `help:"Cluster key file (mode 0600) from 'trunkline keygen', identical on every node. Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
-	Join    []string `help:"Addresses of nodes to join (default port 7947), or an invite from 'trunkline invite'. If omitted, a node with an empty data directory starts a new cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
+	KeyFile string   `help:"Cluster key file (mode 0600). Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
+	Join    []string `help:"Addresses of nodes to join, or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
 
 	BootstrapExpect int `help:"Number of nodes to wait for before forming a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
-	Profile   string `help:"Timeout profile, fixed when the cluster forms. The 'multi-region' profile is for latencies above 10ms between voters." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
+	Profile   string `help:"Preset for cluster timeouts, such as 'multi-region' for voters more than 10ms apart. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time before the cluster removes a dead node (at least 10m), or 0 to disable removal. Must be the same on every node." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time before a dead node is removed, or 0 for never. Must be the same on every node." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Hosts to bind when a listen address has only a port. Default for 'trunkline serve': all interfaces. Gossip and node ports bind only the first host." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	BindAddr      []string `help:"Bind addresses for listeners that specify only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
 	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Always false for 'trunkline serve --tls off'." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
@@ -42,32 +42,32 @@ type Config struct {
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Gossip address to advertise to other nodes. The advertised node port is the gossip port plus 1. Default: the bound address or the machine's first private address." placeholder:"HOST[:PORT]" group:"Addresses"`
-	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. If omitted, the node derives the URL from each request's Host header." placeholder:"URL" group:"Addresses"`
+	AdvertiseAddr string   `help:"Gossip address to advertise. Default: the bound address or the first private address." placeholder:"HOST[:PORT]" group:"Addresses"`
+	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from the Host header." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"JSON file to write the bound addresses to." placeholder:"FILE" group:"Addresses"`
-	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
-	ProxyFrom     []string `help:"Networks of proxies and load balancers that are trusted to report client addresses: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
+	PlainFrom     []string `help:"Networks allowed to use the tunnel and TCP ports without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
+	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
 	ProxyProtocol string   `help:"Client ports that expect a PROXY protocol header from the --proxy-from networks. The value 'tcp' selects only --tcp-addr." enum:"all,tcp,none" placeholder:"WHERE" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
 	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. If omitted, 'trunkline dev' generates a certificate." placeholder:"FILE" group:"TLS"`
 	TLSKey  []string `name:"tls-key" help:"PEM private key files (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
 
-	ACMEDomain   []string `name:"acme-domain" help:"Host names to obtain ACME certificates for, at most 100. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
+	ACMEDomain   []string `name:"acme-domain" help:"Host names for ACME certificates (at most 100). Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
 	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting this flag, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
 	ACMEServer   string   `name:"acme-server" help:"Directory URL of the ACME server." placeholder:"URL" default:"https://acme-v02.api.letsencrypt.org/directory" group:"TLS"`
-	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and redirects to HTTPS, usually :80. If omitted, the node answers challenges on port 443." placeholder:"[HOST]:PORT" group:"TLS"`
+	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and HTTPS redirects, usually :80." placeholder:"[HOST]:PORT" group:"TLS"`
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
-	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53. Must be the same on every node. If omitted, the zone lists up to four nodes as name servers." placeholder:"LABEL=ADDRESS" group:"DNS"`
+	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53. Default: up to four nodes." placeholder:"LABEL=ADDRESS" group:"DNS"`
 	DNSRegion  []string `name:"dns-region" help:"Mappings from client networks to regions, such as 10.0.0.0/8=eu. A mapping overrides measured latency and --geo-db." placeholder:"CIDR=REGION" group:"DNS"`
 	GeoDB      []string `name:"geo-db" help:"GeoIP city databases in MaxMind format (.mmdb), in search order. The node reloads the files on SIGHUP." placeholder:"FILE" group:"DNS"`
-	PublicAddr []string `name:"public-addr" help:"IP addresses of the node in DNS responses, at most one per address family. Default: the advertised IP address." placeholder:"IP" group:"DNS"`
+	PublicAddr []string `name:"public-addr" help:"IP addresses of the node in DNS responses. Default: the advertised IP address." placeholder:"IP" group:"DNS"`
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"App admission mode: 'listed' accepts only apps from 'trunkline apps create', and 'open' accepts any app secret." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	Apps           string   `help:"Apps to accept: only registered apps ('listed') or any app ('open')." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
 	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Required by some Hathora SDKs." default:"true" negatable:"" group:"Apps and tokens"`
 	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of user tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
 	LoginRetention Duration `help:"Time to keep a login after its last use." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
@@ -75,11 +75,11 @@ type Config struct {
 	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
 	MaxMessage       Size      `help:"Maximum size of a client message, up to 15MiB. Apps can override this limit." placeholder:"SIZE" default:"1MiB" group:"Limits"`
-	BufferMemory     Size      `help:"Memory budget for messages and request bodies in transit, or 0 for a quarter of the memory available to the process." placeholder:"SIZE" default:"0" group:"Limits"`
-	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections per IPv4 address or IPv6 /64 prefix, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"1000" group:"Limits"`
-	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages per second from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"10000" group:"Limits"`
-	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes per second from one client, or 0 for no limit. 'trunkline dev' exempts loopback clients." placeholder:"SIZE" default:"16MiB" group:"Limits"`
-	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum number of logins per second from one IPv4 address or IPv6 /64 prefix. 'trunkline dev' exempts loopback clients." placeholder:"N" default:"20" group:"Limits"`
+	BufferMemory     Size      `help:"Memory budget for data in transit, or 0 for a quarter of available memory." placeholder:"SIZE" default:"0" group:"Limits"`
+	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections per IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
+	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages per second per client, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
+	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes per second per client, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`
+	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum number of logins per second per IP address." placeholder:"N" default:"20" group:"Limits"`
 	LimitConnsPerApp ConnLimit `help:"Maximum number of client connections per app, 'half' for half the file descriptor limit, or 0 for no limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
 
 	BackendWait Duration `help:"Maximum time to wait for a backend when a client joins or creates a room." placeholder:"TIME" default:"5s" group:"Failure"`

@@ -25,8 +25,8 @@ const DevSecret = "dev-secret"
 // DevConfig holds the settings of `trunkline dev`.
 type DevConfig struct {
 	Config
-	Nodes       int      `help:"Number of nodes, from 1 to 9. Nodes bind consecutive addresses starting at 127.0.0.1. On macOS, each additional address requires a loopback alias." placeholder:"N" default:"1" group:"Node"`
-	RTT         []string `name:"rtt" help:"Regions to simulate with realistic latency: us, eu or ap. Nodes are assigned to regions in round-robin order." placeholder:"REGION" group:"Node"`
+	Nodes       int      `help:"Number of nodes (1 to 9), on consecutive addresses from 127.0.0.1. On macOS, each additional address requires a loopback alias." placeholder:"N" default:"1" group:"Node"`
+	RTT         []string `name:"rtt" help:"Simulated regions (us, eu or ap), assigned to nodes in round-robin order." placeholder:"REGION" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 }

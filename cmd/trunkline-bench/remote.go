@@ -16,8 +16,8 @@ type remoteFlags struct {
 	Target string `placeholder:"URL" help:"Client URL of a running node to measure. If omitted, the benchmark starts local nodes."`
 	Admin  string `placeholder:"URL" help:"URL of the target's admin API, for reading CPU and memory usage."`
 	Tunnel string `placeholder:"HOST:PORT" help:"Address of the target's tunnel port. Default: port 7147 on the target's host."`
-	App    string `placeholder:"ID" help:"ID of an app with a running echo backend on the target. If omitted, the benchmark starts its own backend."`
-	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. If omitted, the benchmark trusts the system's root CAs."`
+	App    string `placeholder:"ID" help:"ID of an app with a running echo backend. If omitted, the benchmark starts a backend."`
+	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. Default: the system's root CAs."`
 }
 
 func (f *remoteFlags) check(common commonFlags) error {
