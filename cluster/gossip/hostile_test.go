@@ -195,6 +195,7 @@ func TestStreamsAreBounded(t *testing.T) {
 				break
 			}
 		}
+		synctest.Wait() // the node logs after it closes the stream
 		if sent > 2*gossip.MaxStream || len(a.logs.warnings("stream exceeds")) != 1 {
 			t.Errorf("the node read %d bytes; log: %s", sent, a.logs)
 		}
@@ -273,6 +274,7 @@ func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 				_, _ = io.Copy(io.Discard, c)
 			}
 		}
+		synctest.Wait()
 		if len(a.logs.warnings("invalid packet")) == 0 || len(a.logs.warnings("legacy encryption")) == 0 {
 			t.Errorf("drops are missing from the log: %s", a.logs)
 		}
