@@ -61,7 +61,7 @@ func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
 	})
 }
 
-// A backend that accepts messages slowly is not stuck. Its clients stay connected, however long their messages wait.
+// Clients stay connected as long as the backend keeps accepting messages, however slowly.
 func TestSlowBackendKeepsItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")

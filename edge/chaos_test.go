@@ -20,7 +20,7 @@ type chaosRun struct {
 	c       *testCluster
 	w       []*testNode
 	kinds   []tunnel.Kind
-	tuns    []*fakeTunnel // by backend; nil while it has no tunnel
+	tuns    []*fakeTunnel // each backend's tunnel, or nil while the backend is disconnected
 	frames  []string      // the frames that each backend received on all its tunnels
 	players []*player
 	begin   time.Time

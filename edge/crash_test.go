@@ -14,8 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// runCrashingBackend runs a legacy backend that crashes on a SUBSCRIBE for any room listed in fatal, and restarts after 1.5
-// s. It returns the crash counter.
+// runCrashingBackend runs a legacy backend that crashes on a SUBSCRIBE for any room listed in fatal. The backend restarts
+// 1.5 s after each crash. The returned counter holds the number of crashes.
 func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int32 {
 	deaths := new(atomic.Int32)
 	w.r.env.Go(func(ctx context.Context) {
@@ -60,7 +60,7 @@ func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int3
 
 // After a room has crashed its backend twice, the node closes the room's clients with code 4000. Other rooms keep working.
 func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
-	for _, grace := range []time.Duration{3 * time.Second, time.Second} { // the restart takes less time than the first grace period, and more than the second
+	for _, grace := range []time.Duration{3 * time.Second, time.Second} { // the 1.5 s restart fits only in the longer grace period
 		t.Run(fmt.Sprint("grace ", grace), func(t *testing.T) {
 			withNode(t, func(c *Config) { c.LegacyGrace = grace }, func(w *testNode) {
 				b := w.backend(tunnel.Legacy, secret, "s1")

@@ -125,14 +125,16 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	return err
 }
 
-// rollBack removes the row of a failed create, even if the caller has disconnected. It waits up to Config.AcceptWait.
-// Without a leader it keeps retrying in the background, because the sweeper spares the rows of live nodes.
+// rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. While the
+// cluster has no leader, it keeps retrying in the background. The leader itself does not remove the pending rows of live
+// nodes.
 func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	done := make(chan struct{})
 	r.env.Go(func(ctx context.Context) {
 		defer close(done)
 		for {
-			// Release also deletes a firm row. A Firm call that returned an error may still have committed.
+			// Use Release, which also deletes a confirmed row, because a Firm call that returned an error may still have
+			// committed.
 			err := r.env.Placer.Release(ctx, app, placed.Room, placed.Epoch)
 			if err == nil {
 				return

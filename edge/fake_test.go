@@ -43,7 +43,6 @@ const (
 	refusedDraining = "draining"
 )
 
-// room7 is the room that most tests use.
 var room7 = room.Key{App: wire.AppIDOf(secret), ID: 7}
 
 // fakeTunnel records the frames for a backend. Like a real tunnel, it calls its sink only from the goroutine of Run.
@@ -51,7 +50,7 @@ type fakeTunnel struct {
 	kind    tunnel.Kind
 	calls   chan func(tunnel.Sink)
 	done    chan string
-	alive   bool                                          // responds to probes
+	alive   bool                                          // whether the backend responds to probes
 	on      func(frame string)                            // optional hook for each frame
 	flushed func()                                        // optional hook for each Flush
 	data    func(s *tunnel.Session, seq uint64, p []byte) // optional hook for each message
@@ -81,7 +80,7 @@ func (f *fakeTunnel) note(format string, args ...any) {
 	}
 }
 
-// block makes senders wait until the channel full is closed. A nonzero room ID restricts the block to that room. A nil
+// block makes senders wait until the given channel is closed. A nonzero room ID blocks only that room's senders. A nil
 // channel unblocks the tunnel.
 func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
@@ -363,7 +362,6 @@ func joinOf(secret string, id wire.RoomID, user string, out client.Out) client.J
 	return client.JoinRequest{App: wire.AppIDOf(secret), Room: id, User: user, Addr: netip.MustParseAddr("127.0.0.1"), Next: 1, Out: out}
 }
 
-// joinOfSDK returns the join request of an SDK client.
 func joinOfSDK(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
 	q := joinOf(secret, id, user, out)
 	q.Native, q.Client = true, wire.ClientID{1}
@@ -382,7 +380,7 @@ func (p *player) send(msg string) {
 }
 
 func (p *player) leave() {
-	synctest.Wait() // lets held messages finish
+	synctest.Wait() // wait for pending Down calls to return or block
 	p.session.Leave()
 	synctest.Wait()
 }

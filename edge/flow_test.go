@@ -23,7 +23,6 @@ import (
 
 const flowTimeout = 20 * time.Second
 
-// counted is a connection that counts the bytes written, including TLS overhead.
 type counted struct {
 	net.Conn
 	n *atomic.Int64
@@ -379,7 +378,6 @@ func BenchmarkFlow(b *testing.B) {
 	}
 }
 
-// uncounted is a flow without a memory budget.
 type uncounted struct{ *link.Flow }
 
 func (uncounted) Charge(int) {}

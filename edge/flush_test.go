@@ -118,7 +118,8 @@ func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 	})
 }
 
-// A message that arrives just before its flow ends is still flushed to the client, and so are all later ones.
+// A message that arrives just before its flow ends is still flushed to the client. Messages on the next flow are flushed
+// too.
 func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

@@ -36,7 +36,7 @@ func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode))
 }
 
 // A tunnel loses messages, and the backend reconnects within the grace period. An SDK client is asked to resend its lost
-// messages. A client without the SDK is closed if it lost any.
+// messages. A client without the SDK is disconnected if any of its messages were lost.
 func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -112,7 +112,7 @@ func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 	})
 }
 
-// A flow to the clients' node breaks while the backend's tunnel does not.
+// The flow to the clients' node breaks while the backend's tunnel stays connected.
 func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

@@ -17,7 +17,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// noReceiver is a link.Receiver that ignores all calls.
 type noReceiver struct{}
 
 func (noReceiver) Receive([]byte) error { return nil }

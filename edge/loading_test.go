@@ -150,7 +150,7 @@ func TestSecondTabCausesNoGapForTheFirst(t *testing.T) {
 	})
 }
 
-// The first player of a game is often its host, so the order matters.
+// Many games give the first player a special role, so the join order must be preserved.
 func TestUsersAreAnnouncedInTheOrderInWhichTheyJoined(t *testing.T) {
 	withCluster(t, 1, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

@@ -76,7 +76,7 @@ func (p *fakePlacer) apply(c placement.Command) (own placement.Result) {
 	return own
 }
 
-// catchUpLocked applies the missing entries and returns the last result.
+// catchUpLocked applies the log entries that p's table lacks, and returns the result of the last entry.
 func (p *fakePlacer) catchUpLocked() (last placement.Result) {
 	for p.table.Index() < uint64(len(p.log.entries)) {
 		i := p.table.Index()

@@ -52,7 +52,6 @@ func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 	})
 }
 
-// closingOut is a fakeOut whose Close method calls a test hook.
 type closingOut struct {
 	*fakeOut
 	closing func()

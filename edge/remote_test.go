@@ -36,7 +36,6 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 	})
 }
 
-// without removes the frames that start with word.
 func without(received, word string) string {
 	var out []string
 	for _, s := range strings.Split(received, "; ") {

@@ -66,8 +66,8 @@ type Router struct {
 	lobbies lobbies
 	changed changedBackends
 
-	startIndex    uint64              // the table's index at the time of New
-	startBackends []placement.Backend // the table's backends at the time of New
+	startIndex    uint64              // the table's index when New was called
+	startBackends []placement.Backend // the table's backends when New was called
 }
 
 // New validates cfg and returns a Router.

@@ -55,8 +55,7 @@ func (r *Router) apply(c *placement.Change) {
 	}
 }
 
-// applyAll reconciles all peers, backends and rooms with the table. It runs if the router has fallen behind and missed
-// changes.
+// applyAll reconciles all peers, backends and rooms with the table. The router calls it after missing table changes.
 func (r *Router) applyAll() {
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {

@@ -60,7 +60,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 		cfg.LoginsPerSecond = DefaultLogins
 	}
 	if cfg.LoginsPerSecond < 0 {
-		return nil, errors.New("api: limits must not be negative")
+		return nil, errors.New("api: Config.LoginsPerSecond must not be negative")
 	}
 	if cfg.Secure == nil {
 		cfg.Secure = func(r *http.Request) bool { return r.TLS != nil }
@@ -130,7 +130,7 @@ func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Reque
 	})
 }
 
-// panicked logs a handler's panic and fails only that request.
+// panicked logs a handler's panic, and responds with status 500 unless the response has already begun.
 func (a *API) panicked(w *recorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)
@@ -212,7 +212,7 @@ func parsePublicURL(s string) (*endpoint, error) {
 	}
 	e, ok := parseHost(u.Host, secure)
 	if !ok {
-		return nil, fmt.Errorf("invalid host or port in public URL %q", s)
+		return nil, fmt.Errorf("invalid host or port in public URL %q: use the form https://edge.example.com:8443", s)
 	}
 	return e, nil
 }

@@ -255,7 +255,6 @@ func TestBodyProblems(t *testing.T) {
 	}
 }
 
-// deadlines records the read deadlines set on a connection.
 type deadlines struct {
 	*httptest.ResponseRecorder
 	set []time.Time
@@ -266,7 +265,6 @@ func (d *deadlines) SetReadDeadline(at time.Time) error {
 	return nil
 }
 
-// paceOf is a request body that arrives in chunks, each after a pause.
 type paceOf []struct {
 	pause time.Duration
 	bytes int

@@ -17,9 +17,8 @@ const (
 	bodyPiece = 16 << 10         // initial buffer size
 )
 
-// readBody reads a body of at most max bytes. It rejects an oversized Content-Length without reading, and closes the
-// connection. The buffer grows as bytes arrive and counts against the memory budget. On success, the caller must call
-// release.
+// readBody reads a body of at most max bytes. If Content-Length is too large, it skips the body and sets "Connection:
+// close". The buffer grows as bytes arrive and counts against the memory budget. On success, the caller must call release.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, max int) (body []byte, release func(), err error) {
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close")

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	createTimeout  = 30 * time.Second // limits a request with an Idempotency-Key, which can outlive its client
+	createTimeout  = 30 * time.Second // applies to requests with an Idempotency-Key, which continue after the client disconnects
 	maxLobbies     = 1000
 	maxRegion      = 64
 	lobbyOverhead  = 4 << 10 // bytes allowed in a lobby request in addition to initialConfig
@@ -214,8 +214,8 @@ func (a *API) lobbyList(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// connectionInfo returns the endpoint for a room's clients. It succeeds for unknown rooms too, because clients may connect
-// to them.
+// connectionInfo responds with the address at which clients can join a room. It also succeeds for an unknown room, because
+// the first join assigns that room to a backend.
 func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.app(r)
 	if err != nil {

@@ -125,7 +125,7 @@ func (d *Deps) complete() error {
 		{"log", d.Log == nil},
 	} {
 		if missing.is {
-			return errors.New("api: " + missing.name + " is required")
+			return errors.New("api: dependency " + missing.name + " is required")
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ func newAttempts(max int) *attempts {
 	return &attempts{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
 }
 
-// digest hashes parts. It prefixes each part with its length, so that moving a boundary changes the hash.
+// digest hashes parts. It prefixes each part with its length, so that ("ab", "c") and ("a", "bc") have different hashes.
 func digest(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var n [8]byte

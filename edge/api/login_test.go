@@ -139,7 +139,6 @@ func TestLoginConfigured(t *testing.T) {
 	}
 }
 
-// fullLogins is a login store with a full queue.
 type fullLogins struct{ Logins }
 
 func (fullLogins) Put(string, auth.Identity) bool { return false }

@@ -91,7 +91,7 @@ func writeRaw(w http.ResponseWriter, status int, body []byte) {
 	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
-// writeError writes the problem that matches err. It logs any other error and responds with 500.
+// writeError writes the error response that matches err. If err is unexpected, it logs err and responds with status 500.
 func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	var p *problem
 	switch {

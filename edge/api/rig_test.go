@@ -65,7 +65,6 @@ func (r *testRooms) requests() []CreateRequest {
 	return append([]CreateRequest(nil), r.asked...)
 }
 
-// testApps allows every app except unlistedApp.
 type testApps struct {
 	login auth.LoginConfig
 	max   int

@@ -61,8 +61,8 @@ func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// script serves a module of the JavaScript client. Browsers revalidate it on each load, so it always matches the node's
-// version.
+// script serves a module of the JavaScript client. Browsers must revalidate their cached copy on each load, so the client
+// always matches the node's version.
 func (a *API) script(w http.ResponseWriter, r *http.Request) error {
 	m, h := modules()[r.URL.Path], w.Header()
 	h.Set("Content-Type", "text/javascript; charset=utf-8")

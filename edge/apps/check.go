@@ -33,7 +33,7 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	}
 	switch {
 	case len(secret) > maxSecretLength:
-		return fmt.Errorf("secret must be at most %d bytes", maxSecretLength)
+		return fmt.Errorf("app secret must be at most %d bytes; choose a shorter secret", maxSecretLength)
 	case len(secret) < minSecretLength && !allowWeak:
 		return fmt.Errorf("secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
 	case inUse && owner != app:

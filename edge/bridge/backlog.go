@@ -15,7 +15,8 @@ const (
 	tableTimeout = 5 * time.Second
 	// slowAfter is the number of queued requests from one client at which this node asks the peer to pause that client.
 	slowAfter = 1024
-	// maxBacklogRequests and maxBacklogBytes limit the backlogs of one flow. A peer that respects its credit stays far below them.
+	// maxBacklogRequests and maxBacklogBytes limit the total backlog of one flow. A peer that obeys flow control stays far
+	// below both limits.
 	maxBacklogRequests = 100_000
 	maxBacklogBytes    = 64 << 20
 	// requestOverhead approximates the memory of a request without its payload.
@@ -115,7 +116,7 @@ func (in *Inbound) charge(bytes, requests int) {
 	in.flow.Charge(bytes + requests*requestOverhead)
 }
 
-// Queued returns the bytes that wait in the flow's own queues, in each direction.
+// Queued returns the number of bytes queued in each direction, excluding the link's buffer.
 func (in *Inbound) Queued() (toBackend, toPeer int) {
 	return int(in.backlogBytes.Load()), in.far.Queued() - in.flow.Pending()
 }
@@ -176,8 +177,9 @@ func (rr *remoteRoom) handle(q *request, f *forwarded) (done bool, retry <-chan 
 	return true, nil
 }
 
-// checkTable reports whether the table assigns the room to the flow's backend on this node. While the table lags behind the
-// peer's, checkTable returns a channel that signals the next change. It gives up after tableTimeout.
+// checkTable reports whether the table assigns the room to the flow's backend on this node. If this node's table lags behind
+// the peer's table, checkTable returns a retry channel that signals the next change. After tableTimeout, it returns false
+// and no channel.
 func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
 	in, e := rr.in, rr.in.env
 	if rr.epoch.Generation() != e.Table.Generation() {

@@ -12,7 +12,7 @@
 // holding a room's lock, but never the reverse.
 //
 // Link readers call rooms and tunnels directly. Background goroutines drain backlogs, clean up ended flows, run deferred
-// flushes and wait for the table to catch up with a notice. The router's Env owns them.
+// flushes and retry notices that arrived early. The router's Env owns these goroutines.
 package bridge
 
 import (
@@ -40,7 +40,7 @@ const (
 	probeTimeout     = time.Second
 )
 
-var errCut = errors.New("peer reads too slowly or exceeds its credit")
+var errCut = errors.New("flow closed: peer reads too slowly, or the flow exceeds its credit or memory limit")
 
 // Deps describes how a Bridge reaches its peers.
 type Deps struct {
@@ -73,7 +73,7 @@ type Bridge struct {
 	changed     chan struct{} // see peersChanged
 }
 
-// New returns a Bridge. The caller must run its Links.
+// New returns a Bridge. The caller must call Links.Run on the result.
 func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, error) {
 	self, _ := e.Table.Lease(e.Node)
 	b := &Bridge{

@@ -81,7 +81,8 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 // row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
 
-// RowChanged completes or rolls back a peer's create according to the room's row.
+// RowChanged checks a room that a peer is creating on one of this node's backends. If the room's row was removed or
+// reassigned, it tells the backend to drop the room. If the peer has disappeared, it confirms the pending row.
 func (b *Bridge) RowChanged(key room.Key) {
 	value, ok := b.creates.Load(key)
 	if !ok {

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file handles the messages of a flow on the owner node. It does not allocate unless a message has to wait.
+// This file forwards a flow's messages on the owner node. Forwarding allocates only if a message has to wait.
 
 const (
 	// ackDelay is how long acknowledgements are delayed so that they can share a write with a message.
@@ -29,13 +29,13 @@ type Inbound struct {
 	bridge *Bridge
 	env    *env.Env
 	node   wire.LeaseID
-	target owner.Attachment // the tunnel that the peer knew when it opened the flow
+	target owner.Attachment // the backend's tunnel according to the peer, at the time the flow opened
 	flow   meteredFlow
 	far    *tunnel.Far
 	output room.Output
 	ended  atomic.Bool
 
-	lastSeq         atomic.Uint64 // numbers the messages to single sessions, so that the peer can match fragments
+	lastSeq         atomic.Uint64 // sequence number of the last ToSession message; the peer uses it to reassemble fragments
 	backlogBytes    atomic.Int64
 	backlogRequests atomic.Int64
 
@@ -75,8 +75,8 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 	}
 }
 
-// forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
-// dropped, the peer regains its credit.
+// forward tries to send a message to the backend, and returns false if the message must wait. Otherwise it returns the
+// message's flow-control credit to the peer, even if the message was dropped.
 func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
 	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
 		why := a.Refusal
@@ -159,7 +159,7 @@ func (f *forwarded) flush() {
 	f.tunnels, f.acks = f.tunnels[:0], f.acks[:0]
 }
 
-// Flush flushes the tunnel and the flow. If the flow holds only acknowledgements, they wait for ackDelay.
+// Flush flushes the tunnel and the flow. If only acknowledgements are queued on the flow, Flush delays them by ackDelay.
 func (in *Inbound) Flush() {
 	in.forwarded.flush()
 	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
@@ -214,8 +214,10 @@ func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, 
 }
 
 // throttle blocks while the queue to the peer is full, which slows the backend down. It closes the flow if the deadline
-// passes or the link is disconnected. If deadline is zero and throttle must wait, it chooses a deadline and returns it. A
-// link's reader must not call throttle.
+// passes or the link is disconnected. A link's reader must not call throttle.
+//
+// A zero deadline means throttleTimeout after the wait begins. throttle returns the deadline so that other flows can share
+// it.
 func (in *Inbound) throttle(deadline time.Time) time.Time {
 	limit := in.env.Tunnel.MaxMessage + in.env.Tunnel.TunnelMark/2
 	for in.far.Queued() > limit && !in.ended.Load() {

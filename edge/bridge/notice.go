@@ -15,8 +15,9 @@ import (
 
 // Nodes exchange two kinds of notices about legacy backends, which track users instead of sessions.
 //
-// When such a backend attaches to a new node, every peer reopens its sessions there and then sends "synced". Until then the new
-// owner node cannot know whether a user has left. A "leaves" notice lists users whose leave the backend may have missed.
+// When a legacy backend attaches to a new node, every peer reopens its sessions on that node and then sends "synced". Until
+// then the new owner node cannot know whether a user has left. A "leaves" notice lists users who have left, in case the
+// backend missed their UNSUBSCRIBE.
 //
 // A notice starts with its kind. Integers are big-endian.
 //

@@ -63,7 +63,8 @@ type channel struct {
 	unreportedGap bool
 }
 
-// Downlink implements room.Channel. It holds messages back while the link is disconnected, because the peer may be dead.
+// Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
+// peer that may be dead.
 func (c *channel) Downlink() *room.Downlink {
 	out := c.route.out
 	if !c.ready.Load() {
@@ -178,7 +179,8 @@ func (out *Outbound) route(id wire.RoomID) *route {
 	return out.routes[id]
 }
 
-// Acked forwards an acknowledgement. Any acknowledgement, even of number 0, also resumes a new or paused channel.
+// Acked forwards an acknowledgement to the client. Any acknowledgement, even with seq 0, also marks a new or paused channel
+// as ready.
 func (out *Outbound) Acked(number uint32, seq uint64) {
 	c := out.channels.Get(number)
 	if c == nil {
@@ -220,7 +222,7 @@ func (out *Outbound) SessionAccepted(number uint32) {
 	out.updateChannel(number, func(c *channel) { c.session.Accepted(&out.batch) })
 }
 
-// Repeat asks a client for the messages that the backend's previous tunnel lost.
+// Repeat asks a client to resend the messages that the backend's previous tunnel lost.
 func (out *Outbound) Repeat(number uint32, first uint64) {
 	out.updateChannel(number, func(c *channel) { c.session.Repeat(first) })
 }

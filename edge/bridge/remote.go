@@ -44,7 +44,7 @@ type remoteSession struct {
 	channel uint32 // the session's channel number on the flow
 	member  *owner.Member
 	room    atomic.Pointer[room.Room] // nil until the table has confirmed the room
-	backlog atomic.Int32              // the session's requests in the room's backlog
+	backlog atomic.Int32              // number of this session's requests in the room's backlog
 	slowed  bool                      // the peer was asked to pause the client; guarded by backlog.mu
 
 	// The room's lock guards these fields.
@@ -69,7 +69,8 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 	return in
 }
 
-// Cut ends the flow from this side. The peer then reopens its sessions and reports the gap to their clients.
+// Cut closes the flow on the owner node. The peer then reopens its sessions on a new flow, and notifies the clients that
+// they may have missed messages.
 func (in *Inbound) Cut() { in.Ended(errCut) }
 
 // Ended removes the flow's sessions after reopenTimeout, or as soon as the peer's lease has ended.
@@ -117,7 +118,7 @@ func (in *Inbound) allRooms() map[*remoteRoom]bool {
 // Resumed does nothing, because no client of this node waits for an inbound flow.
 func (*Inbound) Resumed() {}
 
-// GoAway does nothing, because flows do not carry that frame.
+// GoAway does nothing, because a peer never sends a GoAway frame on a flow.
 func (*Inbound) GoAway() {}
 
 // findOrAddRoom returns the flow's state for a room, creating it if necessary. It returns nil if the epoch is stale.
@@ -145,7 +146,7 @@ func (in *Inbound) Open(info tunnel.Session) {
 		in.sendNotOwner(info.Room, info.Epoch)
 		return
 	}
-	info.Conn.Node = in.node // a peer cannot impersonate another node's sessions
+	info.Conn.Node = in.node // prevents the peer from impersonating another node
 	s := &remoteSession{parent: rr, channel: info.Channel, info: info}
 	s.member = in.bridge.owner.NewMember(&s.info, s)
 	in.mu.Lock()
@@ -240,7 +241,7 @@ func (s *remoteSession) join(key room.Key) (hosted bool) {
 	return hosted
 }
 
-// leave undoes join. The caller holds the room's lock.
+// leave removes the session from its room's host. The caller holds the room's lock.
 func (s *remoteSession) leave(code wire.Code) {
 	if !s.joined {
 		return

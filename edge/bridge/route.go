@@ -19,7 +19,7 @@ import (
 // This file opens and closes outbound flows, and the routes and channels on them.
 
 const (
-	// reopenDelay is the pause between a broken flow and its replacement.
+	// reopenDelay is how long the node waits before it replaces a broken flow.
 	reopenDelay = 200 * time.Millisecond
 	// idleTimeout is how long an unused flow stays open.
 	idleTimeout = 30 * time.Second
@@ -77,7 +77,7 @@ func (b *Bridge) Find(id wire.BackendID) *Outbound {
 	return b.outbound[id]
 }
 
-// Follow closes the flow to a backend that has moved or is gone.
+// Follow updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
 func (b *Bridge) Follow(id wire.BackendID) {
 	out := b.Find(id)
 	if out == nil {
@@ -188,7 +188,8 @@ func (out *Outbound) sweep(stalled bool) {
 	}
 }
 
-// leaveIfUnused lets the owner node forget a room that has no route here. If frames are still queued, the next sweep retries.
+// leaveIfUnused sends a Released frame to the owner node if the room has no route on this flow. If the room still has queued
+// frames, the next sweep tries again.
 func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
 	out.mu.Lock()
 	defer out.mu.Unlock()
@@ -285,7 +286,7 @@ func (c *channel) Close(code wire.Code) {
 	case !c.remove():
 	case c.route.closed.Load() || out.state.Load() != flowOpen:
 		accounts.LeaveLater(c.route.room, out.Process, &c.session.Info)
-	default: // the owner node needs a CLOSE for every session, even if the user has others
+	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
 		accounts.Leave(out.Process, &c.session.Info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 		c.sendClose(code)
 	}

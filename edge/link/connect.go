@@ -119,7 +119,7 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	case err != nil:
 		return err
 	case h.from != from:
-		return fmt.Errorf("hello has the wrong node lease %d", uint64(h.from))
+		return fmt.Errorf("hello claims node lease %d, which is not the peer's authenticated lease", uint64(h.from))
 	case int(h.link) >= l.cfg.Links:
 		return fmt.Errorf("link number %d is out of range for %d links", h.link, l.cfg.Links)
 	case h.to != l.self:
@@ -141,8 +141,9 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 }
 
 // streamOf returns the stream that a hello names, or nil if the hello tries to resume an unknown stream. For a fresh hello
-// it creates a stream, which replaces the link's previous stream. The new stream's reader starts immediately, because the
-// first connection may break before it is attached.
+// it creates a stream, which replaces the link's previous stream.
+//
+// It starts the new stream's reader immediately, because the first handshake may fail and a retry reuses the stream.
 func (l *Links) streamOf(h *hello) (s *stream, fresh bool) {
 	key := streamKey{h.from, int(h.link)}
 	l.mu.Lock()

@@ -29,7 +29,6 @@ type network struct {
 	secure *tls.Config // if set, the nodes use TLS over a pipe.Conn
 }
 
-// node holds one node's Links and its accepted streams.
 type node struct {
 	*Links
 	incoming chan *stream
@@ -144,7 +143,6 @@ func (w *network) encrypt() {
 	w.secure = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
 }
 
-// breakAll resets all connections.
 func (w *network) breakAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -171,7 +169,7 @@ func (w *network) breakOften(of *node, n uint64, rng *rand.Rand) {
 		case p.Breaks >= n:
 			return
 		case p.Connected > 0:
-			time.Sleep(time.Duration(rng.IntN(4000)) * time.Microsecond) // varies the point of the break
+			time.Sleep(time.Duration(rng.IntN(4000)) * time.Microsecond) // break the connections at a random position in the stream
 			w.breakAll()
 		default:
 			runtime.Gosched()

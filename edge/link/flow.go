@@ -204,12 +204,12 @@ func (l *link) notifyResumed() {
 // logPanic logs a panic and returns it as an error.
 func (l *link) logPanic(where string, p any) error {
 	l.s.links.log.Error("panic in "+where, "peer", uint64(l.s.peer), panics.Attr(p))
-	return errors.New("panic: " + panics.Text(p))
+	return errors.New("link: recovered from panic: " + panics.Text(p))
 }
 
 func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error {
 	if l.s.outgoing {
-		return fmt.Errorf("flow opened by the accepting node: %w", errProtocol)
+		return fmt.Errorf("peer opened a flow on a link that it did not dial: %w", errProtocol)
 	}
 	f := &Flow{link: l, id: id}
 	l.mu.Lock()

@@ -444,8 +444,8 @@ func TestBatchOfAnySizeIsCutBetweenFrames(t *testing.T) {
 	}
 }
 
-// sendNumbered sends numbered frames in random batches, and marks the last frame. It stops once it has sent minCount frames
-// and the channel named enough is closed.
+// sendNumbered sends numbered frames in random batches until the given channel is closed, and marks the last frame. It sends
+// at least minCount frames.
 func sendNumbered(f *Flow, in *inbox, rng *rand.Rand, minCount int, enough <-chan struct{}) error {
 	var batch []byte
 	for i := 0; ; i++ {

@@ -20,8 +20,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // last is the number that marks the final record.
 const last = 1<<64 - 1
 
-// send writes numbered records of random length, followed by a final record. It stops once it has written minCount records
-// and the channel named enough is closed. The capacity of window limits the records in transit.
+// send writes numbered records of random length until enough is closed, and then writes a final record. It writes at least
+// minCount records. The capacity of window limits the records in transit.
 func send(s *stream, rng *rand.Rand, minCount int, enough <-chan struct{}, window chan<- struct{}) error {
 	for i := uint64(0); ; i++ {
 		window <- struct{}{}

@@ -52,7 +52,7 @@ func (c *Config) Validate() error {
 	case c.Ring < maxRecord || c.AckBytes < 1 || c.AckBytes > c.Ring/2:
 		return errors.New("link: Ring must be at least 256 KiB, and AckBytes between 1 and half of Ring")
 	case c.AckDelay <= 0 || c.Heartbeat <= 0 || c.Redial <= 0 || c.MaxRedial < c.Redial || c.Handshake <= 0 || c.Orphan <= 0:
-		return errors.New("link: timeouts must be positive, and Redial must not exceed MaxRedial")
+		return errors.New("link: AckDelay, Heartbeat, Redial, Handshake and Orphan must be positive, and Redial must not exceed MaxRedial")
 	case c.Silence < 2*c.Heartbeat:
 		return errors.New("link: Silence must be at least twice Heartbeat")
 	}
@@ -116,7 +116,7 @@ func New(cfg Config, deps Deps) (*Links, error) {
 		return nil, err
 	}
 	if deps.Self == 0 || deps.Dial == nil || deps.Accept == nil {
-		return nil, errors.New("link: Self, Dial and Accept are required")
+		return nil, errors.New("link: Deps.Self, Deps.Dial and Deps.Accept are required")
 	}
 	l := &Links{
 		cfg: cfg, deps: deps, self: deps.Self, log: deps.Log, now: deps.Now,
@@ -177,7 +177,7 @@ func (l *Links) open(to wire.LeaseID, link int) *stream {
 	return s
 }
 
-// End ends all links to and from a node whose lease has ended, and forgets the node.
+// End closes all links to and from a peer whose lease has ended, and removes the peer from the result of Peers.
 func (l *Links) End(peer wire.LeaseID) {
 	for _, s := range l.streams() {
 		if s.peer == peer {

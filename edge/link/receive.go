@@ -185,7 +185,7 @@ func (s *stream) recordReceived(n int) {
 	switch {
 	case unacked >= uint64(s.links.cfg.AckBytes):
 		s.wakeWriter()
-	case unacked == uint64(n): // start the timer at the first unacknowledged bytes
+	case unacked == uint64(n): // these are the first unacknowledged bytes, so start the timer
 		s.ackTimer.Reset(s.links.cfg.AckDelay)
 	}
 }

@@ -98,7 +98,7 @@ func (f *Flow) Pending() int {
 // lease expires before the link reconnects.
 func (f *Flow) Connected() bool { return f.link != nil && f.link.s.up.Load() }
 
-// put queues a header and its payload, and lets writeLoop flush them.
+// put queues a header and its payload, and wakes writeLoop to flush them.
 func (s *stream) put(head, p []byte) error {
 	err := s.queue(head, p)
 	s.wakeWriter()
@@ -161,8 +161,8 @@ func (s *stream) writeLoop(ctx context.Context) {
 
 const maxWritesPerFlush = 32
 
-// flush writes the queued bytes, unless another goroutine is already flushing. After maxWritesPerFlush writes, writeLoop
-// takes over. If ping is set and the queue is empty, flush sends a ping.
+// flush writes the queued bytes, unless another goroutine is already flushing. After maxWritesPerFlush writes, it wakes
+// writeLoop to send the rest. If ping is set and the queue is empty, flush sends a ping.
 func (s *stream) flush(ping bool) {
 	s.mu.Lock()
 	if s.writing {

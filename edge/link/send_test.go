@@ -65,7 +65,7 @@ type eagerSender struct {
 	*inbox
 	flow  atomic.Pointer[Flow]
 	calls atomic.Int64
-	many  chan struct{} // closed at the hundredth call
+	many  chan struct{} // closed when Writable has been called 100 times
 }
 
 func (e *eagerSender) Writable() {

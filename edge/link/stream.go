@@ -20,7 +20,7 @@ var (
 	// ErrLost means that the peer no longer has the stream. Unacknowledged bytes may not have arrived.
 	ErrLost = errors.New("link: peer lost the stream")
 	// ErrWrongLease means that the dialed node holds a different lease.
-	ErrWrongLease = errors.New("link: peer has a different lease")
+	ErrWrongLease = errors.New("link: dialed node holds a different lease than expected")
 	// ErrLeaseEnded means that the peer's lease has ended.
 	ErrLeaseEnded = errors.New("link: peer's lease has ended")
 )
@@ -89,7 +89,7 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	return s
 }
 
-// attach installs nc as the stream's connection, and resumes sending at the peer's position.
+// attach installs nc as the stream's connection, and resumes sending at the first byte that the peer has not received.
 func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	base := pipe.Base(nc)
 	if base == nil {
@@ -104,7 +104,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	}
 	if peerReceived < s.out.acked || peerReceived > s.out.end {
 		s.mu.Unlock()
-		return fmt.Errorf("peer position %d is outside [%d, %d]: %w", peerReceived, s.out.acked, s.out.end, ErrLost)
+		return fmt.Errorf("resume stream: peer position %d is outside [%d, %d]: %w", peerReceived, s.out.acked, s.out.end, ErrLost)
 	}
 	s.out.ack(peerReceived)
 	s.sent = peerReceived
@@ -122,7 +122,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	return nil
 }
 
-// drop closes a connection. The stream then waits for the next one.
+// drop closes c. The stream stays open and waits for a new connection.
 func (s *stream) drop(c *connection, cause error) {
 	s.mu.Lock()
 	current := s.conn == c
@@ -145,7 +145,7 @@ func (s *stream) drop(c *connection, cause error) {
 // detach drops the current connection and waits until Read stops using it. After that, s.received is stable.
 func (s *stream) detach(ctx context.Context) error {
 	if c := s.current(); c != nil {
-		s.drop(c, errors.New("replaced by a newer connection"))
+		s.drop(c, errors.New("link connection was replaced by a newer one"))
 	}
 	for {
 		s.mu.Lock()
@@ -214,8 +214,8 @@ func (s *stream) current() *connection {
 	return s.conn
 }
 
-// heartbeat pings the peer if nothing was written since the last tick. In that case it also frees the ring's buffer if the
-// ring is empty.
+// heartbeat pings the peer if the stream has been idle since the last tick. It also frees an idle stream's empty ring
+// buffer.
 func (s *stream) heartbeat() {
 	s.mu.Lock()
 	idle := s.silent

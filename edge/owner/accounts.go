@@ -31,7 +31,7 @@ const (
 //
 // A native backend tracks sessions itself. Its accounts hold only the sessions that ended while it was unreachable.
 //
-// Both the client's node and the owner node keep an account, so a leave survives the failure of either.
+// Both the client's node and the owner node keep an account, so a leave is still delivered if one of the two nodes fails.
 type Accounts struct {
 	owner *Owner
 
@@ -146,7 +146,7 @@ func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
 	r.Later(func() { as.Report(p, &r.ID) })
 }
 
-// Forget ends a session without notifying the backend.
+// Forget removes a session from its user's count without recording a leave, so the backend is not notified.
 func (as *Accounts) Forget(p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.edit(p, s.Room, func(_ *ledger, a *account) { a.endSession(s.User) })

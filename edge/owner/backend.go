@@ -149,8 +149,8 @@ func (o *Owner) Adopt(entries []placement.Backend) {
 	}
 }
 
-// restartGraces starts a grace period for each detached backend that is not in one. This happens after a failed commit.
-// Without a new grace period, the backend's rooms would never move.
+// restartGraces starts a grace period for each detached backend that has no grace period running. A failed commit leaves a
+// backend in that state, and its rooms would otherwise never move.
 func (o *Owner) restartGraces() {
 	if o.env.Draining.Load() {
 		return
@@ -161,7 +161,7 @@ func (o *Owner) restartGraces() {
 			continue
 		}
 		if entry, ok := o.env.LiveBackend(id); ok && entry.Node == o.env.Node {
-			b.startGrace(entry.Gen, time.Second) // the extra second lets a tunnel that has just registered attach
+			b.startGrace(entry.Gen, time.Second) // the extra second gives a newly registered tunnel time to attach
 		}
 	}
 }

@@ -24,7 +24,7 @@ type Host struct {
 	downlink  *room.Downlink // nil while the members are paused
 	load      *load          // not nil while a legacy backend loads the room
 	members   map[memberKey]*Member
-	audiences []Audience // one for each other node with members
+	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
 }
 
@@ -122,7 +122,7 @@ func (h *Host) KickAll(code wire.Code, reason string) {
 	}
 }
 
-// End implements room.Host. Accounts keeps counting each member until its Close or Discard is called.
+// End implements room.Host. The caller must still close or discard each member to remove it from Accounts.
 func (h *Host) End() {
 	h.room.Host = nil
 	h.ended.Store(true)

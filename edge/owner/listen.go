@@ -20,8 +20,8 @@ const (
 	handshakeTimeout = 5 * time.Second
 	acceptBackoff    = 50 * time.Millisecond
 	tlsHandshakeByte = 0x16
-	// maxPendingBytes limits the write queue of a tunnel. It leaves space for several maximum-size messages above
-	// tunnel.Config.TunnelMark, because several rooms may pass that check at the same time.
+	// maxPendingBytes limits the write queue of a tunnel. It exceeds tunnel.Config.TunnelMark by several maximum-size
+	// messages, because several rooms may each queue a message just before the mark is reached.
 	maxPendingBytes = 64 << 20
 )
 
@@ -90,7 +90,7 @@ func (o *Owner) admit(nc net.Conn, tlsConfig *tls.Config) {
 	})
 }
 
-// readRegistration performs the handshake. If it returns a refusal, it has closed the connection.
+// readRegistration negotiates TLS and reads the backend's registration. On failure it closes nc and returns the reason.
 func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
 	stop := context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })
 	defer stop()

@@ -18,7 +18,8 @@ import (
 // a third crash, the node removes all rooms that were loading.
 
 const (
-	// loadTimeout limits the wait for a room's first message, because some backends send nothing until a client does.
+	// loadTimeout limits the wait for the backend's first message in a room. Some backends stay silent until a client sends
+	// a message.
 	loadTimeout     = time.Second
 	crashTTL        = 10 * time.Minute
 	maxCrashedRooms = 100_000
@@ -127,8 +128,8 @@ func (t *Tunnel) recordCrash() {
 		}
 		h.room.Unlock()
 	}
-	// Removing a room lets the next room start loading. Remove rooms only now, so that the loop above does not blame that
-	// next room.
+	// Remove the rooms only after the loop above. Each removal starts the next room's load, and the loop would wrongly blame
+	// that room for the crash.
 	for _, h := range fatal {
 		t.env.Log.Warn("removing a room: several backends died while loading it", "app", h.room.App.String(), "room", h.room.ID.String())
 		h.room.Update(h.removeCrashingRoom)

@@ -88,7 +88,8 @@ func (h *Host) Add(m *Member) {
 	}
 }
 
-// supersede removes the older of two members for one session. The backend must not conclude that the session has ended.
+// supersede removes m after a newer member has replaced it. The session continues, so m must not record a leave for later
+// delivery.
 func (m *Member) supersede() {
 	if m.state != memberOpen {
 		m.Discard()

@@ -5,7 +5,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file forwards messages between members and tunnels. It does not allocate per message.
+// This file forwards messages between members and tunnels without allocating per message.
 
 // An Audience represents a room's members on one peer, so that each message is sent to that peer only once. Callers hold the
 // room's lock.

@@ -10,8 +10,8 @@
 // The lock of a room.Room guards its Host and members. Code may take the package's other locks while holding a room's lock, but
 // never the reverse.
 //
-// Each tunnel has one goroutine. Further goroutines wait for grace periods, peers, loading rooms and commits. The router's
-// Env owns them all.
+// Each tunnel has one goroutine. Other goroutines wait for grace periods to expire, peers to sync, rooms to load and
+// proposals to commit. The router's Env owns all of these goroutines.
 package owner
 
 import (

@@ -78,7 +78,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 	}
 	defer o.appTunnels.Release(app)
 
-	// One address can invent any number of unlisted apps, so their tunnels also count per address.
+	// A single host can register any number of unlisted apps, so also limit their tunnels per address.
 	entry, _ := o.env.Table.App(app)
 	if addr := ratelimit.Addr(remote); !entry.Listed && addr.IsValid() && !(cfg.LiftLoopback && addr.IsLoopback()) {
 		if !o.addrTunnels.Acquire(ratelimit.Host(addr), cfg.TunnelsPerAddr) {
@@ -102,7 +102,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 	return refusal
 }
 
-// track adds conn to Conns until the caller calls untrack.
+// track includes conn in the result of Conns until untrack is called.
 func (o *Owner) track(conn tunnel.Tunnel) (untrack func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -56,8 +56,8 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// freezeWhile makes the sessions and joins of a locked room wait while commit runs in the background. If refusal is not nil,
-// the joins then fail with it.
+// freezeWhile pauses the room's sessions and joins while commit runs in the background. If refusal is not nil, the waiting
+// joins are then rejected. The caller holds r's lock.
 func (o *Owner) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(ctx context.Context)) {
 	r.Freeze()
 	r.Later(func() {

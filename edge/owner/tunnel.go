@@ -28,7 +28,7 @@ type Tunnel struct {
 	channels   room.Channels[Member]
 	creates    Creates
 	superseded atomic.Bool
-	isolation  chan struct{} // semaphore that serializes the rooms and messages that may have crashed a backend
+	isolation  chan struct{} // semaphore for retrying, one at a time, the rooms and messages that may have crashed a backend
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
 
 	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves are delayed meanwhile, because the

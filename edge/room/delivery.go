@@ -11,11 +11,11 @@ import (
 // This file decides how a session recovers from lost messages.
 //
 // A native backend acknowledges each message that it has handled, and an SDK client resends unacknowledged messages.
-// Messages to a client are never resent. An SDK client that may have missed some receives a GAP frame.
+// Messages to a client are never resent. An SDK client that may have missed messages receives a GAP frame.
 //
 // Other clients can neither resend messages nor handle gaps, so the node closes them with code 4409. They stay connected
-// only if the backend resends the room's whole state. Every backend does so after the room has moved, and a legacy backend
-// also after each SUBSCRIBE.
+// only if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy
+// backend also resends it after each SUBSCRIBE.
 
 // IsolationTimeout limits the wait for a backend's isolation semaphore. The semaphore serializes the messages and rooms that
 // may have crashed the previous backend.
@@ -82,7 +82,8 @@ func (s *Session) reopen(previous Row) {
 	}
 }
 
-// Repeat asks the client to resend its messages, starting at first. It closes a client that cannot resend.
+// Repeat asks the client to resend its messages, starting at sequence number first. It disconnects a client that cannot
+// resend.
 func (s *Session) Repeat(first uint64) {
 	if !s.sdk {
 		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())

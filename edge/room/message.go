@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file forwards messages between sessions and routes. It does not allocate per message.
+// This file forwards messages between sessions and routes without allocating per message.
 
 const (
 	// StuckReason is the close reason sent to a client when the backend has accepted none of the room's messages for
@@ -226,7 +226,7 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 // Acked forwards a backend's acknowledgement to the client. It does not require the room's lock.
 func (s *Session) Acked(b *Batch, seq uint64) {
 	previous := s.progress.Acked.Load()
-	if seq == 0 || seq < previous { // an equal seq passes, because a resent message must be acknowledged again
+	if seq == 0 || seq < previous { // a repeated seq is forwarded, because a resent message must be acknowledged again
 		return
 	}
 	s.progress.Acked.Store(seq)
@@ -303,8 +303,8 @@ func (b *Batch) Count(payload []byte, recipients int) {
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
 
-// Flush flushes all outputs. After a large broadcast, a background goroutine flushes all but the first InlineFlushes. The
-// caller must hold no lock.
+// Flush flushes all outputs. After a large broadcast, it flushes the first InlineFlushes outputs itself and the rest in the
+// background. The caller must hold no lock.
 func (b *Batch) Flush() {
 	if b.background != nil {
 		b.limitReadAhead()
@@ -374,7 +374,7 @@ type Channels[T any] struct {
 	open map[uint32]*T
 }
 
-// Add stores v under an unused, nonzero number and returns the number. If v is nil, Add only returns a number.
+// Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add stores nothing.
 func (c *Channels[T]) Add(v *T) uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,7 +24,7 @@ const (
 type Backends interface {
 	// Route returns a route to the backend in row. If it returns nil, the room retries when the app's backends change.
 	Route(r *Room, row Row) Route
-	// Unused is called when a room leaves the registry.
+	// Unused is called when an idle room is removed from the registry.
 	Unused(key Key, row Row)
 }
 

@@ -63,7 +63,7 @@ type Route interface {
 
 // A Host is the room's state on the owner node. It serves the sessions of all nodes. Callers hold the room's lock.
 type Host interface {
-	// Stale reports whether the room has left the host's backend, or the backend has left this node.
+	// Stale reports whether the room is no longer assigned to the host's backend, or the backend has moved to another node.
 	Stale(row Row) bool
 	// Idle reports whether the host is unused.
 	Idle() bool
@@ -141,7 +141,7 @@ func (r *Room) unlockAndFlush() {
 	}
 }
 
-// abort closes all sessions after a panic, because the backend may know only some of them.
+// abort closes all sessions after a panic, because the node and the backend may now disagree about which sessions exist.
 func (r *Room) abort() {
 	r.CloseAll(Refusal(wire.CodeInternal))
 	if r.Host != nil {
@@ -179,7 +179,7 @@ func (r *Room) Freeze() { r.frozen = true }
 // Frozen reports whether the room's row is being removed.
 func (r *Room) Frozen() bool { return r.frozen }
 
-// Unfreeze undoes Freeze. If refusal is not nil, the waiting joins fail with it.
+// Unfreeze resumes the sessions and joins that Freeze paused. If refusal is not nil, it rejects the waiting joins.
 func (r *Room) Unfreeze(refusal *client.Refusal) {
 	r.frozen = false
 	if refusal != nil {

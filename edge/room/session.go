@@ -17,7 +17,7 @@ import (
 
 // Session is one client's membership of a room. It implements client.Session, whose methods lock the room themselves.
 //
-// While the join is pending, the channel field is nil. After the session has ended, the closed field holds the reason.
+// The channel field is nil until the join completes.
 type Session struct {
 	// Info describes the session to the backend. The current route sets its channel number and generation.
 	Info tunnel.Session
@@ -28,11 +28,11 @@ type Session struct {
 	sdk    bool // the client can resend messages and handle gaps
 
 	channel  Channel
-	closed   *client.Refusal
-	accepted bool          // the backend has accepted the session, so it receives broadcasts
-	wake     chan struct{} // wakes the client's reader; nil until the reader first waits
-	index    int           // position in Room.sessions
-	next     *Session      // the same user's next session
+	closed   *client.Refusal // why the session ended, or nil
+	accepted bool            // the backend has accepted the session, so it receives broadcasts
+	wake     chan struct{}   // wakes the client's reader; nil until the reader first waits
+	index    int             // position in Room.sessions
+	next     *Session        // the same user's next session
 	delivery
 
 	// Only the client's reader uses these fields.

@@ -73,10 +73,10 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Hold >= idleLimit {
-		return fmt.Errorf("hold of %v must be shorter than the client idle timeout of %v", c.Hold, idleLimit)
+		return fmt.Errorf("hold of %v must be shorter than the client idle timeout of %v: lower --hold", c.Hold, idleLimit)
 	}
 	if c.MaxTunnels <= 0 || c.MaxLobbies <= 0 || c.TunnelsPerApp <= 0 || c.TunnelsPerAddr <= 0 {
-		return errors.New("tunnel and lobby limits must be positive")
+		return errors.New("limits MaxTunnels, MaxLobbies, TunnelsPerApp and TunnelsPerAddr must be positive")
 	}
 	return nil
 }

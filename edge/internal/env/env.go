@@ -38,7 +38,7 @@ type Env struct {
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
 
-	logged sync.Map // an *Expiring of recent keys for each kind of log line
+	logged sync.Map // maps each kind of log line to an *Expiring of recently logged keys
 
 	mu     sync.Mutex // prevents Go from starting a goroutine after Stop
 	ctx    context.Context
@@ -100,8 +100,9 @@ func (e *Env) Try(f func()) {
 	f()
 }
 
-// MayLog returns true at most once per logInterval for each key. It keeps untrusted peers from flooding the log.
-// Each kind has its own limit of maxLogKeys, so a flood cannot silence other kinds. Kinds must come from a fixed set.
+// MayLog rate-limits log lines, so that untrusted peers cannot flood the log. It returns true at most once per logInterval
+// for each kind and key. Each kind tracks up to maxLogKeys keys, so a flood of one kind cannot silence the others. Kinds
+// must come from a fixed set.
 func (e *Env) MayLog(kind, key string) bool {
 	v, _ := e.logged.LoadOrStore(kind, &Expiring[string, struct{}]{Limit: maxLogKeys})
 	keys := v.(*Expiring[string, struct{}])
