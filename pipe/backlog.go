@@ -20,7 +20,7 @@ const (
 // bytes, and a list of shared pieces to insert at given offsets in that buffer.
 type backlog struct {
 	gathered []insert // shared pieces for the next batch, with offsets into Writer.buf
-	sealed   int      // number of gathered inserts that precede Writer.buf
+	sealed   int      // number of leading entries in gathered that are sent before any byte of Writer.buf
 
 	// These fields describe the batch that is being written.
 	own      []byte
@@ -54,8 +54,8 @@ func (l *backlog) begin(buf []byte) {
 	}
 }
 
-// seal moves the Writer's buffer, which m wraps, into l.gathered, so that the Writer can start a new buffer. This avoids
-// copying a slow peer's bytes into ever larger buffers.
+// seal moves the Writer's buffer into l.gathered, so that the Writer can start a new buffer. m must wrap the old buffer.
+// Sealing avoids copying a slow peer's bytes into ever larger buffers.
 func (l *backlog) seal(m *Shared) {
 	inner := append([]insert(nil), l.gathered[l.sealed:]...)
 	l.gathered = l.gathered[:l.sealed]

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrMemory means that the connection was closed to free memory, because its Budget was exhausted.
-var ErrMemory = errors.New("pipe: out of buffer memory")
+var ErrMemory = errors.New("pipe: out of buffer memory, connection closed")
 
 // Budget limits the total buffer memory of many connections and requests. Small buffers are not counted.
 //
@@ -21,7 +21,7 @@ type Budget struct {
 	mu        sync.Mutex
 	used      int64
 	reserved  int64 // bytes reserved by Reserve; included in used
-	freeing   int64 // bytes that closing connections will free; included in used
+	freeing   int64 // bytes that evicted connections have yet to release; included in used
 	evictions uint64
 	byOwner   map[uint64]int64   // usage per owner, without zero entries
 	conns     map[*Conn]struct{} // connections that use some of the Budget
@@ -103,7 +103,8 @@ func (b *Budget) free(n, threshold int64) bool {
 	return true
 }
 
-// largest returns the largest connection of the owner that uses the most memory.
+// largest returns the connection to evict. It picks the owner that uses the most memory, and then that owner's connection
+// with the most buffered bytes.
 func (b *Budget) largest() (victim *Conn) {
 	for c := range b.conns {
 		if victim == nil {
@@ -148,7 +149,7 @@ func (c *Conn) Charge(n int) {
 		return
 	}
 	if c.charged += int64(n); c.charged == 0 {
-		delete(b.conns, c) // closing it would free nothing
+		delete(b.conns, c) // evicting c would free no memory
 	} else {
 		b.conns[c] = struct{}{}
 	}

@@ -12,14 +12,14 @@ import (
 )
 
 // ErrSlow means that the peer read too slowly and exceeded a limit in [Options].
-var ErrSlow = errors.New("pipe: peer is too slow")
+var ErrSlow = errors.New("pipe: peer is too slow to read its pending data")
 
 // Options limits the data that a Conn buffers for a slow peer.
 type Options struct {
 	// MaxPending limits the bytes that are buffered because the kernel has not accepted them yet. Values above 2 GiB are
 	// capped. A single Write may be larger, as long as its buffered remainder fits.
 	MaxPending int
-	// Stall is how long a peer may read nothing while bytes are pending, before it is disconnected.
+	// Stall is how long the Conn waits for a peer that has stopped reading, before disconnecting the peer.
 	Stall time.Duration
 	// MaxDelay, if positive, makes a Writer keep its unsent bytes until the Conn has drained. A peer that does not read that
 	// backlog within MaxDelay is disconnected. Large messages get more time.
@@ -67,7 +67,7 @@ type Conn struct {
 	peeked    int16 // the byte that PeekByte consumed, or -1
 	shortRead bool  // the last non-blocking read emptied the socket
 
-	outWaits bool // whether writeSocket waits for a full socket; owned like out and outErr
+	outWaits bool // whether writeSocket waits until the socket is writable; only the writing goroutine uses this field
 	writing  bool // a goroutine is writing to the socket
 	closing  bool // CloseAfterFlush was called
 }

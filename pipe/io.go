@@ -199,8 +199,8 @@ func (w *Writer) Flush() error {
 	return w.writeAndUnlock()
 }
 
-// FlushShared is like Flush but first yields, so that other goroutines can add to the batch. Under load, one system call
-// then carries many messages. After a yield that adds nothing, later calls yield exponentially less often.
+// FlushShared is like Flush but first calls runtime.Gosched, so that other goroutines can add to the batch. Under load, one
+// system call then carries many messages. If the batch did not grow, later calls skip Gosched with exponential backoff.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
 	if w.flushing || w.empty() {
@@ -344,7 +344,7 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	}
 	c.mu.Lock()
 	exclusive := !c.writing && c.raw != nil
-	c.writing = c.writing || exclusive // diverts the writes of upper to c.pending
+	c.writing = c.writing || exclusive // makes Write collect the TLS records in c.pending
 	c.mu.Unlock()
 	n, err := upper.Write(p)
 	if !exclusive {

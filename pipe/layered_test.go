@@ -39,7 +39,6 @@ func TestRecordsOfOneWriteTakeOneCall(t *testing.T) {
 	}
 }
 
-// wrapped adds a layer with a NetConn method to a connection.
 type wrapped struct{ net.Conn }
 
 func (w wrapped) NetConn() net.Conn { return w.Conn }

@@ -23,7 +23,7 @@ type Writer struct {
 	buf          []byte
 	backlog      *backlog // nil if all unsent bytes are in buf
 	err          error
-	linger       time.Duration // if positive, the Writer closes after the last write
+	linger       time.Duration // if positive, the Writer closes the connection after the last write
 }
 
 // NewWriter returns a Writer that writes its batches to c.
@@ -151,8 +151,8 @@ func (w *Writer) Queued() int {
 	return n
 }
 
-// CloseAfterFlush writes the batch, shuts down TLS, and calls [Conn.CloseAfterFlush]. If another goroutine is flushing, that
-// goroutine completes the close.
+// CloseAfterFlush writes the batch, shuts down TLS, and calls [Conn.CloseAfterFlush]. If another goroutine is flushing,
+// CloseAfterFlush returns immediately and that goroutine closes the connection.
 func (w *Writer) CloseAfterFlush(linger time.Duration) {
 	w.mu.Lock()
 	w.linger = max(linger, 1)

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. It
-// is large enough to fit a full fragment when three quarters of the window are in use.
+// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. A
+// full fragment must still fit when three quarters of minWindow are in use.
 const (
 	window    = 1 << 20
 	minWindow = 8 * wire.MaxFragment
@@ -102,17 +102,17 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 		return nil, 0, err
 	}
 	if f.Type != wire.Register {
-		return nil, 0, fail(ReasonType, fmt.Errorf("got %v frame, want register", f.Type))
+		return nil, 0, fail(ReasonType, fmt.Errorf("read registration: got %v frame, want register", f.Type))
 	}
 	var body wire.RegisterBody
 	if err := body.Decode(f.Payload); err != nil {
 		return nil, 0, fail(ReasonRegistration, err)
 	}
 	if len(body.Login) > 0 && !json.Valid(body.Login) {
-		return nil, 0, fail(ReasonRegistration, errors.New("login configuration is not valid JSON"))
+		return nil, 0, fail(ReasonRegistration, errors.New("the backend's login configuration is not valid JSON"))
 	}
 	if body.Credit < minWindow {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("flow control window of %d bytes is below the minimum of %d", body.Credit, minWindow))
+		return nil, 0, fail(ReasonRegistration, fmt.Errorf("the backend's flow control window of %d bytes is below the minimum of %d", body.Credit, minWindow))
 	}
 	if int(body.Held) > cfg.MaxHolds {
 		return nil, 0, fail(ReasonRegistration, fmt.Errorf("registration lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
@@ -143,7 +143,7 @@ func readHolds(r *pipe.Reader, n int) ([]Held, error) {
 			return nil, err
 		}
 		if f.Type != wire.Hold {
-			return nil, fail(ReasonType, fmt.Errorf("got %v frame, want hold", f.Type))
+			return nil, fail(ReasonType, fmt.Errorf("read the backend's room list: got %v frame, want hold", f.Type))
 		}
 		if batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(holds)); err != nil {
 			return nil, fail(ReasonRegistration, err)

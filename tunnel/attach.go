@@ -14,9 +14,9 @@ import (
 // Handler handles frames from a node. [Attachment.Run] calls it from one goroutine, in frame order. Its methods must not
 // block or retain slices.
 type Handler interface {
-	// NewRoom requests a new room. Reply with Uplink.Accept or Uplink.Refuse.
+	// NewRoom is called when the node asks the backend to create a room. Reply with Uplink.Accept or Uplink.Refuse.
 	NewRoom(room wire.RoomID, epoch wire.Epoch, user, data []byte)
-	// Open announces a session. Reply with Uplink.Join or Uplink.CloseSession.
+	// Open is called when a client wants to join a room. Reply with Uplink.Join or Uplink.CloseSession.
 	Open(s Session)
 	// Data delivers one message of a session. Call Uplink.Consumed after handling a reliable message.
 	Data(channel uint32, seq uint64, payload []byte, unreliable bool)
@@ -134,7 +134,7 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 	var body wire.RegisteredBody
 	if f.Type != wire.Registered {
-		return nil, fail(ReasonType, fmt.Errorf("got %v frame, want registered", f.Type))
+		return nil, fail(ReasonType, fmt.Errorf("read registration reply: got %v frame, want registered", f.Type))
 	}
 	if err := body.Decode(f.Payload); err != nil {
 		return nil, fail(ReasonFrame, err)
@@ -164,14 +164,14 @@ func (a *Attachment) Run(ctx context.Context, h Handler) error {
 	}, a.runTimers)
 }
 
-// Goodbye announces the backend's shutdown, so that its rooms move immediately.
+// Goodbye notifies the node that the backend is shutting down, so that the backend's rooms can move immediately.
 func (a *Attachment) Goodbye() {
 	a.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	a.Flush()
 }
 
 // Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
-// ends the previous sender.
+// invalidates the previous sender and drops its queued frames.
 func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.room(room, epoch)}
 }

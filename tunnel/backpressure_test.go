@@ -77,8 +77,8 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	}
 }
 
-// Rooms without credit have filled the tunnel's queues. Another room must resume as soon as the connection drains, even
-// without input from the backend.
+// Rooms without credit have filled the tunnel's queues. Another room must resume sending as soon as the connection drains,
+// even without input from the backend.
 func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark
@@ -150,7 +150,8 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 	}
 }
 
-// Many rooms fill their queues because their handlers hang. Another room on the same tunnel must still send and receive.
+// Many rooms fill their queues because their handlers hang. Another room on the same tunnel must still be able to exchange
+// messages.
 func TestManyStuckRoomsDoNotHoldAnother(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = 4 * cfg.RoomMark

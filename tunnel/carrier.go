@@ -45,8 +45,8 @@ func (c carrierTransport) charge(n int) { c.Charge(n) }
 
 func (c carrierTransport) pending() int { return c.Pending() }
 
-// flushWhenWritable has nothing to arrange for a full Carrier, because the Carrier's owner calls Flush when the congestion
-// ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable yields to it.
+// flushWhenWritable returns true if the Carrier is full, because its owner then calls Flush when the congestion ends.
+// Otherwise it yields to the goroutine that is about to send the batch, and returns false.
 func (c carrierTransport) flushWhenWritable() bool {
 	if c.Full() {
 		return true
@@ -70,13 +70,13 @@ func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) e
 		return handle(f)
 	})
 	if err == nil && used < len(batch) {
-		return fail(ReasonFrame, errors.New("batch ends with a truncated frame"))
+		return fail(ReasonFrame, errors.New("decode frames from another node: batch ends with a truncated frame"))
 	}
 	return err
 }
 
-// FlushUrgent flushes, unless the batch holds only acknowledgements from AckSoon. In that case it returns true, and the
-// caller must call Flush shortly afterwards.
+// FlushUrgent writes the batch, unless the batch holds only acknowledgements from AckSoon. In that case it returns true, and
+// the caller must call Flush shortly afterwards.
 func (c *carrierMux) FlushUrgent() (later bool) {
 	if c.needsSchedule.Load() || c.urgent.Load() {
 		c.Flush()
@@ -145,7 +145,7 @@ func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {
 	return idle
 }
 
-// Receive passes a batch of frames to sink. The caller must flush afterwards, or close the Carrier after an error.
+// Receive passes a batch of frames to sink. The caller must then call Flush, or close the Carrier if Receive failed.
 func (n *Near) Receive(batch []byte, sink NearSink) error {
 	return n.decodeBatch(batch, func(f *wire.Frame) error { return n.handleFrame(f, sink) })
 }
@@ -181,7 +181,7 @@ func NewFar(c Carrier, cfg Config) *Far {
 }
 
 // Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
-// ends the previous sender.
+// invalidates the previous sender and drops its queued frames.
 func (a *Far) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.room(room, epoch)}
 }
@@ -191,7 +191,7 @@ func (a *Far) NotOwner(room wire.RoomID, epoch wire.Epoch) {
 	a.room(room, epoch).NotOwner()
 }
 
-// Receive passes a batch of frames to h. The caller must flush afterwards, or close the Carrier after an error.
+// Receive passes a batch of frames to h. The caller must then call Flush, or close the Carrier if Receive failed.
 func (a *Far) Receive(batch []byte, h Handler) error {
 	return a.decodeBatch(batch, func(f *wire.Frame) error { return a.handleNodeFrame(f, h) })
 }

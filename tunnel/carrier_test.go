@@ -70,7 +70,6 @@ func (m *memoryCarrier) next(n int) (batch []byte, room bool) {
 	return batch, false
 }
 
-// run delivers batches until ctx ends.
 func (m *memoryCarrier) run(ctx context.Context, take func(batch []byte) error, drained, room func()) error {
 	for {
 		select {
@@ -225,7 +224,7 @@ func TestEndedNearSendsNothing(t *testing.T) {
 	}
 }
 
-// On a congested carrier, one room's small message overtakes another room's large one.
+// On a congested carrier, one room's small message overtakes another room's large message.
 func TestRoomsShareACarrierFairly(t *testing.T) {
 	down := newMemoryCarrier()
 	near := NewNear(down, testConfig())
@@ -295,7 +294,7 @@ func FuzzCarried(f *testing.F) {
 		near.Downlink(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
 		_ = near.Receive(data, nearRecorder{newRecorder()})
 		_ = far.Receive(data, newRecorder())
-		for _, l := range slices.Concat(near.partial, far.partial) { // the declared size must not drive allocation
+		for _, l := range slices.Concat(near.partial, far.partial) { // buffers must grow with the bytes received, whatever size the sender declared
 			if n := cap(l.part.buf); n > 2*wire.MaxFragment+2*len(data) {
 				t.Fatalf("buffered %d bytes for %d bytes of input", n, len(data))
 			}

@@ -72,7 +72,7 @@ func (c *Config) Validate() error {
 	case c.Now == nil:
 		return errors.New("tunnel: Config.Now is required")
 	case c.RegisterTimeout <= 0 || c.LegacyIdle <= 0 || c.Heartbeat <= 0 || c.Linger <= 0:
-		return errors.New("tunnel: timeouts and intervals must be positive")
+		return errors.New("tunnel: RegisterTimeout, LegacyIdle, Heartbeat and Linger must be positive")
 	case c.Silence < 2*c.Heartbeat:
 		return errors.New("tunnel: Silence must be at least twice Heartbeat")
 	case c.MaxMessage <= 0 || c.MaxMessage > maxLegacyFrame-maxLegacyHeader:

@@ -183,8 +183,8 @@ const (
 	// probeIdle is the shortest keepalive idle time that the kernel supports.
 	probeIdle = time.Second
 	probePoll = 50 * time.Millisecond
-	// ackMargin keeps Probe from counting a TCP acknowledgement that arrived just before the probe. The kernel measures that
-	// time in clock ticks, so the margin must exceed one tick.
+	// ackMargin keeps Probe from counting a TCP acknowledgement that arrived just before the probe. The kernel measures an
+	// acknowledgement's age in clock ticks, so the margin must exceed one tick.
 	ackMargin = 12 * time.Millisecond
 )
 

@@ -60,7 +60,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	have := len(p.buf) + len(f.Payload)
 	last := f.Flags&wire.More == 0
 	if have > p.size || last != (have == p.size) {
-		return false, fail(ReasonFrame, fmt.Errorf("fragments total %d bytes, want %d", have, p.size))
+		return false, fail(ReasonFrame, fmt.Errorf("reassemble message: fragments total %d bytes, want %d", have, p.size))
 	}
 	if have > cap(p.buf) {
 		before := cap(p.buf)
@@ -83,13 +83,13 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
 	if size > m.cfg.MaxMessage {
-		return fail(ReasonFrame, fmt.Errorf("message of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
+		return fail(ReasonFrame, fmt.Errorf("incoming message of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
 	}
 	if m.partialBytes+size > m.cfg.MaxAssembly {
 		m.sweepParts()
 	}
 	if m.partialBytes+size > m.cfg.MaxAssembly {
-		return fail(ReasonFrame, fmt.Errorf("unfinished messages exceed the limit of %d bytes", m.cfg.MaxAssembly))
+		return fail(ReasonFrame, fmt.Errorf("reassemble message: unfinished messages exceed the limit of %d bytes", m.cfg.MaxAssembly))
 	}
 	r.part = partialMessage{
 		typ: f.Type, flags: f.Flags &^ wire.More, channel: f.Channel, seq: f.Seq, size: size,
@@ -101,7 +101,7 @@ func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
 	return nil
 }
 
-// dropPart drops a partial message that the sender has abandoned, and returns its credit.
+// dropPart drops a partial message that the sender has abandoned, and gives the sender back the message's credit.
 func (m *mux) dropPart(r *muxRoom) {
 	if r.part.buf != nil {
 		m.cfg.Counters.drop(dropAssembly)
@@ -110,7 +110,6 @@ func (m *mux) dropPart(r *muxRoom) {
 	}
 }
 
-// endPart releases the room's partial message.
 func (m *mux) endPart(r *muxRoom) {
 	m.partialBytes -= r.part.size
 	m.transport.charge(-cap(r.part.buf))

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Many rooms send large messages in both directions, and only a few fit in the receiver's memory. All messages arrive, even
-// while other rooms are stuck.
+// Many rooms send large messages in both directions, and the receiver can reassemble only a few at once. All messages
+// arrive, even while other rooms are out of credit.
 func TestLargeMessagesOfManyRoomsAllArrive(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxMessage, cfg.MaxAssembly, cfg.TunnelMark = 2<<20, 4<<20, 64<<20

@@ -68,7 +68,7 @@ func (m *connMux) heartbeat() {
 		load := m.load()
 		f.Size, f.Index = load.Permille, load.Sessions
 	}
-	m.lastHeartbeat.Store(int64(f.Seq)) // store first, so that the acknowledgement never confirms a frame sent after the heartbeat
+	m.lastHeartbeat.Store(int64(f.Seq)) // store this before sending, or Arrived could count a later frame as acknowledged
 	m.sendControl(&f)
 }
 

@@ -230,7 +230,8 @@ func (r *legacyRoom) add(n int, frame func([]byte) []byte) {
 	r.t.w.Release(b)
 }
 
-// share estimates the room's queued bytes, given the total that the tunnel has drained. The caller holds the lock.
+// share estimates how many of the tunnel's queued bytes belong to the room. drained is the number of bytes that the tunnel
+// has written so far. The caller holds the lock.
 func (r *legacyRoom) share(drained uint64) int {
 	base := uint64(0)
 	for _, m := range r.marks {

@@ -27,7 +27,7 @@ type mux struct {
 	largeWaiters []*muxRoom // rooms waiting to start a fragmented message
 
 	lastHeartbeat atomic.Int64 // sequence number of the last heartbeat sent, or 0
-	needsSchedule atomic.Bool  // a room is ready or a sender is blocked
+	needsSchedule atomic.Bool  // Flush must call schedule, because a room has frames to send or a sender is blocked
 	urgent        atomic.Bool  // FlushUrgent must write the batch without delay
 
 	chans struct {

@@ -163,7 +163,6 @@ func (n *recorder) Released(s wire.RoomID, e wire.Epoch) { n.record("released %v
 func (n *recorder) NotOwner(s wire.RoomID, e wire.Epoch) { n.record("not owner %v %d", s, e) }
 func (n *recorder) GoAway()                              { n.record("go away") }
 
-// running controls a Run call in another goroutine.
 type running struct {
 	cancel context.CancelFunc
 	err    chan error
@@ -185,7 +184,6 @@ func start(t testing.TB, run func(ctx context.Context) error) *running {
 	return r
 }
 
-// ended waits for Run to return, and returns the Reason of its error.
 func (r *running) ended(t testing.TB) string {
 	t.Helper()
 	select {

@@ -18,7 +18,8 @@ func (t *native) Run(ctx context.Context, sink Sink) error {
 	}, t.runTimers)
 }
 
-// readLoop passes each incoming frame to handle until an error occurs. It flushes after each read.
+// readLoop passes each incoming frame to handle until an error occurs. After each read, it calls flush and writes the
+// tunnel's queued frames.
 func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
 	for need := 1; ; {
 		b, err := m.c.fill(need)
@@ -195,7 +196,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 		return m.handleNewRoom(f, h)
 	case wire.Open:
 		if r, _ := m.channelRoom(f.Channel); f.Channel == 0 || r != nil {
-			return fail(ReasonFrame, fmt.Errorf("channel %d is reserved or already open", f.Channel))
+			return fail(ReasonFrame, fmt.Errorf("open session: channel %d is reserved or already open", f.Channel))
 		}
 		if err := new(wire.JoinBody).Decode(f.Payload); err != nil {
 			return fail(ReasonFrame, err)
@@ -309,7 +310,7 @@ const messageCost = 64
 // handleCredit applies a Credit frame to its room. Any other frame type is a protocol error.
 func (m *mux) handleCredit(f *wire.Frame) error {
 	if f.Type != wire.Credit {
-		return fail(ReasonType, fmt.Errorf("unexpected %v frame", f.Type))
+		return fail(ReasonType, fmt.Errorf("peer sent an unexpected %v frame", f.Type))
 	}
 	b := m.w.Acquire()
 	defer m.w.Release(b)

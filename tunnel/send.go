@@ -45,7 +45,8 @@ func (r *muxRoom) canSendNow(batched, n int) bool {
 	return r.head == len(r.queue) && r.m.hasSpace(batched) && r.canStart(n)
 }
 
-// canStart reports whether a message of n bytes can start without waiting for credit or other large messages.
+// canStart reports whether the room can start sending a message of n bytes without waiting for credit or for other large
+// messages.
 func (r *muxRoom) canStart(n int) bool {
 	if n <= wire.MaxFragment {
 		return n+messageCost <= r.credit
@@ -181,8 +182,9 @@ func (r *muxRoom) recordSent(cost, total int, t wire.Type, flags wire.Flags) {
 // harmless, because the backend resends them after reconnecting.
 func lossCausesGap(t wire.Type) bool { return t != wire.Accept && t != wire.RoomAccept }
 
-// appendUnreliable appends an unreliable message to the batch, or drops it if twice highWater bytes are unsent. Reliable
-// messages start to queue at highWater, so unreliable messages can overtake them. The caller holds the lock.
+// appendUnreliable appends an unreliable message to the batch, or drops the message if the unsent bytes have reached
+// 2*highWater. Reliable messages start to queue at highWater, so unreliable messages can overtake them. The caller holds the
+// lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	if !r.m.hasSpace(len(b) - highWater) {
 		r.m.cfg.Counters.drop(dropUnreliable)

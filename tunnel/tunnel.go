@@ -33,7 +33,7 @@ func (k Kind) String() string {
 // Held identifies a room that a native backend kept from an earlier tunnel.
 type Held = wire.Held
 
-// Registration is the description of itself that a backend sends on connecting.
+// Registration holds the identity and settings that a backend sends when it connects.
 type Registration struct {
 	Kind Kind
 	// AppID is zero if the backend omitted it.
@@ -100,7 +100,7 @@ type Tunnel interface {
 type Downlink interface {
 	// New asks the backend to create the room (NEW_STATE on a legacy tunnel).
 	New(user string, data []byte)
-	// Open announces a session (SUBSCRIBE_USER on a legacy tunnel).
+	// Open notifies the backend of a new session (SUBSCRIBE_USER on a legacy tunnel).
 	Open(s *Session)
 	// Data sends one message of a session. Unreliable messages bypass Admit, are numbered separately, and are dropped under
 	// congestion.

@@ -71,7 +71,7 @@ func (u Uplink) Ack(channel uint32, seq uint64) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq})
 }
 
-// AckSoon is like Ack but lets FlushUrgent delay the frame for a later batch.
+// AckSoon is like Ack, but FlushUrgent may postpone the acknowledgement until the next Flush.
 func (u Uplink) AckSoon(channel uint32, seq uint64) {
 	u.room.m.appendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq}, false)
 }

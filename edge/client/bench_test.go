@@ -146,7 +146,6 @@ func BenchmarkUp(b *testing.B) {
 	}
 }
 
-// upBatch returns the encoding of eight messages to the client.
 func upBatch(c *client, payload []byte) []byte {
 	for range 8 {
 		c.Deliver(payload, false)

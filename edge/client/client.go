@@ -47,7 +47,7 @@ type Out interface {
 	Gap()
 	// Repeat asks a native client to resend its messages, starting at next.
 	Repeat(next uint64)
-	// Repeats reports whether Repeat was called since the reader received its current message. If so, the client will send
+	// Repeats reports whether Repeat was called after the message now in Session.Down was read. If so, the client will send
 	// that message again.
 	Repeats() bool
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
@@ -68,10 +68,10 @@ type JoinRequest struct {
 	Room    wire.RoomID
 	User    string
 	Addr    netip.Addr
-	Native  bool          // the client uses the native protocol
-	Client  wire.ClientID // native only
+	Native  bool          // whether the client uses the native protocol
+	Client  wire.ClientID // zero for legacy clients
 	Next    uint64        // sequence number of the client's next message; always 1 for legacy clients
-	Resumed bool          // the native client had an earlier session, on any node
+	Resumed bool          // whether the native client had an earlier session, on any node
 	Out     Out
 
 	// The fields below are passed to native backends.
@@ -173,8 +173,8 @@ type Config struct {
 	Handshake time.Duration
 	// MinRate is the minimum average rate of a request body, in bytes per second.
 	MinRate int
-	// MaxHalfOpen limits the number of unfinished handshakes. Above the limit, each new connection evicts a random
-	// handshake.
+	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the server closes a random half-open connection
+	// for each new connection.
 	MaxHalfOpen int
 	// ConnsPerIP limits the connections of one IPv4 address or IPv6 /64. Zero means unlimited.
 	ConnsPerIP int
@@ -186,9 +186,10 @@ type Config struct {
 	LiftLoopback bool
 	// Ping is the ping interval for a silent client. The server disconnects a client after two missed pings.
 	Ping time.Duration
-	// Stall is how long a client may read nothing while bytes are pending, before it is disconnected.
+	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
 	Stall time.Duration
-	// MaxDelay is how far a slow client may fall behind before it is disconnected. Large messages get more time.
+	// MaxDelay is how long queued messages may wait for a slow client before the server disconnects the client. Large
+	// messages extend the limit.
 	MaxDelay time.Duration
 	// Linger is how long the server waits for the client to close the connection after a close frame.
 	Linger time.Duration
@@ -225,11 +226,11 @@ func Default() Config {
 func (c *Config) Validate() error {
 	switch {
 	case min(c.Handshake, c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.FirstPause) <= 0:
-		return errors.New("client timeouts and intervals must be positive")
+		return errors.New("invalid client config: Handshake, Ping, Stall, MaxDelay, Linger, FirstWait and FirstPause must be positive")
 	case c.MinRate <= 0 || c.MaxHalfOpen <= 0:
-		return errors.New("client MinRate and MaxHalfOpen must be positive")
+		return errors.New("invalid client config: MinRate and MaxHalfOpen must be positive")
 	case min(c.ConnsPerIP, c.ConnsPerApp, c.MessagesPerSecond, c.BytesPerSecond) < 0:
-		return errors.New("client limits must not be negative")
+		return errors.New("invalid client config: ConnsPerIP, ConnsPerApp, MessagesPerSecond and BytesPerSecond must not be negative")
 	}
 	return nil
 }

@@ -14,9 +14,9 @@ import (
 
 // Values of client.readState.
 const (
-	readerSilent = iota // waiting, with no input since the last sweep
-	readerActive        // waiting, with input since the last sweep
-	readerBusy          // handling input or blocked in Session.Down; exempt from pings
+	readerSilent = iota // the reader has received nothing since the last sweep
+	readerActive        // the reader has received input since the last sweep, and is waiting for more
+	readerBusy          // the reader is handling input, so the sweep sends no pings
 )
 
 // client is one client connection. It applies the policy that all protocols share, and implements [Out]. One goroutine
@@ -31,7 +31,7 @@ type client struct {
 	session       Session
 	transportName string // the name of the transport, such as "websocket"
 	addr          netip.Addr
-	app           wire.AppID   // counted against the app's limit after the client has joined
+	app           wire.AppID   // the app whose Config.ConnsPerApp limit the session counts against
 	expiry        *tokenExpiry // nil if the session may outlast the token
 	throttle      throttle     // owned by the reader
 	maxMessage    int32        // in bytes
@@ -44,8 +44,8 @@ type client struct {
 
 	// Owned by the reader.
 	restarting bool // a new goroutine will replace the reader
-	forwarded  bool // the session needs a flush
-	replied    bool // the client needs a flush
+	forwarded  bool // messages to the backend are waiting for Session.Flush
+	replied    bool // replies to the client are waiting for Flush
 
 	readState   atomic.Uint32
 	stackGrown  atomic.Bool   // the reader has forwarded a message, so its stack may have grown
@@ -137,14 +137,14 @@ func (c *client) leaveSession() {
 }
 
 // teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
-// client to close.
+// client to close its end.
 func (c *client) teardown() {
 	for c.closed.Load() != 0 {
 		c.Flush() // disconnects a client that reads too slowly
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
 		err := discardInput(c.rd)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isStopping() {
-			break // only a timeout continues the loop, until the pipe.Conn closes itself
+			break // the connection has ended, or the server cannot wait any longer
 		}
 	}
 	label := c.reason()
@@ -188,9 +188,9 @@ func (c *client) reason() string {
 // Only the reader calls read and partialSize. The append methods and sendDatagram run under the lock of the client's Writer.
 // They must not block, and may call only the Writer's Append method.
 type transport interface {
-	// read handles the complete messages in b and returns the number of bytes that they used. The caller must buffer at
-	// least need bytes before the next call, or stop reading if ok is false. Until the client has joined, read passes
-	// messages to the handshake.
+	// read handles the complete messages in b and returns their total size. The caller must buffer at least need bytes
+	// before the next call, or stop reading if ok is false. Until the client has joined, read passes messages to the
+	// handshake.
 	read(b []byte) (used, need int, ok bool)
 	// partialSize returns the capacity of the reassembly buffers.
 	partialSize() int

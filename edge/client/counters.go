@@ -14,9 +14,9 @@ type counters struct {
 	late       atomic.Uint64 // unreliable client messages that arrived out of order
 	paced      atomic.Uint64
 	sessions   ratelimit.Tally // open sessions, by transport
-	joined     ratelimit.Tally // by revision
-	closed     ratelimit.Tally // by reason
-	refused    ratelimit.Tally // by limit
+	joined     ratelimit.Tally // successful joins, by protocol revision
+	closed     ratelimit.Tally // ended sessions, by reason
+	refused    ratelimit.Tally // rejected connections, by the limit that they exceeded
 	failed     ratelimit.Tally // failed handshakes, by reason
 }
 

@@ -21,7 +21,8 @@ func newTokenExpiry(claims Verified, room wire.RoomID) *tokenExpiry {
 	return t
 }
 
-// refreshToken extends the session. The new token must have the same app and user, and be valid for the room.
+// refreshToken extends the session until the new token expires. It closes the connection and returns false unless the token
+// is valid for the same app, user and room.
 func (c *client) refreshToken(token []byte) bool {
 	claims, err := c.srv.deps.Auth.Verify(token)
 	if err != nil || claims.App != c.app || claims.User != c.expiry.user || !claims.allowsRoom(c.expiry.room) {

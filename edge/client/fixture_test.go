@@ -51,7 +51,7 @@ func (a fakeAuth) Verify(token []byte) (Verified, error) {
 	return Verified{}, errors.New("bad token")
 }
 
-// fakeSession passes the messages that it receives to the channel got.
+// fakeSession is a Session that sends each client message to a channel for the test to read.
 type fakeSession struct {
 	r    JoinRequest
 	out  Out

@@ -20,8 +20,8 @@ const (
 	sessionBuffer = 16 << 10 // read buffer size during the session
 )
 
-// handshake holds a connection's state until the client joins a room. The session then continues in a new goroutine, so that
-// it does not keep the large stack of the TLS handshake.
+// handshake holds a connection's state until the client joins a room. The session then continues in a new goroutine, which
+// frees the large stack that the TLS handshake needed.
 type handshake struct {
 	srv        *Server
 	pc         *pipe.Conn
@@ -35,7 +35,7 @@ type handshake struct {
 	c        *client
 	first    func(text bool, payload []byte) bool // handles a legacy WebSocket client's messages until it joins
 	request  JoinRequest                          // Out is nil until the client has sent its request
-	revision string                               // metric label
+	revision string                               // protocol revision, used as a metric label
 }
 
 func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
@@ -140,7 +140,7 @@ func (hs *handshake) negotiateTLS(cfg *tls.Config, plain bool) (ok bool) {
 	return plain
 }
 
-// closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close.
+// closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
 func (hs *handshake) closeGracefully() {
 	hs.markComplete()
 	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
@@ -175,7 +175,7 @@ func (hs *handshake) tcp(ctx context.Context) {
 // isProxy reports whether addr belongs to a trusted load balancer or HTTP proxy.
 func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }
 
-var errBadToken = errors.New("token or one of its fields is too long")
+var errBadToken = errors.New("verify token: the token or its user ID, name or data is too long")
 
 // newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
 // transport and stop using hs.rd.

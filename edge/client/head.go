@@ -16,7 +16,7 @@ type head struct {
 	method  []byte
 	path    []byte
 	query   []byte // after the first '?'
-	upgrade bool   // "Upgrade: websocket"
+	upgrade bool   // the Upgrade header lists "websocket"
 	body    bool   // the request declares a body
 	origin  bool   // the request has an Origin header, as browser requests do
 

@@ -30,7 +30,8 @@ func (hs *handshake) http(ctx context.Context) {
 	if !hs.resolveAddr(hs.srv.cfg.ProxyHTTP) {
 		return
 	}
-	// An HTTP proxy carries many clients, so the per-address limit applies to each upgrade's client instead of the proxy.
+	// An HTTP proxy serves many clients, so it is exempt from ConnsPerIP. Its WebSocket clients are counted below, by their
+	// forwarded addresses.
 	if !hs.srv.isProxy(hs.from) && !hs.admitAddr(hs.from) {
 		if hs.srv.cfg.PlainHTTP {
 			_, _ = hs.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
@@ -110,8 +111,8 @@ func (hs *handshake) reject(status int, code, message string) {
 	hs.closeGracefully()
 }
 
-// switchProtocols completes or rejects the WebSocket upgrade request in raw. If offer is true, the server supports the
-// native subprotocol, and native reports whether the client requested it.
+// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts the native subprotocol only if offer
+// is true. native reports whether that subprotocol was negotiated.
 func (hs *handshake) switchProtocols(raw []byte, offer bool) (native, ok bool) {
 	up := ws.Upgrader{}
 	if offer {

@@ -31,7 +31,6 @@ func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) 
 
 func (*idleRouter) Create(context.Context, CreateRequest) (wire.RoomID, *Refusal) { return 1, nil }
 
-// memory returns the bytes in use for the heap and stacks.
 func memory() uint64 {
 	for range 4 {
 		runtime.GC()

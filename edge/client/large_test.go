@@ -49,7 +49,7 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 	c.expectClose(wire.CodeRoomNotFound)
 }
 
-// The server must not ping a client that is receiving a large message, because the ping would be stuck behind the message.
+// The server must not ping a client that is receiving a large message, because the ping would be queued behind the message.
 func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock))

@@ -20,7 +20,7 @@ type legacyTCP struct {
 
 	// Guarded by the client's Writer, between Acquire and Release.
 	phase     firstPhase
-	delayed   []byte // frames that wait for the end of the pause; pooled
+	delayed   []byte // pooled buffer of frames to send after Config.FirstPause
 	stopTimer func() bool
 }
 
@@ -84,7 +84,7 @@ func (t *legacyTCP) appendJoined(b []byte) []byte {
 	return b
 }
 
-// after schedules f for the end of the current phase, and flushes its output.
+// after starts a timer that calls f and then flushes the connection.
 func (t *legacyTCP) after(wait time.Duration, f func()) {
 	t.stopTimer = t.c.srv.deps.Clock.AfterFunc(wait, func() {
 		defer t.c.closeOnPanic()
@@ -108,7 +108,7 @@ func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
 	return append(pipe.Grow(b, len(chunk)), chunk...), sent
 }
 
-// endPause queues the delayed frames, and completes a close that was waiting for them.
+// endPause queues the delayed frames. If Close was waiting for these frames, endPause also closes the connection.
 func (t *legacyTCP) endPause() {
 	b := t.c.w.Acquire()
 	closing := t.c.closed.Load() != 0 && len(t.delayed) > 0

@@ -13,7 +13,7 @@ const maxNativeMessage = 8 * wire.MaxFrame
 // native is the transport of the native protocol, over a WebSocket or a byte stream.
 type native struct {
 	c             *client
-	ws            *webSocket            // nil on a bare stream
+	ws            *webSocket            // nil unless the client uses a WebSocket
 	writeDatagram func(datagram []byte) // StreamInfo.Send; may be nil
 	hello         wire.Hello
 	resumed       bool

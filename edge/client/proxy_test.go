@@ -9,7 +9,6 @@ import (
 	"testing"
 )
 
-// version2 encodes a version 2 PROXY header.
 func version2(command, family byte, body string) string {
 	return proxySignature2 + string([]byte{command, family, byte(len(body) >> 8), byte(len(body))}) + body
 }

@@ -62,7 +62,7 @@ func (n *native) read(b []byte) (used, need int, ok bool) {
 	return n.ws.readMessages(b, maxNativeMessage, n.handleMessage)
 }
 
-// readMessages passes each complete message in b to handle. Its results match those of transport.read.
+// readMessages passes each complete message in b to handle. See transport.read for the meaning of the results.
 func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, payload []byte) bool) (used, need int, ok bool) {
 	for {
 		in, n, more, code := s.decoder.next(b[used:], limit)
@@ -297,7 +297,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 	return ok
 }
 
-// assemble returns the message that f completes, or nil. It checks the size against max before allocating.
+// assemble returns the message that f completes, or nil. It rejects a message larger than max before allocating a buffer.
 func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 	first, last := f.Flags&wire.Cont == 0, f.Flags&wire.More == 0
 	if first != (n.size == 0) {
@@ -362,7 +362,7 @@ func (c *client) flushAfterRead() {
 	}
 }
 
-// chargePartial charges an unfinished message to the memory budget.
+// chargePartial counts the reassembly buffers against the memory budget, once they exceed sessionBuffer bytes.
 func (c *client) chargePartial() {
 	n := int32(c.transport.partialSize())
 	if n <= sessionBuffer {

@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// After Repeat, the client resends from the requested number. The server drops the frames that were already in flight.
+// After Repeat, the client resends its messages from the requested sequence number. The server drops the frames that were
+// already in flight.
 func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	w := newFixture(t)
 	held := make(chan struct{})

@@ -16,7 +16,7 @@ import (
 // joinedD is the empty binary message that confirms a join in revision D.
 var joinedD = appendFrameHead(nil, ws.OpBinary, 0)
 
-// upgrade selects the protocol from the URL, upgrades the connection, and joins the client.
+// upgrade selects the protocol from the URL, upgrades the connection to a WebSocket, and adds the client to its room.
 func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 	r, app, room := findRoute(h.path)
 	echo := r == routeRoom && room == "ws" && len(h.query) == 0

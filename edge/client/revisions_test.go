@@ -288,7 +288,6 @@ func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {
 	http.DefaultClient.CloseIdleConnections()
 }
 
-// nativeClient reads native frames off a stream.
 type nativeClient struct {
 	t *testing.T
 	r io.Reader

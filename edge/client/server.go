@@ -33,12 +33,12 @@ type Server struct {
 	count      counters
 
 	mu         sync.Mutex
-	handshakes map[*handshake]struct{} // connections without a session, including the HTTP server's
+	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
 	open       int                     // number of open connections
 	stopping   bool
 	stopped    chan struct{} // closed when shutdown has closed the last connection
 
-	running sync.WaitGroup // handshake goroutines; add only under mu and before shutdown
+	running sync.WaitGroup // counts handshake goroutines; call Add only under mu and before shutdown
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -48,9 +48,9 @@ func New(cfg Config, d Deps) (*Server, error) {
 	}
 	switch {
 	case d.Router == nil || d.Auth == nil || d.Policy == nil || d.Handler == nil || d.Log == nil:
-		return nil, errors.New("client server needs a router, an authenticator, a policy, a handler and a log")
+		return nil, errors.New("create client server: Deps.Router, Auth, Policy, Handler and Log are required")
 	case d.TLS == nil && !cfg.PlainHTTP:
-		return nil, errors.New("client server needs a TLS configuration unless PlainHTTP is set")
+		return nil, errors.New("create client server: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
 	if d.Clock == nil {
 		d.Clock = systemClock{}

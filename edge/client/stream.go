@@ -35,7 +35,7 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 			return
 		}
 		hs.rd = pipe.NewReader(hs.nc, headBuffer)
-		c := hs.newClient(info.Transport, headBuffer) // use the small buffer, because an idle stream may retain it
+		c := hs.newClient(info.Transport, headBuffer) // use the smaller buffer, because an idle WebTransport client keeps its buffer
 		c.app = info.App
 		n := newNative(c)
 		n.writeDatagram, c.transport = info.Send, n

@@ -76,7 +76,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
 	if c.midMessage.Swap(false) {
-		c.Heartbeat() // the client's own heartbeats are stuck behind its large message
+		c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}
 	if c.pc.Pending() > 0 {
 		c.Flush() // disconnects a slow client even without new messages
@@ -96,7 +96,7 @@ func (s *Server) handleSilence(c *client) {
 	if c.keepAliveOnly {
 		return
 	}
-	if c.pc.Pending() > 0 { // Stall and MaxDelay already cover a client with pending bytes
+	if c.pc.Pending() > 0 { // a ping would queue behind these bytes; Stall and MaxDelay detect a dead client instead
 		c.missedPings = 0
 		return
 	}

@@ -62,7 +62,7 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 	w.sweepAll(clock) // the join counts as activity
 	w.sweepAll(clock)
 	c.expect(0x89, "")
-	c.send(0x8a, "") // pong
+	c.send(0x8a, "") // reply with a pong
 	eventually(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
 	w.sweepAll(clock)
 	w.sweepAll(clock)
@@ -344,7 +344,7 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 	}
 }
 
-// While a client sends a large message, its heartbeats are stuck behind that message and get no reply. The node must send
+// While a client sends a large message, its heartbeats are queued behind that message and get no reply. The node must send
 // its own heartbeats, or the client would time out.
 func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	clock := newManualClock()

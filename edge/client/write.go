@@ -81,7 +81,8 @@ func (n *native) nextDataFrame(unreliable bool) wire.Frame {
 // append appends one frame, wrapped in a WebSocket message if necessary. The server's hello precedes the first frame.
 func (n *native) append(b []byte, f *wire.Frame) []byte { return n.appendHead(b, f, 0) }
 
-// appendHead is like append, but adds more to the encoded lengths. The caller must then append that many bytes of payload.
+// appendHead is like append, but reserves extra payload in the frame's length fields. The caller must then append the number
+// of payload bytes given by the parameter more.
 func (n *native) appendHead(b []byte, f *wire.Frame, more int) []byte {
 	b = pipe.Grow(b, 128+len(f.Payload))
 	start := len(b)

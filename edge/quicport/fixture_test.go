@@ -78,7 +78,7 @@ func udpSocket(t *testing.T) *net.UDPConn {
 	return socket
 }
 
-// client connects as an SDK would. It remembers tokens and session tickets.
+// client is a QUIC client that caches address tokens and session tickets, as an SDK does.
 type client struct {
 	t         *testing.T
 	transport *quic.Transport
@@ -105,7 +105,7 @@ func (c *client) dial(n *node) (*quic.Conn, error) {
 	return c.transport.Dial(ctx, n.addr, c.tls, c.quic)
 }
 
-// connect dials, opens a stream and waits for one echo.
+// connect dials the node, opens a stream, and waits for the node to echo one message.
 func (c *client) connect(n *node) (*quic.Conn, *quic.Stream) {
 	c.t.Helper()
 	conn, err := c.dial(n)

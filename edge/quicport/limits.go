@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-var errFull = errors.New("too many unfinished handshakes")
+var errFull = errors.New("accept QUIC connection: too many unfinished handshakes")
 
 // halfOpen counts unfinished handshakes.
 type halfOpen struct {
@@ -23,12 +23,12 @@ type halfOpen struct {
 	from map[netip.Prefix]int // handshakes per client address and per enclosing network
 }
 
-// unvalidated stands in for every address that has not been validated. Such addresses may be forged, so they must not count
-// against the real owner's limit.
+// unvalidated is the address under which handshakes from unvalidated addresses are counted. An attacker could otherwise
+// forge a client's address and exhaust that client's limit.
 var unvalidated = netip.IPv4Unspecified()
 
-// networks returns the prefix that identifies one host, and a wider prefix that contains it. Both are limited, because a
-// single IPv6 subscriber often controls 256 /64 networks.
+// networks returns the prefix that identifies one host, and a wider prefix that contains the host. The port limits
+// handshakes for both, because a single IPv6 subscriber often controls 256 /64 networks.
 func networks(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
@@ -91,7 +91,7 @@ func (p *Port) needsRetry(net.Addr) bool {
 // pendingConn tracks a connection until its client opens a stream. It is stored in the connection's context.
 type pendingConn struct {
 	release func()      // frees the connection's MaxHalfOpen slot
-	timeout *time.Timer // closes the connection
+	timeout *time.Timer // closes the connection if the client opens no stream in time
 	count   *counters
 }
 

@@ -85,11 +85,11 @@ type Port struct {
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
 	case d.TLS == nil || d.Native == nil:
-		return nil, errors.New("a QUIC port needs a TLS configuration and a handler for native clients")
+		return nil, errors.New("create QUIC port: Deps.TLS and Deps.Native are required")
 	case cfg.Handshake <= 0 || cfg.Idle <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Unverified < 0 || cfg.Window <= 0:
-		return nil, errors.New("QUIC port limits must be positive")
+		return nil, errors.New("create QUIC port: Handshake, Idle, MaxHalfOpen and Window must be positive, and Unverified must not be negative")
 	}
-	// A post-quantum ClientHello fills two packets, and the limiter counts both.
+	// Double the rate, because the limiter counts packets and a post-quantum ClientHello needs two.
 	p := &Port{cfg: cfg, d: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.Unverified), 2*cfg.Unverified)}
 	p.half.from = make(map[netip.Prefix]int)
 	p.tls.MinVersion = tls.VersionTLS13

@@ -56,7 +56,7 @@ func TestClientWithoutAStreamIsClosed(t *testing.T) {
 	if n.count.silent.Load() != 1 {
 		t.Error("the end was not counted")
 	}
-	for n.half.count() > 0 { // the node may finish after the client
+	for n.half.count() > 0 { // the node may complete the handshake later than the client
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -168,7 +168,7 @@ func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
 	}
 }
 
-// The clients of a failed node all reconnect at once, so resumption must work across nodes.
+// The clients of a failed node all reconnect at once, so other nodes must accept their address tokens and session tickets.
 func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	careful := func(cfg *Config, _ *Deps) { cfg.Unverified = 0 }
 	first, second := serve(t, careful), serve(t, careful)

@@ -31,7 +31,7 @@ func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
 	for socket.seen.Load() == nil {
 		c.echo(stream, "hello")
 	}
-	packet := append(*socket.seen.Load(), make([]byte, 100)...) // pad the packet, because a small one triggers no reset
+	packet := append(*socket.seen.Load(), make([]byte, 100)...) // pad the packet, because the node sends no reset for small packets
 	observer, b := udpSocket(t), make([]byte, 2000)
 	if _, err := observer.WriteTo(packet, second.addr); err != nil {
 		t.Fatal(err)

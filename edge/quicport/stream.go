@@ -22,7 +22,7 @@ type Stream struct {
 	dropped   *atomic.Uint64 // counts dropped datagrams
 
 	mu      sync.Mutex
-	waiting [][]byte // datagrams, oldest first
+	waiting [][]byte // unsent datagrams, oldest first
 	sending bool     // the send goroutine is running
 }
 

@@ -17,8 +17,8 @@ const (
 	// typeHandshake and typeWithID are the content types of handshake records and of records with a connection ID. In a
 	// record with an ID, the real content type is encrypted.
 	typeHandshake, typeWithID = 22, 25
-	// maxHandshake is the record number from which a handshake record counts as late and is dropped. A real handshake needs
-	// about ten records, plus retransmissions.
+	// maxHandshake limits the numbers of handshake records. The port drops handshake records with this number or higher as
+	// late. A real handshake needs about ten records, plus retransmissions.
 	maxHandshake = 64
 )
 

@@ -24,13 +24,13 @@ func handshakeMessage(number uint16) []byte {
 
 // handshakeRecord wraps message in an unencrypted handshake record.
 func handshakeRecord(number uint64, message []byte) []byte {
-	b := append([]byte{typeHandshake, 0xfe, 0xfd}, binary.BigEndian.AppendUint64(nil, number)...) // epoch 0
+	b := append([]byte{typeHandshake, 0xfe, 0xfd}, binary.BigEndian.AppendUint64(nil, number)...) // the top 16 bits of number are the DTLS epoch
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(message))), message...)
 }
 
 func heap() int {
 	runtime.GC()
-	runtime.GC() // empties the pools
+	runtime.GC() // sync.Pool frees its buffers only in the second cycle
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)

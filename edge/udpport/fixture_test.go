@@ -102,7 +102,6 @@ func dial(t *testing.T, socket net.PacketConn, addr net.Addr, more ...dtls.Clien
 	return conn, nil
 }
 
-// started runs a client Stream on conn until the test ends.
 func started(t *testing.T, conn net.Conn) *Stream {
 	s := client(conn)
 	t.Cleanup(func() { _ = s.Close() })

@@ -32,7 +32,7 @@ type end struct {
 	delay    time.Duration
 	jitter   time.Duration
 	lossy    float64
-	takes    func(datagram []byte) []byte // optional filter for datagrams
+	takes    func(datagram []byte) []byte
 }
 
 // path returns the two ends of an in-memory network path with a one-way latency of 20 ms.
@@ -118,7 +118,7 @@ func run(conn net.Conn) *Stream {
 	return s
 }
 
-// client runs a stream with a client's smaller window.
+// client starts a Stream on conn with the 64 KiB send window that clients use.
 func client(conn net.Conn) *Stream {
 	s := newStream(conn, 10*time.Second, new(atomic.Uint64))
 	s.out.most = 64 << 10
@@ -229,7 +229,7 @@ func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		near, far := path(1)
 		s := run(near)
-		go func() { // the peer keeps sending
+		go func() { // the peer sends datagrams but never acknowledges the stream
 			for {
 				if _, err := far.Write([]byte{kindUnreliable, 1}); err != nil || s.Await() != nil {
 					return

@@ -28,7 +28,8 @@ type Config struct {
 	Plain bool
 	// Handshake is the timeout for a DTLS handshake.
 	Handshake time.Duration
-	// MaxHalfOpen limits the number of unfinished handshakes. Above the limit, each new client evicts a random handshake.
+	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the port cancels a random handshake for each new
+	// client.
 	MaxHalfOpen int
 	// Stall is how long the node waits for an acknowledgement before it closes the connection.
 	Stall time.Duration
@@ -61,9 +62,9 @@ type Port struct {
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
 	case d.Native == nil || d.Certificate == nil && !cfg.Plain:
-		return nil, errors.New("a UDP port needs a certificate and a handler for native clients")
+		return nil, errors.New("create UDP port: Deps.Native is required, and so is Deps.Certificate unless Config.Plain is set")
 	case cfg.Handshake <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Stall <= 0:
-		return nil, errors.New("UDP port limits must be positive")
+		return nil, errors.New("create UDP port: Handshake, MaxHalfOpen and Stall must be positive")
 	}
 	boundQueues()
 	filterSuites()
@@ -156,7 +157,7 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 			return
 		}
 		if took := time.Since(began); took < time.Second { // a longer handshake may include retransmissions
-			rtt = took / 2 // one round trip for the cookie, and one for the keys
+			rtt = took / 2 // the handshake takes two round trips: the cookie exchange and the key exchange
 		}
 	}
 	s := newStream(conn, p.cfg.Stall, &p.count.again)

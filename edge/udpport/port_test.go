@@ -47,7 +47,6 @@ func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
 	}
 }
 
-// hello captures a DTLS ClientHello packet.
 func hello(t *testing.T) []byte {
 	t.Helper()
 	trap := udpSocket(t)

@@ -27,7 +27,7 @@ type receiver struct {
 }
 
 // store buffers b at the given stream offset. It returns false if b is a duplicate, is out of order, fills a gap, or does
-// not fit. The caller must then acknowledge immediately.
+// not fit. The caller must then send an acknowledgement immediately.
 func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	end := offset + uint64(len(b))
 	if end < offset || end <= r.next || end-r.next > maxAhead || end-r.read > maxUnread {

@@ -44,7 +44,7 @@ type Stream struct {
 	out             sender
 	unackedSegments int // segments received since the last acknowledgement
 	err             error
-	closing         bool // close once all bytes are acknowledged
+	closing         bool // the connection will close once all sent bytes are acknowledged
 
 	readBy, writeBy deadline
 	resend, ack     *time.Timer // nil until needed
