@@ -22,7 +22,7 @@ type joinRequest struct {
 	RunID      string      `json:"run_id"` // random for each Open; identifies repeated requests
 	Probe      bool        `json:"probe"`  // run the checks without admitting the caller
 	Cluster    clusterInfo `json:"cluster"`
-	Server     string      `json:"server"` // the caller's replica, or empty to request a new one
+	Server     string      `json:"server"` // server ID of the caller's replica; empty to request a new replica
 	Position   logPosition `json:"position"`
 	Region     string      `json:"region"`
 	NodeAddr   string      `json:"node_addr"`

@@ -55,7 +55,7 @@ func (p *Proposer) RemoveSecret(ctx context.Context, app wire.AppID, hash [32]by
 		left := slices.DeleteFunc(slices.Clone(a.Secrets), func(s placement.Secret) bool { return s.Hash == hash })
 		switch {
 		case len(left) == len(a.Secrets):
-			return errors.New("the app has no such secret")
+			return errors.New("the app has no such secret: see `trunkline apps list --json`")
 		case len(left) == 0:
 			return errors.New("this is the app's only secret: add another one first, or delete the app")
 		}
@@ -92,7 +92,7 @@ func checkSettings(s *placement.AppSettings) error {
 	case len(s.Name) > placement.MaxName:
 		return fmt.Errorf("app name must have at most %d bytes", placement.MaxName)
 	case s.URLTokens > placement.Off:
-		return errors.New("the setting for URL tokens must be on, off or default")
+		return errors.New("invalid app settings: URL tokens must be on, off or default")
 	}
 	return checkLogin(s.PinnedLogin)
 }

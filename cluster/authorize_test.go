@@ -40,7 +40,7 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 		if err := os.RemoveAll(replaced.Dir); err != nil {
 			t.Fatal(err)
 		}
-		first := c.Node("n1") // the leader
+		first := c.Node("n1") // n1 is the leader
 		useInvites(c, map[string]*trust.Invite{replaced.Name: invite(t, first, time.Hour)})
 		replaced.Start().Joined()
 		c.Until("the new machine leads", func() bool {

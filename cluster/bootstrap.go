@@ -30,8 +30,8 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	for _, r := range results {
 		if !r.failed() && r.resp.Cluster.exists() {
 			j.seenCluster = true
-			// Keep naming the responder as the founder. If it loses its disk before this node has joined, it can then form
-			// the cluster again.
+			// Keep reporting the responder as the founder. The responder can then form the cluster again if it loses its
+			// disk before this node has joined.
 			n.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
 			return nil
 		}

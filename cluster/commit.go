@@ -52,16 +52,16 @@ func (l *Leader) validate(from nodeport.Peer, p *proposal) (err error) {
 	case (p.Kind == proposeCommands) != (len(p.decoded) > 0):
 		return fmt.Errorf("invalid proposal: kind %d cannot have %d commands", p.Kind, len(p.decoded))
 	case len(p.Region) > placement.MaxRegion:
-		return fmt.Errorf("region has %d bytes, limit is %d", len(p.Region), placement.MaxRegion)
+		return fmt.Errorf("invalid proposal: region has %d bytes, limit is %d", len(p.Region), placement.MaxRegion)
 	case p.Request.Counter != 0:
 		if lease, ok := l.table.Lease(p.Request.Lease); ok && lease.Node != from.NodeID {
-			return fmt.Errorf("lease %d does not belong to node %s", lease.ID, from.NodeID)
+			return fmt.Errorf("invalid proposal: lease %d does not belong to node %s", lease.ID, from.NodeID)
 		}
 	}
 	for _, cmd := range p.decoded {
 		switch cmd.Kind() {
 		case placement.KindForm, placement.KindRecover, placement.KindRequest, placement.KindRaiseLevel, placement.KindBindNode, placement.KindOpenLease:
-			return fmt.Errorf("command kind %d cannot be forwarded", cmd.Kind())
+			return fmt.Errorf("invalid proposal: command kind %d cannot be forwarded", cmd.Kind())
 		}
 	}
 	return nil
@@ -126,8 +126,8 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 	return responses, nil
 }
 
-// checkLimits returns an error if p is too large, is invalid, or has a command above the cluster's feature level. Older
-// nodes would stop on such a command.
+// checkLimits returns an error if p is too large or invalid. It also rejects a command above the cluster's feature level,
+// because older nodes would exit when they applied it.
 func (l *Leader) checkLimits(p *proposal) error {
 	if len(p.Commands) > maxCommandBytes {
 		return fmt.Errorf("proposal too large: commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)
@@ -234,7 +234,7 @@ func countDone(results []placement.Result) (n uint64) {
 // tickLoop commits empty entries, called ticks. A committed tick proves that this node was still the leader, so tickLoop
 // then grants the renewals received before the tick.
 //
-// A tick also carries the commit index to the followers. Without it, they would learn the index 50 to 100 ms later.
+// A tick also carries the commit index to the followers, which would otherwise receive the index 50 to 100 ms later.
 func (l *Leader) tickLoop(ctx context.Context) {
 	ticker := time.NewTicker(l.node.times().Tick)
 	defer ticker.Stop()

@@ -37,7 +37,7 @@ type Config struct {
 	Keys *trust.Keys
 	// Join lists node ports of the cluster as host or host:port. A node with neither data nor Join forms a new cluster.
 	Join []string
-	// Invite is used to obtain the key file if the node has none. Join must include the invite's addresses.
+	// Invite lets a node without a key file fetch the file from the cluster. Join must include the invite's addresses.
 	Invite *trust.Invite
 	// BootstrapExpect is the number of initial nodes that form a cluster together, including this one. Zero disables bootstrapping.
 	BootstrapExpect int
@@ -140,19 +140,19 @@ func checkNodeID(id string) error {
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Region) > placement.MaxRegion:
-		return fmt.Errorf("region has %d bytes, the limit is %d", len(c.Region), placement.MaxRegion)
+		return fmt.Errorf("region has %d bytes, the limit is %d: use a shorter --region", len(c.Region), placement.MaxRegion)
 	case c.ForgetAfter < 0 || c.FreeRows < 0 || c.KeyRetention < 0 || c.SnapshotBytes < 0:
 		return errors.New("ForgetAfter, FreeRows, KeyRetention and SnapshotBytes must not be negative")
 	case c.MaxVoters < 0 || c.MaxVoters > 0 && c.MaxVoters%2 == 0:
 		return fmt.Errorf("the maximum number of voters must be odd, got %d", c.MaxVoters)
 	case c.Profile > placement.MultiRegion:
-		return fmt.Errorf("unknown profile %d", c.Profile)
+		return fmt.Errorf("unknown profile %d: want OneRegion or MultiRegion", c.Profile)
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > MaxBootstrap:
 		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("BootstrapExpect is %d, but Join has no address of another node", c.BootstrapExpect)
 	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
-		return errors.New("a node that joins a cluster needs its key file or an invite")
+		return errors.New("a node that joins a cluster needs its key file or an invite: set Keys or Invite")
 	}
 	return cmp.Or(checkNodeID(c.NodeID), TimesOf(c.Profile).Validate())
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// sweepInterval replaces the default of a minute, because simulating idle nodes costs processor time.
+// sweepInterval is shorter than the default of one minute, because simulating idle nodes costs CPU time.
 const sweepInterval = 10 * time.Second
 
 // serverOf returns a node's server ID in the leader's configuration, or "".

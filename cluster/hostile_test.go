@@ -181,7 +181,7 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if seen < 3 { // expect at least the state file, the node key and the cluster key
+	if seen < 3 { // expect at least the state file, the node key and the cluster's key file
 		t.Errorf("%d files of %v were tried", seen, files)
 	}
 	if _, err := trust.LoadKeys(filepath.Join(dir, nodeDir, clusterKeyFile)); err != nil {

@@ -81,7 +81,7 @@ func (n *Node) readInvite(name string) (i storedInvite, version uint64, ok bool)
 	return i, r.Version, err == nil
 }
 
-// inviteSecret returns the secret of an invite in the table, even a used or expired one.
+// inviteSecret looks up an invite's secret in the table, even if the invite is used or expired.
 func (n *Node) inviteSecret(id trust.KeyID) (trust.Secret, bool) {
 	i, _, _ := n.readInvite(inviteRecord(id))
 	s, err := trust.ParseSecret(i.Secret)

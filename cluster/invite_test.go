@@ -210,7 +210,8 @@ func TestInvitedNodeWaitsForAQuorum(t *testing.T) {
 	})
 }
 
-// An invited node has no cluster secret yet. Its rejection must not stop the only node that can admit it.
+// An invited node rejects connections, because it has no cluster secret yet. The cluster's only member must still be able to
+// restart.
 func TestLoneNodeRestartsWhileAnInvitedNodeWaitsAtItsJoinAddress(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

@@ -20,7 +20,7 @@ const (
 	minJoinBackoff    = 100 * time.Millisecond
 	maxJoinBackoff    = time.Second
 	joinTimeout       = 5 * time.Second  // timeout of one round of join calls
-	probeTimeout      = 2 * time.Second  // shorter timeout for rounds that delay a restart or only check membership
+	probeTimeout      = 2 * time.Second  // timeout of a round before the replica restarts, or of a membership check
 	maxJoinPeers      = 8                // maximum number of known peers that somePeers samples
 	electionGrace     = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxSurveyInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
@@ -29,8 +29,8 @@ const (
 // joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin
 // alike.
 //
-// Afterwards it repeats the call as a probe whenever renewals fail. A removed or revoked node receives no more log entries,
-// so the probe is how it learns of its removal.
+// After joining, it repeats the call as a probe whenever renewals fail. A removed or revoked node receives no more log
+// entries, so it must ask its peers whether it is still a member.
 //
 // Only the goroutine in run changes the fields.
 type joiner struct {
@@ -294,7 +294,7 @@ func (j *joiner) advance(ctx context.Context, results []joinResult) error {
 	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.began) < probeTimeout:
 		return nil // before leading alone, give the other nodes time to report newer data
 	}
-	return j.start(ctx) // the election of a leader may need this replica
+	return j.start(ctx) // the cluster may need this replica's vote to elect a leader
 }
 
 // accept saves the leader's join response in the state file and starts renewing the granted lease.

@@ -26,7 +26,7 @@ type KeyState struct {
 	Silent  []string    `json:"silent"`  // nodes that did not respond
 }
 
-// keysRequest is one step of a rotation. An empty request only lists the secrets.
+// keysRequest asks a node to perform one step of a secret rotation. An empty request only lists the node's secrets.
 type keysRequest struct {
 	Add  string      `json:"add,omitempty"` // secret to add, in base64url
 	Use  trust.KeyID `json:"use,omitempty"`
@@ -118,7 +118,7 @@ func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, e
 	id := secret.ID()
 	n.pendingKey.Store(&id)
 	if _, err := n.broadcastKeys(ctx, keysRequest{Add: secret.Reveal()}); err != nil {
-		return id, fmt.Errorf("add key %s: %w", id, err)
+		return id, fmt.Errorf("add secret %s: %w", id, err)
 	}
 	n.pendingKey.Store(nil)
 	return id, nil
@@ -130,7 +130,7 @@ func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
 	if err == nil {
 		_, err = n.broadcastKeys(ctx, keysRequest{Use: id})
 	}
-	return wrapf(err, "use key %s", id)
+	return wrapf(err, "use secret %s", id)
 }
 
 // KeyDrop removes a secret from all nodes. It returns ErrNotYet while any node encrypts with that secret.
@@ -147,10 +147,11 @@ func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 	if err == nil {
 		_, err = n.broadcastKeys(ctx, keysRequest{Drop: id})
 	}
-	return wrapf(err, "drop key %s", id)
+	return wrapf(err, "drop secret %s", id)
 }
 
-// checkKeyStep returns ErrNotYet if any node blocks a step of the rotation or does not respond.
+// checkKeyStep returns ErrNotYet if any node is unreachable or not ready for the next rotation step. blocking returns the
+// nodes that are not ready, and reason describes them in the error.
 func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
 	states, err := n.KeyStatus(ctx)
 	i := slices.IndexFunc(states, func(k KeyState) bool { return k.ID == id })

@@ -112,7 +112,8 @@ func (l *Leader) repeat(ctx context.Context, interval time.Duration, level slog.
 	}
 }
 
-// commitInTerm commits commands only while this node leads the given term. Use it for decisions that rest on this leader's own observations.
+// commitInTerm commits commands only while this node leads the given term. Use it for decisions based on state that only
+// this leader has, such as renewal times.
 func (l *Leader) commitInTerm(ctx context.Context, term uint64, cmds ...placement.Command) ([]placement.Result, error) {
 	p := newProposal(cmds...)
 	p.term = term
@@ -257,7 +258,7 @@ func (g *granter) receive(req renewRequest, now time.Time) renewal {
 	return r
 }
 
-// takePending removes and returns the waiting renewals. The caller grants them if its next entry commits.
+// takePending removes and returns the pending renewals. The caller grants them once it has committed another log entry.
 func (g *granter) takePending() []renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()

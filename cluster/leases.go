@@ -51,13 +51,13 @@ func (t Times) Validate() error {
 	)
 	switch {
 	case t.Renew <= 0 || t.Lease <= 0 || t.Dead <= 0 || t.Tick <= 0:
-		return errors.New("lease times must be positive")
+		return errors.New("lease times Renew, Lease, Dead and Tick must be positive")
 	case t.Lease+t.Lease*2*driftPercent/100+stopMargin > t.Dead:
-		return fmt.Errorf("lease duration %v is too close to the expiry after %v", t.Lease, t.Dead)
+		return fmt.Errorf("lease duration %v is too close to the leader's timeout of %v: increase Times.Dead", t.Lease, t.Dead)
 	case t.FailOver+2*t.Renew+2*t.Reach+t.BackendRenew+renewMargin > t.Lease:
-		return fmt.Errorf("lease duration %v is too short for a failover of %v", t.Lease, t.FailOver)
+		return fmt.Errorf("lease duration %v is too short for a failover of %v: increase Times.Lease", t.Lease, t.FailOver)
 	case t.Renew > t.Lease/4:
-		return fmt.Errorf("lease duration %v is shorter than four renewal intervals of %v", t.Lease, t.Renew)
+		return fmt.Errorf("lease duration %v is shorter than four renewal intervals of %v: decrease Times.Renew", t.Lease, t.Renew)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) 
 func (n *Node) leaseOf(id wire.LeaseID) (placement.Lease, error) {
 	s, ok := n.table.Lease(id)
 	if !ok {
-		return s, fmt.Errorf("node lease %d is not open: %w", id, placement.ErrStale)
+		return s, fmt.Errorf("look up peer: node lease %d is not open: %w", id, placement.ErrStale)
 	}
 	return s, nil
 }
@@ -68,7 +68,7 @@ func (n *Node) serveLink(ctx context.Context, conn net.Conn, peer nodeport.Peer)
 
 func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.Peer) (wire.LeaseID, error) {
 	if n.cfg.Link == nil {
-		return 0, errors.New("this node accepts no links")
+		return 0, errors.New("accept link: Config.Link is not set")
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
 	defer cancel()
@@ -81,13 +81,13 @@ func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.
 	}
 	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
 	if to != n.LeaseID() {
-		return 0, fmt.Errorf("link is for lease %d, but this node has lease %d", to, n.LeaseID())
+		return 0, fmt.Errorf("invalid link header: link is for lease %d, but this node has lease %d", to, n.LeaseID())
 	}
 	if err := n.table.WaitIndex(ctx, uint64(from)); err != nil {
 		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)
 	}
 	if s, ok := n.table.Lease(from); !ok || s.Node != peer.NodeID {
-		return 0, fmt.Errorf("node lease %d does not belong to node %s", from, peer.NodeID)
+		return 0, fmt.Errorf("invalid link header: node lease %d does not belong to node %s", from, peer.NodeID)
 	}
 	return from, conn.SetReadDeadline(time.Time{})
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// loads caches the load reports of backends. They are placement hints and stay out of the table.
-// Gossip sends them to every node, because any node may become the leader.
+// loads caches the load reports of backends. Reports are only placement hints, so they are not stored in the table. Gossip
+// sends them to every node, because any node may become the leader.
 type loads struct {
 	mu     sync.Mutex
 	own    map[wire.BackendID]report
@@ -25,7 +25,7 @@ type report struct {
 
 const (
 	reportTTL  = 15 * time.Second
-	maxReports = 1 << 17 // limits the reports from other nodes
+	maxReports = 1 << 17 // maximum number of cached reports from other nodes
 )
 
 // Report records a local backend's load, in thousandths of its capacity, and its session count. The report expires after 15 s.

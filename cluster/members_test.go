@@ -24,7 +24,6 @@ func statusOf(list []cluster.Member, node string) string {
 	return list[i].Status
 }
 
-// emitted returns the value of the members metric for a status.
 func emitted(n *cluster.Node, status string) (count float64) {
 	n.Collect(func(name string, value float64, labels ...string) {
 		if name == "members" && slices.Equal(labels, []string{"status", status}) {

@@ -142,7 +142,7 @@ func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 	})
 }
 
-// An address learned after a recovery must replace the stored address, even if that was stored with a higher log index.
+// An address learned after a recovery must replace the stored address, even if the stored address has a higher log index.
 func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

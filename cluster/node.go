@@ -59,7 +59,7 @@ type Node struct {
 	stateMu sync.Mutex // serializes updateState
 	saved   atomic.Pointer[nodeState]
 
-	bootstrap     atomic.Pointer[bootstrapStatus] // nil unless the node waits for a new cluster
+	bootstrap     atomic.Pointer[bootstrapStatus] // nil unless the node is waiting for a new cluster to form
 	staleGuard    atomic.Pointer[staleGuard]      // nil unless the node has been the only voter since it started
 	admitting     atomic.Value                    // ID of the node whose join this leader is committing, as a string
 	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses

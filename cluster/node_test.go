@@ -196,7 +196,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 		t.Fatalf("moved row: %+v", row)
 	}
 
-	// The returning backend gets a new ID. It may hold a stale copy of the room, so the leader prefers backend c.
+	// Backend a gets a new ID when it returns. It may hold a stale copy of the room, so the leader prefers backend c.
 	again := l.legacy("a")
 	if again.Backend == a.Backend {
 		t.Fatal("a backend that was gone came back as itself")

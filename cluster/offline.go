@@ -34,7 +34,7 @@ func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspe
 type RecoverConfig struct {
 	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply performs the recovery. Otherwise Recover only returns the report.
+	// Apply makes Recover perform the recovery. If it is false, Recover is a dry run that only returns the report.
 	Apply bool
 	Log   *slog.Logger
 	Now   func() time.Time
@@ -168,7 +168,8 @@ func (o *offline) fetching() bool {
 	return err == nil && index == 0
 }
 
-// restoreAside brings back the table that consensus.SetAside saved, unless the node has since fetched a new table.
+// restoreAside moves the table files that consensus.SetAside saved back into place, unless the node has since fetched a new
+// table.
 func (o *offline) restoreAside() error {
 	if !o.fetching() {
 		return nil

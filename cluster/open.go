@@ -51,8 +51,8 @@ func (n *Node) listen() (err error) {
 	return wrapf(err, "invalid advertise address")
 }
 
-// openKeys loads the cluster's secrets from the configuration, the data directory or the invite. If none has secrets, it
-// creates a key file.
+// openKeys loads the cluster's secrets from the configuration, the data directory or the invite, in that order. If it finds
+// no secrets, it creates a key file.
 func (n *Node) openKeys() (err error) {
 	path := n.dir.path(nodeDir, clusterKeyFile)
 	_, statErr := os.Lstat(path)
@@ -101,7 +101,7 @@ func (n *Node) openState() error {
 	return n.createCluster()
 }
 
-// checkState returns an error if the data directory does not fit the configuration.
+// checkState returns an error if the state file conflicts with the configuration.
 func (n *Node) checkState(s *nodeState) error {
 	switch dir, invite := n.cfg.DataDir, n.cfg.Invite; {
 	case invite != nil && (invite.Cluster != n.keys.Name() || s.OnlyVoter && s.Cluster.ID != invite.ClusterID):
@@ -114,7 +114,7 @@ func (n *Node) checkState(s *nodeState) error {
 		return fmt.Errorf("%s has the data of cluster %q, but the key file is for %q: use the original key file or an empty data directory",
 			dir, s.Cluster.Name, n.keys.Name())
 	case s.Copy:
-		return fmt.Errorf("data directory %s is a copy, and node %q has since run with the original: "+
+		return fmt.Errorf("data directory %s is a copy of the directory that node %q uses: "+
 			"start this node with another --node-id and an empty data directory", dir, s.Node)
 	case s.Left && len(n.cfg.Join) == 0:
 		return fmt.Errorf("node %q has left cluster %q: start it with --join to rejoin, "+

@@ -24,7 +24,7 @@ func ignoreNotRunning(err error) error {
 	return err
 }
 
-// HandOver prepares a restart. It transfers the leadership and leaves the gossip pool.
+// HandOver prepares this node for a restart. It transfers the leadership and leaves the gossip pool.
 // The lease stays open until it expires, so the node keeps its backends if it restarts in time.
 func (n *Node) HandOver(ctx context.Context) error {
 	n.leaving.Store(true)
@@ -66,7 +66,7 @@ func (n *Node) removeSelf(ctx context.Context) error {
 func (n *Node) Left() bool { return n.left.Load() }
 
 // ForceRemove removes an unreachable node. It ends the node's leases, removes its replica and frees its ID for another key.
-// A node that still runs rejoins as a new member. Use Revoke to keep it out.
+// If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
 		return fmt.Errorf("%w; send the request to another node, or use `trunkline leave`", ErrNotHere)

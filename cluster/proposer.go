@@ -22,10 +22,10 @@ import (
 
 const (
 	proposalTimeout = 10 * time.Second      // used if the caller's context has no deadline
-	forwardTimeout  = 5 * time.Second       // limit for one forwarded batch
+	forwardTimeout  = 5 * time.Second       // timeout for forwarding one batch
 	retryInterval   = 50 * time.Millisecond // delay between attempts to reach the leader
 	maxConflicts    = 16                    // maximum attempts for a proposal that conflicts with concurrent changes
-	maxForwards     = 4                     // forwarded batches in flight
+	maxForwards     = 4                     // maximum number of forwarded batches in flight
 	maxForwardBytes = 256 << 10
 )
 
@@ -158,7 +158,7 @@ func (p *Proposer) Barrier(ctx context.Context) error {
 	return wrapf(err, "commit a barrier")
 }
 
-// commit commits a command that is safe to apply twice. It retries if the command collides with another one in the same entry.
+// commit commits an idempotent command. It retries if the command conflicts with another command in the same log entry.
 func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement.Result, error) {
 	for range maxConflicts {
 		resp, err := p.submit(ctx, newProposal(cmd))
@@ -289,7 +289,7 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	}
 	responses, ok := decodeBatch(body, codeResponse)
 	if !ok || !slices.EqualFunc(responses, batch, response.matches) {
-		return nil, errors.New("the leader's responses do not match the proposals")
+		return nil, errors.New("forward proposals: the leader's responses do not match the proposals")
 	}
 	return responses, nil
 }
@@ -373,7 +373,7 @@ func (b *batcher) withdraw(call *batchCall) bool {
 	return i >= 0
 }
 
-// flushFrom flushes the given call together with queued calls, which it adds until the batch reaches maxBytes.
+// flushFrom flushes a batch that starts with first. It adds queued calls until the batch reaches maxBytes.
 func (b *batcher) flushFrom(first *batchCall) {
 	runtime.Gosched() // lets runnable callers join this batch
 	var calls []*batchCall

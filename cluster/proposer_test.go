@@ -202,7 +202,7 @@ func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	})
 }
 
-// A new request must wait if it would make the table forget an older request that is still in flight.
+// A new request must wait if it would evict an in-flight request from the table's duplicate detection.
 func TestWindowKeepsCountersNear(t *testing.T) {
 	var w requestWindow
 	ctx := t.Context()

@@ -17,7 +17,7 @@ func TestThreeRegions(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
 		c.Change = func(node string, cfg *cluster.Config) {
-			if node == "us1" { // the other nodes adopt the profile
+			if node == "us1" { // the other nodes adopt us1's profile when they join
 				cfg.Profile = placement.MultiRegion
 			}
 		}

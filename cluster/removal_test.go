@@ -120,7 +120,7 @@ func removalKeepsTheQuorum(
 	create(t, other)
 }
 
-// The leader and a follower leave together. The leader is the only voter by the time it hands over.
+// The leader and a follower leave together. The leader is the only voter by the time it transfers the leadership.
 func TestTwoOfThreeNodesLeaveAtOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -142,7 +142,8 @@ func TestTwoOfThreeNodesLeaveAtOnce(t *testing.T) {
 	})
 }
 
-// A leader that is asked to remove itself hands over first, even as the only voter. Its successor completes the removal.
+// A leader that is asked to remove itself first transfers the leadership, even if it is the only voter. Its successor
+// completes the removal.
 func TestLeaderIsRemovedByCommand(t *testing.T) {
 	for name, remove := range map[string]func(n *cluster.Node, ctx context.Context, node string) error{
 		"by force": (*cluster.Node).ForceRemove, "revoked": (*cluster.Node).Revoke,

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// bulkSize is the number of commands per proposal in bulk changes. It limits the delay for other proposals.
+// bulkSize is the maximum number of commands per proposal in a bulk change. Larger proposals would delay other callers.
 const bulkSize = 1000
 
 // Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a
@@ -32,7 +32,8 @@ func (p *Proposer) Remove(ctx context.Context, app wire.AppID, room wire.RoomID,
 	return wrapf(outcomeError(p.commit(ctx, &placement.Remove{App: app, Room: room, Epoch: epoch})), "remove room %s", room)
 }
 
-// Release deletes a row in any state, after a release or a failed create. It returns placement.ErrStale if the row has another epoch.
+// Release deletes a row in any state. Call it when a backend has released the room or failed to create it. It returns
+// placement.ErrStale if the row has another epoch.
 func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Run joins the cluster and keeps the node a member until ctx is done. If it returns ErrLeaseOver, the caller should open and run a
-// new Node. Any other error needs an operator.
+// Run joins the cluster and keeps the node a member until ctx is done. If it returns ErrLeaseOver, the caller should open
+// and run a new Node. Any other error requires operator intervention.
 func (n *Node) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	spawn := func(task func(context.Context) error) {

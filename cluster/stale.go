@@ -43,9 +43,9 @@ func (n *Node) compareCluster(addr string, other clusterInfo) error {
 	case other.Generation == own.Generation:
 		n.limitedLog.Error("this node and the node at this address were recovered separately; keep one, "+
 			"and start the other with an empty data directory and --join", "address", addr, "generation", own.Generation)
-		return errors.New("the node was recovered separately from this one")
+		return errors.New("the peer and this node were recovered separately: start one of them with an empty data directory and --join")
 	}
-	return fmt.Errorf("the node is still in the old generation %d", other.Generation)
+	return fmt.Errorf("the peer is still in generation %d, from before the cluster was recovered", other.Generation)
 }
 
 // logPosition identifies the last entry of a Raft log.

@@ -119,7 +119,7 @@ func startTogether(c *clustertest.Cluster, _ *clustertest.Node) {
 	}
 }
 
-// startFirst starts the node while the others are down, so it leads alone at first.
+// startFirst starts n while the other nodes are down, so that n elects itself before it can reach them.
 func startFirst(c *clustertest.Cluster, n *clustertest.Node) {
 	others := c.Running()
 	for _, other := range others {
@@ -180,7 +180,6 @@ func TestOldDataFromAfterARestore(t *testing.T) {
 	})
 }
 
-// restoreDamaged damages a node's table and restores it from a snapshot.
 func restoreDamaged(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	var saved bytes.Buffer
@@ -241,8 +240,8 @@ func restartsWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
 	}
 }
 
-// The former only voter starts from a backup while the current only voter is down. The newer data must survive when the two
-// nodes meet.
+// A node starts from a backup in which it is the only voter, while the current voter is down. The newer data must survive
+// when the two nodes reconnect.
 func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

@@ -54,7 +54,7 @@ func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
 	}
 }
 
-// dropReplica marks the replica as unusable, so that the node requests a new one.
+// dropReplica clears the server ID and related state, so that the node requests a new replica when it next joins.
 func (s *nodeState) dropReplica() { s.Server, s.PinnedAt, s.Joined, s.Forming = "", 0, false, false }
 
 // startGeneration switches s to the new generation c after a recovery. It clears the log indexes and pinned keys, which were
@@ -86,7 +86,8 @@ func (n *Node) updateState(change func(*nodeState)) error {
 	return nil
 }
 
-// peerAddrs returns the node ports of all known peers. Gossip and the state file may each contribute an address.
+// peerAddrs returns the node port addresses of all known peers. A peer has two entries if gossip and the state file
+// disagree.
 func (n *Node) peerAddrs() (addrs []string) {
 	for node, p := range n.state().Peers {
 		addrs = append(addrs, n.addrOf(node), p.Addr)

@@ -138,7 +138,7 @@ func unreachable(err error) string {
 }
 
 // WaitingFor describes which other nodes must be up before this node can join. It returns "" if this node is not waiting for
-// any.
+// other nodes.
 func (n *Node) WaitingFor() string {
 	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
 		return "waiting to form the cluster: " + b.waitingFor

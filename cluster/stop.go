@@ -54,7 +54,7 @@ func (j *joiner) fatalError(results []joinResult) error {
 			return invalidInvite("it was cancelled, expired long ago, or belongs to another cluster")
 		case (errors.Is(r.err, nodeport.ErrNoSharedSecret) || errors.Is(r.err, nodeport.ErrInvitesUnavailable)) && aboutToLeadAlone:
 			// The data may be a backup from before the other nodes joined and the secret was rotated.
-			return fmt.Errorf("the node at %s has another cluster secret: start with the current key file, or without --join to run alone", r.addr)
+			return fmt.Errorf("the node at %s uses a different cluster secret: start with the current key file, or without --join to run alone", r.addr)
 		case errors.Is(r.err, errOtherCluster) && aboutToLeadAlone:
 			// This node probably formed a cluster by mistake, in an earlier run without --join.
 			return fmt.Errorf("the node at %s and the data in %s belong to different clusters, both named %q: "+
@@ -70,9 +70,9 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeRevoked, codeDenied, codeBadInvite:
 		return true
 	case codeRemoved:
-		return !n.leader.leading() && n.staleGuard.Load() == nil // if this node can lead too, comparing the logs decides which one stops
+		return !n.leader.leading() && n.staleGuard.Load() == nil // a node that can lead ignores this rejection and relies on compareLog
 	case codeNameTaken:
-		return n.state().Cluster.exists() || j.rejectedFor(code, nameTimeout) // a rebuilt node waits for its old lease to end
+		return n.state().Cluster.exists() || j.rejectedFor(code, nameTimeout) // a node with a fresh disk retries until its old lease has ended
 	case codeCopy:
 		// A node that has moved looks like a copy too, until its previous run has missed two renewals.
 		if time.Since(j.lastDuplicate) > duplicateGap {
@@ -103,7 +103,7 @@ func (n *Node) checkLease() error {
 	return ErrLeaseOver
 }
 
-// stopIfStale fails the replica if err shows that this node's data is stale. The failure stops the node.
+// stopIfStale stops the replica, and with it the node, if err shows that this node's data is stale.
 func (n *Node) stopIfStale(err error) {
 	if isStale(err) {
 		n.replica.Load().Fail(err)

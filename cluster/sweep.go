@@ -18,7 +18,7 @@ const (
 )
 
 // A sweeper proposes the changes that depend on time, because the table has no clock. The leader creates a new sweeper for
-// each term, so the times that it tracks start over.
+// each term, so the sweeper's timers restart after an election.
 type sweeper struct {
 	*Leader
 	term        uint64
@@ -81,7 +81,8 @@ func (s *sweeper) orphansDue(now time.Time) bool {
 	return !s.orphansSwept && now.Sub(s.oldestSince) >= s.cfg.FreeRows
 }
 
-// sweepKeys removes the keys whose tokens have all expired.
+// sweepKeys removes the token keys that have been retired for Config.KeyRetention. All tokens signed with them have expired
+// by then.
 func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
 	for _, k := range s.table.Keys() {
 		if k.Retired == 0 || now.Sub(time.Unix(k.Retired, 0)) < s.cfg.KeyRetention {

@@ -163,7 +163,7 @@ func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req remov
 }
 
 func (l *Leader) remove(ctx context.Context, req removeRequest) error {
-	if req.Node == l.cfg.NodeID { // hand over first, so that the next leader performs the removal
+	if req.Node == l.cfg.NodeID { // transfer the leadership, so that the next leader performs the removal
 		if err := l.promoteSuccessor(ctx); err != nil {
 			return err
 		}

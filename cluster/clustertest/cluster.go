@@ -181,7 +181,7 @@ func (c *Cluster) Until(what string, done func() bool) {
 // Partition splits the network into groups of hosts.
 func (c *Cluster) Partition(groups ...[]string) { c.Net.Partition(groups...) }
 
-// Heal removes all network cuts.
+// Heal restores all network paths that were cut.
 func (c *Cluster) Heal() { c.Net.Heal() }
 
 // Same waits until the running nodes reach the same index, and fails the test if their tables differ.

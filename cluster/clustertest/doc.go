@@ -16,6 +16,6 @@
 //
 // All randomness comes from one seed. Goroutine scheduling still varies, so runs with the same seed are only similar.
 //
-// A Network has no goroutines. A Cluster has one per running node, and stops them when the test ends. A goroutine that
-// waits for a mutex stops the fake clock, so complete a TLS handshake before sharing the connection.
+// A Network has no goroutines. A Cluster starts one goroutine per running node, and stops them all when the test ends. A
+// goroutine that waits for a mutex stops the fake clock, so complete a TLS handshake before sharing the connection.
 package clustertest

@@ -16,7 +16,6 @@ import (
 	"time"
 )
 
-// sockets returns packet sockets on hosts a and b.
 func sockets(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn) {
 	t.Helper()
 	n = New(seed)
@@ -26,7 +25,7 @@ func sockets(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn
 	return n, must(n.hosts["a"].ListenPacket(":7946"))(t), must(n.hosts["b"].ListenPacket(":7946"))(t)
 }
 
-// drain reads from b until it is idle for a second.
+// drain reads packets from b until none has arrived for a second.
 func drain(t *testing.T, b net.PacketConn) (got []byte) {
 	t.Helper()
 	buf := make([]byte, 16)

@@ -46,7 +46,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("invalid cluster name %.300q: must be 1 to 255 bytes", c.Cluster)
 	}
 	if c.Profile > MultiRegion {
-		return fmt.Errorf("unknown profile %d", c.Profile)
+		return fmt.Errorf("unknown profile %d: want OneRegion or MultiRegion", c.Profile)
 	}
 	return c.Meta.Validate()
 }

@@ -91,7 +91,7 @@ func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 // Run gossips until ctx ends. Peers then consider this node dead, unless Leave was called first.
 func (g *Gossip) Run(ctx context.Context) error {
 	if g.transport.closed() {
-		return errors.New("gossip: already closed")
+		return errors.New("start gossip: already closed")
 	}
 	list, err := memberlist.Create(g.memberlistConfig())
 	if err != nil {

@@ -23,7 +23,6 @@ import (
 
 // These helpers forge memberlist messages, as an attacker with the key would.
 
-// sealed returns an encrypted packet.
 func sealed(label string, key, plain []byte) []byte {
 	return append(append([]byte{244, byte(len(label))}, label...), seal(key, plain, []byte(label))...)
 }
@@ -41,7 +40,6 @@ func seal(key, plain, associated []byte) []byte {
 	return gcm.Seal(append([]byte{1}, nonce...), nonce, plain, associated)
 }
 
-// sealedStream returns the start of an encrypted stream.
 func sealedStream(label string, key, plain []byte) []byte {
 	head := binary.BigEndian.AppendUint32([]byte{10}, uint32(1+12+len(plain)+16))
 	b := append([]byte{244, byte(len(label))}, label...)
@@ -50,7 +48,6 @@ func sealedStream(label string, key, plain []byte) []byte {
 
 func text(s string) []byte { return append([]byte{0xd9, byte(len(s))}, s...) }
 
-// dead returns a message that declares a node dead.
 func dead(node, from string, incarnation uint32) []byte {
 	b := []byte{5, 0x83}
 	b = append(append(b, text("Incarnation")...), 0xce)
@@ -59,7 +56,6 @@ func dead(node, from string, incarnation uint32) []byte {
 	return append(append(b, text("From")...), text(from)...)
 }
 
-// alive returns a message that announces a node.
 func alive(node string, meta []byte) []byte {
 	b := []byte{4, 0x86}
 	b = append(append(b, text("Incarnation")...), 1)
@@ -219,7 +215,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			t.Errorf("%d streams are still open", open)
 		}
 
-		// A key holder sends a compression bomb.
+		// A peer that has the gossip key sends a compression bomb.
 		var bomb bytes.Buffer
 		packer := lzw.NewWriter(&bomb, lzw.LSB, 8)
 		if _, err := packer.Write(make([]byte, 100<<20)); err != nil {

@@ -45,7 +45,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		if g.left.Swap(true) {
 			return nil
 		}
-		// memberlist reports a leave and a death with the same callback, so announce the leave separately first.
+		// memberlist uses the same callback for a node that left and a node that failed. A separate announcement lets peers
+		// tell the two apart.
 		g.members.markLeaving(g.cfg.Name)
 		if err := g.AnnounceLeave(ctx); err != nil {
 			return err

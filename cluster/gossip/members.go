@@ -57,8 +57,8 @@ func (g *Gossip) livePeers() []Member {
 	return slices.DeleteFunc(g.Members(), func(m Member) bool { return m.Name == g.cfg.Name || m.State != Live })
 }
 
-// memberTable is a copy of the member list, built from memberlist's events. Reading memberlist's own nodes would be a data
-// race.
+// memberTable is a copy of the member list, built from memberlist's events. Reading memberlist's Node values directly would
+// be a data race.
 type memberTable struct {
 	mu     sync.Mutex
 	byName map[string]Member

@@ -32,7 +32,7 @@ const (
 	maxLoadSize = 2*binary.MaxVarintLen64 + binary.MaxVarintLen32
 )
 
-var errMessage = errors.New("invalid message")
+var errMessage = errors.New("invalid gossip message")
 
 func appendHeader(dst []byte, kind byte, name string) []byte {
 	return append(append(dst, messageVersion, kind, byte(len(name))), name...)

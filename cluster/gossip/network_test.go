@@ -28,7 +28,6 @@ type testNet struct {
 	net *clustertest.Network
 }
 
-// bubble runs a test on a simulated network with a fake clock.
 func bubble(t *testing.T, test func(t *testing.T, w *testNet)) {
 	clustertest.Bubble(t, func(t *testing.T) { test(t, &testNet{t, clustertest.New(7)}) })
 }

@@ -190,7 +190,7 @@ type stream struct {
 	net.Conn
 	transport  *transport
 	unregister func() bool
-	label      []byte // expected prefix, which only the dialing side sends
+	label      []byte // expected prefix of the input; nil on outbound streams
 	header     []byte // first bytes received
 	received   int
 }

@@ -35,8 +35,8 @@ const (
 type Claims struct {
 	NodeID      string   `json:"node,omitzero"`
 	Incarnation [16]byte `json:"incarnation,omitzero"` // cluster incarnation, or zero before the first join
-	// PinnedAt is a log index by which the node's key was pinned. A peer whose table has not reached this index may not know
-	// the key yet.
+	// PinnedAt is a log index at or after the entry that pinned the node's key. A peer whose table has not reached this
+	// index may not have the key yet.
 	PinnedAt uint64 `json:"pinned_at,omitzero"`
 }
 

@@ -102,7 +102,7 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	case reply.Rejected:
 		return fmt.Errorf("rejected by peer: %.256s", reply.Reason)
 	case nodeID != "" && reply.NodeID != nodeID:
-		return fmt.Errorf("reached node %.128q instead of %q", reply.NodeID, nodeID)
+		return fmt.Errorf("wrong peer: reached node %.128q instead of %q", reply.NodeID, nodeID)
 	}
 	c.Conn, c.peer = conn, Peer{Claims: reply.Claims, KeyHash: s.peerKey, Kind: kind, Remote: c.raw.RemoteAddr()}
 	if secret, ok := trust.Verify(reply.Proofs, s.acceptorChallenge, p.cfg.Keys.Secret); ok {

@@ -111,7 +111,7 @@ func (p *Port) Reauthorize() {
 	}
 }
 
-// track registers c, so that Run closes it.
+// track registers c, so that Run closes the connection at shutdown.
 func (p *Port) track(c *Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,7 +137,7 @@ func (p *Port) trackMember(c *Conn) error {
 		}
 	}
 	if c.peer.Inbound && inbound >= maxPerNode {
-		return &rejection{TooMany, fmt.Errorf("node %q already has %d connections", c.peer.NodeID, inbound)}
+		return &rejection{TooMany, fmt.Errorf("connection limit reached: node %q already has %d connections", c.peer.NodeID, inbound)}
 	}
 	p.conns[c] = true
 	return nil

@@ -171,7 +171,7 @@ func (b *requestBody) withdraw() bool { return !b.claimed.Swap(true) }
 func readResponse(resp *http.Response, out any) error {
 	defer resp.Body.Close()
 	if resp.ContentLength > MaxBody {
-		return unknown(fmt.Errorf("response of %d bytes exceeds the limit", resp.ContentLength))
+		return unknown(fmt.Errorf("read response: body of %d bytes exceeds the size limit", resp.ContentLength))
 	}
 	body, err := readBody(resp.Body, resp.ContentLength)
 	if err != nil {
@@ -266,7 +266,7 @@ func readBody(r io.Reader, length int64) ([]byte, error) {
 	case io.EOF:
 		return body, nil
 	case nil:
-		return nil, errors.New("body exceeds its declared length")
+		return nil, errors.New("read body: body exceeds its declared length")
 	default:
 		return nil, fmt.Errorf("read body: %w", err)
 	}

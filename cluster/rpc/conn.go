@@ -129,7 +129,7 @@ type Dialer interface {
 	Dial(ctx context.Context, addr, nodeID string, kind nodeport.Kind) (net.Conn, error)
 }
 
-// Client holds the connections on which this node calls others.
+// Client calls other nodes, and keeps its connections open for reuse.
 type Client struct {
 	dialer Dialer
 	ctx    context.Context // ends with Run
@@ -168,7 +168,7 @@ func NewClient(dialer Dialer) *Client {
 func (c *Client) Run(ctx context.Context) error {
 	<-ctx.Done()
 	c.mu.Lock()
-	c.stop(errors.New("client closed"))
+	c.stop(errors.New("RPC client closed"))
 	c.mu.Unlock()
 	c.wg.Wait()
 	return nil
@@ -199,7 +199,7 @@ func (c *Client) connect(dial func(context.Context) (net.Conn, error)) *clientCo
 	return conn
 }
 
-// run dials, starts HTTP/2 and returns when the connection ends.
+// run dials the peer and starts HTTP/2. It returns when the connection ends.
 func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 	conn, err := dial(c.ctx)
 	if err != nil {

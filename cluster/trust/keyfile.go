@@ -69,7 +69,7 @@ func (r *ring) text() []byte {
 // parseRing parses a key file. Its errors never quote a line that may hold a secret.
 func parseRing(text []byte) (*ring, error) {
 	if len(text) > maxKeyFile {
-		return nil, fmt.Errorf("file has more than %d bytes", maxKeyFile)
+		return nil, fmt.Errorf("file has more than %d bytes: check that it is a key file from `trunkline keygen`", maxKeyFile)
 	}
 	lines := strings.Split(string(text), "\n")
 	head := strings.Fields(lines[0])
@@ -79,7 +79,7 @@ func parseRing(text []byte) (*ring, error) {
 	case len(head) != 3:
 		return nil, fmt.Errorf("first line has %d words, want three: %s, the version and the cluster name", len(head), keyFileMagic)
 	case head[1] != keyFileVersion:
-		return nil, fmt.Errorf("unsupported version %.20q, want %s", head[1], keyFileVersion)
+		return nil, fmt.Errorf("unsupported version %.20q, want %s: run the Trunkline version that wrote the file", head[1], keyFileVersion)
 	}
 	if err := CheckName(head[2]); err != nil {
 		return nil, err
@@ -124,13 +124,13 @@ func (r *ring) parseLine(line string) error {
 	marked := len(words) == 2 && words[1] == primaryMark
 	switch {
 	case len(words) > 1 && !marked:
-		return fmt.Errorf("only %q may follow a secret", primaryMark)
+		return fmt.Errorf("only %q may follow a secret: remove the extra text", primaryMark)
 	case r.index(s.ID()) >= 0:
-		return fmt.Errorf("secret %s appears twice", s.ID())
+		return fmt.Errorf("secret %s appears twice: remove this line", s.ID())
 	case len(r.secrets) == MaxSecrets:
-		return fmt.Errorf("file has more than %d secrets", MaxSecrets)
+		return fmt.Errorf("file has more than %d secrets: remove the unused ones", MaxSecrets)
 	case marked && r.primary >= 0:
-		return fmt.Errorf("two secrets are marked %q", primaryMark)
+		return fmt.Errorf("two secrets are marked %q: mark only the secret that the cluster encrypts with", primaryMark)
 	case marked:
 		r.primary = len(r.secrets)
 	}

@@ -11,11 +11,11 @@ import (
 
 var (
 	// ErrNoKey means that no secret has the given ID.
-	ErrNoKey = errors.New("no such key")
+	ErrNoKey = errors.New("no such secret")
 	// ErrPrimaryKey is returned for an attempt to drop the primary secret.
-	ErrPrimaryKey = errors.New("key is primary")
+	ErrPrimaryKey = errors.New("secret is primary")
 	// ErrTooManyKeys means that the key file already has MaxSecrets secrets.
-	ErrTooManyKeys = errors.New("too many keys")
+	ErrTooManyKeys = errors.New("too many secrets")
 )
 
 // KeyInfo is the public information about a secret.
@@ -143,7 +143,7 @@ func (k *Keys) Add(s Secret) (KeyID, error) {
 		case r.index(id) >= 0:
 			return r, nil
 		case len(r.secrets) == MaxSecrets:
-			return nil, fmt.Errorf("add key %s: %w (limit %d); drop one first", id, ErrTooManyKeys, MaxSecrets)
+			return nil, fmt.Errorf("add secret %s: %w (limit %d); remove one with `trunkline key drop`", id, ErrTooManyKeys, MaxSecrets)
 		}
 		return &ring{name: r.name, secrets: append(slices.Clone(r.secrets), s), primary: r.primary}, nil
 	})
@@ -155,7 +155,7 @@ func (k *Keys) Use(id KeyID) error {
 		i := r.index(id)
 		switch {
 		case i < 0:
-			return nil, fmt.Errorf("use key %.32q: %w", id, ErrNoKey)
+			return nil, fmt.Errorf("use secret %.32q: %w", id, ErrNoKey)
 		case i == r.primary:
 			return r, nil
 		}
@@ -171,7 +171,7 @@ func (k *Keys) Drop(id KeyID) error {
 		case i < 0:
 			return r, nil
 		case i == r.primary:
-			return nil, fmt.Errorf("drop key %s: %w; select another primary key first", id, ErrPrimaryKey)
+			return nil, fmt.Errorf("drop secret %s: %w; select another secret with `trunkline key use` first", id, ErrPrimaryKey)
 		}
 		next := &ring{name: r.name, secrets: slices.Delete(slices.Clone(r.secrets), i, i+1), primary: r.primary}
 		if i < r.primary {
@@ -181,7 +181,7 @@ func (k *Keys) Drop(id KeyID) error {
 	})
 }
 
-// change applies step to the key file first, and then to the keys in memory.
+// change computes new secrets with step. It writes them to the key file before updating k.
 func (k *Keys) change(step func(*ring) (*ring, error)) error {
 	k.writing.Lock()
 	defer k.writing.Unlock()
@@ -225,7 +225,7 @@ func (k *Keys) write(old, next *ring) error {
 	}
 	for _, s := range onDisk.secrets {
 		if old.index(s.ID()) < 0 && next.index(s.ID()) < 0 {
-			return fmt.Errorf("key file %s was changed by hand and has the unknown key %s: restart the node to load it", k.path, s.ID())
+			return fmt.Errorf("key file %s was changed by hand and has the unknown secret %s: restart the node to load it", k.path, s.ID())
 		}
 	}
 	if string(onDisk.text()) == string(text) {
