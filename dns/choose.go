@@ -84,10 +84,10 @@ type view struct {
 	ns      []NameServer
 }
 
-// pool groups nodes by region. Its own field names the region that is nearest to this node.
+// pool holds the nodes that DNS answers may contain, grouped by region.
 type pool struct {
 	regions map[string][]*Node
-	own     string
+	own     string // the region in this pool that is nearest to this node
 }
 
 func (s *Server) buildView() *view {
@@ -157,7 +157,7 @@ func (s *Server) distance(n *Node) time.Duration {
 	return n.RTT
 }
 
-// choice is the region and the candidate nodes for a client.
+// choice is the result of routing a client: a region, and the nodes that the answer may contain.
 type choice struct {
 	region string
 	nodes  []*Node
@@ -166,7 +166,7 @@ type choice struct {
 	why    []string
 }
 
-// reason is the rule that chose a region. byOverride and byLearned are also indexes of Server.sources.
+// reason identifies the rule that chose a region. The values byOverride and byLearned double as indexes into Server.sources.
 type reason uint8
 
 const (

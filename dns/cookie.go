@@ -32,8 +32,8 @@ func newCookies(secret [32]byte) cookies {
 	return cookies{key}
 }
 
-// answer returns the cookie for the response, and reports whether the query's cookie proves the client's address. ok is false if the
-// query's cookie is malformed.
+// answer returns the cookie for the response, and reports whether the query's cookie proves that the source address is
+// genuine. If the query's cookie is malformed, ok is false.
 func (c cookies) answer(received string, from netip.Addr, now time.Time) (full string, proved, ok bool) {
 	b, err := hex.DecodeString(received)
 	if err != nil || len(b) != clientCookie && (len(b) < 2*clientCookie || len(b) > 40) {

@@ -83,7 +83,6 @@ func start(t *testing.T, cfg Config, nodes []Node) *testServer {
 	return w
 }
 
-// sockets listens on one port for both UDP and TCP.
 func sockets(t *testing.T) (net.Listener, net.PacketConn) {
 	t.Helper()
 	for {
@@ -98,7 +97,6 @@ func sockets(t *testing.T) (net.Listener, net.PacketConn) {
 	}
 }
 
-// question builds a query with the given EDNS options.
 func question(name string, kind uint16, options ...dns.EDNS0) *dns.Msg {
 	m := new(dns.Msg)
 	m.SetQuestion(name, kind)
@@ -151,7 +149,6 @@ func values(list []dns.RR) string {
 	return strings.Join(out, " ")
 }
 
-// database writes a location database and returns its path.
 func database(t *testing.T, records map[string]mmdbtype.Map) string {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "Test", IncludeReservedNetworks: true})

@@ -102,7 +102,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 				q.client = client.Addr()
 			}
 		case *dns.EDNS0_COOKIE:
-			if hasCookie { // only the first cookie counts (RFC 7873)
+			if hasCookie { // RFC 7873 says to ignore every cookie after the first
 				continue
 			}
 			hasCookie = true

@@ -18,8 +18,8 @@ const (
 	limiterBuckets = 1 << 16
 )
 
-// limiter rate-limits the UDP answers to each IPv4 /24 or IPv6 /56, so that an attacker cannot flood a victim by forging its
-// address.
+// limiter rate-limits the UDP answers to each IPv4 /24 or IPv6 /56. Otherwise an attacker could flood a victim with answers
+// by forging the victim's source address.
 type limiter struct {
 	seed sync.Once
 	hash maphash.Seed

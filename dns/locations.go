@@ -35,8 +35,8 @@ func OpenLocations(paths []string) (*Locations, error) {
 	return l, nil
 }
 
-// Reload reads the files again. After an error the old content stays in use. The files are copied into memory, because overwriting a
-// mapped file would crash the process.
+// Reload rereads the database files. If it fails, lookups keep using the previous databases. The files are copied into
+// memory, because overwriting a memory-mapped file would crash the process.
 func (l *Locations) Reload() error {
 	readers := make([]*maxminddb.Reader, len(l.paths))
 	for i, path := range l.paths {
@@ -45,7 +45,7 @@ func (l *Locations) Reload() error {
 			return err
 		}
 		if readers[i], err = maxminddb.OpenBytes(b); err != nil {
-			return fmt.Errorf("%s is not a database in MaxMind's format (.mmdb): %w", path, err)
+			return fmt.Errorf("load location database: %s is not a database in MaxMind's format (.mmdb): %w", path, err)
 		}
 		if !hasCoordinates(readers[i]) {
 			return fmt.Errorf("load %s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)

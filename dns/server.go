@@ -50,7 +50,7 @@ type Config struct {
 	Overrides   Overrides
 	Learned     Source     // optional
 	Locations   *Locations // optional
-	// Challenges returns the ACME TXT records of a name. It may be nil.
+	// Challenges is an optional function that returns the ACME TXT records for a name.
 	Challenges func(name string) []string
 	// Secret signs cookies. It must be the same on every node.
 	Secret [32]byte
@@ -123,7 +123,7 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	return <-ended
 }
 
-// accept checks the header, and rejects messages other than queries before they are parsed.
+// accept rejects any message that is not a standard query. It needs only the header, so rejected messages are never parsed.
 func accept(h dns.Header) dns.MsgAcceptAction {
 	const response = 1 << 15
 	switch {

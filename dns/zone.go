@@ -165,7 +165,6 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 	}
 }
 
-// challenges answers a query for ACME challenge records.
 func (s *Server) challenges(q *query, name string) {
 	if q.question.Qtype != dns.TypeTXT || s.cfg.Challenges == nil {
 		return

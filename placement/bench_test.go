@@ -72,8 +72,8 @@ func TestMemoryPerRoom(t *testing.T) {
 	}
 }
 
-// stall applies entries, each with batch commands, while a snapshot is being written. It returns how long the Snapshot call
-// took, and the durations of the Apply calls, longest first.
+// stall applies entries of the given batch size while a snapshot is being written. It returns the duration of the Snapshot
+// call, and the durations of the Apply calls, longest first.
 func stall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen time.Duration, applies []time.Duration) {
 	began := time.Now()
 	snap := w.table.Snapshot()

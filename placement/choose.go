@@ -96,7 +96,7 @@ func prefer(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	return cs
 }
 
-// twoOf picks two different candidates. If there is only one, b is nil.
+// twoOf picks two distinct candidates at random. If cs has a single candidate, b is nil.
 func twoOf(cs []Candidate, random uint64) (a, b *Candidate) {
 	n := uint64(len(cs))
 	i := (random >> 32) % n

@@ -10,7 +10,7 @@ type Command interface {
 	apply(c *content, index uint64) Result
 }
 
-// Kind identifies the type of a command in an entry. Numbers are never reused.
+// Kind identifies the type of a command in a log entry. The values are stored on disk, so they must never be reused.
 type Kind uint8
 
 // The kinds of commands.

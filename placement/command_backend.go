@@ -20,8 +20,8 @@ type Register struct {
 	Capacity    uint32
 	Login       json.RawMessage // stored without validation
 	Node        wire.LeaseID
-	// Replace and ReplaceGen must match the ID and Gen of a live legacy backend to reattach it. Otherwise the outcome is
-	// Held.
+	// To reattach a live legacy backend, Replace and ReplaceGen must match that backend's ID and Gen. Otherwise the outcome
+	// is Held.
 	Replace    wire.BackendID
 	ReplaceGen wire.Gen
 }

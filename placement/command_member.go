@@ -23,8 +23,8 @@ func (c *content) endNode(id string, at int64) {
 	c.endLeases(at, func(s *Lease) bool { return s.Node == id })
 }
 
-// BindNode pins a node's public key. A new key replaces the old one if the node has no open lease. The outcome is Denied if
-// the node is revoked, or has a lease with another key.
+// BindNode pins a node's public key. If the node has no open lease, Key replaces any previously pinned key. The outcome is
+// Denied if the node is revoked, or has an open lease and a different pinned key.
 type BindNode struct {
 	NodeID string
 	Key    [32]byte // SHA-256 of the node's public key, never zero

@@ -174,7 +174,7 @@ func TestUnboundNodeKeepsItsNumber(t *testing.T) {
 	}
 }
 
-// Recover ends all leases, requests and assignments. Later epochs exceed the earlier ones.
+// Recover ends all leases, drops their remembered requests and frees their rows. Epochs keep increasing afterwards.
 func TestRecoverStartsANewGeneration(t *testing.T) {
 	w := newFixture(t)
 	first, inst := w.attach("n1", keyA, 1)

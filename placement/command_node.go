@@ -121,7 +121,7 @@ func (e *EndLease) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// endLeases ends all leases for which over returns true.
+// endLeases ends every lease that matches the predicate, with the effects described at [EndLease].
 func (c *content) endLeases(at int64, over func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
 	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool {
@@ -188,7 +188,8 @@ func (p *PutKey) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// RemoveKey removes a retired key.
+// RemoveKey removes a token key whose lease has ended. The outcome is Stale if the key is unknown or its lease is still
+// open.
 type RemoveKey struct{ ID string }
 
 func (*RemoveKey) Kind() Kind { return KindRemoveKey }

@@ -119,8 +119,8 @@ func (q *requests) add(m appliedRequest) {
 	q.list = slices.Delete(q.list, 0, over)
 }
 
-// A remembered result starts with one byte for the outcome and these flags. The flagged fields follow as u64 backend, u32
-// gen and u64 node. The epoch comes from the request.
+// An encoded Result starts with one byte that holds the outcome and these flags. The flagged fields follow as u64 backend,
+// u32 gen and u64 node. The epoch is stored only once, in appliedRequest.epoch.
 const (
 	resultOutcome = 0x0f
 	resultEpoch   = 0x10

@@ -432,7 +432,7 @@ func TestOwnerOfASecret(t *testing.T) {
 	}
 }
 
-// The first backend of an unlisted app supplies the token key. An operator's secrets replace it.
+// The first backend of an unlisted app supplies the app's token key. SetApp replaces that key.
 func TestRegistrationMakesTheKeyOfAnAppKnown(t *testing.T) {
 	w := newFixture(t)
 	first, second := SecretOf("first"), SecretOf("second")

@@ -17,8 +17,8 @@ const (
 
 	maxLeases = 4096
 	maxNodes  = 1 << 16
-	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts sweepIdle extra
-	// apps to amortize the search.
+	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts sweepIdle more
+	// apps than necessary, so that it rarely has to scan all apps.
 	maxIdle   = 4096
 	sweepIdle = 256
 )

@@ -77,7 +77,7 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// TestEntryGolden pins the bytes of every command.
+// The encoding of a command must never change, because newer versions read existing logs.
 func TestEntryGolden(t *testing.T) {
 	var text strings.Builder
 	kinds := map[Kind]bool{}
@@ -140,7 +140,7 @@ func snapshotOf(t testing.TB, table *Table) []byte {
 	return b.Bytes()
 }
 
-// TestSnapshotGolden pins the bytes of a snapshot, and restores the golden file.
+// The encoding of a snapshot must not change, and existing snapshots must stay readable.
 func TestSnapshotGolden(t *testing.T) {
 	w := sampleTable(t)
 	golden(t, "snapshot", hex.EncodeToString(snapshotOf(t, w.table))+"\n")

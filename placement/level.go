@@ -14,13 +14,13 @@ const MaxLevel = 1
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of trunkline is too old")
 
-// CheckLevel returns an error that wraps ErrLevel if level > known, where known is the highest supported level.
+// CheckLevel returns an error that wraps ErrLevel if level exceeds the highest level that the caller supports.
 func CheckLevel(level, known uint16) error {
 	if level <= known {
 		return nil
 	}
 	return fmt.Errorf("%w: the cluster has feature level %d, and this version supports level %d; "+
-		"install a newer one, or see docs/operations/upgrade.md", ErrLevel, level, known)
+		"install a newer version, or see docs/operations/upgrade.md", ErrLevel, level, known)
 }
 
 // Level returns the feature level of the table. It starts at 1 and never decreases.

@@ -14,11 +14,11 @@ import (
 var (
 	ErrNoBackend    = errors.New("no backend of the app accepts new rooms")
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
-	ErrStale        = errors.New("the row or backend has changed")
+	ErrStale        = errors.New("proposal is stale: the room's row or backend has changed")
 	ErrHeld         = errors.New("backend is already attached")
 	ErrNoApp        = errors.New("no such app")
 	ErrAppExists    = errors.New("the app already exists")
-	ErrFull         = errors.New("table limit reached")
+	ErrFull         = errors.New("cannot store more items of this kind: table limit reached")
 	ErrUnknown      = errors.New("the change may or may not have been committed")
 	ErrStopped      = errors.New("the node has stopped")
 )

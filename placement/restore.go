@@ -160,7 +160,7 @@ func (s *restorer) readHead(in *reader) error {
 	incarnation, macKey := in.id128(), in.hash()
 	name, profile, region := in.text(MaxName), in.upTo(MultiRegion), in.text(MaxRegion)
 	if in.bad || index > maxIndex || generation >= 1<<24 {
-		return snapshotError("malformed index %d, generation %d", index, generation)
+		return snapshotError("malformed header section: index %d, generation %d", index, generation)
 	}
 	s.c.index = index
 	s.c.form(ClusterInfo{name, profile, region, generation, incarnation}, macKey)

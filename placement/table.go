@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ErrIndex is returned by Apply for an index that is not above the last one.
-var ErrIndex = errors.New("index out of order")
+// ErrIndex is returned by Apply if an entry's index does not exceed the last applied index, or is too large for an epoch.
+var ErrIndex = errors.New("log index out of order")
 
 // maxIndex is the highest index an epoch can carry.
 const maxIndex = 1<<40 - 1
@@ -71,7 +71,8 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	return dst, nil
 }
 
-// advance publishes index. It returns the channel that the caller must close after unlocking.
+// advance makes index visible to readers. It returns the channel that Changed handed out, or nil. The caller must close that
+// channel after releasing t.mu.
 func (t *Table) advance(index uint64) chan struct{} {
 	t.index.Store(index)
 	woken := t.changed
@@ -147,7 +148,7 @@ func (c *content) applyCommand(cmd Command, index uint64) Result {
 	return r
 }
 
-// endGroup ends the current request and remembers its results.
+// endGroup ends the current Request. If its commands were applied, endGroup stores their results for replay to a duplicate.
 func (c *content) endGroup() {
 	g := c.group
 	c.group = requestGroup{}
@@ -296,8 +297,8 @@ func newCommand(k Kind) Command {
 	return nil
 }
 
-// AppendEntry appends an encoded entry to dst. The caller must check this package's limits first, including MaxEntry. Apply
-// rejects an entry that exceeds them.
+// AppendEntry appends an encoded entry to dst. It does not check sizes, so the caller must enforce MaxEntry and the field
+// limits. Apply rejects an entry that exceeds a limit.
 func AppendEntry(dst []byte, commands ...Command) []byte {
 	dst = append(dst, entryVersion)
 	for _, c := range commands {
@@ -316,13 +317,13 @@ func AppendCommand(dst []byte, c Command) []byte {
 	return dst
 }
 
-// DecodeEntry returns the commands of an entry, which share no memory with it. Errors wrap ErrEntry.
+// DecodeEntry returns the commands of an entry. The commands do not alias entry. All errors wrap ErrEntry.
 func DecodeEntry(entry []byte) ([]Command, error) {
 	switch {
 	case len(entry) > MaxEntry:
-		return nil, fmt.Errorf("%w: %d bytes, limit is %d", ErrEntry, len(entry), MaxEntry)
+		return nil, fmt.Errorf("%w: entry has %d bytes, limit is %d", ErrEntry, len(entry), MaxEntry)
 	case len(entry) == 0:
-		return nil, fmt.Errorf("%w: empty", ErrEntry)
+		return nil, fmt.Errorf("%w: entry is empty", ErrEntry)
 	case entry[0] != entryVersion:
 		return nil, fmt.Errorf("%w: unsupported version %d, want %d: run the Trunkline version that wrote the data directory", ErrEntry, entry[0], entryVersion)
 	}
@@ -337,7 +338,7 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 			return nil, fmt.Errorf("%w: unknown command kind %d", ErrEntry, kind)
 		}
 		if n > len(b)-4 {
-			return nil, fmt.Errorf("%w: command kind %d truncated", ErrEntry, kind)
+			return nil, fmt.Errorf("%w: body of command kind %d is truncated", ErrEntry, kind)
 		}
 		r := reader{b: b[4 : 4+n]}
 		c.decode(&r)

@@ -6,7 +6,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fixture is a table under test together with its log.
 type fixture struct {
 	t     testing.TB
 	table *Table

@@ -212,8 +212,8 @@ func (h *roomHeap) Pop() any {
 	return last
 }
 
-// Rooms returns the first limit rooms of an app whose ID is >= from, sorted by ID. It scans the whole table, so it is too
-// slow for the data path.
+// Rooms returns one page of an app's rooms, sorted by ID. The page starts at the given ID and has at most limit rooms. Rooms
+// scans the whole table, so it is too slow for the data plane.
 func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	var kept roomHeap
 	for s := range t.All() {

@@ -96,7 +96,7 @@ func (b *RegisteredBody) Decode(p []byte) error {
 	return r.end()
 }
 
-// Held is one room that a registering backend still has in memory.
+// Held identifies a room that a registering backend still has in memory.
 type Held struct {
 	Room  RoomID
 	Epoch Epoch

@@ -1,8 +1,8 @@
 // Package wire encodes and decodes the IDs, close codes and frames of the native protocol. Tunnels, SDK clients and links
 // between nodes use this protocol.
 //
-// The package does no I/O, starts no goroutines and allocates nothing per frame. It rejects invalid input before it
-// allocates memory for it.
+// The package does no I/O, starts no goroutines and allocates nothing per frame. Decoders validate lengths before they
+// allocate memory.
 //
 // # A native connection
 //

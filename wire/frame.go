@@ -309,7 +309,7 @@ var layouts = [typeEnd]layout{
 	Handled:      {"handled", fRoom | fEpoch | fClient | fIndex | fUser, 0},
 }
 
-// fieldsOf returns the fields of a frame of this type with these flags.
+// fieldsOf returns the set of fields that a frame with the given type and flags encodes.
 func fieldsOf(t Type, flags Flags) (field, error) {
 	if t == 0 || t >= typeEnd {
 		return 0, ErrType

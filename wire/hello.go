@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Magic begins every native connection.
+// Magic is the prefix of an encoded Hello, and thus the first bytes of every native connection.
 const Magic = "TRK1"
 
 // HelloSize is the encoded size of a Hello, in bytes.
@@ -30,9 +30,9 @@ type Hello struct {
 
 var (
 	// ErrMagic means that the peer uses another protocol.
-	ErrMagic = errors.New("connection does not begin with TRK1")
+	ErrMagic = errors.New("peer does not use the native protocol: connection does not begin with TRK1")
 	// ErrVersion means that two version ranges do not overlap.
-	ErrVersion = errors.New("no common protocol version")
+	ErrVersion = errors.New("no common protocol version: upgrade the SDK or the node")
 )
 
 // OurHello returns the versions and features that this package supports.

@@ -98,7 +98,7 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	}
 	n := binary.BigEndian.Uint32(start[len(backupMagic):])
 	if magic := string(start[:len(backupMagic)]); magic != backupMagic || n > maxBackupHead {
-		return refuse("unsupported format", fmt.Errorf("file starts with %q", magic))
+		return refuse("unsupported format", fmt.Errorf("file starts with %q: use a file written by `trunkline snapshot save`", magic))
 	}
 	head := make([]byte, n+8)
 	if _, err := io.ReadFull(in, head); err != nil {
@@ -123,8 +123,8 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 
 // Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader.
 //
-// begin receives the cluster info of the backup and of the current table, and returns the command that starts the new
-// generation.
+// The begin callback receives the ClusterInfo of the backup and of the current table. It returns the command that starts the
+// new generation.
 func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover) (BackupInfo, error) {
 	info, table, err := readBackup(src)
 	if err != nil {
@@ -139,7 +139,7 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 		return info, fmt.Errorf("restore the table: %w", err)
 	}
 	reader, writer := io.Pipe()
-	go func() { // ends when the reader is closed
+	go func() { // this goroutine exits when reader is closed
 		_, err := snap.WriteTo(writer)
 		writer.CloseWithError(err)
 	}()
@@ -159,7 +159,7 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 func startGeneration(table *placement.Table, index uint64, begin placement.Recover) error {
 	results, err := table.Apply(index, placement.AppendEntry(nil, &begin), nil)
 	if err == nil && results[0].Outcome != placement.Done {
-		err = fmt.Errorf("generation %d cannot follow %d (outcome %d)", begin.Generation, table.Generation(), results[0].Outcome)
+		err = fmt.Errorf("the table rejected the Recover command: generation %d cannot follow %d (outcome %d)", begin.Generation, table.Generation(), results[0].Outcome)
 	}
 	return err
 }

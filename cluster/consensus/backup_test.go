@@ -187,7 +187,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 			t.Error("a generation that is not higher was accepted")
 		}
 		time.Sleep(time.Millisecond)                              // snapshot names contain the time and must differ
-		at, err := Recover(cfg, []string{cfg.ID}, nextGeneration) // repeats the failed attempt
+		at, err := Recover(cfg, []string{cfg.ID}, nextGeneration) // retries the failed recovery
 		if err != nil || at <= last {
 			t.Fatalf("the generation begins at %d after %d, %v", at, last, err)
 		}

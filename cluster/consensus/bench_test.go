@@ -12,7 +12,6 @@ import (
 
 const rows = 1_000_000
 
-// filled starts a single-voter cluster whose table has n rooms.
 func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 	b.Helper()
 	p := startOnlyVoter(b, cfg)

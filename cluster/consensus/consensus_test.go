@@ -26,7 +26,6 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// peer is a replica under test, with its table.
 type peer struct {
 	*Replica
 	table *placement.Table

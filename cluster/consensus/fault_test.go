@@ -55,7 +55,6 @@ func (f diskWithFaults) Sync() error {
 	return f.File.Sync()
 }
 
-// onDisks starts three voters and returns their disks for fault injection.
 func onDisks(t *testing.T, timing func() Timing) (*group, *[3]disk) {
 	disks := new([3]disk)
 	g := newGroup(t, 3, func(i int, cfg *Config) { cfg.Open, cfg.Timing = disks[i].open, timing() })

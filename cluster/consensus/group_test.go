@@ -18,7 +18,6 @@ func fastTiming() Timing {
 	return Timing{400 * time.Millisecond, 400 * time.Millisecond, 400 * time.Millisecond}
 }
 
-// stableTiming returns a timing for tests that need a stable leader.
 func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second} }
 
 // newGroup starts a cluster with the given number of voters and commits its Form command.

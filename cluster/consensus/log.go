@@ -34,7 +34,7 @@ type logStore struct {
 	// locks.
 	lookup sync.RWMutex
 	refs   []entryRef // one per entry, starting at first
-	first  uint64     // index of the oldest entry, if there is one
+	first  uint64     // index of the oldest entry; valid only if refs is not empty
 }
 
 // openLog opens or creates the log in dir.
@@ -107,7 +107,7 @@ func (s *logStore) trailingEntries(bytes int64) uint64 {
 	return maxTrailing
 }
 
-// GetLog reads an entry. It returns ErrCorrupt if the checksum is wrong.
+// GetLog reads the entry at index into l. It returns ErrCorrupt if the entry's checksum is wrong.
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	s.lookup.RLock()
 	if len(s.refs) == 0 || index < s.first || index > s.last() {
@@ -160,7 +160,7 @@ func (s *logStore) write(logs []*raft.Log) (n int, err error) {
 			return 0, fmt.Errorf("non-consecutive log entry %d after %d", l.Index, first+uint64(n)-1)
 		}
 		if len(l.Data)+len(l.Extensions) > maxEntrySize {
-			return 0, fmt.Errorf("entry %d has %d bytes, the limit is %d", l.Index, len(l.Data), maxEntrySize)
+			return 0, fmt.Errorf("log entry %d has %d bytes, the limit is %d", l.Index, len(l.Data), maxEntrySize)
 		}
 		at := len(s.buf)
 		s.buf = appendEntry(s.buf, l)
@@ -253,8 +253,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	return s.flush(from, nil)
 }
 
-// dropUntil drops the entries whose index is <= to, and removes the segments that become unused. Dropped entries in a
-// remaining segment reappear after a restart, which is harmless.
+// dropUntil drops all entries up to and including the given index, and deletes the segments that become unused. Dropped
+// entries in a remaining segment reappear after a restart, which is harmless.
 func (s *logStore) dropUntil(to uint64) error {
 	if to >= s.first {
 		s.lookup.Lock()
@@ -270,7 +270,7 @@ func (s *logStore) dropUntil(to uint64) error {
 	return nil
 }
 
-// removeAll removes every segment, oldest first, so a crash leaves no gap.
+// removeAll deletes every segment. It starts with the oldest, so that a crash cannot leave a gap in the log.
 func (s *logStore) removeAll() error {
 	s.lookup.Lock()
 	s.refs = nil
@@ -309,7 +309,8 @@ func (g *guardedLog) IsMonotonic() bool {
 	return ok && m.IsMonotonic()
 }
 
-// GetLog aborts if an entry is unreadable, because raft would panic.
+// GetLog reads the entry at index into l. If the entry is unreadable, GetLog stops the replica, because raft would panic on
+// the error.
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	err := g.LogStore.GetLog(index, l)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -320,8 +321,8 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 
 func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs aborts if the first write after a truncation fails. Otherwise raft would keep its last index from before the
-// truncation, and reject the entries of every leader.
+// StoreLogs appends entries. It stops the replica if the first write after a truncation fails. Otherwise raft would keep its
+// last index from before the truncation, and reject the entries of every leader.
 func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 	err := g.LogStore.StoreLogs(logs)
 	if g.truncated.Swap(false) && err != nil {
@@ -333,8 +334,8 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 // DeleteRange deletes entries, but keeps any that follow a newly installed snapshot. After installing a snapshot, raft asks
 // to delete the whole log, yet still expects to find those later entries.
 //
-// If the log conflicts with the snapshot, DeleteRange deletes all of it and aborts, so that raft restarts with the right
-// last index.
+// If the log conflicts with the snapshot, DeleteRange deletes the whole log and stops the replica. Raft then reads the
+// correct last index at the next start.
 func (g *guardedLog) DeleteRange(from, to uint64) error {
 	first, firstErr := g.FirstIndex()
 	last, lastErr := g.LastIndex()

@@ -24,7 +24,7 @@ const segmentPrefix = "log-"
 func (s *logStore) load() error {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {
-		return fmt.Errorf("list the log: %w", err)
+		return fmt.Errorf("list the log segments: %w", err)
 	}
 	for _, e := range list { // names have a fixed width, so ReadDir returns them in index order
 		digits, found := strings.CutPrefix(e.Name(), segmentPrefix)
@@ -33,18 +33,18 @@ func (s *logStore) load() error {
 		}
 		first, err := strconv.ParseUint(digits, 16, 64)
 		if err != nil {
-			return fmt.Errorf("invalid log segment name %q: %w", e.Name(), err)
+			return fmt.Errorf("invalid log segment name %q (move this file out of the data directory): %w", e.Name(), err)
 		}
 		path := filepath.Join(s.dir, e.Name())
 		f, err := s.open(path, segmentSize)
 		if err != nil {
-			return fmt.Errorf("open the log: %w", err)
+			return fmt.Errorf("open log segment: %w", err)
 		}
 		s.segments = append(s.segments, &segment{path: path, file: f, first: first})
 	}
 	for i, seg := range s.segments {
 		if err := s.readSegment(seg, i == len(s.segments)-1); err != nil {
-			return fmt.Errorf("read %s: %w", seg.path, err)
+			return fmt.Errorf("read log segment %s: %w", seg.path, err)
 		}
 	}
 	return nil
@@ -68,12 +68,12 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 			break
 		}
 		if len(s.refs) > 0 && next.first > s.last()+1 {
-			return fmt.Errorf("%w: entry %d follows entry %d", ErrCorrupt, next.first, s.last())
+			return fmt.Errorf("%w: gap in the log: entry %d follows entry %d", ErrCorrupt, next.first, s.last())
 		}
 		s.index(seg, at, next.first, next.sizes)
 		at += next.size
 		if end := at - next.padding; nonzeroEnd(b[:min(at, len(b))], end) != end { // no checksum covers the padding
-			return fmt.Errorf("%w at byte %d", ErrCorrupt, end)
+			return fmt.Errorf("verify batch padding: %w at byte %d", ErrCorrupt, end)
 		}
 	}
 	seg.used = int64(at)
@@ -82,7 +82,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		return nil
 	}
 	if !newest || hasLaterBatch(b[at:]) || hasFlippedBit(b[at:]) {
-		return fmt.Errorf("%w at byte %d", ErrCorrupt, at)
+		return fmt.Errorf("verify log batch: %w at byte %d", ErrCorrupt, at)
 	}
 	// Zero the torn write. Otherwise a shorter batch written here would leave garbage after its end.
 	if _, err := seg.file.WriteAt(make([]byte, torn-at), int64(at)); err != nil {
@@ -152,8 +152,8 @@ func isIntact(b []byte) bool {
 	return ok
 }
 
-// flippedBit finds the bit to flip in b so that its CRC-32C becomes sum. Each bit changes the checksum by a unique value
-// that depends only on its distance from the end.
+// flippedBit finds the bit to flip in b so that the CRC-32C of b equals sum. Flipping a bit changes the checksum by a unique
+// value, which depends only on the bit's distance from the end of b.
 func flippedBit(b []byte, sum uint32) (at int, bit byte, ok bool) {
 	change := crc32.Checksum(b, castagnoli) ^ sum
 	const byLast = crc32.Castagnoli // the effect of flipping the last bit

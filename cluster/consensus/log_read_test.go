@@ -67,7 +67,7 @@ func TestEntryIsReadWhileOldOnesAreRemoved(t *testing.T) {
 	}
 }
 
-// A leader can replicate earlier entries while it syncs a new one.
+// A sync must not block reads, so that a leader can replicate earlier entries while it writes a new entry.
 func TestEntryIsReadWhileAnotherIsSynced(t *testing.T) {
 	s, _, sync := hookedLog(t)
 	defer s.close()

@@ -80,7 +80,7 @@ func TestLogSurvivesARestart(t *testing.T) {
 	}
 }
 
-// A follower replaces entries that conflict with a new leader's, and the change survives a restart.
+// A follower overwrites entries that conflict with a new leader's log. The new entries must survive a restart.
 func TestConflictingEntriesAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
@@ -263,7 +263,7 @@ func TestFlippedBitInTheLastBatchIsFound(t *testing.T) {
 	}
 }
 
-// The padding between batches has no checksum, but is verified too.
+// No checksum covers the padding between batches, so openLog must check that the padding is zero.
 func TestFlippedBitInPaddingIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
@@ -310,7 +310,7 @@ func TestNothingIsWrittenAfterAFailedSync(t *testing.T) {
 	expectEntries(t, s, 1, 3, one)
 }
 
-// A full disk leaves the log readable, and the next write retries.
+// A full disk fails the write but does not disable the log. Writes succeed again once space is freed.
 func TestFullDiskIsTriedAgain(t *testing.T) {
 	dir := t.TempDir()
 	var d disk

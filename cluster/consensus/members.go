@@ -12,8 +12,9 @@ import (
 
 // Server is a replica in the raft configuration.
 //
-// A server's ID doubles as its raft address, and Config.Dial looks up the network address. Network addresses would be unsafe
-// there, because nodes may swap them across restarts. Raft rejects duplicate addresses and records votes by address.
+// A server's ID doubles as its raft address, and Config.Dial looks up the network address. Raft needs stable addresses,
+// because it rejects duplicates and records votes by address. Network addresses are not stable: two nodes may swap them
+// across restarts.
 type Server struct {
 	ID    string
 	Voter bool
@@ -73,7 +74,7 @@ func (r *Replica) AddNonvoter(ctx context.Context, id string) error {
 // Promote turns a non-voter into a voter. The replica should have caught up, or it may delay commits.
 func (r *Replica) Promote(ctx context.Context, id string) error {
 	if !r.HasServer(id) {
-		return fmt.Errorf("promote: unknown server %q", id)
+		return fmt.Errorf("promote to voter: unknown server %q", id)
 	}
 	return r.change(ctx, "promote", id, func(rf *raft.Raft) raft.IndexFuture {
 		return rf.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)

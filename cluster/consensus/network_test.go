@@ -95,7 +95,6 @@ func (f *pipeNetwork) cut(addr string, cut bool) {
 	}
 }
 
-// group is a cluster of replicas under test.
 type group struct {
 	t      *testing.T
 	net    *pipeNetwork

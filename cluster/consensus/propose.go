@@ -54,7 +54,7 @@ func translateError(err error) error {
 }
 
 // errRejected marks a proposal that is known to have failed, so that translateError does not report ErrUnknown.
-var errRejected = errors.New("rejected")
+var errRejected = errors.New("proposal rejected")
 
 // Lead waits until this replica is the leader and has applied all committed entries. It fails if the replica stops.
 func (r *Replica) Lead(ctx context.Context) error {
@@ -94,7 +94,7 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 	kept := make([][]byte, len(entries))
 	for i, e := range entries {
 		if len(e) > placement.MaxEntry {
-			return nil, fmt.Errorf("propose an entry of %d bytes, limit is %d: %w", len(e), placement.MaxEntry, placement.ErrEntry)
+			return nil, fmt.Errorf("propose entry: %d bytes exceed the limit of %d: %w", len(e), placement.MaxEntry, placement.ErrEntry)
 		}
 		kept[i] = append([]byte(nil), e...) // Raft retains the bytes
 	}

@@ -60,8 +60,8 @@ func (r *Replica) Has(term, index uint64) bool {
 // Recover starts a new cluster generation from one stopped replica, after the permanent loss of a majority of voters. Every
 // entry in its log counts as committed. The lost voters must not return with their old data.
 //
-// voters lists the new voters, including this replica. begin returns the command that starts the new generation. Recover
-// returns the index of that generation's first entry, and is safe to retry after an interruption.
+// The voters argument lists the new voters, including this replica. The begin callback returns the command that starts the
+// new generation. Recover returns the index of that generation's first entry, and is safe to retry after an interruption.
 func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo) placement.Recover) (index uint64, err error) {
 	table := placement.New()
 	r, err := New(cfg, table)
@@ -153,7 +153,7 @@ func SetAside(dir string) error {
 		err = osfile.SyncDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("set the replica aside: %w", err)
+		return fmt.Errorf("move the replica's files aside: %w", err)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func RestoreAside(dir string) error {
 		err = os.Remove(aside + ".new")
 	}
 	if err != nil {
-		return fmt.Errorf("restore the replica that was set aside: %w", err)
+		return fmt.Errorf("restore the replica's saved files: %w", err)
 	}
 	return nil
 }

@@ -58,9 +58,9 @@ var (
 	// ErrUnknown means that the replica stopped or lost leadership, so a proposal may or may not be committed.
 	ErrUnknown = errors.New("proposal outcome unknown")
 	// ErrStuck means that the disk or raft is unresponsive.
-	ErrStuck = errors.New("the replica is stuck")
-	// ErrOld means that the log lists this replica as the only voter, although another replica leads or has newer entries.
-	// Such a log is a stale copy and may contain entries that the cluster never committed.
+	ErrStuck = errors.New("raft replica is unresponsive")
+	// ErrOld means that this replica's log is stale. The log lists this replica as the only voter, yet another replica leads
+	// or has newer entries. The log may contain entries that the cluster never committed.
 	ErrOld = errors.New("raft log is stale")
 )
 
@@ -99,7 +99,7 @@ type counts struct {
 // Fresh, Bootstrap or Close.
 func New(cfg Config, table *placement.Table) (*Replica, error) {
 	if cfg.ID == "" {
-		return nil, errors.New("replica ID is required")
+		return nil, errors.New("open replica: Config.ID is required")
 	}
 	if cfg.Open == nil {
 		cfg.Open = openDisk

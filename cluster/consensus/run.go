@@ -67,7 +67,8 @@ func (r *Replica) start() (err error) {
 	return nil
 }
 
-// observe handles raft's events. It is installed as a filter, because an observer's channel can drop events.
+// observe handles changes of raft's state and leader. It is registered as the observer's filter function, because raft can
+// drop events that it sends to an observer's channel.
 func (r *Replica) observe(o *raft.Observation) bool {
 	switch o := o.Data.(type) {
 	case raft.RaftState:
@@ -101,8 +102,8 @@ func (r *Replica) OnlyVoter() bool {
 	return len(voters) == 1 && voters[0].ID == r.cfg.ID
 }
 
-// shutdown waits for pending requests, closes the connections and stops raft. If the replica is stuck, it closes the
-// connections first and finishes in the background.
+// shutdown waits for pending requests, closes the connections and stops raft. If cause is ErrStuck, shutdown closes the
+// connections and returns at once, leaving the other steps to a goroutine.
 func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 	r.mu.Lock()
 	r.closing = true

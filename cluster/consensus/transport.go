@@ -96,7 +96,7 @@ func (t *transport) fill(args *raft.AppendEntriesRequest) {
 	}
 }
 
-// maxFailureDelay is the longest time for which AppendEntries delays a failure.
+// maxFailureDelay limits how long AppendEntries waits for a successful heartbeat before it returns a replication error.
 const maxFailureDelay = time.Minute
 
 // nextHeartbeat returns a channel that is closed at a follower's next successful heartbeat.
@@ -132,8 +132,8 @@ const targetTimeout = 10 * time.Second
 
 // stream is a raft.StreamLayer. Closing it closes all of its connections.
 //
-// A connection starts with the ID of the target replica (u8 length, then the ID). Without this check, a leader that dials a
-// removed replica could reach a new replica on the same node and confuse the two.
+// The dialer first sends the ID of the target replica (u8 length, then the ID), and the receiver verifies that ID. Otherwise
+// a leader that dials a removed replica could reach a new replica on the same node and confuse the two.
 type stream struct {
 	cfg       *Config
 	ctx       context.Context // ends at Close
@@ -208,7 +208,7 @@ func (s *stream) connect(ctx context.Context, id string) (net.Conn, error) {
 		s.enqueue(far)
 		return near, nil
 	case s.cfg.Dial == nil:
-		return nil, errors.New("no dialer configured")
+		return nil, errors.New("dial replica: Config.Dial is nil")
 	}
 	return s.cfg.Dial(ctx, id)
 }
@@ -237,7 +237,7 @@ func (c *streamConn) Read(b []byte) (int, error) {
 	if c.wantTarget != "" {
 		if err := c.checkTarget(); err != nil {
 			c.Close()
-			return 0, fmt.Errorf("read target replica: %w", err)
+			return 0, fmt.Errorf("verify target replica ID: %w", err)
 		}
 		c.wantTarget = ""
 	}

@@ -97,7 +97,7 @@ func (s *stableStore) close() {
 	}
 }
 
-// Set stores a value and syncs it.
+// Set stores value under key and syncs the vote file. If the write fails, Set stops the replica.
 func (s *stableStore) Set(key, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *stableStore) Set(key, value []byte) error {
 	}
 	s.values[string(key)] = append([]byte(nil), value...)
 	if err := s.write(); err != nil {
-		s.broken = fmt.Errorf("write the vote: %w", err)
+		s.broken = fmt.Errorf("write vote file: %w", err)
 		s.file.Close()
 		return s.abort(s.broken)
 	}
@@ -119,7 +119,7 @@ func (s *stableStore) write() error {
 		return err
 	}
 	if len(text) > voteBlock-voteHead {
-		return fmt.Errorf("vote record of %d bytes exceeds its block", len(text))
+		return fmt.Errorf("vote record of %d bytes exceeds the 4 KiB block size", len(text))
 	}
 	b := make([]byte, voteBlock)
 	binary.BigEndian.PutUint32(b[4:], uint32(len(text)))
@@ -151,7 +151,7 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("value of %q is not a uint64", key)
+		return 0, fmt.Errorf("read vote file: value of %q is not a uint64", key)
 	}
 	return binary.BigEndian.Uint64(v), nil
 }

@@ -63,8 +63,8 @@ type plan struct {
 	steps             []Change
 }
 
-// spreadable returns the largest odd number of voters <= most that can be chosen without giving any region a majority. It
-// returns 1 if there is no such number.
+// spreadable returns the largest odd number of voters, up to the given limit, at which no region needs a majority of the
+// votes. It returns 1 if there is no such number.
 func (p *plan) spreadable(most int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
@@ -199,7 +199,8 @@ func (p *plan) grow(target int) {
 	}
 }
 
-// replaceLeaving demotes the voters that are leaving, and one more if an even number would remain.
+// replaceLeaving demotes the voters that are leaving. If the remaining number is even and above target, it demotes one more
+// voter.
 func (p *plan) replaceLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
 	// A previous leader may have demoted the leaving replica already.
@@ -212,7 +213,7 @@ func (p *plan) replaceLeaving(target int) {
 	}
 }
 
-// preferRegion moves votes to the preferred region.
+// preferRegion replaces voters of other regions with candidates from the preferred region.
 func (p *plan) preferRegion(target int) {
 	inPreferred := func(q *Peer) bool { return q.Region == p.preferred }
 	elsewhere := func(q *Peer) bool { return !inPreferred(q) && q.Live && q.ID != p.leader }

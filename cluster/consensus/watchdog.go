@@ -12,7 +12,7 @@ const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
 
-	slowDisk        = 500 * time.Millisecond         // a write that blocks this long is logged
+	slowDisk        = 500 * time.Millisecond         // the watchdog logs a warning if a write blocks this long
 	leaderDiskLimit = 2 * time.Second                // a stalled leader stops if a write blocks this long
 	diskLimit       = 5 * time.Second                // any replica but a sole voter stops if a write blocks this long
 	stallLimit      = leaderDiskLimit + idleInterval // a leader transfers leadership after this long without a commit
@@ -35,7 +35,7 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 		}
 		if r.Leading() && r.progress.idle() >= idleInterval && !r.OnlyVoter() {
 			limit, cancel := context.WithTimeout(ctx, idleInterval)
-			_, _ = r.Tick(limit) // the watchdog notices a stall
+			_, _ = r.Tick(limit) // the watchdog detects a stalled proposal, so the error is not needed
 			cancel()
 		}
 	}

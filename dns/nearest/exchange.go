@@ -13,7 +13,7 @@ const (
 	measurement = 10
 )
 
-var errMessage = errors.New("malformed round-trip message")
+var errMessage = errors.New("exchange round-trip measurements: malformed poll message")
 
 // PollRequest returns a request for a peer's new measurements. The request holds the first sequence number that this node
 // has not yet received.

@@ -13,7 +13,8 @@ const (
 	MaxNetworks = 1 << 20
 	// maxRecent is how many of this node's latest measurements other nodes can fetch.
 	maxRecent = 1 << 16
-	// After replaceAfter hours, a sample may be replaced even by a slower sample. After expireAfter hours, it is ignored.
+	// A sample older than replaceAfter hours is replaced by any new measurement, even a slower one. Lookups ignore samples
+	// older than expireAfter hours.
 	replaceAfter, expireAfter = 24, 14 * 24
 	// unit is the resolution of a stored round trip.
 	unit = 100 * time.Microsecond

@@ -131,8 +131,8 @@ func (m *Map) estimate(n network, own []uint16, hour uint16) (all []uint16, some
 	return all, some
 }
 
-// best returns the index of the ready region with the smallest round trip to a client. rtts holds measurements and
-// estimates, while own holds only measurements.
+// best returns the index of the ready region with the smallest round trip to a client. Both arguments are indexed by region.
+// The first may include estimates, and the second holds only measurements.
 //
 // A region without a plausible estimate is ranked by its lower bound (see region.least). If such a region ranks first, sure
 // is false.

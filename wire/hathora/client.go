@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// MinToken is the minimum token size on port 7148. A smaller length prefix indicates another protocol.
+	// MinToken is the minimum token size of a legacy TCP client, in bytes. A smaller length prefix indicates another
+	// protocol.
 	MinToken = 32
-	// MaxToken is the size of the largest token in bytes.
+	// MaxToken is the maximum size of a token, in bytes.
 	MaxToken = wire.MaxToken
-	// MaxConnect is the size of the largest first message of a WebSocket client in bytes.
+	// MaxConnect is the maximum size of an encoded Connect message, in bytes.
 	MaxConnect = 2 * MaxToken
-	// MaxTCPHandshake is the size of the largest handshake on port 7148 in bytes.
+	// MaxTCPHandshake is the maximum size of an encoded TCPHandshake, in bytes.
 	MaxTCPHandshake = 2*maxUVarintBytes + MaxToken + maxAppText + 8
 
 	maxAppText = 128
 )
 
 // ErrFirst means that a client's first message is malformed or has an unknown revision.
-var ErrFirst = errors.New("malformed first message")
+var ErrFirst = errors.New("client handshake: malformed first message")
 
 // First is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.
 type First struct {
@@ -91,7 +92,7 @@ func ParseConnect(b []byte) (Connect, error) {
 		return Connect{}, ErrTooBig
 	}
 	if !utf8.Valid(b) || tooDeep(b) {
-		return Connect{}, fmt.Errorf("%w: not UTF-8 or nested too deeply", ErrFirst)
+		return Connect{}, fmt.Errorf("%w: JSON is not UTF-8 or is nested too deeply", ErrFirst)
 	}
 	var c Connect
 	if err := json.Unmarshal(b, &c); err != nil {
@@ -112,7 +113,7 @@ func (c Connect) Append(dst []byte) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
-// TCPHandshake is a client's first message on port 7148. Token and App alias the input.
+// TCPHandshake is the first message of a legacy TCP client. Token and App alias the parser's input.
 type TCPHandshake struct {
 	Token []byte
 	App   []byte // the unparsed app ID
@@ -173,7 +174,7 @@ func DecodeClientFrame(body []byte) (kind byte, payload []byte, err error) {
 	return body[0], body[1:], nil
 }
 
-// AppendServerFrame appends a length-prefixed message for a client on port 7148.
+// AppendServerFrame appends a length-prefixed message for a legacy TCP client to dst.
 func AppendServerFrame(dst, payload []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)

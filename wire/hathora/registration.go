@@ -10,13 +10,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// MaxRegistration is the size of the largest registration, in bytes of JSON.
+// MaxRegistration is the maximum size of a registration's JSON, in bytes.
 const MaxRegistration = 64 << 10
 
 var (
 	// ErrBareText means that the backend registered with plain text instead of JSON, as the Hathora builder did in July
 	// 2021.
-	ErrBareText = errors.New("bare-text registration is not supported")
+	ErrBareText = errors.New("bare-text registration is not supported: upgrade the backend's Hathora SDK")
 	// ErrNotRegistration means that the first bytes are neither a JSON object nor a frame.
 	ErrNotRegistration = errors.New("connection does not begin with a registration")
 	// ErrRegistrationTooBig means that the JSON exceeds MaxRegistration.
@@ -124,10 +124,10 @@ func ParseRegistration(text []byte) (Registration, error) {
 		return Registration{}, ErrRegistrationTooBig
 	}
 	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
-		return Registration{}, fmt.Errorf("%w: not UTF-8", ErrRegistration)
+		return Registration{}, fmt.Errorf("%w: JSON is not UTF-8", ErrRegistration)
 	}
 	if tooDeep(text) {
-		return Registration{}, fmt.Errorf("%w: nested too deeply", ErrRegistration)
+		return Registration{}, fmt.Errorf("%w: JSON is nested too deeply", ErrRegistration)
 	}
 	var r Registration
 	if err := json.Unmarshal(text, &r); err != nil {
@@ -138,7 +138,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 	}
 	switch {
 	case r.AppSecret == "":
-		return Registration{}, fmt.Errorf("%w: appSecret is missing or empty", ErrRegistration)
+		return Registration{}, fmt.Errorf("%w: appSecret is missing or empty: set it to the app's secret", ErrRegistration)
 	case len(r.AppSecret) > wire.MaxSecret:
 		return Registration{}, fmt.Errorf("%w: appSecret is longer than %d bytes", ErrRegistration, wire.MaxSecret)
 	case len(r.StoreID) > wire.MaxBackendName:
