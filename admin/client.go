@@ -24,7 +24,7 @@ const maxResponse = 16 << 20
 type Client struct {
 	base  *url.URL
 	token wire.Secret
-	node  string // target of forwarded reads, if any
+	node  string // node to which read requests are forwarded, if any
 	http  *http.Client
 }
 
@@ -54,7 +54,7 @@ func (c *Client) Host() string { return c.base.Hostname() }
 // send sends a request with an optional JSON body. Responses other than 2xx and extraStatus become a [*Failure].
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
 	if strings.Contains(path+"/", "/../") { // JoinPath would resolve ".." and reach a different endpoint
-		return nil, errors.New(`".." is not a valid name or ID`)
+		return nil, errors.New(`".." is not a valid name or ID for an admin request`)
 	}
 	params := url.Values{}
 	maps.Copy(params, query)
@@ -65,7 +65,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
-			return nil, fmt.Errorf("encode request: %w", err)
+			return nil, fmt.Errorf("encode admin request: %w", err)
 		}
 		payload = bytes.NewReader(b)
 	}
@@ -118,7 +118,7 @@ func (c *Client) read(resp *http.Response, result any) error {
 func (c *Client) readFailure(resp *http.Response) error {
 	var body struct {
 		errorBody
-		Code string // set by the client port, which has a different error format
+		Code string // set only in responses from the client port, which has a different error format
 	}
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
 	_ = c.read(resp, &body) // keep the generic message if the body is unreadable

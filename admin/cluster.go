@@ -174,7 +174,7 @@ func (c *ClusterStatus) Summarize() {
 	}
 }
 
-// addPair records a pair once, regardless of direction.
+// addPair adds p to c.Unreachable, unless the list already has the same two nodes in either order.
 func (c *ClusterStatus) addPair(p Pair) {
 	known := slices.ContainsFunc(c.Unreachable, func(o Pair) bool {
 		return o.From == p.To && o.To == p.From || o.From == p.From && o.To == p.To

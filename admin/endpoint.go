@@ -28,7 +28,7 @@ var (
 	Refused     = Code{http.StatusBadRequest, "refused"}     // the request is well-formed but not allowed
 	NotFound    = Code{http.StatusNotFound, "not_found"}
 	Exists      = Code{http.StatusConflict, "exists"}
-	NotYet      = Code{http.StatusConflict, "not_yet"}               // an earlier step is incomplete
+	NotYet      = Code{http.StatusConflict, "not_yet"}               // the request depends on an earlier step that has not finished
 	Unreachable = Code{http.StatusBadGateway, "unreachable"}         // the target node does not respond
 	Unavailable = Code{http.StatusServiceUnavailable, "unavailable"} // a retry may succeed
 
@@ -113,8 +113,8 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	writeJSON(w, failure.Status, errorBody{*failure})
 }
 
-// snapshot streams the table. If an error occurs after the first byte, it aborts the response so that the client detects the
-// truncation.
+// snapshot streams the table. If an error occurs after the first byte, the handler aborts the HTTP response, so that the
+// client detects the truncation.
 func (s *Server) snapshot(w http.ResponseWriter, r *http.Request) {
 	out := &trackingWriter{w: w}
 	w.Header().Set("Content-Type", "application/octet-stream")

@@ -25,7 +25,7 @@ func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 	}
 	status, body, err := s.cfg.Forward(r.Context(), node, path)
 	if err == nil && (status < 200 || status > 599) {
-		err = Unreachable.Errorf("node %s returned invalid status %d", node, status)
+		err = Unreachable.Errorf("node %s returned invalid HTTP status %d for a forwarded request; query that node directly", node, status)
 	}
 	if err != nil {
 		s.writeError(w, r, err)
@@ -43,7 +43,7 @@ func (s *Server) ServeForwarded(ctx context.Context, path string) (status int, b
 	if err != nil || !strings.HasPrefix(path, "/") {
 		s.writeError(out, r, BadRequest.Errorf("invalid forwarded path %.64q", path))
 	} else if node := r.URL.Query().Get("node"); node != "" && node != s.cfg.NodeID {
-		s.writeError(out, r, BadRequest.Errorf("a request can be forwarded only once"))
+		s.writeError(out, r, BadRequest.Errorf("a request can be forwarded only once; query the target node directly"))
 	} else {
 		func() {
 			defer s.recoverPanic(out, r)

@@ -29,7 +29,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) authorize(w http.ResponseWriter, r *http.Request) error {
 	switch token := *s.token.Load(); {
 	case s.crossOrigin.Check(r) != nil:
-		return Code{http.StatusForbidden, "cross_origin"}.Errorf("cross-origin browser requests are not allowed")
+		return Code{http.StatusForbidden, "cross_origin"}.Errorf("cross-origin browser requests are not allowed; use the trunkline command or curl")
 	case token == "" && !isLoopbackHost(r.Host):
 		return Code{http.StatusForbidden, "bad_host"}.Errorf("the Host header must be localhost or a loopback address, because the node has no admin token")
 	case token != "" && !isPlainHealthCheck(r) && !hasToken(r, token):
@@ -66,7 +66,8 @@ func hasToken(r *http.Request, token wire.Secret) bool {
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 
-// isLoopbackHost reports whether host is localhost or a loopback address. Other names could come from DNS rebinding.
+// isLoopbackHost reports whether host is localhost or a loopback address. It does not resolve names, because an attacker can
+// point any domain at loopback (DNS rebinding).
 func isLoopbackHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

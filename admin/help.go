@@ -176,7 +176,7 @@ var help = map[string]string{
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
 }
 
-// helpOf returns a metric's help text. If there is none, it derives a text from the name.
+// helpOf returns a metric's help text, and falls back to the words of the metric's name.
 func helpOf(name string) string {
 	if text, ok := help[name]; ok {
 		return text

@@ -26,7 +26,7 @@ const (
 	shutdownTimeout = 2 * time.Second // grace period for in-flight requests at shutdown
 	maxHeaderBytes  = 16 << 10
 	maxBodyBytes    = 64 << 10
-	maxScrapes      = 4 // concurrent scrapes
+	maxScrapes      = 4 // maximum number of concurrent requests to /metrics
 	maxConnsPerPort = 256
 )
 
@@ -118,7 +118,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, ln := range s.cfg.Listeners {
 		g.Go(func() error {
 			if err := server.Serve(newLimitListener(ln, maxConnsPerPort)); !errors.Is(err, http.ErrServerClosed) {
-				return fmt.Errorf("serve %s: %w", ln.Addr(), err)
+				return fmt.Errorf("serve the admin API on %s: %w", ln.Addr(), err)
 			}
 			return nil
 		})

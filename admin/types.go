@@ -128,7 +128,7 @@ type Backend struct {
 	Connected   bool    `json:"connected"`           // whether the tunnel is up on this node
 	Elsewhere   bool    `json:"elsewhere,omitempty"` // whether another node holds the tunnel
 	Remote      string  `json:"remote,omitempty"`    // remote address of the tunnel
-	Version     string  `json:"version,omitempty"`   // known only to the owner node
+	Version     string  `json:"version,omitempty"`   // set only in responses from the owner node
 	RTTMillis   float64 `json:"rttMillis"`           // round-trip time of the tunnel; 0 if not measured
 	Queued      int     `json:"queuedBytes"`         // bytes waiting to be sent to the backend
 	Draining    bool    `json:"draining"`
@@ -146,7 +146,7 @@ type RoomList struct {
 type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`
-	Name        string `json:"name,omitempty"` // known only if this node has sessions in the room
+	Name        string `json:"name,omitempty"` // set only if the responding node has sessions in the room
 	Status      string `json:"status"`         // "firm", "pending", "tentative" or "free"
 	Backend     uint64 `json:"backend"`
 	BackendName string `json:"backendName,omitempty"`

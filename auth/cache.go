@@ -43,7 +43,6 @@ func (c *tokenCache) get(sum [32]byte) (cached, bool) {
 	return c.slots[i].cached, true
 }
 
-// put adds a token, and evicts another if the cache is full.
 func (c *tokenCache) put(sum [32]byte, e cached) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

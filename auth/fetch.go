@@ -25,7 +25,7 @@ const (
 // private addresses or plain HTTP. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
 	allowed map[string]bool // keys have the form host:port
-	timeout time.Duration   // covers all requests for one key set
+	timeout time.Duration   // limits the total time to fetch one key set, including discovery
 	strict  *http.Client
 	listed  *http.Client
 }
@@ -72,7 +72,7 @@ func newClient(control func(network, address string, c syscall.RawConn) error) *
 func refusePrivate(_, address string, _ syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
-		return fmt.Errorf("dial %q: invalid address", truncateForLog(address))
+		return fmt.Errorf("dial %q: invalid address, want IP:PORT", truncateForLog(address))
 	}
 	if isPrivate(at.Addr()) {
 		return fmt.Errorf("dial %s: private address; allow the host with --issuer-hosts", at)
@@ -86,7 +86,7 @@ var (
 	sixToFour = netip.MustParsePrefix("2002::/16")
 )
 
-// reserved lists the non-public ranges that the methods of netip.Addr miss.
+// reserved lists the non-public ranges that netip.Addr.IsPrivate and similar methods do not cover.
 var reserved = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"), // used by carrier-grade NAT, Tailscale and Alibaba Cloud's metadata service
@@ -111,7 +111,7 @@ func isPrivate(ip netip.Addr) bool {
 func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	u, err := url.Parse(address)
 	if err != nil {
-		return nil, errors.New("invalid URL")
+		return nil, errors.New("parse issuer address: invalid URL")
 	}
 	host, port := strings.ToLower(u.Hostname()), u.Port()
 	if port == "" {
@@ -128,7 +128,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, errors.New("invalid URL")
+		return nil, errors.New("create request to issuer: invalid URL")
 	}
 	req.Header.Set("Accept", "application/json")
 	resp, err := client.Do(req)
@@ -137,14 +137,14 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("unexpected HTTP status %d", resp.StatusCode)
+		return nil, fmt.Errorf("issuer returned unexpected HTTP status %d", resp.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKeySet+1))
 	if err != nil {
 		return nil, err
 	}
 	if len(body) > maxKeySet {
-		return nil, fmt.Errorf("response exceeds %d bytes", maxKeySet)
+		return nil, fmt.Errorf("issuer's response exceeds %d bytes", maxKeySet)
 	}
 	return body, nil
 }
@@ -163,7 +163,7 @@ func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[strin
 			JWKS   string `json:"jwks_uri"`
 		}
 		if json.Unmarshal(raw, &doc) != nil || doc.Issuer != issuer || checkURL(doc.JWKS) != nil {
-			return nil, errors.New("discovery document has the wrong issuer or no jwks_uri")
+			return nil, errors.New("discovery document has the wrong issuer or no jwks_uri; check the issuer URL in the login configuration")
 		}
 		address = doc.JWKS
 	}

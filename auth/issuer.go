@@ -20,7 +20,7 @@ const (
 	keysUsable       = 24 * time.Hour // how long a key set stays in use while refreshes fail
 	fetchEvery       = time.Minute    // minimum interval between fetches from one issuer
 	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
-	fetchesPerS      = 10             // rate limit across all issuers
+	fetchesPerS      = 10             // maximum number of key fetches per second, across all issuers
 	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in issuers.allow
 	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )
@@ -156,12 +156,12 @@ func (s *issuers) acceptable(c *idClaims, src source) bool {
 	if !slices.ContainsFunc(c.Audience, accepted) {
 		return false
 	}
-	// A token with several audiences must name its authorized party.
+	// If a token has several audiences, its azp (authorized party) claim must be an accepted client ID.
 	return len(c.Audience) == 1 || accepted(c.Party)
 }
 
-// key returns the issuer's key with the given kid. If the cached key set is stale or lacks kid, key refetches the set, at
-// most once a minute.
+// key returns the issuer's public key with the given kid. It refetches a key set that is stale or lacks kid, at most once a
+// minute.
 func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, error) {
 	if !s.knows(src) && !s.allow(src.app) {
 		return issuerKey{}, ErrUnavailable

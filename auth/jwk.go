@@ -57,7 +57,8 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	return keys, nil
 }
 
-// key decodes the key. An RSA key defaults to RS256, and may specify RS384, RS512 or PS256. Each curve has one algorithm.
+// key decodes k and reports whether it is a supported public key. An RSA key defaults to RS256, and may specify RS384, RS512
+// or PS256. For other key types, the curve determines the algorithm.
 func (k *jwk) key() (issuerKey, bool) {
 	var key issuerKey
 	switch k.Kty + " " + k.Crv {

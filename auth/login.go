@@ -90,11 +90,11 @@ func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 		return LoginConfig{}, nil
 	}
 	if len(raw) > maxLoginConfig {
-		return LoginConfig{}, fmt.Errorf("login configuration: %d bytes exceed the limit of %d", len(raw), maxLoginConfig)
+		return LoginConfig{}, fmt.Errorf("parse login configuration: %d bytes exceed the limit of %d", len(raw), maxLoginConfig)
 	}
 	var in rawLogin
 	if err := json.Unmarshal(raw, &in); err != nil {
-		return LoginConfig{}, errors.New("login configuration: expected a JSON object")
+		return LoginConfig{}, errors.New("parse login configuration: expected a JSON object")
 	}
 	c := LoginConfig{Anonymous: named(in.Anonymous), Nickname: named(in.Nickname)}
 	c.Configured = c.Anonymous || c.Nickname || named(in.Google) || named(in.Email) || named(in.OIDC)
@@ -119,7 +119,7 @@ func (c *LoginConfig) parseAnonymous(raw json.RawMessage) {
 		Separator *string `json:"separator"`
 	}
 	c.Separator = Separator
-	// A value other than an object enables the login with its defaults.
+	// A value that is not an object, such as true, enables anonymous logins with the default separator.
 	if json.Unmarshal(raw, &a) != nil || a.Separator == nil {
 		return
 	}
@@ -198,18 +198,18 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 		JWKS     string          `json:"jwks"`
 	}
 	if err := json.Unmarshal(raw, &in); err != nil {
-		return OIDCLogin{}, errors.New("expected an object with issuer and clientId")
+		return OIDCLogin{}, errors.New("invalid issuer entry: expected an object with issuer and clientId")
 	}
 	clients, err := parseClients(in.ClientID)
 	if err != nil {
 		return OIDCLogin{}, err
 	}
 	if err := checkURL(in.Issuer); err != nil {
-		return OIDCLogin{}, fmt.Errorf("issuer %w", err)
+		return OIDCLogin{}, fmt.Errorf("invalid issuer: %w", err)
 	}
 	if in.JWKS != "" {
 		if err := checkURL(in.JWKS); err != nil {
-			return OIDCLogin{}, fmt.Errorf("jwks %w", err)
+			return OIDCLogin{}, fmt.Errorf("invalid jwks: %w", err)
 		}
 	}
 	return OIDCLogin{Issuer: in.Issuer, Audience: clients, JWKS: in.JWKS}, nil

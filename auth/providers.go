@@ -128,7 +128,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	if err != nil {
 		return Identity{}, err
 	}
-	// Two issuers may use the same subject, so the prefix keeps user IDs unique.
+	// Two issuers may use the same subject, so prefix the user ID with the issuer's name to keep it unique.
 	return c.identity(r.Method, r.Method+":"), nil
 }
 

@@ -74,7 +74,7 @@ func (c *Config) complete() error {
 		c.CacheSize = defaultCache
 	}
 	if c.TTL < time.Second || c.MaxTTL < c.TTL || c.CacheSize < 0 {
-		return errors.New("auth: Config.TTL must be between 1s and MaxTTL")
+		return errors.New("auth: Config.TTL must be between 1s and MaxTTL, and CacheSize must not be negative")
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 		return "", errors.New("mint token: app ID must be 64 lowercase hexadecimal digits")
 	}
 	if id.ID == "" || len(id.ID) > maxID || len(id.Name) > maxName {
-		return "", fmt.Errorf("mint token: user ID must have 1 to %d bytes, and name at most %d", maxID, maxName)
+		return "", fmt.Errorf("mint token: user ID must be 1 to %d bytes, and the name must be at most %d bytes", maxID, maxName)
 	}
 	now := t.cfg.Clock()
 	b := make([]byte, 0, 2048)
@@ -152,15 +152,15 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	b = append(b, '.')
 	b = base64.RawURLEncoding.AppendEncode(b, signature)
 	if len(b) > MaxToken {
-		return "", fmt.Errorf("mint token: %d bytes exceed the limit of %d", len(b), MaxToken)
+		return "", fmt.Errorf("mint token: token is %d bytes, which exceeds the limit of %d", len(b), MaxToken)
 	}
 	t.minted.Add(1)
 	t.cacheIssued(b, app, id, now)
 	return string(b), nil
 }
 
-// cacheIssued caches a new token. The client presents it right after login, and signature verification is the most expensive
-// part of a join.
+// cacheIssued caches a newly issued token, so that the client's first join on this node skips signature verification.
+// Verification is the most expensive part of a join.
 func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Time) {
 	e := cached{
 		verified: Verified{App: app, ID: id.ID, Type: id.Type, Name: id.Name, Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0)},
@@ -170,8 +170,7 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 	t.cache.put(sha256.Sum256(token), e)
 }
 
-// payload writes the claims as ASCII JSON whose base64 and base64url forms are
-// the same (see appendText).
+// payload returns the claims as ASCII JSON whose base64 and base64url encodings are identical (see appendText).
 func (t *Tokens) payload(app string, id Identity, now time.Time) []byte {
 	p := make([]byte, 0, 1024)
 	p = append(p, '{')
@@ -188,7 +187,7 @@ func (t *Tokens) payload(app string, id Identity, now time.Time) []byte {
 	}
 	p = append(appendPair(p, "aud", app), ',')
 	p = append(appendPair(p, "iss", t.cfg.Issuer), ',')
-	// One Hathora SDK parses iat as a 32-bit integer.
+	// Cap iat, because one Hathora SDK parses it as a 32-bit integer.
 	return fmt.Appendf(p, `"iat":%d,"exp":%d}`, min(now.Unix(), math.MaxInt32), now.Add(t.cfg.TTL).Unix())
 }
 

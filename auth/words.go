@@ -1,6 +1,7 @@
 package auth
 
-// The words of anonymous names. The lists may change between versions, because names are never used as keys.
+// Anonymous names are built from these words. The lists may change between versions, because users are identified by ID and
+// never by name.
 var (
 	adjectives = [...]string{
 		"able", "agile", "airy", "alert", "ample", "apt", "avid", "awake", "bold", "brave", "breezy", "brief",

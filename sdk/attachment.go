@@ -84,7 +84,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 		case <-att.goAway:
 			att.tun.Close("going_away")
 		case <-att.flush:
-			// Yield first, so that the output of other runnable rooms joins this write.
+			// Yield first, so that other rooms can buffer their output and share this write.
 			runtime.Gosched()
 			att.tun.Flush()
 		case <-rejoin.C:
@@ -240,8 +240,8 @@ func (att *attachment) GoAway() {
 	}
 }
 
-// flushOutput flushes the tunnel. If others is true, other rooms are still running handlers. The flush is then left to
-// controlLoop, so that their output can share the write.
+// flushOutput flushes the tunnel. If other rooms are still running handlers (others is true), it asks controlLoop to flush
+// instead, so that several rooms can share one write.
 func (att *attachment) flushOutput(others bool) {
 	if !others {
 		att.tun.Flush()

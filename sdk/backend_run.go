@@ -56,18 +56,18 @@ type Backend struct {
 // NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
 func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("sdk: BackendConfig.Addrs is empty")
+		return nil, errors.New("sdk: BackendConfig.Addrs is empty: add a node's tunnel address, such as localhost:7147")
 	}
 	for _, addr := range cfg.Addrs {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return nil, fmt.Errorf("sdk: invalid address %q: %w", addr, err)
+			return nil, fmt.Errorf("sdk: invalid address %q in BackendConfig.Addrs: %w", addr, err)
 		}
 	}
 	if cfg.Secret == "" {
-		return nil, errors.New("sdk: BackendConfig.Secret is empty")
+		return nil, errors.New("sdk: BackendConfig.Secret is empty: set it to the app's secret")
 	}
 	if cfg.Capacity < 0 {
-		return nil, errors.New("sdk: BackendConfig.Capacity is negative")
+		return nil, errors.New("sdk: BackendConfig.Capacity is negative: use a number of sessions, or 0 to leave it unspecified")
 	}
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, errors.New("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB")
@@ -108,7 +108,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 // Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, it detaches, waits for
 // running handlers and returns nil. It returns an error if the node permanently rejects the backend.
 func (b *Backend) Run(ctx context.Context) error {
-	b.stopped = make(chan struct{}) // the workers of any earlier Run have exited
+	b.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
 	defer b.wg.Wait()
 	defer b.evictAll()
 	defer close(b.stopped)
@@ -294,7 +294,7 @@ func (b *Backend) dropLocked(r *Room) {
 	}
 }
 
-// finish closes r.finished, which lets a new room with the same ID load.
+// finish closes r.finished. A new room with the same ID waits for this channel before it runs any handler.
 func (b *Backend) finish(r *Room) {
 	close(r.finished)
 	b.mu.Lock()

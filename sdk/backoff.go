@@ -73,7 +73,8 @@ func (b *backoff) reset() {
 	b.tried, b.delay = 0, minBackoff/2
 }
 
-// apply adjusts the next attempt to a close code's reconnect policy.
+// apply changes the next attempt according to a close code's policy. ReconnectNow retries the same address, and
+// ReconnectLater increases the delay.
 func (b *backoff) apply(r wire.Reconnect) {
 	switch r {
 	case wire.ReconnectNow:
@@ -108,7 +109,7 @@ func explainPort(addr string, err error) error {
 	var broken *net.OpError
 	switch {
 	case errors.As(err, &closed):
-		if closed.Code != wire.CodeProtocol && closed.Code != 1006 { // 1006 means that some other HTTP server rejected the upgrade
+		if closed.Code != wire.CodeProtocol && closed.Code != 1006 { // 1006 means that an HTTP server other than a node rejected the WebSocket upgrade
 			return err
 		}
 	case errors.As(err, &silent), errors.As(err, &record), errors.Is(err, io.EOF), errors.Is(err, wire.ErrMagic):
@@ -148,7 +149,6 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// tlsConfigOrDefault returns given if it is set, and otherwise a default configuration that trusts roots.
 func tlsConfigOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
 	if given != nil {
 		return given

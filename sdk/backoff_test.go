@@ -92,7 +92,7 @@ func TestFirstAddressIsRandomByDefault(t *testing.T) {
 	}
 }
 
-// After its node dies, a client skips addresses that refuse connections without any delay.
+// When an address refuses the connection, the client tries the next address immediately.
 func TestClientSkipsRefusedAddresses(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

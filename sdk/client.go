@@ -86,8 +86,8 @@ type Connected struct {
 type Gap struct {
 	// From and To are the sequence numbers of the first and last missing message from the backend. Both are zero if unknown.
 	From, To uint64
-	// Lost is the number of this client's messages that may not have arrived. Either the send buffer overflowed, or the node
-	// dropped them after two backends failed while handling them.
+	// Lost is the number of this client's messages that may not have arrived. The client drops messages when its send buffer
+	// overflows. The node drops a message if two backends have failed while handling it.
 	Lost int
 	// Certain reports whether messages are known to be missing.
 	Certain bool
@@ -145,7 +145,7 @@ type pendingMessage struct {
 // NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("sdk: ClientConfig.Addrs is empty")
+		return nil, errors.New("sdk: ClientConfig.Addrs is empty: add a node's URL, such as wss://edge.example.com")
 	}
 	for _, addr := range cfg.Addrs {
 		if err := checkAddr(addr); err != nil {
@@ -166,7 +166,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		return nil, fmt.Errorf("sdk: ClientConfig.Version exceeds %d bytes", wire.MaxVersionText)
 	}
 	if cfg.Keep < 0 {
-		return nil, errors.New("sdk: ClientConfig.Keep is negative")
+		return nil, errors.New("sdk: ClientConfig.Keep is negative: use a size in bytes, or 0 for the default")
 	}
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, errors.New("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB")
@@ -189,19 +189,19 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 func checkAddr(addr string) error {
 	u, err := url.Parse(addr)
 	if err != nil {
-		return fmt.Errorf("sdk: invalid address %q: %w", addr, err)
+		return fmt.Errorf("sdk: invalid address %q in ClientConfig.Addrs: %w", addr, err)
 	}
 	switch u.Scheme {
 	case "ws", "wss":
 	case "tcp", "tls", "quic":
 		if u.Port() == "" {
-			return fmt.Errorf("sdk: address %q has no port", addr)
+			return fmt.Errorf("sdk: address %q has no port: use SCHEME://HOST:PORT", addr)
 		}
 	default:
 		return fmt.Errorf("sdk: address %q must begin with wss://, ws://, quic://, tls:// or tcp://", addr)
 	}
 	if u.Hostname() == "" {
-		return fmt.Errorf("sdk: address %q has no host", addr)
+		return fmt.Errorf("sdk: address %q has no host: use SCHEME://HOST:PORT", addr)
 	}
 	return nil
 }
@@ -305,7 +305,7 @@ func (c *Client) handleAck(seq uint64) {
 	c.dropOldest(c.countUpTo(seq, c.next))
 	c.complete(seq)
 	if first := c.firstSeqLocked(); seq < first {
-		c.lost = min(c.lost, int(first-1-seq)) // some of the dropped messages had arrived
+		c.lost = min(c.lost, int(first-1-seq)) // dropped messages that are now acknowledged no longer count as lost
 	}
 }
 
@@ -334,7 +334,7 @@ func (c *Client) disconnected() {
 	c.out, c.next = nil, 0
 }
 
-// rewind resends all messages starting at seq. It returns false if that message was already dropped.
+// rewind resends all messages starting at seq. It returns false if message seq is no longer in the send buffer.
 func (c *Client) rewind(seq uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -57,7 +57,7 @@ func (o *outbox) sendUnreliable(data []byte) {
 	o.wake()
 }
 
-// renew sends a new token on the open connection.
+// renew gets a new token from TokenSource and sends it to the node on the open connection.
 func (o *outbox) renew(ctx context.Context) {
 	defer o.renewing.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)

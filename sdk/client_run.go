@@ -87,7 +87,7 @@ func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err e
 	defer cancel()
 	token, err := c.token(dialCtx, c.renew)
 	if err != nil {
-		return false, fmt.Errorf("get token: %w", err)
+		return false, fmt.Errorf("get token from TokenSource: %w", err)
 	}
 	t, err := c.dial(dialCtx, addr)
 	if err != nil {
@@ -119,7 +119,7 @@ func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.Co
 		Version: []byte(c.cfg.Version),
 	}
 	if err := body.Check(); err != nil {
-		return nil, fmt.Errorf("connect: %w", err)
+		return nil, fmt.Errorf("build connect request: %w", err)
 	}
 	f := wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}
 	if c.connected {
@@ -286,14 +286,14 @@ func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 	if f.Flags&wire.Cont == 0 {
 		if int(f.Size) > limit {
-			return nil, fmt.Errorf("receive %d bytes: %w", f.Size, ErrTooBig)
+			return nil, fmt.Errorf("receive a message of %d bytes: %w", f.Size, ErrTooBig)
 		}
 		*m = reassembler{seq: f.Seq, size: int(f.Size), buf: append([]byte(nil), f.Payload...)}
 		return nil, nil
 	}
 	have, last := len(m.buf)+len(f.Payload), f.Flags&wire.More == 0
 	if m.size == 0 || f.Seq != m.seq || have > m.size || last != (have == m.size) {
-		return nil, errors.New("unexpected message fragment")
+		return nil, errors.New("the node sent an unexpected message fragment")
 	}
 	m.buf = append(m.buf, f.Payload...)
 	if !last {

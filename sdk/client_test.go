@@ -283,8 +283,8 @@ func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 	}
 }
 
-// If the node requests dropped messages, the client reconnects, skips them and reports them as lost. The count excludes
-// dropped messages that were acknowledged.
+// If the node requests messages that the client has dropped, the client reconnects and reports them as lost. Gap.Lost
+// excludes dropped messages that were acknowledged.
 func TestClientReportsMessagesThatItCannotRepeat(t *testing.T) {
 	n, j := newFakeNode(t, false), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (messageOverhead + 1)})

@@ -300,7 +300,7 @@ func listenForClient(reply string) (addr string) {
 			}
 			have += n
 		}
-		_, at := next(wire.HelloSize) // Connect
+		_, at := next(wire.HelloSize) // skip the Connect frame
 		body := wire.ConnectedBody{Room: 5, Next: 1, Down: 1}
 		b := wire.AppendHello(nil, wire.OurHello())
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)})

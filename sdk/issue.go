@@ -48,13 +48,13 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 	if t.Data != nil {
 		var err error
 		if data, err = json.Marshal(t.Data); err != nil {
-			return "", fmt.Errorf("issue token: encode data: %w", err)
+			return "", fmt.Errorf("issue token: encode data as JSON: %w", err)
 		}
 	}
 	_, err := wire.ParseAppID(t.App)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("issue token: %w", err)
+		return "", fmt.Errorf("issue token: parse UserToken.App: %w", err)
 	case secret == "":
 		return "", errors.New("issue token: app secret is empty")
 	case t.User == "" || len(t.User) > maxUserID:
@@ -80,7 +80,7 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 		Data     json.RawMessage `json:"data,omitempty"`
 	}{t.User, t.App, now.Unix(), now.Add(t.Lifetime).Unix(), t.Name, t.Room, data})
 	if err != nil {
-		return "", fmt.Errorf("issue token: %w", err)
+		return "", fmt.Errorf("issue token: encode claims: %w", err)
 	}
 	token := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","typ":"JWT"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims)
 	signature := ed25519.Sign(wire.TokenKeyOf(string(secret)), []byte(token))

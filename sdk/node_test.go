@@ -94,7 +94,6 @@ func (n *fakeNode) nextClient(t testing.TB) *nodeClient {
 	}
 }
 
-// readHandshake reads the client's hello and Connect frame.
 func (peer *nodeClient) readHandshake() error {
 	peer.in.t = &tcpTransport{peer.nc}
 	if peer.web {
@@ -131,8 +130,8 @@ func (w *wsServerTransport) extendWriteDeadline() error { return nil }
 
 func (w *wsServerTransport) close() { w.nc.Close() }
 
-// accept completes the handshake. next is the sequence number of the client's next message, and down is that of the node's
-// next message.
+// accept completes the handshake. The client's messages start at sequence number next, and the node's messages start at
+// down.
 func (peer *nodeClient) accept(next, down uint64) {
 	body := wire.ConnectedBody{Room: 5, Next: next, Down: down}
 	hello, _ := wire.OurHello().Answer(wire.OurHello())

@@ -35,7 +35,7 @@ type quicTransport struct {
 	conn       *quic.Conn
 	stream     *quic.Stream
 	wrote      chan checkpoint
-	pingWanted chan struct{} // signaled by reads and datagrams, cleared by ping
+	pingWanted chan struct{} // signaled by requestPing and drained by ping
 	out        chan []byte   // datagrams to send
 
 	goroutines sync.WaitGroup
@@ -80,7 +80,7 @@ func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config
 
 func (t *quicTransport) openSocket() (*quic.Transport, error) {
 	if len(t.sockets) == maxSockets {
-		return nil, errors.New("too many connection migrations")
+		return nil, errors.New("open QUIC socket: too many connection migrations")
 	}
 	nc, err := net.ListenUDP("udp", nil)
 	if err != nil {
@@ -149,8 +149,8 @@ func (t *quicTransport) monitor() {
 		case <-t.conn.Context().Done():
 			return
 		}
-		// A packet that arrives after m may have been sent just before the node died. So check again, with the next write or
-		// with a ping.
+		// A packet that arrives after m may have been sent just before the node died. So check the node again with a ping,
+		// unless another write is already waiting to be checked.
 		if t.unresponsive(m) || len(t.wrote) == 0 && t.unresponsive(t.ping()) {
 			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
 			return
@@ -158,8 +158,8 @@ func (t *quicTransport) monitor() {
 	}
 }
 
-// unresponsive waits for a timeout and reports whether no packet has arrived since m. Before giving up, it tries a new
-// socket, because the client's address may have changed.
+// unresponsive reports whether the node stays silent after m, for a timeout based on the round-trip time. Before returning
+// true, it tries to reach the node from a new socket, because the client's address may have changed.
 func (t *quicTransport) unresponsive(m checkpoint) bool {
 	path := t.conn.ConnectionStats()
 	timeout := max(quicAckTimeout, 4*path.SmoothedRTT+12*path.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
@@ -190,7 +190,7 @@ func (t *quicTransport) migrate() error {
 	ctx, cancel := context.WithTimeout(t.conn.Context(), migrationTimeout)
 	defer cancel()
 	socket, err := t.openSocket()
-	if err != nil { // give the node the same time to respond on the current socket
+	if err != nil { // migration is impossible, so wait for a response on the current socket instead
 		t.ping()
 		<-ctx.Done()
 		return err

@@ -33,7 +33,7 @@ type faultySocket struct {
 	dying   atomic.Bool
 	dropped chan struct{} // closed after the first dropped read
 	first   sync.Once
-	last    chan struct{} // holds the permit for the last outgoing packet
+	last    chan struct{} // holds one value, which allows one more outgoing packet after dying is set
 	lose    atomic.Int32  // number of incoming packets to drop
 	delay   atomic.Int64  // delay of outgoing packets, as a time.Duration
 }
@@ -330,7 +330,8 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 	}
 }
 
-// Each short outage uses up a socket. A client at the socket limit must still wait for the full timeout.
+// Each short outage triggers a migration attempt, which opens a socket. A client that has reached maxSockets must still wait
+// for the full timeout before it disconnects.
 func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

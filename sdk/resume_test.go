@@ -161,7 +161,7 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	for id := range 4 {
 		c.awaitLine(t, "joined "+string(rune('2'+id)))
 	}
-	for range 4 { // the node acknowledges each heartbeat before the next one
+	for range 4 { // wait for several heartbeats, so that the node has acknowledged all earlier messages
 		<-c.beats
 	}
 	a.cut()

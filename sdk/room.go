@@ -185,8 +185,8 @@ func (r *Room) Release() error {
 }
 
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
-// cannot change. The recipient to is nil for Broadcast and SendUser. Unreliable messages never wait, and are dropped if the
-// tunnel is full.
+// cannot change. Broadcast and SendUser pass a nil session. Unreliable messages never wait, and are dropped if the tunnel is
+// full.
 func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
@@ -350,7 +350,7 @@ func (r *Room) call(name string, handler func() error) (err error) {
 		if p := recover(); p != nil {
 			log := r.b.cfg.Log
 			if !log.Enabled(context.Background(), slog.LevelError) {
-				log = slog.Default() // always log panics
+				log = slog.Default() // report the panic even if the configured logger discards errors
 			}
 			// The default log handler preserves line breaks in the message, but escapes them in attributes.
 			log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", name, r.id, p, debug.Stack()))

@@ -257,7 +257,7 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 			}
 			return nil
 		})
-		s.lastHandled = max(s.lastHandled, e.seq) // advance even after a panic, because a resend would panic again
+		s.lastHandled = max(s.lastHandled, e.seq) // mark the message as handled even after a panic, because a resend would cause another panic
 	}
 	if reliable {
 		if current && joined && !s.unacked {
@@ -377,7 +377,7 @@ func (r *Room) releaseAfterPanic() {
 	}
 }
 
-// end calls Gone and then allows a new room with the same ID to load.
+// end stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
 func (r *Room) end(initialized bool) {
 	if initialized && r.b.handlers.Gone != nil {
 		_ = r.call("Gone", func() error { r.b.handlers.Gone(r); return nil })

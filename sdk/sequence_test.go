@@ -68,7 +68,7 @@ func TestLateOpenFromTheOldNodeKeepsTheSession(t *testing.T) {
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u", "message u one")
 	c.awaitLine(t, "joined 1")
-	c.awaitLine(t, "gap 1") // messages that were sent meanwhile went to the other node
+	c.awaitLine(t, "gap 1") // while both channels were open, the backend's messages went to the old node
 	l.Data(here, 2, []byte("two"), false)
 	a.Flush()
 	j.expect(t, "message u two")
@@ -149,7 +149,7 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	c.awaitPrefix(t, "session 1 ")
 	for n := 0; ; n++ {
 		lines := c.await(t, n)
-		if slices.ContainsFunc(lines, func(line string) bool { return strings.HasSuffix(line, "the end") }) { // an ack may follow it
+		if slices.ContainsFunc(lines, func(line string) bool { return strings.HasSuffix(line, "the end") }) { // the message may not be the last line, because an acknowledgement can follow
 			if len(lines) >= limit {
 				t.Errorf("%d messages arrived, so none was dropped", len(lines))
 			}
@@ -178,7 +178,7 @@ func TestQuietSessionsMissNothing(t *testing.T) {
 	}
 	open(a)
 	c.awaitLine(t, "joined 1")
-	for range 4 { // the node acknowledges each heartbeat before the next one
+	for range 4 { // wait for several heartbeats, so that the node has acknowledged all earlier messages
 		<-c.beats
 	}
 	a.Downlink(3, 1).Data(busy, 1, []byte("hi"), false)

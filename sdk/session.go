@@ -30,7 +30,7 @@ type Session struct {
 	missed   bool   // messages sent before the session resumed may be lost
 	kicked   bool   // Close was called
 	left     bool
-	resumed  bool // the client had a session before this one
+	resumed  bool // the client was reconnecting when it opened this session
 
 	// Owned by the tunnel's reader.
 	latest   *input // the most recently opened channel
@@ -92,7 +92,7 @@ func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	if len(r.inbox) < backlogThreshold || s.joined || s.left || s.kicked || s == r.joining || r.att != att || s.att != att || s.channel != channel {
 		return false
 	}
-	s.left = true // makes open ignore the session
+	s.left = true // makes Room.open skip the session's queued evOpen event
 	delete(r.sessions, s.client)
 	r.b.sessions.Add(-1)
 	r.up.CloseSession(channel, s.lastSent+1, wire.CodeNormal, "")
@@ -107,7 +107,7 @@ func (r *Room) trimInbox() {
 		return
 	}
 	r.inbox = slices.DeleteFunc(r.inbox, func(e event) bool { return e.kind == evOpen && e.session.left })
-	if len(r.inbox) > n/2 { // grow to amortize the cost of the scan
+	if len(r.inbox) > n/2 { // the scan freed little space, so grow the inbox to postpone the next scan
 		r.inbox = slices.Grow(r.inbox, n)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// cachedTokens returns a TokenSource that changes its token only when renew is true.
 func cachedTokens() func(context.Context, bool) (string, error) {
 	n := 1
 	return func(_ context.Context, renew bool) (string, error) {

@@ -147,7 +147,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, app string, tlsConfig *tls.C
 	}
 	if hs.Protocol != subprotocol {
 		nc.Close()
-		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s", u, subprotocol)
+		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s; check that the address belongs to a Trunkline node", u, subprotocol)
 	}
 	t := &wsTransport{nc: nc, r: bufio.NewReaderSize(nc, readChunk)}
 	if early != nil {
@@ -170,15 +170,15 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 		}
 		switch {
 		case h.Masked || h.Rsv != 0:
-			return b, errors.New("malformed WebSocket frame")
+			return b, errors.New("the node sent a malformed WebSocket frame")
 		case h.OpCode.IsControl():
 			if err := t.handleControl(h); err != nil {
 				return b, err
 			}
 		case h.OpCode == ws.OpText:
-			return b, errors.New("unexpected WebSocket text message")
+			return b, errors.New("the node sent an unexpected WebSocket text message")
 		case h.Length > maxWSRead:
-			return b, fmt.Errorf("WebSocket frame of %d bytes is too large", h.Length)
+			return b, fmt.Errorf("read from node: WebSocket frame of %d bytes is too large", h.Length)
 		default:
 			t.left = h.Length
 		}
@@ -191,7 +191,7 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 
 func (t *wsTransport) handleControl(h ws.Header) error {
 	if h.Length > ws.MaxControlFramePayloadSize {
-		return errors.New("malformed WebSocket control frame")
+		return errors.New("the node sent a malformed WebSocket control frame")
 	}
 	payload := make([]byte, h.Length)
 	if _, err := io.ReadFull(t.r, payload); err != nil {

@@ -111,7 +111,7 @@ func (s *Config) advertised(ctx context.Context, boundGossip, boundNode string) 
 		return dialable(boundGossip, local), dialable(boundNode, local), err
 	}
 	host, port, _ := splitHost(s.AdvertiseAddr) // validated by Check
-	// Gossip carries IP addresses only.
+	// Resolve the host now, because gossip can advertise only IP addresses.
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return "", "", fmt.Errorf("resolve --advertise-addr: %w", err)

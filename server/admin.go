@@ -129,7 +129,7 @@ func (n *node) explainDNS(r *http.Request) (any, error) {
 	addr, err := netip.ParseAddr(r.PathValue("address"))
 	switch {
 	case err != nil || addr.Zone() != "":
-		return nil, admin.BadRequest.Errorf("invalid IP address %.64q", r.PathValue("address"))
+		return nil, admin.BadRequest.Errorf("invalid IP address %.64q; use an address such as 203.0.113.7", r.PathValue("address"))
 	case n.dns == nil:
 		return nil, admin.NotFound.Errorf("node %s serves no zone; start it with --dns-zone or use another node", n.cfg.NodeID)
 	}
@@ -147,7 +147,7 @@ func (n *node) forwardAdmin(ctx context.Context, node, path string) (status int,
 	defer cancel()
 	response, err := n.cluster.Call(ctx, lease.ID, methodAdmin, []byte(path))
 	if err != nil || len(response) < 2 {
-		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v", node, cmp.Or(err, io.ErrUnexpectedEOF))
+		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v; check the node with `trunkline members`", node, cmp.Or(err, io.ErrUnexpectedEOF))
 	}
 	return int(binary.BigEndian.Uint16(response)), response[2:], nil
 }

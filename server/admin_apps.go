@@ -75,8 +75,8 @@ func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
-// secretOrGenerated returns given as the secret, or generates a secret if given is empty. The second result is set only for
-// a generated secret, so that responses never echo the operator's own secret.
+// secretOrGenerated returns the operator's secret, or generates one if the argument is empty. The second result is set only
+// for a generated secret, so that responses never echo the operator's own secret.
 func secretOrGenerated(given string) (secret, generated string) {
 	if given == "" {
 		generated = string(wire.NewSecret())
@@ -108,8 +108,8 @@ func (n *node) createApp(r *http.Request) (any, error) {
 		return nil, apiError(err)
 	}
 	secret, settings := placement.SecretOf(text), tableSettings(req.Settings)
-	// The ID may belong to an unlisted app with live backends. Allow listing that app only with the secret from which its ID
-	// is derived.
+	// The ID may belong to an app that a backend created implicitly in open mode. To protect that app's backends, require
+	// the secret from which the ID is derived.
 	if _, ok := n.cluster.Table().App(id); ok && id != secret.Hash {
 		return nil, apiError(placement.ErrAppExists)
 	}

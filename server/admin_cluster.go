@@ -99,7 +99,7 @@ func (n *node) extraStatus() json.RawMessage {
 	if n.joined.Load() {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}
-	text, _ := json.Marshal(extra) // plain fields always encode
+	text, _ := json.Marshal(extra) // encoding a NodeStatus cannot fail
 	return text
 }
 
@@ -130,7 +130,7 @@ func (n *node) listPeers(*http.Request) (any, error) {
 const membershipTimeout = 30 * time.Second
 
 func (n *node) leave(r *http.Request) (any, error) {
-	// Finish leaving even if the operator disconnects.
+	// Finish leaving the cluster even if the operator disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), membershipTimeout)
 	defer cancel()
 	err := n.cluster.Leave(ctx)
@@ -222,12 +222,12 @@ func (n *node) addKey(r *http.Request) (any, error) {
 
 var validKeyID = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 
-// withKey passes the {id} path parameter to an endpoint.
+// withKey validates the {id} path parameter, which identifies a cluster secret, and passes it to the endpoint.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id := r.PathValue("id")
 		if !validKeyID.MatchString(id) {
-			return nil, admin.BadRequest.Errorf("invalid key ID; see `trunkline key status`")
+			return nil, admin.BadRequest.Errorf("invalid ID of a cluster secret; see `trunkline key status`")
 		}
 		return endpoint(r.Context(), trust.KeyID(id))
 	}

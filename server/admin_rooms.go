@@ -77,7 +77,7 @@ type roomPage struct {
 func parseRoomPage(query url.Values) (p roomPage, err error) {
 	p.limit, err = strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(admin.DefaultPage)))
 	if err != nil || p.limit < 1 || p.limit > admin.MaxPage {
-		return p, admin.BadRequest.Errorf("limit must be between 1 and %d", admin.MaxPage)
+		return p, admin.BadRequest.Errorf("query parameter limit must be between 1 and %d", admin.MaxPage)
 	}
 	if p.resume = query.Get("after") != ""; !p.resume {
 		return p, nil
@@ -153,7 +153,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 	}
 	name := r.PathValue("room")
 	if _, err := wire.RoomOf(wire.AppID{}, name); err != nil {
-		return nil, admin.BadRequest.Errorf("%v", err)
+		return nil, admin.BadRequest.Errorf("look up room: %v", err)
 	}
 	table := n.cluster.Table()
 	out := make([]admin.Where, 0, len(ids)) // never reallocated, so pointers to its elements stay valid

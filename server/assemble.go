@@ -31,7 +31,7 @@ import (
 
 // newNode binds the ports and creates the components that work before the node has joined. It starts no goroutines.
 func newNode(ctx context.Context, r runner) (*node, error) {
-	// Bind first, so that a port conflict leaves the data directory untouched.
+	// Bind the ports first, so that a port conflict leaves the data directory untouched.
 	b, err := r.cfg.listenAll()
 	if err != nil {
 		return nil, err

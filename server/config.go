@@ -146,7 +146,7 @@ func ReadSecret(flag, path string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("read %s: %w", flag, err)
 	case !info.Mode().IsRegular():
-		return "", fmt.Errorf("read %s: %s is not a regular file", flag, path)
+		return "", fmt.Errorf("read %s: %s is not a regular file; check the path", flag, path)
 	case !osfile.Private(info.Mode()):
 		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
 	}
@@ -157,9 +157,9 @@ func ReadSecret(flag, path string) (string, error) {
 	secret := strings.TrimSpace(string(text))
 	switch {
 	case len(text) > maxSecretFile:
-		return "", fmt.Errorf("read %s: %s is larger than %d bytes", flag, path, maxSecretFile)
+		return "", fmt.Errorf("read %s: %s is larger than %d bytes; check the path", flag, path, maxSecretFile)
 	case secret == "":
-		return "", fmt.Errorf("read %s: %s is empty", flag, path)
+		return "", fmt.Errorf("read %s: %s is empty; write the secret to this file", flag, path)
 	}
 	return secret, nil
 }

@@ -71,7 +71,7 @@ func (s *Config) checkTLS() error {
 	case len(s.TLSCert) != len(s.TLSKey):
 		return fmt.Errorf("each --tls-cert requires one --tls-key: got %d certificates and %d keys", len(s.TLSCert), len(s.TLSKey))
 	case s.TLS == "off" && len(s.TLSCert) > 0:
-		return errors.New("--tls off and --tls-cert are mutually exclusive")
+		return errors.New("--tls off and --tls-cert are mutually exclusive; remove one of them")
 	case len(s.ACMEDomain) > 0:
 		return s.checkACME()
 	case s.ACMEEmail != "" || s.ACMEHTTPAddr != "":
@@ -96,7 +96,7 @@ func (s *Config) checkACME() error {
 	case len(s.ACMEDomain) > maxACMEDomains:
 		return fmt.Errorf("--acme-domain accepts at most %d names, got %d", maxACMEDomains, len(s.ACMEDomain))
 	case s.TLS == "off":
-		return errors.New("--tls off and --acme-domain are mutually exclusive")
+		return errors.New("--tls off and --acme-domain are mutually exclusive; remove one of them")
 	case !strings.Contains(s.ACMEEmail, "@"):
 		return errors.New("--acme-domain requires a valid --acme-email")
 	case err != nil || directory.Scheme != "https" || directory.Host == "":
@@ -126,7 +126,7 @@ func (s *Config) checkJoin() error {
 	case err != nil:
 		return fmt.Errorf("invalid --join: %w", err)
 	case invite != nil && s.KeyFile != "":
-		return errors.New("--key-file and an invite are mutually exclusive: an invited node receives the key file from the cluster")
+		return errors.New("--key-file and an invite are mutually exclusive: an invited node receives the key file from the cluster, so remove --key-file")
 	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
 		return errors.New("--join requires either --key-file (see `trunkline keygen`) or an invite (see `trunkline invite`)")
 	}

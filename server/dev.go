@@ -132,11 +132,11 @@ func (c *DevConfig) certificateHosts() []string {
 type devNode struct {
 	keys   *trust.Keys                   // shared cluster secrets; nil for a single node
 	rtt    func(ip string) time.Duration // simulated round-trip time; nil without --rtt
-	others []Config                      // every node except the first, for the banner
+	others []Config                      // configurations of all nodes except the first, which the banner lists
 
 	starting   *atomic.Int32              // number of nodes that have not finished starting
 	httpsError string                     // error from binding httpsPort, shown in the banner
-	otherApp   atomic.Pointer[wire.AppID] // last app that warnOfOtherApp logged, to avoid repeats
+	otherApp   atomic.Pointer[wire.AppID] // last app that warnOfOtherApp logged, used to suppress repeated warnings
 }
 
 // httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.

@@ -42,7 +42,7 @@ func (c *DevConfig) checkNodes() error {
 	case c.Nodes == 1:
 		return nil
 	case len(c.RTT) > 0 && c.Region != "local":
-		return errors.New("--rtt and --region are mutually exclusive")
+		return errors.New("--rtt and --region are mutually exclusive; remove one of them")
 	case c.AllowRemote || !slices.Equal(c.BindAddr, []string{"localhost"}):
 		return errors.New("--nodes assigns loopback addresses itself; remove --bind-addr and --allow-remote")
 	case len(c.Join) > 0:

@@ -39,8 +39,8 @@ func (n *node) serveShortRequests(ctx context.Context, ln net.Listener, h http.H
 	return nil
 }
 
-// serveWhileJoining responds to health checks on the client port until stop is called. The listeners stay open for the
-// real client server. Calling stop more than once is safe.
+// serveWhileJoining responds to health checks on the client port until stop is called. The listeners then stay open, so that
+// n.client can take them over. Calling stop more than once is safe.
 func (n *node) serveWhileJoining(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

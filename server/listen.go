@@ -56,7 +56,7 @@ type bindHost struct {
 	optional bool // skipped if the machine lacks this address
 }
 
-// hosts returns the hosts to bind. If l.addr omits the host, they come from bind, the value of --bind-addr.
+// hosts returns the hosts to listen on. If l.addr has only a port, the hosts come from bind, the value of --bind-addr.
 func (l listenFlag) hosts(bind []string) ([]bindHost, error) {
 	host, port, err := net.SplitHostPort(l.addr)
 	if err != nil {
@@ -97,7 +97,7 @@ func firstNonLoopback(hosts []bindHost) (string, bool) {
 	return "", false
 }
 
-// explain adds the flag and a suggested fix to a bind error.
+// explain adds the flag's name and a suggested fix to a bind error.
 func (l listenFlag) explain(host, port string, err error) error {
 	where := net.JoinHostPort(host, port)
 	switch {
@@ -293,7 +293,7 @@ func (b sockets) writePorts(path, caFile string) error {
 	if caFile != "" {
 		content["caFile"] = caFile
 	}
-	text, _ := json.MarshalIndent(content, "", "  ") // strings and numbers always encode
+	text, _ := json.MarshalIndent(content, "", "  ") // encoding strings and numbers cannot fail
 	f, err := os.CreateTemp(filepath.Dir(path), ".ports-*")
 	if err != nil {
 		return fmt.Errorf("write --ports-file: %w", err)

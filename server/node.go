@@ -131,8 +131,8 @@ func (n *node) start(ctx context.Context) error {
 	for _, ln := range n.sockets.tcp["tunnel"] {
 		run.start(ctx, "tunnels", func(ctx context.Context) error { return n.router.ServeTunnels(ctx, ln, n.tls) })
 	}
-	// Components stop in reverse order. Start the UDP ports before the client server, so that they are still open when it
-	// sends its last frames.
+	// Components stop in reverse order. Start the UDP ports before n.client, so that the ports are still open when n.client
+	// sends its last frames during shutdown.
 	for _, socket := range n.sockets.udp["quic"] {
 		run.start(ctx, "quic", func(ctx context.Context) error { return n.quic.Serve(ctx, socket) })
 	}
@@ -197,6 +197,6 @@ func (n *node) drain(ctx context.Context) {
 	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
 		n.log.Warn("failed to drain clients", "err", err)
 	}
-	// Drain backends last, because clients need them until the clients have moved.
+	// Drain backends last, so that they keep serving the clients that have not moved yet.
 	n.router.Drain()
 }

@@ -90,7 +90,7 @@ func TestJoiningServerLeavesListenersOpen(t *testing.T) {
 	stop()
 	next := dialTo(t, ln.Addr().String())
 	for {
-		nc, err := ln.Accept() // may return the silent client first
+		nc, err := ln.Accept() // may return the idle client's connection first
 		if err != nil {
 			t.Fatal(err)
 		}

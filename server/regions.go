@@ -126,7 +126,7 @@ func (n *node) fetchRTTs(ctx context.Context) {
 	defer cancel()
 	n.callPeers(ctx, methodRTTs, n.rtts.PollRequest, func(node string, response []byte) {
 		url, measurements, ok := bytes.Cut(response, []byte("\n"))
-		err := errors.New("missing or oversized client URL")
+		err := errors.New("parse round-trip report: missing or oversized client URL")
 		if ok && len(url) <= maxClientURL {
 			n.peers.Report(node, string(url))
 			err = n.rtts.Merge(node, measurements)

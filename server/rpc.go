@@ -51,7 +51,7 @@ func jsonHandler[Request, Response any](n *node, handle func(context.Context, Re
 		}
 		var req Request
 		if err := json.Unmarshal(body, &req); err != nil {
-			return nil, fmt.Errorf("decode request: %w", err)
+			return nil, fmt.Errorf("decode RPC request: %w", err)
 		}
 		return json.Marshal(handle(ctx, req))
 	}
@@ -60,7 +60,7 @@ func jsonHandler[Request, Response any](n *node, handle func(context.Context, Re
 // serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done.
 func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
 	if !n.joined.Load() {
-		return // the peer retries
+		return // the peer will dial again
 	}
 	c := &notifyingConn{Conn: conn, closed: make(chan struct{})}
 	n.router.ServeLink(ctx, c, from)
@@ -92,7 +92,7 @@ type probeRequest struct {
 
 // probe reports whether a backend's tunnel on another node is alive.
 func (n *node) probe(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error) {
-	body, _ := json.Marshal(probeRequest{backend, gen}) // numbers always encode
+	body, _ := json.Marshal(probeRequest{backend, gen}) // encoding numbers cannot fail
 	response, err := n.cluster.Call(ctx, at, methodProbe, body)
 	if err == nil {
 		err = json.Unmarshal(response, &alive)
@@ -119,7 +119,7 @@ const queryTimeout = time.Second
 func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, request any) (responses []Response) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	body, _ := json.Marshal(request) // requests contain only strings and numbers
+	body, _ := json.Marshal(request) // cannot fail, because requests contain only strings and numbers
 	n.callPeers(ctx, method, func(string) []byte { return body }, func(_ string, body []byte) {
 		var response Response
 		if json.Unmarshal(body, &response) == nil {
@@ -129,8 +129,8 @@ func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, requ
 	return responses
 }
 
-// callPeers calls method on all other nodes concurrently. It passes each successful response to the use callback. Calls to
-// use never overlap.
+// callPeers calls method on all other nodes concurrently. It passes each successful response to the use callback, one
+// response at a time.
 func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, use func(node string, response []byte)) {
 	var mu sync.Mutex
 	var g errgroup.Group
@@ -164,7 +164,7 @@ func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
 		out = append(out, logins.Peer{Name: name, Poll: func(ctx context.Context, request []byte) ([]byte, error) {
 			to, ok := latestLeases(table)[name]
 			if !ok {
-				return nil, fmt.Errorf("node %s has no lease", name)
+				return nil, fmt.Errorf("poll logins: node %s has no lease", name)
 			}
 			response, err := n.cluster.Call(ctx, to.ID, methodLogins, request)
 			if errors.Is(err, nodeport.ErrJoining) {

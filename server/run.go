@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// duplicateSignalWindow is how long after the first stop signal further signals are ignored. Supervisors often signal
-	// both the process and its process group, which must not force the shutdown.
+	// duplicateSignalWindow is the period after the first stop signal in which further signals are ignored. Supervisors
+	// often signal both the process and its process group, and the duplicate signal must not force the shutdown.
 	duplicateSignalWindow = 200 * time.Millisecond
 	// forceTimeout limits the shutdown after a second signal.
 	forceTimeout = 2 * time.Second

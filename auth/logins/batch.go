@@ -16,7 +16,7 @@ import (
 const (
 	batchMagic   = "TKL1"
 	batchHead    = len(batchMagic) + 4
-	exportMax    = 700 // keeps a batch of the longest records below 1 MiB
+	exportMax    = 700 // maximum number of records per batch, which keeps every batch below 1 MiB
 	importMax    = 4 << 20
 	maxAhead     = 24 * time.Hour // maximum clock skew of another store
 	cursorLength = 24

@@ -95,7 +95,7 @@ func (b *bolt) prepare(tx *bbolt.Tx) error {
 	}
 	if v := meta.Get(keyVersion); v != nil {
 		if !bytes.Equal(v, fileVersion) || copy(b.id[:], meta.Get(keyLineage)) != len(b.id) {
-			return errors.New("file was written by a newer version; upgrade, or move the file away")
+			return errors.New("file was written by a newer version of Trunkline; upgrade this node, or move the file out of the data directory")
 		}
 		return nil
 	}
@@ -122,7 +122,7 @@ func (b *bolt) recovered(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
 		aside := b.path + ".damaged"
-		*err = errors.Join(fmt.Errorf("%w and was renamed to %s (%s)", errCorrupt, aside, panics.Text(p)), os.Rename(b.path, aside))
+		*err = errors.Join(fmt.Errorf("%w and was renamed to %s (%s); restart the node to create a new store", errCorrupt, aside, panics.Text(p)), os.Rename(b.path, aside))
 	}
 }
 
@@ -288,7 +288,7 @@ func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error)
 			from, done = next, next == nil
 			for i := range old {
 				if err := remove(tx, &old[i]); err != nil {
-					return fmt.Errorf("remove a login: %w", err)
+					return fmt.Errorf("remove an expired login: %w", err)
 				}
 			}
 			removed += len(old)

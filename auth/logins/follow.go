@@ -28,12 +28,13 @@ const (
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
 	maxPeer        = 128
-	// maxFollowed is the maximum number of saved cursors. The cursors of further peers are lost at a restart.
+	// maxFollowed is the maximum number of peers whose cursors are saved. After a restart, the store copies all logins again
+	// from any peer beyond this limit.
 	maxFollowed = 4096
 )
 
 // ErrPeerJoining is returned by Peer.Poll while the peer is still joining the cluster. Follow retries without a warning.
-var ErrPeerJoining = errors.New("peer is still joining")
+var ErrPeerJoining = errors.New("peer is still joining the cluster")
 
 var errResponse = errors.New("peer sent a truncated or incompatible login batch")
 
@@ -41,7 +42,7 @@ var errResponse = errors.New("peer sent a truncated or incompatible login batch"
 // for a change.
 func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 0 && len(request) != cursorLength {
-		return nil, fmt.Errorf("invalid cursor length %d: %w", len(request), errBatch)
+		return nil, fmt.Errorf("serve login poll: invalid cursor length %d: %w", len(request), errBatch)
 	}
 	timer := time.NewTimer(pollWait)
 	defer timer.Stop()

@@ -29,7 +29,7 @@ const (
 	linger     = 50 * time.Millisecond
 	retry      = time.Second
 	sweepEvery = time.Hour
-	seenEvery  = 24 * time.Hour // precision of the last login time
+	seenEvery  = 24 * time.Hour // minimum interval between writes that change only a login's time
 
 	maxID, maxType, maxName = 255, 64, 1024
 )
@@ -259,8 +259,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// flush writes the queued logins. If a write fails, the remaining logins are kept for the next flush. Lookups find them
-// throughout.
+// flush writes the queued logins. If a write fails, the remaining logins are kept for the next flush. A login stays visible
+// to lookups while it is being written.
 func (s *Store) flush() error {
 	for {
 		s.mu.Lock()

@@ -61,7 +61,6 @@ func ann(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id, Email: "ann@example.org"}
 }
 
-// kept returns the test user's identity with only the fields that the store persists.
 func kept(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id}
 }
@@ -491,7 +490,7 @@ func TestImportMerges(t *testing.T) {
 	})
 }
 
-// seal builds a batch from encoded records.
+// seal prepends the batch header and checksum to encoded records.
 func seal(records []byte) []byte {
 	b := binary.BigEndian.AppendUint32([]byte(batchMagic), crc32.Checksum(records, castagnoli))
 	return append(b, records...)

@@ -73,7 +73,7 @@ func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
 func NewACME(cfg ACMEConfig) (*ACME, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("generate key: %w", err)
+		return nil, fmt.Errorf("generate key for the temporary certificate: %w", err)
 	}
 	c := template("no certificate yet", time.Now())
 	c.DNSNames = cfg.Domains
@@ -163,7 +163,7 @@ func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
 			if r := a.running.Load(); r != nil {
 				return a.configFor(r, c.Names[0]), nil
 			}
-			return nil, errors.New("ACME client is not running")
+			return nil, errors.New("get certificate configuration: ACME client is not running")
 		},
 	}
 }
@@ -180,7 +180,7 @@ func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) err
 	return nil
 }
 
-// obtain retries until the domain has a certificate or ctx is canceled.
+// obtain orders a certificate for the domain, and retries until it succeeds or ctx is canceled.
 func (a *ACME) obtain(ctx context.Context, config *certmagic.Config, domain string) {
 	for {
 		err := config.ObtainCertAsync(ctx, domain) // does nothing if the table already has a certificate
@@ -217,7 +217,7 @@ func (a *ACME) checkEvery() time.Duration {
 		if leaf := a.leaf(domain); leaf != nil {
 			every = min(every, leaf.NotAfter.Sub(leaf.NotBefore)/50)
 		} else {
-			every = 0 // the lifetime is still unknown
+			every = 0 // check often until the certificate is issued and its lifetime is known
 		}
 	}
 	return max(every, time.Second)
@@ -283,7 +283,7 @@ func (a *ACME) challenge(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 	r := a.running.Load()
 	if r == nil || !a.manages(hello.ServerName) {
-		return nil, errors.New("ACME challenge for an unmanaged domain")
+		return nil, errors.New("cannot answer ACME challenge: the domain is not in --acme-domain, or the ACME client is not running")
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{alpn}, GetCertificate: r.config.GetCertificate}, nil
 }

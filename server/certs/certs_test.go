@@ -111,7 +111,6 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	}
 }
 
-// served returns the certificate that a TLS client receives.
 func served(t *testing.T, r *Reloading) []byte {
 	t.Helper()
 	a, b := net.Pipe()

@@ -89,7 +89,7 @@ func lockCA(path string) (*os.File, error) {
 			return f, nil
 		}
 		if err == nil && time.Now().After(end) {
-			err = fmt.Errorf("another process has locked %s", path)
+			err = fmt.Errorf("another process has locked %s; stop that process or try again", path)
 		}
 		if err != nil {
 			_ = f.Close()
@@ -175,7 +175,7 @@ func (d *DevCA) Hash() (string, error) {
 func (d *DevCA) issue() (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("generate key: %w", err)
+		return nil, fmt.Errorf("generate key for the dev certificate: %w", err)
 	}
 	leaf := template("localhost", time.Now())
 	leaf.NotAfter = leaf.NotBefore.Add(leafLifetime)
@@ -190,7 +190,7 @@ func (d *DevCA) issue() (*tls.Certificate, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, leaf, d.ca, key.Public(), d.caKey)
 	if err != nil {
-		return nil, fmt.Errorf("create certificate: %w", err)
+		return nil, fmt.Errorf("create dev certificate: %w", err)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
