@@ -103,8 +103,8 @@ func (l *Link) enqueue(deliver func()) {
 	}
 }
 
-// drain delivers the queued packets. Each stays in the queue until it is delivered, so that enqueue never starts a second
-// goroutine.
+// drain delivers the queued packets. It removes a packet only after delivering it, because enqueue would start a second
+// goroutine if it found the queue empty.
 func (l *Link) drain() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

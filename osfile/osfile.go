@@ -29,7 +29,7 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 	case statErr != nil:
 		err = statErr
 	case !info.Mode().IsRegular():
-		err = fmt.Errorf("%s is not a regular file", path)
+		err = fmt.Errorf("%s is not a regular file; check the path", path)
 	case !Private(info.Mode()):
 		err = fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod 600 %s`", path, info.Mode().Perm(), path)
 	}
@@ -49,7 +49,7 @@ func ReadPrivate(path string, limit int64) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if int64(len(b)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, limit)
+		return nil, fmt.Errorf("%s is larger than %d bytes; check that it is the right file", path, limit)
 	}
 	return b, err
 }
@@ -90,7 +90,7 @@ func MakePrivateDir(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is not a directory (links are not followed)", path)
+		return fmt.Errorf("%s is not a directory (links are not followed); use the path of a real directory", path)
 	case !Private(info.Mode()):
 		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod -R go= %s`", path, info.Mode().Perm(), path)
 	}

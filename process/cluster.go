@@ -65,7 +65,7 @@ func (d *Dev) getAdmin(ctx context.Context, path string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET %s: %s", req.URL, resp.Status)
+		return nil, fmt.Errorf("GET %s: unexpected status %s", req.URL, resp.Status)
 	}
 	return io.ReadAll(resp.Body)
 }

@@ -45,7 +45,7 @@ func (g *Group) StartNodes(ctx context.Context, dir string, n int, flags ...stri
 	return g.startNodes(ctx, dir, n, false, flags)
 }
 
-// StartStoredNodes is like StartNodes, but gives each node a data directory in dir.
+// StartStoredNodes is like StartNodes, but each node stores its data on disk, in a subdirectory of dir.
 func (g *Group) StartStoredNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
 	return g.startNodes(ctx, dir, n, true, flags)
 }
@@ -53,7 +53,7 @@ func (g *Group) StartStoredNodes(ctx context.Context, dir string, n int, flags .
 func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, flags []string) ([]*Dev, error) {
 	own, err := os.MkdirTemp(dir, "nodes-")
 	if err != nil {
-		return nil, fmt.Errorf("start a cluster: %w", err)
+		return nil, fmt.Errorf("create cluster directory: %w", err)
 	}
 	key := filepath.Join(own, "cluster.key")
 	p, err := g.Start(ctx, Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "local-cluster"}})

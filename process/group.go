@@ -46,7 +46,7 @@ func NewGroup() *Group { return &Group{children: new(children)} }
 // Program returns a Group that shares g's children but runs path by default.
 func (g *Group) Program(path string) *Group { return &Group{g.children, path} }
 
-// Run waits for ctx to end and then calls Stop.
+// Run blocks until ctx is canceled and then stops all child processes.
 func (g *Group) Run(ctx context.Context) error {
 	<-ctx.Done()
 	g.Stop()

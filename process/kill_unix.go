@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// kill signals the child's process group, or only the child if it does not lead a group.
+// kill sends s to p's process group. If p is not a group leader, only p receives the signal.
 func kill(p *os.Process, s syscall.Signal) {
 	if syscall.Kill(-p.Pid, s) != nil {
 		_ = p.Signal(s)

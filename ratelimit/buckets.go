@@ -10,8 +10,8 @@ import (
 
 const maxBuckets = 1 << 16
 
-// Buckets keeps one token bucket per key. It holds at most 65,536 buckets and evicts some on reaching that limit, so it
-// needs no periodic cleanup.
+// Buckets keeps one token bucket per key. It evicts buckets when their number reaches 65,536, so it needs no periodic
+// cleanup.
 type Buckets[K comparable] struct {
 	limit rate.Limit
 	burst int

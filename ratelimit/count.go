@@ -57,7 +57,8 @@ type HalfOpen[C comparable] struct {
 	conns map[C]struct{}
 }
 
-// Add inserts conn. If the set already has limit members, Add evicts one and returns it for the caller to close.
+// Add inserts conn. If the set already holds limit connections, Add evicts a random connection and returns it for the caller
+// to close.
 func (h *HalfOpen[C]) Add(conn C, limit int) (evicted C, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

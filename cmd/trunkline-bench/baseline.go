@@ -30,8 +30,8 @@ func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
 	}}
 }
 
-// baselineCommand runs a bare echo server without tokens, rooms or a backend.
-// It shows the cost of the transport itself.
+// baselineCommand runs a bare echo server without tokens, rooms or a backend. Measuring this server shows the cost of the
+// transport alone.
 type baselineCommand struct {
 	Protocol  string `arg:"" enum:"websocket,tcp,quic"`
 	TLS       bool

@@ -24,12 +24,12 @@ const (
 // leaves most of the CPU to the server. One goroutine may receive while another one sends.
 type conn struct {
 	nc         net.Conn
-	legacy     bool // nc carries WebSocket frames instead of native frames
+	legacy     bool // whether nc carries WebSocket frames instead of native frames
 	unreliable bool
 
 	buf       []byte
 	unread    []byte // the part of buf that is not parsed yet
-	full      bool   // the last read filled buf
+	full      bool   // whether the last read filled buf
 	fragments []byte // the start of a fragmented WebSocket message
 
 	out     []byte // queued frames

@@ -30,7 +30,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 			return err
 		}
 		if tr.unreliable && !c.Native {
-			return fmt.Errorf("transport %s requires --native", tr.name)
+			return fmt.Errorf("transport %s requires a native backend; add --native", tr.name)
 		}
 		if c.Target != "" {
 			rows = append(rows, c.remoteFlags.row(tr, backend, c.measure))

@@ -111,7 +111,7 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 	}
 	var info baselineInfo
 	if err := json.Unmarshal([]byte(p.Line()), &info); err != nil {
-		return nil, fmt.Errorf("decode baseline address: %w", err)
+		return nil, fmt.Errorf("decode the baseline server's address: %w", err)
 	}
 	s := &server{
 		name:       e.name,
@@ -150,7 +150,7 @@ func clientTLS(caFile, serverName string) (*tls.Config, error) {
 	}
 	cfg.RootCAs = x509.NewCertPool()
 	if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("no certificate found in %s", caFile)
+		return nil, fmt.Errorf("read CA file: no PEM certificate found in %s", caFile)
 	}
 	return cfg, nil
 }

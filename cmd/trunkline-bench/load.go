@@ -33,11 +33,11 @@ type load struct {
 	template []byte // a message with an unset header
 	start    time.Time
 
-	ctx        context.Context // canceled with the first error
+	ctx        context.Context // canceled when any of the goroutines fails
 	cancel     context.CancelCauseFunc
 	goroutines sync.WaitGroup
 
-	expected  atomic.Int64 // deliveries that the messages sent so far should cause
+	expected  atomic.Int64 // number of deliveries expected for the messages sent so far
 	received  atomic.Int64
 	latencies *latencies
 	recording atomic.Bool // set once the warmup has ended
@@ -114,7 +114,7 @@ func (r *receiver) verify(message []byte) error {
 	case seq == 0:
 		r.probed = true
 	case seq != r.last+1 && !r.load.conns[r.index].unreliable:
-		return fmt.Errorf("%w: got %d, want %d", errOrder, seq, r.last+1)
+		return fmt.Errorf("%w: got sequence number %d, want %d", errOrder, seq, r.last+1)
 	case seq > r.last:
 		r.last = seq
 		r.batch = append(r.batch, time.Duration(binary.BigEndian.Uint64(message[8:])))
@@ -133,10 +133,11 @@ func (l *load) measure(s *server) (sample, error) {
 		if err := l.wait(s); err != nil {
 			return 0, err
 		}
-		// On a busy machine, a short measurement can end before any message arrives. Extend it until the first arrival.
+		// On a busy machine, a short measurement can end before any message arrives. Keep measuring until a message has
+		// arrived.
 		err := retry(l.ctx, deliveryTimeout, func() error {
 			if l.received.Load() == before {
-				return errors.New("no messages received")
+				return errors.New("clients received no messages during the measurement")
 			}
 			return nil
 		})
@@ -167,7 +168,7 @@ func (l *load) drain() (lost int64, err error) {
 	l.draining.Store(true)
 	check := func() error {
 		if lost = max(l.expected.Load()-l.received.Load(), 0); lost > 0 {
-			return fmt.Errorf("%d messages were lost", lost)
+			return fmt.Errorf("wait for messages in flight: %d messages were lost", lost)
 		}
 		return nil
 	}

@@ -35,8 +35,8 @@ func (t *ticker) wait() error {
 
 func (t *ticker) close() { t.file.Close() }
 
-// lowerPriority gives this process the lowest CPU priority. It addresses the process group,
-// because PRIO_PROCESS would only affect one thread.
+// lowerPriority gives this process the lowest CPU priority. It sets the priority of the whole process group, because on
+// Linux PRIO_PROCESS affects only one thread.
 func lowerPriority() error {
 	return os.NewSyscallError("setpriority", unix.Setpriority(unix.PRIO_PGRP, 0, 19))
 }

@@ -114,7 +114,7 @@ func (p proxy) start(ctx context.Context, e *environment, path string) (*server,
 	err = retry(ctx, setupTimeout, func() error {
 		nc, err := net.Dial("tcp", addr)
 		if err != nil {
-			return fmt.Errorf("%w; proxy output: %s", err, proc.Tail())
+			return fmt.Errorf("connect to proxy: %w; proxy output: %s", err, proc.Tail())
 		}
 		return nc.Close()
 	})

@@ -60,7 +60,7 @@ func (t *target) dialQUIC(ctx context.Context) (net.Conn, error) {
 	}
 	s, err := conn.OpenStream()
 	if err != nil {
-		return nil, fmt.Errorf("open stream: %w", err)
+		return nil, fmt.Errorf("open QUIC stream: %w", err)
 	}
 	return &quicStream{s, conn, conn}, nil
 }
@@ -72,7 +72,7 @@ func (t *target) dialWebTransport(ctx context.Context) (net.Conn, error) {
 	}
 	client, err := (&webtransport.Transport{ApplicationProtocols: []string{nativeSubprotocol}}).NewClientConn(conn)
 	if err != nil {
-		return nil, fmt.Errorf("open WebTransport session: %w", err)
+		return nil, fmt.Errorf("create WebTransport client: %w", err)
 	}
 	_, session, err := client.Dial(ctx, "https://"+t.clientAddr+"/connect/"+t.api.App, nil)
 	if err != nil {
@@ -80,7 +80,7 @@ func (t *target) dialWebTransport(ctx context.Context) (net.Conn, error) {
 	}
 	s, err := session.OpenStreamSync(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("open stream: %w", err)
+		return nil, fmt.Errorf("open WebTransport stream: %w", err)
 	}
 	return &quicStream{s, session, conn}, nil
 }

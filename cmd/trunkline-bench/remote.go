@@ -52,7 +52,7 @@ func (f *remoteFlags) row(tr transport, backend backendCommand, measure measureF
 func (f *remoteFlags) server(tr transport) (*server, error) {
 	u, err := url.Parse(f.Target)
 	if err != nil || u.Host == "" {
-		return nil, fmt.Errorf("invalid target URL %q", f.Target)
+		return nil, fmt.Errorf("invalid --target %q: use a URL such as http://HOST:PORT", f.Target)
 	}
 	if u.Scheme != tr.scheme() {
 		return nil, fmt.Errorf("transport %s requires an %s:// target; change --transport or --target", tr.name, tr.scheme())

@@ -61,8 +61,8 @@ func (c column) absolute(r *row) string {
 	return summarize(values, c.format)
 }
 
-// relative formats the ratio of r's results to those of the --against binary. It compares samples from the same round,
-// because they were measured under similar conditions.
+// relative formats r's results as ratios to the --against binary's results. It compares samples from the same round, because
+// they were measured under similar conditions.
 func (c column) relative(r *row) string {
 	var ratios []float64
 	for i, s := range r.Samples {

@@ -102,7 +102,7 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	// Reset on close, so that sockets in TIME_WAIT do not use up the next round's ports.
+	// Make Close send a TCP reset. Otherwise sockets in TIME_WAIT would use up the ports that the next round needs.
 	nc.(*net.TCPConn).SetLinger(0)
 	if !t.transport.tls {
 		return nc, nil
@@ -117,8 +117,8 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 
 var dialCount atomic.Uint32
 
-// sourceAddr spreads loopback connections over 250 source addresses, because one address has only
-// about 28,000 ports. It returns nil if the kernel should choose.
+// sourceAddr returns the local address for dialing remote, or nil to let the kernel choose. Loopback connections rotate
+// through 250 addresses, because each address has only about 28,000 ephemeral ports.
 func sourceAddr(remote string) net.Addr {
 	if runtime.GOOS != "linux" || !strings.HasPrefix(remote, "127.") {
 		return nil

@@ -17,7 +17,7 @@ import (
 // ticksPerSecond is USER_HZ, the unit of CPU times in /proc.
 const ticksPerSecond = 100
 
-// usage is the total CPU time and the current resident memory of some processes.
+// usage is the total CPU time and the current resident memory of a set of processes.
 type usage struct {
 	cpuSeconds  float64
 	memoryBytes float64
@@ -114,7 +114,7 @@ func httpGet(ctx context.Context, url string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET %s: %s", url, resp.Status)
+		return nil, fmt.Errorf("GET %s: unexpected status %s", url, resp.Status)
 	}
 	return io.ReadAll(resp.Body)
 }

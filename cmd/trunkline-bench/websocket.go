@@ -13,7 +13,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// dialWebSocket returns the upgraded socket for the legacy protocol, and a webSocketStream for the native one.
+// dialWebSocket opens a WebSocket connection. It returns the raw socket for the legacy protocol, and a webSocketStream for
+// the native protocol.
 func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	nc, err := t.dialStream(ctx, t.clientAddr)
 	if err != nil {
@@ -117,7 +118,7 @@ func splitFrame(b []byte) (f frame, n int, err error) {
 		size, at = binary.BigEndian.Uint64(b[2:]), 10
 	}
 	if size > maxMessage {
-		return f, 0, fmt.Errorf("WebSocket frame of %d bytes is too large", size)
+		return f, 0, fmt.Errorf("WebSocket frame of %d bytes exceeds the 1 MiB limit", size)
 	}
 	if masked {
 		at += 4

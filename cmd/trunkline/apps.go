@@ -227,7 +227,7 @@ func (c *appKeyCommand) Run(w *cli) error {
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return fmt.Errorf("encode key: %w", err)
+		return fmt.Errorf("encode private key: %w", err)
 	}
 	return pem.Encode(w.stdout, &pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }

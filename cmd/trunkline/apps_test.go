@@ -13,7 +13,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// mustFail runs a command against the node and checks that it fails with the given text in its error message.
 func (a *testNode) mustFail(t *testing.T, why string, args ...string) {
 	t.Helper()
 	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())

@@ -22,7 +22,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// cache is the cache directory that all tests share.
 var cache string
 
 func TestMain(m *testing.M) {
@@ -64,7 +63,6 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// await waits until text has been written.
 func (o *output) await(t *testing.T, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -103,7 +103,7 @@ func (n *adminFlags) clients() ([]*admin.Client, error) {
 		out = append(out, c)
 	}
 	if len(out) == 0 {
-		return nil, usageErrorf("--admin requires an address")
+		return nil, usageErrorf("--admin requires an address, such as http://127.0.0.1:7180")
 	}
 	return out, nil
 }
@@ -117,7 +117,7 @@ func readOptionalSecret(flag, path string) (string, error) {
 
 const maxCAFile = 4 << 20
 
-// certPool returns the system's root certificates plus those in a PEM file.
+// certPool returns a pool with the system's root certificates and the certificates in the PEM file at path.
 func certPool(flag, path string) (*x509.CertPool, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The lookup does not watch the signal channel, so Ctrl-C must keep its default effect until the lookup returns.
+// The app lookup does not watch the signal channel, so Ctrl-C must still terminate the process during the lookup.
 func TestAppLookupCanBeInterrupted(t *testing.T) {
 	var captured atomic.Bool
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {

@@ -105,7 +105,7 @@ type leaveCommand struct {
 }
 
 func (c *leaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	if len(c.Admin) > 1 { // failing over would remove the wrong node
+	if len(c.Admin) > 1 { // falling back to another address would remove the wrong node
 		return usageErrorf("leave requires exactly one --admin address")
 	}
 	st, err := client.Status(ctx)

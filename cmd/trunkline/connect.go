@@ -129,12 +129,12 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return fmt.Errorf("read input: %w", err)
+		return fmt.Errorf("read standard input: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout.Duration())
 	defer cancel()
 	if err := client.Flush(ctx); err != nil {
-		return fmt.Errorf("wait for acknowledgments: %w", err)
+		return fmt.Errorf("wait for the backend to acknowledge the sent messages: %w", err)
 	}
 	return nil
 }

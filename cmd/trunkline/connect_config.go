@@ -64,7 +64,8 @@ func checkClientURL(text string) error {
 	return nil
 }
 
-// checkApp fails if the default dev app is missing, and prints a hint if the app has no backend.
+// checkApp returns an error if the dev app is selected but does not exist on the node. It prints a hint if the selected app
+// has no backend.
 func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Client, app appID) error {
 	status, err := node.Status(ctx)
 	if err != nil {
@@ -147,7 +148,7 @@ func clientURL(st admin.Status, adminHost string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(st.Addresses["client"][0])
 	if err != nil {
-		return "", fmt.Errorf("parse client address: %w", err)
+		return "", fmt.Errorf("parse the node's client address: %w; set --url", err)
 	}
 	if net.ParseIP(host).IsUnspecified() {
 		host = adminHost

@@ -21,7 +21,7 @@ func TestConnectSkipsUnreachableNodes(t *testing.T) {
 	a.expectEcho(t, "hello\n", "abc", "--admin", admins)
 }
 
-// The backend deduplicates messages per user, so a renewed token must keep the user.
+// The backend deduplicates messages per user, so a renewed token must have the same user ID.
 func TestConnectKeepsItsUser(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
@@ -97,7 +97,7 @@ func TestAdminFlagWithTheClientPortNamesTheAdminPort(t *testing.T) {
 	a.mustFail(t, "client port; use its admin port (default 7180)", "connect", "abc", "--admin", a.ports.Client[0])
 }
 
-// The input can arrive faster than the node accepts it.
+// The connect command must not drop lines when it reads input faster than the node accepts messages.
 func TestConnectSendsLongInputWhole(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")

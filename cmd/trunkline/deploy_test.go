@@ -19,7 +19,6 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// repository is the path of the module root.
 const repository = "../.."
 
 type alertRule struct {

@@ -67,7 +67,7 @@ func (s *sources) warn(out io.Writer) {
 	}
 }
 
-// fromKubernetes reports whether a variable is one that Kubernetes injects for a service named trunkline.
+// fromKubernetes reports whether name looks like a variable that Kubernetes injects for a service named trunkline.
 func fromKubernetes(name, value string) bool {
 	return strings.Contains(name, "_SERVICE_HOST") || strings.Contains(name, "_SERVICE_PORT") ||
 		strings.Contains(name, "_PORT_") || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")

@@ -20,7 +20,7 @@ const (
 	exitUsage  = 2
 )
 
-// cli is the process environment of a command. Tests substitute their own.
+// cli holds a command's standard streams, environment and signals, so that tests can replace them.
 type cli struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
@@ -66,7 +66,8 @@ func notify(command string, signals, hangups chan<- os.Signal) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 }
 
-// exitPanic carries an exit status from kong to run. The exit hook panics with it to stop parsing, for example after --help.
+// exitPanic is the exit status that kong's exit hook panics with to stop parsing, for example after --help. The run function
+// recovers the panic and returns the status.
 type exitPanic int
 
 // run executes a command line and returns the exit status.

@@ -103,7 +103,7 @@ func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 		_, _ = fmt.Fprintln(w.stderr) // the input ended without a newline
 	}
 	if typed != word {
-		return errors.New("canceled; pass --yes to skip the confirmation")
+		return errors.New("canceled: the confirmation did not match; try again, or pass --yes to skip the confirmation")
 	}
 	return nil
 }

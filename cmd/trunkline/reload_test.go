@@ -59,7 +59,7 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 	}
 }
 
-// SIGHUP reloads serve, and gracefully stops other long-running commands.
+// SIGHUP makes the serve command reload its configuration. Other long-running commands shut down gracefully.
 func TestOnlyServeReloadsOnHangup(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	if err != nil {

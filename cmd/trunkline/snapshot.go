@@ -60,7 +60,7 @@ type snapshotSaveCommand struct {
 
 func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	if _, err := os.Lstat(c.File); err == nil && !c.Overwrite {
-		return fmt.Errorf("%s already exists; choose another file or pass --overwrite", c.File)
+		return fmt.Errorf("save snapshot: %s already exists; choose another file or pass --overwrite", c.File)
 	}
 	// Download to a temporary file and verify it first, so that a failed download cannot replace a good snapshot.
 	var out snapshotOutput

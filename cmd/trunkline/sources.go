@@ -106,7 +106,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 		return nil, err
 	}
 	if len(text) > maxConfigBytes {
-		return nil, fmt.Errorf("file is larger than %d bytes", maxConfigBytes)
+		return nil, fmt.Errorf("configuration file is larger than %d bytes", maxConfigBytes)
 	}
 	dec := yaml.NewDecoder(strings.NewReader(string(text)))
 	var doc yaml.Node
@@ -116,7 +116,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 		return nil, err
 	}
 	if err := dec.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("the file has more than one YAML document")
+		return nil, errors.New("the file has more than one YAML document; merge them into one")
 	}
 	root := doc.Content[0]
 	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" {
@@ -132,7 +132,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 			return nil, fmt.Errorf("line %d: unknown key %.64q; did you mean %q?", key.Line, key.Value, closestName(key.Value, known))
 		}
 		if _, twice := values[key.Value]; twice {
-			return nil, fmt.Errorf("line %d: duplicate key %q", key.Line, key.Value)
+			return nil, fmt.Errorf("line %d: duplicate key %q; remove this line", key.Line, key.Value)
 		}
 		if values[key.Value], err = scalars(node); err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", node.Line, key.Value, err)
@@ -145,7 +145,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 func scalars(node *yaml.Node) (string, error) {
 	if node.Kind == yaml.ScalarNode {
 		if node.Tag == "!!null" {
-			return "", errors.New("missing value")
+			return "", errors.New("missing value; set a value or remove this line")
 		}
 		return node.Value, nil
 	}

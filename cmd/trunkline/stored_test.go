@@ -58,7 +58,7 @@ func TestNoGameDataIsStored(t *testing.T) {
 	if status := runCLI(t, term, "snapshot", "restore", saved, "--data-dir", data, "--yes"); status != exitOK {
 		t.Fatal(term.err.String())
 	}
-	scan() // the restore has added snapshot files
+	scan() // scan again, because restoring the snapshot added files
 	comparePage(t, files)
 }
 

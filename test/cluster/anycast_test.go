@@ -69,7 +69,7 @@ func (s *speaker) startBIRD() {
 	s.bird = harness.Start(s.t, "bird-"+s.host.Name, cmd, nil)
 }
 
-// unit returns the command that trunkline-anycast.service specifies for a key such as ExecStart.
+// unit returns the command that the systemd unit trunkline-anycast.service sets for key, such as ExecStart.
 func (s *speaker) unit(key string) *exec.Cmd {
 	text, err := os.ReadFile(anycastFiles + "trunkline-anycast.service")
 	harness.Check(s.t, err)

@@ -264,9 +264,9 @@ func (l *load) checkPlayers() {
 				l.t.Errorf("%s received reply %d after %d from %s", e.User, e.N, replied[s], e.Backend)
 			}
 			replied[s] = e.N
-		case "left": // the backend forgets the session
+		case "left": // the session has ended, so stop tracking its message numbers
 			delete(handled, s)
-		case "gone", "loaded": // the backend forgets all sessions of the room
+		case "gone", "loaded": // the room's earlier sessions on this backend have all ended
 			maps.DeleteFunc(handled, func(s session, _ int) bool { return s.backend == e.Backend && s.room == e.Room })
 		case "handled":
 			last := handled[s]

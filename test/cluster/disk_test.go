@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Another node takes over when the leader's disk is full. The old leader rejoins once it has space.
+// Another node becomes the leader when the leader's disk is full. The old leader rejoins the cluster once disk space is
+// freed.
 func TestLeadersDiskIsFull(t *testing.T) {
 	w := newScenario(t, oneRegion)
 	small, others := w.nodes[0], w.nodes[1:]

@@ -24,7 +24,7 @@ type plan struct {
 	backends int
 	kind     string          // backend protocol; defaults to native
 	players  int             // split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
-	tunnels  []string        // addresses for the backends; defaults to those of all running nodes
+	tunnels  []string        // tunnel addresses that the backends dial; defaults to all running nodes
 	edges    harness.Cluster // nodes for the players; defaults to all running nodes
 	pace     time.Duration   // interval between a player's messages; defaults to 100 ms
 	moves    bool            // whether rooms may move

@@ -81,7 +81,6 @@ func runCLI(t *testing.T, n *harness.Node, args ...string) {
 	harness.Check(t, err)
 }
 
-// hasNewLeader reports whether a node knows a leader other than old.
 func hasNewLeader(n, old *harness.Node) bool {
 	leader := n.Peers().Leader
 	return leader != "" && leader != old.Name

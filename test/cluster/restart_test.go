@@ -83,7 +83,7 @@ func TestRebuiltMachine(t *testing.T) {
 func TestRecoverCommandRestoresService(t *testing.T) {
 	w := startScenario(t)
 	l := w.startLoad(plan{backends: 2, players: 6, moves: true})
-	l.stopRequests() // the survivor may lack entries that are still in flight
+	l.stopRequests() // stop writing first, so that the survivor has every log entry
 	l.checkTablesMatch()
 	survivor := w.randomNode()
 	before, lost := survivor.ClusterStatus(), w.nodes.Running(survivor)

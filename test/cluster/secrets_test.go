@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// A login is replicated to the other nodes and survives their restart.
+// A login is replicated to the other nodes, which still have it after they restart.
 func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	w, app := startScenario(t), harness.NewApp("logins")
 	origin := w.randomNode()

@@ -69,7 +69,7 @@ type soakClient struct {
 
 	mu         sync.Mutex
 	sent       int            // number of the last message
-	answered   int            // highest number that was answered
+	answered   int            // highest message number that the backend has answered
 	last       time.Time      // time of the last answer, or of the first message
 	gapped     bool           // whether OnGap has been called since the last answer
 	missed     bool           // whether OnGap has been called since the last broadcast
@@ -163,7 +163,7 @@ var shortLived = &http.Transport{DisableKeepAlives: true}
 // send sends the next message. Most messages are 64 bytes long, but 1% have a random size of up to 100 KiB.
 func (c *soakClient) send(client *sdk.Client) error {
 	c.mu.Lock()
-	c.sent++ // count first, because the reply may arrive before Send returns
+	c.sent++ // count the message before sending it, because the reply may arrive before Send returns
 	n := c.sent
 	c.mu.Unlock()
 	message := fmt.Appendf(nil, "%s %d ", c.name, n)

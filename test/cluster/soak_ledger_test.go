@@ -13,13 +13,13 @@ import (
 type soakLedger struct {
 	mu         sync.Mutex
 	loads      map[string]uint32   // maps each soakRoom ID to a nonzero number
-	handled    map[string][]uint32 // by client and message: the number of the soakRoom that handled the message, or 0
+	handled    map[string][]uint32 // handled[client][n] identifies the soakRoom that handled message n, or is 0 if none has
 	finished   []event             // clients that have left and are not checked yet
 	holds      map[string]event    // each backend's latest report of its rooms and sessions
 	attached   map[string]bool     // backends that have attached
 	left       int                 // client processes that have finished
-	violations []string            // violated guarantees
-	reported   int                 // violations already reported to the test
+	violations []string
+	reported   int // violations already reported to the test
 
 	clients, messages, repeated, lostInMoves, gaps int
 }

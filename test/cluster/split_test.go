@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The majority continues while one node is isolated for longer than its lease. That node fails its health check and
-// rejoins afterwards.
+// The majority keeps serving requests while one node is isolated for longer than its lease. The isolated node fails its
+// health check, and rejoins the cluster when the partition heals.
 func TestIsolatedNodeRejoins(t *testing.T) {
 	w := startScenario(t)
 	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
@@ -29,7 +29,8 @@ func TestIsolatedNodeRejoins(t *testing.T) {
 	l.verify()
 }
 
-// All links are cut for longer than a lease. Every node fails its health check, and all players are served afterwards.
+// All links are cut until the leases expire, so every node fails its health check. Once the links are restored, all players
+// receive replies again.
 func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 	w := startScenario(t)
 	l := w.startLoad(plan{backends: 3, players: 9, moves: true})

@@ -51,7 +51,7 @@ func (l *load) checkHandled(before time.Time) {
 	t.Helper()
 	var sent int
 	var lost map[event]bool
-	if !harness.Poll(harness.Timeout, func() bool { // the events of a backend may be read later than those of its clients
+	if !harness.Poll(harness.Timeout, func() bool { // poll, because a backend's events may reach the test after its clients' events
 		lost = map[event]bool{}
 		for _, e := range l.events("sent") {
 			if l.players[e.User].Kind == native && e.Time().Before(before) {

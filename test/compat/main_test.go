@@ -18,7 +18,6 @@ type target struct {
 	web, tunnels, tcp *harness.Node // the nodes for HTTP and WebSocket, for backends, and for TCP clients
 }
 
-// only returns a target that sends all traffic to one node.
 func only(n *harness.Node) *target { return &target{harness.Cluster{n}, n, n, n} }
 
 func start(t *testing.T, newNode func(*testing.T, ...string) *harness.Node, flags ...string) *target {

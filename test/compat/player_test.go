@@ -80,7 +80,6 @@ func awaitRejection(t *testing.T, b *legacybackend.Backend) {
 	}
 }
 
-// newRoom logs a user in and creates a room.
 func (a app) newRoom(t *testing.T, n *target) (room, token, user string) {
 	t.Helper()
 	token, user = a.Login(t, n.web, "")
@@ -202,8 +201,6 @@ func expectClose(t *testing.T, c conn, code int) {
 		t.Errorf("closed with %d and no reason", end.Code)
 	}
 }
-
-// These functions match the events of a program.
 
 func is(kind string) func(event) bool { return func(e event) bool { return e.Event == kind } }
 

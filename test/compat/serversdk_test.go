@@ -174,7 +174,7 @@ func restart(t *testing.T, signal syscall.Signal) {
 	}
 }
 
-// Two processes use the same storeId. The second takes over only after the first has died.
+// Two processes use the same storeId. The second process gets the rooms only after the first has died.
 func TestTwoProcessesWithOneBackendName(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()

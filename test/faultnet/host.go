@@ -149,8 +149,8 @@ func (h *Host) SendFrom(addr netip.Addr) {
 	}
 }
 
-// Uplink connects the host to a router by Ethernet and sets its default route. It returns the addresses of both ends.
-// The kernel carries these packets, so faults do not apply to them.
+// Uplink connects h to router with a veth pair and makes router the default gateway of h. It returns the addresses of both
+// ends. Packets on this connection bypass the simulated faults.
 func (h *Host) Uplink(router *Host) (own, gateway netip.Addr) {
 	gateway = netip.AddrFrom4([4]byte{10, 78, h.Addr.As4()[3], 1})
 	own = gateway.Next()

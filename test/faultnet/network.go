@@ -106,7 +106,7 @@ func (n *Network) Reset(a, b *Host) {
 	n.links[[2]*Host{b, a}].reset.Store(true)
 }
 
-// Heal undoes Cut and Reset. Delay and loss remain.
+// Heal undoes all calls to Cut and Reset. The delay and loss from SetPaths stay in effect.
 func (n *Network) Heal() {
 	for _, l := range n.links {
 		l.SetCut(false)

@@ -94,7 +94,7 @@ func (p *TCPProxy) Reset() {
 	p.conns = nil
 }
 
-// UDPProxy is a NAT router in front of a target. It uses a separate source port for each client.
+// UDPProxy forwards UDP packets to a target. Like a NAT router, it uses a separate source port for each client.
 type UDPProxy struct {
 	proxy
 	mappings map[netip.AddrPort]net.Conn // sockets to the target, keyed by client address; nil for a blocked client

@@ -19,7 +19,7 @@ func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	})
 }
 
-// The leader does not change, and the other nodes keep their leases.
+// Killing a follower must not change the leader or end the other nodes' leases.
 func TestFollowerKilledAndRestarted(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(2, 10) {

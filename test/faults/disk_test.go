@@ -28,8 +28,8 @@ func TestSlowDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// A leader whose disk hangs can still send Raft heartbeats. Another node must nevertheless take over within six seconds. The
-// old leader exits, and rejoins after a restart with a working disk.
+// A leader whose disk hangs can still send Raft heartbeats. Another node must nevertheless become the leader within six
+// seconds. The old leader exits, and rejoins the cluster after a restart with a working disk.
 func TestHangingDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -67,7 +67,8 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 	})
 }
 
-// When the leader's disk is full, the other nodes continue. The old leader rejoins once it has space.
+// When the leader's disk is full, the other nodes keep serving requests. The old leader rejoins the cluster once disk space
+// is freed.
 func TestFullDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()

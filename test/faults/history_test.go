@@ -108,7 +108,6 @@ func (h *history) add(e entry, err error) {
 	}
 }
 
-// newest returns the highest acknowledged epoch.
 func (h *history) newest() wire.Epoch {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,7 +147,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 		asked[h.entries[i].room] = true
 		counts[h.entries[i].kind][h.entries[i].outcome]++
 	}
-	for _, e := range h.tries { // an abandoned place operation may have left a free row
+	for _, e := range h.tries { // a failed place operation may have left a row without a backend
 		asked[e.room] = true
 	}
 	over := 0

@@ -23,7 +23,6 @@ var (
 	methodRemove  = rpc.Raw{Name: "remove"}
 )
 
-// denied reports whether a node rejected a call.
 func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
 // proposalRejected reports whether the leader rejected a batch of one proposal. Such a response starts with the batch size,
@@ -101,7 +100,6 @@ func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *cluste
 	}
 }
 
-// forgeries returns invalid proposals.
 func forgeries(r *rand.Rand) map[string][]byte {
 	one := placement.AppendCommand(nil, &placement.Firm{App: app, Room: 1, Epoch: 1})
 	long := make([]byte, 0, 300<<10)

@@ -12,7 +12,7 @@ import (
 
 var times = cluster.TimesOf(placement.OneRegion)
 
-// Only the dead leader's own lease expires.
+// When the leader dies, its lease expires, but all other nodes keep their leases.
 func TestLeaderChangeEndsNoLease(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()

@@ -59,7 +59,7 @@ func byRoom(ops []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// steps returns the possible rows after an operation.
+// steps returns every state that r could be in after the operation e.
 func steps(r row, e entry) []row {
 	switch e.outcome {
 	case stale:
@@ -107,7 +107,8 @@ func steps(r row, e entry) []row {
 	return nil
 }
 
-// moved returns the possible rows after an assignment. Epoch 0 means unknown.
+// moved returns every state that r could be in after e assigns the room to a backend. An epoch of 0 means that the new epoch
+// is unknown.
 func moved(r row, e entry, epoch wire.Epoch) []row {
 	if e.kind == move {
 		known, is := r.withEpoch(e.expect)
@@ -122,7 +123,7 @@ func moved(r row, e entry, epoch wire.Epoch) []row {
 	return []row{r.assigned(epoch)}
 }
 
-// refused returns the possible rows after a rejected operation.
+// refused returns every state that r could be in, given that the cluster rejected e.
 func refused(r row, e entry) []row {
 	known, is := r.withEpoch(e.expect)
 	surely := is && r.epoch == e.expect

@@ -62,8 +62,8 @@ func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 	})
 }
 
-// Two clusters with the same name and key stay separate, even if one reuses an address of the other. Both log the
-// conflict.
+// Two clusters with the same name and secret stay separate, even if a node of one cluster reuses an address from the other.
+// Both clusters log the conflict.
 func TestTwoClustersStayApart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.NewCluster(t)

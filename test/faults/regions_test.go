@@ -40,8 +40,8 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.checkLeasesKept(before, w.All()...)
 	w.Until("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
 
-	// Check the median of three elections, because a split vote occasionally prolongs one. The test's seed does not control
-	// Raft's election timers.
+	// Check the median duration of three elections, because a split vote occasionally makes an election slow. The test's
+	// seed does not control Raft's election timers.
 	var elections []time.Duration
 	for range 3 {
 		before, leader := w.leases(), w.Leader()
@@ -61,7 +61,8 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.verify()
 }
 
-// All nodes in the leader's region die at once. Another region takes over before the surviving leases expire.
+// All nodes in the leader's region die at once. A node in another region becomes the leader before the surviving nodes'
+// leases expire.
 func TestRegionsDieInTurn(t *testing.T) {
 	clustertest.Bubble(t, regionsDieInTurn)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// scenario is a cluster with a workload.
 type scenario struct {
 	*clustertest.Cluster
 	t        *testing.T
@@ -24,7 +23,6 @@ type scenario struct {
 	attached atomic.Int64
 }
 
-// form starts a cluster of voters without a workload.
 func form(t *testing.T, nodes int) *scenario {
 	t.Helper()
 	w := newScenario(t, clustertest.Form(t, nodes))
@@ -53,7 +51,7 @@ func (w *scenario) startLoad() {
 	w.waitAcks(50)
 }
 
-// waitAcks waits until the given number of further create and place operations have succeeded.
+// waitAcks waits for the number of acknowledged create and place operations to grow by the given amount.
 func (w *scenario) waitAcks(by int) {
 	w.t.Helper()
 	want := w.history.acks() + by
@@ -125,7 +123,6 @@ func findLeader(nodes ...*clustertest.Node) *clustertest.Node {
 	return nil
 }
 
-// newLeader waits until one of the nodes is the leader.
 func (w *scenario) newLeader(nodes ...*clustertest.Node) (leader *clustertest.Node) {
 	w.t.Helper()
 	w.Until("there is a new leader", func() bool { leader = findLeader(nodes...); return leader != nil })

@@ -29,8 +29,8 @@ func (w *scenario) waitGossip(nodes ...*clustertest.Node) time.Duration {
 	return time.Since(began)
 }
 
-// The majority continues during a partition. Afterwards the isolated node gets a new lease, and gossip converges within
-// 30 s.
+// The majority keeps serving requests during a partition. Afterwards the isolated node gets a new lease, and gossip
+// converges within 30 s.
 func TestSplitHealsByItself(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()
@@ -143,7 +143,7 @@ func TestPairThatCannotReachEachOther(t *testing.T) {
 	})
 }
 
-// The removed voter rejoins with a new server ID and does not disrupt the leader.
+// A voter is removed while it is cut off. It later rejoins the cluster with a new server ID, without disrupting the leader.
 func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		leader, n := w.Leader(), w.Follower()

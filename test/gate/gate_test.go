@@ -20,7 +20,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// root is the module's directory.
 const root = "../.."
 
 // floors is the minimum statement coverage of each directory tree, in percent.

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Backends and clients speak one of two protocols.
+// These are the protocols that a backend or client can use.
 const (
 	Legacy = "legacy"
 	Native = "native"
@@ -69,7 +69,7 @@ func (b Backend) Attach(t *testing.T, n *Node) *Process {
 	return p
 }
 
-// StartOn starts the backend on a host without waiting for it.
+// StartOn starts the backend on host and returns without waiting for the backend to attach.
 func (b Backend) StartOn(t *testing.T, host *faultnet.Host) *Process {
 	t.Helper()
 	return StartRole(t, host, b.Name, &b, b.OnEvent)

@@ -124,7 +124,7 @@ func (c Cluster) WaitAll(what string, ok func(*Node) bool) {
 	Until(c[0].t, what, func() bool { return c.All(ok) })
 }
 
-// Leader waits until the running nodes agree that one of them leads, and returns that node.
+// Leader waits until all running nodes report the same running node as their leader, and returns that node.
 func (c Cluster) Leader() (leader *Node) {
 	c[0].t.Helper()
 	running := c.Running()

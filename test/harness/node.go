@@ -54,7 +54,7 @@ func NewIP() string {
 	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256%190, n/254%256, 1+n%254)
 }
 
-// SetIP sets the addresses at which the test reaches the node to ip with the default ports.
+// SetIP makes the test contact the node at ip, on the default ports. It does not change the node's flags.
 func (n *Node) SetIP(ip string) {
 	n.IP = ip
 	n.Ports = process.Ports{
@@ -116,7 +116,7 @@ func (n *Node) CLI(args ...string) ([]byte, error) {
 	return out, err
 }
 
-// Launch starts the node without waiting for it.
+// Launch starts the node without waiting for it to become ready.
 func (n *Node) Launch() {
 	n.t.Helper()
 	cmd := n.command(n.Args...)

@@ -47,7 +47,7 @@ func OpenPage(t *testing.T) *Page {
 	return OpenPageOn(t, nil, "chromium")
 }
 
-// OpenPageOn starts Chromium on a host. It appends Chromium's arguments to the given command.
+// OpenPageOn starts Chromium on host by running program, which may be a wrapper. Chromium's flags are appended to args.
 func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...string) *Page {
 	t.Helper()
 	testenv.NeedTools(t, "chromium")
@@ -100,7 +100,7 @@ func (p *Page) Eval(ctx context.Context, code string, value any) error {
 	result, _, err := p.results.Wait(ctx, from, func(r scriptResult) bool { return r.ID == id })
 	switch {
 	case err != nil:
-		return fmt.Errorf("wait for script: %w", err)
+		return fmt.Errorf("wait for script result: %w", err)
 	case result.Error != "":
 		return fmt.Errorf("script failed: %s", result.Error)
 	case value == nil:

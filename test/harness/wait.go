@@ -76,8 +76,8 @@ func Next[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
 	return event
 }
 
-// Go runs f in a new goroutine. The returned function cancels f's context and waits for f to return. It is also called when
-// the test ends.
+// Go runs f in a new goroutine. Calling stop cancels f's context and waits for f to return. The test's cleanup calls stop
+// automatically.
 func Go(t *testing.T, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

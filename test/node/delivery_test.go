@@ -117,7 +117,7 @@ func (d *delivery) handle(room *sdk.Room, from *sdk.Session, data []byte) {
 	}
 }
 
-// verify stops sending and checks that no message in either direction was duplicated, reordered or silently lost.
+// verify stops the senders and checks that no message in either direction was duplicated, reordered or silently lost.
 func (d *delivery) verify(t *testing.T) {
 	t.Helper()
 	time.Sleep(100 * time.Millisecond) // let some messages flow after the last fault

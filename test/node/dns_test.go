@@ -48,8 +48,8 @@ func startRegions(t *testing.T, regions []string, flags ...string) (nodes harnes
 	return nodes.Start()
 }
 
-// Nodes do not measure clients with private addresses. Each region therefore has exactly one measurement: the round-trip
-// time to the other node.
+// Nodes do not record round-trip times for clients with private addresses. Each region therefore has exactly one
+// measurement: the round-trip time to the other node.
 func TestNodesShareRoundTripTimes(t *testing.T) {
 	t.Parallel()
 	nodes := startRegions(t, []string{"eu", "us"})

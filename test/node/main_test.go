@@ -46,7 +46,6 @@ func attachMany(t *testing.T, c *harness.Node, count int, b harness.Backend) (al
 	return all
 }
 
-// startApp returns a new app with the given number of backends.
 func startApp(t *testing.T, c *harness.Node, name, kind string, backends int) harness.App {
 	t.Helper()
 	a := harness.NewApp(name)

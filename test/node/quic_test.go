@@ -88,7 +88,7 @@ func (r *recorder) sendDuring(t *testing.T, client *harness.Client, fault func()
 	checkSequence(t, "ann", r.handled.All(), 1, sent)
 }
 
-// UDP has no reset, so the client must detect the dead node itself.
+// Unlike TCP, UDP sends no reset when a node dies, so the client must detect the failure itself.
 func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	all := harness.NewCluster(t, 3, harness.NewServe, withTLS(t)...).Start()

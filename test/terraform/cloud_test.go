@@ -30,7 +30,7 @@ func subnet(location string) string {
 // routing rules.
 type cloud struct {
 	t                         *testing.T
-	cgroups, empty, reachable string // directories: the cgroup2 mount, an empty one for boot.sh, and the one that setSSH writes to
+	cgroups, empty, reachable string // paths of the cgroup2 mount, an empty directory for boot.sh, and setSSH's directory
 
 	mu       sync.Mutex
 	count    int
@@ -82,7 +82,6 @@ func (c *cloud) locked(f func()) {
 	f()
 }
 
-// running returns the machines by name.
 func (c *cloud) running() (machines map[string]*machine) {
 	c.locked(func() { machines = maps.Clone(c.machines) })
 	return machines

@@ -172,7 +172,7 @@ func (d *deployment) changeVariables(t *testing.T) {
 	d.replaced(t, before)
 }
 
-// replaced checks that exactly these nodes have new machines, and that all have their old addresses.
+// replaced checks that exactly the named nodes have new machines, and that every node has kept its address.
 func (d *deployment) replaced(t *testing.T, before map[string]*machine, names ...string) {
 	t.Helper()
 	for name, m := range d.cloud.running() {

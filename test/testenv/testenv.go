@@ -72,8 +72,8 @@ func NeedTools(t testing.TB, programs ...string) {
 var SecretPattern = regexp.MustCompile(
 	`canary-(secret|payload|token)|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]{16,}|BEGIN [A-Z ]*PRIVATE KEY|[\w-]{43} primary|trunkline-invite-[\w-]{20}`)
 
-// HasTools reports whether all programs are on the PATH. If a program is missing, HasTools reports it in a subtest that is
-// skipped, or that fails in CI.
+// HasTools reports whether all programs are on the PATH. If a program is missing, HasTools adds a skipped subtest with the
+// program's name. In CI, that subtest fails.
 func HasTools(t *testing.T, programs ...string) bool {
 	for _, program := range programs {
 		if _, err := exec.LookPath(program); err != nil {

@@ -73,5 +73,4 @@ func (b *backend) message(r *sdk.Room, from *sdk.Session, data []byte) {
 
 const mebi = 1 << 20
 
-// enlarged repeats m to a length of 1 MiB.
 func enlarged(m string) string { return strings.Repeat(m, mebi/len(m)+1)[:mebi] }

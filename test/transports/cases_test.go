@@ -163,7 +163,7 @@ func checkUnreliable(ctx context.Context, p *player) error {
 		if err := p.sendUnreliable(fmt.Appendf(nil, "~%08d %s", i, filler)); err != nil {
 			return err
 		}
-		// The reliable round trip paces the loop.
+		// Wait for a reliable echo, so that the loop does not flood the node.
 		if err := p.roundTrip(ctx, fmt.Sprint("after ", i)); err != nil {
 			return err
 		}

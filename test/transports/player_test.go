@@ -24,7 +24,7 @@ type player struct {
 	backend *backend
 	user    string
 	ready   func()          // signals that the fault may be injected
-	broken  <-chan struct{} // closed after the fault
+	broken  <-chan struct{} // closed once the fault has been injected
 
 	joins   eventlog.Log[sdk.Info] // sessions that the backend has seen
 	handled eventlog.Log[string]   // reliable messages that the backend has handled
@@ -53,7 +53,6 @@ func (p *player) sendText(messages ...string) error {
 	return p.send(data...)
 }
 
-// until processes events until one matches.
 func (p *player) until(ctx context.Context, what string, match func(event) bool) (event, error) {
 	for {
 		e, err := p.Next(ctx)

@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// clients lists every client on each of its transports.
+// clients lists every supported combination of client SDK and transport.
 var clients = []kind{
 	inGo("Go-WebSocket", "websocket", func(n *harness.Node) string { return "wss://" + n.Client }),
 	inGo("Go-TCP", "tcp", func(n *harness.Node) string { return "tls://" + n.TCP }),

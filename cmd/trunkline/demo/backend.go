@@ -59,7 +59,7 @@ func (d *demo) startBackend(ctx context.Context, b *backend, firstNode int) (err
 			_ = from.Send(fmt.Appendf(nil, "%s %s", data, b.name)) // the client counts lost replies
 		},
 		Gone: func(room *sdk.Room) {
-			d.fail(fmt.Errorf("room %v left the running backend %s", room.ID(), b.name))
+			d.fail(fmt.Errorf("room %v was unexpectedly removed from running backend %s", room.ID(), b.name))
 		},
 	})
 	if err != nil {

@@ -53,7 +53,7 @@ func (c *client) countReply(data []byte) error {
 	}
 	switch {
 	case backend == c.backend && number <= c.previous:
-		return fmt.Errorf("client %d received reply %d after reply %d", c.id, number, c.previous)
+		return fmt.Errorf("replies out of order: client %d received reply %d after reply %d", c.id, number, c.previous)
 	case number > c.lastReply:
 		c.replies++
 		c.lastReply = number

@@ -38,7 +38,7 @@ type Options struct {
 // Validate checks the ranges of the flags.
 func (o Options) Validate() error {
 	if o.Rooms < 1 || o.Clients < o.Rooms {
-		return errors.New("--rooms must be between 1 and the number of clients")
+		return errors.New("--rooms must be between 1 and the value of --clients")
 	}
 	if o.Rate < 0.1 || o.Rate > 1000 {
 		return errors.New("--rate must be between 0.1 and 1000")

@@ -66,7 +66,7 @@ func Dial(ctx context.Context, addr string, first []byte, on func(*Backend, Fram
 	}
 	if _, err := conn.Write(first); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("register: %w", err)
+		return nil, fmt.Errorf("send registration: %w", err)
 	}
 	b := &Backend{conn: conn}
 	b.read.Go(func() { b.readAll(on) })
@@ -122,7 +122,7 @@ func parse(body []byte) (Frame, error) {
 		more, rest = rest[0]&0x80 != 0, rest[1:]
 	}
 	if length > len(rest) {
-		return Frame{}, fmt.Errorf("user ID exceeds the frame: %x", body)
+		return Frame{}, fmt.Errorf("user ID extends past the end of the frame: %x", body)
 	}
 	f.User, f.Data = string(rest[:length]), rest[length:]
 	if len(f.Data) > 0 && f.Type != NewState && f.Type != Message {
@@ -154,7 +154,7 @@ func (b *Backend) write(kind byte, room uint64, user string, data []byte) error 
 	return b.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 }
 
-// Write sends raw bytes.
+// Write sends raw to the node without adding any framing.
 func (b *Backend) Write(raw []byte) error {
 	if _, err := b.conn.Write(raw); err != nil {
 		return fmt.Errorf("write to node: %w", err)

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrFirstByte means that the node's first byte was not 0x00. The published client fails in that case too.
-var ErrFirstByte = errors.New("unknown message type in the first chunk")
+var ErrFirstByte = errors.New("first byte from the node is not 0x00")
 
 // firstChunk is the size of the published client's read buffer.
 const firstChunk = 64 << 10
@@ -18,7 +18,8 @@ const firstChunk = 64 << 10
 // TCP is a client connection that uses Hathora's TCP protocol. Send and Pong may be called concurrently.
 type TCP struct{ connection }
 
-// DialTCP connects and sends the handshake. Like the published client, it treats the first read as one unframed message.
+// DialTCP connects to addr and sends the handshake. Like the published client, the connection treats its first read as one
+// unframed message.
 func DialTCP(ctx context.Context, addr, token, app string, state uint64) (*TCP, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)

@@ -27,7 +27,7 @@ type WebSocket struct{ connection }
 func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 	conn, early, _, err := ws.Dialer{TLSConfig: d.TLS, NetDial: d.NetDial}.Dial(ctx, d.Base+path)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", d.Base, err)
+		return nil, fmt.Errorf("open WebSocket to %s: %w", d.Base, err)
 	}
 	var r io.Reader = conn
 	if early != nil {
@@ -38,32 +38,32 @@ func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 	return w, nil
 }
 
-// JoinA joins with revision A, which sends the token and the state ID as text messages.
+// JoinA joins a room with protocol revision A, which sends the token and the room ID as text messages.
 func (d Dialer) JoinA(ctx context.Context, app, token, state string) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, text(token), text(state))
 }
 
-// CreateA creates and joins a room with revision A. The first received message is the new state ID.
+// CreateA creates and joins a room with protocol revision A. The first received message is the new room's ID.
 func (d Dialer) CreateA(ctx context.Context, app, token string, init []byte) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, text(token), binaryFrame(init))
 }
 
-// JoinB joins with revision B.
+// JoinB joins a room with protocol revision B.
 func (d Dialer) JoinB(ctx context.Context, app, token string, state uint64) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, false, state)))
 }
 
-// CreateB creates and joins a room with revision B. The first received message is the new state ID.
+// CreateB creates and joins a room with protocol revision B. The first received message is the new room's ID.
 func (d Dialer) CreateB(ctx context.Context, app, token string) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, true, 0)))
 }
 
-// JoinC joins with revision C.
+// JoinC joins a room with protocol revision C.
 func (d Dialer) JoinC(ctx context.Context, app, token string, state uint64) (*WebSocket, error) {
 	return d.open(ctx, "/"+app, binaryFrame(FirstC(token, state)))
 }
 
-// JoinD joins with revision D. The first received message is the node's acknowledgement.
+// JoinD joins a room with protocol revision D. The first received message is the node's acknowledgement.
 func (d Dialer) JoinD(ctx context.Context, app, token, state string) (*WebSocket, error) {
 	first, err := json.Marshal(struct {
 		State string `json:"stateId"`
@@ -75,7 +75,7 @@ func (d Dialer) JoinD(ctx context.Context, app, token, state string) (*WebSocket
 	return d.open(ctx, "/connect/"+app, binaryFrame(first))
 }
 
-// JoinE joins with revision E, which puts the room and the token in the URL.
+// JoinE joins a room with protocol revision E, which puts the room ID and the token in the URL.
 func (d Dialer) JoinE(ctx context.Context, room, token string) (*WebSocket, error) {
 	return d.open(ctx, "/"+room+"?token="+token)
 }
@@ -136,7 +136,7 @@ func (w *WebSocket) write(f ws.Frame) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := ws.WriteFrame(w.conn, ws.MaskFrame(f)); err != nil {
-		return fmt.Errorf("write a frame: %w", err)
+		return fmt.Errorf("write WebSocket frame: %w", err)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func readFrame(r io.Reader) (ws.Frame, error) {
 		return ws.Frame{}, err
 	}
 	if h.Length > maxPayload || h.Masked {
-		return ws.Frame{}, fmt.Errorf("oversized or masked frame: %+v", h)
+		return ws.Frame{}, fmt.Errorf("node sent an oversized or masked frame: %+v", h)
 	}
 	f := ws.Frame{Header: h, Payload: make([]byte, h.Length)}
 	_, err = io.ReadFull(r, f.Payload)
