@@ -45,12 +45,13 @@ func (t *tokenExpiry) set(expires time.Time) {
 // checkExpiry warns the client when its token has less than a minute left, and closes the connection once the token has
 // expired.
 func (c *client) checkExpiry(now time.Time) {
-	if c.expiry == nil || c.expiry.expires.Load() == 0 {
+	if c.expiry == nil {
 		return
 	}
 	expires := c.expiry.expires.Load()
 	left := expires - now.UnixMilli()
 	switch {
+	case expires == 0: // the token never expires
 	case left <= 0:
 		c.Close(wire.CodeTokenExpired, "")
 	case left < time.Minute.Milliseconds() && c.expiry.warned != expires:
