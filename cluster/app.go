@@ -27,7 +27,8 @@ func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.
 	return wrapf(err, "create app %s", app)
 }
 
-// SetApp changes the settings of a listed app, or returns placement.ErrNoApp. It may call change more than once.
+// SetApp updates an app's settings. It returns placement.ErrNoApp if the app is not listed. It may call change more than
+// once.
 func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*placement.AppSettings)) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		change(&a.Settings)

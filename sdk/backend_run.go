@@ -40,12 +40,12 @@ type Backend struct {
 	reg          tunnel.Registration
 	tlsConfig    *tls.Config // nil without TLS
 
-	sessions  atomic.Int64
-	busyRooms atomic.Int64 // number of rooms with running handlers
-	wg        sync.WaitGroup
-	handoff   chan *Room    // passes a room to an idle worker
-	idle      atomic.Int64  // number of idle workers
-	stopped   chan struct{} // closed when Run returns, to stop idle workers
+	sessions    atomic.Int64
+	busyRooms   atomic.Int64 // number of rooms with running handlers
+	wg          sync.WaitGroup
+	handoff     chan *Room // passes a room to an idle worker
+	idleWorkers atomic.Int64
+	stopped     chan struct{} // closed when Run returns, to stop idle workers
 
 	mu     sync.Mutex
 	rooms  map[wire.RoomID]*Room

@@ -273,13 +273,13 @@ const maxIdleWorkers = 64
 func (b *Backend) worker(r *Room) {
 	for {
 		r.work()
-		if b.idle.Add(1) > maxIdleWorkers {
-			b.idle.Add(-1)
+		if b.idleWorkers.Add(1) > maxIdleWorkers {
+			b.idleWorkers.Add(-1)
 			return
 		}
 		select {
 		case r = <-b.handoff:
-			b.idle.Add(-1)
+			b.idleWorkers.Add(-1)
 		case <-b.stopped:
 			return
 		}

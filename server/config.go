@@ -67,7 +67,7 @@ type Config struct {
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"Apps to accept: only registered apps ('listed') or any app ('open')." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	Apps           string   `help:"Apps to accept: 'listed' for those in 'trunkline apps list', or 'open' for any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
 	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Required by some Hathora SDKs." default:"true" negatable:"" group:"Apps and tokens"`
 	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of user tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
 	LoginRetention Duration `help:"Time to keep a login after its last use." placeholder:"TIME" default:"365d" group:"Apps and tokens"`

@@ -36,7 +36,7 @@ const (
 )
 
 var (
-	errNotUp    = errors.New("the node is not up yet")
+	errNotUp    = errors.New("the node is starting")
 	errDraining = errors.New("the node is stopping")
 	errNoLease  = errors.New("the node has no lease because it cannot reach the leader")
 )

@@ -40,7 +40,7 @@ func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change 
 		return cmp.Or(-compareBool(a.ID == leader, b.ID == leader), -compareBool(a.Region == preferred, b.Region == preferred), cmp.Compare(a.ID, b.ID))
 	})
 	target := roundDownToOdd(min(max(maxVoters, 1), p.count(func(q *Peer) bool { return q.Live && !q.Leaving })))
-	if most := p.spreadable(target); most >= 3 {
+	if most := p.maxBalancedVoters(target); most >= 3 {
 		p.spread, target = true, most
 	}
 	p.shrink(target)
@@ -63,9 +63,9 @@ type plan struct {
 	steps             []Change
 }
 
-// spreadable returns the largest odd number of voters, up to the given limit, at which no region needs a majority of the
-// votes. It returns 1 if there is no such number.
-func (p *plan) spreadable(most int) int {
+// maxBalancedVoters returns the largest odd voter count, up to most, that can leave every region with a minority. It returns 1 if
+// none exists.
+func (p *plan) maxBalancedVoters(most int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
 		if q.Live && !q.Leaving && q.Region != "" {

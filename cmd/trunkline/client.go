@@ -136,7 +136,7 @@ func certPool(flag, path string) (*x509.CertPool, error) {
 		pool = x509.NewCertPool()
 	}
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("read %s: no PEM certificate found in %s", flag, path)
+		return nil, fmt.Errorf("read %s: no PEM certificate found in %s; use a PEM-encoded CA certificate", flag, path)
 	}
 	return pool, nil
 }

@@ -134,7 +134,7 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout.Duration())
 	defer cancel()
 	if err := client.Flush(ctx); err != nil {
-		return fmt.Errorf("wait for the backend to acknowledge the sent messages: %w", err)
+		return fmt.Errorf("flush messages: %w; check the backend or increase --timeout", err)
 	}
 	return nil
 }

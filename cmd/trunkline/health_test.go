@@ -11,7 +11,7 @@ import (
 func TestJoiningNodeIsLiveButNotReady(t *testing.T) {
 	t.Parallel()
 	a := startJoiningNode(t, "dev", "--key-file", writeKeyFile(t), "--log-level", "debug")
-	a.mustFail(t, "the node is not up yet", "health")
+	a.mustFail(t, "the node is starting", "health")
 	a.mustFail(t, "has not joined", "members")
 	a.mustFail(t, "has not joined", "key", "status")
 	a.mustFail(t, "has not joined", "snapshot", "save", filepath.Join(t.TempDir(), "table.snap"))

@@ -65,7 +65,7 @@ type configCommand struct {
 
 type configCheckCommand struct {
 	server.Config
-	For string `help:"Command to validate the settings for." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
+	For string `help:"Name of the command that will use the settings." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
 }
 
 func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *sources) error {

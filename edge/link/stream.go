@@ -20,7 +20,7 @@ var (
 	// ErrLost means that the peer no longer has the stream. Unacknowledged bytes may not have arrived.
 	ErrLost = errors.New("link: peer lost the stream")
 	// ErrWrongLease means that the dialed node holds a different lease.
-	ErrWrongLease = errors.New("link: dialed node holds a different lease than expected")
+	ErrWrongLease = errors.New("dial link: node lease mismatch")
 	// ErrLeaseEnded means that the peer's lease has ended.
 	ErrLeaseEnded = errors.New("link: peer's lease has ended")
 )

@@ -21,7 +21,8 @@ type Placer interface {
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
 	// Place chooses a backend for a room whose row is missing or free.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
-	// Firm, Remove and Release change a row only if it still has the given epoch.
+	// Firm records that the backend has the room. Like Remove and Release, it changes a row only if the row still has the
+	// given epoch.
 	Firm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Remove(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
