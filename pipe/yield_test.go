@@ -14,15 +14,16 @@ func TestYieldLetsReadersRun(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	here, there := tcpPair(t)
 	var read atomic.Int32
-	ended := make(chan struct{})
+	received := make(chan struct{}, 1)
 	go func() {
-		defer close(ended)
+		defer close(received)
 		b := make([]byte, 1)
 		for read.Load() < 100 {
 			if _, err := there.Read(b); err != nil {
 				return
 			}
 			read.Add(1)
+			received <- struct{}{}
 		}
 	}()
 	late := 0
@@ -34,11 +35,12 @@ func TestYieldLetsReadersRun(t *testing.T) {
 		if Yield(); read.Load() <= i {
 			late++
 		}
+		<-received // the OS may suspend the reader's thread, and that must count as only one late byte
 	}
 	if late > 10 { // the kernel may deliver a byte a moment later
 		t.Errorf("%d of 100 bytes had not been read after Yield", late)
 	}
-	<-ended
+	<-received
 }
 
 func BenchmarkYield(b *testing.B) {
