@@ -116,7 +116,7 @@ func (c *conn) receive(handle func(message []byte) error) error {
 	}
 }
 
-// discard drops messages and responds to heartbeats until the connection fails.
+// discardMessages reads until the connection fails, and keeps responding to heartbeats.
 func (c *conn) discard() error {
 	for {
 		if err := c.receive(func([]byte) error { return nil }); err != nil {

@@ -14,7 +14,7 @@ type echoCommand struct {
 	loadFlags
 	PerRoom count   `default:"10" help:"Number of connections per room."`
 	Window  count   `default:"${window}" help:"Number of messages in flight per connection. Ignored if --rate is set."`
-	Rate    float64 `placeholder:"N" help:"Number of messages per second per connection. If omitted, clients send as fast as --window allows."`
+	Rate    float64 `placeholder:"N" help:"Messages per second per connection. Default: as many as --window allows."`
 	Peers   bool    `help:"Whether to also measure HAProxy and nginx, if they are installed."`
 	remoteFlags
 }
@@ -52,7 +52,7 @@ func (c *echoCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err != nil || c.Rate > 0 {
 		return result, err
 	}
-	// At full load, latency mostly reflects queueing. So measure latency in a second run with only one message in flight.
+	// At full load, latency mostly reflects queueing, so measure latency in a second run with one message in flight.
 	single := *c
 	single.Conns, single.Window, single.Profile = 1, 1, ""
 	unloaded, err := single.measureLoad(ctx, t)

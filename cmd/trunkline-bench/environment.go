@@ -52,7 +52,7 @@ type server struct {
 	tunnelAddr string
 	tls        *tls.Config
 	adminURLs  []string
-	pids       []int // empty for the node at --target
+	pids       []int // empty if --target selects a remote node
 }
 
 type clusterConfig struct {
@@ -132,7 +132,7 @@ func (e *environment) startChild(ctx context.Context, args []string, env ...stri
 	return e.group.Start(ctx, process.Command{Name: args[0], Args: args, Env: env, Ready: true})
 }
 
-// exitWithParent exits this process when ctx is canceled or standard input is closed, as it is when the parent dies.
+// exitWithParent exits this process when ctx is canceled or the parent process dies.
 func exitWithParent(ctx context.Context) {
 	process.WaitForParent(ctx)
 	os.Exit(0)

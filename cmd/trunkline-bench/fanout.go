@@ -55,7 +55,7 @@ func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) 
 	return f.measure(t.server)
 }
 
-// fanout is a load in which the first connection sends and all connections receive.
+// fanout is a workload in which the first connection sends and all connections receive.
 type fanout struct {
 	*load
 	joined   atomic.Int64   // connections that have received a probe
@@ -71,7 +71,7 @@ func (f *fanout) probe() error {
 		return nil
 	}
 	err := f.conns[0].send(stamp(bytes.Clone(f.template), 0, 0))
-	return errors.Join(fmt.Errorf("%d clients received no broadcast", missing), err)
+	return errors.Join(fmt.Errorf("wait for first broadcast: %d of %d clients received nothing", missing, len(f.conns)), err)
 }
 
 func (f *fanout) send() error {

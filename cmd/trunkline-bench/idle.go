@@ -20,7 +20,7 @@ type idleCommand struct {
 func (c *idleCommand) Run(ctx context.Context, out io.Writer) error {
 	var rows []*row
 	for _, tr := range c.transports() {
-		tr.unreliable = false // keep reading the stream, because idle clients must answer the heartbeats on it
+		tr.unreliable = false // heartbeats arrive on the reliable stream, and idle clients must respond to them
 		if tr.baseline != "" {
 			rows = append(rows, baselineRow(tr, false, c.measure))
 		}

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// quietApps is the number of low-traffic apps whose latency is measured. There are several, so that some of them share a
-	// link with the broadcasting app.
+	// quietApps is the number of low-traffic apps for which latency is measured. Using several apps makes it likely that one
+	// shares a link with the broadcasting app.
 	quietApps         = 4
 	quietConns        = 10 // connections per app
 	quietRate         = 20 // messages per second per connection
@@ -83,8 +83,8 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, cfg clus
 	return sample{P50Micros: result.P50Micros, P99Micros: result.P99Micros}, retry(l.ctx, deliveryTimeout, verifyBroadcasts)
 }
 
-// startBroadcasts fills a room of t with receivers and broadcasts to them until l drains.
-// The returned function checks that the sender has received all of its own broadcasts.
+// startBroadcasts connects receivers to a room of t and broadcasts to them until the workload stops. The returned function
+// checks that the sender has received all of its own broadcasts.
 func (c *isolationCommand) startBroadcasts(l *load, e *environment, t *target) (verify func() error, err error) {
 	args := []string{"receivers", t.clientAddr, fmt.Sprint(c.Conns), t.api.App}
 	receivers, err := e.startChild(l.ctx, append(args, t.rooms...))
@@ -122,7 +122,7 @@ func (c *isolationCommand) startBroadcasts(l *load, e *environment, t *target) (
 	})
 	return func() error {
 		if n := pending.Load(); n > 0 {
-			return fmt.Errorf("%d broadcasts were lost", n)
+			return fmt.Errorf("verify broadcasts: %d were lost", n)
 		}
 		return nil
 	}, nil

@@ -26,7 +26,7 @@ var (
 	errOrder   = errors.New("received a message out of order")
 )
 
-// load is the traffic of one measurement. It owns its connections and their goroutines.
+// workload generates the traffic of one measurement. It owns the client connections and their goroutines.
 type load struct {
 	loadFlags
 	conns    []*conn
@@ -82,7 +82,7 @@ func stamp(message []byte, seq uint64, sent time.Duration) []byte {
 // receiver verifies and counts the messages of one connection.
 type receiver struct {
 	load   *load
-	index  int    // index into load.conns
+	index  int    // index into workload.conns
 	last   uint64 // highest sequence number received
 	probed bool   // whether a probe (sequence number 0) has arrived
 	batch  []time.Duration

@@ -11,8 +11,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// newTestLoad returns a load with one connection to an in-memory echo server that takes a millisecond per message. The
-// server replaces the 100th message with the result of alter, or drops the message if that result is nil.
+// newTestWorkload returns a workload with one connection to an in-memory echo server that takes a millisecond per message.
+// The server replaces the 100th message with the result of alter, or drops the message if that result is nil.
 func newTestLoad(t *testing.T, size int, alter func([]byte) []byte) *load {
 	near, far := net.Pipe()
 	l := newLoad(t.Context(), loadFlags{Size: size, Duration: time.Second}, []*conn{newConn(near, true)})

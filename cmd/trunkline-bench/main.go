@@ -51,7 +51,7 @@ var defaults = kong.Vars{
 type commonFlags struct {
 	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Against string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
-	Nodes   count  `default:"${nodes}" help:"Number of nodes in the cluster to measure. The benchmark also measures a single node."`
+	Nodes   count  `default:"${nodes}" help:"Number of nodes in the cluster to compare with a single node."`
 	Disk    bool   `help:"Whether to store node data on disk instead of in memory."`
 	Conns   count  `default:"${conns}" help:"Number of client connections."`
 	Rounds  count  `default:"3" help:"Number of rounds per benchmark."`
@@ -59,18 +59,18 @@ type commonFlags struct {
 }
 
 type protocolFlags struct {
-	Transport []string `default:"${transport}" enum:"${transports},all" help:"Client transports to measure: ${enum}. The legacy transports use the Hathora protocol over WebSocket."`
+	Transport []string `default:"${transport}" enum:"${transports},all" help:"Client transports to measure: ${enum}."`
 	Native    bool     `default:"${native}" help:"Whether to use a native backend (Go SDK) instead of a legacy backend."`
 }
 
 type loadFlags struct {
 	Size     int           `default:"64" help:"Message size in bytes, at least 16."`
 	Duration time.Duration `default:"${duration}" help:"Duration of each measurement."`
-	Warmup   time.Duration `default:"500ms" help:"Time under load before each measurement."`
-	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Directory for the nodes' CPU profiles from the last round. Profiling slows the nodes."`
+	Warmup   time.Duration `default:"500ms" help:"Duration of the warmup before each measurement."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Output directory for the nodes' CPU profiles. Default: no profiling."`
 }
 
-// count is a flag value that must be positive.
+// positiveInt is an integer flag that rejects values below 1.
 type count int
 
 func (c count) Validate() error {

@@ -96,7 +96,7 @@ func (p proxy) start(ctx context.Context, e *environment, path string) (*server,
 	if err != nil {
 		return nil, err
 	}
-	// The proxies cannot pick a free port and report it, so pick one for them.
+	// HAProxy and nginx cannot report a kernel-assigned port, so find a free port before starting them.
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err

@@ -13,19 +13,24 @@ import (
 
 // remoteFlags select a node that is already running.
 type remoteFlags struct {
-	Target string `placeholder:"URL" help:"Client URL of a running node to measure. If omitted, the benchmark starts local nodes."`
+	Target string `placeholder:"URL" help:"Client URL of a running node to measure. Default: new local nodes."`
 	Admin  string `placeholder:"URL" help:"URL of the target's admin API, for reading CPU and memory usage."`
 	Tunnel string `placeholder:"HOST:PORT" help:"Address of the target's tunnel port. Default: port 7147 on the target's host."`
-	App    string `placeholder:"ID" help:"ID of an app with a running echo backend. If omitted, the benchmark starts a backend."`
+	App    string `placeholder:"ID" help:"ID of an app with a running echo backend. Default: an app with a new local backend."`
 	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. Default: the system's root CAs."`
 }
 
 func (f *remoteFlags) check(common commonFlags) error {
-	switch {
-	case f.Target == "" && *f != remoteFlags{}:
-		return errors.New("--admin, --tunnel, --app and --ca require --target")
-	case f.Target != "" && (common.Nodes > 1 || common.Against != ""):
-		return errors.New("--target cannot be combined with --nodes or --against")
+	for _, flag := range []struct{ name, value string }{{"admin", f.Admin}, {"tunnel", f.Tunnel}, {"app", f.App}, {"ca", f.CA}} {
+		if flag.value != "" && f.Target == "" {
+			return fmt.Errorf("--%s requires --target", flag.name)
+		}
+	}
+	if f.Target != "" && common.Nodes > 1 {
+		return errors.New("--target cannot be combined with --nodes; remove one of the flags")
+	}
+	if f.Target != "" && common.Against != "" {
+		return errors.New("--target cannot be combined with --against; remove one of the flags")
 	}
 	return nil
 }

@@ -118,7 +118,6 @@ func writeJSON(out io.Writer, rows []*row) error {
 	return encoder.Encode(rows)
 }
 
-// writeText writes the report as Markdown.
 func writeText(out io.Writer, rows []*row) error {
 	var samples []sample
 	var compared []*row

@@ -46,7 +46,7 @@ func (t *target) prepare(ctx context.Context, users, rooms int) error {
 	})
 }
 
-// extend appends results of next to list until it has n elements.
+// growList appends results of next to list until the list has n elements.
 func extend(ctx context.Context, list *[]string, n int, next func(context.Context) (string, error)) error {
 	added := make([]string, max(n-len(*list), 0))
 	err := parallel(ctx, len(added), func(ctx context.Context, i int) (err error) {
@@ -95,7 +95,7 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 	return c, nil
 }
 
-// openAll calls open n times. If a call fails, it closes the other connections.
+// openAll calls open n times concurrently. If any call fails, openAll closes the connections that were opened.
 func openAll(ctx context.Context, n int, open func(context.Context, int) (*conn, error)) ([]*conn, error) {
 	conns := make([]*conn, n)
 	err := parallel(ctx, n, func(ctx context.Context, i int) (err error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Names of the native protocol in TLS and WebSocket handshakes.
+// These names identify the native protocol in TLS and WebSocket handshakes.
 const (
 	nativeALPN        = "trunkline/1"
 	nativeSubprotocol = "trunkline.v1"
@@ -26,7 +26,7 @@ type transport struct {
 	baseline   string // protocol of the matching baseline server, if there is one
 	tls        bool
 	legacy     bool // whether clients use the Hathora protocol
-	unreliable bool // messages are datagrams, and dial returns a datagramConn
+	unreliable bool // whether messages are sent as datagrams; if so, dial must return a datagramConn
 }
 
 var transports = []transport{
@@ -88,7 +88,7 @@ func (tr transport) checkSize(size int) error {
 		limit = 1000
 	}
 	if size < headerSize || size > limit {
-		return fmt.Errorf("--size must be between %d and %d for transport %s", headerSize, limit, tr.name)
+		return fmt.Errorf("invalid --size %d: must be between %d and %d for transport %s", size, headerSize, limit, tr.name)
 	}
 	return nil
 }

@@ -95,8 +95,8 @@ type frame struct {
 	payload []byte
 }
 
-// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the frame is incomplete. It
-// avoids the gobwas/ws parser, whose io.Reader interface would cost two extra copies.
+// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the frame is incomplete. The
+// gobwas/ws parser needs an io.Reader, which would cost two extra copies.
 func splitFrame(b []byte) (f frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil

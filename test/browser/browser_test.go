@@ -16,7 +16,7 @@ type fixture struct {
 	*harness.Page
 	t       *testing.T
 	nodes   harness.Cluster
-	handled eventlog.Log[string] // messages that echoBackend has handled
+	handled eventlog.Log[string] // messages that the echo backend has handled
 }
 
 func newFixture(t *testing.T, nodes int, flags ...string) *fixture {

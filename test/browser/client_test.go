@@ -98,7 +98,8 @@ func checkRejection(t *testing.T, sessions int) {
 	}
 }
 
-// The node stops reading from a client whose room has no backend. The client must not mistake that for a dead node.
+// The node stops reading from a client while its room has no backend. The client must not mistake this backpressure for a
+// dead node.
 func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 	w := newFixture(t, 1)
 	stop := w.echoBackend()

@@ -1,3 +1,3 @@
-// Package browser tests the JavaScript client in headless Chromium against trunkline processes. It covers no other browser,
-// and each test stops the processes that it starts.
+// Package browser tests the JavaScript client against trunkline processes. It uses only headless Chromium. Each test stops
+// the processes that it starts.
 package browser

@@ -153,14 +153,14 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	reaches(w.nodes[2])
 }
 
-// firstResponseExcept queries the anycast address every 10 ms and returns the time of the first response. It ignores
-// responses from the given node.
-func firstResponseExcept(t *testing.T, client *faultnet.Host, gone *harness.Node) time.Time {
+// firstResponseExcept queries the anycast address every 10 ms until a node other than except responds. It returns the time
+// of that response.
+func firstResponseExcept(t *testing.T, client *faultnet.Host, except *harness.Node) time.Time {
 	t.Helper()
 	var responses eventlog.Log[time.Time]
 	stop := harness.Every(t, 10*time.Millisecond, func(int) {
 		go func() {
-			if got := lookUp(t, client, "udp", anycastAddr, "asked."+zone, time.Second); got != "" && got != gone.IP {
+			if got := lookUp(t, client, "udp", anycastAddr, "asked."+zone, time.Second); got != "" && got != except.IP {
 				responses.Add(time.Now())
 			}
 		}()

@@ -31,8 +31,8 @@ func (l *load) verify() {
 	l.checkPlayers()
 }
 
-// checkTablesMatch waits until all running nodes have been seen at the same index. Their tables at that index must be
-// identical.
+// checkTablesMatch polls the running nodes until all of them have reported the same log index. Their tables at that index
+// must be identical.
 func (l *load) checkTablesMatch() {
 	l.t.Helper()
 	running := l.nodes.Running()
@@ -82,7 +82,7 @@ func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte
 // checkCreates checks that every acknowledged create exists at every node, and that no create was applied twice.
 func (l *load) checkCreates() {
 	l.t.Helper()
-	keys := map[string]string{} // maps each room to the key that its backend received
+	keys := map[string]string{} // maps each room ID to the unique key in its create request
 	// A legacy backend does not acknowledge creates, so its "created" event may arrive after the node has responded.
 	harness.Until(l.t, "the backends to report every create", func() bool {
 		for _, e := range l.events("created") {
@@ -126,7 +126,7 @@ func (l *load) checkControlPlane() {
 	for name, check := range map[string]struct {
 		model porcupine.NondeterministicModel
 		ops   []porcupine.Operation
-	}{"rooms": {rowModel(l.plan.moves), rows}, "apps": {appModel, apps}} {
+	}{"rooms": {rowModel(l.plan.roomsMayMove), rows}, "apps": {appModel, apps}} {
 		model := check.model.ToModel()
 		if result, info := porcupine.CheckOperationsVerbose(model, check.ops, harness.Timeout); result != porcupine.Ok {
 			path := harness.LogPath(t, name+".html")
@@ -153,34 +153,33 @@ func describe(input, _ any) string {
 	return fmt.Sprintf("%s %s%s at %s: %s %d/%d", e.Op, e.Room, e.Key, e.Node, e.Result, e.BackendID, e.Epoch)
 }
 
-// appModel models whether an app is listed. A request with an unknown result may take effect at any later time, or
-// never.
+// appModel models whether an app exists. A request with an unknown result may take effect at any later time, or never.
 var appModel = porcupine.NondeterministicModel{
 	Partition: partition(func(e event) string { return e.Key }),
 	Init:      func() []any { return []any{false} },
 	Step: func(state, input, _ any) []any {
-		e, is := input.(event), state.(bool)
-		makes := e.Op == "list"
+		e, listed := input.(event), state.(bool)
+		creates := e.Op == "list"
 		switch {
 		case e.Result == "unknown":
-			return []any{is, makes}
-		case e.Result == "ok" && is != makes:
-			return []any{makes}
-		case e.Result != "ok" && is == makes:
-			return []any{is}
+			return []any{listed, creates}
+		case e.Result == "ok" && listed != creates:
+			return []any{creates}
+		case e.Result != "ok" && listed == creates:
+			return []any{listed}
 		}
 		return nil
 	},
 	DescribeOperation: describe,
 }
 
-// row is the model's state for one room. A lookup reads the node's local table, so it may be stale. However, a node must
-// never return an older epoch than before, even after a restart. It must also find every room whose creation it has
-// acknowledged.
+// roomState is the model's state for one room. A lookup reads the node's local table, so the result may be stale. However, a
+// node must never return an older epoch than before, even after a restart. A node that has acknowledged a create must also
+// find that room.
 type row struct {
 	created        bool
 	epoch, backend uint64    // the newest values that any node has returned
-	seen           [9]uint64 // last epoch that each node returned, or 1 if it has only acknowledged the create
+	seen           [9]uint64 // last epoch that each node returned, or 1 if the node has only acknowledged the create
 }
 
 func rowModel(moves bool) porcupine.NondeterministicModel {
@@ -253,7 +252,7 @@ func (l *load) checkPlayers() {
 	l.t.Helper()
 	type session struct{ backend, room, user string }
 	replied, handled := map[session]int{}, map[session]int{}
-	mayLose := l.plan.moves || l.plan.kills
+	mayLose := l.plan.roomsMayMove || l.plan.killsNodes
 	for _, e := range l.history.All() {
 		s := session{backend: e.Backend, room: e.Room, user: e.User}
 		switch e.Op {

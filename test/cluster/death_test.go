@@ -13,7 +13,7 @@ import (
 // Each new leader is killed and restarted. Players that do not depend on that node are unaffected.
 func TestLeadersDieInARow(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, kills: true})
+	l := w.startLoad(plan{backends: 3, players: 9, killsNodes: true})
 	for round, checked := 0, 0; round < testenv.Scale(3, 20) || checked == 0; round++ {
 		leader := w.nodes.Leader()
 		unaffected := l.playersAvoiding(leader)
@@ -46,7 +46,7 @@ func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 // A follower that serves only clients is killed. Its clients reconnect to other nodes.
 func TestClientsFailOverToAnotherNode(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 2, players: 12, tunnels: w.nodes[:2].Tunnels(), kills: true})
+	l := w.startLoad(plan{backends: 2, players: 12, tunnels: w.nodes[:2].Tunnels(), killsNodes: true})
 	victim := w.nodes[2]
 	for range testenv.Scale(1, 5) {
 		unaffected, lease := l.playersAvoiding(victim), victim.Status().LeaseID
@@ -64,7 +64,7 @@ func TestClientsFailOverToAnotherNode(t *testing.T) {
 func TestTunnelsFailOverToAnotherNode(t *testing.T) {
 	w := startScenario(t)
 	leader := w.nodes.Leader()
-	l := w.startLoad(plan{backends: 2, players: 9, tunnels: w.nodes.Running(leader).Tunnels(), edges: harness.Cluster{leader}, kills: true})
+	l := w.startLoad(plan{backends: 2, players: 9, tunnels: w.nodes.Running(leader).Tunnels(), edges: harness.Cluster{leader}, killsNodes: true})
 	for range testenv.Scale(1, 5) {
 		before, victim := leader.Rooms(l.app), w.nodes.Named(leader.Backends(l.app)["backend-1"].NodeID)
 		at := victim.Kill()
@@ -82,7 +82,7 @@ func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 	w := startScenario(t)
 	edge, first, second, addr := w.nodes[0], w.nodes[1], w.nodes[2], netip.MustParseAddr("10.77.200.1")
 	first.Host.AddAddr(addr)
-	l := w.startLoad(plan{backends: 1, kind: legacy, players: 3, tunnels: []string{addr.String() + ":7147"}, edges: harness.Cluster{edge}, kills: true})
+	l := w.startLoad(plan{backends: 1, kind: legacy, players: 3, tunnels: []string{addr.String() + ":7147"}, edges: harness.Cluster{edge}, killsNodes: true})
 	l.stopRequests() // a legacy backend may lose a create that is in flight
 	before := edge.Rooms(l.app)
 	first.Kill()
@@ -100,7 +100,7 @@ func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 // A backend dies while the network loses packets. Other backends take over its rooms.
 func TestBackendsDieUnderLoss(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
 	w.setLoss(0.02)
 	l.backends[w.random.IntN(len(l.backends))].Kill()
 	harness.Until(t, "packet loss", func() bool { return w.net.Dropped() >= 10 })
@@ -112,7 +112,7 @@ func TestBackendsDieUnderLoss(t *testing.T) {
 // A node keeps its lease through a short pause. After a long pause it rejoins with a new lease.
 func TestPausedNode(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
 	paused := w.randomNode()
 	lease := paused.Status().LeaseID
 	paused.Signal(syscall.SIGSTOP)
@@ -129,7 +129,8 @@ func TestPausedNode(t *testing.T) {
 	l.verify()
 }
 
-// waitExpired waits until the other nodes have expired a node's lease, and then lets the fault last a little longer.
+// waitExpired waits until the other nodes report that n's lease has expired. It then sleeps, so that the fault outlasts the
+// lease.
 func (w *scenario) waitExpired(n *harness.Node) {
 	w.t.Helper()
 	w.nodes.Running(n).WaitAll("the lease to expire", func(other *harness.Node) bool { return other.Members()[n.Name].Status == "gone" })

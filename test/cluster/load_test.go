@@ -21,17 +21,17 @@ import (
 )
 
 type plan struct {
-	backends int
-	kind     string          // backend protocol; defaults to native
-	players  int             // split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
-	tunnels  []string        // tunnel addresses that the backends dial; defaults to all running nodes
-	edges    harness.Cluster // nodes for the players; defaults to all running nodes
-	pace     time.Duration   // interval between a player's messages; defaults to 100 ms
-	moves    bool            // whether rooms may move
-	kills    bool            // whether nodes are killed
+	backends     int
+	kind         string          // backend protocol; defaults to native
+	players      int             // split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
+	tunnels      []string        // tunnel addresses that the backends dial; defaults to all running nodes
+	edges        harness.Cluster // nodes that the players connect to; defaults to all running nodes
+	pace         time.Duration   // interval between a player's messages; defaults to 100 ms
+	roomsMayMove bool
+	killsNodes   bool
 }
 
-// load is a running workload. It runs backends and players on the nodes' hosts, and sends requests to the control plane.
+// workload runs backends and players on the nodes' hosts, and sends requests to the control plane.
 type load struct {
 	*scenario
 	history  eventlog.Log[event]

@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// playerGroup is a child process whose players send numbered messages and reconnect after every failure.
+// playerGroup is a child process that runs several players. Each player sends numbered messages and reconnects after every
+// failure.
 type playerGroup struct {
 	App     string
 	Pace    time.Duration

@@ -13,7 +13,7 @@ import (
 // All nodes are killed at once. They restart with the complete table.
 func TestAllDieAtOnce(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, kills: true})
+	l := w.startLoad(plan{backends: 3, players: 9, killsNodes: true})
 	for range testenv.Scale(1, 5) {
 		var before uint64
 		for _, n := range w.nodes {
@@ -79,10 +79,11 @@ func TestRebuiltMachine(t *testing.T) {
 	}
 }
 
-// `trunkline recover` turns one of three voters into a new cluster. The other two return later and adopt its table.
+// `trunkline recover` turns one of three voters into a new cluster. The other two voters restart later and must adopt the
+// recovered table.
 func TestRecoverCommandRestoresService(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 2, players: 6, moves: true})
+	l := w.startLoad(plan{backends: 2, players: 6, roomsMayMove: true})
 	l.stopRequests() // stop writing first, so that the survivor has every log entry
 	l.checkTablesMatch()
 	survivor := w.randomNode()

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// A login is replicated to the other nodes, which still have it after they restart.
+// A login must be replicated to the other nodes and survive their restarts.
 func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	w, app := startScenario(t), harness.NewApp("logins")
 	origin := w.randomNode()
@@ -45,10 +45,10 @@ func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 // rejected.
 func TestKeyCommandsBreakNoConnection(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 2, players: 9, moves: true})
+	l := w.startLoad(plan{backends: 2, players: 9, roomsMayMove: true})
 	late := w.nodes[2]
 	oldKey, began, breaks := late.Key(), time.Now(), linkBreaks(late)
-	// Each step fails until all nodes have completed the previous one.
+	// Retry each command, because it fails until all nodes have applied the previous key change.
 	step := func(args ...string) (out []byte) {
 		harness.Retry(t, harness.Timeout, func() (err error) {
 			out, err = w.randomNode().CLI(args...)
@@ -109,7 +109,7 @@ func checkCannotJoin(t *testing.T, n *harness.Node) {
 func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	w := startScenario(t)
 	others, revoked := w.nodes[:2], w.nodes[2]
-	l := w.startLoad(plan{backends: 2, players: 6, tunnels: others.Tunnels(), edges: others, moves: true})
+	l := w.startLoad(plan{backends: 2, players: 6, tunnels: others.Tunnels(), edges: others, roomsMayMove: true})
 	disconnected := func(n *harness.Node) bool {
 		sockets, err := n.Host.Command("ss", "-Htn", "state", "established", "dst "+revoked.IP+" and ( sport = 7947 or dport = 7947 )").Output()
 		harness.Check(t, err)
@@ -156,7 +156,7 @@ func TestClusterPortsRejectOutsiders(t *testing.T) {
 			io.WriteString(dial("tcp", "7946"), prefix)
 		}
 	}
-	// A TLS client without a certificate may open neither a Raft connection (1) nor a link (3).
+	// A TLS client without a certificate must be rejected for every connection kind: Raft (1), link (3) and unknown (9).
 	for _, kind := range []byte{1, 3, 9} {
 		c := tls.Client(dial("tcp", "7947"), &tls.Config{InsecureSkipVerify: true})
 		c.SetDeadline(time.Now().Add(10 * time.Second))

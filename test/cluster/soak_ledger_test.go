@@ -13,7 +13,7 @@ import (
 type soakLedger struct {
 	mu         sync.Mutex
 	loads      map[string]uint32   // maps each soakRoom ID to a nonzero number
-	handled    map[string][]uint32 // handled[client][n] identifies the soakRoom that handled message n, or is 0 if none has
+	handled    map[string][]uint32 // per client, the number of the soakRoom that handled each message, or 0 if unhandled
 	finished   []event             // clients that have left and are not checked yet
 	holds      map[string]event    // each backend's latest report of its rooms and sessions
 	attached   map[string]bool     // backends that have attached

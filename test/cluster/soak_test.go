@@ -21,7 +21,7 @@ type soakPlan struct {
 	long              bool
 }
 
-// planSoak returns a small plan, or the full one if TRUNKLINE_SOAK_TIME is set.
+// planSoak returns the plan for a short run, or for a full-size run if TRUNKLINE_SOAK_TIME is set.
 func planSoak(t *testing.T) soakPlan {
 	text := os.Getenv("TRUNKLINE_SOAK_TIME")
 	if text == "" {
@@ -102,7 +102,7 @@ func (s *soak) startBackend(i int) *harness.Process {
 	return harness.StartRole(s.t, s.backendHosts[i%len(s.backendHosts)], r.Name, &r, s.ledger.record)
 }
 
-// join starts the clients, ten for each room.
+// startClients starts one client process on each client host. Rooms have ten clients on average.
 func (s *soak) join() (groups []*harness.Process) {
 	var rooms, hosts []string
 	for i := range s.plan.clients / 10 {
@@ -142,7 +142,7 @@ func (s *soak) killOrStop(what string, p *harness.Process) {
 	}
 }
 
-// waitEmpty waits until no node and no backend has a session or a room.
+// waitEmpty waits until all nodes and backends report zero sessions and zero rooms.
 func (s *soak) waitEmpty() {
 	harness.Retry(s.t, 2*harness.Timeout, func() error {
 		for _, n := range s.nodes {
@@ -188,19 +188,19 @@ func (s *soak) waitMemoryReleased(before []int) {
 }
 
 // breakConnections repeatedly cuts the link between two random hosts for a moment, and then resets their connections.
-func (s *soak) breakConnections(over <-chan struct{}) {
+func (s *soak) breakConnections(done <-chan struct{}) {
 	random := rand.New(rand.NewPCG(s.seed, 7))
 	pick := func(of []*faultnet.Host) *faultnet.Host { return of[random.IntN(len(of))] }
-	between := func(least, most time.Duration) bool {
+	pause := func(least, most time.Duration) bool {
 		select {
 		case <-time.After(least + time.Duration(random.Int64N(int64(most-least)))):
 			return true
-		case <-over:
+		case <-done:
 			return false
 		}
 	}
 	nodes := s.net.Hosts[:len(s.nodes)]
-	for between(500*time.Millisecond, 3*time.Second) {
+	for pause(500*time.Millisecond, 3*time.Second) {
 		a, b := pick(nodes), pick(nodes)
 		what := "link"
 		switch random.IntN(3) {
@@ -214,10 +214,10 @@ func (s *soak) breakConnections(over <-chan struct{}) {
 		}
 		s.countFault(what)
 		s.net.Cut(a, b)
-		between(10*time.Millisecond, 400*time.Millisecond)
+		pause(10*time.Millisecond, 400*time.Millisecond)
 		s.net.Heal()
 		s.net.Reset(a, b)
-		between(100*time.Millisecond, 300*time.Millisecond)
+		pause(100*time.Millisecond, 300*time.Millisecond)
 		s.net.Heal()
 	}
 }

@@ -14,7 +14,7 @@ import (
 // health check, and rejoins the cluster when the partition heals.
 func TestIsolatedNodeRejoins(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
 	alone := w.randomNode()
 	lease := alone.Status().LeaseID
 	w.net.Cut(alone.Host, w.net.Hosts...)
@@ -33,7 +33,7 @@ func TestIsolatedNodeRejoins(t *testing.T) {
 // receive replies again.
 func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, moves: true})
+	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
 	for _, n := range w.nodes {
 		w.net.Cut(n.Host, w.net.Hosts...)
 	}

@@ -22,7 +22,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 		n.Binary = released
 	}
 	w.nodes.Start().WaitHealthy()
-	l := w.startLoad(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, moves: true})
+	l := w.startLoad(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, roomsMayMove: true})
 	for _, binary := range []string{"", released} {
 		leader := w.nodes.Leader() // restart the leader last, so that both versions get to lead a mixed cluster
 		for _, n := range append(w.nodes.Running(leader), leader) {
@@ -51,7 +51,7 @@ func (l *load) checkHandled(before time.Time) {
 	t.Helper()
 	var sent int
 	var lost map[event]bool
-	if !harness.Poll(harness.Timeout, func() bool { // poll, because a backend's events may reach the test after its clients' events
+	if !harness.Poll(harness.Timeout, func() bool { // a backend's events may reach the test later than the clients' events
 		lost = map[event]bool{}
 		for _, e := range l.events("sent") {
 			if l.players[e.User].Kind == native && e.Time().Before(before) {

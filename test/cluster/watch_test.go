@@ -68,15 +68,15 @@ func (l *load) checkNoPause(since time.Time, users []string) {
 func (l *load) checkNoDisconnect(since time.Time) {
 	l.t.Helper()
 	for _, e := range l.events("disconnected") {
-		allowed := l.plan.kills && l.players[e.User].Kind == legacy && strings.Contains(e.Text, "4409")
+		allowed := l.plan.killsNodes && l.players[e.User].Kind == legacy && strings.Contains(e.Text, "4409")
 		if e.Time().After(since) && !allowed {
 			l.t.Errorf("%s was disconnected: %s", e.User, e.Text)
 		}
 	}
 }
 
-// checkNoMove checks that every room that was firm still has the same epoch. It skips other rooms, because a pending create
-// may have been rolled back.
+// checkNoMove checks that every room with the status "firm" has kept its epoch. It skips other rooms, because a pending
+// create may have been rolled back.
 func (l *load) checkNoMove(n *harness.Node, before map[string]admin.Room) {
 	l.t.Helper()
 	after := n.Rooms(l.app)

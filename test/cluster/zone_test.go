@@ -32,8 +32,8 @@ auth-zone:
   for-downstream: no
 `
 
-// delegate starts a resolver on host whose root zone delegates to the nodes. It obtains the delegation records with the dig
-// command from docs/operations/dns.md.
+// startResolver runs unbound on host, with a root zone that delegates to the nodes. It obtains the delegation records with
+// the dig command from docs/operations/dns.md.
 func (w *scenario) delegate(host *faultnet.Host) {
 	t, dir := w.t, w.t.TempDir()
 	var records []byte

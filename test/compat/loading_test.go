@@ -10,9 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// builderBackend behaves like the backends that Hathora's builder generates. Each SUBSCRIBE for an unloaded room starts an
-// asynchronous load, which resets the room's user list when it completes. The backend broadcasts messages from users on that
-// list and drops all other messages.
+// builderBackend behaves like the backends that Hathora's builder generates. Each SUBSCRIBE for an unloaded room starts
+// loading the room asynchronously. When loading completes, the room's user list is reset. The backend broadcasts messages
+// from users on that list and drops all other messages.
 type builderBackend struct {
 	*legacybackend.Backend
 	snapshot string // first message to each user who joins

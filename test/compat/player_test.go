@@ -46,17 +46,17 @@ func named(store string) func(admin.Backend) bool {
 }
 
 // attachBackend connects an in-process backend named store-1 and waits until the node lists it.
-func (a app) attachBackend(t *testing.T, n *target, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
+func (a app) attachBackend(t *testing.T, n *target, onFrame func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
 	t.Helper()
-	b := a.dialBackend(t, n, a.Registration("store-1"), on)
+	b := a.dialBackend(t, n, a.Registration("store-1"), onFrame)
 	a.awaitBackend(t, n, named("store-1"))
 	return b
 }
 
 // dialBackend connects an in-process backend with the given registration, which the node may reject.
-func (a app) dialBackend(t *testing.T, n *target, first []byte, on func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
+func (a app) dialBackend(t *testing.T, n *target, registration []byte, onFrame func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
 	t.Helper()
-	b, err := legacybackend.Dial(harness.Context(t), n.tunnels.Tunnel, first, on)
+	b, err := legacybackend.Dial(harness.Context(t), n.tunnels.Tunnel, registration, onFrame)
 	harness.Check(t, err)
 	t.Cleanup(b.Close)
 	return b
@@ -147,15 +147,15 @@ func (p *player) expect(t *testing.T, want string) {
 	}
 }
 
-// expectAfter is like expect, but skips messages for which other returns true.
-func (p *player) expectAfter(t *testing.T, want string, other func(string) bool) {
+// expectSkipping waits for the message want. Any other message fails the test, unless skip returns true for it.
+func (p *player) expectAfter(t *testing.T, want string, skip func(string) bool) {
 	t.Helper()
 	for {
 		m := p.next(t, "\""+want+"\"")
 		if string(m.Data) == want {
 			return
 		}
-		if !other(string(m.Data)) {
+		if !skip(string(m.Data)) {
 			t.Fatalf("received %q, want %q", m.Data, want)
 		}
 	}

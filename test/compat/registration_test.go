@@ -104,7 +104,7 @@ func TestRegistrationHasNoEndMark(t *testing.T) {
 }
 
 // checkRoom creates a room and checks one round trip. It also checks that the backend receives NEW_STATE first and never
-// receives a greeting.
+// receives a CONNECTED frame.
 func (a app) checkRoom(t *testing.T, n *target, b *legacybackend.Backend) {
 	t.Helper()
 	a.awaitBackend(t, n, connected)

@@ -264,7 +264,7 @@ func TestCreateBodiesArriveVerbatim(t *testing.T) {
 	}
 }
 
-// Both tabs receive the user's messages. The user leaves when the last tab closes.
+// A user joins from two browser tabs, and both tabs receive the user's messages. The user leaves when the last tab closes.
 func TestTwoTabsOfOneUser(t *testing.T) {
 	t.Parallel()
 	n, a := start(t, harness.NewDev), newApp()

@@ -165,7 +165,7 @@ func (h *Host) Uplink(router *Host) (own, gateway netip.Addr) {
 	return own, gateway
 }
 
-// AddAddr adds addr to the host. If another host has that address, AddAddr removes it from there first.
+// AddAddr assigns addr to the host, first removing the address from any other host.
 func (h *Host) AddAddr(addr netip.Addr) {
 	if previous := h.network.hostAt(addr); previous != nil {
 		previous.removeAddr(addr)

@@ -13,9 +13,9 @@ func isTCP(packet []byte) bool {
 	return len(packet) >= ipHeader+tcpHeader && packet[0] == 0x45 && packet[9] == 6 && packet[ipHeader+13]&flagRST == 0
 }
 
-// resets returns an RST packet for each end of the TCP connection that packet belongs to. An end accepts a reset only with
-// the sequence number that it expects next. The sender expects packet's acknowledgment number, and the receiver expects
-// packet's sequence number.
+// resetPackets returns an RST packet for each endpoint of packet's TCP connection. An endpoint accepts a reset only if the
+// reset carries the next expected sequence number. The sender expects packet's acknowledgment number, and the receiver
+// expects packet's sequence number.
 func resets(packet []byte) (toSender, toReceiver []byte) {
 	src, dst, segment := packet[12:16], packet[16:20], packet[ipHeader:]
 	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])
@@ -23,7 +23,7 @@ func resets(packet []byte) (toSender, toReceiver []byte) {
 	return reset(dst, src, dstPort, srcPort, ack), reset(src, dst, srcPort, dstPort, seq)
 }
 
-// reset builds one IPv4 packet with a TCP reset.
+// buildResetPacket returns a TCP RST segment, including its IPv4 header.
 func reset(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
 	p := make([]byte, ipHeader+tcpHeader)
 	p[0] = 0x45

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Each leader is killed as soon as the previous one has rejoined.
+// Each new leader is killed as soon as the previous leader has rejoined.
 func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(6, 20) {

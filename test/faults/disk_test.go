@@ -28,7 +28,7 @@ func TestSlowDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// A leader whose disk hangs can still send Raft heartbeats. Another node must nevertheless become the leader within six
+// A leader with a hung disk can still send Raft heartbeats. Another node must nevertheless become the leader within six
 // seconds. The old leader exits, and rejoins the cluster after a restart with a working disk.
 func TestHangingDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
@@ -51,7 +51,7 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 	})
 }
 
-// A leader whose disk fails to sync exits without acknowledging the unsynced entries.
+// If a disk sync fails, the leader exits without acknowledging the unsynced entries.
 func TestFailingSyncAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()

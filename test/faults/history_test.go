@@ -32,10 +32,10 @@ type kind uint8
 const (
 	create  kind = iota // adds a pending row with a new ID
 	place               // returns the room's row, first assigning a backend if necessary
-	firm                // makes a pending or tentative row firm
+	firm                // confirms a pending or tentative row
 	remove              // deletes a row that is pending, tentative or without a backend
-	release             // deletes any row
-	move                // reassigns a room whose backend is gone, if the epoch matches
+	release             // deletes a row regardless of its status
+	move                // reassigns a room that has lost its backend, if the epoch matches
 	look                // reads the row from the final table
 )
 
@@ -141,27 +141,27 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	for _, text := range h.failed {
 		t.Error(text)
 	}
-	asked := map[wire.RoomID]bool{}
+	requested := map[wire.RoomID]bool{}
 	var counts [len(kinds)][unknown + 1]int
 	for i := range h.entries {
-		asked[h.entries[i].room] = true
+		requested[h.entries[i].room] = true
 		counts[h.entries[i].kind][h.entries[i].outcome]++
 	}
 	for _, e := range h.tries { // a failed place operation may have left a row without a backend
-		asked[e.room] = true
+		requested[e.room] = true
 	}
-	over := 0
+	unrequested := 0
 	for room := range rows {
-		if !asked[room] {
-			over++
+		if !requested[room] {
+			unrequested++
 		}
 	}
-	if over > h.unknownCreates {
-		t.Errorf("%d rows were never requested, but only %d creates have an unknown outcome", over, h.unknownCreates)
+	if unrequested > h.unknownCreates {
+		t.Errorf("%d rows were never requested, but only %d creates have an unknown outcome", unrequested, h.unknownCreates)
 	}
 	t.Logf("%d entries of %d rooms; creates done %d unknown %d; places %d, %d; firm %d, %d, stale %d; "+
 		"removed %d, %d, stale %d; moved %d, %d",
-		len(h.entries), len(asked), counts[create][done], h.unknownCreates, counts[place][done], counts[place][unknown],
+		len(h.entries), len(requested), counts[create][done], h.unknownCreates, counts[place][done], counts[place][unknown],
 		counts[firm][done], counts[firm][unknown], counts[firm][stale],
 		counts[remove][done]+counts[release][done], counts[remove][unknown]+counts[release][unknown],
 		counts[remove][stale]+counts[release][stale],
@@ -169,7 +169,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	h.checkEpochs(t)
 	all := slices.Clone(h.entries)
 	at := h.now()
-	for room := range asked {
+	for room := range requested {
 		all = append(all, entry{kind: look, room: room, epoch: rows[room], call: at, ret: at})
 	}
 	checkModel(t, append(all, h.inferredAssignments(t, all)...))
@@ -183,10 +183,10 @@ func (h *history) inferredAssignments(t *testing.T, all []entry) (found []entry)
 		room  wire.RoomID
 		epoch wire.Epoch
 	}
-	told := map[key]bool{}
+	reported := map[key]bool{}
 	for _, e := range all {
 		if e.outcome == done && e.kind != look {
-			told[key{e.room, e.epoch}] = true
+			reported[key{e.room, e.epoch}] = true
 		}
 	}
 	places := map[wire.RoomID][]entry{}
@@ -200,41 +200,41 @@ func (h *history) inferredAssignments(t *testing.T, all []entry) (found []entry)
 		if e.kind == look {
 			k.epoch = e.epoch
 		}
-		if e.outcome != done || e.kind == place || k.epoch == 0 || told[k] {
+		if e.outcome != done || e.kind == place || k.epoch == 0 || reported[k] {
 			continue
 		}
-		told[k] = true
+		reported[k] = true
 		if slices.ContainsFunc(all, func(m entry) bool {
 			return m.kind == move && m.outcome == unknown && m.room == k.room && m.expect < k.epoch && m.call < e.ret
 		}) {
-			continue // that move may have assigned the epoch
+			continue // a move with an unknown outcome may have assigned this epoch
 		}
-		given := entry{kind: place, room: k.room, epoch: k.epoch, call: math.MaxInt64, client: 99}
+		assigned := entry{kind: place, room: k.room, epoch: k.epoch, call: math.MaxInt64, client: 99}
 		for _, p := range places[k.room] {
 			if p.expect < k.epoch && p.call < e.ret && (p.outcome != done || p.epoch > k.epoch) {
-				given.call = min(given.call, p.call)
-				given.ret = max(given.ret, p.ret, e.ret)
+				assigned.call = min(assigned.call, p.call)
+				assigned.ret = max(assigned.ret, p.ret, e.ret)
 			}
 		}
-		if given.call == math.MaxInt64 {
+		if assigned.call == math.MaxInt64 {
 			t.Errorf("room %s has epoch %d, which no request explains", k.room, k.epoch)
 			continue
 		}
-		found = append(found, given)
+		found = append(found, assigned)
 	}
 	return found
 }
 
 // checkEpochs checks that each new epoch exceeds all epochs acknowledged before its request.
 func (h *history) checkEpochs(t *testing.T) {
-	given := slices.Clone(h.entries)
-	given = slices.DeleteFunc(given, func(e entry) bool { return e.outcome != done || e.kind != create && e.kind != move })
-	byReturn := slices.Clone(given)
+	assigned := slices.Clone(h.entries)
+	assigned = slices.DeleteFunc(assigned, func(e entry) bool { return e.outcome != done || e.kind != create && e.kind != move })
+	byReturn := slices.Clone(assigned)
 	slices.SortFunc(byReturn, func(a, b entry) int { return int(a.ret - b.ret) })
-	slices.SortFunc(given, func(a, b entry) int { return int(a.call - b.call) })
+	slices.SortFunc(assigned, func(a, b entry) int { return int(a.call - b.call) })
 	var highest wire.Epoch
 	i := 0
-	for _, e := range given {
+	for _, e := range assigned {
 		for ; i < len(byReturn) && byReturn[i].ret < e.call; i++ {
 			highest = max(highest, byReturn[i].epoch)
 		}

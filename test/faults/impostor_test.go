@@ -27,15 +27,15 @@ type impostor struct {
 }
 
 // newImpostor returns an impostor that uses the node key of the named member.
-func newImpostor(t *testing.T, c *clustertest.Cluster, of string) *impostor {
+func newImpostor(t *testing.T, c *clustertest.Cluster, member string) *impostor {
 	t.Helper()
-	id, err := trust.OpenIdentity(filepath.Join(c.Node(of).Dir, "node", "node.key"))
+	id, err := trust.OpenIdentity(filepath.Join(c.Node(member).Dir, "node", "node.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &impostor{as: of, host: c.Net.Host("impostor-of-"+of, fmt.Sprintf("10.9.9.%s", of[1:]))}
-	node := c.Node(of).Get()
-	claims := nodeport.Claims{NodeID: of, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.LeaseID())}
+	h := &impostor{as: member, host: c.Net.Host("impostor-of-"+member, fmt.Sprintf("10.9.9.%s", member[1:]))}
+	node := c.Node(member).Get()
+	claims := nodeport.Claims{NodeID: member, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.LeaseID())}
 	cfg := nodeport.Config{
 		Network: h.host, Identity: id, Keys: c.Keys,
 		Claims:    func() nodeport.Claims { return claims },

@@ -29,7 +29,7 @@ const (
 	requestTimeout = 4 * time.Second
 )
 
-// load sends requests to the nodes during a scenario.
+// workload runs the actors that send requests to the nodes during a scenario.
 type load struct {
 	w    *scenario
 	stop context.CancelFunc
@@ -115,7 +115,7 @@ func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e
 	return e, err
 }
 
-// createOne creates a room. It then decides at random whether to make the room firm and whether to remove it.
+// createRoom creates a room, and then randomly confirms it, removes it, or does both or neither.
 func (a *actor) createOne() {
 	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
@@ -151,8 +151,8 @@ func (a *actor) onRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, err
 
 func (a *actor) hot() wire.RoomID { return wire.RoomID(1 + a.rand.IntN(hotRooms)) }
 
-// placeOne places a contended room and sometimes removes it or makes it firm. Only one actor makes these rooms firm, because
-// a node answers a repeated Firm call from its possibly stale local table.
+// placeRoom places a contended room and sometimes removes or confirms it. Only one actor confirms these rooms, because a
+// node answers a repeated confirmation from its possibly stale local table.
 func (a *actor) placeOne() {
 	wanted := entry{kind: place, room: a.hot(), expect: a.history.newest()}
 	e, err := a.request(wanted, func(ctx context.Context, n *cluster.Node, e *entry) error {
@@ -207,7 +207,7 @@ type backend struct {
 	id          wire.BackendID
 	gen         wire.Gen
 	node        wire.LeaseID // lease of the owner node
-	unsure      wire.Gen     // number of registrations with an unknown outcome since the last successful one
+	unsure      wire.Gen     // registrations with an unknown outcome since the last success
 	gone        bool         // whether a removal with an unknown outcome may have been applied
 	turn        int
 }

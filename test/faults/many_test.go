@@ -18,12 +18,12 @@ import (
 // With a large table, memory use and the durations of snapshots, restores, lookups and restarts must stay within their
 // budgets.
 func TestManyRooms(t *testing.T) {
-	many := testenv.Scale(100_000, 1_000_000)
+	count := testenv.Scale(100_000, 1_000_000)
 	w := form(t, 3)
 	n := w.Follower().Get()
 	ctx, cancel := timeoutContext(20 * time.Minute)
 	defer cancel()
-	if err := n.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 2 * uint64(many)}); err != nil {
+	if err := n.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 2 * uint64(count)}); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"a", "b", "c"} {
@@ -34,26 +34,26 @@ func TestManyRooms(t *testing.T) {
 	w.Same()
 	before := heap()
 	began := time.Now()
-	rooms := w.createMany(ctx, many)
+	rooms := w.createMany(ctx, count)
 	took := time.Since(began)
 	w.Same()
-	perRow := float64(heap()-before) / 3 / float64(many) // the heap holds the tables of all three nodes
-	t.Logf("%d rooms in %v, %.0f/s; %.0f bytes of memory each", many, took, float64(many)/took.Seconds(), perRow)
-	if perRow > 100+3e6/float64(many) { // each node has a fixed overhead of a few megabytes
+	perRow := float64(heap()-before) / 3 / float64(count) // the heap holds the tables of all three nodes
+	t.Logf("%d rooms in %v, %.0f/s; %.0f bytes of memory each", count, took, float64(count)/took.Seconds(), perRow)
+	if perRow > 100+3e6/float64(count) { // each node has a fixed overhead of a few megabytes
 		t.Errorf("a room takes %.0f bytes", perRow)
 	}
 	table := n.Table()
-	if rows := table.Stats().Rows; rows != many {
+	if rows := table.Stats().Rows; rows != count {
 		t.Errorf("the table has %d rows", rows)
 	}
-	w.checkSnapshots(table, many)
+	w.checkSnapshots(table, count)
 	w.checkLookups(table, rooms)
 	f := w.Follower()
 	f.Restart()
 	began = time.Now()
 	f.Joined()
 	t.Logf("a node was a member %v after its restart", time.Since(began))
-	if took := time.Since(began); took > 15*time.Second+time.Duration(many)*5*time.Microsecond {
+	if took := time.Since(began); took > 15*time.Second+time.Duration(count)*5*time.Microsecond {
 		t.Errorf("rejoining after a restart took %v", took)
 	}
 }
@@ -67,14 +67,14 @@ func heap() uint64 {
 }
 
 // createMany creates rooms through a follower, 256 at a time.
-func (w *scenario) createMany(ctx context.Context, many int) []wire.RoomID {
+func (w *scenario) createMany(ctx context.Context, count int) []wire.RoomID {
 	n := w.Follower().Get()
-	rooms := make([]wire.RoomID, many)
+	rooms := make([]wire.RoomID, count)
 	var next atomic.Int64
 	var all sync.WaitGroup
 	for range 256 {
 		all.Go(func() {
-			for i := next.Add(1) - 1; i < int64(many); i = next.Add(1) - 1 {
+			for i := next.Add(1) - 1; i < int64(count); i = next.Add(1) - 1 {
 				p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
 				if err != nil {
 					w.t.Error(err)
@@ -89,7 +89,7 @@ func (w *scenario) createMany(ctx context.Context, many int) []wire.RoomID {
 }
 
 // checkSnapshots checks how long it takes to create and restore a snapshot.
-func (w *scenario) checkSnapshots(table *placement.Table, many int) {
+func (w *scenario) checkSnapshots(table *placement.Table, count int) {
 	w.t.Helper()
 	var longest time.Duration
 	var buf bytes.Buffer
@@ -112,7 +112,7 @@ func (w *scenario) checkSnapshots(table *placement.Table, many int) {
 	if longest > 20*time.Millisecond {
 		w.t.Errorf("a snapshot locked the table for %v", longest)
 	}
-	if most := 500*time.Millisecond + time.Duration(many)*4*time.Microsecond; took > most {
+	if most := 500*time.Millisecond + time.Duration(count)*4*time.Microsecond; took > most {
 		w.t.Errorf("restoring took %v, want at most %v", took, most)
 	}
 }

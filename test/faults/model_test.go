@@ -71,21 +71,21 @@ func steps(r row, e entry) []row {
 		}
 		return append(steps(r, e), r)
 	}
-	known, is := r.withEpoch(e.expect) // unused for place
+	known, matches := r.withEpoch(e.expect) // unused for place
 	switch e.kind {
 	case create:
 		if !r.exists && r.last == 0 {
 			return []row{r.assigned(e.epoch)}
 		}
 	case place:
-		if is, ok := r.withEpoch(e.epoch); ok {
-			return append(moved(r, e, e.epoch), is)
+		if current, ok := r.withEpoch(e.epoch); ok {
+			return append(moved(r, e, e.epoch), current)
 		}
 		return moved(r, e, e.epoch)
 	case move:
 		return moved(r, e, e.epoch)
 	case firm:
-		if is {
+		if matches {
 			known.soft = false
 			return []row{known}
 		}
@@ -93,15 +93,15 @@ func steps(r row, e entry) []row {
 		if !r.exists {
 			return []row{r}
 		}
-		if is { // remove also deletes a firm row if its backend is gone
+		if matches { // remove also deletes a confirmed row if its backend is gone
 			return []row{known.removed()}
 		}
 	case look:
 		if e.epoch == 0 && !r.exists {
 			return []row{r}
 		}
-		if is, ok := r.withEpoch(e.epoch); ok {
-			return []row{is}
+		if current, ok := r.withEpoch(e.epoch); ok {
+			return []row{current}
 		}
 	}
 	return nil
@@ -111,8 +111,8 @@ func steps(r row, e entry) []row {
 // is unknown.
 func moved(r row, e entry, epoch wire.Epoch) []row {
 	if e.kind == move {
-		known, is := r.withEpoch(e.expect)
-		if !is {
+		known, matches := r.withEpoch(e.expect)
+		if !matches {
 			return nil
 		}
 		r = known
@@ -125,12 +125,12 @@ func moved(r row, e entry, epoch wire.Epoch) []row {
 
 // refused returns every state that r could be in, given that the cluster rejected e.
 func refused(r row, e entry) []row {
-	known, is := r.withEpoch(e.expect)
-	surely := is && r.epoch == e.expect
+	known, matches := r.withEpoch(e.expect)
+	certain := matches && r.epoch == e.expect
 	switch {
-	case e.kind == firm && !surely, e.kind == release && r.exists && !surely:
+	case e.kind == firm && !certain, e.kind == release && r.exists && !certain:
 		return []row{r}
-	case e.kind == remove && r.exists && (!is || !known.soft || !surely):
+	case e.kind == remove && r.exists && (!matches || !known.soft || !certain):
 		return []row{r}
 	}
 	return nil

@@ -118,20 +118,20 @@ func TestTwoClustersStayApart(t *testing.T) {
 
 // bothLoggedConflict reports whether a1 and b1 have each logged a line that mentions the other cluster and --join.
 func bothLoggedConflict(c *clustertest.Cluster) bool {
-	said := map[string]bool{}
+	logged := map[string]bool{}
 	for line := range strings.Lines(c.Log()) {
 		if strings.Contains(line, "another cluster") && strings.Contains(line, "--join") {
-			said[line[strings.Index(line, "node="):][:7]] = true
+			logged[line[strings.Index(line, "node="):][:7]] = true
 		}
 	}
-	return said["node=a1"] && said["node=b1"]
+	return logged["node=a1"] && logged["node=b1"]
 }
 
-// poll reports whether done returns true within the given time.
-func poll(within time.Duration, done func() bool) bool {
+// poll reports whether done returns true before the timeout expires.
+func poll(timeout time.Duration, done func() bool) bool {
 	every := time.NewTicker(20 * time.Millisecond)
 	defer every.Stop()
-	for end := time.Now().Add(within); time.Now().Before(end); <-every.C {
+	for end := time.Now().Add(timeout); time.Now().Before(end); <-every.C {
 		if done() {
 			return true
 		}

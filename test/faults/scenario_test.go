@@ -19,7 +19,7 @@ type scenario struct {
 	load     *load
 	loads    int // workloads started so far
 	impostor *impostor
-	// attached counts acknowledged registrations.
+	// registrations counts the backend registrations that the cluster has acknowledged.
 	attached atomic.Int64
 }
 
@@ -51,10 +51,10 @@ func (w *scenario) startLoad() {
 	w.waitAcks(50)
 }
 
-// waitAcks waits for the number of acknowledged create and place operations to grow by the given amount.
-func (w *scenario) waitAcks(by int) {
+// waitAcks waits until the cluster has acknowledged n more create or place operations.
+func (w *scenario) waitAcks(n int) {
 	w.t.Helper()
-	want := w.history.acks() + by
+	want := w.history.acks() + n
 	w.Until("the workload progresses", func() bool { return w.history.acks() >= want })
 }
 

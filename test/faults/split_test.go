@@ -74,7 +74,8 @@ func TestEveryNodeAlone(t *testing.T) {
 	})
 }
 
-// A follower loses its lease if its traffic to or from the leader is cut. The other nodes keep their leases.
+// A follower loses its lease if traffic between it and the leader is cut in either direction. The other nodes keep their
+// leases.
 func TestOneWayCuts(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for _, towards := range []bool{true, false} {

@@ -162,8 +162,8 @@ var (
 	tableBar = regexp.MustCompile(`^\|[-:| ]+\|\s*$`)
 )
 
-// rulesOf returns a document's top-level list items and table rows. It skips sections whose heading begins with "What"
-// or "Words".
+// parseRules returns a document's top-level list items and table rows. It skips sections with a heading that begins with
+// "What" or "Words".
 func rulesOf(text string) []string {
 	var rules []string
 	for _, section := range regexp.MustCompile(`(?m)^#+ `).Split(text, -1)[1:] {
@@ -177,7 +177,7 @@ func rulesOf(text string) []string {
 	return rules
 }
 
-// itemsOf returns list items. An item ends at an empty line, a table or the next item.
+// parseListItems returns the Markdown list items in body. An item ends at an empty line, a table or the next item.
 func itemsOf(body string) []string {
 	var items []string
 	in := false
@@ -227,7 +227,7 @@ func testNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// declared returns the functions in a test file, or nil for other files.
+// parseTestFuncs returns the top-level functions of a _test.go file, or nil for any other file.
 func declared(t *testing.T, name string) []*ast.FuncDecl {
 	t.Helper()
 	if !strings.HasSuffix(name, "_test.go") {
@@ -249,7 +249,7 @@ func declared(t *testing.T, name string) []*ast.FuncDecl {
 // Every fuzz target has seeds, from f.Add or in testdata/fuzz. Together the targets fit the time budget of CI.
 func TestFuzzTargetsHaveACorpus(t *testing.T) {
 	// The budget is in CPU time. `make fuzz` runs one target per core.
-	const most = 100 * time.Second
+	const budget = 100 * time.Second
 	targets := 0
 	walk(t, func(name string) {
 		for _, function := range declared(t, name) {
@@ -265,8 +265,8 @@ func TestFuzzTargetsHaveACorpus(t *testing.T) {
 		}
 	})
 	each := fuzzTime(t)
-	if all := time.Duration(targets) * each; all > most {
-		t.Errorf("%d fuzz targets, %v each, take %v; CI has %v: merge targets or lower FUZZTIME in the Makefile", targets, each, all, most)
+	if all := time.Duration(targets) * each; all > budget {
+		t.Errorf("%d fuzz targets, %v each, take %v; CI has %v: merge targets or lower FUZZTIME in the Makefile", targets, each, all, budget)
 	}
 	t.Logf("%d fuzz targets, %v each", targets, each)
 }

@@ -80,7 +80,7 @@ func (c Cluster) StartTogether() {
 	}
 }
 
-// Running returns the running nodes, except the given ones.
+// Running returns the running nodes that are not listed in except.
 func (c Cluster) Running(except ...*Node) Cluster {
 	return slices.DeleteFunc(slices.Clone(c), func(n *Node) bool {
 		return n.Process == nil || !n.Running() || slices.Contains(except, n)

@@ -31,12 +31,12 @@ type Node struct {
 	process.Ports
 
 	Name, IP  string
-	Host      *faultnet.Host // nil on loopback
+	Host      *faultnet.Host // nil if the node runs on a loopback address
 	Args, Env []string
 	Join      *Node
 	Binary    string // defaults to a build of the current code
 	DataDir   string // empty for `trunkline dev`
-	KeyFile   string // empty outside a cluster
+	KeyFile   string // empty unless the node belongs to a Cluster
 
 	t         *testing.T
 	portsFile string
@@ -111,7 +111,7 @@ func (n *Node) command(args ...string) *exec.Cmd {
 func (n *Node) CLI(args ...string) ([]byte, error) {
 	out, err := n.command(args...).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		err = fmt.Errorf("trunkline %s: %w: %s", args[0], err, exit.Stderr)
+		err = fmt.Errorf("run trunkline %s: %w: %s", args[0], err, exit.Stderr)
 	}
 	return out, err
 }
@@ -159,7 +159,7 @@ func (n *Node) Ready() bool {
 	return status == http.StatusOK
 }
 
-// HTTP returns a client that connects from the node's own host, so network faults do not affect it.
+// HTTPClient returns a client that connects from the node's own host, bypassing simulated network faults.
 func (n *Node) HTTP() *http.Client {
 	if n.Host == nil {
 		return &http.Client{Transport: loopback}

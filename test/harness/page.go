@@ -102,7 +102,7 @@ func (p *Page) Eval(ctx context.Context, code string, value any) error {
 	case err != nil:
 		return fmt.Errorf("wait for script result: %w", err)
 	case result.Error != "":
-		return fmt.Errorf("script failed: %s", result.Error)
+		return fmt.Errorf("run script in browser: %s", result.Error)
 	case value == nil:
 		return nil
 	}

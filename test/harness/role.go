@@ -13,7 +13,7 @@ import (
 )
 
 // Role is test code that runs in its own process, so that it can be killed or placed on another host. A role must be a
-// pointer to a struct, whose exported fields are passed to the child process as JSON.
+// pointer to a struct. The struct's exported fields are passed to the child process as JSON.
 type Role interface{ Run() error }
 
 const roleVariable = "HARNESS_ROLE"
@@ -22,7 +22,7 @@ const roleVariable = "HARNESS_ROLE"
 type Event struct {
 	At                              int64 // Unix time in nanoseconds; all hosts share one clock
 	Op                              string
-	Ret                             int64  `json:",omitempty"` // when a request returned
+	Ret                             int64  `json:",omitempty"` // Unix time in nanoseconds at which the request returned
 	User, Room, Backend, Node, Addr string `json:",omitempty"`
 	N                               int    `json:",omitempty"` // a message number or a count
 	Key, Text                       string `json:",omitempty"`
@@ -65,7 +65,7 @@ func runRole(roles []Role) {
 	if !ok {
 		return
 	}
-	err := errors.New("role was not passed to harness.Main")
+	err := errors.New("unknown role; pass it to harness.Main in TestMain")
 	for _, role := range roles {
 		if fmt.Sprintf("%T", role) == name {
 			if err = json.Unmarshal([]byte(fields), role); err == nil {

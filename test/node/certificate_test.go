@@ -30,7 +30,7 @@ import (
 
 const (
 	edgeName = "edge.test"
-	// certificateLifetime is in seconds. The ACME server suggests a renewal after renewAfter.
+	// certificateLifetime is the validity period of issued certificates, in seconds.
 	certificateLifetime = 30
 	renewAfter          = 10 * time.Second
 	plainPort           = 8081
@@ -41,12 +41,12 @@ type authority struct {
 	roots *x509.CertPool // roots of the issued certificates
 	nodes harness.Cluster
 	asked atomic.Uint32
-	open  chan struct{} // blocks requests until all nodes have started
+	open  chan struct{} // closed once all nodes have started; ACME requests block until then
 }
 
 // startWithACME starts an ACME server and a cluster that orders certificates from it. The server validates HTTP challenges
-// on the plain port and TLS challenges on the secure port.
-func startWithACME(t *testing.T, plain, secure, size int, flags ...string) (*authority, harness.Cluster) {
+// on httpPort and TLS challenges on tlsPort.
+func startWithACME(t *testing.T, httpPort, tlsPort, size int, flags ...string) (*authority, harness.Cluster) {
 	t.Helper()
 	a := &authority{nodes: harness.NewCluster(t, size, harness.NewServe), roots: x509.NewCertPool(), open: make(chan struct{})}
 	names, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,7 +58,7 @@ func startWithACME(t *testing.T, plain, secure, size int, flags ...string) (*aut
 	quiet, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
 	issuer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: certificateLifetime}})
 	a.roots.AppendCertsFromPEM(issuer.GetRootCert(0).PEM())
-	front := wfe.New(quiet, store, va.New(quiet, plain, secure, false, names.Addr().String(), store), issuer, nil, false, false, 1, 1)
+	front := wfe.New(quiet, store, va.New(quiet, httpPort, tlsPort, false, names.Addr().String(), store), issuer, nil, false, false, 1, 1)
 	handler := front.Handler()
 	web := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -119,9 +119,9 @@ func (a *authority) serialOf(addr, name string) (string, error) {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.Text(16), nil
 }
 
-// waitNewCertificate waits until all nodes serve the same certificate, and returns its serial number. It ignores
-// certificates with the given earlier serial numbers.
-func (a *authority) waitNewCertificate(t *testing.T, nodes harness.Cluster, before ...string) (serial string) {
+// waitNewCertificate waits until all nodes serve the same certificate, and returns its serial number. It ignores the
+// certificates in oldSerials.
+func (a *authority) waitNewCertificate(t *testing.T, nodes harness.Cluster, oldSerials ...string) (serial string) {
 	t.Helper()
 	harness.Until(t, "a new certificate at all nodes", func() bool {
 		seen := map[string]bool{}
@@ -131,7 +131,7 @@ func (a *authority) waitNewCertificate(t *testing.T, nodes harness.Cluster, befo
 				seen[serial] = true
 			}
 		}
-		return len(seen) == 1 && serial != "" && !slices.Contains(before, serial)
+		return len(seen) == 1 && serial != "" && !slices.Contains(oldSerials, serial)
 	})
 	return serial
 }

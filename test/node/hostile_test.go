@@ -63,8 +63,8 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 	const conns = 10_000
 	for _, port := range []struct {
 		name, port, gauge string
-		stays             time.Duration // the minimum lifetime of a silent connection
-		first             []string
+		lifetime          time.Duration // the minimum lifetime of a silent connection
+		prefixes          []string
 	}{
 		{"clients", ":8080", "trunkline_client_half_open", handshakeTimeout, []string{"", "GET /connect/", "GET / HTTP/1.1\r\nHost: x\r\n", "\x16\x03\x01"}},
 		{"tunnels", ":7147", "trunkline_edge_tunnel_connections", handshakeTimeout / 2, []string{"", "{", `{"appSecret":"`, "TRK1", "\x16\x03\x01"}},
@@ -77,11 +77,11 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 			began := time.Now()
 			var opened eventlog.Log[harness.Event]
 			for range 2 {
-				harness.StartRole(t, nil, "holder", &connectionHolder{c.IP + port.port, conns / 2, port.first}, opened.Add)
+				harness.StartRole(t, nil, "holder", &connectionHolder{c.IP + port.port, conns / 2, port.prefixes}, opened.Add)
 			}
 			harness.Until(t, "all connections to be opened", func() bool { return len(opened.All()) == 2 })
 			// On a slow machine the first connections time out before the last ones are open.
-			if got, want := c.Metric(port.gauge), conns*min(1, port.stays.Seconds()/time.Since(began).Seconds()); got < want/4 {
+			if got, want := c.Metric(port.gauge), conns*min(1, port.lifetime.Seconds()/time.Since(began).Seconds()); got < want/4 {
 				t.Errorf("the node has %v half-open connections, want about %.0f", got, want)
 			}
 

@@ -39,7 +39,7 @@ func withTLS(t *testing.T) []string {
 	return []string{"--tls", "both", "--tls-cert", certFile, "--tls-key", keyFile}
 }
 
-// recorder is an app whose backend records sessions and numbered messages.
+// recorder is an app with a backend that records sessions and numbered messages.
 type recorder struct {
 	harness.App
 	sessions eventlog.Log[sdk.Info]

@@ -94,7 +94,8 @@ func joinFrom(t *testing.T, source string, c *harness.Node, a harness.App, token
 	return ws, conn, err
 }
 
-// The node must disconnect clients that stop reading before their buffers grow large. Its metrics must record the reason.
+// The node must disconnect a client that stops reading, before the send buffer grows large. The node's metrics must record
+// the reason.
 func TestClientThatNeverReadsIsCut(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		const clients = 20

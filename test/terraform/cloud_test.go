@@ -29,14 +29,16 @@ func subnet(location string) string {
 // cloud is a fake OpenStack that implements the API calls that the Terraform module uses. It simulates security groups with
 // routing rules.
 type cloud struct {
-	t                         *testing.T
-	cgroups, empty, reachable string // paths of the cgroup2 mount, an empty directory for boot.sh, and setSSH's directory
+	t         *testing.T
+	cgroups   string // mount point of the cgroup2 file system
+	empty     string // empty directory that boot.sh needs
+	reachable string // directory with one file for each machine that testdata/ssh can reach
 
 	mu       sync.Mutex
 	count    int
 	ports    int
-	objects  map[string]object   // by location/kind/id
-	machines map[string]*machine // by name
+	objects  map[string]object   // keyed by "location/kind/id"
+	machines map[string]*machine // keyed by machine name
 	userData []string            // user data of all machines so far
 	failNext string              // location that goes down when it is next asked to create a machine
 	down     string

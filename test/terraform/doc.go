@@ -1,5 +1,5 @@
 // Package terraform applies deploy/terraform to a fake OpenStack with the real provider. Each machine is a container
 // that runs systemd, the user data and the Debian package. Run it with `make terraform-test`.
 //
-// The tests contact no real cloud, and each stops the containers that it starts.
+// The tests never contact a real cloud. Each test stops the containers that it starts.
 package terraform

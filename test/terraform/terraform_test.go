@@ -193,8 +193,8 @@ func (d *deployment) wrongPackage(t *testing.T) {
 	d.run(t, nodesSh, "replace", first)
 }
 
-// bhs-1 is always among the replaced nodes. Its new machine picks up the settings from changeVariables, so it must announce
-// the anycast address.
+// replaceTwoNodes replaces the leader and one other node, always including bhs-1. The new machine of bhs-1 gets the settings
+// from changeVariables, so it must announce the anycast address.
 func (d *deployment) replace(t *testing.T) {
 	harness.Start(t, "bird", exec.Command("bird", "-f", "-c", "testdata/router.conf", "-s", filepath.Join(harness.WorkDir, "bird.ctl")), nil)
 	before, leader, other := d.cloud.running(), d.status(t).Leader, "bhs-1"
@@ -223,7 +223,7 @@ func (d *deployment) replaceDead(t *testing.T) {
 	}
 }
 
-// A region with two of the five voters fails while Terraform creates a machine in it.
+// addTwoNodes grows the cluster while a region with two of the five voters fails.
 func (d *deployment) addTwo(t *testing.T) {
 	d.cloud.locked(func() { d.cloud.failNext = "GRA11" })
 	delete(d.vars, "anycast")
@@ -235,7 +235,8 @@ func (d *deployment) addTwo(t *testing.T) {
 	d.run(t, nodesSh, "apply", "--yes")
 }
 
-// A plain apply would destroy three of five voters at once and lose the quorum.
+// removeThreeVoters shrinks the cluster with nodes.sh. A plain `tofu apply` would destroy three of five voters at once and
+// lose the quorum.
 func (d *deployment) removeThree(t *testing.T) {
 	voters := slices.Sorted(slices.Values(d.status(t).Voters))
 	// Keep sgp-1, which sorts last, and one initial node for the backend and the first client.
@@ -260,8 +261,8 @@ func (d *deployment) abandonRegion(t *testing.T) {
 	d.run(t, nodesSh, "ssh", d.names()[0], "trunkline", "force-remove", "--yes", "sgp-1")
 }
 
-// An operator whose IP address has changed cannot use SSH until the firewall is updated. So nodes.sh must apply firewall
-// changes without SSH access, but must refuse to delete machines.
+// After an operator's IP address changes, the firewall blocks their SSH connections. Without SSH access, nodes.sh must still
+// apply firewall changes, but must refuse to delete machines.
 func TestApplyChangesTheFirewallWithoutSSH(t *testing.T) {
 	o := newOperator(t, "examples")
 	harness.Check(t, os.WriteFile(filepath.Join(o.dir, "main.tf"), []byte(`

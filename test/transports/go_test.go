@@ -18,7 +18,8 @@ type goClient struct {
 	client *harness.Client
 }
 
-// inGo returns a kind that uses the Go SDK. The addr function returns a node's URL, whose scheme selects the transport.
+// goClientKind returns a clientKind that uses the Go SDK. The addr function returns a node's URL. The URL's scheme selects
+// the transport.
 func inGo(name, transport string, addr func(*harness.Node) string) kind {
 	return kind{name: name, transport: transport, open: func(w *fixture, at destination) driver {
 		var addrs []string

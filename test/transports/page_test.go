@@ -35,7 +35,7 @@ func inPage(name, transport string) kind {
 	}}
 }
 
-// listen collects the client's events until it is closed.
+// collectEvents polls the page for events until the client closes or ctx is canceled.
 func (c *pageClient) listen(ctx context.Context) {
 	for {
 		var notes []event

@@ -31,8 +31,8 @@ func inC(name, transport string) kind {
 	}}
 }
 
-// inGodot returns a kind that uses sdk/godot. The engine runs at less than 20 frames per second, and reads its commands from
-// a TCP socket instead of standard input.
+// godotClientKind returns a clientKind that uses sdk/godot. The engine runs at less than 20 frames per second, and reads its
+// commands from a TCP socket instead of standard input.
 func inGodot(name, transport string) kind {
 	const engine = "godot3-server"
 	return kind{name: name, transport: transport, tools: []string{engine}, largest: 32 << 10, open: func(w *fixture, at destination) driver {

@@ -56,24 +56,24 @@ type Backend struct {
 	read sync.WaitGroup
 }
 
-// Dial connects to addr and sends the given bytes as the registration. If the callback is not nil, the reading goroutine
-// calls it for each received frame.
-func Dial(ctx context.Context, addr string, first []byte, on func(*Backend, Frame)) (*Backend, error) {
+// Dial connects to addr and sends registration unchanged. If onFrame is not nil, the reading goroutine calls it for each
+// received frame.
+func Dial(ctx context.Context, addr string, registration []byte, onFrame func(*Backend, Frame)) (*Backend, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
-	if _, err := conn.Write(first); err != nil {
+	if _, err := conn.Write(registration); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("send registration: %w", err)
 	}
 	b := &Backend{conn: conn}
-	b.read.Go(func() { b.readAll(on) })
+	b.read.Go(func() { b.readAll(onFrame) })
 	return b, nil
 }
 
-func (b *Backend) readAll(on func(*Backend, Frame)) {
+func (b *Backend) readAll(onFrame func(*Backend, Frame)) {
 	r := bufio.NewReader(b.conn)
 	for {
 		f, err := next(r)
@@ -83,8 +83,8 @@ func (b *Backend) readAll(on func(*Backend, Frame)) {
 			return
 		}
 		b.Frames.Add(f)
-		if on != nil {
-			on(b, f)
+		if onFrame != nil {
+			onFrame(b, f)
 		}
 	}
 }
@@ -102,31 +102,34 @@ func next(r io.Reader) (Frame, error) {
 }
 
 func parse(body []byte) (Frame, error) {
-	if len(body) < 1 || body[0] > Connected {
-		return Frame{}, fmt.Errorf("unknown frame type: %x", body)
+	if len(body) == 0 {
+		return Frame{}, errors.New("parse frame: empty body")
+	}
+	if body[0] > Connected {
+		return Frame{}, fmt.Errorf("parse frame: unknown type %d", body[0])
 	}
 	f := Frame{Type: body[0]}
 	rest := body[1:]
 	if f.Type != Connected {
 		if len(rest) < 8 {
-			return Frame{}, fmt.Errorf("frame has no room ID: %x", body)
+			return Frame{}, fmt.Errorf("parse frame: room ID has %d bytes, want 8", len(rest))
 		}
 		f.Room, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
 	length := 0
 	for more := true; more; {
 		if len(rest) == 0 {
-			return Frame{}, fmt.Errorf("frame has no user ID: %x", body)
+			return Frame{}, errors.New("parse frame: truncated user ID length")
 		}
 		length = length<<7 | int(rest[0]&0x7f)
 		more, rest = rest[0]&0x80 != 0, rest[1:]
 	}
 	if length > len(rest) {
-		return Frame{}, fmt.Errorf("user ID extends past the end of the frame: %x", body)
+		return Frame{}, fmt.Errorf("parse frame: user ID has %d bytes, want %d", len(rest), length)
 	}
 	f.User, f.Data = string(rest[:length]), rest[length:]
 	if len(f.Data) > 0 && f.Type != NewState && f.Type != Message {
-		return Frame{}, fmt.Errorf("frame has trailing bytes: %x", body)
+		return Frame{}, fmt.Errorf("parse frame of type %d: %d trailing bytes", f.Type, len(f.Data))
 	}
 	return f, nil
 }
@@ -146,7 +149,7 @@ func (b *Backend) Ping() error { return b.Write([]byte{0, 0, 0, 1, ping}) }
 
 func (b *Backend) write(kind byte, room uint64, user string, data []byte) error {
 	if len(user) > 127 {
-		return errors.New("user ID is longer than 127 bytes")
+		return fmt.Errorf("encode frame: user ID of %d bytes exceeds the 127-byte limit", len(user))
 	}
 	body := binary.BigEndian.AppendUint64([]byte{kind}, room)
 	body = append(append(body, byte(len(user))), user...)

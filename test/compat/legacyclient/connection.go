@@ -15,7 +15,7 @@ type Message struct {
 	Data []byte
 }
 
-// Closed is the error for a closed connection. Code is 0 if the node sent no close code.
+// CloseError describes how a connection ended. Code is 0 if the node sent no close code.
 type Closed struct {
 	Code   int
 	Reason string
@@ -34,7 +34,7 @@ type connection struct {
 	mu   sync.Mutex // serializes writes
 }
 
-// Next waits for the next message. After the last message it returns a *Closed.
+// Next waits for the next message. After the last message it returns a *CloseError.
 func (c *connection) Next(ctx context.Context) (Message, error) { return c.in.Next(ctx) }
 
 // Close closes the socket without sending a close frame, and waits for the reading goroutine to exit.

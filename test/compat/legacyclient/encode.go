@@ -18,20 +18,21 @@ func appendString(b []byte, s string) []byte {
 	return append(appendUVarint(b, uint64(len(s))), s...)
 }
 
-// FirstB returns the first message of revision B. Its first byte is 0 to create a room and 1 to join one.
-func FirstB(token string, create bool, state uint64) []byte {
+// HandshakeB returns the first WebSocket message of protocol revision B. The leading byte is 0 for creating a room and 1 for
+// joining.
+func FirstB(token string, create bool, room uint64) []byte {
 	if create {
 		return appendString([]byte{0}, token)
 	}
-	return binary.BigEndian.AppendUint64(appendString([]byte{1}, token), state)
+	return binary.BigEndian.AppendUint64(appendString([]byte{1}, token), room)
 }
 
-// FirstC returns the first message of revision C.
-func FirstC(token string, state uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendString([]byte{0}, token), state)
+// HandshakeC returns the first WebSocket message of protocol revision C.
+func FirstC(token string, room uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendString([]byte{0}, token), room)
 }
 
 // Handshake returns the bytes that a TCP client sends to join a room.
-func Handshake(token, app string, state uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendString(appendString(nil, token), app), state)
+func Handshake(token, app string, room uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendString(appendString(nil, token), app), room)
 }

@@ -20,15 +20,15 @@ type TCP struct{ connection }
 
 // DialTCP connects to addr and sends the handshake. Like the published client, the connection treats its first read as one
 // unframed message.
-func DialTCP(ctx context.Context, addr, token, app string, state uint64) (*TCP, error) {
+func DialTCP(ctx context.Context, addr, token, app string, room uint64) (*TCP, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
-	if _, err := conn.Write(Handshake(token, app, state)); err != nil {
+	if _, err := conn.Write(Handshake(token, app, room)); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("write the handshake: %w", err)
+		return nil, fmt.Errorf("send handshake: %w", err)
 	}
 	c := &TCP{connection{conn: conn}}
 	c.read.Go(func() { c.in.Close(&Closed{Err: c.readAll()}) })
@@ -47,7 +47,7 @@ func (c *TCP) write(kind byte, data []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, err := c.conn.Write(frame); err != nil {
-		return fmt.Errorf("write a frame: %w", err)
+		return fmt.Errorf("write TCP frame: %w", err)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (c *TCP) readAll() error {
 		return err
 	}
 	if chunk[0] != 0 {
-		return fmt.Errorf("%w: %d", ErrFirstByte, chunk[0])
+		return fmt.Errorf("%w: got %#02x", ErrFirstByte, chunk[0])
 	}
 	c.in.Add(Message{Data: chunk[:n]})
 	for {

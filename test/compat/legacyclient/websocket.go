@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -39,8 +40,8 @@ func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 }
 
 // JoinA joins a room with protocol revision A, which sends the token and the room ID as text messages.
-func (d Dialer) JoinA(ctx context.Context, app, token, state string) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, text(token), text(state))
+func (d Dialer) JoinA(ctx context.Context, app, token, room string) (*WebSocket, error) {
+	return d.open(ctx, "/"+app, text(token), text(room))
 }
 
 // CreateA creates and joins a room with protocol revision A. The first received message is the new room's ID.
@@ -49,8 +50,8 @@ func (d Dialer) CreateA(ctx context.Context, app, token string, init []byte) (*W
 }
 
 // JoinB joins a room with protocol revision B.
-func (d Dialer) JoinB(ctx context.Context, app, token string, state uint64) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, false, state)))
+func (d Dialer) JoinB(ctx context.Context, app, token string, room uint64) (*WebSocket, error) {
+	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, false, room)))
 }
 
 // CreateB creates and joins a room with protocol revision B. The first received message is the new room's ID.
@@ -59,16 +60,16 @@ func (d Dialer) CreateB(ctx context.Context, app, token string) (*WebSocket, err
 }
 
 // JoinC joins a room with protocol revision C.
-func (d Dialer) JoinC(ctx context.Context, app, token string, state uint64) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, binaryFrame(FirstC(token, state)))
+func (d Dialer) JoinC(ctx context.Context, app, token string, room uint64) (*WebSocket, error) {
+	return d.open(ctx, "/"+app, binaryFrame(FirstC(token, room)))
 }
 
 // JoinD joins a room with protocol revision D. The first received message is the node's acknowledgement.
-func (d Dialer) JoinD(ctx context.Context, app, token, state string) (*WebSocket, error) {
+func (d Dialer) JoinD(ctx context.Context, app, token, room string) (*WebSocket, error) {
 	first, err := json.Marshal(struct {
 		State string `json:"stateId"`
 		Token string `json:"token"`
-	}{state, token})
+	}{room, token})
 	if err != nil {
 		return nil, err
 	}
@@ -179,8 +180,11 @@ func readFrame(r io.Reader) (ws.Frame, error) {
 	if err != nil {
 		return ws.Frame{}, err
 	}
-	if h.Length > maxPayload || h.Masked {
-		return ws.Frame{}, fmt.Errorf("node sent an oversized or masked frame: %+v", h)
+	if h.Masked {
+		return ws.Frame{}, errors.New("read WebSocket frame: server frames must not be masked")
+	}
+	if h.Length > maxPayload {
+		return ws.Frame{}, fmt.Errorf("read WebSocket frame: payload of %d bytes exceeds the limit of %d", h.Length, maxPayload)
 	}
 	f := ws.Frame{Header: h, Payload: make([]byte, h.Length)}
 	_, err = io.ReadFull(r, f.Payload)
