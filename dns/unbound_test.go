@@ -19,7 +19,7 @@ func startUnbound(t *testing.T, server string) string {
 	t.Helper()
 	path, err := exec.LookPath("unbound")
 	if err != nil {
-		testenv.Unavailable(t, "unbound is not installed (Debian: apt-get install unbound)")
+		testenv.SkipOrFail(t, "unbound is not installed (Debian: apt-get install unbound)")
 	}
 	ln, packets := sockets(t)
 	addr := ln.Addr().String()

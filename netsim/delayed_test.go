@@ -60,7 +60,7 @@ func TestDialAndEchoTakeOneRoundTripEach(t *testing.T) {
 func TestFromSetsTheSourceAddress(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {
-		testenv.Unavailable(t, "need several loopback addresses: %v", err)
+		testenv.SkipOrFail(t, "need several loopback addresses: %v", err)
 	}
 	defer ln.Close()
 	conn, err := From{IP: net.IPv4(127, 0, 0, 3)}.Dial(t.Context(), ln.Addr().String())

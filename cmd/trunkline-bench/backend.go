@@ -76,8 +76,8 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 	return b.serve()
 }
 
-// legacyBatch is the target size in bytes of a legacy backend's reads and writes.
-const legacyBatch = 256 << 10
+// legacyBatchSize is the target size in bytes of a legacy backend's reads and writes.
+const legacyBatchSize = 256 << 10
 
 // legacyBackend implements the protocol of @hathora/server-sdk 0.5.1. It batches reads and writes to leave most of the CPU
 // to the node under test.
@@ -89,7 +89,7 @@ type legacyBackend struct {
 }
 
 func (b *legacyBackend) serve() error {
-	r := pipe.NewReader(b.nc, legacyBatch)
+	r := pipe.NewReader(b.nc, legacyBatchSize)
 	defer r.Close()
 	for {
 		buf, err := r.Fill(len(r.Buffered()) + 1)
@@ -139,7 +139,7 @@ func (b *legacyBackend) handle(frame, body []byte) error {
 	case hathora.Message:
 		for user := range b.users[f.State] {
 			b.out = hathora.AppendSendMessage(b.out, f.State, user, f.Data)
-			if err := b.flushAbove(legacyBatch); err != nil {
+			if err := b.flushAbove(legacyBatchSize); err != nil {
 				return err
 			}
 		}

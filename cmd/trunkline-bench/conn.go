@@ -117,7 +117,7 @@ func (c *conn) receive(handle func(message []byte) error) error {
 }
 
 // discardMessages reads until the connection fails, and keeps responding to heartbeats.
-func (c *conn) discard() error {
+func (c *conn) discardMessages() error {
 	for {
 		if err := c.receive(func([]byte) error { return nil }); err != nil {
 			return fmt.Errorf("client disconnected: %w", err)

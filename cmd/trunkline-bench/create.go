@@ -25,7 +25,7 @@ func (c *createCommand) measure(ctx context.Context, t *target) (sample, error) 
 	if err := t.warmUp(ctx, int(c.Conns)); err != nil {
 		return sample{}, err
 	}
-	latencies := newLatencies()
+	latencies := newLatencyHistogram()
 	var conns []*conn
 	result, err := t.measureRate(ctx, func() (_ int64, err error) {
 		conns, err = openAll(ctx, int(c.Conns), func(ctx context.Context, i int) (*conn, error) {

@@ -88,7 +88,7 @@ func (d *dtlsConn) Write(p []byte) (int, error) {
 	if !d.unreliable {
 		return len(p), d.writeStream(p)
 	}
-	return len(p), eachFrame(p, func(frame []byte) error {
+	return len(p), forEachFrame(p, func(frame []byte) error {
 		d.out = append(append(d.out[:0], kindUnreliable), frame...)
 		_, err := d.Conn.Write(d.out)
 		return err

@@ -12,15 +12,15 @@ type echoCommand struct {
 	commonFlags
 	protocolFlags
 	loadFlags
-	PerRoom count   `default:"10" help:"Number of connections per room."`
-	Window  count   `default:"${window}" help:"Number of messages in flight per connection. Ignored if --rate is set."`
-	Rate    float64 `placeholder:"N" help:"Messages per second per connection. Default: as many as --window allows."`
-	Peers   bool    `help:"Whether to also measure HAProxy and nginx, if they are installed."`
+	PerRoom positiveInt `default:"10" help:"Number of connections per room."`
+	Window  positiveInt `default:"${window}" help:"Number of messages in flight per connection. Ignored if --rate is set."`
+	Rate    float64     `placeholder:"N" help:"Messages per second per connection. Default: as many as --window allows."`
+	Peers   bool        `help:"Whether to also measure HAProxy and nginx, if they are installed."`
 	remoteFlags
 }
 
 func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
-	if err := c.remoteFlags.check(c.commonFlags); err != nil {
+	if err := c.remoteFlags.checkConflicts(c.commonFlags); err != nil {
 		return err
 	}
 	backend := backendCommand{Native: c.Native}
@@ -33,7 +33,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("transport %s requires a native backend; add --native", tr.name)
 		}
 		if c.Target != "" {
-			rows = append(rows, c.remoteFlags.row(tr, backend, c.measure))
+			rows = append(rows, c.remoteFlags.targetRow(tr, backend, c.measure))
 			continue
 		}
 		if tr.baseline != "" {
@@ -66,7 +66,7 @@ func (c *echoCommand) measureLoad(ctx context.Context, t *target) (sample, error
 	if err != nil {
 		return sample{}, err
 	}
-	l := newLoad(ctx, c.loadFlags, conns)
+	l := newWorkload(ctx, c.loadFlags, conns)
 	defer l.close()
 	if c.Rate > 0 {
 		l.startOpenLoop(c.Rate)
@@ -77,21 +77,21 @@ func (c *echoCommand) measureLoad(ctx context.Context, t *target) (sample, error
 }
 
 // startClosedLoop keeps window messages in flight on each connection.
-func (l *load) startClosedLoop(window uint64) {
+func (l *workload) startClosedLoop(window uint64) {
 	for i := range l.conns {
 		l.spawn(func() error { return l.closedLoop(i, window) })
 	}
 }
 
-func (l *load) closedLoop(index int, window uint64) error {
-	c, r := l.conns[index], receiver{load: l, index: index}
+func (l *workload) closedLoop(index int, window uint64) error {
+	c, r := l.conns[index], receiver{workload: l, index: index}
 	message := bytes.Clone(l.template)
 	var sent uint64
 	for {
 		if !l.draining.Load() {
-			l.expected.Add(int64(r.last + window - sent))
-			for now := l.now(); sent < r.last+window; sent++ {
-				c.queue(stamp(message, sent+1, now))
+			l.expected.Add(int64(r.lastSeq + window - sent))
+			for now := l.elapsed(); sent < r.lastSeq+window; sent++ {
+				c.queue(setHeader(message, sent+1, now))
 			}
 			if err := c.flush(); err != nil {
 				return err
@@ -102,13 +102,13 @@ func (l *load) closedLoop(index int, window uint64) error {
 			return err
 		}
 		if timedOut {
-			r.last = sent // all datagrams in flight count as lost
+			r.lastSeq = sent // all datagrams in flight count as lost
 		}
 	}
 }
 
 // startOpenLoop sends rate messages per second on each connection, regardless of the server's speed.
-func (l *load) startOpenLoop(rate float64) {
+func (l *workload) startOpenLoop(rate float64) {
 	l.startReceivers()
 	interval := time.Duration(float64(time.Second) / rate / float64(len(l.conns)))
 	l.spawn(func() error {
@@ -121,10 +121,10 @@ func (l *load) startOpenLoop(rate float64) {
 	})
 }
 
-func (l *load) startReceivers() {
+func (l *workload) startReceivers() {
 	for i := range l.conns {
 		l.spawn(func() (err error) {
-			r := receiver{load: l, index: i}
+			r := receiver{workload: l, index: i}
 			for err == nil {
 				_, err = r.receive()
 			}
@@ -135,11 +135,11 @@ func (l *load) startReceivers() {
 
 // sendOnSchedule sends one message per interval, rotating through the connections. Latency is measured from each message's
 // scheduled time, which avoids coordinated omission.
-func (l *load) sendOnSchedule(interval time.Duration, waitForTick func() error) error {
+func (l *workload) sendOnSchedule(interval time.Duration, waitForTick func() error) error {
 	message := bytes.Clone(l.template)
-	due := l.now()
+	due := l.elapsed()
 	for sent := 0; !l.draining.Load() && l.ctx.Err() == nil; {
-		if due > l.now() {
+		if due > l.elapsed() {
 			if err := waitForTick(); err != nil {
 				return err
 			}
@@ -147,7 +147,7 @@ func (l *load) sendOnSchedule(interval time.Duration, waitForTick func() error) 
 		}
 		l.expected.Add(1)
 		seq := uint64(sent/len(l.conns) + 1)
-		if err := l.conns[sent%len(l.conns)].send(stamp(message, seq, due)); err != nil {
+		if err := l.conns[sent%len(l.conns)].send(setHeader(message, seq, due)); err != nil {
 			return err
 		}
 		sent++

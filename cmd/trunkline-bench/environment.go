@@ -101,7 +101,7 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 		return nil, err
 	}
 	t := newTarget(s, tr, wire.AppIDOf(secret).String())
-	return t, retry(ctx, setupTimeout, func() error { return t.prepare(ctx, 1, 1) })
+	return t, retry(ctx, setupTimeout, func() error { return t.ensureUsersAndRooms(ctx, 1, 1) })
 }
 
 func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast bool) (*target, error) {

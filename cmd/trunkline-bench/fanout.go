@@ -13,7 +13,7 @@ type fanoutCommand struct {
 	commonFlags
 	protocolFlags
 	loadFlags
-	Window count `default:"1" help:"Number of broadcasts in flight."`
+	Window positiveInt `default:"1" help:"Number of broadcasts in flight."`
 }
 
 func (c *fanoutCommand) Run(ctx context.Context, out io.Writer) error {
@@ -40,7 +40,7 @@ func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) 
 		return sample{}, err
 	}
 	f := &fanout{
-		load:     newLoad(ctx, c.loadFlags, conns),
+		workload: newWorkload(ctx, c.loadFlags, conns),
 		pending:  make([]atomic.Int64, c.Window),
 		inFlight: make(chan struct{}, c.Window),
 	}
@@ -57,7 +57,7 @@ func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) 
 
 // fanout is a workload in which the first connection sends and all connections receive.
 type fanout struct {
-	*load
+	*workload
 	joined   atomic.Int64   // connections that have received a probe
 	pending  []atomic.Int64 // outstanding deliveries, indexed by sequence number modulo the window
 	inFlight chan struct{}  // semaphore with one slot per broadcast in the window
@@ -70,7 +70,7 @@ func (f *fanout) probe() error {
 	if missing == 0 {
 		return nil
 	}
-	err := f.conns[0].send(stamp(bytes.Clone(f.template), 0, 0))
+	err := f.conns[0].send(setHeader(bytes.Clone(f.template), 0, 0))
 	return errors.Join(fmt.Errorf("wait for first broadcast: %d of %d clients received nothing", missing, len(f.conns)), err)
 }
 
@@ -87,14 +87,14 @@ func (f *fanout) send() error {
 		}
 		f.pendingFor(seq).Store(int64(len(f.conns)))
 		f.expected.Add(int64(len(f.conns)))
-		if err := f.conns[0].send(stamp(message, seq, f.now())); err != nil {
+		if err := f.conns[0].send(setHeader(message, seq, f.elapsed())); err != nil {
 			return err
 		}
 	}
 }
 
 func (f *fanout) receive(index int) error {
-	r := receiver{load: f.load, index: index}
+	r := receiver{workload: f.workload, index: index}
 	for {
 		before := r
 		if _, err := r.receive(); err != nil {
@@ -103,7 +103,7 @@ func (f *fanout) receive(index int) error {
 		if r.probed && !before.probed {
 			f.joined.Add(1)
 		}
-		for seq := before.last + 1; seq <= r.last; seq++ {
+		for seq := before.lastSeq + 1; seq <= r.lastSeq; seq++ {
 			if f.pendingFor(seq).Add(-1) == 0 {
 				<-f.inFlight
 			}

@@ -41,10 +41,10 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err != nil {
 		return sample{}, err
 	}
-	l := newLoad(ctx, loadFlags{}, conns)
+	l := newWorkload(ctx, loadFlags{}, conns)
 	defer l.close()
 	for _, conn := range conns {
-		l.spawn(conn.discard)
+		l.spawn(conn.discardMessages)
 	}
 	after, err := c.memoryAfterGC(l.ctx, t.server)
 	return sample{MemoryMiB: after / (1 << 20), KiBPerConn: (after - before) / 1024 / float64(c.Conns)}, err
@@ -61,7 +61,7 @@ func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, er
 	if err := sleep(ctx, c.Duration); err != nil {
 		return 0, err
 	}
-	u, err := s.usage(ctx)
+	u, err := s.readUsage(ctx)
 	return u.memoryBytes, err
 }
 

@@ -48,7 +48,7 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, cfg clus
 	if err != nil {
 		return sample{}, err
 	}
-	l := newLoad(ctx, c.loadFlags, nil)
+	l := newWorkload(ctx, c.loadFlags, nil)
 	defer l.close()
 	for range quietApps {
 		app, err := e.startApp(ctx, s, legacyTransport, backendCommand{})
@@ -85,7 +85,7 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, cfg clus
 
 // startBroadcasts connects receivers to a room of t and broadcasts to them until the workload stops. The returned function
 // checks that the sender has received all of its own broadcasts.
-func (c *isolationCommand) startBroadcasts(l *load, e *environment, t *target) (verify func() error, err error) {
+func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *target) (verify func() error, err error) {
 	args := []string{"receivers", t.clientAddr, fmt.Sprint(c.Conns), t.api.App}
 	receivers, err := e.startChild(l.ctx, append(args, t.rooms...))
 	if err != nil {
@@ -147,7 +147,7 @@ func (c *receiversCommand) Run(ctx context.Context, out io.Writer) error {
 	}
 	failed := make(chan error, len(conns))
 	for _, conn := range conns {
-		go func() { failed <- conn.discard() }()
+		go func() { failed <- conn.discardMessages() }()
 	}
 	fmt.Fprintln(out, "ready")
 	if err := lowerPriority(); err != nil {

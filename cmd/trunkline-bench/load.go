@@ -27,7 +27,7 @@ var (
 )
 
 // workload generates the traffic of one measurement. It owns the client connections and their goroutines.
-type load struct {
+type workload struct {
 	loadFlags
 	conns    []*conn
 	template []byte // a message with an unset header
@@ -39,25 +39,25 @@ type load struct {
 
 	expected  atomic.Int64 // number of deliveries expected for the messages sent so far
 	received  atomic.Int64
-	latencies *latencies
+	latencies *latencyHistogram
 	recording atomic.Bool // set once the warmup has ended
 	draining  atomic.Bool // set when the senders must stop
 }
 
-func newLoad(ctx context.Context, flags loadFlags, conns []*conn) *load {
-	l := &load{
+func newWorkload(ctx context.Context, flags loadFlags, conns []*conn) *workload {
+	l := &workload{
 		loadFlags: flags,
 		conns:     conns,
 		template:  bytes.Repeat([]byte("trunkline"), flags.Size)[:flags.Size],
 		start:     time.Now(),
-		latencies: newLatencies(),
+		latencies: newLatencyHistogram(),
 	}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	return l
 }
 
 // spawn runs f in a goroutine. An error from f fails the measurement.
-func (l *load) spawn(f func() error) {
+func (l *workload) spawn(f func() error) {
 	l.goroutines.Go(func() {
 		if err := f(); err != nil {
 			l.cancel(err)
@@ -65,15 +65,15 @@ func (l *load) spawn(f func() error) {
 	})
 }
 
-func (l *load) close() {
+func (l *workload) close() {
 	l.cancel(nil)
 	closeAll(l.conns)
 	l.goroutines.Wait()
 }
 
-func (l *load) now() time.Duration { return time.Since(l.start) }
+func (l *workload) elapsed() time.Duration { return time.Since(l.start) }
 
-func stamp(message []byte, seq uint64, sent time.Duration) []byte {
+func setHeader(message []byte, seq uint64, sent time.Duration) []byte {
 	binary.BigEndian.PutUint64(message, seq)
 	binary.BigEndian.PutUint64(message[8:], uint64(sent))
 	return message
@@ -81,20 +81,20 @@ func stamp(message []byte, seq uint64, sent time.Duration) []byte {
 
 // receiver verifies and counts the messages of one connection.
 type receiver struct {
-	load   *load
-	index  int    // index into workload.conns
-	last   uint64 // highest sequence number received
-	probed bool   // whether a probe (sequence number 0) has arrived
-	batch  []time.Duration
+	workload *workload
+	index    int    // index into workload.conns
+	lastSeq  uint64 // highest sequence number received
+	probed   bool   // whether a probe (sequence number 0) has arrived
+	batch    []time.Duration
 }
 
 // receive processes the messages of one read. It reports whether the wait for a datagram timed out.
 func (r *receiver) receive() (timedOut bool, err error) {
-	l, c := r.load, r.load.conns[r.index]
+	l, c := r.workload, r.workload.conns[r.index]
 	r.batch = r.batch[:0]
 	err = c.receive(r.verify)
 	if l.recording.Load() {
-		l.latencies.record(r.index, l.now(), r.batch...)
+		l.latencies.record(r.index, l.elapsed(), r.batch...)
 	}
 	l.received.Add(int64(len(r.batch)))
 	if c.unreliable && errors.Is(err, os.ErrDeadlineExceeded) {
@@ -107,30 +107,30 @@ func (r *receiver) receive() (timedOut bool, err error) {
 }
 
 func (r *receiver) verify(message []byte) error {
-	if len(message) < headerSize || !bytes.Equal(message[headerSize:], r.load.template[headerSize:]) {
+	if len(message) < headerSize || !bytes.Equal(message[headerSize:], r.workload.template[headerSize:]) {
 		return errCorrupt
 	}
 	switch seq := binary.BigEndian.Uint64(message); {
 	case seq == 0:
 		r.probed = true
-	case seq != r.last+1 && !r.load.conns[r.index].unreliable:
-		return fmt.Errorf("%w: got sequence number %d, want %d", errOrder, seq, r.last+1)
-	case seq > r.last:
-		r.last = seq
+	case seq != r.lastSeq+1 && !r.workload.conns[r.index].unreliable:
+		return fmt.Errorf("%w: got sequence number %d, want %d", errOrder, seq, r.lastSeq+1)
+	case seq > r.lastSeq:
+		r.lastSeq = seq
 		r.batch = append(r.batch, time.Duration(binary.BigEndian.Uint64(message[8:])))
 	}
 	return nil
 }
 
 // measure waits for the warmup, measures the running traffic and then stops the senders.
-func (l *load) measure(s *server) (sample, error) {
+func (l *workload) measure(s *server) (sample, error) {
 	if err := sleep(l.ctx, l.Warmup); err != nil {
 		return sample{}, err
 	}
 	l.recording.Store(true)
 	result, err := s.measureRate(l.ctx, func() (int64, error) {
 		before := l.received.Load()
-		if err := l.wait(s); err != nil {
+		if err := l.waitAndProfile(s); err != nil {
 			return 0, err
 		}
 		// On a busy machine, a short measurement can end before any message arrives. Keep measuring until a message has
@@ -152,19 +152,19 @@ func (l *load) measure(s *server) (sample, error) {
 	return result, err
 }
 
-// wait blocks for the length of the measurement and records profiles if they were requested.
-func (l *load) wait(s *server) error {
-	end := l.now() + l.Duration
+// waitAndProfile blocks for the length of the measurement and records profiles if they were requested.
+func (l *workload) waitAndProfile(s *server) error {
+	end := l.elapsed() + l.Duration
 	if l.Profile != "" {
 		if err := s.writeProfiles(l.ctx, l.Profile, l.Duration); err != nil {
 			return err
 		}
 	}
-	return sleep(l.ctx, end-l.now())
+	return sleep(l.ctx, end-l.elapsed())
 }
 
 // drain stops the senders and waits for the messages in flight. It returns the number of lost datagrams.
-func (l *load) drain() (lost int64, err error) {
+func (l *workload) drain() (lost int64, err error) {
 	l.draining.Store(true)
 	check := func() error {
 		if lost = max(l.expected.Load()-l.received.Load(), 0); lost > 0 {
@@ -182,7 +182,7 @@ func (l *load) drain() (lost int64, err error) {
 // measureRate calls work, which returns the number of operations that it performed. The resulting sample contains the rate
 // of operations and the server's CPU and memory use.
 func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (sample, error) {
-	before, err := s.usage(ctx)
+	before, err := s.readUsage(ctx)
 	if err != nil {
 		return sample{}, err
 	}
@@ -192,7 +192,7 @@ func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (s
 		return sample{}, err
 	}
 	elapsed := time.Since(start)
-	after, err := s.usage(ctx)
+	after, err := s.readUsage(ctx)
 	return sample{
 		PerSecond: float64(n) / elapsed.Seconds(),
 		CPUMicros: (after.cpuSeconds - before.cpuSeconds) * 1e6 / float64(n),
@@ -200,8 +200,8 @@ func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (s
 	}, err
 }
 
-// latencies is a histogram that is sharded by connection to reduce lock contention.
-type latencies [8]struct {
+// latencyHistogram is sharded by connection to reduce lock contention.
+type latencyHistogram [8]struct {
 	mu        sync.Mutex
 	histogram *hdrhistogram.Histogram
 	_         [64]byte // avoids false sharing
@@ -211,8 +211,8 @@ const maxLatency = 2 * time.Minute
 
 func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, int64(maxLatency), 3) }
 
-func newLatencies() *latencies {
-	var l latencies
+func newLatencyHistogram() *latencyHistogram {
+	var l latencyHistogram
 	for i := range l {
 		l[i].histogram = newHistogram()
 	}
@@ -220,7 +220,7 @@ func newLatencies() *latencies {
 }
 
 // record adds one latency sample for each start time, measured up to now.
-func (l *latencies) record(connIndex int, now time.Duration, starts ...time.Duration) {
+func (l *latencyHistogram) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()
 	defer shard.mu.Unlock()
@@ -229,7 +229,7 @@ func (l *latencies) record(connIndex int, now time.Duration, starts ...time.Dura
 	}
 }
 
-func (l *latencies) percentiles() (p50Micros, p99Micros float64) {
+func (l *latencyHistogram) percentiles() (p50Micros, p99Micros float64) {
 	all := newHistogram()
 	for i := range l {
 		l[i].mu.Lock()

@@ -13,9 +13,9 @@ import (
 
 // newTestWorkload returns a workload with one connection to an in-memory echo server that takes a millisecond per message.
 // The server replaces the 100th message with the result of alter, or drops the message if that result is nil.
-func newTestLoad(t *testing.T, size int, alter func([]byte) []byte) *load {
+func newTestWorkload(t *testing.T, size int, alter func([]byte) []byte) *workload {
 	near, far := net.Pipe()
-	l := newLoad(t.Context(), loadFlags{Size: size, Duration: time.Second}, []*conn{newConn(near, true)})
+	l := newWorkload(t.Context(), loadFlags{Size: size, Duration: time.Second}, []*conn{newConn(near, true)})
 	t.Cleanup(l.close)
 	l.spawn(func() error {
 		for n := 1; ; n++ {
@@ -40,7 +40,7 @@ func newTestLoad(t *testing.T, size int, alter func([]byte) []byte) *load {
 func TestClosedLoopMeasuresRateAndLatency(t *testing.T) {
 	for _, size := range []int{headerSize, 126, maxBuffer + 1} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newTestLoad(t, size, bytes.Clone)
+			l := newTestWorkload(t, size, bytes.Clone)
 			l.Duration = 50 * time.Millisecond
 			l.startClosedLoop(1)
 			s, err := l.measure(&server{})
@@ -54,11 +54,11 @@ func TestClosedLoopMeasuresRateAndLatency(t *testing.T) {
 func TestFaultyServerFailsTheMeasurement(t *testing.T) {
 	for want, alter := range map[string]func([]byte) []byte{
 		"corrupted":    bytes.ToUpper,
-		"out of order": func(message []byte) []byte { return stamp(message, 99, 0) },
+		"out of order": func(message []byte) []byte { return setHeader(message, 99, 0) },
 		"lost":         func([]byte) []byte { return nil },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newTestLoad(t, 64, alter)
+			l := newTestWorkload(t, 64, alter)
 			l.startClosedLoop(1)
 			if _, err := l.measure(&server{}); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got error %v, want %q", err, want)
@@ -77,7 +77,7 @@ func (c timeoutConn) Read(p []byte) (int, error) {
 
 func TestClosedLoopContinuesAfterALostDatagram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newTestLoad(t, 64, func([]byte) []byte { return nil })
+		l := newTestWorkload(t, 64, func([]byte) []byte { return nil })
 		c := l.conns[0]
 		c.nc, c.unreliable = timeoutConn{c.nc}, true
 		l.startClosedLoop(1)
@@ -89,7 +89,7 @@ func TestClosedLoopContinuesAfterALostDatagram(t *testing.T) {
 
 func TestOpenLoopChargesAStallToAllDelayedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newTestLoad(t, 64, func(message []byte) []byte {
+		l := newTestWorkload(t, 64, func(message []byte) []byte {
 			time.Sleep(500 * time.Millisecond)
 			return message
 		})

@@ -49,13 +49,13 @@ var defaults = kong.Vars{
 }
 
 type commonFlags struct {
-	Binary  string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
-	Against string `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
-	Nodes   count  `default:"${nodes}" help:"Number of nodes in the cluster to compare with a single node."`
-	Disk    bool   `help:"Whether to store node data on disk instead of in memory."`
-	Conns   count  `default:"${conns}" help:"Number of client connections."`
-	Rounds  count  `default:"3" help:"Number of rounds per benchmark."`
-	JSON    bool   `help:"Whether to print JSON instead of text."`
+	Binary  string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
+	Against string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
+	Nodes   positiveInt `default:"${nodes}" help:"Number of nodes in the cluster to compare with a single node."`
+	Disk    bool        `help:"Whether to store node data on disk instead of in memory."`
+	Conns   positiveInt `default:"${conns}" help:"Number of client connections."`
+	Rounds  positiveInt `default:"3" help:"Number of rounds per benchmark."`
+	JSON    bool        `help:"Whether to print JSON instead of text."`
 }
 
 type protocolFlags struct {
@@ -71,9 +71,9 @@ type loadFlags struct {
 }
 
 // positiveInt is an integer flag that rejects values below 1.
-type count int
+type positiveInt int
 
-func (c count) Validate() error {
+func (c positiveInt) Validate() error {
 	if c < 1 {
 		return fmt.Errorf("must be at least 1, got %d", c)
 	}

@@ -102,9 +102,9 @@ func (d quicDatagrams) Read(p []byte) (int, error) {
 }
 
 // Write sends each frame of p as a datagram.
-func (d quicDatagrams) Write(p []byte) (int, error) { return len(p), eachFrame(p, d.SendDatagram) }
+func (d quicDatagrams) Write(p []byte) (int, error) { return len(p), forEachFrame(p, d.SendDatagram) }
 
-func eachFrame(p []byte, send func(frame []byte) error) error {
+func forEachFrame(p []byte, send func(frame []byte) error) error {
 	for len(p) > 0 {
 		_, n, err := wire.SplitFrame(p, wire.MaxFrame)
 		if err == nil {

@@ -20,7 +20,7 @@ type remoteFlags struct {
 	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. Default: the system's root CAs."`
 }
 
-func (f *remoteFlags) check(common commonFlags) error {
+func (f *remoteFlags) checkConflicts(common commonFlags) error {
 	for _, flag := range []struct{ name, value string }{{"admin", f.Admin}, {"tunnel", f.Tunnel}, {"app", f.App}, {"ca", f.CA}} {
 		if flag.value != "" && f.Target == "" {
 			return fmt.Errorf("--%s requires --target", flag.name)
@@ -35,9 +35,9 @@ func (f *remoteFlags) check(common commonFlags) error {
 	return nil
 }
 
-func (f *remoteFlags) row(tr transport, backend backendCommand, measure measureFunc) *row {
+func (f *remoteFlags) targetRow(tr transport, backend backendCommand, measure measureFunc) *row {
 	return &row{Name: "target, " + tr.name, measure: func(ctx context.Context, e *environment) (sample, error) {
-		s, err := f.server(tr)
+		s, err := f.targetServer(tr)
 		if err != nil {
 			return sample{}, err
 		}
@@ -54,7 +54,7 @@ func (f *remoteFlags) row(tr transport, backend backendCommand, measure measureF
 	}}
 }
 
-func (f *remoteFlags) server(tr transport) (*server, error) {
+func (f *remoteFlags) targetServer(tr transport) (*server, error) {
 	u, err := url.Parse(f.Target)
 	if err != nil || u.Host == "" {
 		return nil, fmt.Errorf("invalid --target %q: use a URL such as http://HOST:PORT", f.Target)

@@ -53,7 +53,7 @@ func (s sample) String() string {
 	return strings.Join(parts, ", ")
 }
 
-func (c column) absolute(r *row) string {
+func (c column) formatValues(r *row) string {
 	var values []float64
 	for _, s := range r.Samples {
 		values = append(values, c.value(s))
@@ -61,9 +61,9 @@ func (c column) absolute(r *row) string {
 	return summarize(values, c.format)
 }
 
-// relative formats r's results as ratios to the --against binary's results. It compares samples from the same round, because
-// they were measured under similar conditions.
-func (c column) relative(r *row) string {
+// formatRatios formats r's results as ratios to the --against binary's results. It compares samples from the same round,
+// because they were measured under similar conditions.
+func (c column) formatRatios(r *row) string {
 	var ratios []float64
 	for i, s := range r.Samples {
 		if base := c.value(r.against.Samples[i]); base != 0 {
@@ -118,7 +118,7 @@ func writeJSON(out io.Writer, rows []*row) error {
 	return encoder.Encode(rows)
 }
 
-func writeText(out io.Writer, rows []*row) error {
+func writeMarkdown(out io.Writer, rows []*row) error {
 	var samples []sample
 	var compared []*row
 	for _, r := range rows {
@@ -135,10 +135,10 @@ func writeText(out io.Writer, rows []*row) error {
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprintf(w, "\n%s/%s, %d CPUs, rounds: %d\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), len(rows[0].Samples))
-	writeTable(w, rows, measured, column.absolute)
+	writeTable(w, rows, measured, column.formatValues)
 	if len(compared) > 0 {
 		fmt.Fprint(w, "\nDivided by the result of --against in the same round:\n\n")
-		writeTable(w, compared, measured, column.relative)
+		writeTable(w, compared, measured, column.formatRatios)
 	}
 	otherLoad := 0.0
 	for _, s := range samples {

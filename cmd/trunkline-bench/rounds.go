@@ -38,7 +38,7 @@ func (f *commonFlags) nodeRows(label string, measure func(context.Context, *envi
 	}
 	var rows []*row
 	for _, nodes := range sizes {
-		r := newRow("trunkline", clusterConfig{binary: f.binary(), nodes: nodes, disk: f.Disk})
+		r := newRow("trunkline", clusterConfig{binary: f.binaryPath(), nodes: nodes, disk: f.Disk})
 		rows = append(rows, r)
 		if f.Against != "" {
 			r.against = newRow("against", clusterConfig{binary: f.Against, nodes: nodes, disk: f.Disk})
@@ -62,7 +62,7 @@ func (f *commonFlags) appRows(tr transport, backend backendCommand, measure meas
 	})
 }
 
-func (f *commonFlags) binary() string {
+func (f *commonFlags) binaryPath() string {
 	if f.Binary != "" {
 		return f.Binary
 	}
@@ -88,7 +88,7 @@ func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error
 	if f.JSON {
 		return writeJSON(out, rows)
 	}
-	return writeText(out, rows)
+	return writeMarkdown(out, rows)
 }
 
 func (r *row) measureOnce(ctx context.Context) (sample, error) {

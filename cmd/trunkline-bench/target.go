@@ -35,21 +35,21 @@ func newTarget(s *server, tr transport, app string) *target {
 	}
 }
 
-// prepare logs in users and creates rooms until t has at least the requested number of each.
-func (t *target) prepare(ctx context.Context, users, rooms int) error {
+// ensureUsersAndRooms logs in users and creates rooms until t has at least the requested number of each.
+func (t *target) ensureUsersAndRooms(ctx context.Context, users, rooms int) error {
 	defer t.api.HTTPClient.CloseIdleConnections() // idle connections would count toward the node's memory
-	if err := extend(ctx, &t.tokens, users, t.api.LoginAnonymous); err != nil {
+	if err := growList(ctx, &t.tokens, users, t.api.LoginAnonymous); err != nil {
 		return err
 	}
-	return extend(ctx, &t.rooms, rooms, func(ctx context.Context) (string, error) {
+	return growList(ctx, &t.rooms, rooms, func(ctx context.Context) (string, error) {
 		return t.api.Create(ctx, t.tokens[0], nil)
 	})
 }
 
 // growList appends results of next to list until the list has n elements.
-func extend(ctx context.Context, list *[]string, n int, next func(context.Context) (string, error)) error {
+func growList(ctx context.Context, list *[]string, n int, next func(context.Context) (string, error)) error {
 	added := make([]string, max(n-len(*list), 0))
-	err := parallel(ctx, len(added), func(ctx context.Context, i int) (err error) {
+	err := runParallel(ctx, len(added), func(ctx context.Context, i int) (err error) {
 		added[i], err = next(ctx)
 		return err
 	})
@@ -64,7 +64,7 @@ func (t *target) connectAll(ctx context.Context, n, perRoom int) ([]*conn, error
 	if t.api.App == "" {
 		return openAll(ctx, n, func(ctx context.Context, _ int) (*conn, error) { return t.connect(ctx, "", "") })
 	}
-	if err := t.prepare(ctx, min(n, perRoom), (n+perRoom-1)/perRoom); err != nil {
+	if err := t.ensureUsersAndRooms(ctx, min(n, perRoom), (n+perRoom-1)/perRoom); err != nil {
 		return nil, err
 	}
 	return openAll(ctx, n, func(ctx context.Context, i int) (*conn, error) {
@@ -98,7 +98,7 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 // openAll calls open n times concurrently. If any call fails, openAll closes the connections that were opened.
 func openAll(ctx context.Context, n int, open func(context.Context, int) (*conn, error)) ([]*conn, error) {
 	conns := make([]*conn, n)
-	err := parallel(ctx, n, func(ctx context.Context, i int) (err error) {
+	err := runParallel(ctx, n, func(ctx context.Context, i int) (err error) {
 		if conns[i], err = open(ctx, i); err != nil {
 			return fmt.Errorf("open connection %d of %d: %w", i+1, n, err)
 		}
@@ -119,8 +119,8 @@ func closeAll(conns []*conn) {
 	}
 }
 
-// parallel calls f for each index below n, with limited concurrency. It stops at the first error.
-func parallel(ctx context.Context, n int, f func(context.Context, int) error) error {
+// runParallel calls f for each index below n, with limited concurrency. It stops at the first error.
+func runParallel(ctx context.Context, n int, f func(context.Context, int) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrency)
 	for i := 0; i < n && groupCtx.Err() == nil; i++ {

@@ -23,8 +23,8 @@ type usage struct {
 	memoryBytes float64
 }
 
-// usage returns the combined CPU time and memory of the server's processes.
-func (s *server) usage(ctx context.Context) (usage, error) {
+// readUsage returns the combined CPU time and memory of the server's processes.
+func (s *server) readUsage(ctx context.Context) (usage, error) {
 	var u usage
 	for _, pid := range s.pids {
 		u.addProcess(strconv.Itoa(pid))
@@ -94,7 +94,7 @@ func numberAfter(text []byte, label string) float64 {
 // writeProfiles records a CPU profile of each of the server's Go processes.
 func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration) error {
 	prefix := strings.NewReplacer(",", "", " ", "-").Replace(s.name)
-	return parallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {
+	return runParallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {
 		profile, err := httpGet(ctx, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", s.adminURLs[i], max(d.Seconds(), 1)))
 		if err != nil {
 			return err

@@ -12,7 +12,7 @@ func TestBashCompletion(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
-		testenv.Unavailable(t, "bash is not installed")
+		testenv.SkipOrFail(t, "bash is not installed")
 	}
 	term := newTestCLI("")
 	if status := runCLI(t, term, "completion", "bash"); status != exitOK {

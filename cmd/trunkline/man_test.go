@@ -23,7 +23,7 @@ func TestManListsEverySetting(t *testing.T) {
 	}
 	groff, err := exec.LookPath("groff")
 	if err != nil {
-		testenv.Unavailable(t, "groff is not installed")
+		testenv.SkipOrFail(t, "groff is not installed")
 	}
 	format := exec.CommandContext(t.Context(), groff, "-man", "-Tutf8", "-ww", "-z")
 	format.Stdin = strings.NewReader(page)

@@ -55,7 +55,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	join := func() {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		if err != nil {
-			testenv.Unavailable(t, "too few descriptors: %v", err)
+			testenv.SkipOrFail(t, "too few descriptors: %v", err)
 		}
 		t.Cleanup(func() { _ = syscall.Close(fd) })
 		if err := syscall.Connect(fd, addr); err != nil {

@@ -27,15 +27,15 @@ func newFixture(t *testing.T, nodes int, flags ...string) *fixture {
 	return w
 }
 
-// backend starts a backend that connects to the last node.
-func (w *fixture) backend(h sdk.Handlers) (stop func()) {
+// startBackend starts a backend that connects to the last node.
+func (w *fixture) startBackend(h sdk.Handlers) (stop func()) {
 	w.t.Helper()
-	return harness.DevApp.Serve(w.t, h, w.nodes[len(w.nodes)-1].Tunnel).Stop
+	return harness.DevApp.StartBackend(w.t, h, w.nodes[len(w.nodes)-1].Tunnel).Stop
 }
 
-// echoBackend runs a backend that records and broadcasts every message.
-func (w *fixture) echoBackend() (stop func()) {
-	return w.backend(sdk.Handlers{Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
+// startEchoBackend runs a backend that records and broadcasts every message.
+func (w *fixture) startEchoBackend() (stop func()) {
+	return w.startBackend(sdk.Handlers{Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
 		w.handled.Add(string(data))
 		_ = r.Broadcast(data)
 	}})

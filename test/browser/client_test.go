@@ -17,7 +17,7 @@ func TestPageTalksByWebTransport(t *testing.T) { checkMessages(t, "webtransport"
 
 func checkMessages(t *testing.T, transport string, flags ...string) {
 	w := newFixture(t, 1, flags...)
-	w.echoBackend()
+	w.startEchoBackend()
 	var got struct {
 		Texts                 []string
 		Same                  bool
@@ -55,7 +55,7 @@ func checkMessages(t *testing.T, transport string, flags ...string) {
 
 func TestPageCreatesARoom(t *testing.T) {
 	w := newFixture(t, 1)
-	w.backend(sdk.Handlers{
+	w.startBackend(sdk.Handlers{
 		NewRoom: func(r *sdk.Room, _ string, data []byte) error {
 			r.Data = string(data)
 			return nil
@@ -82,7 +82,7 @@ func TestPageLearnsByWebTransportWhyItIsRefused(t *testing.T) { checkRejection(t
 // given number of WebTransport sessions; 0 selects WebSocket.
 func checkRejection(t *testing.T, sessions int) {
 	w := newFixture(t, 1)
-	w.backend(sdk.Handlers{
+	w.startBackend(sdk.Handlers{
 		Join: func(*sdk.Room, *sdk.Session) error { return &sdk.CloseError{Code: 4600, Reason: "You are banned"} },
 	})
 	var got struct {
@@ -102,7 +102,7 @@ func checkRejection(t *testing.T, sessions int) {
 // dead node.
 func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 	w := newFixture(t, 1)
-	stop := w.echoBackend()
+	stop := w.startEchoBackend()
 	w.Run(`
 		globalThis.client = await join(options);
 		client.room.send("one");
@@ -111,7 +111,7 @@ func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 	w.Run(`
 		client.room.send("two");
 		await new Promise((resolve) => setTimeout(resolve, 4000)); // the client's timeout is 2.5 s`, nil)
-	w.echoBackend()
+	w.startEchoBackend()
 	var statuses []string
 	w.Run(`
 		await client.waitFor((event, text) => text === "two");
@@ -125,7 +125,7 @@ func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 // receive every message exactly once.
 func TestPageOutlivesItsNodes(t *testing.T) {
 	w := newFixture(t, 3)
-	w.echoBackend()
+	w.startEchoBackend()
 	w.Run(`
 		globalThis.client = await join(options);
 		await client.room.ready;
@@ -167,7 +167,7 @@ func TestPageOutlivesItsNodes(t *testing.T) {
 // A paused node keeps its connections open, so the client must detect the failure with a timeout.
 func TestPageLeavesASilentNode(t *testing.T) {
 	w := newFixture(t, 2)
-	w.echoBackend()
+	w.startEchoBackend()
 	w.Run(`
 		globalThis.client = await join(options);
 		client.room.send("one");

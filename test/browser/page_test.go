@@ -26,7 +26,7 @@ func TestChatPage(t *testing.T) {
 	page, err := os.ReadFile("../../sdk/examples/chat/page.html")
 	harness.Check(t, err)
 	w.ServeHTML("/chat", strings.ReplaceAll(string(page), "localhost:8080", w.nodes[0].Client))
-	stop := w.backend(chat)
+	stop := w.startBackend(chat)
 	w.Run(`
 		const frame = document.createElement("iframe");
 		frame.src = "/chat";
@@ -49,6 +49,6 @@ func TestChatPage(t *testing.T) {
 	w.Run(`
 		say("are you there?");
 		await shows("log", "ann: hello" + "are you there? …\n");`, nil)
-	w.backend(chat)
+	w.startBackend(chat)
 	w.Run(`await shows("log", "ann: hello\nann: are you there?");`, nil)
 }

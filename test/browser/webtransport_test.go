@@ -12,7 +12,7 @@ import (
 // A message sent from a pagehide handler must reach the backend, and the session must end promptly afterwards.
 func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 	w, handled := newFixture(t, 1), make(chan string, 3)
-	w.backend(sdk.Handlers{
+	w.startBackend(sdk.Handlers{
 		Message: func(_ *sdk.Room, _ *sdk.Session, data []byte) { handled <- string(data) },
 		Leave:   func(*sdk.Room, *sdk.Session) { handled <- "left" },
 	})
@@ -38,7 +38,7 @@ func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 // datagrams.
 func TestUnreliableMessagesOfPagesAreDatagrams(t *testing.T) {
 	w := newFixture(t, 1)
-	w.backend(sdk.Handlers{
+	w.startBackend(sdk.Handlers{
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { _ = s.SendUnreliable(data) },
 	})
 	var got struct {
@@ -73,7 +73,7 @@ func TestUnreliableMessagesOfPagesAreDatagrams(t *testing.T) {
 // WebTransport fails if UDP is blocked or, as here, if the browser rejects the certificate.
 func TestPageFallsBackToWebSocket(t *testing.T) {
 	w := newFixture(t, 1)
-	w.echoBackend()
+	w.startEchoBackend()
 	var got struct {
 		Transports []string
 		Attempts   int
@@ -96,7 +96,7 @@ func TestPageFallsBackToWebSocket(t *testing.T) {
 
 func TestPageOutlivesItsNodeByWebTransport(t *testing.T) {
 	w := newFixture(t, 2)
-	w.echoBackend()
+	w.startEchoBackend()
 	w.Run(`
 		globalThis.client = await join({ ...options, unreliable: true });
 		client.room.send("one");

@@ -33,9 +33,9 @@ protocol kernel { ipv4 { export all; }; }
 template bgp region { local as 64500; passive; bfd on; error wait time 1, 1; ipv4 { import all; export none; }; }
 `
 
-// lookUp queries a DNS server for the IPv4 address of name, and returns "" on failure. It ignores replies from any address
-// other than the server's.
-func lookUp(t *testing.T, from *faultnet.Host, network, server, name string, timeout time.Duration) string {
+// queryIPv4 queries a DNS server for the IPv4 address of name, and returns "" on failure. It ignores replies from any
+// address other than the server's.
+func queryIPv4(t *testing.T, from *faultnet.Host, network, server, name string, timeout time.Duration) string {
 	conn, err := from.Dial(t.Context(), network, server+":53")
 	if err != nil {
 		return ""
@@ -48,29 +48,29 @@ func lookUp(t *testing.T, from *faultnet.Host, network, server, name string, tim
 	return answer.Answer[0].(*dns.A).A.String()
 }
 
-// speaker is a host that runs the BGP daemon BIRD. If the host has a node, it also runs the trunkline-anycast service.
-type speaker struct {
+// bgpSpeaker is a host that runs the BGP daemon BIRD. If the host has a node, it also runs the trunkline-anycast service.
+type bgpSpeaker struct {
 	t             *testing.T
 	host          *faultnet.Host
 	dir           string
 	bird, service *harness.Process
 }
 
-func newSpeaker(t *testing.T, host *faultnet.Host, config string) *speaker {
-	s := &speaker{t: t, host: host, dir: t.TempDir()}
+func startBGPSpeaker(t *testing.T, host *faultnet.Host, config string) *bgpSpeaker {
+	s := &bgpSpeaker{t: t, host: host, dir: t.TempDir()}
 	harness.Check(t, os.WriteFile(filepath.Join(s.dir, "bird.conf"), []byte(config), 0o600))
 	s.startBIRD()
 	return s
 }
 
-func (s *speaker) startBIRD() {
+func (s *bgpSpeaker) startBIRD() {
 	cmd := s.host.Command("bird", "-f", "-c", "bird.conf", "-s", "bird.ctl")
 	cmd.Dir = s.dir // an absolute path could exceed the length limit for Unix sockets
 	s.bird = harness.Start(s.t, "bird-"+s.host.Name, cmd, nil)
 }
 
-// unit returns the command that the systemd unit trunkline-anycast.service sets for key, such as ExecStart.
-func (s *speaker) unit(key string) *exec.Cmd {
+// unitCommand returns the command that the systemd unit trunkline-anycast.service sets for key, such as ExecStart.
+func (s *bgpSpeaker) unitCommand(key string) *exec.Cmd {
 	text, err := os.ReadFile(anycastFiles + "trunkline-anycast.service")
 	harness.Check(s.t, err)
 	line := regexp.MustCompile(key + `=/usr/local/bin/(\S+) (\S+)`).FindStringSubmatch(string(text))
@@ -82,23 +82,23 @@ func (s *speaker) unit(key string) *exec.Cmd {
 }
 
 // startAnycast connects the nodes to the router and starts them, as docs/operations/anycast.md describes.
-func (w *scenario) startAnycast(router *faultnet.Host) (speakers []*speaker) {
+func (w *scenario) startAnycast(router *faultnet.Host) (speakers []*bgpSpeaker) {
 	t, config := w.t, routerConfig
 	template, err := os.ReadFile(anycastFiles + "bird.conf.tftpl")
 	harness.Check(t, err)
 	listen := [][]string{{"--dns-addr", anycastAddr + ":53"}, {"--dns-addr", ":53"}, {"--bind-addr", w.nodes[2].IP + "," + anycastAddr}}
 	for i, n := range w.nodes {
-		own, gateway := n.Host.Uplink(router)
+		own, gateway := n.Host.AddUplink(router)
 		values := map[string]string{"prefix": "203.0.113.0/24", "local_addr": own.String(), "local_as": "64501", "peer_addr": gateway.String(), "peer_as": "64500"}
 		config += fmt.Sprintf("protocol bgp %s from region { neighbor %s as 64501; }\n", n.Name, own)
-		s := newSpeaker(t, n.Host, os.Expand(string(template), func(name string) string { return values[name] }))
-		harness.Check(t, s.unit("ExecStartPre").Run())
-		s.service = harness.Start(t, "anycast-"+n.Name, s.unit("ExecStart"), nil)
+		s := startBGPSpeaker(t, n.Host, os.Expand(string(template), func(name string) string { return values[name] }))
+		harness.Check(t, s.unitCommand("ExecStartPre").Run())
+		s.service = harness.Start(t, "anycast-"+n.Name, s.unitCommand("ExecStart"), nil)
 		speakers = append(speakers, s)
 		// Each node resolves the name "asked" to its own address, which shows where a query arrived.
 		n.Args = append(append(n.Args, listen[i]...), "--dns-zone", zone, "--dns-ns", "asked="+n.IP, "--drain", "1m")
 	}
-	newSpeaker(t, router, config)
+	startBGPSpeaker(t, router, config)
 	w.nodes.Start().WaitHealthy()
 	return speakers
 }
@@ -108,13 +108,13 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	testenv.NeedTools(t, "bird")
 	w := newScenario(t, threeRegions, "router:eu", "client:eu")
 	router, client, first := w.net.Host("router"), w.net.Host("client"), w.nodes[0]
-	client.Uplink(router)
+	client.AddUplink(router)
 	speakers := w.startAnycast(router)
 	reaches := func(n *harness.Node) {
 		t.Helper()
 		for _, network := range []string{"udp", "tcp"} {
-			harness.Until(t, "queries by "+network+" to reach "+n.Name, func() bool {
-				return lookUp(t, client, network, anycastAddr, "asked."+zone, time.Second) == n.IP
+			harness.WaitFor(t, "queries by "+network+" to reach "+n.Name, func() bool {
+				return queryIPv4(t, client, network, anycastAddr, "asked."+zone, time.Second) == n.IP
 			})
 		}
 	}
@@ -131,7 +131,7 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 		reaches(w.nodes[1])
 	}
 
-	w.startLoad(plan{backends: 1, players: 1, edges: w.nodes[:1]}).stopRequests() // a node without clients would exit without draining
+	w.startWorkload(workloadConfig{backends: 1, players: 1, clientNodes: w.nodes[:1]}).stopRequests() // a node without clients would exit without draining
 	moves("the node drains", 100*time.Millisecond, first.Terminate)
 	if !first.Running() {
 		t.Error("the route was withdrawn only after the node exited")
@@ -149,7 +149,7 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	})
 
 	speakers[1].service.Kill()
-	harness.Check(t, speakers[1].unit("ExecStopPost").Run())
+	harness.Check(t, speakers[1].unitCommand("ExecStopPost").Run())
 	reaches(w.nodes[2])
 }
 
@@ -158,13 +158,13 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 func firstResponseExcept(t *testing.T, client *faultnet.Host, except *harness.Node) time.Time {
 	t.Helper()
 	var responses eventlog.Log[time.Time]
-	stop := harness.Every(t, 10*time.Millisecond, func(int) {
+	stop := harness.RunEvery(t, 10*time.Millisecond, func(int) {
 		go func() {
-			if got := lookUp(t, client, "udp", anycastAddr, "asked."+zone, time.Second); got != "" && got != except.IP {
+			if got := queryIPv4(t, client, "udp", anycastAddr, "asked."+zone, time.Second); got != "" && got != except.IP {
 				responses.Add(time.Now())
 			}
 		}()
 	})
 	defer stop()
-	return harness.Next(t, "a response from another node", &responses)
+	return harness.WaitNext(t, "a response from another node", &responses)
 }

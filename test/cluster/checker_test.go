@@ -19,11 +19,11 @@ import (
 )
 
 // verify waits for the cluster to recover, stops the requests and checks the history.
-func (l *load) verify() {
+func (l *workload) verify() {
 	l.t.Helper()
-	l.nodes.Leader()
-	l.waitServed()
-	harness.Until(l.t, "enough creates to check", func() bool { return len(l.acknowledged()) >= 10 })
+	l.nodes.WaitLeader()
+	l.waitForReplies()
+	harness.WaitFor(l.t, "enough creates to check", func() bool { return len(l.acknowledgedCreates()) >= 10 })
 	l.stopRequests()
 	l.checkTablesMatch()
 	l.checkCreates()
@@ -33,7 +33,7 @@ func (l *load) verify() {
 
 // checkTablesMatch polls the running nodes until all of them have reported the same log index. Their tables at that index
 // must be identical.
-func (l *load) checkTablesMatch() {
+func (l *workload) checkTablesMatch() {
 	l.t.Helper()
 	running := l.nodes.Running()
 	seen := map[uint64]map[string][32]byte{} // table hashes by index and node
@@ -80,19 +80,19 @@ func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte
 }
 
 // checkCreates checks that every acknowledged create exists at every node, and that no create was applied twice.
-func (l *load) checkCreates() {
+func (l *workload) checkCreates() {
 	l.t.Helper()
 	keys := map[string]string{} // maps each room ID to the unique key in its create request
 	// A legacy backend does not acknowledge creates, so its "created" event may arrive after the node has responded.
-	harness.Until(l.t, "the backends to report every create", func() bool {
+	harness.WaitFor(l.t, "the backends to report every create", func() bool {
 		for _, e := range l.events("created") {
 			keys[e.Room] = e.Key
 		}
-		return !slices.ContainsFunc(l.acknowledged(), func(e event) bool { return keys[e.Room] != e.Key })
+		return !slices.ContainsFunc(l.acknowledgedCreates(), func(e event) bool { return keys[e.Room] != e.Key })
 	})
 	for _, n := range l.nodes.Running() {
 		rooms, used := n.Rooms(l.app), map[string]bool{}
-		for _, e := range l.acknowledged() {
+		for _, e := range l.acknowledgedCreates() {
 			if _, ok := rooms[e.Room]; !ok {
 				l.t.Errorf("%s has lost the acknowledged room %s", n.Name, e.Room)
 			}
@@ -107,7 +107,7 @@ func (l *load) checkCreates() {
 }
 
 // checkControlPlane checks the history of rooms and apps against the models. A check that times out is a failure.
-func (l *load) checkControlPlane() {
+func (l *workload) checkControlPlane() {
 	t := l.t
 	t.Helper()
 	var rows, apps []porcupine.Operation
@@ -137,7 +137,7 @@ func (l *load) checkControlPlane() {
 	t.Logf("control plane: %d operations on rooms, %d on apps", len(rows), len(apps))
 }
 
-func partition(by func(event) string) func([]porcupine.Operation) [][]porcupine.Operation {
+func partitionBy(by func(event) string) func([]porcupine.Operation) [][]porcupine.Operation {
 	return func(ops []porcupine.Operation) [][]porcupine.Operation {
 		groups := map[string][]porcupine.Operation{}
 		for _, op := range ops {
@@ -148,14 +148,14 @@ func partition(by func(event) string) func([]porcupine.Operation) [][]porcupine.
 	}
 }
 
-func describe(input, _ any) string {
+func describeOperation(input, _ any) string {
 	e := input.(event)
 	return fmt.Sprintf("%s %s%s at %s: %s %d/%d", e.Op, e.Room, e.Key, e.Node, e.Result, e.BackendID, e.Epoch)
 }
 
 // appModel models whether an app exists. A request with an unknown result may take effect at any later time, or never.
 var appModel = porcupine.NondeterministicModel{
-	Partition: partition(func(e event) string { return e.Key }),
+	Partition: partitionBy(func(e event) string { return e.Key }),
 	Init:      func() []any { return []any{false} },
 	Step: func(state, input, _ any) []any {
 		e, listed := input.(event), state.(bool)
@@ -170,13 +170,13 @@ var appModel = porcupine.NondeterministicModel{
 		}
 		return nil
 	},
-	DescribeOperation: describe,
+	DescribeOperation: describeOperation,
 }
 
 // roomState is the model's state for one room. A lookup reads the node's local table, so the result may be stale. However, a
 // node must never return an older epoch than before, even after a restart. A node that has acknowledged a create must also
 // find that room.
-type row struct {
+type roomState struct {
 	created        bool
 	epoch, backend uint64    // the newest values that any node has returned
 	seen           [9]uint64 // last epoch that each node returned, or 1 if the node has only acknowledged the create
@@ -184,10 +184,10 @@ type row struct {
 
 func rowModel(moves bool) porcupine.NondeterministicModel {
 	return porcupine.NondeterministicModel{
-		Partition: partition(func(e event) string { return e.Room }),
-		Init:      func() []any { return []any{row{}} },
+		Partition: partitionBy(func(e event) string { return e.Room }),
+		Init:      func() []any { return []any{roomState{}} },
 		Step: func(state, input, _ any) []any {
-			e, r := input.(event), state.(row)
+			e, r := input.(event), state.(roomState)
 			seen := &r.seen[e.Node[1]-'0']
 			switch {
 			case e.Op == "create" && !r.created:
@@ -207,7 +207,7 @@ func rowModel(moves bool) porcupine.NondeterministicModel {
 			}
 			return []any{r}
 		},
-		DescribeOperation: describe,
+		DescribeOperation: describeOperation,
 	}
 }
 
@@ -248,7 +248,7 @@ func TestCheckerRejectsInvalidHistories(t *testing.T) {
 
 // checkPlayers checks that players received only their own replies, in order. It also checks that backends handled the
 // messages of SDK clients once and in order.
-func (l *load) checkPlayers() {
+func (l *workload) checkPlayers() {
 	l.t.Helper()
 	type session struct{ backend, room, user string }
 	replied, handled := map[session]int{}, map[session]int{}

@@ -13,19 +13,19 @@ import (
 // Each new leader is killed and restarted. Players that do not depend on that node are unaffected.
 func TestLeadersDieInARow(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, killsNodes: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, killsNodes: true})
 	for round, checked := 0, 0; round < testenv.Scale(3, 20) || checked == 0; round++ {
-		leader := w.nodes.Leader()
+		leader := w.nodes.WaitLeader()
 		unaffected := l.playersAvoiding(leader)
 		checked += len(unaffected)
 		at := leader.Kill()
 		l.waitCreate(w.randomNode())
 		t.Logf("creates succeeded again after %v", time.Since(at))
-		w.nodes.Leader()
+		w.nodes.WaitLeader()
 		l.checkNoPause(at, unaffected)
 		leader.Start()
 		w.nodes.WaitHealthy()
-		l.waitServed()
+		l.waitForReplies()
 	}
 	l.verify()
 }
@@ -33,9 +33,9 @@ func TestLeadersDieInARow(t *testing.T) {
 // An election finishes before the nodes' leases expire, so the nodes keep passing the load balancer's health check.
 func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 	w := startScenario(t)
-	leader := w.nodes.Leader()
+	leader := w.nodes.WaitLeader()
 	leader.Kill()
-	harness.Until(t, "a new leader", func() bool {
+	harness.WaitFor(t, "a new leader", func() bool {
 		if !w.nodes.All((*harness.Node).Ready) {
 			t.Fatal("a node is not ready during the election")
 		}
@@ -46,12 +46,12 @@ func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 // A follower that serves only clients is killed. Its clients reconnect to other nodes.
 func TestClientsFailOverToAnotherNode(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 2, players: 12, tunnels: w.nodes[:2].Tunnels(), killsNodes: true})
+	l := w.startWorkload(workloadConfig{backends: 2, players: 12, tunnels: w.nodes[:2].TunnelAddrs(), killsNodes: true})
 	victim := w.nodes[2]
 	for range testenv.Scale(1, 5) {
 		unaffected, lease := l.playersAvoiding(victim), victim.Status().LeaseID
 		at := victim.Kill()
-		l.waitServed()
+		l.waitForReplies()
 		l.checkNoPause(at, unaffected)
 		if now := victim.Start().Status().LeaseID; now <= lease {
 			t.Errorf("lease after the restart = %d, want more than %d", now, lease)
@@ -63,12 +63,12 @@ func TestClientsFailOverToAnotherNode(t *testing.T) {
 // An owner node is killed. Its native backends reconnect to another node and keep their rooms.
 func TestTunnelsFailOverToAnotherNode(t *testing.T) {
 	w := startScenario(t)
-	leader := w.nodes.Leader()
-	l := w.startLoad(plan{backends: 2, players: 9, tunnels: w.nodes.Running(leader).Tunnels(), edges: harness.Cluster{leader}, killsNodes: true})
+	leader := w.nodes.WaitLeader()
+	l := w.startWorkload(workloadConfig{backends: 2, players: 9, tunnels: w.nodes.Running(leader).TunnelAddrs(), clientNodes: harness.Cluster{leader}, killsNodes: true})
 	for range testenv.Scale(1, 5) {
-		before, victim := leader.Rooms(l.app), w.nodes.Named(leader.Backends(l.app)["backend-1"].NodeID)
+		before, victim := leader.Rooms(l.app), w.nodes.NodeByName(leader.Backends(l.app)["backend-1"].NodeID)
 		at := victim.Kill()
-		l.waitServed()
+		l.waitForReplies()
 		l.checkNoMove(leader, before)
 		l.checkNoDisconnect(at)
 		victim.Start()
@@ -82,12 +82,12 @@ func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 	w := startScenario(t)
 	edge, first, second, addr := w.nodes[0], w.nodes[1], w.nodes[2], netip.MustParseAddr("10.77.200.1")
 	first.Host.AddAddr(addr)
-	l := w.startLoad(plan{backends: 1, kind: legacy, players: 3, tunnels: []string{addr.String() + ":7147"}, edges: harness.Cluster{edge}, killsNodes: true})
+	l := w.startWorkload(workloadConfig{backends: 1, kind: legacy, players: 3, tunnels: []string{addr.String() + ":7147"}, clientNodes: harness.Cluster{edge}, killsNodes: true})
 	l.stopRequests() // a legacy backend may lose a create that is in flight
 	before := edge.Rooms(l.app)
 	first.Kill()
 	second.Host.AddAddr(addr)
-	l.waitServed()
+	l.waitForReplies()
 	if owner := edge.Backends(l.app)["backend-1"].NodeID; owner != second.Name {
 		t.Errorf("owner node = %s, want %s", owner, second.Name)
 	}
@@ -100,11 +100,11 @@ func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 // A backend dies while the network loses packets. Other backends take over its rooms.
 func TestBackendsDieUnderLoss(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
 	w.setLoss(0.02)
 	l.backends[w.random.IntN(len(l.backends))].Kill()
-	harness.Until(t, "packet loss", func() bool { return w.net.Dropped() >= 10 })
-	l.waitServed()
+	harness.WaitFor(t, "packet loss", func() bool { return w.net.Dropped() >= 10 })
+	l.waitForReplies()
 	w.heal()
 	l.verify()
 }
@@ -112,13 +112,13 @@ func TestBackendsDieUnderLoss(t *testing.T) {
 // A node keeps its lease through a short pause. After a long pause it rejoins with a new lease.
 func TestPausedNode(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
 	paused := w.randomNode()
 	lease := paused.Status().LeaseID
 	paused.Signal(syscall.SIGSTOP)
 	time.Sleep(3 * time.Second)
 	paused.Signal(syscall.SIGCONT)
-	l.waitServed()
+	l.waitForReplies()
 	if now := paused.Status().LeaseID; now != lease {
 		t.Errorf("a pause of 3s changed the lease from %d to %d", lease, now)
 	}
@@ -139,5 +139,5 @@ func (w *scenario) waitExpired(n *harness.Node) {
 
 func (w *scenario) waitRejoined(n *harness.Node, oldLease uint64) {
 	w.t.Helper()
-	harness.Within(w.t, 30*time.Second, "a new lease", func() bool { return n.Status().LeaseID > oldLease && n.Ready() })
+	harness.WaitWithin(w.t, 30*time.Second, "a new lease", func() bool { return n.Status().LeaseID > oldLease && n.Ready() })
 }

@@ -20,19 +20,19 @@ func TestLeadersDiskIsFull(t *testing.T) {
 	small, others := w.nodes[0], w.nodes[1:]
 	harness.Check(t, os.Mkdir(small.DataDir, 0o700))
 	if err := syscall.Mount("tmpfs", small.DataDir, "tmpfs", 0, "size=24m,mode=700"); err != nil {
-		testenv.Unavailable(t, "mount tmpfs: %v", err)
+		testenv.SkipOrFail(t, "mount tmpfs: %v", err)
 	}
 	t.Cleanup(func() { harness.Check(t, syscall.Unmount(small.DataDir, syscall.MNT_DETACH)) })
 	w.nodes.Start().WaitHealthy()
-	l := w.startLoad(plan{backends: 2, players: 6, tunnels: others.Tunnels(), edges: others})
-	if leader := w.nodes.Leader(); leader != small {
+	l := w.startWorkload(workloadConfig{backends: 2, players: 6, tunnels: others.TunnelAddrs(), clientNodes: others})
+	if leader := w.nodes.WaitLeader(); leader != small {
 		t.Fatalf("leader = %s, want the node that formed the cluster", leader.Name)
 	}
 
 	filler, err := small.AdminAPI().CreateApp(t.Context(), admin.CreateApp{})
 	harness.Check(t, err)
 	entries := 0
-	harness.Within(t, 2*harness.Timeout, "a new leader", func() bool {
+	harness.WaitWithin(t, 2*harness.Timeout, "a new leader", func() bool {
 		var batch sync.WaitGroup
 		for i := range 32 {
 			entries++
@@ -45,7 +45,7 @@ func TestLeadersDiskIsFull(t *testing.T) {
 	l.waitCreate(others[0])
 
 	harness.Check(t, syscall.Mount("tmpfs", small.DataDir, "tmpfs", syscall.MS_REMOUNT, "size=256m,mode=700"))
-	harness.Until(t, "the node to recover", func() bool {
+	harness.WaitFor(t, "the node to recover", func() bool {
 		if !small.Running() {
 			small.Start() // restart the node, as a process supervisor would
 		}

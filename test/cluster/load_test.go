@@ -20,23 +20,23 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-type plan struct {
+type workloadConfig struct {
 	backends     int
 	kind         string          // backend protocol; defaults to native
 	players      int             // split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
 	tunnels      []string        // tunnel addresses that the backends dial; defaults to all running nodes
-	edges        harness.Cluster // nodes that the players connect to; defaults to all running nodes
-	pace         time.Duration   // interval between a player's messages; defaults to 100 ms
+	clientNodes  harness.Cluster // nodes that the players connect to; defaults to all running nodes
+	sendInterval time.Duration   // interval between a player's messages; defaults to 100 ms
 	roomsMayMove bool
 	killsNodes   bool
 }
 
 // workload runs backends and players on the nodes' hosts, and sends requests to the control plane.
-type load struct {
+type workload struct {
 	*scenario
 	history  eventlog.Log[event]
 	app      harness.App
-	plan     plan
+	plan     workloadConfig
 	backends []*harness.Process
 	players  map[string]player // keyed by user ID
 
@@ -44,18 +44,18 @@ type load struct {
 	stopRequests func()
 }
 
-// startLoad starts the workload that p describes, and waits until every player has received a reply.
-func (w *scenario) startLoad(p plan) *load {
+// startWorkload starts the workload that p describes, and waits until every player has received a reply.
+func (w *scenario) startWorkload(p workloadConfig) *workload {
 	w.t.Helper()
 	running := w.nodes.Running()
-	p.pace = cmp.Or(p.pace, 100*time.Millisecond)
+	p.sendInterval = cmp.Or(p.sendInterval, 100*time.Millisecond)
 	if p.tunnels == nil {
-		p.tunnels = running.Tunnels()
+		p.tunnels = running.TunnelAddrs()
 	}
-	if p.edges == nil {
-		p.edges = running
+	if p.clientNodes == nil {
+		p.clientNodes = running
 	}
-	l := &load{scenario: w, app: harness.NewApp("load"), plan: p, players: map[string]player{}}
+	l := &workload{scenario: w, app: harness.NewApp("load"), plan: p, players: map[string]player{}}
 	w.t.Cleanup(l.saveHistory)
 	for i := range p.backends {
 		host := running[i%len(running)].Host
@@ -69,11 +69,11 @@ func (w *scenario) startLoad(p plan) *load {
 	}
 	l.startPlayers(running, rooms)
 	l.startRequests()
-	l.waitServed()
+	l.waitForReplies()
 	return l
 }
 
-func (l *load) saveHistory() {
+func (l *workload) saveHistory() {
 	var lines bytes.Buffer
 	for _, e := range l.history.All() {
 		_ = json.NewEncoder(&lines).Encode(e)
@@ -81,32 +81,32 @@ func (l *load) saveHistory() {
 	harness.Check(l.t, os.WriteFile(harness.LogPath(l.t, "history.jsonl"), lines.Bytes(), 0o644))
 }
 
-func (l *load) startPlayers(hosts harness.Cluster, rooms []string) {
+func (l *workload) startPlayers(hosts harness.Cluster, rooms []string) {
 	groups := make([][]player, len(hosts))
 	for i := range l.plan.players {
 		host, transport := i%len(hosts), (i+i/3)%3
 		p := player{Kind: []string{legacy, native, native}[transport], User: fmt.Sprint("user-", i+1), Room: rooms[i%len(rooms)]}
-		p.Token = l.app.Token(l.t, l.randomNode(), p.User)
-		for k := range l.plan.edges {
-			n := l.plan.edges[(i+k)%len(l.plan.edges)]
+		p.Token = l.app.IssueToken(l.t, l.randomNode(), p.User)
+		for k := range l.plan.clientNodes {
+			n := l.plan.clientNodes[(i+k)%len(l.plan.clientNodes)]
 			p.Addrs = append(p.Addrs, []string{"ws://" + n.Client, "tcp://" + n.TCP, "ws://" + n.Client}[transport])
 		}
 		groups[host], l.players[p.User] = append(groups[host], p), p
 	}
 	for i, players := range groups {
-		harness.StartRole(l.t, hosts[i].Host, "players", &playerGroup{l.app.ID, l.plan.pace, players}, l.history.Add)
+		harness.StartRole(l.t, hosts[i].Host, "players", &playerGroup{l.app.ID, l.plan.sendInterval, players}, l.history.Add)
 	}
 }
 
 // startRequests sends control-plane requests to random nodes until stopRequests is called.
-func (l *load) startRequests() {
-	create := func(at *harness.Node, _ *rand.Rand) { l.create(at) }
+func (l *workload) startRequests() {
+	create := func(at *harness.Node, _ *rand.Rand) { l.createRoom(at) }
 	l.stopRequests = harness.Go(l.t, func(ctx context.Context) {
 		var workers sync.WaitGroup
 		for i, worker := range []struct {
 			millis  time.Duration
 			request func(*harness.Node, *rand.Rand)
-		}{{60, create}, {60, create}, {150, l.toggleApp}, {150, l.toggleApp}, {20, l.lookUp}} {
+		}{{60, create}, {60, create}, {150, l.toggleApp}, {150, l.toggleApp}, {20, l.lookUpRoom}} {
 			random := rand.New(rand.NewPCG(l.seed, uint64(100+i)))
 			workers.Go(func() {
 				harness.Repeat(ctx, worker.millis*time.Millisecond, func(int) { worker.request(l.nodes[random.IntN(len(l.nodes))], random) })
@@ -117,7 +117,7 @@ func (l *load) startRequests() {
 }
 
 // record adds a completed request to the history. It omits requests that never reached a node.
-func (l *load) record(e event, err error) {
+func (l *workload) record(e event, err error) {
 	e.Ret = time.Now().UnixNano()
 	failure, _ := errors.AsType[*admin.Failure](err)
 	switch {
@@ -135,8 +135,8 @@ func (l *load) record(e event, err error) {
 	l.history.Add(e)
 }
 
-// create creates a room with a unique key as its data. It returns "" on failure.
-func (l *load) create(at *harness.Node) (room string) {
+// createRoom creates a room with a unique key as its data. It returns "" on failure.
+func (l *workload) createRoom(at *harness.Node) (room string) {
 	token, err := at.AdminAPI().MintToken(l.t.Context(), l.app.ID, admin.TestToken{User: "creator"})
 	if err != nil {
 		return ""
@@ -148,23 +148,23 @@ func (l *load) create(at *harness.Node) (room string) {
 }
 
 // waitCreate creates a room through the given node, retrying until it succeeds.
-func (l *load) waitCreate(at *harness.Node) (room string) {
+func (l *workload) waitCreate(at *harness.Node) (room string) {
 	l.t.Helper()
-	harness.Until(l.t, "a create at "+at.Name, func() bool {
-		room = l.create(at)
+	harness.WaitFor(l.t, "a create at "+at.Name, func() bool {
+		room = l.createRoom(at)
 		return room != ""
 	})
 	return room
 }
 
-func (l *load) acknowledged() []event {
+func (l *workload) acknowledgedCreates() []event {
 	return l.history.Filter(func(e event) bool { return e.Op == "create" && e.Result == "ok" })
 }
 
-// lookUp asks a node for a random room that the workload has created. It favors recent rooms, which may not have reached
+// lookUpRoom asks a node for a random room that the workload has created. It favors recent rooms, which may not have reached
 // every node yet.
-func (l *load) lookUp(at *harness.Node, random *rand.Rand) {
-	created := l.acknowledged()
+func (l *workload) lookUpRoom(at *harness.Node, random *rand.Rand) {
+	created := l.acknowledgedCreates()
 	if random.IntN(4) > 0 {
 		created = created[max(0, len(created)-8):]
 	}
@@ -179,7 +179,7 @@ func (l *load) lookUp(at *harness.Node, random *rand.Rand) {
 // toggledApps are created and deleted at random, and the history of each is checked for linearizability.
 var toggledApps = []harness.App{harness.NewApp("app-1"), harness.NewApp("app-2"), harness.NewApp("app-3")}
 
-func (l *load) toggleApp(at *harness.Node, random *rand.Rand) {
+func (l *workload) toggleApp(at *harness.Node, random *rand.Rand) {
 	app := toggledApps[random.IntN(len(toggledApps))]
 	e := event{At: time.Now().UnixNano(), Op: "list", Node: at.Name, Key: app.Name}
 	var err error

@@ -13,7 +13,7 @@ import (
 // All nodes are killed at once. They restart with the complete table.
 func TestAllDieAtOnce(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, killsNodes: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, killsNodes: true})
 	for range testenv.Scale(1, 5) {
 		var before uint64
 		for _, n := range w.nodes {
@@ -24,7 +24,7 @@ func TestAllDieAtOnce(t *testing.T) {
 		if !w.nodes.All(func(n *harness.Node) bool { return n.Status().TableIndex >= before }) {
 			t.Errorf("a node is ready with a table older than index %d", before)
 		}
-		l.waitServed()
+		l.waitForReplies()
 	}
 	l.verify()
 }
@@ -60,17 +60,17 @@ func TestRebuiltMachine(t *testing.T) {
 		harness.Check(t, os.RemoveAll(n.DataDir))
 		n.Start()
 	}
-	rebuild(w.nodes.Leader())
+	rebuild(w.nodes.WaitLeader())
 	w.nodes.WaitHealthy()
 
-	n := w.nodes.Leader()
+	n := w.nodes.WaitLeader()
 	members, before := w.nodes.Running(n), n.ClusterStatus().Incarnation
 	n.Args = n.Args[:len(n.Args)-len(bootstrap)]
 	rebuild(n)
 	if !strings.Contains(n.Log(), "formed a NEW cluster") {
 		t.Error("the node did not log that it formed a new cluster")
 	}
-	members.Leader()
+	members.WaitLeader()
 	for _, m := range members {
 		m.WaitReady()
 		if after := m.ClusterStatus().Incarnation; after != before {
@@ -83,7 +83,7 @@ func TestRebuiltMachine(t *testing.T) {
 // recovered table.
 func TestRecoverCommandRestoresService(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 2, players: 6, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 2, players: 6, roomsMayMove: true})
 	l.stopRequests() // stop writing first, so that the survivor has every log entry
 	l.checkTablesMatch()
 	survivor := w.randomNode()

@@ -29,9 +29,9 @@ func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 		status, body := n.Get("/users/"+user, "")
 		return status == http.StatusOK && strings.Contains(body, "Annabel")
 	}
-	harness.Until(t, "a first replica of the login", func() bool { return slices.ContainsFunc(others, hasLogin) })
+	harness.WaitFor(t, "a first replica of the login", func() bool { return slices.ContainsFunc(others, hasLogin) })
 	origin.Kill()
-	harness.Within(t, 10*time.Second, "all nodes to have the login", func() bool { return others.All(hasLogin) })
+	harness.WaitWithin(t, 10*time.Second, "all nodes to have the login", func() bool { return others.All(hasLogin) })
 	others[1].Kill()
 	others[1].Start()
 	origin.Start()
@@ -45,7 +45,7 @@ func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 // rejected.
 func TestKeyCommandsBreakNoConnection(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 2, players: 9, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 2, players: 9, roomsMayMove: true})
 	late := w.nodes[2]
 	oldKey, began, breaks := late.Key(), time.Now(), linkBreaks(late)
 	// Retry each command, because it fails until all nodes have applied the previous key change.
@@ -71,7 +71,7 @@ func TestKeyCommandsBreakNoConnection(t *testing.T) {
 		t.Errorf("%d links broke", now-breaks)
 	}
 	l.checkNoDisconnect(began)
-	harness.Within(t, 5*time.Second, "all nodes to be live", w.nodes.AllLive)
+	harness.WaitWithin(t, 5*time.Second, "all nodes to be live", w.nodes.AllLive)
 	if !w.nodes.All(func(n *harness.Node) bool { return n.Metric("trunkline_node_joins_rejected_total") == 0 }) {
 		t.Error("a node rejected a peer")
 	}
@@ -109,7 +109,7 @@ func checkCannotJoin(t *testing.T, n *harness.Node) {
 func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	w := startScenario(t)
 	others, revoked := w.nodes[:2], w.nodes[2]
-	l := w.startLoad(plan{backends: 2, players: 6, tunnels: others.Tunnels(), edges: others, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 2, players: 6, tunnels: others.TunnelAddrs(), clientNodes: others, roomsMayMove: true})
 	disconnected := func(n *harness.Node) bool {
 		sockets, err := n.Host.Command("ss", "-Htn", "state", "established", "dst "+revoked.IP+" and ( sport = 7947 or dport = 7947 )").Output()
 		harness.Check(t, err)
@@ -119,10 +119,10 @@ func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 		t.Fatal("found no sockets before the revocation")
 	}
 	runCLI(t, others[0], "revoke", "--yes", revoked.Name)
-	harness.Within(t, 5*time.Second, "the node to be disconnected", func() bool {
+	harness.WaitWithin(t, 5*time.Second, "the node to be disconnected", func() bool {
 		return others.All(func(n *harness.Node) bool { return n.Members()[revoked.Name].Status == "revoked" && disconnected(n) })
 	})
-	harness.Within(t, 10*time.Second, "the node to fail its health check", func() bool { return !revoked.Ready() })
+	harness.WaitWithin(t, 10*time.Second, "the node to fail its health check", func() bool { return !revoked.Ready() })
 	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
 	if !others.All(disconnected) {
 		t.Error("the revoked node has reconnected")
@@ -137,8 +137,8 @@ func TestClusterPortsRejectOutsiders(t *testing.T) {
 	w := newScenario(t, oneRegion)
 	w.nodes[:2].Start()
 	victim, outsider := w.nodes[0], w.nodes[2]
-	l := w.startLoad(plan{backends: 2, players: 6})
-	checkMemory, lines, began := victim.LimitMemory(256), strings.Count(victim.Log(), "\n"), time.Now()
+	l := w.startWorkload(workloadConfig{backends: 2, players: 6})
+	checkMemory, lines, began := victim.WatchMemory(256), strings.Count(victim.Log(), "\n"), time.Now()
 	dial := func(network, port string) net.Conn {
 		conn, err := outsider.Host.Dial(t.Context(), network, victim.IP+":"+port)
 		harness.Check(t, err)
@@ -165,7 +165,7 @@ func TestClusterPortsRejectOutsiders(t *testing.T) {
 			t.Errorf("connection kind %d without a certificate received %d bytes", kind, n)
 		}
 	}
-	l.waitServed()
+	l.waitForReplies()
 	l.checkNoPause(began, slices.Collect(maps.Keys(l.players)))
 	checkMemory()
 	if added := strings.Count(victim.Log(), "\n") - lines; added > 200 {

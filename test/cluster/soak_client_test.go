@@ -20,8 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// silenceLimit is the longest time that a sending client may go without a reply.
-const silenceLimit = 90 * time.Second
+// replyTimeout is the longest time that a sending client may go without a reply.
+const replyTimeout = 90 * time.Second
 
 // soakClients is a child process with many SDK clients that send numbered messages and check the replies. Clients leave at
 // random and are replaced until the process receives SIGUSR1.
@@ -67,16 +67,16 @@ type soakClient struct {
 	name   string
 	room   string
 
-	mu         sync.Mutex
-	sent       int            // number of the last message
-	answered   int            // highest message number that the backend has answered
-	last       time.Time      // time of the last answer, or of the first message
-	gapped     bool           // whether OnGap has been called since the last answer
-	missed     bool           // whether OnGap has been called since the last broadcast
-	broadcasts map[string]int // the last broadcast number, by soakRoom ID
-	gaps       int            // number of OnGap calls
-	lost       int            // messages that the SDK reported as lost
-	addr       string         // address of the node that the client last connected to
+	mu                sync.Mutex
+	sent              int            // number of the last message
+	answered          int            // highest message number that the backend has answered
+	lastAnswerAt      time.Time      // time of the last answer, or of the first message
+	gapSinceAnswer    bool           // whether OnGap has been called since the last answer
+	gapSinceBroadcast bool           // whether OnGap has been called since the last broadcast
+	broadcasts        map[string]int // the last broadcast number, by soakRoom ID
+	gaps              int            // number of OnGap calls
+	lost              int            // messages that the SDK reported as lost
+	addr              string         // address of the node that the client last connected to
 }
 
 // run logs in, joins a room and sends messages until the client's lifetime ends. It returns an error if the client fails or
@@ -104,7 +104,7 @@ func (c *soakClient) run(closing context.Context) error {
 	ended := make(chan error, 1)
 	go func() { ended <- client.Run(ctx) }()
 
-	c.last = time.Now()
+	c.lastAnswerAt = time.Now()
 	lifetime := time.Duration((0.5 + c.random.Float64()) * float64(c.group.Lifetime))
 	leaving, stop := context.WithTimeout(closing, lifetime)
 	defer stop()
@@ -118,10 +118,10 @@ func (c *soakClient) run(closing context.Context) error {
 			return fmt.Errorf("closed after %d messages: %w", c.sent, err)
 		}
 		c.mu.Lock()
-		done, late := c.answered == c.sent, time.Since(c.last)
+		done, late := c.answered == c.sent, time.Since(c.lastAnswerAt)
 		addr, answered := c.addr, c.answered
 		c.mu.Unlock()
-		if late > silenceLimit {
+		if late > replyTimeout {
 			return fmt.Errorf("no answer for %v at %s: sent %d, answered up to %d", late.Round(time.Second), addr, c.sent, answered)
 		}
 		if done && leaving.Err() != nil {
@@ -149,7 +149,7 @@ func (c *soakClient) addrs() (addrs []string) {
 func (c *soakClient) login() (token string, err error) {
 	for began := time.Now(); time.Since(began) < harness.Timeout; {
 		host := c.group.Hosts[c.random.IntN(len(c.group.Hosts))]
-		api := sdk.API{URL: "http://" + host + ":8080", App: c.group.App, HTTPClient: &http.Client{Timeout: 5 * time.Second, Transport: shortLived}}
+		api := sdk.API{URL: "http://" + host + ":8080", App: c.group.App, HTTPClient: &http.Client{Timeout: 5 * time.Second, Transport: noKeepAliveTransport}}
 		if token, err = api.LoginAnonymous(context.Background()); err == nil {
 			return token, nil
 		}
@@ -158,7 +158,7 @@ func (c *soakClient) login() (token string, err error) {
 	return "", fmt.Errorf("log in: %w", err)
 }
 
-var shortLived = &http.Transport{DisableKeepAlives: true}
+var noKeepAliveTransport = &http.Transport{DisableKeepAlives: true}
 
 // send sends the next message. Most messages are 64 bytes long, but 1% have a random size of up to 100 KiB.
 func (c *soakClient) send(client *sdk.Client) error {
@@ -183,7 +183,7 @@ func (c *soakClient) send(client *sdk.Client) error {
 func (c *soakClient) onGap(g sdk.Gap) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.gapped, c.missed = true, true
+	c.gapSinceAnswer, c.gapSinceBroadcast = true, true
 	c.gaps++
 	c.lost += g.Lost
 }
@@ -202,25 +202,25 @@ func (c *soakClient) onMessage(data []byte) {
 		switch {
 		case words[2] != c.name || n < 1 || n > c.sent:
 			wrong("answer to another client")
-		case n > c.answered+1 && !c.gapped:
+		case n > c.answered+1 && !c.gapSinceAnswer:
 			wrong("answers are missing and no gap was reported")
 		}
 		if n > c.answered {
 			c.answered = n
-			c.last = time.Now()
+			c.lastAnswerAt = time.Now()
 		}
-		c.gapped = false
+		c.gapSinceAnswer = false
 	case len(words) == 3 && words[0] == "broadcast":
 		n, _ := strconv.Atoi(words[2])
 		before, known := c.broadcasts[words[1]]
 		switch {
 		case known && n <= before:
 			wrong("duplicate or reordered broadcast")
-		case known && n > before+1 && !c.missed:
+		case known && n > before+1 && !c.gapSinceBroadcast:
 			wrong(fmt.Sprintf("broadcasts after %d are missing and no gap was reported", before))
 		}
 		c.broadcasts[words[1]] = n
-		c.missed = false
+		c.gapSinceBroadcast = false
 	default:
 		wrong("unexpected message")
 	}

@@ -11,21 +11,21 @@ import (
 // soakLedger tracks which messages the backends have handled during a soak. To save memory, it discards a client's records
 // after checking them.
 type soakLedger struct {
-	mu         sync.Mutex
-	loads      map[string]uint32   // maps each soakRoom ID to a nonzero number
-	handled    map[string][]uint32 // per client, the number of the soakRoom that handled each message, or 0 if unhandled
-	finished   []event             // clients that have left and are not checked yet
-	holds      map[string]event    // each backend's latest report of its rooms and sessions
-	attached   map[string]bool     // backends that have attached
-	left       int                 // client processes that have finished
-	violations []string
-	reported   int // violations already reported to the test
+	mu             sync.Mutex
+	roomNumbers    map[string]uint32   // maps each soakRoom ID to a nonzero number
+	handled        map[string][]uint32 // per client, the number of the soakRoom that handled each message, or 0 if unhandled
+	finished       []event             // clients that have left and are not checked yet
+	backendStats   map[string]event    // each backend's latest report of its rooms and sessions
+	attached       map[string]bool     // backends that have attached
+	finishedGroups int                 // client processes that have finished
+	violations     []string
+	reported       int // violations already reported to the test
 
 	clients, messages, repeated, lostInMoves, gaps int
 }
 
 func newSoakLedger() *soakLedger {
-	return &soakLedger{loads: map[string]uint32{}, handled: map[string][]uint32{}, holds: map[string]event{}, attached: map[string]bool{}}
+	return &soakLedger{roomNumbers: map[string]uint32{}, handled: map[string][]uint32{}, backendStats: map[string]event{}, attached: map[string]bool{}}
 }
 
 func (l *soakLedger) record(e event) {
@@ -38,11 +38,11 @@ func (l *soakLedger) record(e event) {
 	case "done":
 		l.finished = append(l.finished, e)
 	case "left":
-		l.left++
+		l.finishedGroups++
 	case "attached":
 		l.attached[backend] = true
 	case "holds":
-		l.holds[backend] = e
+		l.backendStats[backend] = e
 	default:
 		l.violations = append(l.violations, fmt.Sprintf("%s %s: client %q in %q: %s", e.Time().Format("15:04:05.000"), e.Op, e.User, e.Room, e.Text))
 	}
@@ -51,10 +51,10 @@ func (l *soakLedger) record(e event) {
 // recordHandled records which soakRoom first handled a message. Handling the message again is a violation unless the room
 // was reloaded in between.
 func (l *soakLedger) recordHandled(e event) {
-	load := l.loads[e.Backend]
+	load := l.roomNumbers[e.Backend]
 	if load == 0 {
-		load = uint32(len(l.loads) + 1)
-		l.loads[e.Backend] = load
+		load = uint32(len(l.roomNumbers) + 1)
+		l.roomNumbers[e.Backend] = load
 	}
 	all := l.handled[e.User]
 	for len(all) < e.N {
@@ -71,9 +71,9 @@ func (l *soakLedger) recordHandled(e event) {
 	l.handled[e.User] = all
 }
 
-// check verifies the messages of clients that left before a given time. The backends' events up to that time must have
-// arrived.
-func (l *soakLedger) check(before time.Time) {
+// checkFinishedClients verifies the messages of clients that left before a given time. The backends' events up to that time
+// must have arrived.
+func (l *soakLedger) checkFinishedClients(before time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rest := l.finished[:0]
@@ -117,8 +117,8 @@ func (l *soakLedger) checkClient(e event) {
 	}
 }
 
-// report fails the test for each violation recorded since the last call.
-func (l *soakLedger) report(t *testing.T) {
+// reportViolations fails the test for each violation recorded since the last call.
+func (l *soakLedger) reportViolations(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,5 +132,5 @@ func (l *soakLedger) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return fmt.Sprintf("clients that left: %d; messages: %d; repeated after a room moved: %d, lost: %d; gaps reported: %d; loads of rooms: %d; broken guarantees: %d",
-		l.clients, l.messages, l.repeated, l.lostInMoves, l.gaps, len(l.loads), len(l.violations))
+		l.clients, l.messages, l.repeated, l.lostInMoves, l.gaps, len(l.roomNumbers), len(l.violations))
 }

@@ -52,8 +52,8 @@ type soak struct {
 // every message must arrive or be reported through OnGap. After all clients have left, no session or room may remain.
 func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
 	s := startSoak(t)
-	before := s.heaps()
-	groups := s.join()
+	before := s.heapSizes()
+	groups := s.startClients()
 
 	stop := harness.Go(t, func(ctx context.Context) { s.breakConnections(ctx.Done()) })
 	s.breakProcesses(time.Now().Add(s.plan.duration))
@@ -62,19 +62,19 @@ func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
 	for _, c := range groups {
 		c.Signal(syscall.SIGUSR1)
 	}
-	harness.Within(t, silenceLimit+harness.Timeout, "all clients to finish", func() bool {
+	harness.WaitWithin(t, replyTimeout+harness.Timeout, "all clients to finish", func() bool {
 		s.ledger.mu.Lock()
 		defer s.ledger.mu.Unlock()
-		return s.ledger.left == len(groups)
+		return s.ledger.finishedGroups == len(groups)
 	})
-	s.ledger.check(time.Now())
+	s.ledger.checkFinishedClients(time.Now())
 	s.waitEmpty()
 	if s.plan.long {
 		s.waitMemoryReleased(before)
 	}
 	t.Logf("faults: %v", s.faults)
 	t.Log(s.ledger)
-	s.ledger.report(t)
+	s.ledger.reportViolations(t)
 }
 
 func startSoak(t *testing.T) *soak {
@@ -89,7 +89,7 @@ func startSoak(t *testing.T) *soak {
 	for i := range s.plan.backends {
 		s.backends = append(s.backends, s.startBackend(i))
 	}
-	harness.Until(t, "all backends to attach", func() bool {
+	harness.WaitFor(t, "all backends to attach", func() bool {
 		s.ledger.mu.Lock()
 		defer s.ledger.mu.Unlock()
 		return len(s.ledger.attached) == s.plan.backends
@@ -98,12 +98,12 @@ func startSoak(t *testing.T) *soak {
 }
 
 func (s *soak) startBackend(i int) *harness.Process {
-	r := soakBackend{Name: fmt.Sprint("backend-", i+1), Secret: s.app.Secret, Addrs: s.nodes.Tunnels()}
+	r := soakBackend{Name: fmt.Sprint("backend-", i+1), Secret: s.app.Secret, Addrs: s.nodes.TunnelAddrs()}
 	return harness.StartRole(s.t, s.backendHosts[i%len(s.backendHosts)], r.Name, &r, s.ledger.record)
 }
 
 // startClients starts one client process on each client host. Rooms have ten clients on average.
-func (s *soak) join() (groups []*harness.Process) {
+func (s *soak) startClients() (groups []*harness.Process) {
 	var rooms, hosts []string
 	for i := range s.plan.clients / 10 {
 		rooms = append(rooms, fmt.Sprintf("soak%d", i+1))
@@ -152,7 +152,7 @@ func (s *soak) waitEmpty() {
 		}
 		s.ledger.mu.Lock()
 		defer s.ledger.mu.Unlock()
-		for backend, h := range s.ledger.holds {
+		for backend, h := range s.ledger.backendStats {
 			if h.N > 0 || h.Sessions > 0 {
 				return fmt.Errorf("%s still has %d rooms and %d sessions", backend, h.N, h.Sessions)
 			}
@@ -161,8 +161,8 @@ func (s *soak) waitEmpty() {
 	})
 }
 
-// heaps returns the size of each node's heap in bytes, including garbage.
-func (s *soak) heaps() (all []int) {
+// heapSizes returns the size of each node's heap in bytes, including garbage.
+func (s *soak) heapSizes() (all []int) {
 	for _, n := range s.nodes {
 		all = append(all, int(n.Metric("go_memstats_heap_alloc_bytes")))
 	}
@@ -174,7 +174,7 @@ func (s *soak) heaps() (all []int) {
 func (s *soak) waitMemoryReleased(before []int) {
 	var now []int
 	if !harness.Poll(5*time.Minute, func() bool {
-		now = s.heaps()
+		now = s.heapSizes()
 		for i := range now {
 			if now[i] > before[i]*3/2+16<<20 {
 				return false
@@ -229,9 +229,9 @@ func (s *soak) breakProcesses(until time.Time) {
 	for rest(time.Second, 3*time.Second); time.Now().Before(until); rest(time.Second, 4*time.Second) {
 		if time.Since(report) > 30*time.Second {
 			report = time.Now()
-			s.ledger.check(report.Add(-10 * time.Second))
-			s.t.Logf("%v; heaps: %v", s.ledger, s.heaps())
-			s.ledger.report(s.t)
+			s.ledger.checkFinishedClients(report.Add(-10 * time.Second))
+			s.t.Logf("%v; heaps: %v", s.ledger, s.heapSizes())
+			s.ledger.reportViolations(s.t)
 		}
 		if s.random.IntN(4) > 0 {
 			i := s.random.IntN(len(s.backends))
@@ -244,6 +244,6 @@ func (s *soak) breakProcesses(until time.Time) {
 		s.killOrStop("node", n.Process)
 		rest(10*time.Millisecond, 5*time.Second)
 		n.Start()
-		harness.Until(s.t, "all nodes to be live", s.nodes.AllLive)
+		harness.WaitFor(s.t, "all nodes to be live", s.nodes.AllLive)
 	}
 }

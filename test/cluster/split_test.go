@@ -14,7 +14,7 @@ import (
 // health check, and rejoins the cluster when the partition heals.
 func TestIsolatedNodeRejoins(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
 	alone := w.randomNode()
 	lease := alone.Status().LeaseID
 	w.net.Cut(alone.Host, w.net.Hosts...)
@@ -25,7 +25,7 @@ func TestIsolatedNodeRejoins(t *testing.T) {
 	}
 	w.heal()
 	w.waitRejoined(alone, lease)
-	harness.Within(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
+	harness.WaitWithin(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
 	l.verify()
 }
 
@@ -33,14 +33,14 @@ func TestIsolatedNodeRejoins(t *testing.T) {
 // receive replies again.
 func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 	w := startScenario(t)
-	l := w.startLoad(plan{backends: 3, players: 9, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
 	for _, n := range w.nodes {
 		w.net.Cut(n.Host, w.net.Hosts...)
 	}
-	harness.Within(t, 20*time.Second, "all health checks to fail", func() bool { return !slices.ContainsFunc(w.nodes, (*harness.Node).Ready) })
+	harness.WaitWithin(t, 20*time.Second, "all health checks to fail", func() bool { return !slices.ContainsFunc(w.nodes, (*harness.Node).Ready) })
 	time.Sleep(testenv.Scale(3*time.Second, time.Minute))
 	w.heal()
-	harness.Within(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
+	harness.WaitWithin(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
 	for _, n := range w.nodes {
 		n.WaitReady()
 	}
@@ -51,20 +51,20 @@ func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 // link must resume once it is restored.
 func TestSessionsSurviveACutLink(t *testing.T) {
 	w := startScenario(t)
-	leader := w.nodes.Leader()
+	leader := w.nodes.WaitLeader()
 	followers := w.nodes.Running(leader)
 	owner, edge := followers[0], followers[1]
-	l := w.startLoad(plan{backends: 2, players: 9, tunnels: []string{owner.Tunnel}, edges: harness.Cluster{edge, leader}})
+	l := w.startWorkload(workloadConfig{backends: 2, players: 9, tunnels: []string{owner.Tunnel}, clientNodes: harness.Cluster{edge, leader}})
 	unaffected, began := l.playersAvoiding(edge), time.Now()
 	w.net.Cut(owner.Host, edge.Host)
-	harness.Within(t, 30*time.Second, "status to report the pair", func() bool {
+	harness.WaitWithin(t, 30*time.Second, "status to report the pair", func() bool {
 		return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.Pair) bool { return p.From != leader.Name && p.To != leader.Name })
 	})
 	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
 	l.checkNoPause(began, unaffected)
 	w.heal()
-	l.waitServed()
+	l.waitForReplies()
 	l.checkNoDisconnect(began)
-	harness.Within(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })
+	harness.WaitWithin(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })
 	l.verify()
 }

@@ -22,9 +22,9 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 		n.Binary = released
 	}
 	w.nodes.Start().WaitHealthy()
-	l := w.startLoad(plan{backends: 3, players: 9, pace: 20 * time.Millisecond, roomsMayMove: true})
+	l := w.startWorkload(workloadConfig{backends: 3, players: 9, sendInterval: 20 * time.Millisecond, roomsMayMove: true})
 	for _, binary := range []string{"", released} {
-		leader := w.nodes.Leader() // restart the leader last, so that both versions get to lead a mixed cluster
+		leader := w.nodes.WaitLeader() // restart the leader last, so that both versions get to lead a mixed cluster
 		for _, n := range append(w.nodes.Running(leader), leader) {
 			n.Stop()
 			n.Binary = binary
@@ -34,7 +34,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 				return m.Status == "live" && strings.HasSuffix(m.Version, commit[:12]) == (binary == released)
 			})
 			l.waitCreate(n)
-			l.waitServed()
+			l.waitForReplies()
 			l.stopRequests()
 			l.checkTablesMatch()
 			l.startRequests()
@@ -46,7 +46,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 }
 
 // checkHandled checks that the backends have handled every message that an SDK client sent before the given time.
-func (l *load) checkHandled(before time.Time) {
+func (l *workload) checkHandled(before time.Time) {
 	t := l.t
 	t.Helper()
 	var sent int
@@ -89,7 +89,7 @@ func buildRelease(t *testing.T) (binary, commit string) {
 		return exec.Command("git", append([]string{"-c", "safe.directory=" + root, "-C", root}, args...)...)
 	}
 	if out, err := git("cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		testenv.Unavailable(t, "find release commit %s (needs a full git clone): %v: %s", commit, err, out)
+		testenv.SkipOrFail(t, "find release commit %s (needs a full git clone): %v: %s", commit, err, out)
 	}
 	dir, began := t.TempDir(), time.Now()
 	for _, cmd := range []*exec.Cmd{

@@ -8,12 +8,12 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-func (l *load) events(op string) []event {
+func (l *workload) events(op string) []event {
 	return l.history.Filter(func(e event) bool { return e.Op == op })
 }
 
-// waitServed waits until every player has received the reply to a new message.
-func (l *load) waitServed() {
+// waitForReplies waits until every player has received the reply to a new message.
+func (l *workload) waitForReplies() {
 	l.t.Helper()
 	now := time.Now()
 	for user := range l.players {
@@ -31,7 +31,7 @@ func (l *load) waitServed() {
 }
 
 // playersAvoiding returns the connected players whose messages do not pass through n.
-func (l *load) playersAvoiding(n *harness.Node) (users []string) {
+func (l *workload) playersAvoiding(n *harness.Node) (users []string) {
 	rooms, addrs := n.Rooms(l.app), map[string]string{}
 	for _, e := range l.history.All() {
 		if e.Op == "connected" || e.Op == "disconnected" {
@@ -47,7 +47,7 @@ func (l *load) playersAvoiding(n *harness.Node) (users []string) {
 }
 
 // checkNoPause checks that the players have received replies continuously since a given time.
-func (l *load) checkNoPause(since time.Time, users []string) {
+func (l *workload) checkNoPause(since time.Time, users []string) {
 	l.t.Helper()
 	for _, user := range users {
 		last, end := since, event{At: time.Now().UnixNano(), User: user}
@@ -65,7 +65,7 @@ func (l *load) checkNoPause(since time.Time, users []string) {
 
 // checkNoDisconnect checks that all players have stayed connected since a given time. If nodes are killed, a legacy
 // client may be closed with 4409 because it cannot be notified of a gap.
-func (l *load) checkNoDisconnect(since time.Time) {
+func (l *workload) checkNoDisconnect(since time.Time) {
 	l.t.Helper()
 	for _, e := range l.events("disconnected") {
 		allowed := l.plan.killsNodes && l.players[e.User].Kind == legacy && strings.Contains(e.Text, "4409")
@@ -77,7 +77,7 @@ func (l *load) checkNoDisconnect(since time.Time) {
 
 // checkNoMove checks that every room with the status "firm" has kept its epoch. It skips other rooms, because a pending
 // create may have been rolled back.
-func (l *load) checkNoMove(n *harness.Node, before map[string]admin.Room) {
+func (l *workload) checkNoMove(n *harness.Node, before map[string]admin.Room) {
 	l.t.Helper()
 	after := n.Rooms(l.app)
 	for id, room := range before {

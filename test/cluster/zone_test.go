@@ -34,10 +34,10 @@ auth-zone:
 
 // startResolver runs unbound on host, with a root zone that delegates to the nodes. It obtains the delegation records with
 // the dig command from docs/operations/dns.md.
-func (w *scenario) delegate(host *faultnet.Host) {
+func (w *scenario) startResolver(host *faultnet.Host) {
 	t, dir := w.t, w.t.TempDir()
 	var records []byte
-	harness.Until(t, "a name server in each region", func() bool {
+	harness.WaitFor(t, "a name server in each region", func() bool {
 		records, _ = host.Command("dig", "+tcp", "+noall", "+answer", "+additional", zone, "NS", "@"+w.nodes[0].IP).Output()
 		return strings.Count(string(records), "\n") == 2*len(w.nodes)
 	})
@@ -46,15 +46,15 @@ func (w *scenario) delegate(host *faultnet.Host) {
 	cmd := host.Command("unbound", "-d", "-p", "-c", filepath.Join(dir, "unbound.conf"))
 	cmd.Dir = dir
 	harness.Start(t, "unbound", cmd, nil)
-	harness.Until(t, "the zone to resolve", func() bool { return resolve(t, host, zone) != "" })
+	harness.WaitFor(t, "the zone to resolve", func() bool { return resolve(t, host, zone) != "" })
 }
 
 func resolve(t *testing.T, host *faultnet.Host, name string) string {
-	return lookUp(t, host, "udp", "127.0.0.1", name, 5*time.Second)
+	return queryIPv4(t, host, "udp", "127.0.0.1", name, 5*time.Second)
 }
 
-// browse starts Chromium on a host, with the host's resolver. It returns a function that runs JavaScript in the page.
-func browse(t *testing.T, host *faultnet.Host) func(code string) string {
+// startBrowser starts Chromium on a host, with the host's resolver. It returns a function that runs JavaScript in the page.
+func startBrowser(t *testing.T, host *faultnet.Host) func(code string) string {
 	file := filepath.Join(t.TempDir(), "resolv.conf")
 	harness.Check(t, os.WriteFile(file, []byte("nameserver 127.0.0.1\n"), 0o644))
 	// The bind mount affects only Chromium, because `ip netns exec` creates a mount namespace. The benchmarking flags let
@@ -76,7 +76,7 @@ func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.
 	w.t.Helper()
 	client := http.Client{Timeout: harness.Timeout, Transport: &http.Transport{DialContext: from.Dial, DisableKeepAlives: true}}
 	for _, n := range w.nodes {
-		harness.Until(w.t, n.Name+" to learn the nearest region", func() bool {
+		harness.WaitFor(w.t, n.Name+" to learn the nearest region", func() bool {
 			if reply, err := client.Get("http://" + to.IP + ":8080/livez"); err == nil {
 				reply.Body.Close()
 			}
@@ -92,12 +92,12 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	testenv.NeedTools(t, "unbound", "dig")
 	w := newScenario(t, threeRegions, "laptop:eu")
 	laptop, eu, us, public := w.net.Host("laptop"), w.nodes[0], w.nodes[1], netip.MustParseAddr("198.51.100.7")
-	laptop.SendFrom(public) // nodes measure round-trip times only for clients with public addresses
+	laptop.SetSourceAddr(public) // nodes measure round-trip times only for clients with public addresses
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)
-	run := browse(t, laptop)
+	run := startBrowser(t, laptop)
 	w.setLoss(0) // add the delays before the nodes start, because they remember the shortest round-trip time
 	w.nodes.Start()
-	w.delegate(laptop)
+	w.startResolver(laptop)
 	app := harness.NewApp("zone")
 	backend := harness.Backend{App: app, Name: "backend-1", Region: "eu"}.Attach(t, eu)
 	w.trainRoute(laptop, public, eu)
@@ -113,7 +113,7 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 				return room.id + " " + reply.values[0].replace(" " + text, "");
 			};`, zone, app.ID))
 	w.nodes.WaitHealthy()
-	harness.Until(t, "the resolver to lead to the nearest region", func() bool { return resolve(t, laptop, zone) == eu.IP })
+	harness.WaitFor(t, "the resolver to lead to the nearest region", func() bool { return resolve(t, laptop, zone) == eu.IP })
 	before := run(`chrome.benchmarking.clearHostResolverCache();
 			globalThis.plain = await join({ app, nodes: [zone] });
 			return ask(plain, "before");`)
@@ -130,9 +130,9 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	if want := strings.Replace(before, "backend-1", "backend-2", 1); after != want {
 		t.Errorf("room, backend and user are %q, want %q", after, want)
 	}
-	harness.Until(t, "the lease of the dead node to end", func() bool { return us.Members()[eu.Name].Status == "gone" })
+	harness.WaitFor(t, "the lease of the dead node to end", func() bool { return us.Members()[eu.Name].Status == "gone" })
 	time.Sleep(200 * time.Millisecond) // the name server keeps its list of nodes for 100 ms
-	if got := lookUp(t, laptop, "tcp", us.IP, "eu."+zone, harness.Timeout); got == "" || got == eu.IP {
+	if got := queryIPv4(t, laptop, "tcp", us.IP, "eu."+zone, harness.Timeout); got == "" || got == eu.IP {
 		t.Errorf("the dead region's name resolves to %q", got)
 	}
 }
@@ -143,15 +143,15 @@ func TestASilentNodeLeavesTheAnswersWithoutGossip(t *testing.T) {
 	w := newScenario(t, threeRegions)
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)
 	w.nodes.Start()
-	harness.Until(t, "all nodes to be live", w.nodes.AllLive)
+	harness.WaitFor(t, "all nodes to be live", w.nodes.AllLive)
 	us, ap := w.nodes[1], w.nodes[2]
-	harness.Until(t, "the region to be offered", func() bool {
+	harness.WaitFor(t, "the region to be offered", func() bool {
 		_, body := ap.Get("/discovery/v2/ping", "")
 		return strings.Contains(body, "us."+zone)
 	})
 	w.net.Cut(us.Host, ap.Host)
-	harness.Within(t, 10*time.Second+harness.Slack, "another node in the answers", func() bool {
-		got := lookUp(t, ap.Host, "tcp", "127.0.0.1", "us."+zone, harness.Timeout)
+	harness.WaitWithin(t, 10*time.Second+harness.Slack, "another node in the answers", func() bool {
+		got := queryIPv4(t, ap.Host, "tcp", "127.0.0.1", "us."+zone, harness.Timeout)
 		return got != "" && got != us.IP
 	})
 }

@@ -13,17 +13,17 @@ import (
 func TestThreeNodesActAsOne(t *testing.T) {
 	t.Parallel()
 	nodes, a := harness.NewCluster(t, 3, harness.NewServe).Start(), newApp()
-	one, two, three := only(nodes[0]), only(nodes[1]), only(nodes[2])
+	one, two, three := singleNode(nodes[0]), singleNode(nodes[1]), singleNode(nodes[2])
 	backend := a.startBackend(t, one, "store-1")
 
 	token, user := a.Login(t, two.web, "")
-	room := a.Create(t, two.web, token, []byte("made at the second node"))
-	backend.await(t, "newState", isFor("newState", room, user))
+	room := a.CreateRoom(t, two.web, token, []byte("made at the second node"))
+	backend.await(t, "newState", isUserEvent("newState", room, user))
 	alice := a.joinAs(t, two, room, token, user)
-	backend.await(t, "alice", isFor("subscribe", room, user))
+	backend.await(t, "alice", isUserEvent("subscribe", room, user))
 
 	bob := a.joinTCP(t, three, room) // the third node issues this token
-	backend.await(t, "bob", isFor("subscribe", room, bob.user))
+	backend.await(t, "bob", isUserEvent("subscribe", room, bob.user))
 	bob.send(t, "all together")
 	alice.expect(t, "together")
 	bob.expect(t, "\x00")
@@ -39,25 +39,25 @@ func TestThreeNodesActAsOne(t *testing.T) {
 		t.Errorf("unsubscribed with a tab left: %+v", gone)
 	}
 	second.Close()
-	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, user))
+	backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, user))
 }
 
 // Every node lists the lobbies that were created at the others.
 func TestLobbiesOfAllNodesAreListed(t *testing.T) {
 	t.Parallel()
 	nodes, a := harness.NewCluster(t, 3, harness.NewServe).Start(), newApp()
-	a.startBackend(t, only(nodes[0]), "store-1")
+	a.startBackend(t, singleNode(nodes[0]), "store-1")
 	var rooms []string
 	var clients []*program
 	for _, url := range nodes.URLs() {
 		c := startScript(t, "client.mjs", "API_BASE="+url, "APP_ID="+a.ID)
 		clients = append(clients, c)
-		c.do(t, map[string]any{"do": "login"})
-		rooms = append(rooms, c.do(t, map[string]any{"do": "createPublic", "region": "London", "initialConfig": map[string]any{"capacity": 4}}).Room)
+		c.runCommand(t, map[string]any{"do": "login"})
+		rooms = append(rooms, c.runCommand(t, map[string]any{"do": "createPublic", "region": "London", "initialConfig": map[string]any{"capacity": 4}}).Room)
 	}
 	for i, c := range clients {
 		n := nodes[i]
-		listed := c.do(t, map[string]any{"do": "lobbies", "region": "London"}).Lobbies
+		listed := c.runCommand(t, map[string]any{"do": "lobbies", "region": "London"}).Lobbies
 		var got []string
 		for _, l := range listed {
 			got = append(got, l["roomId"].(string))

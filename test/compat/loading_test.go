@@ -25,25 +25,25 @@ const loadTime = 20 * time.Millisecond
 func (a app) attachBuilder(t *testing.T, n *target, store, snapshot string) *builderBackend {
 	t.Helper()
 	g := &builderBackend{snapshot: snapshot, rooms: map[uint64]map[string]bool{}}
-	g.Backend = a.dialBackend(t, n, a.Registration(store), g.on)
-	a.awaitBackend(t, n, named(store))
+	g.Backend = a.dialBackend(t, n, a.Registration(store), g.handleFrame)
+	a.awaitBackend(t, n, isConnectedAs(store))
 	return g
 }
 
-func (g *builderBackend) on(b *legacybackend.Backend, f legacybackend.Frame) {
+func (g *builderBackend) handleFrame(b *legacybackend.Backend, f legacybackend.Frame) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch f.Type {
 	case legacybackend.Subscribe:
 		if g.rooms[f.Room] != nil {
-			g.subscribed(b, f)
+			g.addUser(b, f)
 			return
 		}
 		time.AfterFunc(loadTime, func() {
 			g.mu.Lock()
 			defer g.mu.Unlock()
 			g.rooms[f.Room] = map[string]bool{}
-			g.subscribed(b, f)
+			g.addUser(b, f)
 		})
 	case legacybackend.Unsubscribe:
 		delete(g.rooms[f.Room], f.User)
@@ -56,7 +56,7 @@ func (g *builderBackend) on(b *legacybackend.Backend, f legacybackend.Frame) {
 	}
 }
 
-func (g *builderBackend) subscribed(b *legacybackend.Backend, f legacybackend.Frame) {
+func (g *builderBackend) addUser(b *legacybackend.Backend, f legacybackend.Frame) {
 	g.rooms[f.Room][f.User] = true
 	_ = b.Send(f.Room, f.User, []byte(g.snapshot))
 }
@@ -66,13 +66,13 @@ func (g *builderBackend) subscribed(b *legacybackend.Backend, f legacybackend.Fr
 func TestBuilderGameSurvivesRestartAndMove(t *testing.T) {
 	t.Parallel()
 	const rooms, players = 20, 5
-	n, a := start(t, harness.NewDev, "--legacy-grace", "2s"), newApp()
+	n, a := startTarget(t, harness.NewDev, "--legacy-grace", "2s"), newApp()
 	b := a.attachBuilder(t, n, "store-1", "the first snapshot")
 	var all [rooms][]*player
 	for i := range all {
 		room, _, _ := a.newRoom(t, n)
 		for j := range players {
-			p := a.join(t, only(n.nodes[j%len(n.nodes)]), room)
+			p := a.join(t, singleNode(n.nodes[j%len(n.nodes)]), room)
 			all[i] = append(all[i], p)
 		}
 	}
@@ -98,7 +98,7 @@ func TestBuilderGameSurvivesRestartAndMove(t *testing.T) {
 	b = a.attachBuilder(t, n, "store-1", "the second snapshot")
 	checkAllConnected("after a restart", "the second snapshot")
 	b.Close()
-	a.attachBuilder(t, only(n.web), "store-2", "the third snapshot")
+	a.attachBuilder(t, singleNode(n.web), "store-2", "the third snapshot")
 	checkAllConnected("at another backend", "the third snapshot")
 }
 

@@ -18,12 +18,12 @@ type target struct {
 	web, tunnels, tcp *harness.Node // the nodes for HTTP and WebSocket, for backends, and for TCP clients
 }
 
-func only(n *harness.Node) *target { return &target{harness.Cluster{n}, n, n, n} }
+func singleNode(n *harness.Node) *target { return &target{harness.Cluster{n}, n, n, n} }
 
-func start(t *testing.T, newNode func(*testing.T, ...string) *harness.Node, flags ...string) *target {
+func startTarget(t *testing.T, newNode func(*testing.T, ...string) *harness.Node, flags ...string) *target {
 	t.Helper()
 	if os.Getenv("TRUNKLINE_CLUSTERED") == "" {
-		return only(newNode(t, flags...).Start())
+		return singleNode(newNode(t, flags...).Start())
 	}
 	nodes := harness.NewCluster(t, 3, newNode, flags...).Start()
 	return &target{nodes: nodes, tcp: nodes[0], tunnels: nodes[1], web: nodes[2]}
@@ -39,10 +39,12 @@ func (n *target) stop(signal syscall.Signal) {
 	}
 }
 
-func (n *target) http() string { return "http://" + n.web.Client }
+func (n *target) httpURL() string { return "http://" + n.web.Client }
 
-func (n *target) ws() legacyclient.Dialer { return legacyclient.Dialer{Base: "ws://" + n.web.Client} }
+func (n *target) wsDialer() legacyclient.Dialer {
+	return legacyclient.Dialer{Base: "ws://" + n.web.Client}
+}
 
-func (n *target) wss() legacyclient.Dialer {
+func (n *target) wssDialer() legacyclient.Dialer {
 	return legacyclient.Dialer{Base: "wss://" + n.web.Client, TLS: &tls.Config{RootCAs: n.web.RootCAs(), ServerName: n.web.IP}}
 }

@@ -26,22 +26,22 @@ func (a app) startBackend(t *testing.T, n *target, store string, env ...string) 
 	t.Helper()
 	base := []string{"COORDINATOR_HOST=" + n.tunnels.IP, "APP_SECRET=" + a.Secret, "STORE_ID=" + store}
 	p := startScript(t, "backend.mjs", append(base, env...)...)
-	p.await(t, "register() to resolve", is("registered"))
-	a.awaitBackend(t, n, named(store))
+	p.await(t, "register() to resolve", isEvent("registered"))
+	a.awaitBackend(t, n, isConnectedAs(store))
 	return p
 }
 
 // awaitBackend waits until the admin API lists a matching backend.
 func (a app) awaitBackend(t *testing.T, n *target, match func(admin.Backend) bool) {
 	t.Helper()
-	harness.Until(t, "the backend's status", func() bool {
+	harness.WaitFor(t, "the backend's status", func() bool {
 		return slices.ContainsFunc(slices.Collect(maps.Values(n.tunnels.Backends(a.App))), match)
 	})
 }
 
-func connected(i admin.Backend) bool { return i.Connected }
+func isConnected(i admin.Backend) bool { return i.Connected }
 
-func named(store string) func(admin.Backend) bool {
+func isConnectedAs(store string) func(admin.Backend) bool {
 	return func(i admin.Backend) bool { return i.Connected && i.BackendName == store }
 }
 
@@ -49,7 +49,7 @@ func named(store string) func(admin.Backend) bool {
 func (a app) attachBackend(t *testing.T, n *target, onFrame func(*legacybackend.Backend, legacybackend.Frame)) *legacybackend.Backend {
 	t.Helper()
 	b := a.dialBackend(t, n, a.Registration("store-1"), onFrame)
-	a.awaitBackend(t, n, named("store-1"))
+	a.awaitBackend(t, n, isConnectedAs("store-1"))
 	return b
 }
 
@@ -74,7 +74,7 @@ func awaitFrame(t *testing.T, b *legacybackend.Backend, kind byte, room, user st
 // awaitRejection waits until the node closes a backend's connection without sending a frame.
 func awaitRejection(t *testing.T, b *legacybackend.Backend) {
 	t.Helper()
-	harness.Within(t, 15*time.Second, "the node to close the tunnel", func() bool { return b.Frames.Err() != nil })
+	harness.WaitWithin(t, 15*time.Second, "the node to close the tunnel", func() bool { return b.Frames.Err() != nil })
 	if frames := b.Frames.All(); len(frames) > 0 {
 		t.Errorf("a rejected backend received %v", frames)
 	}
@@ -83,7 +83,7 @@ func awaitRejection(t *testing.T, b *legacybackend.Backend) {
 func (a app) newRoom(t *testing.T, n *target) (room, token, user string) {
 	t.Helper()
 	token, user = a.Login(t, n.web, "")
-	return a.Create(t, n.web, token, nil), token, user
+	return a.CreateRoom(t, n.web, token, nil), token, user
 }
 
 // conn is a legacy WebSocket or TCP connection.
@@ -108,7 +108,7 @@ func (a app) join(t *testing.T, n *target, room string) *player {
 func (a app) joinAs(t *testing.T, n *target, room, token, user string) *player {
 	t.Helper()
 	p := player{user: user, token: token}
-	c, err := n.ws().JoinD(t.Context(), a.ID, token, room)
+	c, err := n.wsDialer().JoinD(t.Context(), a.ID, token, room)
 	if err != nil {
 		t.Fatalf("join: %v", err)
 	}
@@ -148,7 +148,7 @@ func (p *player) expect(t *testing.T, want string) {
 }
 
 // expectSkipping waits for the message want. Any other message fails the test, unless skip returns true for it.
-func (p *player) expectAfter(t *testing.T, want string, skip func(string) bool) {
+func (p *player) expectSkipping(t *testing.T, want string, skip func(string) bool) {
 	t.Helper()
 	for {
 		m := p.next(t, "\""+want+"\"")
@@ -175,12 +175,12 @@ func (p *player) backendName(t *testing.T) string {
 }
 
 // awaitClose discards messages until the connection ends.
-func awaitClose(t *testing.T, c conn) *legacyclient.Closed {
+func awaitClose(t *testing.T, c conn) *legacyclient.CloseError {
 	t.Helper()
 	ctx := harness.Context(t)
 	for {
 		_, err := c.Next(ctx)
-		var end *legacyclient.Closed
+		var end *legacyclient.CloseError
 		if errors.As(err, &end) {
 			return end
 		}
@@ -202,9 +202,9 @@ func expectClose(t *testing.T, c conn, code int) {
 	}
 }
 
-func is(kind string) func(event) bool { return func(e event) bool { return e.Event == kind } }
+func isEvent(kind string) func(event) bool { return func(e event) bool { return e.Event == kind } }
 
-func isFor(kind, room, user string) func(event) bool {
+func isUserEvent(kind, room, user string) func(event) bool {
 	return func(e event) bool { return e.Event == kind && e.Room == room && e.User == user }
 }
 

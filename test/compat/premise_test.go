@@ -30,7 +30,7 @@ func TestThePublishedSDKTalksBeforeItRegisters(t *testing.T) {
 		t.Fatalf("the SDK registered with %q (%v), want %q", got, err, want)
 	}
 	conn.Write([]byte("\x00\x00\x00\x0f\x01\x01\x23\x45\x67\x89\xab\xcd\xef\x05alice"))
-	backend.await(t, "subscribeUser", isFor("subscribe", "mf9g063v08f", "alice"))
+	backend.await(t, "subscribeUser", isUserEvent("subscribe", "mf9g063v08f", "alice"))
 	conn.Close()
 
 	conn = accept(t, ln)

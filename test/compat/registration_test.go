@@ -28,7 +28,7 @@ func echo(b *legacybackend.Backend, f legacybackend.Frame) {
 // The node accepts the JSON registration of every published backend version.
 func TestRegistrationsOfEveryVersion(t *testing.T) {
 	t.Parallel()
-	n := start(t, harness.NewDev)
+	n := startTarget(t, harness.NewDev)
 	for name, form := range map[string]string{
 		"builder of 2021":      `{"appSecret":"SECRET","authInfo":{"anonymous":{"separator":"-"}}}`,
 		"builder of May 2022":  `{"appSecret":"SECRET","storeRegion":"unknown","authInfo":{}}`,
@@ -51,7 +51,7 @@ func TestRegistrationsOfEveryVersion(t *testing.T) {
 // The node rejects a registration by closing the connection, because the protocol has no error frame.
 func TestRegistrationsThatAreRefused(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	other := newApp()
 	for name, first := range map[string]string{
 		"bare text of 2021":              a.Secret,
@@ -72,7 +72,7 @@ func TestRegistrationsThatAreRefused(t *testing.T) {
 // A registration has no delimiter. It may share a TCP segment with frames, or arrive one byte at a time.
 func TestRegistrationHasNoEndMark(t *testing.T) {
 	t.Parallel()
-	n := start(t, harness.NewDev)
+	n := startTarget(t, harness.NewDev)
 	frame := func(f string) []byte {
 		b, err := hex.DecodeString(f)
 		harness.Check(t, err)
@@ -107,7 +107,7 @@ func TestRegistrationHasNoEndMark(t *testing.T) {
 // receives a CONNECTED frame.
 func (a app) checkRoom(t *testing.T, n *target, b *legacybackend.Backend) {
 	t.Helper()
-	a.awaitBackend(t, n, connected)
+	a.awaitBackend(t, n, isConnected)
 	room, token, user := a.newRoom(t, n)
 	p := a.joinAs(t, n, room, token, user)
 	p.send(t, "hello")
@@ -125,7 +125,7 @@ func (a app) checkRoom(t *testing.T, n *target, b *legacybackend.Backend) {
 // The node does not reply to a PING, because the SDK would misread the reply.
 func TestPingsAreNotAnswered(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	b := a.attachBackend(t, n, echo)
 	for range 5 {
 		harness.Check(t, b.Ping())
@@ -137,10 +137,10 @@ func TestPingsAreNotAnswered(t *testing.T) {
 func TestOrderInEveryRoom(t *testing.T) {
 	t.Parallel()
 	const roomsCount, messages = 40, 50
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	b := a.attachBackend(t, n, nil)
 	token, user := a.Login(t, n.web, "")
-	a.Create(t, n.web, token, nil)
+	a.CreateRoom(t, n.web, token, nil)
 
 	rooms := make([]uint64, roomsCount)
 	var g errgroup.Group
@@ -176,11 +176,11 @@ func (a app) runSession(ctx context.Context, n *target, token string, messages i
 	if err != nil {
 		return 0, err
 	}
-	id, err := legacyclient.ParseState(room)
+	id, err := legacyclient.ParseRoomID(room)
 	if err != nil {
 		return 0, err
 	}
-	c, err := n.ws().JoinD(ctx, a.ID, token, room)
+	c, err := n.wsDialer().JoinD(ctx, a.ID, token, room)
 	if err != nil {
 		return 0, err
 	}
@@ -201,7 +201,7 @@ func (a app) runSession(ctx context.Context, n *target, token string, messages i
 // connected, and unsubscribe the users who left in the meantime.
 func TestUsersAfterAReconnect(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev, "--legacy-grace", "20s"), newApp()
+	n, a := startTarget(t, harness.NewDev, "--legacy-grace", "20s"), newApp()
 	b := a.attachBackend(t, n, echo)
 	room, _, _ := a.newRoom(t, n)
 	stays, leaves := a.join(t, n, room), a.join(t, n, room)
@@ -227,14 +227,14 @@ func TestUsersAfterAReconnect(t *testing.T) {
 // An incomplete registration times out after 10 seconds.
 func TestIncompleteRegistrationTimesOut(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	awaitRejection(t, a.dialBackend(t, n, []byte(`{"appSecret":"`), nil))
 }
 
 // The login endpoints accept the request bodies of all published client SDKs.
 func TestLoginBodiesOfEveryLanguage(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	for name, call := range map[string]struct{ path, kind, body string }{
 		"TypeScript, anonymous": {"/login/anonymous", "application/x-www-form-urlencoded", ""},
 		"C#, anonymous":         {"/login/anonymous", "", ""},
@@ -248,13 +248,13 @@ func TestLoginBodiesOfEveryLanguage(t *testing.T) {
 			if call.kind != "" {
 				header["Content-Type"] = []string{call.kind}
 			}
-			status, body := n.web.Do(http.MethodPost, n.http()+"/"+a.ID+call.path, header, call.body)
+			status, body := n.web.Do(http.MethodPost, n.httpURL()+"/"+a.ID+call.path, header, call.body)
 			if status != http.StatusOK {
 				t.Fatalf("status %d: %s", status, body)
 			}
 			var out struct{ Token string }
 			harness.Check(t, json.Unmarshal([]byte(body), &out))
-			harness.UserOf(t, out.Token)
+			harness.UserIDFromToken(t, out.Token)
 			// The C# and Rust SDKs need a payload that is valid as both base64 and base64url.
 			if payload := strings.Split(out.Token, ".")[1]; strings.ContainsAny(payload, "-_+/=") {
 				t.Errorf("token payload %s has non-portable characters", payload)

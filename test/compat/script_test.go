@@ -43,7 +43,7 @@ type event struct {
 func startScript(t *testing.T, script string, env ...string) *program {
 	t.Helper()
 	if _, err := os.Stat("node/node_modules"); err != nil {
-		testenv.Unavailable(t, "the npm packages are not installed; run `make npm`")
+		testenv.SkipOrFail(t, "the npm packages are not installed; run `make npm`")
 	}
 	cmd := exec.Command("node", script)
 	cmd.Dir, cmd.Env = "node", append(os.Environ(), env...)
@@ -73,10 +73,9 @@ func (p *program) awaitFrom(t *testing.T, from int, what string, match func(even
 	return e, next
 }
 
-func (p *program) events(kind string) []event { return p.log.Filter(is(kind)) }
+func (p *program) events(kind string) []event { return p.log.Filter(isEvent(kind)) }
 
-// do sends a command and returns its result.
-func (p *program) do(t *testing.T, command map[string]any) event {
+func (p *program) runCommand(t *testing.T, command map[string]any) event {
 	t.Helper()
 	from := len(p.log.All())
 	harness.Check(t, json.NewEncoder(p.Stdin).Encode(command))

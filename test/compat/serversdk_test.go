@@ -14,22 +14,22 @@ import (
 // The test uses every call and callback of the server SDK.
 func TestServerSDKRunsARoom(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	token, creator := a.Login(t, n.web, "")
 
 	const secret = "canary-payload-create"
-	room := a.Create(t, n.web, token, []byte(secret))
-	created := backend.await(t, "newState", is("newState"))
+	room := a.CreateRoom(t, n.web, token, []byte(secret))
+	created := backend.await(t, "newState", isEvent("newState"))
 	if created.Room != room || created.User != creator || created.Hex != hex.EncodeToString([]byte(secret)) {
 		t.Fatalf("newState was called with %+v, want room %s of %s", created, room, creator)
 	}
 
 	alice := a.joinAs(t, n, room, token, creator)
-	backend.await(t, "subscribeUser", isFor("subscribe", room, creator))
+	backend.await(t, "subscribeUser", isUserEvent("subscribe", room, creator))
 	bob, carol := a.join(t, n, room), a.join(t, n, room)
-	backend.await(t, "bob", isFor("subscribe", room, bob.user))
-	backend.await(t, "carol", isFor("subscribe", room, carol.user))
+	backend.await(t, "bob", isUserEvent("subscribe", room, bob.user))
+	backend.await(t, "carol", isUserEvent("subscribe", room, carol.user))
 
 	alice.send(t, "echo to me alone")
 	backend.await(t, "onMessage", isMessage("echo to me alone"))
@@ -38,12 +38,12 @@ func TestServerSDKRunsARoom(t *testing.T) {
 	for _, p := range []*player{alice, bob, carol} {
 		p.expect(t, "together")
 	}
-	backend.do(t, map[string]any{"do": "send", "room": room, "user": carol.user, "hex": ""})
+	backend.runCommand(t, map[string]any{"do": "send", "room": room, "user": carol.user, "hex": ""})
 	carol.expect(t, "")
 
 	bob.Close()
-	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, bob.user))
-	if users := backend.do(t, map[string]any{"do": "subscribers", "room": room}).Users; slices.Contains(users, bob.user) || len(users) != 2 {
+	backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, bob.user))
+	if users := backend.runCommand(t, map[string]any{"do": "subscribers", "room": room}).Users; slices.Contains(users, bob.user) || len(users) != 2 {
 		t.Errorf("the SDK lists %v, want alice and carol", users)
 	}
 	carol.send(t, "all still here")
@@ -54,7 +54,7 @@ func TestServerSDKRunsARoom(t *testing.T) {
 // After a kick, the room stays on its backend and the other users stay connected.
 func TestServerSDKKickDoesNotMoveTheRoom(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	stores := []string{"store-1", "store-2", "store-3"}
 	for _, store := range stores {
 		a.startBackend(t, n, store)
@@ -86,22 +86,22 @@ func TestServerSDKKickDoesNotMoveTheRoom(t *testing.T) {
 // A backend is killed while it is sending. Its clients notice only a pause.
 func TestServerSDKKilledComesBackUnderTheSameName(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	env := []string{"CHATTER_MS=2", "WELCOME=welcome"}
 	backend := a.startBackend(t, n, "store-1", env...)
 	room, token, user := a.newRoom(t, n)
 	players := []*player{a.joinAs(t, n, room, token, user), a.join(t, n, room), a.join(t, n, room)}
 	for _, p := range players {
-		p.expectAfter(t, "welcome store-1", isChatter)
+		p.expectSkipping(t, "welcome store-1", isChatter)
 	}
 
 	backend.Kill()
 	backend = a.startBackend(t, n, "store-1", env...)
 	for _, p := range players {
-		backend.awaitFrom(t, 0, "subscribeUser", isFor("subscribe", room, p.user))
-		p.expectAfter(t, "welcome store-1", isChatter)
+		backend.awaitFrom(t, 0, "subscribeUser", isUserEvent("subscribe", room, p.user))
+		p.expectSkipping(t, "welcome store-1", isChatter)
 		p.send(t, "echo there you are")
-		p.expectAfter(t, "there you are", isChatter)
+		p.expectSkipping(t, "there you are", isChatter)
 	}
 	if again := backend.events("newState"); len(again) > 0 {
 		t.Errorf("NEW_STATE was sent again for a room that exists: %+v", again)
@@ -111,33 +111,33 @@ func TestServerSDKKilledComesBackUnderTheSameName(t *testing.T) {
 // When Hathora's server SDK reconnects, it sends its queued frames before the registration.
 func TestServerSDKFramesBeforeTheRegistration(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
+	n, a := startTarget(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
 	const name = "node.invalid"
 	backend := a.startBackend(t, n, "store-1", "CHATTER_MS=1", "COORDINATOR_HOST="+name, "LOOKUP="+name+"="+n.tunnels.IP, "LOOKUP_MS=40")
 	room, token, user := a.newRoom(t, n)
 	a.joinAs(t, n, room, token, user)
-	backend.await(t, "subscribeUser", isFor("subscribe", room, user))
+	backend.await(t, "subscribeUser", isUserEvent("subscribe", room, user))
 
 	n.stop(syscall.SIGTERM)
-	backend.await(t, "the SDK to notice", is("unsubscribe"))
+	backend.await(t, "the SDK to notice", isEvent("unsubscribe"))
 	n.nodes.StartTogether()
 	backend.await(t, "the SDK to reconnect", func(e event) bool { return e.Text == "Reconnected to coordinator" })
 
 	p := a.joinAs(t, n, room, token, user)
-	backend.await(t, "subscribeUser after the restart", isFor("subscribe", room, user))
+	backend.await(t, "subscribeUser after the restart", isUserEvent("subscribe", room, user))
 	p.send(t, "echo again")
-	p.expectAfter(t, "again", isChatter)
+	p.expectSkipping(t, "again", isChatter)
 }
 
 // Tokens, logins, rooms and backends survive a restart of the node.
 func TestNodeRestartsUnderLiveClients(t *testing.T) {
 	t.Parallel()
-	t.Run("stopped", func(t *testing.T) { restart(t, syscall.SIGTERM) })
-	t.Run("killed", func(t *testing.T) { restart(t, syscall.SIGKILL) })
+	t.Run("stopped", func(t *testing.T) { checkRestart(t, syscall.SIGTERM) })
+	t.Run("killed", func(t *testing.T) { checkRestart(t, syscall.SIGKILL) })
 }
 
-func restart(t *testing.T, signal syscall.Signal) {
-	n, a := start(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
+func checkRestart(t *testing.T, signal syscall.Signal) {
+	n, a := startTarget(t, harness.NewServe, "--legacy-grace", "10s"), newApp()
 	backends := []*program{a.startBackend(t, n, "store-1"), a.startBackend(t, n, "store-2")}
 	type member struct {
 		token, user, room, backend string
@@ -145,7 +145,7 @@ func restart(t *testing.T, signal syscall.Signal) {
 	var members []member
 	for i := range 6 {
 		token, user := a.Login(t, n.web, "")
-		room := a.Create(t, n.web, token, []byte{byte(i)})
+		room := a.CreateRoom(t, n.web, token, []byte{byte(i)})
 		p := a.joinAs(t, n, room, token, user)
 		members = append(members, member{token, user, room, p.backendName(t)})
 	}
@@ -177,7 +177,7 @@ func restart(t *testing.T, signal syscall.Signal) {
 // Two processes use the same storeId. The second process gets the rooms only after the first has died.
 func TestTwoProcessesWithOneBackendName(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	first := a.startBackend(t, n, "store-1")
 	room, token, user := a.newRoom(t, n)
 	p := a.joinAs(t, n, room, token, user)
@@ -193,14 +193,14 @@ func TestTwoProcessesWithOneBackendName(t *testing.T) {
 	}
 
 	first.Kill()
-	second.await(t, "the second to take over", isFor("subscribe", room, user))
+	second.await(t, "the second to take over", isUserEvent("subscribe", room, user))
 	p.checkEcho(t, "after")
 }
 
 // One of three backends dies. Its rooms move to the others, and their clients stay connected.
 func TestRoomsOfADeadServerSDKMove(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	stores := map[string]*program{}
 	for _, store := range []string{"store-1", "store-2", "store-3"} {
 		stores[store] = a.startBackend(t, n, store, "WELCOME=at")
@@ -216,7 +216,7 @@ func TestRoomsOfADeadServerSDKMove(t *testing.T) {
 	var members []member
 	for range 12 {
 		token, user := a.Login(t, n.web, "")
-		p := a.joinAs(t, n, a.Create(t, n.web, token, nil), token, user)
+		p := a.joinAs(t, n, a.CreateRoom(t, n.web, token, nil), token, user)
 		members = append(members, member{p, welcome(p)})
 	}
 	dead := members[0].backend
@@ -236,11 +236,11 @@ func TestRoomsOfADeadServerSDKMove(t *testing.T) {
 
 func TestCreateBodiesArriveVerbatim(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	token, user := a.Login(t, n.web, "")
-	a.Create(t, n.web, token, []byte("first, so that the backend is there"))
-	backend.await(t, "newState", is("newState"))
+	a.CreateRoom(t, n.web, token, []byte("first, so that the backend is there"))
+	backend.await(t, "newState", isEvent("newState"))
 
 	for kind, want := range map[string]string{
 		"plain":  "010203",
@@ -248,8 +248,8 @@ func TestCreateBodiesArriveVerbatim(t *testing.T) {
 		"writer": "010203" + strings.Repeat("00", 61),
 	} {
 		t.Run(kind, func(t *testing.T) {
-			poster := startScript(t, "create.mjs", "API_BASE="+n.http(), "APP_ID="+a.ID, "TOKEN="+token, "KIND="+kind)
-			answer := poster.await(t, "the answer", is("created"))
+			poster := startScript(t, "create.mjs", "API_BASE="+n.httpURL(), "APP_ID="+a.ID, "TOKEN="+token, "KIND="+kind)
+			answer := poster.await(t, "the answer", isEvent("created"))
 			if answer.Status != 200 {
 				t.Fatalf("create returned status %d", answer.Status)
 			}
@@ -267,7 +267,7 @@ func TestCreateBodiesArriveVerbatim(t *testing.T) {
 // A user joins from two browser tabs, and both tabs receive the user's messages. The user leaves when the last tab closes.
 func TestTwoTabsOfOneUser(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1", "WELCOME=snapshot")
 	room, token, user := a.newRoom(t, n)
 
@@ -287,11 +287,11 @@ func TestTwoTabsOfOneUser(t *testing.T) {
 		t.Errorf("the user was unsubscribed with a tab open: %+v", left)
 	}
 	two.Close()
-	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, user))
+	backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, user))
 
 	both := []*player{a.joinAs(t, n, room, token, user), a.joinAs(t, n, room, token, user)}
-	backend.await(t, "the user to be back", isFor("subscribe", room, user))
-	backend.do(t, map[string]any{"do": "kick", "room": room, "user": user})
+	backend.await(t, "the user to be back", isUserEvent("subscribe", room, user))
+	backend.runCommand(t, map[string]any{"do": "kick", "room": room, "user": user})
 	for _, p := range both {
 		expectClose(t, p, 4000)
 	}

@@ -15,7 +15,7 @@ func (a app) joinTCP(t *testing.T, n *target, room string) *player {
 	if len(token) <= 127 {
 		t.Fatalf("a token of %d bytes is too short to test the length encoding", len(token))
 	}
-	id, err := legacyclient.ParseState(room)
+	id, err := legacyclient.ParseRoomID(room)
 	harness.Check(t, err)
 	c, err := legacyclient.DialTCP(t.Context(), n.tcp.TCP, token, a.ID, id)
 	harness.Check(t, err)
@@ -27,14 +27,14 @@ func (a app) joinTCP(t *testing.T, n *target, room string) *player {
 // client's first read must return only that message.
 func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	room, _, _ := a.newRoom(t, n)
 	p := a.joinTCP(t, n, room)
-	backend.await(t, "subscribeUser", isFor("subscribe", room, p.user))
+	backend.await(t, "subscribeUser", isUserEvent("subscribe", room, p.user))
 	// Send three messages at once. The node must delay the second message to keep it out of the client's first read.
 	for _, message := range []string{"00736e6170", "6f6e65", "74776f"} {
-		backend.do(t, map[string]any{"do": "send", "room": room, "user": p.user, "hex": message})
+		backend.runCommand(t, map[string]any{"do": "send", "room": room, "user": p.user, "hex": message})
 	}
 	p.expect(t, "\x00snap")
 	p.expect(t, "one")
@@ -45,10 +45,10 @@ func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 // If the backend's first message does not begin with 0x00, the node sends a lone 0x00 byte ahead of it.
 func TestTCPFirstMessageThatBeginsOtherwise(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	a.startBackend(t, n, "store-1", "WELCOME=welcome")
 	token, _ := a.Login(t, n.web, "")
-	p := a.joinTCP(t, n, a.Create(t, n.web, token, nil))
+	p := a.joinTCP(t, n, a.CreateRoom(t, n.web, token, nil))
 	p.expect(t, "\x00")
 	p.expect(t, "welcome store-1")
 	p.checkEcho(t, "hello")
@@ -57,7 +57,7 @@ func TestTCPFirstMessageThatBeginsOtherwise(t *testing.T) {
 // The client's connect() returns even if the backend sends nothing.
 func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	room, _, _ := a.newRoom(t, n)
 	p := a.joinTCP(t, n, room)
@@ -74,16 +74,16 @@ func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 		t.Errorf("the backend got %d messages, want the 2 that were sent", len(messages))
 	}
 	p.Close()
-	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, p.user))
+	backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, p.user))
 }
 
 // Messages that directly follow the handshake are delivered in order.
 func TestTCPWritesRightAfterTheHandshake(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	a.startBackend(t, n, "store-1")
 	token, _ := a.Login(t, n.web, "")
-	p := a.joinTCP(t, n, a.Create(t, n.web, token, nil))
+	p := a.joinTCP(t, n, a.CreateRoom(t, n.web, token, nil))
 	p.send(t, "echo one")
 	p.send(t, "echo two")
 	p.expect(t, "\x00")
@@ -94,14 +94,14 @@ func TestTCPWritesRightAfterTheHandshake(t *testing.T) {
 // The TCP protocol has no close codes, so the node rejects a client by closing the connection.
 func TestTCPRefusalsEndTheConnection(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	room, token, _ := a.newRoom(t, n)
 	p := a.joinTCP(t, n, room)
 	p.expect(t, "\x00")
 	p.send(t, "kick")
 	awaitClose(t, p)
-	backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, p.user))
+	backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, p.user))
 
 	for _, bad := range []string{"no token", token[:len(token)-4] + "AAAA"} {
 		c, err := legacyclient.DialTCP(t.Context(), n.tcp.TCP, bad, a.ID, 1)

@@ -11,10 +11,10 @@ import (
 // Clients of every WebSocket protocol revision can join the same room.
 func TestWebSocketRevisionsShareARoom(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	room, _, _ := a.newRoom(t, n)
-	id, err := legacyclient.ParseState(room)
+	id, err := legacyclient.ParseRoomID(room)
 	harness.Check(t, err)
 	for _, rev := range []struct {
 		name         string
@@ -22,31 +22,31 @@ func TestWebSocketRevisionsShareARoom(t *testing.T) {
 		acknowledged bool
 	}{
 		{"A", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.ws().JoinA(t.Context(), a.ID, token, room)
+			return n.wsDialer().JoinA(t.Context(), a.ID, token, room)
 		}, false},
 		{"B", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.ws().JoinB(t.Context(), a.ID, token, id)
+			return n.wsDialer().JoinB(t.Context(), a.ID, token, id)
 		}, false},
 		{"C", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.ws().JoinC(t.Context(), a.ID, token, id)
+			return n.wsDialer().JoinC(t.Context(), a.ID, token, id)
 		}, false},
 		{"D", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.ws().JoinD(t.Context(), a.ID, token, room)
+			return n.wsDialer().JoinD(t.Context(), a.ID, token, room)
 		}, true},
 		{"D of C#, token first, with spaces", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return openWith(t, n.ws(), "/connect/"+a.ID, `{ "token": "`+token+`", "stateId": "`+room+`" }`, false)
+			return openAndSend(t, n.wsDialer(), "/connect/"+a.ID, `{ "token": "`+token+`", "stateId": "`+room+`" }`, false)
 		}, true},
 		{"D as text", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return openWith(t, n.ws(), "/connect/"+a.ID, `{"stateId":"`+room+`","token":"`+token+`"}`, true)
+			return openAndSend(t, n.wsDialer(), "/connect/"+a.ID, `{"stateId":"`+room+`","token":"`+token+`"}`, true)
 		}, true},
 		{"E", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.ws().JoinE(t.Context(), room, token)
+			return n.wsDialer().JoinE(t.Context(), room, token)
 		}, false},
 		{"D over TLS", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.wss().JoinD(t.Context(), a.ID, token, room)
+			return n.wssDialer().JoinD(t.Context(), a.ID, token, room)
 		}, true},
 		{"C over TLS", func(t *testing.T, token string) (*legacyclient.WebSocket, error) {
-			return n.wss().JoinC(t.Context(), a.ID, token, id)
+			return n.wssDialer().JoinC(t.Context(), a.ID, token, id)
 		}, false},
 	} {
 		t.Run(rev.name, func(t *testing.T) {
@@ -64,12 +64,12 @@ func TestWebSocketRevisionsShareARoom(t *testing.T) {
 				return e.Event == "message" && e.Room == room && e.User == user
 			})
 			c.Leave(1000)
-			backend.await(t, "unsubscribeUser", isFor("unsubscribe", room, user))
+			backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, user))
 		})
 	}
 }
 
-func openWith(t *testing.T, d legacyclient.Dialer, path, first string, text bool) (*legacyclient.WebSocket, error) {
+func openAndSend(t *testing.T, d legacyclient.Dialer, path, first string, text bool) (*legacyclient.WebSocket, error) {
 	t.Helper()
 	c, err := d.Open(t.Context(), path)
 	if err != nil {
@@ -84,19 +84,21 @@ func openWith(t *testing.T, d legacyclient.Dialer, path, first string, text bool
 // Revisions A and B create rooms over the WebSocket. The first message is the room ID, as text.
 func TestWebSocketRevisionsThatCreate(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	token, user := a.Login(t, n.web, "")
-	a.Create(t, n.web, token, []byte("so that the backend is there"))
-	backend.await(t, "newState", is("newState"))
+	a.CreateRoom(t, n.web, token, []byte("so that the backend is there"))
+	backend.await(t, "newState", isEvent("newState"))
 
 	for _, rev := range []struct {
 		name   string
 		create func() (*legacyclient.WebSocket, error)
 		data   string
 	}{
-		{"A", func() (*legacyclient.WebSocket, error) { return n.ws().CreateA(t.Context(), a.ID, token, []byte{7, 8}) }, "0708"},
-		{"B", func() (*legacyclient.WebSocket, error) { return n.ws().CreateB(t.Context(), a.ID, token) }, ""},
+		{"A", func() (*legacyclient.WebSocket, error) {
+			return n.wsDialer().CreateA(t.Context(), a.ID, token, []byte{7, 8})
+		}, "0708"},
+		{"B", func() (*legacyclient.WebSocket, error) { return n.wsDialer().CreateB(t.Context(), a.ID, token) }, ""},
 	} {
 		t.Run(rev.name, func(t *testing.T) {
 			c, err := rev.create()
@@ -107,11 +109,11 @@ func TestWebSocketRevisionsThatCreate(t *testing.T) {
 			if !room.Text {
 				t.Errorf("the room ID arrived as a binary message")
 			}
-			created := backend.await(t, "newState", is("newState"))
+			created := backend.await(t, "newState", isEvent("newState"))
 			if created.Room != string(room.Data) || created.Hex != rev.data {
 				t.Errorf("newState got %+v, want room %s with %q", created, room.Data, rev.data)
 			}
-			backend.await(t, "subscribeUser", isFor("subscribe", created.Room, user))
+			backend.await(t, "subscribeUser", isUserEvent("subscribe", created.Room, user))
 			p.checkEcho(t, "hello")
 		})
 	}
@@ -120,10 +122,10 @@ func TestWebSocketRevisionsThatCreate(t *testing.T) {
 // Messages that a client sends before the acknowledgement are delivered in order.
 func TestWritesBeforeTheAcknowledgementAreKept(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	a.startBackend(t, n, "store-1")
 	room, token, _ := a.newRoom(t, n)
-	c, err := n.ws().JoinD(t.Context(), a.ID, token, room)
+	c, err := n.wsDialer().JoinD(t.Context(), a.ID, token, room)
 	harness.Check(t, err)
 	defer c.Close()
 	p := &player{conn: c}
@@ -140,12 +142,12 @@ func TestWritesBeforeTheAcknowledgementAreKept(t *testing.T) {
 // The node reassembles fragmented messages and forwards text messages as bytes.
 func TestFragmentedAndTextMessages(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	a.startBackend(t, n, "store-1")
 	room, token, user := a.newRoom(t, n)
 	p := a.joinAs(t, n, room, token, user)
 	c := p.conn.(*legacyclient.WebSocket)
-	harness.Check(t, c.SendParts([]byte("ec"), []byte("ho in"), nil, []byte(" parts")))
+	harness.Check(t, c.SendFragments([]byte("ec"), []byte("ho in"), nil, []byte(" parts")))
 	p.expect(t, "in parts")
 	harness.Check(t, c.SendText("echo as text"))
 	p.expect(t, "as text")
@@ -157,35 +159,35 @@ func TestFragmentedAndTextMessages(t *testing.T) {
 // Room IDs are base 36. Case and leading zeros are ignored, in messages and in URLs.
 func TestUpperCaseAndZeroLedIDsAreTheSameRoom(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev), newApp()
+	n, a := startTarget(t, harness.NewDev), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	room, token, user := a.newRoom(t, n)
 	a.joinAs(t, n, room, token, user)
 	for _, written := range []string{strings.ToUpper(room), "000" + room, "0" + strings.ToUpper(room)} {
 		t.Run(written, func(t *testing.T) {
 			p := a.join(t, n, written)
-			backend.await(t, "subscribeUser", isFor("subscribe", room, p.user))
+			backend.await(t, "subscribeUser", isUserEvent("subscribe", room, p.user))
 			p.send(t, "all from "+written)
 			p.expect(t, "from "+written)
 
 			tokenE, userE := a.Login(t, n.web, "")
-			c, err := n.ws().JoinE(t.Context(), written, tokenE)
+			c, err := n.wsDialer().JoinE(t.Context(), written, tokenE)
 			harness.Check(t, err)
 			defer c.Close()
-			backend.await(t, "subscribeUser by URL", isFor("subscribe", room, userE))
+			backend.await(t, "subscribeUser by URL", isUserEvent("subscribe", room, userE))
 		})
 	}
 	// The legacy protocol allows room ID 0.
 	zero := a.join(t, n, "0")
-	backend.await(t, "subscribeUser of room 0", isFor("subscribe", "0", zero.user))
+	backend.await(t, "subscribeUser of room 0", isUserEvent("subscribe", "0", zero.user))
 	largest := a.join(t, n, "3w5e11264sgsf")
-	backend.await(t, "subscribeUser of the largest room", isFor("subscribe", "3w5e11264sgsf", largest.user))
+	backend.await(t, "subscribeUser of the largest room", isUserEvent("subscribe", "3w5e11264sgsf", largest.user))
 }
 
 // Hathora's SDKs use the close reason as their error text, so every close code must come with a reason.
 func TestCloseCodesHaveReasons(t *testing.T) {
 	t.Parallel()
-	n, a := start(t, harness.NewDev, "--backend-wait", "200ms"), newApp()
+	n, a := startTarget(t, harness.NewDev, "--backend-wait", "200ms"), newApp()
 	backend := a.startBackend(t, n, "store-1")
 	room, token, user := a.newRoom(t, n)
 	p := a.joinAs(t, n, room, token, user)
@@ -196,7 +198,7 @@ func TestCloseCodesHaveReasons(t *testing.T) {
 		t.Cleanup(c.Close)
 		return c
 	}
-	ctx, ws := t.Context(), n.ws()
+	ctx, ws := t.Context(), n.wsDialer()
 	forged := token[:len(token)-4] + "AAAA"
 	other := newApp()
 	foreign, _ := other.Login(t, n.web, "")
@@ -211,11 +213,11 @@ func TestCloseCodesHaveReasons(t *testing.T) {
 	expectClose(t, open(ws.JoinD(ctx, other.ID, foreign, "abc")), 4001)
 
 	// A backend rejects an unknown room with CLOSE_CONNECTION, which reaches the client as close code 4000.
-	id, err := legacyclient.ParseState("unknown")
+	id, err := legacyclient.ParseRoomID("unknown")
 	harness.Check(t, err)
 	late := open(ws.JoinC(ctx, a.ID, token, id))
-	backend.await(t, "subscribeUser", isFor("subscribe", "unknown", user))
-	backend.do(t, map[string]any{"do": "kick", "room": "unknown", "user": user})
+	backend.await(t, "subscribeUser", isUserEvent("subscribe", "unknown", user))
+	backend.runCommand(t, map[string]any{"do": "kick", "room": "unknown", "user": user})
 	expectClose(t, late, 4000)
 
 	p.send(t, "kick")

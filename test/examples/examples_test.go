@@ -20,7 +20,7 @@ func startExample(t *testing.T, name string) (n *harness.Node, token string) {
 	t.Helper()
 	n = harness.NewLocalDev(t).Start()
 	harness.Start(t, name, exec.Command(harness.BuildGo(t, "sdk/examples/"+name), "-node", n.Tunnel), nil)
-	harness.Until(t, "the example to attach", func() bool { return len(n.Backends(app)) > 0 })
+	harness.WaitFor(t, "the example to attach", func() bool { return len(n.Backends(app)) > 0 })
 	token, _ = app.Login(t, n, "")
 	return n, token
 }
@@ -28,14 +28,14 @@ func startExample(t *testing.T, name string) (n *harness.Node, token string) {
 func join(t *testing.T, n *harness.Node, addr, room, token string) *harness.Client {
 	t.Helper()
 	client := app.Connect(t, sdk.ClientConfig{Addrs: []string{addr}, Room: room, Token: token, RootCAs: n.RootCAs()})
-	harness.Next(t, "the connection to "+addr, &client.Connects)
+	harness.WaitNext(t, "the connection to "+addr, &client.Connects)
 	return client
 }
 
 func TestEchoByEveryTransport(t *testing.T) {
 	n, token := startExample(t, "echo")
 	for _, addr := range []string{"ws://" + n.Client, "wss://" + n.Client, "tcp://" + n.TCP, "tls://" + n.TCP} {
-		room := app.Create(t, n, token, nil)
+		room := app.CreateRoom(t, n, token, nil)
 		a := join(t, n, addr, room, token)
 		a.SendText(t, "hello")
 		a.Expect(t, "hello")
@@ -76,11 +76,11 @@ func TestClientEndsWhenItsMessagesHaveArrived(t *testing.T) {
 
 func TestGame(t *testing.T) {
 	n, token := startExample(t, "game")
-	room := app.Create(t, n, token, []byte("42"))
+	room := app.CreateRoom(t, n, token, []byte("42"))
 	a := join(t, n, "ws://"+n.Client, room, token)
 	a.Expect(t, "guess a number from 1 to 100")
 	a.Expect(t, "1 in the room")
-	b := join(t, n, "tcp://"+n.TCP, room, app.Token(t, n, "bob"))
+	b := join(t, n, "tcp://"+n.TCP, room, app.IssueToken(t, n, "bob"))
 	b.Expect(t, "guess a number from 1 to 100")
 	b.Expect(t, "2 in the room")
 	a.Expect(t, "2 in the room")

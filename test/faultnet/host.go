@@ -37,14 +37,14 @@ func (h *Host) create() {
 	h.namespace = fmt.Sprintf("trunkline-%d-%d", os.Getpid(), lastNamespace.Add(1))
 	h.remove() // a killed test with the same process ID may have left this namespace behind
 	if out, err := exec.Command("ip", "netns", "add", h.namespace).CombinedOutput(); err != nil {
-		testenv.Unavailable(h.t, "create network namespace (needs root and iproute2): %v: %s", err, out)
+		testenv.SkipOrFail(h.t, "create network namespace (needs root and iproute2): %v: %s", err, out)
 	}
 	h.t.Cleanup(h.remove)
-	if err := h.inside(h.openTUN); err != nil {
-		testenv.Unavailable(h.t, "open /dev/net/tun: %v", err)
+	if err := h.runInNamespace(h.openTUN); err != nil {
+		testenv.SkipOrFail(h.t, "open /dev/net/tun: %v", err)
 	}
-	h.ip("link set lo up")
-	h.ip("link set %s mtu 1500 txqueuelen 2000 up", device)
+	h.runIP("link set lo up")
+	h.runIP("link set %s mtu 1500 txqueuelen 2000 up", device)
 	h.AddAddr(h.Addr)
 }
 
@@ -53,8 +53,8 @@ func (h *Host) remove() {
 	_ = exec.Command("ip", "netns", "del", h.namespace).Run()
 }
 
-// ip runs an iproute2 command in the namespace.
-func (h *Host) ip(format string, args ...any) {
+// runIP runs an iproute2 command in the namespace.
+func (h *Host) runIP(format string, args ...any) {
 	h.t.Helper()
 	cmd := exec.Command("ip", strings.Fields("-n "+h.namespace+" "+fmt.Sprintf(format, args...))...)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -62,8 +62,7 @@ func (h *Host) ip(format string, args ...any) {
 	}
 }
 
-// inside calls f on a thread in the host's namespace.
-func (h *Host) inside(f func() error) error {
+func (h *Host) runInNamespace(f func() error) error {
 	if h == nil {
 		return f()
 	}
@@ -121,7 +120,7 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 
 // Dial connects from the host to an IP address and port. A nil Host is the local machine.
 func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
-	err = h.inside(func() (err error) {
+	err = h.runInNamespace(func() (err error) {
 		conn, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, address)
 		return err
 	})
@@ -130,36 +129,36 @@ func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn
 
 // Listen listens on a TCP address of the host. A nil Host is the local machine.
 func (h *Host) Listen(address string) (ln net.Listener, err error) {
-	err = h.inside(func() (err error) {
+	err = h.runInNamespace(func() (err error) {
 		ln, err = net.Listen("tcp", address)
 		return err
 	})
 	return ln, err
 }
 
-// SendFrom makes the host use addr, which may lie outside 10.77.0.0/16, as its source address. It adds a return route on
-// every other host.
-func (h *Host) SendFrom(addr netip.Addr) {
+// SetSourceAddr makes the host use addr, which may lie outside 10.77.0.0/16, as its source address. It adds a return route
+// on every other host.
+func (h *Host) SetSourceAddr(addr netip.Addr) {
 	h.AddAddr(addr)
-	h.ip("route replace 10.77.0.0/16 src %s dev %s", addr, device)
+	h.runIP("route replace 10.77.0.0/16 src %s dev %s", addr, device)
 	for _, other := range h.network.Hosts {
 		if other != h {
-			other.ip("route replace %s dev %s", addr, device)
+			other.runIP("route replace %s dev %s", addr, device)
 		}
 	}
 }
 
-// Uplink connects h to router with a veth pair and makes router the default gateway of h. It returns the addresses of both
-// ends. Packets on this connection bypass the simulated faults.
-func (h *Host) Uplink(router *Host) (own, gateway netip.Addr) {
+// AddUplink connects h to router with a veth pair and makes router the default gateway of h. It returns the addresses of
+// both ends. Packets on this connection bypass the simulated faults.
+func (h *Host) AddUplink(router *Host) (own, gateway netip.Addr) {
 	gateway = netip.AddrFrom4([4]byte{10, 78, h.Addr.As4()[3], 1})
 	own = gateway.Next()
-	h.ip("link add uplink up type veth peer name to-%s netns %s", h.Name, router.namespace)
-	router.ip("link set to-%s up", h.Name)
-	router.ip("addr add %s/24 dev to-%s", gateway, h.Name)
-	h.ip("addr add %s/24 dev uplink", own)
-	h.ip("route replace default via %s", gateway)
-	if err := router.inside(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0) }); err != nil {
+	h.runIP("link add uplink up type veth peer name to-%s netns %s", h.Name, router.namespace)
+	router.runIP("link set to-%s up", h.Name)
+	router.runIP("addr add %s/24 dev to-%s", gateway, h.Name)
+	h.runIP("addr add %s/24 dev uplink", own)
+	h.runIP("route replace default via %s", gateway)
+	if err := router.runInNamespace(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0) }); err != nil {
 		h.t.Fatal(err)
 	}
 	return own, gateway
@@ -170,7 +169,7 @@ func (h *Host) AddAddr(addr netip.Addr) {
 	if previous := h.network.hostAt(addr); previous != nil {
 		previous.removeAddr(addr)
 	}
-	h.ip("addr add %s/16 dev %s", addr, device)
+	h.runIP("addr add %s/16 dev %s", addr, device)
 	h.network.routes.Store(addr, h)
 }
 
@@ -183,5 +182,5 @@ func (h *Host) SetAddr(addr netip.Addr) {
 
 func (h *Host) removeAddr(addr netip.Addr) {
 	h.network.routes.Delete(addr)
-	h.ip("addr del %s/16 dev %s", addr, device)
+	h.runIP("addr del %s/16 dev %s", addr, device)
 }

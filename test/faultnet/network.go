@@ -64,8 +64,8 @@ func (n *Network) forward(from *Host) {
 			continue
 		}
 		packet, link := bytes.Clone(buf[:size]), n.links[[2]*Host{from, to}]
-		if link.reset.Load() && isTCP(packet) {
-			toSender, toReceiver := resets(packet)
+		if link.reset.Load() && isResettableTCP(packet) {
+			toSender, toReceiver := resetPackets(packet)
 			_, _ = from.tun.Write(toSender)
 			_, _ = to.tun.Write(toReceiver)
 			continue

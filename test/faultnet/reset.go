@@ -8,23 +8,23 @@ const (
 	flagRST   = 0x04
 )
 
-// isTCP reports whether an IPv4 packet without options carries a TCP segment that is not itself a reset.
-func isTCP(packet []byte) bool {
+// isResettableTCP reports whether an IPv4 packet without options carries a TCP segment that is not itself a reset.
+func isResettableTCP(packet []byte) bool {
 	return len(packet) >= ipHeader+tcpHeader && packet[0] == 0x45 && packet[9] == 6 && packet[ipHeader+13]&flagRST == 0
 }
 
 // resetPackets returns an RST packet for each endpoint of packet's TCP connection. An endpoint accepts a reset only if the
 // reset carries the next expected sequence number. The sender expects packet's acknowledgment number, and the receiver
 // expects packet's sequence number.
-func resets(packet []byte) (toSender, toReceiver []byte) {
+func resetPackets(packet []byte) (toSender, toReceiver []byte) {
 	src, dst, segment := packet[12:16], packet[16:20], packet[ipHeader:]
 	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])
 	srcPort, dstPort := segment[0:2], segment[2:4]
-	return reset(dst, src, dstPort, srcPort, ack), reset(src, dst, srcPort, dstPort, seq)
+	return buildResetPacket(dst, src, dstPort, srcPort, ack), buildResetPacket(src, dst, srcPort, dstPort, seq)
 }
 
 // buildResetPacket returns a TCP RST segment, including its IPv4 header.
-func reset(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
+func buildResetPacket(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
 	p := make([]byte, ipHeader+tcpHeader)
 	p[0] = 0x45
 	binary.BigEndian.PutUint16(p[2:], uint16(len(p)))

@@ -12,7 +12,7 @@ func TestLeaderKilledAgainAndAgain(t *testing.T) {
 		for range testenv.Scale(6, 20) {
 			leader := w.Leader()
 			w.kill(leader)
-			w.newLeader(w.others(leader)...)
+			w.waitForLeader(w.nodesExcept(leader)...)
 			w.waitAcks(20)
 			leader.Start().Joined()
 		}
@@ -28,7 +28,7 @@ func TestFollowerKilledAndRestarted(t *testing.T) {
 			w.waitAcks(50)
 			n.Start().Joined()
 			w.waitAcks(20)
-			w.checkLeasesKept(before, w.others(n)...)
+			w.checkLeasesKept(before, w.nodesExcept(n)...)
 			if now := w.Leader(); now != leader {
 				w.t.Errorf("the leader changed from %s to %s", leader.Name, now.Name)
 			}
@@ -40,7 +40,7 @@ func TestFollowerKilledAndRestarted(t *testing.T) {
 func TestAllKilledAtOnce(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(2, 6) {
-			newest := w.history.newest()
+			newest := w.history.highestEpoch()
 			for _, n := range w.All() {
 				w.kill(n)
 			}
@@ -51,7 +51,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 				n.Joined()
 			}
 			w.waitAcks(50)
-			if again := w.history.newest(); again <= newest {
+			if again := w.history.highestEpoch(); again <= newest {
 				w.t.Errorf("epoch %d after %d", again, newest)
 			}
 		}

@@ -35,7 +35,7 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 		before, leader := w.leases(), w.Leader()
 		began := time.Now()
 		leader.Disk.Hang()
-		w.newLeader(w.others(leader)...)
+		w.waitForLeader(w.nodesExcept(leader)...)
 		took := time.Since(began)
 		w.t.Logf("a new leader after %v", took)
 		if took > 6*time.Second {
@@ -47,7 +47,7 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 			w.t.Error("the node exited without an error")
 		}
 		leader.Start().Joined()
-		w.checkLeasesKept(before, w.others(leader)...)
+		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 	})
 }
 
@@ -59,11 +59,11 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 		if err := leader.Ended(); err == nil || !strings.Contains(err.Error(), syscall.EIO.Error()) {
 			w.t.Errorf("the node exited with %v, want EIO", err)
 		}
-		w.newLeader(w.others(leader)...)
+		w.waitForLeader(w.nodesExcept(leader)...)
 		w.waitAcks(20)
 		leader.Disk.Heal()
 		leader.Start().Joined()
-		w.checkLeasesKept(before, w.others(leader)...)
+		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 	})
 }
 
@@ -75,11 +75,11 @@ func TestFullDiskAtTheLeader(t *testing.T) {
 		leader.Disk.Full(true)
 		w.Until("the disk is full", func() bool {
 			if at := findLeader(w.All()...); at != nil {
-				_, _, _ = w.impostor.propose(at, bulk())
+				_, _, _ = w.impostor.propose(at, noOpBatch())
 			}
 			return leader.Disk.Refused() > 0
 		})
-		w.newLeader(w.others(leader)...)
+		w.waitForLeader(w.nodesExcept(leader)...)
 		w.waitAcks(20)
 		leader.Disk.Heal()
 		if leader.Now() == nil {
@@ -87,12 +87,12 @@ func TestFullDiskAtTheLeader(t *testing.T) {
 			leader.Start()
 		}
 		leader.Joined()
-		w.checkLeasesKept(before, w.others(leader)...)
+		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 	})
 }
 
-// bulk returns a large batch of commands that have no effect.
-func bulk() []placement.Command {
+// noOpBatch returns a large batch of commands that have no effect.
+func noOpBatch() []placement.Command {
 	cmds := make([]placement.Command, 4000)
 	for i := range cmds {
 		cmds[i] = &placement.Firm{App: app, Room: 1 << 60, Epoch: 1}
@@ -111,7 +111,7 @@ func TestFlippedBits(t *testing.T) {
 		w.Node("n1").Joined()
 	}
 	w.waitJoined(3)
-	w.startLoad()
+	w.startWorkload()
 	w.waitAcks(200)
 	for _, file := range []string{"log-*", "snapshots/*/state.bin"} {
 		n := w.Follower()

@@ -32,11 +32,11 @@ type kind uint8
 const (
 	create  kind = iota // adds a pending row with a new ID
 	place               // returns the room's row, first assigning a backend if necessary
-	firm                // confirms a pending or tentative row
+	confirm             // confirms a pending or tentative row
 	remove              // deletes a row that is pending, tentative or without a backend
 	release             // deletes a row regardless of its status
 	move                // reassigns a room that has lost its backend, if the epoch matches
-	look                // reads the row from the final table
+	lookup              // reads the row from the final table
 )
 
 var kinds = [...]string{"create", "place", "firm", "remove", "release", "move", "look"}
@@ -75,12 +75,12 @@ func (e *entry) String() string {
 type history struct {
 	began time.Time
 
-	mu             sync.Mutex
-	entries        []entry
-	unknownCreates int // creates with an unknown outcome, each of which may have added a row
-	highest        wire.Epoch
-	tries          []entry // place operations that the model does not check
-	failed         []string
+	mu              sync.Mutex
+	entries         []entry
+	unknownCreates  int // creates with an unknown outcome, each of which may have added a row
+	highest         wire.Epoch
+	uncheckedPlaces []entry // place operations that the model does not check
+	failures        []string
 }
 
 func newHistory() *history { return &history{began: time.Now()} }
@@ -100,7 +100,7 @@ func (h *history) add(e entry, err error) {
 	case e.kind == place && (e.outcome == noEffect || e.outcome == stale || e.outcome == done && e.epoch <= e.expect):
 		// These results need not be linearizable. Either the node read its possibly stale local table, or it gave up after
 		// the assigned backend left.
-		h.tries = append(h.tries, e)
+		h.uncheckedPlaces = append(h.uncheckedPlaces, e)
 	case e.outcome == noEffect, e.kind == move && e.outcome == stale: // a move is also rejected if the backend is live
 	default:
 		h.highest = max(h.highest, e.epoch)
@@ -108,7 +108,7 @@ func (h *history) add(e entry, err error) {
 	}
 }
 
-func (h *history) newest() wire.Epoch {
+func (h *history) highestEpoch() wire.Epoch {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.highest
@@ -117,11 +117,11 @@ func (h *history) newest() wire.Epoch {
 func (h *history) fail(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.failed = append(h.failed, fmt.Sprintf(format, args...))
+	h.failures = append(h.failures, fmt.Sprintf(format, args...))
 }
 
-// acks returns the number of acknowledged create and place operations.
-func (h *history) acks() int {
+// ackCount returns the number of acknowledged create and place operations.
+func (h *history) ackCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n := 0
@@ -138,7 +138,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	t.Helper()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, text := range h.failed {
+	for _, text := range h.failures {
 		t.Error(text)
 	}
 	requested := map[wire.RoomID]bool{}
@@ -147,7 +147,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 		requested[h.entries[i].room] = true
 		counts[h.entries[i].kind][h.entries[i].outcome]++
 	}
-	for _, e := range h.tries { // a failed place operation may have left a row without a backend
+	for _, e := range h.uncheckedPlaces { // a failed place operation may have left a row without a backend
 		requested[e.room] = true
 	}
 	unrequested := 0
@@ -162,7 +162,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	t.Logf("%d entries of %d rooms; creates done %d unknown %d; places %d, %d; firm %d, %d, stale %d; "+
 		"removed %d, %d, stale %d; moved %d, %d",
 		len(h.entries), len(requested), counts[create][done], h.unknownCreates, counts[place][done], counts[place][unknown],
-		counts[firm][done], counts[firm][unknown], counts[firm][stale],
+		counts[confirm][done], counts[confirm][unknown], counts[confirm][stale],
 		counts[remove][done]+counts[release][done], counts[remove][unknown]+counts[release][unknown],
 		counts[remove][stale]+counts[release][stale],
 		counts[move][done], counts[move][unknown])
@@ -170,7 +170,7 @@ func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	all := slices.Clone(h.entries)
 	at := h.now()
 	for room := range requested {
-		all = append(all, entry{kind: look, room: room, epoch: rows[room], call: at, ret: at})
+		all = append(all, entry{kind: lookup, room: room, epoch: rows[room], call: at, ret: at})
 	}
 	checkModel(t, append(all, h.inferredAssignments(t, all)...))
 }
@@ -185,19 +185,19 @@ func (h *history) inferredAssignments(t *testing.T, all []entry) (found []entry)
 	}
 	reported := map[key]bool{}
 	for _, e := range all {
-		if e.outcome == done && e.kind != look {
+		if e.outcome == done && e.kind != lookup {
 			reported[key{e.room, e.epoch}] = true
 		}
 	}
 	places := map[wire.RoomID][]entry{}
-	for _, e := range append(slices.Clone(h.tries), h.entries...) {
+	for _, e := range append(slices.Clone(h.uncheckedPlaces), h.entries...) {
 		if e.kind == place {
 			places[e.room] = append(places[e.room], e)
 		}
 	}
 	for _, e := range all {
 		k := key{e.room, e.expect}
-		if e.kind == look {
+		if e.kind == lookup {
 			k.epoch = e.epoch
 		}
 		if e.outcome != done || e.kind == place || k.epoch == 0 || reported[k] {
@@ -257,7 +257,7 @@ func checkModel(t *testing.T, entries []entry) {
 		}
 		ops = append(ops, op)
 	}
-	for _, of := range byRoom(ops) {
+	for _, of := range partitionByRoom(ops) {
 		result := porcupine.CheckOperationsTimeout(roomModel.ToModel(), of, 30*time.Second)
 		if result == porcupine.Ok {
 			continue

@@ -23,7 +23,7 @@ var (
 	methodRemove  = rpc.Raw{Name: "remove"}
 )
 
-func denied(err error) bool { return errors.As(err, new(*rpc.Error)) }
+func isRPCError(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
 // proposalRejected reports whether the leader rejected a batch of one proposal. Such a response starts with the batch size,
 // 1, followed by the rejection status, 6.
@@ -32,29 +32,29 @@ func proposalRejected(response []byte) bool { return bytes.HasPrefix(response, [
 // An attacker has the key of a non-voter. The nodes reject its impersonations and forged proposals, and keep working.
 func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
-		w.stopLoad()
+		w.stopWorkload()
 		extra := w.Add("n4", "eu").Start() // the fourth node is a non-voter
 		extra.Joined()
-		w.load = newLoad(w)
+		w.workload = newWorkload(w)
 		before := w.leases()
 		h := newImpostor(w.t, w.Cluster, "n4")
 		leader := w.Leader()
-		victim := w.others(leader)[0]
+		victim := w.nodesExcept(leader)[0]
 		if victim == extra {
-			victim = w.others(leader)[1]
+			victim = w.nodesExcept(leader)[1]
 		}
-		if _, _, err := h.propose(leader, bulk()[:1]); err != nil {
+		if _, _, err := h.propose(leader, noOpBatch()[:1]); err != nil {
 			w.t.Fatalf("a valid proposal failed, so the attacks would prove nothing: %v", err)
 		}
 		for name, attack := range h.impersonations(before, victim) {
 			for _, to := range []*clustertest.Node{leader, victim} {
-				if answer, err := h.call(to, attack.verb, attack.body); !denied(err) && !(attack.verb == methodPropose && proposalRejected(answer)) {
+				if answer, err := h.call(to, attack.method, attack.body); !isRPCError(err) && !(attack.method == methodPropose && proposalRejected(answer)) {
 					w.t.Errorf("%s, at the leader %v: %v", name, to == leader, err)
 				}
 			}
 		}
-		for name, body := range forgeries(w.Rand) {
-			if answer, err := h.call(leader, methodPropose, body); !denied(err) && !proposalRejected(answer) {
+		for name, body := range forgedProposals(w.Rand) {
+			if answer, err := h.call(leader, methodPropose, body); !isRPCError(err) && !proposalRejected(answer) {
 				w.t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -70,8 +70,8 @@ func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 }
 
 type attack struct {
-	verb rpc.Raw
-	body []byte
+	method rpc.Raw
+	body   []byte
 }
 
 // impersonations returns requests that act on behalf of another node.
@@ -79,7 +79,7 @@ func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *cluste
 	lease := uint64(leases[victim.Name])
 	server := victim.Get().OwnStatus().Server
 	open := &placement.OpenLease{NodeID: victim.Name, NodeAddr: "10.9.9.4:7947", Key: [32]byte{1}, Level: 1}
-	mine := &placement.OpenLease{NodeID: h.as, NodeAddr: "10.9.9.4:7947", Key: [32]byte{1}, Level: 1}
+	mine := &placement.OpenLease{NodeID: h.nodeID, NodeAddr: "10.9.9.4:7947", Key: [32]byte{1}, Level: 1}
 	put := &placement.PutKey{ID: "k", Lease: leases[victim.Name]}
 	ask := func(q placement.Request, cmds ...placement.Command) attack {
 		var b []byte
@@ -100,7 +100,7 @@ func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *cluste
 	}
 }
 
-func forgeries(r *rand.Rand) map[string][]byte {
+func forgedProposals(r *rand.Rand) map[string][]byte {
 	one := placement.AppendCommand(nil, &placement.Firm{App: app, Room: 1, Epoch: 1})
 	long := make([]byte, 0, 300<<10)
 	for len(long) < 300<<10 {

@@ -20,7 +20,7 @@ import (
 
 // impostor calls nodes from its own host with a stolen node key. It can send requests that a real node never would.
 type impostor struct {
-	as     string
+	nodeID string
 	host   *clustertest.Host
 	port   *nodeport.Port
 	client *rpc.Client
@@ -33,7 +33,7 @@ func newImpostor(t *testing.T, c *clustertest.Cluster, member string) *impostor 
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &impostor{as: member, host: c.Net.Host("impostor-of-"+member, fmt.Sprintf("10.9.9.%s", member[1:]))}
+	h := &impostor{nodeID: member, host: c.Net.Host("impostor-of-"+member, fmt.Sprintf("10.9.9.%s", member[1:]))}
 	node := c.Node(member).Get()
 	claims := nodeport.Claims{NodeID: member, Incarnation: node.Table().Incarnation(), PinnedAt: uint64(node.LeaseID())}
 	cfg := nodeport.Config{

@@ -16,15 +16,15 @@ var times = cluster.TimesOf(placement.OneRegion)
 func TestLeaderChangeEndsNoLease(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
-		rest := w.others(leader)
+		rest := w.nodesExcept(leader)
 		began := time.Now()
 		w.kill(leader)
 		over := func() bool {
 			_, open := rest[0].Get().Table().Lease(before[leader.Name])
 			return !open
 		}
-		w.always(times.Dead, "the lease of the dead leader is open, and the others hold theirs", func() bool {
-			return !over() && w.holdLeases(rest...)
+		w.checkHoldsFor(times.Dead, "the lease of the dead leader is open, and the others hold theirs", func() bool {
+			return !over() && w.allHoldLeases(rest...)
 		})
 		w.Until("the dead leader's lease expires", over)
 		took := time.Since(began)
@@ -37,7 +37,7 @@ func TestLeaderChangeEndsNoLease(t *testing.T) {
 	})
 }
 
-func (w *scenario) holdLeases(nodes ...*clustertest.Node) bool {
+func (w *scenario) allHoldLeases(nodes ...*clustertest.Node) bool {
 	for _, n := range nodes {
 		if _, held := n.Get().LeaseUntil(); !held {
 			return false
@@ -72,7 +72,7 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 		if heldUntil+times.Dead-times.Lease-times.Renew > took {
 			w.t.Errorf("the node held its lease for %v, which ended after %v", heldUntil, took)
 		}
-		w.checkLeasesKept(before, w.others(n)...)
+		w.checkLeasesKept(before, w.nodesExcept(n)...)
 		w.Heal()
 		w.Until("the node has another lease", func() bool { s := n.Joined().LeaseID(); return s != before[n.Name] && s != 0 })
 	})
@@ -104,7 +104,7 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 					seen := latest
 					latest = map[string]time.Duration{}
 					look(w.All()...)
-					if findLeader(w.others(leader)...) == nil {
+					if findLeader(w.nodesExcept(leader)...) == nil {
 						return false
 					}
 					latest = seen // keep the last values seen before the election
@@ -149,7 +149,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 		if err := n.Ended(); err == nil {
 			w.t.Error("the node exited without an error")
 		}
-		rest := w.others(n)
+		rest := w.nodesExcept(n)
 		w.Until("its replica and its lease are gone", func() bool {
 			_, open := rest[0].Get().Table().Lease(before[n.Name])
 			return !open && len(rest[0].Get().Peers()) == 2

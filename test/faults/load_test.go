@@ -30,38 +30,38 @@ const (
 )
 
 // workload runs the actors that send requests to the nodes during a scenario.
-type load struct {
-	w    *scenario
-	stop context.CancelFunc
-	all  sync.WaitGroup
-	busy map[string]*atomic.Int64 // pending requests by node
+type workload struct {
+	w      *scenario
+	stop   context.CancelFunc
+	actors sync.WaitGroup
+	busy   map[string]*atomic.Int64 // pending requests by node
 }
 
-func newLoad(w *scenario) *load {
+func newWorkload(w *scenario) *workload {
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &load{w: w, stop: cancel, busy: map[string]*atomic.Int64{}}
+	l := &workload{w: w, stop: cancel, busy: map[string]*atomic.Int64{}}
 	for _, n := range w.All() {
 		l.busy[n.Name] = new(atomic.Int64)
 	}
-	w.t.Cleanup(l.end)
-	client := 100 * w.loads
-	w.loads++
+	w.t.Cleanup(l.stopAndWait)
+	client := 100 * w.workloadCount
+	w.workloadCount++
 	for _, part := range []struct {
 		count int
 		act   func(a *actor)
-	}{{creators, (*actor).createOne}, {placers, (*actor).placeOne}, {movers, (*actor).moveOne}, {backends, (*actor).attachOne}} {
+	}{{creators, (*actor).createRoom}, {placers, (*actor).placeRoom}, {movers, (*actor).moveRoom}, {backends, (*actor).updateBackend}} {
 		for range part.count {
 			client++
 			a := &actor{scenario: w, busy: l.busy, client: client, rand: w.actorRand(client)}
-			l.all.Go(func() { a.run(ctx, part.act) })
+			l.actors.Go(func() { a.run(ctx, part.act) })
 		}
 	}
 	return l
 }
 
-func (l *load) end() {
+func (l *workload) stopAndWait() {
 	l.stop()
-	l.all.Wait()
+	l.actors.Wait()
 }
 
 // actor is one client of the workload. It sends one request at a time.
@@ -116,7 +116,7 @@ func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e
 }
 
 // createRoom creates a room, and then randomly confirms it, removes it, or does both or neither.
-func (a *actor) createOne() {
+func (a *actor) createRoom() {
 	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
 		e.room, e.epoch = p.Room, p.Epoch
@@ -126,20 +126,20 @@ func (a *actor) createOne() {
 		return
 	}
 	if a.rand.IntN(3) > 0 {
-		_, _ = a.onRow(firm, e.room, e.epoch)
+		_, _ = a.updateRow(confirm, e.room, e.epoch)
 	}
 	switch a.rand.IntN(4) {
 	case 0:
-		_, _ = a.onRow(release, e.room, e.epoch)
+		_, _ = a.updateRow(release, e.room, e.epoch)
 	case 1, 2:
-		_, _ = a.onRow(remove, e.room, e.epoch)
+		_, _ = a.updateRow(remove, e.room, e.epoch)
 	}
 }
 
-func (a *actor) onRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, error) {
+func (a *actor) updateRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, error) {
 	return a.request(entry{kind: kind, room: room, expect: epoch}, func(ctx context.Context, n *cluster.Node, _ *entry) error {
 		switch kind {
-		case firm:
+		case confirm:
 			return n.Firm(ctx, app, room, epoch)
 		case release:
 			return n.Release(ctx, app, room, epoch)
@@ -149,12 +149,12 @@ func (a *actor) onRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry, err
 	})
 }
 
-func (a *actor) hot() wire.RoomID { return wire.RoomID(1 + a.rand.IntN(hotRooms)) }
+func (a *actor) randomHotRoom() wire.RoomID { return wire.RoomID(1 + a.rand.IntN(hotRooms)) }
 
 // placeRoom places a contended room and sometimes removes or confirms it. Only one actor confirms these rooms, because a
 // node answers a repeated confirmation from its possibly stale local table.
-func (a *actor) placeOne() {
-	wanted := entry{kind: place, room: a.hot(), expect: a.history.newest()}
+func (a *actor) placeRoom() {
+	wanted := entry{kind: place, room: a.randomHotRoom(), expect: a.history.highestEpoch()}
 	e, err := a.request(wanted, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		row, err := n.Place(ctx, placement.PlaceRequest{App: app, Room: e.room, Region: "eu"})
 		e.epoch = row.Epoch
@@ -165,24 +165,24 @@ func (a *actor) placeOne() {
 	}
 	switch a.rand.IntN(4) {
 	case 0:
-		_, _ = a.onRow(remove, e.room, e.epoch)
+		_, _ = a.updateRow(remove, e.room, e.epoch)
 	case 1:
-		_, _ = a.onRow(release, e.room, e.epoch)
+		_, _ = a.updateRow(release, e.room, e.epoch)
 	case 2:
 		if a.client%100 == creators+1 && e.epoch > e.expect { // a higher epoch means that the room was newly assigned
-			_, _ = a.onRow(firm, e.room, e.epoch)
+			_, _ = a.updateRow(confirm, e.room, e.epoch)
 		}
 	}
 }
 
-// moveOne proposes a move directly to the leader. The expected epoch comes from a random node's table and may be stale.
-func (a *actor) moveOne() {
+// moveRoom proposes a move directly to the leader. The expected epoch comes from a random node's table and may be stale.
+func (a *actor) moveRoom() {
 	n, release := a.pickNode()
 	if n == nil {
 		return
 	}
 	release()
-	room := a.hot()
+	room := a.randomHotRoom()
 	row, ok := n.Table().Lookup(app, room)
 	list := slices.DeleteFunc(n.Table().Backends(app), func(i placement.Backend) bool { return i.Gone })
 	leader := findLeader(a.All()...)
@@ -202,19 +202,19 @@ func (a *actor) moveOne() {
 
 // backend is an actor's view of the backend that it registers.
 type backend struct {
-	backendName string
-	incarnation [16]byte
-	id          wire.BackendID
-	gen         wire.Gen
-	node        wire.LeaseID // lease of the owner node
-	unsure      wire.Gen     // registrations with an unknown outcome since the last success
-	gone        bool         // whether a removal with an unknown outcome may have been applied
-	turn        int
+	backendName          string
+	incarnation          [16]byte
+	id                   wire.BackendID
+	gen                  wire.Gen
+	node                 wire.LeaseID // lease of the owner node
+	unknownRegistrations wire.Gen     // registrations with an unknown outcome since the last success
+	maybeRemoved         bool         // whether a removal with an unknown outcome may have been applied
+	turn                 int
 }
 
-// attachOne registers, re-registers or removes the actor's backend. No other actor uses that backend, so an unexpected
+// updateBackend registers, re-registers or removes the actor's backend. No other actor uses that backend, so an unexpected
 // result reveals a request that was applied twice.
-func (a *actor) attachOne() {
+func (a *actor) updateBackend() {
 	b := &a.backend
 	b.turn++
 	switch {
@@ -248,24 +248,24 @@ func (a *actor) register() {
 	case errors.As(err, &held):
 		a.history.fail("a native backend was refused: %v", err)
 	case outcomeOf(err) == unknown:
-		b.unsure++
+		b.unknownRegistrations++
 	case err != nil:
 	case !at.Again && at.Gen != 1:
 		a.history.fail("new backend %d has generation %d", at.Backend, at.Gen)
-	case at.Again && b.id != 0 && at.Backend == b.id && (at.Gen <= b.gen || at.Gen > b.gen+1+b.unsure):
+	case at.Again && b.id != 0 && at.Backend == b.id && (at.Gen <= b.gen || at.Gen > b.gen+1+b.unknownRegistrations):
 		a.history.fail("backend %d had generation %d and %d unknown registrations, but now has generation %d",
-			b.id, b.gen, b.unsure, at.Gen)
-	case at.Again && b.id == 0 && at.Gen > 1+b.unsure:
+			b.id, b.gen, b.unknownRegistrations, at.Gen)
+	case at.Again && b.id == 0 && at.Gen > 1+b.unknownRegistrations:
 		a.history.fail("backend %d had one known and %d unknown registrations, but has generation %d",
-			at.Backend, b.unsure, at.Gen)
-	case at.Again && b.id != 0 && at.Backend != b.id && b.unsure == 0:
+			at.Backend, b.unknownRegistrations, at.Gen)
+	case at.Again && b.id != 0 && at.Backend != b.id && b.unknownRegistrations == 0:
 		a.history.fail("backend %d received the existing ID %d", b.id, at.Backend)
-	case !at.Again && b.id != 0 && !b.gone && !a.leaseEnded(n, b.node):
+	case !at.Again && b.id != 0 && !b.maybeRemoved && !a.leaseEnded(n, b.node):
 		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {
 		*b = backend{backendName: b.backendName, incarnation: b.incarnation, id: at.Backend, gen: at.Gen, node: n.LeaseID(), turn: b.turn}
-		a.attached.Add(1)
+		a.registrations.Add(1)
 	}
 }
 
@@ -287,9 +287,9 @@ func (a *actor) deregister() {
 	switch end := outcomeOf(err); {
 	case end == done:
 		a.backend = backend{}
-	case end == stale && b.unsure == 0:
+	case end == stale && b.unknownRegistrations == 0:
 		a.history.fail("remove backend %d, generation %d: %v", b.id, b.gen, err)
 	case end == unknown:
-		b.gone = true
+		b.maybeRemoved = true
 	}
 }

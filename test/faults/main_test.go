@@ -16,8 +16,8 @@ func TestMain(m *testing.M) {
 // runScenario injects faults into a cluster under load, and verifies the history afterwards.
 func runScenario(t *testing.T, nodes int, inject func(w *scenario)) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		w := form(t, nodes)
-		w.startLoad()
+		w := startScenario(t, nodes)
+		w.startWorkload()
 		inject(w)
 		w.verify()
 	})

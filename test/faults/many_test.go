@@ -19,7 +19,7 @@ import (
 // budgets.
 func TestManyRooms(t *testing.T) {
 	count := testenv.Scale(100_000, 1_000_000)
-	w := form(t, 3)
+	w := startScenario(t, 3)
 	n := w.Follower().Get()
 	ctx, cancel := timeoutContext(20 * time.Minute)
 	defer cancel()
@@ -32,12 +32,12 @@ func TestManyRooms(t *testing.T) {
 		}
 	}
 	w.Same()
-	before := heap()
+	before := liveHeapBytes()
 	began := time.Now()
-	rooms := w.createMany(ctx, count)
+	rooms := w.createRooms(ctx, count)
 	took := time.Since(began)
 	w.Same()
-	perRow := float64(heap()-before) / 3 / float64(count) // the heap holds the tables of all three nodes
+	perRow := float64(liveHeapBytes()-before) / 3 / float64(count) // the heap holds the tables of all three nodes
 	t.Logf("%d rooms in %v, %.0f/s; %.0f bytes of memory each", count, took, float64(count)/took.Seconds(), perRow)
 	if perRow > 100+3e6/float64(count) { // each node has a fixed overhead of a few megabytes
 		t.Errorf("a room takes %.0f bytes", perRow)
@@ -58,7 +58,7 @@ func TestManyRooms(t *testing.T) {
 	}
 }
 
-func heap() uint64 {
+func liveHeapBytes() uint64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.GC()
@@ -66,8 +66,8 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// createMany creates rooms through a follower, 256 at a time.
-func (w *scenario) createMany(ctx context.Context, count int) []wire.RoomID {
+// createRooms creates rooms through a follower, 256 at a time.
+func (w *scenario) createRooms(ctx context.Context, count int) []wire.RoomID {
 	n := w.Follower().Get()
 	rooms := make([]wire.RoomID, count)
 	var next atomic.Int64

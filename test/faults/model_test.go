@@ -10,10 +10,10 @@ import (
 
 // row is the model's state for one room.
 type row struct {
-	exists bool
-	soft   bool       // whether the row is pending or tentative
-	epoch  wire.Epoch // 0 if the epoch is only known to exceed row.last
-	last   wire.Epoch // the highest known epoch
+	exists      bool
+	unconfirmed bool       // whether the row is pending or tentative
+	epoch       wire.Epoch // 0 if the epoch is only known to exceed row.last
+	last        wire.Epoch // the highest known epoch
 }
 
 // withEpoch reports whether r could currently have the given epoch. If so, it returns a copy of r with that epoch.
@@ -25,26 +25,26 @@ func (r row) withEpoch(epoch wire.Epoch) (row, bool) {
 	return r, true
 }
 
-func (r row) removed() row { return row{last: r.last} }
+func (r row) afterRemoval() row { return row{last: r.last} }
 
-func (r row) assigned(epoch wire.Epoch) row {
-	return row{exists: true, soft: r.soft || !r.exists, epoch: epoch, last: max(r.last, epoch)}
+func (r row) afterAssignment(epoch wire.Epoch) row {
+	return row{exists: true, unconfirmed: r.unconfirmed || !r.exists, epoch: epoch, last: max(r.last, epoch)}
 }
 
 // roomModel models each room independently.
 var roomModel = porcupine.NondeterministicModel{
-	Partition: byRoom,
+	Partition: partitionByRoom,
 	Init:      func() []any { return []any{row{}} },
 	Step: func(state, input, _ any) []any {
 		var next []any
-		for _, r := range steps(state.(row), input.(entry)) {
+		for _, r := range nextStates(state.(row), input.(entry)) {
 			next = append(next, r)
 		}
 		return next
 	},
 }
 
-func byRoom(ops []porcupine.Operation) [][]porcupine.Operation {
+func partitionByRoom(ops []porcupine.Operation) [][]porcupine.Operation {
 	at := map[wire.RoomID]int{}
 	var parts [][]porcupine.Operation
 	for _, op := range ops {
@@ -59,34 +59,34 @@ func byRoom(ops []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// steps returns every state that r could be in after the operation e.
-func steps(r row, e entry) []row {
+// nextStates returns every state that r could be in after the operation e.
+func nextStates(r row, e entry) []row {
 	switch e.outcome {
 	case stale:
-		return refused(r, e)
+		return statesAfterRejection(r, e)
 	case unknown:
 		e.outcome = done
 		if e.kind == place || e.kind == move {
-			return append(moved(r, e, 0), r)
+			return append(statesAfterAssignment(r, e, 0), r)
 		}
-		return append(steps(r, e), r)
+		return append(nextStates(r, e), r)
 	}
 	known, matches := r.withEpoch(e.expect) // unused for place
 	switch e.kind {
 	case create:
 		if !r.exists && r.last == 0 {
-			return []row{r.assigned(e.epoch)}
+			return []row{r.afterAssignment(e.epoch)}
 		}
 	case place:
 		if current, ok := r.withEpoch(e.epoch); ok {
-			return append(moved(r, e, e.epoch), current)
+			return append(statesAfterAssignment(r, e, e.epoch), current)
 		}
-		return moved(r, e, e.epoch)
+		return statesAfterAssignment(r, e, e.epoch)
 	case move:
-		return moved(r, e, e.epoch)
-	case firm:
+		return statesAfterAssignment(r, e, e.epoch)
+	case confirm:
 		if matches {
-			known.soft = false
+			known.unconfirmed = false
 			return []row{known}
 		}
 	case remove, release:
@@ -94,9 +94,9 @@ func steps(r row, e entry) []row {
 			return []row{r}
 		}
 		if matches { // remove also deletes a confirmed row if its backend is gone
-			return []row{known.removed()}
+			return []row{known.afterRemoval()}
 		}
-	case look:
+	case lookup:
 		if e.epoch == 0 && !r.exists {
 			return []row{r}
 		}
@@ -107,9 +107,9 @@ func steps(r row, e entry) []row {
 	return nil
 }
 
-// moved returns every state that r could be in after e assigns the room to a backend. An epoch of 0 means that the new epoch
-// is unknown.
-func moved(r row, e entry, epoch wire.Epoch) []row {
+// statesAfterAssignment returns every state that r could be in after e assigns the room to a backend. An epoch of 0 means
+// that the new epoch is unknown.
+func statesAfterAssignment(r row, e entry, epoch wire.Epoch) []row {
 	if e.kind == move {
 		known, matches := r.withEpoch(e.expect)
 		if !matches {
@@ -120,17 +120,17 @@ func moved(r row, e entry, epoch wire.Epoch) []row {
 	if epoch != 0 && epoch <= r.last || e.kind == place && r.epoch == 0 && r.exists && epoch == 0 {
 		return nil
 	}
-	return []row{r.assigned(epoch)}
+	return []row{r.afterAssignment(epoch)}
 }
 
-// refused returns every state that r could be in, given that the cluster rejected e.
-func refused(r row, e entry) []row {
+// statesAfterRejection returns every state that r could be in, given that the cluster rejected e.
+func statesAfterRejection(r row, e entry) []row {
 	known, matches := r.withEpoch(e.expect)
 	certain := matches && r.epoch == e.expect
 	switch {
-	case e.kind == firm && !certain, e.kind == release && r.exists && !certain:
+	case e.kind == confirm && !certain, e.kind == release && r.exists && !certain:
 		return []row{r}
-	case e.kind == remove && r.exists && (!matches || !known.soft || !certain):
+	case e.kind == remove && r.exists && (!matches || !known.unconfirmed || !certain):
 		return []row{r}
 	}
 	return nil
@@ -143,7 +143,7 @@ func TestModelRejectsInvalidHistories(t *testing.T) {
 	no := func(k kind, expect wire.Epoch, end outcome) entry {
 		return entry{kind: k, room: 7, expect: expect, outcome: end}
 	}
-	saw := func(epoch wire.Epoch) entry { return did(look, 0, epoch) }
+	saw := func(epoch wire.Epoch) entry { return did(lookup, 0, epoch) }
 	made := did(create, 0, 10)
 	for name, c := range map[string]struct {
 		good    bool
@@ -157,8 +157,8 @@ func TestModelRejectsInvalidHistories(t *testing.T) {
 		"perhaps removed, there":    {true, []entry{made, no(remove, 10, unknown), saw(10)}},
 		"perhaps removed, gone":     {true, []entry{made, no(remove, 10, unknown), saw(0)}},
 		"not removed, soft":         {false, []entry{made, no(remove, 10, stale), saw(10)}},
-		"not removed, firm":         {true, []entry{made, did(firm, 10, 0), no(remove, 10, stale), saw(10)}},
-		"firm, though it is gone":   {false, []entry{made, did(release, 10, 0), did(firm, 10, 0), saw(0)}},
+		"not removed, firm":         {true, []entry{made, did(confirm, 10, 0), no(remove, 10, stale), saw(10)}},
+		"firm, though it is gone":   {false, []entry{made, did(release, 10, 0), did(confirm, 10, 0), saw(0)}},
 		"moved":                     {true, []entry{made, did(move, 10, 12), saw(12)}},
 		"moved from a wrong epoch":  {false, []entry{made, did(move, 9, 12), saw(12)}},
 		"moved twice from one":      {false, []entry{made, did(move, 10, 12), did(move, 10, 13), saw(13)}},

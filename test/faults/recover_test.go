@@ -16,10 +16,10 @@ import (
 func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.waitAcks(100)
-		w.stopLoad()
+		w.stopWorkload()
 		w.Same()
 		kept := w.Follower()
-		lost := w.others(kept)
+		lost := w.nodesExcept(kept)
 		w.kill(kept)
 		only, newest := map[wire.RoomID]bool{}, wire.Epoch(0) // rooms that only the lost nodes have
 		for range 20 {
@@ -39,9 +39,9 @@ func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 			w.t.Fatalf("%+v, %v", report, err)
 		}
 		kept.Start().Joined()
-		w.load = newLoad(w)
+		w.workload = newWorkload(w)
 		w.waitAcks(20)
-		if now := w.history.newest(); now <= newest {
+		if now := w.history.highestEpoch(); now <= newest {
 			w.t.Errorf("epoch %d after %d", now, newest)
 		}
 		for _, n := range lost {

@@ -34,7 +34,7 @@ func threeRegionsWithLoss(t *testing.T) {
 	}
 	w.waitJoined(3)
 	before := w.leases()
-	w.startLoad()
+	w.startWorkload()
 	time.Sleep(testenv.Scale(8*time.Second, 2*time.Minute))
 	w.waitAcks(20)
 	w.checkLeasesKept(before, w.All()...)
@@ -47,10 +47,10 @@ func threeRegionsWithLoss(t *testing.T) {
 		before, leader := w.leases(), w.Leader()
 		began := time.Now()
 		w.kill(leader)
-		w.newLeader(w.others(leader)...)
+		w.waitForLeader(w.nodesExcept(leader)...)
 		elections = append(elections, time.Since(began))
 		w.waitAcks(10)
-		w.checkLeasesKept(before, w.others(leader)...)
+		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 		leader.Start()
 		w.waitJoined(3)
 	}
@@ -74,7 +74,7 @@ func regionsDieInTurn(t *testing.T) {
 		w.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
 	}
 	w.waitJoined(5)
-	w.startLoad()
+	w.startWorkload()
 	for range testenv.Scale(2, 10) {
 		region := w.Leader().Region
 		var lost, rest []*clustertest.Node
@@ -89,7 +89,7 @@ func regionsDieInTurn(t *testing.T) {
 		for _, n := range lost {
 			w.kill(n)
 		}
-		w.newLeader(rest...)
+		w.waitForLeader(rest...)
 		w.waitAcks(20)
 		w.checkLeasesKept(before, rest...)
 		for _, n := range lost {

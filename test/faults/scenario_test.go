@@ -14,16 +14,16 @@ import (
 
 type scenario struct {
 	*clustertest.Cluster
-	t        *testing.T
-	history  *history
-	load     *load
-	loads    int // workloads started so far
-	impostor *impostor
+	t             *testing.T
+	history       *history
+	workload      *workload
+	workloadCount int // workloads started so far
+	impostor      *impostor
 	// registrations counts the backend registrations that the cluster has acknowledged.
-	attached atomic.Int64
+	registrations atomic.Int64
 }
 
-func form(t *testing.T, nodes int) *scenario {
+func startScenario(t *testing.T, nodes int) *scenario {
 	t.Helper()
 	w := newScenario(t, clustertest.Form(t, nodes))
 	w.Voters(nodes)
@@ -43,19 +43,19 @@ func (w *scenario) waitJoined(voters int) {
 	w.Voters(voters)
 }
 
-// startLoad starts the workload and waits for its first results.
-func (w *scenario) startLoad() {
+// startWorkload starts the workload and waits for its first results.
+func (w *scenario) startWorkload() {
 	w.t.Helper()
 	w.impostor = newImpostor(w.t, w.Cluster, "n1")
-	w.load = newLoad(w)
+	w.workload = newWorkload(w)
 	w.waitAcks(50)
 }
 
 // waitAcks waits until the cluster has acknowledged n more create or place operations.
 func (w *scenario) waitAcks(n int) {
 	w.t.Helper()
-	want := w.history.acks() + n
-	w.Until("the workload progresses", func() bool { return w.history.acks() >= want })
+	want := w.history.ackCount() + n
+	w.Until("the workload progresses", func() bool { return w.history.ackCount() >= want })
 }
 
 // verify heals the network, stops the workload and checks the history.
@@ -65,8 +65,8 @@ func (w *scenario) verify() {
 	for _, n := range w.Running() {
 		n.Joined()
 	}
-	w.stopLoad()
-	if w.attached.Load() == 0 {
+	w.stopWorkload()
+	if w.registrations.Load() == 0 {
 		w.t.Error("no backend was attached")
 	}
 	w.Same()
@@ -77,9 +77,9 @@ func (w *scenario) verify() {
 	w.history.check(w.t, seen)
 }
 
-func (w *scenario) stopLoad() {
-	if w.load != nil {
-		w.load.end()
+func (w *scenario) stopWorkload() {
+	if w.workload != nil {
+		w.workload.stopAndWait()
 	}
 }
 
@@ -123,20 +123,19 @@ func findLeader(nodes ...*clustertest.Node) *clustertest.Node {
 	return nil
 }
 
-func (w *scenario) newLeader(nodes ...*clustertest.Node) (leader *clustertest.Node) {
+func (w *scenario) waitForLeader(nodes ...*clustertest.Node) (leader *clustertest.Node) {
 	w.t.Helper()
 	w.Until("there is a new leader", func() bool { leader = findLeader(nodes...); return leader != nil })
 	return leader
 }
 
-func (w *scenario) others(except *clustertest.Node) []*clustertest.Node {
+func (w *scenario) nodesExcept(except *clustertest.Node) []*clustertest.Node {
 	return slices.DeleteFunc(w.All(), func(n *clustertest.Node) bool { return n == except })
 }
 
 func (w *scenario) cutOff(n *clustertest.Node) { w.Partition([]string{n.Host.Name()}) }
 
-// always checks that a condition holds for the duration d.
-func (w *scenario) always(d time.Duration, what string, holds func() bool) {
+func (w *scenario) checkHoldsFor(d time.Duration, what string, holds func() bool) {
 	w.t.Helper()
 	if poll(d, func() bool { return !holds() }) {
 		w.t.Fatalf("no longer true: %s", what)

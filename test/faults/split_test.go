@@ -35,9 +35,9 @@ func TestSplitHealsByItself(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()
 		alone := w.All()[w.Rand.IntN(3)]
-		rest := w.others(alone)
+		rest := w.nodesExcept(alone)
 		w.cutOff(alone)
-		w.newLeader(rest...)
+		w.waitForLeader(rest...)
 		w.waitAcks(20)
 		time.Sleep(testenv.Scale(times.Dead+3*time.Second, 90*time.Second))
 		w.waitAcks(20)
@@ -100,7 +100,7 @@ func (w *scenario) cutOneWay(towards bool) bool {
 	time.Sleep(testenv.Scale(0, 20*time.Second))
 	led := true
 	w.Until("the lease expires", func() bool {
-		led = findLeader(leader) != nil && findLeader(w.others(leader)...) == nil
+		led = findLeader(leader) != nil && findLeader(w.nodesExcept(leader)...) == nil
 		_, open := leader.Get().Table().Lease(before[n.Name])
 		return !open || !led
 	})
@@ -112,7 +112,7 @@ func (w *scenario) cutOneWay(towards bool) bool {
 			w.t.Errorf("the lease expired after %v", took)
 		}
 		w.waitAcks(20)
-		w.checkLeasesKept(before, w.others(n)...)
+		w.checkLeasesKept(before, w.nodesExcept(n)...)
 	}
 	w.Heal()
 	w.Until("the node has another lease", func() bool {
@@ -126,7 +126,7 @@ func (w *scenario) cutOneWay(towards bool) bool {
 func TestPairThatCannotReachEachOther(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()
-		pair := w.others(w.Leader())
+		pair := w.nodesExcept(w.Leader())
 		w.Net.Cut(pair[0].Host.Name(), pair[1].Host.Name())
 		w.Net.Cut(pair[1].Host.Name(), pair[0].Host.Name())
 		time.Sleep(testenv.Scale(times.Dead+2*time.Second, 40*time.Second))
@@ -162,7 +162,7 @@ func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 			return st.Server != server && st.Lease != before[n.Name] && st.Lease != 0
 		})
 		w.Voters(3)
-		w.checkLeasesKept(before, w.others(n)...)
+		w.checkLeasesKept(before, w.nodesExcept(n)...)
 		if now := leader.Get().OwnStatus().Term; now > term+1 { // allows for one unrelated election
 			w.t.Errorf("term %d became %d", term, now)
 		}
@@ -176,7 +176,7 @@ func TestLostResponseIsNotAppliedTwice(t *testing.T) {
 		before, broken := w.leases(), 0
 		for range testenv.Scale(60, 400) {
 			leader := w.Leader()
-			n := w.others(leader)[w.Rand.IntN(2)]
+			n := w.nodesExcept(leader)[w.Rand.IntN(2)]
 			w.Net.Cut(leader.Host.Name(), n.Host.Name())
 			time.Sleep(time.Duration(5+w.Rand.IntN(40)) * time.Millisecond)
 			broken += w.Net.Break(leader.Host.Name(), n.Host.Name())

@@ -22,13 +22,13 @@ import (
 
 const root = "../.."
 
-// floors is the minimum statement coverage of each directory tree, in percent.
-var floors = map[string]float64{"wire": 90, "placement": 90, "auth": 90}
+// minCoverage is the minimum statement coverage of each directory tree, in percent.
+var minCoverage = map[string]float64{"wire": 90, "placement": 90, "auth": 90}
 
 func TestStatementsAreCovered(t *testing.T) {
 	dir := resultsDir(t, "TRUNKLINE_COVER", "make cover")
-	for folder, floor := range floors {
-		covered, all := statements(t, filepath.Join(dir, "cover-"+folder+".out"))
+	for folder, floor := range minCoverage {
+		covered, all := countStatements(t, filepath.Join(dir, "cover-"+folder+".out"))
 		if all == 0 {
 			t.Errorf("the profile of %s is empty", folder)
 			continue
@@ -41,9 +41,9 @@ func TestStatementsAreCovered(t *testing.T) {
 	}
 }
 
-// statements returns the numbers of covered and total statements in a coverage profile. A block that several test binaries
-// report is counted once.
-func statements(t *testing.T, profile string) (covered, all int) {
+// countStatements returns the numbers of covered and total statements in a coverage profile. A block that several test
+// binaries report is counted once.
+func countStatements(t *testing.T, profile string) (covered, all int) {
 	t.Helper()
 	f, err := os.Open(profile)
 	if err != nil {
@@ -136,7 +136,7 @@ func TestGuaranteesNameTheirTests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rules := rulesOf(string(text))
+		rules := parseRules(string(text))
 		for _, rule := range rules {
 			head, _, _ := strings.Cut(strings.TrimSpace(rule), "\n")
 			names := named.FindAllStringSubmatch(rule, -1)
@@ -164,21 +164,21 @@ var (
 
 // parseRules returns a document's top-level list items and table rows. It skips sections with a heading that begins with
 // "What" or "Words".
-func rulesOf(text string) []string {
+func parseRules(text string) []string {
 	var rules []string
 	for _, section := range regexp.MustCompile(`(?m)^#+ `).Split(text, -1)[1:] {
 		heading, body, _ := strings.Cut(section, "\n")
 		if strings.HasPrefix(heading, "What") || strings.HasPrefix(heading, "Words") {
 			continue
 		}
-		rules = append(rules, itemsOf(body)...)
-		rules = append(rules, rowsOf(body)...)
+		rules = append(rules, parseListItems(body)...)
+		rules = append(rules, parseTableRows(body)...)
 	}
 	return rules
 }
 
 // parseListItems returns the Markdown list items in body. An item ends at an empty line, a table or the next item.
-func itemsOf(body string) []string {
+func parseListItems(body string) []string {
 	var items []string
 	in := false
 	for line := range strings.Lines(body) {
@@ -194,7 +194,7 @@ func itemsOf(body string) []string {
 	return items
 }
 
-func rowsOf(body string) []string {
+func parseTableRows(body string) []string {
 	var rows []string
 	lines := strings.Split(body, "\n")
 	for i, line := range lines {
@@ -210,8 +210,8 @@ func TestRulesOfADocument(t *testing.T) {
 	const text = "# Guarantees\n\nIntro - with a dash.\n\n## What this is\n- no rule\n\n## Order\n- **One.** Held by\n  `TestA`.\n- Two\n\n" +
 		"| rule | test |\n|---|---|\n| three | `TestB` |\n"
 	want := []string{"- **One.** Held by\n  `TestA`.\n", "- Two\n", "| three | `TestB` |"}
-	if got := rulesOf(text); !slices.Equal(got, want) {
-		t.Errorf("rulesOf gave %q", got)
+	if got := parseRules(text); !slices.Equal(got, want) {
+		t.Errorf("parseRules returned %q", got)
 	}
 }
 
@@ -219,8 +219,8 @@ func TestRulesOfADocument(t *testing.T) {
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()
 	names := map[string]bool{}
-	walk(t, func(name string) {
-		for _, function := range declared(t, name) {
+	walkFiles(t, func(name string) {
+		for _, function := range parseTestFuncs(t, name) {
 			names[function.Name.Name] = true
 		}
 	})
@@ -228,7 +228,7 @@ func testNames(t *testing.T) map[string]bool {
 }
 
 // parseTestFuncs returns the top-level functions of a _test.go file, or nil for any other file.
-func declared(t *testing.T, name string) []*ast.FuncDecl {
+func parseTestFuncs(t *testing.T, name string) []*ast.FuncDecl {
 	t.Helper()
 	if !strings.HasSuffix(name, "_test.go") {
 		return nil
@@ -251,8 +251,8 @@ func TestFuzzTargetsHaveACorpus(t *testing.T) {
 	// The budget is in CPU time. `make fuzz` runs one target per core.
 	const budget = 100 * time.Second
 	targets := 0
-	walk(t, func(name string) {
-		for _, function := range declared(t, name) {
+	walkFiles(t, func(name string) {
+		for _, function := range parseTestFuncs(t, name) {
 			target := function.Name.Name
 			if !strings.HasPrefix(target, "Fuzz") {
 				continue
@@ -330,7 +330,7 @@ func TestLockFileNamesNoMirror(t *testing.T) {
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
 func TestDocumentLinksResolve(t *testing.T) {
-	walk(t, func(name string) {
+	walkFiles(t, func(name string) {
 		if path.Ext(name) != ".md" {
 			return
 		}
@@ -350,8 +350,8 @@ func TestDocumentLinksResolve(t *testing.T) {
 	})
 }
 
-// walk calls visit with the path of each file, relative to the module.
-func walk(t *testing.T, visit func(name string)) {
+// walkFiles calls visit with the path of each file, relative to the module.
+func walkFiles(t *testing.T, visit func(name string)) {
 	t.Helper()
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -376,7 +376,7 @@ func resultsDir(t *testing.T, variable, step string) string {
 	t.Helper()
 	dir := os.Getenv(variable)
 	if dir == "" {
-		testenv.Unavailable(t, "%s is not set; run `%s` first", variable, step)
+		testenv.SkipOrFail(t, "%s is not set; run `%s` first", variable, step)
 	}
 	return dir
 }

@@ -26,8 +26,8 @@ func NewApp(name string) App {
 // DevApp is the app that the examples use by default.
 var DevApp = App{"dev", "dev-secret", wire.AppIDOf("dev-secret").String()}
 
-// Token issues a token for a user through the admin API.
-func (a App) Token(t *testing.T, n *Node, user string) string {
+// IssueToken issues a token for a user through the admin API.
+func (a App) IssueToken(t *testing.T, n *Node, user string) string {
 	t.Helper()
 	token, err := n.AdminAPI().MintToken(t.Context(), a.ID, admin.TestToken{User: user})
 	Check(t, err)
@@ -43,11 +43,11 @@ func (a App) Login(t *testing.T, n *Node, nickname string) (token, user string) 
 	}
 	token, err := n.API(a).Login(t.Context(), provider, sdk.Credentials{Nickname: nickname})
 	Check(t, err)
-	return token, UserOf(t, token)
+	return token, UserIDFromToken(t, token)
 }
 
-// Create creates a room and returns its ID.
-func (a App) Create(t *testing.T, n *Node, token string, data []byte) string {
+// CreateRoom creates a room and returns its ID.
+func (a App) CreateRoom(t *testing.T, n *Node, token string, data []byte) string {
 	t.Helper()
 	room, err := n.API(a).Create(t.Context(), token, data)
 	Check(t, err)
@@ -59,8 +59,8 @@ func (a App) Registration(backend string) []byte {
 	return fmt.Appendf(nil, `{"appSecret":%q,"storeId":%q,"authInfo":{"anonymous":{"separator":"-"},"nickname":{}}}`, a.Secret, backend)
 }
 
-// UserOf returns the user ID in a token.
-func UserOf(t *testing.T, token string) string {
+// UserIDFromToken returns the user ID in a token.
+func UserIDFromToken(t *testing.T, token string) string {
 	t.Helper()
 	var claims struct{ ID string }
 	if parts := strings.Split(token, "."); len(parts) == 3 {

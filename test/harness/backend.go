@@ -62,7 +62,7 @@ func (b Backend) Attach(t *testing.T, n *Node) *Process {
 	}
 	before := n.Backends(b.App)[b.Name]
 	p := b.StartOn(t, n.Host)
-	Until(t, b.Name+" to attach", func() bool {
+	WaitFor(t, b.Name+" to attach", func() bool {
 		now := n.Backends(b.App)[b.Name]
 		return now.Connected && now.Gen != before.Gen
 	})

@@ -87,8 +87,8 @@ func (c Cluster) Running(except ...*Node) Cluster {
 	})
 }
 
-// Named returns the node with the given name, or nil.
-func (c Cluster) Named(name string) *Node {
+// NodeByName returns the node with the given name, or nil.
+func (c Cluster) NodeByName(name string) *Node {
 	for _, n := range c {
 		if n.Name == name {
 			return n
@@ -97,8 +97,8 @@ func (c Cluster) Named(name string) *Node {
 	return nil
 }
 
-// Tunnels returns the tunnel addresses of all nodes.
-func (c Cluster) Tunnels() (addrs []string) {
+// TunnelAddrs returns the tunnel addresses of all nodes.
+func (c Cluster) TunnelAddrs() (addrs []string) {
 	for _, n := range c {
 		addrs = append(addrs, n.Tunnel)
 	}
@@ -121,15 +121,15 @@ func (c Cluster) All(ok func(*Node) bool) bool {
 // WaitAll waits until ok is true for every running node.
 func (c Cluster) WaitAll(what string, ok func(*Node) bool) {
 	c[0].t.Helper()
-	Until(c[0].t, what, func() bool { return c.All(ok) })
+	WaitFor(c[0].t, what, func() bool { return c.All(ok) })
 }
 
-// Leader waits until all running nodes report the same running node as their leader, and returns that node.
-func (c Cluster) Leader() (leader *Node) {
+// WaitLeader waits until all running nodes report the same running node as their leader, and returns that node.
+func (c Cluster) WaitLeader() (leader *Node) {
 	c[0].t.Helper()
 	running := c.Running()
-	Until(c[0].t, "a leader", func() bool {
-		leader = running.Named(running[0].Peers().Leader)
+	WaitFor(c[0].t, "a leader", func() bool {
+		leader = running.NodeByName(running[0].Peers().Leader)
 		return leader != nil && c.All(func(n *Node) bool { return n.Peers().Leader == leader.Name })
 	})
 	return leader
@@ -146,7 +146,7 @@ func (c Cluster) AllLive() bool {
 // WaitHealthy waits until every node is a live voter. The cluster must have an odd size.
 func (c Cluster) WaitHealthy() {
 	c[0].t.Helper()
-	Until(c[0].t, "all nodes to be live", c.AllLive)
+	WaitFor(c[0].t, "all nodes to be live", c.AllLive)
 	c.WaitAll("all nodes to be voters", func(n *Node) bool {
 		return len(slices.DeleteFunc(n.Peers().Peers, func(p admin.Peer) bool { return !p.Voter })) == len(c)
 	})

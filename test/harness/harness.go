@@ -7,7 +7,7 @@
 //		nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
 //		app := harness.NewApp("chat")
 //		harness.Backend{App: app, Name: "backend-1"}.Attach(t, nodes[0])
-//		room := app.Create(t, nodes[1], app.Token(t, nodes[1], "ann"), nil)
+//		room := app.CreateRoom(t, nodes[1], app.IssueToken(t, nodes[1], "ann"), nil)
 //		...
 //	}
 //
@@ -91,7 +91,7 @@ func BuildC(t *testing.T, compiler, file string) string {
 	name := strings.Fields(compiler)[0]
 	testenv.NeedTools(t, name)
 	if _, err := os.Stat("/usr/include/openssl/ssl.h"); err != nil {
-		testenv.Unavailable(t, "the OpenSSL headers are missing; install libssl-dev")
+		testenv.SkipOrFail(t, "the OpenSSL headers are missing; install libssl-dev")
 	}
 	return build(t, file+"."+name, compiler+" -O1 -Wall -Wextra -Werror -o OUT "+file+" -lssl -lcrypto")
 }

@@ -138,7 +138,7 @@ func (n *Node) Start() *Node {
 // WaitReady waits until the node is ready. It fails the test if the node exits.
 func (n *Node) WaitReady() {
 	n.t.Helper()
-	Until(n.t, n.Name+" to be ready", func() bool {
+	WaitFor(n.t, n.Name+" to be ready", func() bool {
 		if !n.Running() {
 			n.t.Fatalf("%s exited: %v", n.Name, n.Wait())
 		}
@@ -160,7 +160,7 @@ func (n *Node) Ready() bool {
 }
 
 // HTTPClient returns a client that connects from the node's own host, bypassing simulated network faults.
-func (n *Node) HTTP() *http.Client {
+func (n *Node) HTTPClient() *http.Client {
 	if n.Host == nil {
 		return &http.Client{Transport: loopback}
 	}
@@ -175,7 +175,7 @@ func (n *Node) Do(method, url string, header http.Header, body string) (status i
 	Check(n.t, err)
 	maps.Copy(req.Header, header)
 	req.Host = header.Get("Host")
-	res, err := n.HTTP().Do(req)
+	res, err := n.HTTPClient().Do(req)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -194,12 +194,12 @@ func (n *Node) Get(path, token string) (status int, body string) {
 
 // API returns a client for the node's public HTTP API.
 func (n *Node) API(app App) sdk.API {
-	return sdk.API{URL: "http://" + n.Client, App: app.ID, HTTPClient: n.HTTP()}
+	return sdk.API{URL: "http://" + n.Client, App: app.ID, HTTPClient: n.HTTPClient()}
 }
 
 // AdminAPI returns a client for the node's admin port.
 func (n *Node) AdminAPI() *admin.Client {
-	client, err := admin.NewClient("http://"+n.Admin, "", n.HTTP().Transport)
+	client, err := admin.NewClient("http://"+n.Admin, "", n.HTTPClient().Transport)
 	Check(n.t, err)
 	return client
 }

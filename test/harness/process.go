@@ -90,13 +90,13 @@ func (p *Process) Stop() {
 // Wait waits for the process to exit and returns its exit error. It fails the test after Timeout.
 func (p *Process) Wait() error {
 	p.t.Helper()
-	Until(p.t, p.name+" to exit", func() bool { return !p.Running() })
+	WaitFor(p.t, p.name+" to exit", func() bool { return !p.Running() })
 	return p.Process.Wait()
 }
 
-// LimitMemory records the current memory use of the process. The returned function fails the test if peak memory use has
+// WatchMemory records the current memory use of the process. The returned function fails the test if peak memory use has
 // exceeded that baseline by more than mib MiB.
-func (p *Process) LimitMemory(mib int) (check func()) {
+func (p *Process) WatchMemory(mib int) (check func()) {
 	if Race {
 		mib *= 8
 	}

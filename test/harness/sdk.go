@@ -15,9 +15,9 @@ type SDKBackend struct {
 	Stop     func()
 }
 
-// Serve starts a backend with the given handlers and waits until it attaches. The backend tries addrs in order. If handlers
-// sets neither Load nor NewRoom, the backend accepts every room.
-func (a App) Serve(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBackend {
+// StartBackend starts a backend with the given handlers and waits until it attaches. The backend tries addrs in order. If
+// handlers sets neither Load nor NewRoom, the backend accepts every room.
+func (a App) StartBackend(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBackend {
 	t.Helper()
 	if handlers.Load == nil && handlers.NewRoom == nil {
 		handlers.Load = func(*sdk.Room) error { return nil }
@@ -32,7 +32,7 @@ func (a App) Serve(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBac
 			t.Errorf("run backend: %v", err)
 		}
 	})
-	Next(t, "the backend to attach", &b.Attached)
+	WaitNext(t, "the backend to attach", &b.Attached)
 	return b
 }
 
@@ -83,7 +83,7 @@ func (c *Client) SendText(t *testing.T, text string) {
 // Expect waits for the next message and fails the test unless it equals want.
 func (c *Client) Expect(t *testing.T, want string) {
 	t.Helper()
-	if got := Next(t, fmt.Sprintf("message %.40q", want), &c.Messages); got != want {
+	if got := WaitNext(t, fmt.Sprintf("message %.40q", want), &c.Messages); got != want {
 		t.Fatalf("received %.80q, want %.80q", got, want)
 	}
 }

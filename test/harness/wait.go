@@ -41,14 +41,14 @@ func Poll(timeout time.Duration, done func() bool) bool {
 	return true
 }
 
-// Until polls done until it returns true, and fails the test after Timeout.
-func Until(t *testing.T, what string, done func() bool) {
+// WaitFor polls done until it returns true, and fails the test after Timeout.
+func WaitFor(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	Within(t, Timeout, what, done)
+	WaitWithin(t, Timeout, what, done)
 }
 
-// Within is like Until, but with a custom timeout. Use it when the time limit is part of the behaviour under test.
-func Within(t *testing.T, timeout time.Duration, what string, done func() bool) {
+// WaitWithin is like WaitFor, but with a custom timeout. Use it when the time limit is part of the behaviour under test.
+func WaitWithin(t *testing.T, timeout time.Duration, what string, done func() bool) {
 	t.Helper()
 	if !Poll(timeout, done) {
 		t.Fatalf("timed out after %v waiting for %s", timeout, what)
@@ -66,8 +66,8 @@ func Retry(t *testing.T, timeout time.Duration, try func() error) {
 	Check(t, err)
 }
 
-// Next waits for the next event in log and returns it. The test fails if the log is closed or Timeout expires first.
-func Next[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
+// WaitNext waits for the next event in log and returns it. The test fails if the log is closed or Timeout expires first.
+func WaitNext[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
 	t.Helper()
 	event, err := log.Next(Context(t))
 	if err != nil {
@@ -101,7 +101,7 @@ func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
 	}
 }
 
-// Every calls f once per interval in a new goroutine, until the test ends or stop is called.
-func Every(t *testing.T, interval time.Duration, f func(n int)) (stop func()) {
+// RunEvery calls f once per interval in a new goroutine, until the test ends or stop is called.
+func RunEvery(t *testing.T, interval time.Duration, f func(n int)) (stop func()) {
 	return Go(t, func(ctx context.Context) { Repeat(ctx, interval, f) })
 }

@@ -36,19 +36,19 @@ const (
 	plainPort           = 8081
 )
 
-// authority is an in-process ACME server. Its name server resolves edgeName to each node in turn.
-type authority struct {
-	roots *x509.CertPool // roots of the issued certificates
-	nodes harness.Cluster
-	asked atomic.Uint32
-	open  chan struct{} // closed once all nodes have started; ACME requests block until then
+// acmeServer is an in-process ACME server. Its name server resolves edgeName to each node in turn.
+type acmeServer struct {
+	roots        *x509.CertPool // roots of the issued certificates
+	nodes        harness.Cluster
+	queries      atomic.Uint32
+	nodesStarted chan struct{} // closed once all nodes have started; ACME requests block until then
 }
 
 // startWithACME starts an ACME server and a cluster that orders certificates from it. The server validates HTTP challenges
 // on httpPort and TLS challenges on tlsPort.
-func startWithACME(t *testing.T, httpPort, tlsPort, size int, flags ...string) (*authority, harness.Cluster) {
+func startWithACME(t *testing.T, httpPort, tlsPort, size int, flags ...string) (*acmeServer, harness.Cluster) {
 	t.Helper()
-	a := &authority{nodes: harness.NewCluster(t, size, harness.NewServe), roots: x509.NewCertPool(), open: make(chan struct{})}
+	a := &acmeServer{nodes: harness.NewCluster(t, size, harness.NewServe), roots: x509.NewCertPool(), nodesStarted: make(chan struct{})}
 	names, err := net.Listen("tcp", "127.0.0.1:0")
 	harness.Check(t, err)
 	server := &dns.Server{Listener: names, Handler: dns.HandlerFunc(a.resolve)}
@@ -62,7 +62,7 @@ func startWithACME(t *testing.T, httpPort, tlsPort, size int, flags ...string) (
 	handler := front.Handler()
 	web := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
-		case <-a.open:
+		case <-a.nodesStarted:
 		case <-r.Context().Done():
 			return
 		}
@@ -85,11 +85,11 @@ func startWithACME(t *testing.T, httpPort, tlsPort, size int, flags ...string) (
 		c.Env = []string{"SSL_CERT_FILE=" + trusted}
 		c.Start()
 	}
-	close(a.open)
+	close(a.nodesStarted)
 	return a, a.nodes
 }
 
-func (a *authority) resolve(w dns.ResponseWriter, q *dns.Msg) {
+func (a *acmeServer) resolve(w dns.ResponseWriter, q *dns.Msg) {
 	m := new(dns.Msg)
 	m.SetReply(q)
 	switch q.Question[0].Qtype {
@@ -98,7 +98,7 @@ func (a *authority) resolve(w dns.ResponseWriter, q *dns.Msg) {
 			m = answer
 		}
 	case dns.TypeA:
-		host := a.nodes[int(a.asked.Add(1))%len(a.nodes)].IP
+		host := a.nodes[int(a.queries.Add(1))%len(a.nodes)].IP
 		m.Answer = []dns.RR{&dns.A{
 			Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(host),
 		}}
@@ -106,10 +106,12 @@ func (a *authority) resolve(w dns.ResponseWriter, q *dns.Msg) {
 	w.WriteMsg(m)
 }
 
-// serial verifies the certificate at an address and returns its serial number.
-func (a *authority) serial(addr string) (string, error) { return a.serialOf(addr, edgeName) }
+// fetchSerial verifies the certificate at an address and returns its serial number.
+func (a *acmeServer) fetchSerial(addr string) (string, error) {
+	return a.fetchSerialForName(addr, edgeName)
+}
 
-func (a *authority) serialOf(addr, name string) (string, error) {
+func (a *acmeServer) fetchSerialForName(addr, name string) (string, error) {
 	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: harness.Timeout}, Config: &tls.Config{RootCAs: a.roots, ServerName: name}}
 	conn, err := d.Dial("tcp", addr)
 	if err != nil {
@@ -121,13 +123,13 @@ func (a *authority) serialOf(addr, name string) (string, error) {
 
 // waitNewCertificate waits until all nodes serve the same certificate, and returns its serial number. It ignores the
 // certificates in oldSerials.
-func (a *authority) waitNewCertificate(t *testing.T, nodes harness.Cluster, oldSerials ...string) (serial string) {
+func (a *acmeServer) waitNewCertificate(t *testing.T, nodes harness.Cluster, oldSerials ...string) (serial string) {
 	t.Helper()
-	harness.Until(t, "a new certificate at all nodes", func() bool {
+	harness.WaitFor(t, "a new certificate at all nodes", func() bool {
 		seen := map[string]bool{}
 		for _, c := range nodes {
 			for _, addr := range []string{c.Client, c.TCP} {
-				serial, _ = a.serial(addr)
+				serial, _ = a.fetchSerial(addr)
 				seen[serial] = true
 			}
 		}
@@ -150,13 +152,13 @@ func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
 		for _, addr := range []string{"wss://" + c.Client, "tls://" + c.TCP} {
 			p := &player{app: game, user: userName(len(probes)), room: room, kind: native}
 			harness.Check(t, p.connectSDK(t, sdk.ClientConfig{
-				Addrs: []string{addr}, Token: game.Token(t, c, p.user), TLS: &tls.Config{RootCAs: a.roots, ServerName: edgeName},
+				Addrs: []string{addr}, Token: game.IssueToken(t, c, p.user), TLS: &tls.Config{RootCAs: a.roots, ServerName: edgeName},
 			}))
 			probes = append(probes, startProbe(t, p))
 		}
 	}
-	stopConnecting := harness.Every(t, 20*time.Millisecond, func(n int) {
-		if _, err := a.serial(nodes[n%3].Client); err != nil {
+	stopConnecting := harness.RunEvery(t, 20*time.Millisecond, func(n int) {
+		if _, err := a.fetchSerial(nodes[n%3].Client); err != nil {
 			t.Errorf("new client: %v", err)
 		}
 	})
@@ -175,7 +177,7 @@ func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
 		}
 	}
 	nodes[2].Kill()
-	if _, err := a.serial(nodes[2].Start().Client); err != nil {
+	if _, err := a.fetchSerial(nodes[2].Start().Client); err != nil {
 		t.Errorf("first client after a restart: %v", err)
 	}
 	if listed := nodes[1].Status().Certificates; len(listed) != 1 || listed[0].Expires.Before(time.Now()) {
@@ -207,12 +209,12 @@ func TestWildcardIsOrderedByDNS(t *testing.T) {
 	t.Parallel()
 	a, nodes := startWithACME(t, 9, 9, 2, "--dns-zone", edgeName, "--dns-addr", ":5353", "--acme-domain", "*."+edgeName)
 	apex := a.waitNewCertificate(t, nodes)
-	harness.Until(t, "the same wildcard certificate at both nodes", func() bool {
-		one, _ := a.serialOf(nodes[0].Client, "n1."+edgeName)
-		other, _ := a.serialOf(nodes[1].Client, "eu."+edgeName)
+	harness.WaitFor(t, "the same wildcard certificate at both nodes", func() bool {
+		one, _ := a.fetchSerialForName(nodes[0].Client, "n1."+edgeName)
+		other, _ := a.fetchSerialForName(nodes[1].Client, "eu."+edgeName)
 		return one != "" && one == other && one != apex
 	})
-	harness.Until(t, "the challenge records to be removed", func() bool {
-		return len(query(t, nodes[1], "_acme-challenge."+edgeName, dns.TypeTXT)) == 0
+	harness.WaitFor(t, "the challenge records to be removed", func() bool {
+		return len(queryDNS(t, nodes[1], "_acme-challenge."+edgeName, dns.TypeTXT)) == 0
 	})
 }

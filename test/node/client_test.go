@@ -30,12 +30,12 @@ func userName(i int) string { return fmt.Sprint("user-", i+1) }
 func join(t *testing.T, c *harness.Node, a harness.App, kind, user, room string) *player {
 	t.Helper()
 	p := &player{app: a, user: user, room: room, kind: kind}
-	harness.Check(t, p.connect(t, c, a.Token(t, c, user)))
+	harness.Check(t, p.connect(t, c, a.IssueToken(t, c, user)))
 	return p
 }
 
-// joinMany connects native and legacy players and spreads them over the rooms.
-func joinMany(t *testing.T, c *harness.Node, a harness.App, count int, rooms []string) (players []*player) {
+// joinPlayers connects native and legacy players and spreads them over the rooms.
+func joinPlayers(t *testing.T, c *harness.Node, a harness.App, count int, rooms []string) (players []*player) {
 	t.Helper()
 	for i := range count {
 		players = append(players, join(t, c, a, kinds[i%2], userName(i), rooms[i%len(rooms)]))
@@ -131,7 +131,7 @@ func (p *player) checkClosed(t *testing.T, want wire.Code) {
 }
 
 func closeCode(err error) wire.Code {
-	if closed, ok := errors.AsType[*legacyclient.Closed](err); ok {
+	if closed, ok := errors.AsType[*legacyclient.CloseError](err); ok {
 		return wire.Code(closed.Code)
 	}
 	return 0

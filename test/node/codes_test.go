@@ -13,11 +13,11 @@ import (
 func TestCodesReachClientsOnEveryTransport(t *testing.T) {
 	t.Parallel()
 	c, a := harness.NewDev(t).Start(), harness.NewApp("codes")
-	a.Serve(t, sdk.Handlers{Message: func(_ *sdk.Room, from *sdk.Session, reason []byte) { _ = from.Close(4600, string(reason)) }}, c.Tunnel)
+	a.StartBackend(t, sdk.Handlers{Message: func(_ *sdk.Room, from *sdk.Session, reason []byte) { _ = from.Close(4600, string(reason)) }}, c.Tunnel)
 	for _, addr := range []string{"ws://" + c.Client, "wss://" + c.Client, "tcp://" + c.TCP, "tls://" + c.TCP, "quic://" + c.Client} {
 		for token, want := range map[string]sdk.CloseError{
-			a.Token(t, c, "eve"): {Code: 4600, Reason: "Banned"},
-			"bad":                {Code: wire.CodeBadToken, Reason: "Invalid token"},
+			a.IssueToken(t, c, "eve"): {Code: 4600, Reason: "Banned"},
+			"bad":                     {Code: wire.CodeBadToken, Reason: "Invalid token"},
 		} {
 			client := a.Connect(t, sdk.ClientConfig{Addrs: []string{addr}, Room: "codes", Token: token, RootCAs: c.RootCAs()})
 			_ = client.Send([]byte("Banned")) // fails if the token was already rejected

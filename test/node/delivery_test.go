@@ -49,7 +49,7 @@ func TestBrokenTunnelsLoseNothingSilently(t *testing.T) {
 					p.Down.SetCut(false)
 					p.Up.SetCut(false)
 				}
-				harness.Next(t, "a new tunnel", &d.backend.Attached)
+				harness.WaitNext(t, "a new tunnel", &d.backend.Attached)
 			}
 			d.verify(t)
 		})
@@ -61,14 +61,14 @@ func TestPlannedStopLosesNothingSilently(t *testing.T) {
 	t.Parallel()
 	all := harness.NewCluster(t, 3, harness.NewServe, longGrace).Start()
 	all.WaitHealthy()
-	d := startDelivery(t, all[1:], all[:2].Tunnels())
+	d := startDelivery(t, all[1:], all[:2].TunnelAddrs())
 	all[0].Stop()
-	harness.Next(t, "a new tunnel", &d.backend.Attached)
+	harness.WaitNext(t, "a new tunnel", &d.backend.Attached)
 	d.verify(t)
 }
 
-// delivery is a backend and clients that exchange numbered messages.
-type delivery struct {
+// deliveryFixture is a backend and clients that exchange numbered messages.
+type deliveryFixture struct {
 	backend *harness.SDKBackend
 	senders map[string]*sender // keyed by user ID
 }
@@ -81,32 +81,32 @@ type sender struct {
 }
 
 // startDelivery starts the backend and the clients, and waits until every client has received a message.
-func startDelivery(t *testing.T, nodes harness.Cluster, tunnels []string) *delivery {
+func startDelivery(t *testing.T, nodes harness.Cluster, tunnels []string) *deliveryFixture {
 	t.Helper()
-	a, d := harness.NewApp("delivery"), &delivery{senders: map[string]*sender{}}
+	a, d := harness.NewApp("delivery"), &deliveryFixture{senders: map[string]*sender{}}
 	for i := range 6 {
 		d.senders[userName(i)] = new(sender)
 	}
-	d.backend = a.Serve(t, sdk.Handlers{Message: d.handle}, tunnels...)
+	d.backend = a.StartBackend(t, sdk.Handlers{Message: d.handle}, tunnels...)
 	for i := range len(d.senders) {
 		s, c := d.senders[userName(i)], nodes[i%len(nodes)]
 		client := a.Connect(t, sdk.ClientConfig{
-			Addrs: []string{"ws://" + c.Client}, Room: fmt.Sprint("room", i/2), Token: a.Token(t, c, userName(i)),
+			Addrs: []string{"ws://" + c.Client}, Room: fmt.Sprint("room", i/2), Token: a.IssueToken(t, c, userName(i)),
 			OnMessage: func(data []byte) { s.received.Add(string(data)) },
 			OnGap:     func(g sdk.Gap) { s.received.Add(fmt.Sprint("gap ", g.Lost)) },
 		})
-		s.stop = harness.Every(t, time.Millisecond, func(int) {
+		s.stop = harness.RunEvery(t, time.Millisecond, func(int) {
 			if client.Send(fmt.Append(nil, s.sent+1)) == nil {
 				s.sent++
 			}
 		})
-		harness.Next(t, "a first message", &s.received)
+		harness.WaitNext(t, "a first message", &s.received)
 	}
 	return d
 }
 
 // handle records a message, and sends a numbered reply and a numbered broadcast.
-func (d *delivery) handle(room *sdk.Room, from *sdk.Session, data []byte) {
+func (d *deliveryFixture) handle(room *sdk.Room, from *sdk.Session, data []byte) {
 	n, _ := strconv.Atoi(string(data))
 	d.senders[from.User()].handled.Add(n)
 	if last, _ := from.Data.(int); from.Send(fmt.Append(nil, "reply ", last+1)) == nil {
@@ -118,15 +118,15 @@ func (d *delivery) handle(room *sdk.Room, from *sdk.Session, data []byte) {
 }
 
 // verify stops the senders and checks that no message in either direction was duplicated, reordered or silently lost.
-func (d *delivery) verify(t *testing.T) {
+func (d *deliveryFixture) verify(t *testing.T) {
 	t.Helper()
 	time.Sleep(100 * time.Millisecond) // let some messages flow after the last fault
 	for _, s := range d.senders {
 		s.stop()
 	}
 	for user, s := range d.senders {
-		harness.Until(t, "the last message of "+user, func() bool { return slices.Contains(s.handled.All(), s.sent) })
-		harness.Until(t, "a gap for "+user, func() bool { return slices.Contains(s.received.All(), "gap 0") })
+		harness.WaitFor(t, "the last message of "+user, func() bool { return slices.Contains(s.handled.All(), s.sent) })
+		harness.WaitFor(t, "a gap for "+user, func() bool { return slices.Contains(s.received.All(), "gap 0") })
 		checkSequence(t, user, s.handled.All(), 1, s.sent)
 		last, gapless := map[string]int{}, map[string]bool{} // keyed by message kind
 		for _, text := range s.received.All() {

@@ -17,8 +17,7 @@ const zone = "play.example.com"
 
 var dnsClient = &dns.Client{Net: "tcp", Timeout: harness.Timeout}
 
-// query sends a DNS query to the node and returns the values of the answer records.
-func query(t *testing.T, c *harness.Node, name string, kind uint16) (values []string) {
+func queryDNS(t *testing.T, c *harness.Node, name string, kind uint16) (values []string) {
 	t.Helper()
 	response, _, err := dnsClient.Exchange(new(dns.Msg).SetQuestion(name+".", kind), c.IP+":5353")
 	harness.Check(t, err)
@@ -67,19 +66,19 @@ func TestDNSLeadsClientsToNodesThatAreReady(t *testing.T) {
 	for _, profile := range []string{"one-region", "multi-region"} {
 		t.Run(profile, func(t *testing.T) {
 			t.Parallel()
-			leadsToReadyNodes(t, profile)
+			checkDNSFollowsReadiness(t, profile)
 		})
 	}
 }
 
-func leadsToReadyNodes(t *testing.T, profile string) {
+func checkDNSFollowsReadiness(t *testing.T, profile string) {
 	regions := []string{"eu", "us", "ap"}
 	nodes := startRegions(t, regions, "--profile", profile, "--drain", "1m", "--dns-zone", zone, "--dns-addr", ":5353", "--dns-region", "10.0.0.0/8=ap")
 	for _, c := range nodes {
 		for i, region := range regions {
-			harness.Until(t, "every node to know all regions", func() bool { return slices.Equal(query(t, c, region+"."+zone, dns.TypeA), []string{nodes[i].IP}) })
+			harness.WaitFor(t, "every node to know all regions", func() bool { return slices.Equal(queryDNS(t, c, region+"."+zone, dns.TypeA), []string{nodes[i].IP}) })
 		}
-		if got := query(t, c, zone, dns.TypeA); !slices.Equal(got, []string{c.IP}) {
+		if got := queryDNS(t, c, zone, dns.TypeA); !slices.Equal(got, []string{c.IP}) {
 			t.Errorf("%s directs unknown clients to %v, want itself", c.IP, got)
 		}
 	}
@@ -88,26 +87,26 @@ func leadsToReadyNodes(t *testing.T, profile string) {
 		t.Errorf("route of 10.1.2.3 = %+v, %v", route, err)
 	}
 	offers := []string{"ap ap." + zone, "eu eu." + zone, "us us." + zone}
-	harness.Until(t, "the names of all regions to be offered", func() bool { return slices.Equal(offeredRegions(t, nodes[2]), offers) })
+	harness.WaitFor(t, "the names of all regions to be offered", func() bool { return slices.Equal(offeredRegions(t, nodes[2]), offers) })
 
 	checkWithdrawn := func(i int, limit time.Duration) {
 		t.Helper()
 		name := regions[i] + "." + zone
-		harness.Within(t, limit, nodes[i].Name+" to leave the answers", func() bool {
+		harness.WaitWithin(t, limit, nodes[i].Name+" to leave the answers", func() bool {
 			return nodes.All(func(c *harness.Node) bool {
-				got := query(t, c, name, dns.TypeA)
+				got := queryDNS(t, c, name, dns.TypeA)
 				return len(got) == 1 && got[0] != nodes[i].IP && !slices.Contains(offeredRegions(t, c), regions[i]+" "+name)
 			})
 		})
 	}
 	a := startApp(t, nodes[1], "dns", native, 1)
-	joinMany(t, nodes[1], a, 1, createRooms(t, nodes[1], a, 1)) // a node without clients would exit without draining
+	joinPlayers(t, nodes[1], a, 1, createRooms(t, nodes[1], a, 1)) // a node without clients would exit without draining
 	nodes[1].Terminate()
 	checkWithdrawn(1, 4*time.Second)
 	nodes[1].Kill()
 	nodes[1].Start()
 	for _, c := range nodes {
-		harness.Until(t, "the node to be back in the answers", func() bool { return slices.Contains(query(t, c, "us."+zone, dns.TypeA), nodes[1].IP) })
+		harness.WaitFor(t, "the node to be back in the answers", func() bool { return slices.Contains(queryDNS(t, c, "us."+zone, dns.TypeA), nodes[1].IP) })
 	}
 
 	nodes[2].Kill()

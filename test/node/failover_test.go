@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// failover is a node with three backends and players that send continuously.
-type failover struct {
+// failoverFixture is a node with three backends and players that send continuously.
+type failoverFixture struct {
 	node             *harness.Node
 	victim           harness.Backend
 	process          *harness.Process
@@ -20,14 +20,14 @@ type failover struct {
 	affected, others []*player
 }
 
-func startFailover(t *testing.T, kind string, grace time.Duration) *failover {
+func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixture {
 	t.Parallel()
 	c := harness.NewDev(t, "--grace", grace.String(), "--legacy-grace", grace.String()).Start()
 	a := startApp(t, c, kind, kind, 2)
-	f := &failover{node: c, tunnel: faultnet.StartTCPProxy(t, c.Tunnel)}
+	f := &failoverFixture{node: c, tunnel: faultnet.StartTCPProxy(t, c.Tunnel)}
 	f.victim = harness.Backend{App: a, Kind: kind, Name: "victim", Addrs: []string{f.tunnel.Addr}}
 	f.process = f.victim.Attach(t, c)
-	players := joinMany(t, c, a, 90, createRooms(t, c, a, 45))
+	players := joinPlayers(t, c, a, 90, createRooms(t, c, a, 45))
 	f.rooms = c.Rooms(a)
 	for _, p := range players {
 		if f.rooms[p.room].BackendName == f.victim.Name {
@@ -35,10 +35,10 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failover {
 		} else {
 			f.others = append(f.others, p)
 		}
-		harness.Every(t, 100*time.Millisecond, func(int) { _ = p.send([]byte("tick")) })
+		harness.RunEvery(t, 100*time.Millisecond, func(int) { _ = p.send([]byte("tick")) })
 	}
 	for _, p := range players {
-		harness.Next(t, "a first reply", &p.replies)
+		harness.WaitNext(t, "a first reply", &p.replies)
 	}
 	return f
 }
@@ -63,7 +63,7 @@ func TestKilledBackendKeepsItsClients(t *testing.T) {
 		f := startFailover(t, native, grace)
 		before, at := f.node.Backends(f.victim.App)[f.victim.Name], time.Now()
 		f.tunnel.Reset()
-		harness.Until(t, "the backend to reconnect", func() bool {
+		harness.WaitFor(t, "the backend to reconnect", func() bool {
 			now := f.node.Backends(f.victim.App)[f.victim.Name]
 			return now.Connected && now.Gen > before.Gen
 		})
@@ -73,7 +73,7 @@ func TestKilledBackendKeepsItsClients(t *testing.T) {
 
 // checkRoomsMoved checks that only the victim's rooms move, soon after the grace period, and that all clients stay
 // connected.
-func (f *failover) checkRoomsMoved(t *testing.T, killed time.Time, grace time.Duration) {
+func (f *failoverFixture) checkRoomsMoved(t *testing.T, killed time.Time, grace time.Duration) {
 	for _, p := range f.affected {
 		reply := p.firstReply(t, func(r harness.Reply) bool { return r.Backend != f.victim.Name })
 		if took := reply.At.Sub(killed); took < grace || took > grace+harness.Slack {
@@ -95,7 +95,7 @@ func (f *failover) checkRoomsMoved(t *testing.T, killed time.Time, grace time.Du
 }
 
 // checkRoomsStayed checks that the victim has kept its rooms after reconnecting.
-func (f *failover) checkRoomsStayed(t *testing.T, broken time.Time, grace time.Duration) {
+func (f *failoverFixture) checkRoomsStayed(t *testing.T, broken time.Time, grace time.Duration) {
 	for _, p := range f.affected {
 		if f.victim.Kind == native && p.kind == legacy { // the legacy protocol cannot report a gap
 			p.checkClosed(t, wire.CodeUndelivered)

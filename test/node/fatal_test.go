@@ -15,12 +15,12 @@ func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t, "--grace", "100ms").Start()
 	a := harness.NewApp("fatal")
-	backends := attachMany(t, c, 4, harness.Backend{App: a})
-	client := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + c.Client}, Room: "room", Token: a.Token(t, c, "ann")})
+	backends := attachBackends(t, c, 4, harness.Backend{App: a})
+	client := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + c.Client}, Room: "room", Token: a.IssueToken(t, c, "ann")})
 	for _, text := range []string{"one", "exit", "two", "three"} {
 		client.SendText(t, text)
 	}
-	for !strings.HasSuffix(harness.Next(t, "the last reply", &client.Messages), " three") {
+	for !strings.HasSuffix(harness.WaitNext(t, "the last reply", &client.Messages), " three") {
 	}
 	if gaps := client.Gaps.Filter(func(g sdk.Gap) bool { return g.Lost > 0 }); len(gaps) != 1 || gaps[0].Lost != 1 {
 		t.Errorf("gaps = %+v, want one lost message", gaps)

@@ -73,13 +73,13 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 			c := harness.NewDev(t).Start()
 			a := startApp(t, c, "held", legacy, 1)
 			w := startBystander(t, c, a, legacy)
-			checkMemory := c.LimitMemory(256)
+			checkMemory := c.WatchMemory(256)
 			began := time.Now()
 			var opened eventlog.Log[harness.Event]
 			for range 2 {
 				harness.StartRole(t, nil, "holder", &connectionHolder{c.IP + port.port, conns / 2, port.prefixes}, opened.Add)
 			}
-			harness.Until(t, "all connections to be opened", func() bool { return len(opened.All()) == 2 })
+			harness.WaitFor(t, "all connections to be opened", func() bool { return len(opened.All()) == 2 })
 			// On a slow machine the first connections time out before the last ones are open.
 			if got, want := c.Metric(port.gauge), conns*min(1, port.lifetime.Seconds()/time.Since(began).Seconds()); got < want/4 {
 				t.Errorf("the node has %v half-open connections, want about %.0f", got, want)
@@ -90,7 +90,7 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 			for i := range 4 {
 				harness.Retry(t, harness.Timeout, func() (err error) {
 					p := &player{app: a, user: userName(i), room: w.room, kind: kinds[i%2]}
-					if err = p.connect(t, c, a.Token(t, c, p.user)); err == nil {
+					if err = p.connect(t, c, a.IssueToken(t, c, p.user)); err == nil {
 						_, err = p.roundTrip("ping")
 					}
 					return err
@@ -101,7 +101,7 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 			}
 			checkMemory()
 			w.checkUnaffected(t)
-			harness.Within(t, 3*handshakeTimeout, "the connections to time out", func() bool { return c.Metric(port.gauge) <= 2 })
+			harness.WaitWithin(t, 3*handshakeTimeout, "the connections to time out", func() bool { return c.Metric(port.gauge) <= 2 })
 		})
 	}
 }
@@ -118,8 +118,8 @@ func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 	registration := a.Registration("hostile")
 	hello := string(wire.AppendHello(nil, wire.OurHello()))
 	const maxLength = "\xff\xff\xff\xff" // the largest 32-bit length
-	handshake := string(legacyclient.Handshake(a.Token(t, c, "user-1"), a.ID, uint64(id)))
-	checkMemory := c.LimitMemory(32)
+	handshake := string(legacyclient.HandshakeTCP(a.IssueToken(t, c, "user-1"), a.ID, uint64(id)))
+	checkMemory := c.WatchMemory(32)
 	const rounds = 50
 	attacks := []struct{ name, addr, bytes string }{
 		{"tunnel, first frame", c.Tunnel, "\x00" + maxLength[1:] + "\x00"},
@@ -132,7 +132,7 @@ func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 	}
 	for i := range rounds * len(attacks) {
 		attack := attacks[i%len(attacks)]
-		if !closes(t, attack.addr, []byte(attack.bytes)) {
+		if !nodeClosesAfter(t, attack.addr, []byte(attack.bytes)) {
 			t.Errorf("%s: the connection is still open", attack.name)
 		}
 	}
@@ -140,8 +140,8 @@ func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 	w.checkUnaffected(t)
 }
 
-// closes sends data to addr and reports whether the node then closes the connection.
-func closes(t *testing.T, addr string, data []byte) bool {
+// nodeClosesAfter sends data to addr and reports whether the node then closes the connection.
+func nodeClosesAfter(t *testing.T, addr string, data []byte) bool {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, harness.Timeout)
 	harness.Check(t, err)
@@ -172,14 +172,14 @@ func TestRefusedRegistrationsAreLoggedOnce(t *testing.T) {
 		harness.Check(t, err)
 		began := time.Now()
 		for range tries {
-			if !closes(t, c.Tunnel, first) {
+			if !nodeClosesAfter(t, c.Tunnel, first) {
 				t.Fatalf("%s: the connection is still open", wrong.reason)
 			}
 		}
 		took := time.Since(began)
 		lines := len(regexp.MustCompile(`(?m)^.*reason=`+wrong.reason+`.*$`).FindAllString(c.Log(), -1))
 		t.Logf("%s: %d tries in %v, %d log lines", wrong.reason, tries, took.Round(time.Millisecond), lines)
-		harness.Until(t, fmt.Sprintf("%d refusals to be counted as %s", tries, wrong.reason), func() bool {
+		harness.WaitFor(t, fmt.Sprintf("%d refusals to be counted as %s", tries, wrong.reason), func() bool {
 			return c.Metric(`trunkline_edge_tunnels_refused_total{reason="`+wrong.reason+`"}`) == tries
 		})
 		if most := 1 + int(took/(10*time.Second)); lines < 1 || lines > most {

@@ -53,12 +53,12 @@ func TestAppIssuesItsOwnTokens(t *testing.T) {
 	accepted := []string{first, second, strings.TrimSpace(string(out))}
 	for _, n := range nodes {
 		for _, token := range accepted {
-			harness.Until(t, "the node to accept the token", func() bool { return status(n, token) == http.StatusNotFound })
+			harness.WaitFor(t, "the node to accept the token", func() bool { return status(n, token) == http.StatusNotFound })
 		}
 	}
 	harness.Check(t, operator.RemoveSecret(t.Context(), made.ID, made.Secrets[0]))
 	for _, n := range nodes {
-		harness.Until(t, "the node to refuse tokens of the removed secret", func() bool { return status(n, first) == http.StatusUnauthorized })
+		harness.WaitFor(t, "the node to refuse tokens of the removed secret", func() bool { return status(n, first) == http.StatusUnauthorized })
 		if got := status(n, second); got != http.StatusNotFound {
 			t.Errorf("token of the remaining secret: status %d", got)
 		}

@@ -13,7 +13,7 @@ func TestKickMovesNothing(t *testing.T) {
 		c := harness.NewDev(t).Start()
 		a := startApp(t, c, "kick", kind, 3)
 		room := createRooms(t, c, a, 1)[0]
-		players := joinMany(t, c, a, 20, []string{room})
+		players := joinPlayers(t, c, a, 20, []string{room})
 		before := c.Rooms(a)
 
 		harness.Check(t, players[0].send([]byte("kick "+players[6].user)))

@@ -36,8 +36,8 @@ func forEachKind(t *testing.T, test func(t *testing.T, kind string)) {
 	}
 }
 
-// attachMany starts copies of a backend, named backend-1, backend-2, ...
-func attachMany(t *testing.T, c *harness.Node, count int, b harness.Backend) (all []*harness.Process) {
+// attachBackends starts copies of a backend, named backend-1, backend-2, ...
+func attachBackends(t *testing.T, c *harness.Node, count int, b harness.Backend) (all []*harness.Process) {
 	t.Helper()
 	for i := range count {
 		b.Name = fmt.Sprint("backend-", i+1)
@@ -49,13 +49,13 @@ func attachMany(t *testing.T, c *harness.Node, count int, b harness.Backend) (al
 func startApp(t *testing.T, c *harness.Node, name, kind string, backends int) harness.App {
 	t.Helper()
 	a := harness.NewApp(name)
-	attachMany(t, c, backends, harness.Backend{App: a, Kind: kind})
+	attachBackends(t, c, backends, harness.Backend{App: a, Kind: kind})
 	return a
 }
 
 func createRooms(t *testing.T, c *harness.Node, a harness.App, count int) []string {
 	t.Helper()
-	token, ids := a.Token(t, c, "creator"), make([]string, count)
+	token, ids := a.IssueToken(t, c, "creator"), make([]string, count)
 	var g errgroup.Group
 	g.SetLimit(16)
 	for i := range ids {

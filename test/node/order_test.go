@@ -19,8 +19,8 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	const messages, killAfter, victim = 1000, 300, "backend-1"
 	c, a := harness.NewDev(t, "--grace", "1s").Start(), harness.NewApp("order")
 	var events eventlog.Log[harness.Event]
-	backends := attachMany(t, c, 3, harness.Backend{App: a, OnEvent: events.Add})
-	players := joinMany(t, c, a, 50, createRooms(t, c, a, 13))
+	backends := attachBackends(t, c, 3, harness.Backend{App: a, OnEvent: events.Add})
+	players := joinPlayers(t, c, a, 50, createRooms(t, c, a, 13))
 	before := c.Rooms(a)
 	waitForReplies := func(n int) {
 		for _, p := range players {
@@ -40,13 +40,13 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	}
 	waitForReplies(killAfter)
 	backends[0].Kill()
-	harness.Until(t, "the node to remove the backend", func() bool { return c.Metric("trunkline_edge_backends_gone_total") > 0 })
+	harness.WaitFor(t, "the node to remove the backend", func() bool { return c.Metric("trunkline_edge_backends_gone_total") > 0 })
 	harness.Check(t, sending.Wait())
 	for _, p := range players { // send the last message after the failover, so that it cannot be lost
 		harness.Check(t, p.send(fmt.Append(nil, messages)))
 	}
 	waitForReplies(messages)
-	harness.Until(t, "the backends' last events", func() bool {
+	harness.WaitFor(t, "the backends' last events", func() bool {
 		return len(events.Filter(func(e harness.Event) bool { return e.N == messages })) >= len(players)
 	})
 

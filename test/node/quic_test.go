@@ -21,8 +21,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// withTLS generates a self-signed certificate and returns the flags that make a node use it. Enabling TLS also enables QUIC.
-func withTLS(t *testing.T) []string {
+// tlsFlags generates a self-signed certificate and returns the flags that make a node use it. Enabling TLS also enables
+// QUIC.
+func tlsFlags(t *testing.T) []string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	harness.Check(t, err)
@@ -48,7 +49,7 @@ type recorder struct {
 
 func startRecorder(t *testing.T, c *harness.Node) *recorder {
 	r := &recorder{App: harness.NewApp("recorder")}
-	r.Serve(t, sdk.Handlers{
+	r.StartBackend(t, sdk.Handlers{
 		Join: func(_ *sdk.Room, s *sdk.Session) error {
 			r.sessions.Add(s.Info())
 			return nil
@@ -63,18 +64,18 @@ func startRecorder(t *testing.T, c *harness.Node) *recorder {
 
 func (r *recorder) join(t *testing.T, c *harness.Node, addrs ...string) *harness.Client {
 	client := r.Connect(t, sdk.ClientConfig{
-		Addrs: addrs, InOrder: true, Room: "room", Token: r.Token(t, c, "ann"), TLS: &tls.Config{InsecureSkipVerify: true},
+		Addrs: addrs, InOrder: true, Room: "room", Token: r.IssueToken(t, c, "ann"), TLS: &tls.Config{InsecureSkipVerify: true},
 	})
-	harness.Next(t, "the connection", &client.Connects)
+	harness.WaitNext(t, "the connection", &client.Connects)
 	return client
 }
 
-// sendDuring sends messages before, during and after a fault. The backend must handle each one exactly once and in
+// sendDuringFault sends messages before, during and after a fault. The backend must handle each message exactly once and in
 // order.
-func (r *recorder) sendDuring(t *testing.T, client *harness.Client, fault func()) {
+func (r *recorder) sendDuringFault(t *testing.T, client *harness.Client, fault func()) {
 	t.Helper()
 	sent := len(r.handled.All())
-	stop := harness.Every(t, 5*time.Millisecond, func(int) {
+	stop := harness.RunEvery(t, 5*time.Millisecond, func(int) {
 		sent++
 		if err := client.Send(fmt.Append(nil, sent)); err != nil {
 			t.Error(err)
@@ -91,12 +92,12 @@ func (r *recorder) sendDuring(t *testing.T, client *harness.Client, fault func()
 // Unlike TCP, UDP sends no reset when a node dies, so the client must detect the failure itself.
 func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
-	all := harness.NewCluster(t, 3, harness.NewServe, withTLS(t)...).Start()
+	all := harness.NewCluster(t, 3, harness.NewServe, tlsFlags(t)...).Start()
 	r := startRecorder(t, all[1])
 	client := r.join(t, all[1], "quic://"+all[0].Client, "quic://"+all[2].Client)
-	r.sendDuring(t, client, func() {
+	r.sendDuringFault(t, client, func() {
 		killed := all[0].Kill()
-		if c := harness.Next(t, "another connection", &client.Connects); c.Addr != "quic://"+all[2].Client || !c.Resumed {
+		if c := harness.WaitNext(t, "another connection", &client.Connects); c.Addr != "quic://"+all[2].Client || !c.Resumed {
 			t.Errorf("connected to %+v, want a resumed session at n3", c)
 		}
 		if took := time.Since(killed); took > 3*time.Second {
@@ -111,7 +112,7 @@ func TestQUICClientKeepsItsSessionWhenItsAddressChanges(t *testing.T) {
 	r, proxy := startRecorder(t, c), faultnet.StartUDPProxy(t, c.Client)
 	client := r.join(t, c, "quic://"+proxy.Addr)
 	for _, change := range []func(){proxy.Rebind, proxy.Block, proxy.Rebind} {
-		r.sendDuring(t, client, change)
+		r.sendDuringFault(t, client, change)
 	}
 	if connects := client.Connects.All(); len(connects) != 1 {
 		t.Errorf("the client reconnected: %+v", connects)

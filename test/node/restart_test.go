@@ -25,7 +25,7 @@ func TestRoomsAnswerAfterADevelopmentNodeRestarts(t *testing.T) {
 			}
 			c.Kill()
 			c.Start()
-			harness.Until(t, "the backend to reconnect", func() bool { return c.Backends(a)["backend-1"].Connected })
+			harness.WaitFor(t, "the backend to reconnect", func() bool { return c.Backends(a)["backend-1"].Connected })
 		}
 	})
 }
@@ -36,8 +36,8 @@ func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 		c, a := harness.NewServe(t, "--apps", "listed", "--grace", "3s", "--legacy-grace", "4s").Start(), harness.NewApp(kind)
 		created, err := c.AdminAPI().CreateApp(t.Context(), admin.CreateApp{Secret: a.Secret})
 		harness.Check(t, err)
-		attachMany(t, c, 3, harness.Backend{App: a, Kind: kind})
-		players := joinMany(t, c, a, 24, createRooms(t, c, a, 12))
+		attachBackends(t, c, 3, harness.Backend{App: a, Kind: kind})
+		players := joinPlayers(t, c, a, 24, createRooms(t, c, a, 12))
 		rooms := c.Rooms(a)
 		for _, p := range players {
 			p.checkServedBy(t, rooms[p.room].BackendName)
@@ -67,7 +67,7 @@ func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 }
 
 func waitLoginWritten(t *testing.T, c *harness.Node, user string) {
-	harness.Until(t, "the asynchronous write of the login", func() bool {
+	harness.WaitFor(t, "the asynchronous write of the login", func() bool {
 		data, _ := os.ReadFile(filepath.Join(c.DataDir, "logins.db"))
 		return bytes.Contains(data, []byte(user))
 	})

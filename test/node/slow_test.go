@@ -25,7 +25,7 @@ type probe struct {
 
 func startProbe(t *testing.T, of *player) *probe {
 	p := &probe{player: of}
-	p.stop = harness.Every(t, 10*time.Millisecond, func(n int) {
+	p.stop = harness.RunEvery(t, 10*time.Millisecond, func(n int) {
 		began := time.Now()
 		if _, err := p.roundTrip(fmt.Sprint("canary-payload-", n)); err != nil {
 			p.replies.Close(err)
@@ -102,9 +102,9 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 		c := harness.NewDev(t, "--buffer-memory", "16MiB").Start()
 		a := startApp(t, c, "bad", kind, 1)
 		w := startBystander(t, c, startApp(t, c, "good", kind, 1), kind)
-		checkMemory := c.LimitMemory(64)
+		checkMemory := c.WatchMemory(64)
 		for i, room := range createRooms(t, c, a, clients) {
-			ws, conn, err := joinFrom(t, harness.NewIP(), c, a, a.Token(t, c, userName(i)), room)
+			ws, conn, err := joinFrom(t, harness.NewIP(), c, a, a.IssueToken(t, c, userName(i)), room)
 			harness.Check(t, err)
 			defer ws.Close()
 			_, err = ws.Next(harness.Context(t))
@@ -114,7 +114,7 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 			harness.Check(t, ws.Send([]byte("flood 250 32768")))
 		}
 		const slow, memory = `trunkline_client_closed_total{reason="slow"}`, `trunkline_client_closed_total{reason="memory"}`
-		harness.Until(t, "the clients to be disconnected", func() bool { return c.Metric(slow)+c.Metric(memory) == clients })
+		harness.WaitFor(t, "the clients to be disconnected", func() bool { return c.Metric(slow)+c.Metric(memory) == clients })
 		checkMemory()
 		w.checkUnaffected(t)
 	})
@@ -132,13 +132,13 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	defer conn.Close()
 	_, err = conn.Write(a.Registration("stalled"))
 	harness.Check(t, err)
-	harness.Until(t, "the backend to attach", func() bool { return c.Backends(a)["stalled"].Connected })
-	players := joinMany(t, c, a, 20, createRooms(t, c, a, 10))
+	harness.WaitFor(t, "the backend to attach", func() bool { return c.Backends(a)["stalled"].Connected })
+	players := joinPlayers(t, c, a, 20, createRooms(t, c, a, 10))
 
-	checkMemory := c.LimitMemory(64)
+	checkMemory := c.WatchMemory(64)
 	flood(t, players)
-	harness.Until(t, "the tunnel to fill up", func() bool { return c.Backends(a)["stalled"].Queued > 0 })
-	harness.Within(t, 2*stall+harness.Slack, "the tunnel to be closed", func() bool {
+	harness.WaitFor(t, "the tunnel to fill up", func() bool { return c.Backends(a)["stalled"].Queued > 0 })
+	harness.WaitWithin(t, 2*stall+harness.Slack, "the tunnel to be closed", func() bool {
 		return c.Metric(`trunkline_edge_tunnels_ended_total{reason="stalled"}`) == 1
 	})
 	if c.Metric(backpressureWaits) == 0 {
@@ -158,11 +158,11 @@ func TestRoomThatNeverReadsStopsNoOther(t *testing.T) {
 	c := harness.NewDev(t).Start()
 	a := startApp(t, c, "stuck", native, 1)
 	w := startBystander(t, c, a, native)
-	players := joinMany(t, c, a, clients, createRooms(t, c, a, 1))
+	players := joinPlayers(t, c, a, clients, createRooms(t, c, a, 1))
 	harness.Check(t, players[0].send([]byte("block")))
-	checkMemory := c.LimitMemory(64)
+	checkMemory := c.WatchMemory(64)
 	flood(t, players)
-	harness.Until(t, "backpressure", func() bool { return c.Metric(backpressureWaits) >= clients })
+	harness.WaitFor(t, "backpressure", func() bool { return c.Metric(backpressureWaits) >= clients })
 	w.checkUnaffected(t)
 	checkMemory()
 }

@@ -31,7 +31,7 @@ func TestEveryMessageReachesTheBackendOfItsRoom(t *testing.T) {
 
 		// These room IDs exist only in the red app. When blue clients join them, the node places separate rooms on blue
 		// backends.
-		players := append(joinMany(t, c, red, clients, used), joinMany(t, c, blue, clients, used)...)
+		players := append(joinPlayers(t, c, red, clients, used), joinPlayers(t, c, blue, clients, used)...)
 		var g errgroup.Group
 		for _, p := range players {
 			g.Go(func() (err error) {

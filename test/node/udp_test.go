@@ -33,7 +33,7 @@ func startExample(t *testing.T, cmd *exec.Cmd) *example {
 	return e
 }
 
-func (e *example) printed(line string) bool { return slices.Contains(e.lines.All(), line) }
+func (e *example) hasPrinted(line string) bool { return slices.Contains(e.lines.All(), line) }
 
 // compileC compiles a program in sdk/c as both C++ and C99, and returns the path of the C99 binary.
 func compileC(t *testing.T, name string) string {
@@ -42,8 +42,8 @@ func compileC(t *testing.T, name string) string {
 	return harness.BuildC(t, "gcc -std=c99 -fsanitize=address,undefined -Wconversion -pedantic", "../../sdk/c/"+name+".c")
 }
 
-// lossyProxy starts a proxy to the node's UDP port that drops 5% of the packets.
-func lossyProxy(t *testing.T, c *harness.Node) (proxy *faultnet.UDPProxy, host, port string) {
+// startLossyProxy starts a proxy to the node's UDP port that drops 5% of the packets.
+func startLossyProxy(t *testing.T, c *harness.Node) (proxy *faultnet.UDPProxy, host, port string) {
 	proxy = faultnet.StartUDPProxy(t, c.UDP)
 	proxy.SetPath(netsim.Path{Loss: 0.05})
 	host, port, _ = net.SplitHostPort(proxy.Addr)
@@ -57,7 +57,7 @@ func TestCClientAgainstAFakeNode(t *testing.T) {
 	}
 }
 
-func godot(t *testing.T, args ...string) *exec.Cmd {
+func godotCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	testenv.NeedTools(t, "godot3-server")
 	cmd := exec.Command("godot3-server", append([]string{"--path", "../../sdk/godot", "-s"}, args...)...)
@@ -67,7 +67,7 @@ func godot(t *testing.T, args ...string) *exec.Cmd {
 
 func TestGodotClientLeavesANodeThatDies(t *testing.T) {
 	t.Parallel()
-	out, err := godot(t, "testdata/leave.gd").Output()
+	out, err := godotCommand(t, "testdata/leave.gd").Output()
 	if err != nil || !strings.HasSuffix(string(out), "\ncode 1000\nclosed\n") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -77,7 +77,7 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 	t.Parallel()
 	for name, program := range map[string]func(*testing.T) *exec.Cmd{
 		"C":     func(t *testing.T) *exec.Cmd { return exec.Command(compileC(t, "testdata/codes")) },
-		"Godot": func(t *testing.T) *exec.Cmd { return godot(t, "testdata/codes.gd") },
+		"Godot": func(t *testing.T) *exec.Cmd { return godotCommand(t, "testdata/codes.gd") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			out, err := program(t).Output()
@@ -103,27 +103,27 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 func TestGodotClientLosesNothing(t *testing.T) {
 	t.Parallel()
 	c, a := harness.NewDev(t).Start(), harness.NewApp("lobby")
-	a.Serve(t, sdk.Handlers{Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
+	a.StartBackend(t, sdk.Handlers{Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
 		if data[0] == '~' {
 			_ = r.BroadcastUnreliable(data)
 		} else {
 			_ = r.Broadcast(data)
 		}
 	}}, c.Tunnel)
-	cmd := exec.Command(compileC(t, "examples/dtls"), c.IP, "7149", "lobby", a.Token(t, c, "c"))
+	cmd := exec.Command(compileC(t, "examples/dtls"), c.IP, "7149", "lobby", a.IssueToken(t, c, "c"))
 	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+c.CAFile)
 	inC := startExample(t, cmd)
-	proxy, host, port := lossyProxy(t, c)
-	inGodot := startExample(t, godot(t, "example.gd", host, port, "lobby", a.Token(t, c, "godot"), c.CAFile))
+	proxy, host, port := startLossyProxy(t, c)
+	inGodot := startExample(t, godotCommand(t, "example.gd", host, port, "lobby", a.IssueToken(t, c, "godot"), c.CAFile))
 
 	sendToGodot := func(message string) {
-		harness.Until(t, message, func() bool {
+		harness.WaitFor(t, message, func() bool {
 			fmt.Fprintln(inC.Stdin, message)
-			return inGodot.printed(message)
+			return inGodot.hasPrinted(message)
 		})
 	}
 	for _, message := range []string{"hello from Godot", "~~hello from Godot"} {
-		harness.Until(t, message, func() bool { return inC.printed(message) })
+		harness.WaitFor(t, message, func() bool { return inC.hasPrinted(message) })
 	}
 	sendToGodot("from C")
 	sendToGodot("~~from C")
@@ -135,7 +135,7 @@ func TestGodotClientLosesNothing(t *testing.T) {
 		fmt.Fprintln(inC.Stdin, "ping "+text)
 		replies = append(replies, "pong "+text)
 	}
-	harness.Until(t, "the last reply", func() bool { return inC.printed(replies[count-1]) })
+	harness.WaitFor(t, "the last reply", func() bool { return inC.hasPrinted(replies[count-1]) })
 	got := inC.lines.Filter(func(line string) bool { return strings.HasPrefix(line, "pong ") })
 	if !slices.Equal(got, replies) {
 		t.Errorf("received %d replies: %.20q", len(got), got)
@@ -144,7 +144,7 @@ func TestGodotClientLosesNothing(t *testing.T) {
 	proxy.Rebind() // forces the client to reconnect
 	sendToGodot("after the break")
 	sendToGodot("bye")
-	harness.Until(t, "the end of the Godot client", func() bool { return inGodot.printed("closed: 1000") })
+	harness.WaitFor(t, "the end of the Godot client", func() bool { return inGodot.hasPrinted("closed: 1000") })
 	_ = inC.Stdin.Close()
 	if err := errors.Join(inGodot.Wait(), inC.Wait()); err != nil {
 		t.Error(err)
@@ -157,13 +157,13 @@ func TestCClientLosesNothing(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t, "--insecure-udp").Start()
 	r := startRecorder(t, c)
-	proxy, host, port := lossyProxy(t, c)
-	client := startExample(t, exec.Command(compileC(t, "examples/plain"), host, port, "room", r.Token(t, c, "c")))
+	proxy, host, port := startLossyProxy(t, c)
+	client := startExample(t, exec.Command(compileC(t, "examples/plain"), host, port, "room", r.IssueToken(t, c, "c")))
 	const count = 3_000
 	for i := 1; i <= count; i++ {
 		fmt.Fprintln(client.Stdin, i)
 		if i%(count/4) == 0 && i < count {
-			harness.Until(t, "half of the messages", func() bool { return len(r.handled.All()) > i/2 })
+			harness.WaitFor(t, "half of the messages", func() bool { return len(r.handled.All()) > i/2 })
 			proxy.Rebind()
 		}
 	}

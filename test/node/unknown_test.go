@@ -25,7 +25,7 @@ func TestConnectionsToRandomIDsLeaveNoRows(t *testing.T) {
 		var g errgroup.Group
 		g.SetLimit(6)
 		for i := range addresses {
-			source, token := harness.NewIP(), a.Token(t, c, userName(i))
+			source, token := harness.NewIP(), a.IssueToken(t, c, userName(i))
 			for range attempts {
 				room := strconv.FormatUint(random.Uint64()|1, 36)
 				g.Go(func() error {
@@ -55,6 +55,6 @@ func TestConnectionsToRandomIDsLeaveNoRows(t *testing.T) {
 			t.Errorf("%d connections were rejected and %d limited; the node counted %d as limited", rejected.Load(), limited.Load(), counted)
 		}
 		// Wait less than a minute, because after that the tentative rows would expire by themselves.
-		harness.Within(t, 30*time.Second, "the rows to be removed", func() bool { return len(c.Rooms(a)) == 0 })
+		harness.WaitWithin(t, 30*time.Second, "the rows to be removed", func() bool { return len(c.Rooms(a)) == 0 })
 	})
 }

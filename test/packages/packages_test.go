@@ -15,12 +15,12 @@ import (
 func TestServiceOfThePackageStarts(t *testing.T) {
 	dist := os.Getenv("TRUNKLINE_DIST")
 	if dist == "" {
-		testenv.Unavailable(t, "TRUNKLINE_DIST is not set; run `make packages`")
+		testenv.SkipOrFail(t, "TRUNKLINE_DIST is not set; run `make packages`")
 	}
 	testenv.NeedTools(t, "dpkg", "unshare", "setpriv", "ip")
 	isolated := []string{"--mount", "--net", "--pid", "--fork", "--kill-child"}
 	if out, err := exec.CommandContext(t.Context(), "unshare", append(isolated, "true")...).CombinedOutput(); err != nil {
-		testenv.Unavailable(t, "create namespaces (needs root): %s", out)
+		testenv.SkipOrFail(t, "create namespaces (needs root): %s", out)
 	}
 	arch, err := exec.CommandContext(t.Context(), "dpkg", "--print-architecture").Output()
 	harness.Check(t, err)

@@ -29,10 +29,10 @@ func subnet(location string) string {
 // cloud is a fake OpenStack that implements the API calls that the Terraform module uses. It simulates security groups with
 // routing rules.
 type cloud struct {
-	t         *testing.T
-	cgroups   string // mount point of the cgroup2 file system
-	empty     string // empty directory that boot.sh needs
-	reachable string // directory with one file for each machine that testdata/ssh can reach
+	t          *testing.T
+	cgroupRoot string // mount point of the cgroup2 file system
+	emptyDir   string // empty directory that boot.sh needs
+	sshDir     string // directory with one file for each machine that testdata/ssh can reach
 
 	mu       sync.Mutex
 	count    int
@@ -53,12 +53,12 @@ func newCloud(t *testing.T) *cloud {
 		t.Fatalf("machines need a mounted cgroup2: %v", err)
 	}
 	c := &cloud{
-		t: t, cgroups: strings.TrimSpace(string(cgroups)), empty: t.TempDir(), reachable: t.TempDir(),
+		t: t, cgroupRoot: strings.TrimSpace(string(cgroups)), emptyDir: t.TempDir(), sshDir: t.TempDir(),
 		objects: map[string]object{}, machines: map[string]*machine{},
 	}
-	c.ip("link set lo up\naddress add %s dev lo", gateway)
+	c.runIP("link set lo up\naddress add %s dev lo", gateway)
 	for _, protocol := range []string{"tcp", "udp"} { // ephemeral ports stay open for replies
-		c.ip("rule add pref 30000 to 198.19.0.0/16 ipproto %s dport 1-32767 blackhole", protocol)
+		c.runIP("rule add pref 30000 to 198.19.0.0/16 ipproto %s dport 1-32767 blackhole", protocol)
 	}
 	harness.Check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
 	mux := http.NewServeMux()
@@ -71,21 +71,21 @@ func newCloud(t *testing.T) *cloud {
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() {
 		_ = server.Close()
-		for _, m := range c.running() {
+		for _, m := range c.runningMachines() {
 			c.kill(m)
 		}
 	})
 	return c
 }
 
-func (c *cloud) locked(f func()) {
+func (c *cloud) withLock(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
 }
 
-func (c *cloud) running() (machines map[string]*machine) {
-	c.locked(func() { machines = maps.Clone(c.machines) })
+func (c *cloud) runningMachines() (machines map[string]*machine) {
+	c.withLock(func() { machines = maps.Clone(c.machines) })
 	return machines
 }
 
@@ -95,10 +95,10 @@ func (c *cloud) setDown(location string, down bool) {
 	if c.down, c.failNext = "", ""; down {
 		verb, c.down = "add", location
 	}
-	c.ip("rule %s pref 1 from %s.0/24 blackhole\nrule %[1]s pref 2 to %[2]s.0/24 blackhole", verb, subnet(location))
+	c.runIP("rule %s pref 1 from %s.0/24 blackhole\nrule %[1]s pref 2 to %[2]s.0/24 blackhole", verb, subnet(location))
 	for _, m := range c.machines {
 		if strings.HasPrefix(m.addr, subnet(location)) {
-			c.setSSH(m, !down)
+			c.setSSHReachable(m, !down)
 		}
 	}
 }
@@ -125,13 +125,13 @@ func login(w http.ResponseWriter, _ *http.Request) {
 func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var body map[string]object
 	_ = json.NewDecoder(r.Body).Decode(&body)
-	c.locked(func() {
-		status, answer := c.answer(r, body)
+	c.withLock(func() {
+		status, answer := c.handleRequest(r, body)
 		reply(w, status, answer)
 	})
 }
 
-func (c *cloud) answer(r *http.Request, body map[string]object) (int, object) {
+func (c *cloud) handleRequest(r *http.Request, body map[string]object) (int, object) {
 	path := strings.Split(r.PathValue("path")+"//", "/")
 	location, kind, id := r.PathValue("location"), strings.ReplaceAll(strings.TrimPrefix(path[0], "os-"), "-", "_"), path[1]
 	one, key := strings.TrimSuffix(kind, "s"), location+"/"+kind+"/"+id
@@ -176,7 +176,7 @@ func (c *cloud) create(location, kind string, o object) (status int) {
 	case "keypairs":
 		o["id"] = o["name"]
 	case "security_group_rules":
-		c.ip("rule add pref 1%04s from %s to %s.0/24 ipproto %s dport %v lookup main",
+		c.runIP("rule add pref 1%04s from %s to %s.0/24 ipproto %s dport %v lookup main",
 			o["id"], o["remote_ip_prefix"], subnet(location), o["protocol"], o["port_range_min"])
 	case "ports":
 		c.ports++
@@ -190,7 +190,7 @@ func (c *cloud) create(location, kind string, o object) (status int) {
 			c.t.Error(err)
 			return http.StatusBadRequest
 		}
-		c.setSSH(m, true)
+		c.setSSHReachable(m, true)
 		c.machines[m.name], c.userData = m, append(c.userData, string(script))
 		o["addresses"] = object{"Ext-Net": []object{{"addr": addr, "version": 4, "OS-EXT-IPS-MAC:mac_addr": "02:00:00:00:00:01", "OS-EXT-IPS:type": "fixed"}}}
 		o["flavor"], o["image"], status = object{"id": o["flavorRef"]}, object{"id": o["imageRef"]}, http.StatusAccepted
@@ -202,7 +202,7 @@ func (c *cloud) create(location, kind string, o object) (status int) {
 func (c *cloud) remove(kind string, o object) {
 	switch kind {
 	case "security_group_rules":
-		c.ip("rule delete pref 1%04s", o["id"])
+		c.runIP("rule delete pref 1%04s", o["id"])
 	case "servers":
 		c.kill(c.machines[o["name"].(string)])
 		delete(c.machines, o["name"].(string))

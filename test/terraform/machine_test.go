@@ -23,8 +23,8 @@ type machine struct {
 	init               *process.Process
 }
 
-// ip runs a batch of iproute2 commands, one per line.
-func (c *cloud) ip(format string, args ...any) {
+// runIP runs a batch of iproute2 commands, one per line.
+func (c *cloud) runIP(format string, args ...any) {
 	lines := fmt.Sprintf(format, args...)
 	cmd := exec.Command("ip", "-batch", "-")
 	cmd.Stdin = strings.NewReader(lines)
@@ -34,11 +34,11 @@ func (c *cloud) ip(format string, args ...any) {
 }
 
 func (c *cloud) boot(name, addr, userData string) (*machine, error) {
-	cgroup, err := os.MkdirTemp(c.cgroups, "trunkline-test-")
+	cgroup, err := os.MkdirTemp(c.cgroupRoot, "trunkline-test-")
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("testdata/boot.sh", c.empty, cgroup, addr, gateway)
+	cmd := exec.Command("testdata/boot.sh", c.emptyDir, cgroup, addr, gateway)
 	cmd.Env, cmd.Stderr = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Pdeathsig:  syscall.SIGKILL,
@@ -52,7 +52,7 @@ func (c *cloud) boot(name, addr, userData string) (*machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.ip("link add m%[1]d up type veth peer name eth0 netns %[1]d\naddress add %s peer %s dev m%[1]d", p.PID(), gateway, addr)
+	c.runIP("link add m%[1]d up type veth peer name eth0 netns %[1]d\naddress add %s peer %s dev m%[1]d", p.PID(), gateway, addr)
 	_, _ = io.WriteString(p.Stdin, userData)
 	_ = p.Stdin.Close()
 	// The script prints a byte once the machine is isolated from the host's files.
@@ -68,9 +68,9 @@ func (m *machine) run(args ...string) ([]byte, error) {
 	return exec.Command("nsenter", append([]string{"--all", "--target", m.pid()}, args...)...).Output()
 }
 
-// setSSH sets whether testdata/ssh can reach a machine.
-func (c *cloud) setSSH(m *machine, reachable bool) {
-	file := filepath.Join(c.reachable, m.addr)
+// setSSHReachable sets whether testdata/ssh can reach a machine.
+func (c *cloud) setSSHReachable(m *machine, reachable bool) {
+	file := filepath.Join(c.sshDir, m.addr)
 	if !reachable {
 		_ = os.Remove(file)
 	} else if err := os.WriteFile(file, []byte(m.pid()), 0o600); err != nil {
@@ -80,12 +80,12 @@ func (c *cloud) setSSH(m *machine, reachable bool) {
 
 // kill saves a machine's logs, checks them for secrets and then kills all of the machine's processes.
 func (c *cloud) kill(m *machine) {
-	c.setSSH(m, false)
+	c.setSSHReachable(m, false)
 	log, _ := m.run("sh", "-c", "cat /var/log/trunkline-setup.log; journalctl --no-pager")
 	if hasSecret(string(log)) {
 		c.t.Errorf("the log of %s contains a secret", m.name)
 	}
-	c.ip("link delete m%s", m.pid())
+	c.runIP("link delete m%s", m.pid())
 	m.init.Kill()
 	_ = m.init.Wait()
 	if err := errors.Join(

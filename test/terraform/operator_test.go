@@ -43,7 +43,7 @@ type operator struct {
 func newOperator(t *testing.T, folder string) *operator {
 	providers := os.Getenv("TRUNKLINE_PROVIDERS")
 	if providers == "" {
-		testenv.Unavailable(t, "TRUNKLINE_PROVIDERS is not set; run `make terraform-test`")
+		testenv.SkipOrFail(t, "TRUNKLINE_PROVIDERS is not set; run `make terraform-test`")
 	}
 	root := t.TempDir()
 	// Exclude the state and variables of any real cluster in this clone.
@@ -60,7 +60,7 @@ func newOperator(t *testing.T, folder string) *operator {
 	return o
 }
 
-func (o *operator) try(t *testing.T, args ...string) (string, error) {
+func (o *operator) tryRun(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	vars, err := json.Marshal(o.vars)
 	harness.Check(t, err)
@@ -76,16 +76,16 @@ func (o *operator) try(t *testing.T, args ...string) (string, error) {
 
 func (o *operator) run(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := o.try(t, args...)
+	out, err := o.tryRun(t, args...)
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", args, err, out)
 	}
 	return out
 }
 
-func (o *operator) fails(t *testing.T, message string, args ...string) {
+func (o *operator) expectFailure(t *testing.T, message string, args ...string) {
 	t.Helper()
-	if out, err := o.try(t, args...); err == nil || !strings.Contains(out, message) {
+	if out, err := o.tryRun(t, args...); err == nil || !strings.Contains(out, message) {
 		t.Fatalf("%s: %v, want a failure with %q\n%s", args, err, message, out)
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 var (
 	// No ACME server is reachable, so the nodes use temporary certificates.
-	anyCertificate = &tls.Config{InsecureSkipVerify: true}
-	quiet          = slog.New(slog.DiscardHandler)
+	insecureTLS = &tls.Config{InsecureSkipVerify: true}
+	discardLog  = slog.New(slog.DiscardHandler)
 )
 
 // startApp creates an app with an echo backend and a client. Both run until the test ends and know only the initial
@@ -25,10 +25,10 @@ var (
 func (d *deployment) startApp(t *testing.T) {
 	harness.Check(t, json.Unmarshal([]byte(d.run(t, nodesSh, "ssh", "gra-1", "trunkline", "apps", "create", "chat", "--json")), &d.app))
 	var tunnels, urls []string
-	for _, m := range d.cloud.running() {
+	for _, m := range d.cloud.runningMachines() {
 		tunnels, urls = append(tunnels, m.addr+":7147"), append(urls, "wss://"+m.addr)
 	}
-	backend, err := sdk.NewBackend(sdk.BackendConfig{Addrs: tunnels, Secret: sdk.Secret(d.app.Secret), TLS: anyCertificate, Log: quiet},
+	backend, err := sdk.NewBackend(sdk.BackendConfig{Addrs: tunnels, Secret: sdk.Secret(d.app.Secret), TLS: insecureTLS, Log: discardLog},
 		sdk.Handlers{Message: func(_ *sdk.Room, from *sdk.Session, data []byte) { _ = from.Send(data) }})
 	harness.Check(t, err)
 	harness.Go(t, func(ctx context.Context) {
@@ -42,14 +42,14 @@ func (d *deployment) startApp(t *testing.T) {
 func connect(t *testing.T, app admin.CreatedApp, room string, urls ...string) *harness.Client {
 	token, err := sdk.IssueToken(sdk.Secret(app.Secret), sdk.UserToken{User: rand.Text()})
 	harness.Check(t, err)
-	return harness.App{ID: app.ID}.Connect(t, sdk.ClientConfig{Addrs: urls, Room: room, Token: token, TLS: anyCertificate, Log: quiet})
+	return harness.App{ID: app.ID}.Connect(t, sdk.ClientConfig{Addrs: urls, Room: room, Token: token, TLS: insecureTLS, Log: discardLog})
 }
 
 // checkEcho waits until the backend has echoed a new message.
 func checkEcho(t *testing.T, c *harness.Client) {
 	t.Helper()
 	text := rand.Text()
-	harness.Within(t, stepTimeout, "an echo", func() bool {
+	harness.WaitWithin(t, stepTimeout, "an echo", func() bool {
 		c.SendText(t, text)
 		return slices.Contains(c.Messages.All(), text)
 	})

@@ -37,7 +37,7 @@ type deployment struct {
 // The steps follow deploy/terraform/README.md, and each builds on the previous one.
 func TestThreeRegionsFromApplyToDestroy(t *testing.T) {
 	d := &deployment{operator: newOperator(t, "examples/three-regions"), cloud: newCloud(t)}
-	d.env = append(d.env, "MACHINES="+d.cloud.reachable)
+	d.env = append(d.env, "MACHINES="+d.cloud.sshDir)
 	d.vars = object{
 		"package": debianPackage(t), "zone": zone, "email": "ops@example.com", "ssh_key": "ssh-ed25519 AAAA", "operators": []string{gateway + "/32"},
 	}
@@ -48,21 +48,21 @@ func TestThreeRegionsFromApplyToDestroy(t *testing.T) {
 		run   func(*testing.T)
 		nodes int
 	}{
-		{"the nodes serve the delegation", d.delegation, 5},
+		{"the nodes serve the delegation", d.checkDelegation, 5},
 		{"changed variables replace no machine", d.changeVariables, 5},
-		{"a wrong package stops the replacement", d.wrongPackage, 5},
-		{"replace the first node and the leader", d.replace, 5},
-		{"replace a dead machine", d.replaceDead, 5},
-		{"add two while a region fails", d.addTwo, 7},
-		{"remove three voters at once", d.removeThree, 4},
+		{"a wrong package stops the replacement", d.deployWrongPackage, 5},
+		{"replace the first node and the leader", d.replaceTwoNodes, 5},
+		{"replace a dead machine", d.replaceDeadNode, 5},
+		{"add two while a region fails", d.addTwoNodes, 7},
+		{"remove three voters at once", d.removeThreeVoters, 4},
 		{"a region is lost permanently", d.abandonRegion, 3},
 	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(t); d.healthy(t, step.nodes) }) {
+		if !t.Run(step.name, func(t *testing.T) { step.run(t); d.checkHealthy(t, step.nodes) }) {
 			return
 		}
 	}
 	d.run(t, "tofu", "destroy", "-auto-approve", "-parallelism=100")
-	d.cloud.locked(func() {
+	d.cloud.withLock(func() {
 		for key := range d.cloud.objects {
 			if !strings.HasPrefix(key, "SGP1/") {
 				t.Errorf("%s exists after destroy", key)
@@ -78,59 +78,59 @@ func (d *deployment) create(t *testing.T) {
 	key, err := os.ReadFile(filepath.Join(d.dir, "cluster.key"))
 	harness.Check(t, err)
 	secrets = append(secrets, slices.MaxFunc(strings.Fields(string(key)), func(a, b string) int { return len(a) - len(b) }))
-	d.fails(t, "is not a key file", nodesSh, "init", "main.tf")
+	d.expectFailure(t, "is not a key file", nodesSh, "init", "main.tf")
 	if out := d.run(t, nodesSh, "init", "cluster.key"); !strings.Contains(out, "multi-region") {
 		t.Errorf("init prints no status with the profile multi-region:\n%s", out)
 	}
-	d.fails(t, "exists already", nodesSh, "init", "cluster.key")
+	d.expectFailure(t, "exists already", nodesSh, "init", "cluster.key")
 	harness.Check(t, os.Remove(filepath.Join(d.dir, "cluster.key"))) // later nodes must be able to join with invites alone
 }
 
-func (d *deployment) names() []string { return slices.Sorted(maps.Keys(d.cloud.running())) }
+func (d *deployment) nodeNames() []string { return slices.Sorted(maps.Keys(d.cloud.runningMachines())) }
 
 func (d *deployment) status(t *testing.T) admin.ClusterStatus {
-	out, err := d.cloud.running()[d.names()[0]].run("trunkline", "status", "--json")
+	out, err := d.cloud.runningMachines()[d.nodeNames()[0]].run("trunkline", "status", "--json")
 	harness.Check(t, err)
 	var status struct{ Cluster admin.ClusterStatus }
 	harness.Check(t, json.Unmarshal(out, &status))
 	return status.Cluster
 }
 
-// healthy checks that all machines form one cluster and that rooms are reachable. It also scans the user data and Terraform
-// state for secrets.
-func (d *deployment) healthy(t *testing.T, nodes int) {
+// checkHealthy checks that all machines form one cluster and that rooms are reachable. It also scans the user data and
+// Terraform state for secrets.
+func (d *deployment) checkHealthy(t *testing.T, nodes int) {
 	harness.Retry(t, stepTimeout, func() error {
 		s := d.status(t)
 		unwell := slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return !n.LeaseHeld || n.Leader != s.Leader })
-		if unwell || len(s.Nodes) != nodes || len(d.names()) != nodes || len(s.Voters) != min(5, (nodes-1)|1) || len(s.Unreachable) > 0 {
-			return fmt.Errorf("want %d healthy nodes on %s: %+v", nodes, d.names(), s)
+		if unwell || len(s.Nodes) != nodes || len(d.nodeNames()) != nodes || len(s.Voters) != min(5, (nodes-1)|1) || len(s.Unreachable) > 0 {
+			return fmt.Errorf("want %d healthy nodes on %s: %+v", nodes, d.nodeNames(), s)
 		}
 		return nil
 	})
-	d.roomsAreReachable(t, d.names()...)
+	d.checkRoomsReachable(t, d.nodeNames()...)
 	state, err := os.ReadFile(filepath.Join(d.dir, "terraform.tfstate"))
 	harness.Check(t, err)
-	d.cloud.locked(func() {
+	d.cloud.withLock(func() {
 		if hasSecret(string(state)) || slices.ContainsFunc(d.cloud.userData, hasSecret) {
 			t.Error("a secret is in the state or in user data")
 		}
 	})
 }
 
-// roomsAreReachable checks that d.firstClient still receives echoes. It then joins an existing room and a new room through
+// checkRoomsReachable checks that d.firstClient still receives echoes. It then joins an existing room and a new room through
 // each node. Creating the new room proves that the cluster has a quorum.
-func (d *deployment) roomsAreReachable(t *testing.T, nodes ...string) {
+func (d *deployment) checkRoomsReachable(t *testing.T, nodes ...string) {
 	checkEcho(t, d.firstClient)
 	for _, name := range nodes {
-		addr := d.cloud.running()[name].addr
+		addr := d.cloud.runningMachines()[name].addr
 		old, fresh := connect(t, d.app, "lobby", "wss://"+addr), connect(t, d.app, rand.Text(), "quic://"+addr+":443")
 		checkEcho(t, old)
 		checkEcho(t, fresh)
 	}
 }
 
-// servesDelegation checks that a name server has exactly the records of the Terraform output "delegation".
-func servesDelegation(addr, delegation string) error {
+// verifyDelegation checks that a name server has exactly the records of the Terraform output "delegation".
+func verifyDelegation(addr, delegation string) error {
 	answer, _, err := (&dns.Client{Net: "tcp"}).Exchange(new(dns.Msg).SetQuestion(zone+".", dns.TypeNS), addr+":53")
 	if err != nil {
 		return err
@@ -149,55 +149,55 @@ func servesDelegation(addr, delegation string) error {
 	return nil
 }
 
-func (d *deployment) delegation(t *testing.T) {
+func (d *deployment) checkDelegation(t *testing.T) {
 	var addresses map[string]string
 	harness.Check(t, json.Unmarshal([]byte(d.run(t, "tofu", "output", "-json", "addresses")), &addresses))
 	delegation := d.run(t, "tofu", "output", "-raw", "delegation")
-	for _, name := range d.names() {
-		harness.Retry(t, stepTimeout, func() error { return servesDelegation(addresses[name], delegation) })
+	for _, name := range d.nodeNames() {
+		harness.Retry(t, stepTimeout, func() error { return verifyDelegation(addresses[name], delegation) })
 	}
 }
 
 func (d *deployment) changeVariables(t *testing.T) {
-	before := d.cloud.running()
-	d.setNodes(d.names()...)["gra-1"]["location"] = "SGP1"
-	d.fails(t, "gra-1 cannot move", "tofu", "plan")
-	d.setNodes(d.names()...)["gra-1"]["size"] = "b3-16"
+	before := d.cloud.runningMachines()
+	d.setNodes(d.nodeNames()...)["gra-1"]["location"] = "SGP1"
+	d.expectFailure(t, "gra-1 cannot move", "tofu", "plan")
+	d.setNodes(d.nodeNames()...)["gra-1"]["size"] = "b3-16"
 	d.vars["email"], d.vars["ssh_key"] = "new@example.com", "ssh-ed25519 BBBB"
 	d.vars["anycast"] = object{
 		"address": "203.0.113.53", "prefix": "203.0.113.0/24", "asn": 64501, "routers": object{"bhs-1": object{"address": gateway, "asn": 64500}},
 	}
-	d.fails(t, "other changes", nodesSh, "replace", "--all")
+	d.expectFailure(t, "other changes", nodesSh, "replace", "--all")
 	d.run(t, "tofu", "apply", "-auto-approve")
-	d.replaced(t, before)
+	d.checkReplaced(t, before)
 }
 
-// replaced checks that exactly the named nodes have new machines, and that every node has kept its address.
-func (d *deployment) replaced(t *testing.T, before map[string]*machine, names ...string) {
+// checkReplaced checks that exactly the named nodes have new machines, and that every node has kept its address.
+func (d *deployment) checkReplaced(t *testing.T, before map[string]*machine, names ...string) {
 	t.Helper()
-	for name, m := range d.cloud.running() {
+	for name, m := range d.cloud.runningMachines() {
 		if isNew := m != before[name]; isNew != slices.Contains(names, name) || m.addr != before[name].addr {
 			t.Fatalf("%s: new machine: %t, address %s after %s; want new machines for %s", name, isNew, m.addr, before[name].addr, names)
 		}
 	}
 }
 
-func (d *deployment) wrongPackage(t *testing.T) {
-	before, leader := d.cloud.running(), d.status(t).Leader
-	first := slices.DeleteFunc(d.names(), func(name string) bool { return name == leader })[0]
+func (d *deployment) deployWrongPackage(t *testing.T) {
+	before, leader := d.cloud.runningMachines(), d.status(t).Leader
+	first := slices.DeleteFunc(d.nodeNames(), func(name string) bool { return name == leader })[0]
 	d.vars["package"].(object)["sha256"] = strings.Repeat("0", 64)
-	d.fails(t, "run 'nodes.sh replace "+first+"'", nodesSh, "replace", "--all")
-	d.fails(t, first+" is not in the cluster", nodesSh, "replace", leader)
-	d.replaced(t, before, first)
+	d.expectFailure(t, "run 'nodes.sh replace "+first+"'", nodesSh, "replace", "--all")
+	d.expectFailure(t, first+" is not in the cluster", nodesSh, "replace", leader)
+	d.checkReplaced(t, before, first)
 	d.vars["package"] = debianPackage(t)
 	d.run(t, nodesSh, "replace", first)
 }
 
 // replaceTwoNodes replaces the leader and one other node, always including bhs-1. The new machine of bhs-1 gets the settings
 // from changeVariables, so it must announce the anycast address.
-func (d *deployment) replace(t *testing.T) {
+func (d *deployment) replaceTwoNodes(t *testing.T) {
 	harness.Start(t, "bird", exec.Command("bird", "-f", "-c", "testdata/router.conf", "-s", filepath.Join(harness.WorkDir, "bird.ctl")), nil)
-	before, leader, other := d.cloud.running(), d.status(t).Leader, "bhs-1"
+	before, leader, other := d.cloud.runningMachines(), d.status(t).Leader, "bhs-1"
 	if leader == other {
 		other = "gra-1"
 	}
@@ -205,60 +205,60 @@ func (d *deployment) replace(t *testing.T) {
 	if strings.Index(out, "replacing "+leader) < strings.Index(out, "replacing "+other) {
 		t.Errorf("the leader %s was not the last:\n%s", leader, out)
 	}
-	d.replaced(t, before, leader, other)
+	d.checkReplaced(t, before, leader, other)
 	delegation := d.run(t, "tofu", "output", "-raw", "delegation")
-	harness.Retry(t, stepTimeout, func() error { return servesDelegation("203.0.113.53", delegation) })
+	harness.Retry(t, stepTimeout, func() error { return verifyDelegation("203.0.113.53", delegation) })
 }
 
-func (d *deployment) replaceDead(t *testing.T) {
-	before := d.cloud.running()
-	d.cloud.setSSH(before["gra-1"], false)
+func (d *deployment) replaceDeadNode(t *testing.T) {
+	before := d.cloud.runningMachines()
+	d.cloud.setSSHReachable(before["gra-1"], false)
 	_, err := before["gra-1"].run("ip", "link", "set", "eth0", "down")
 	harness.Check(t, err)
-	d.fails(t, "the cluster is not healthy", "env", "WAIT=1", nodesSh, "replace", "sgp-1")
+	d.expectFailure(t, "the cluster is not healthy", "env", "WAIT=1", nodesSh, "replace", "sgp-1")
 	d.run(t, nodesSh, "replace", "gra-1")
-	d.replaced(t, before, "gra-1")
+	d.checkReplaced(t, before, "gra-1")
 	if state := d.run(t, "tofu", "show"); !strings.Contains(state, "b3-16") {
 		t.Error("the new machine of gra-1 has the old size")
 	}
 }
 
 // addTwoNodes grows the cluster while a region with two of the five voters fails.
-func (d *deployment) addTwo(t *testing.T) {
-	d.cloud.locked(func() { d.cloud.failNext = "GRA11" })
+func (d *deployment) addTwoNodes(t *testing.T) {
+	d.cloud.withLock(func() { d.cloud.failNext = "GRA11" })
 	delete(d.vars, "anycast")
-	d.setNodes(append(d.names(), "bhs-3", "gra-3")...)
-	d.fails(t, "Run 'nodes.sh apply' to continue", nodesSh, "apply", "--yes")
-	d.roomsAreReachable(t, "bhs-1", "bhs-2", "sgp-1")
-	d.fails(t, "the plan has failed", nodesSh, "replace", "sgp-1")
-	d.cloud.locked(func() { d.cloud.setDown("GRA11", false) })
+	d.setNodes(append(d.nodeNames(), "bhs-3", "gra-3")...)
+	d.expectFailure(t, "Run 'nodes.sh apply' to continue", nodesSh, "apply", "--yes")
+	d.checkRoomsReachable(t, "bhs-1", "bhs-2", "sgp-1")
+	d.expectFailure(t, "the plan has failed", nodesSh, "replace", "sgp-1")
+	d.cloud.withLock(func() { d.cloud.setDown("GRA11", false) })
 	d.run(t, nodesSh, "apply", "--yes")
 }
 
 // removeThreeVoters shrinks the cluster with nodes.sh. A plain `tofu apply` would destroy three of five voters at once and
 // lose the quorum.
-func (d *deployment) removeThree(t *testing.T) {
+func (d *deployment) removeThreeVoters(t *testing.T) {
 	voters := slices.Sorted(slices.Values(d.status(t).Voters))
 	// Keep sgp-1, which sorts last, and one initial node for the backend and the first client.
 	going := voters[1:4]
-	d.setNodes(slices.DeleteFunc(d.names(), func(name string) bool { return slices.Contains(going, name) })...)
+	d.setNodes(slices.DeleteFunc(d.nodeNames(), func(name string) bool { return slices.Contains(going, name) })...)
 	want := "DELETES the machines of: " + strings.Join(going, " ") + "\nnodes.sh: nothing was done"
-	if out, err := d.try(t, nodesSh, "apply"); err == nil || !strings.Contains(out, want) || strings.Contains(out, "tofu apply") {
+	if out, err := d.tryRun(t, nodesSh, "apply"); err == nil || !strings.Contains(out, want) || strings.Contains(out, "tofu apply") {
 		t.Fatalf("apply without a yes: %v, want a failure with %q and no advice to run tofu\n%s", err, want, out)
 	}
 	d.run(t, nodesSh, "apply", "--yes")
 }
 
 func (d *deployment) abandonRegion(t *testing.T) {
-	d.cloud.locked(func() {
+	d.cloud.withLock(func() {
 		d.cloud.setDown("SGP1", true)
 		d.cloud.remove("servers", object{"name": "sgp-1"})
 	})
-	d.setNodes(d.names()...)
+	d.setNodes(d.nodeNames()...)
 	d.run(t, "sh", "-c", `tofu state list | grep -E '\["(SGP1|sgp-)' | tr '\n' '\0' | xargs -0 tofu state rm`)
-	d.roomsAreReachable(t, d.names()...)
+	d.checkRoomsReachable(t, d.nodeNames()...)
 	d.run(t, nodesSh, "apply", "--yes")
-	d.run(t, nodesSh, "ssh", d.names()[0], "trunkline", "force-remove", "--yes", "sgp-1")
+	d.run(t, nodesSh, "ssh", d.nodeNames()[0], "trunkline", "force-remove", "--yes", "sgp-1")
 }
 
 // After an operator's IP address changes, the firewall blocks their SSH connections. Without SSH access, nodes.sh must still
@@ -275,7 +275,7 @@ func TestApplyChangesTheFirewallWithoutSSH(t *testing.T) {
 	`), 0o600))
 	o.run(t, "tofu", "apply", "-auto-approve")
 	for _, o.vars = range []object{{"operators": "new"}, {"operators": "newer", "nodes": []string{"a"}}} {
-		o.fails(t, "no remaining node is ready", "../nodes.sh", "apply", "--yes")
+		o.expectFailure(t, "no remaining node is ready", "../nodes.sh", "apply", "--yes")
 		if got := o.run(t, "tofu", "output", "-raw", "operators"); got != "new" {
 			t.Fatalf("with %v the firewall allows %q", o.vars, got)
 		}

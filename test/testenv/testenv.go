@@ -16,11 +16,11 @@ import (
 	"testing"
 )
 
-func soaking() bool { return os.Getenv("TRUNKLINE_SOAK") != "" }
+func isSoak() bool { return os.Getenv("TRUNKLINE_SOAK") != "" }
 
 // Scale returns soak during `make soak`, and normal otherwise.
 func Scale[T any](normal, soak T) T {
-	if soaking() {
+	if isSoak() {
 		return soak
 	}
 	return normal
@@ -43,13 +43,13 @@ func Seed(t testing.TB) uint64 {
 // SeedRapid gives property tests a fixed seed, except during a soak. Call it from TestMain. An explicit -rapid.seed flag
 // takes precedence.
 func SeedRapid() {
-	if f := flag.Lookup("rapid.seed"); f != nil && !soaking() {
+	if f := flag.Lookup("rapid.seed"); f != nil && !isSoak() {
 		_ = f.Value.Set("1")
 	}
 }
 
-// Unavailable skips a test that this machine cannot run. In CI it fails the test.
-func Unavailable(t testing.TB, format string, args ...any) {
+// SkipOrFail skips a test that this machine cannot run. In CI it fails the test.
+func SkipOrFail(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if os.Getenv("CI") != "" {
 		t.Fatalf(format, args...)
@@ -57,12 +57,12 @@ func Unavailable(t testing.TB, format string, args ...any) {
 	t.Skipf(format, args...)
 }
 
-// NeedTools calls Unavailable unless all programs are on the PATH.
+// NeedTools calls SkipOrFail unless all programs are on the PATH.
 func NeedTools(t testing.TB, programs ...string) {
 	t.Helper()
 	for _, program := range programs {
 		if _, err := exec.LookPath(program); err != nil {
-			Unavailable(t, "%s is not installed; .ci/run lists the required packages", program)
+			SkipOrFail(t, "%s is not installed; .ci/run lists the required packages", program)
 		}
 	}
 }

@@ -29,17 +29,17 @@ type backend struct {
 }
 
 // startBackend starts a backend for a new app, and prepares a player for each client.
-func startBackend(t *testing.T, clients []kind, addrs ...string) *backend {
+func startBackend(t *testing.T, clients []clientKind, addrs ...string) *backend {
 	t.Helper()
 	b := &backend{app: harness.NewApp("transports"), players: map[string]*player{}}
 	for _, k := range clients {
-		b.players[k.name] = &player{kind: k, backend: b, user: k.name}
+		b.players[k.name] = &player{clientKind: k, backend: b, user: k.name}
 	}
-	b.app.Serve(t, sdk.Handlers{Join: b.join, Message: b.message}, addrs...)
+	b.app.StartBackend(t, sdk.Handlers{Join: b.onJoin, Message: b.onMessage}, addrs...)
 	return b
 }
 
-func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
+func (b *backend) onJoin(r *sdk.Room, s *sdk.Session) error {
 	joins := &b.players[s.User()].joins
 	joins.Add(s.Info())
 	switch {
@@ -51,7 +51,7 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 	return nil
 }
 
-func (b *backend) message(r *sdk.Room, from *sdk.Session, data []byte) {
+func (b *backend) onMessage(r *sdk.Room, from *sdk.Session, data []byte) {
 	switch {
 	case bytes.HasPrefix(data, []byte("~*")):
 		_ = r.BroadcastUnreliable(data)
@@ -65,12 +65,12 @@ func (b *backend) message(r *sdk.Room, from *sdk.Session, data []byte) {
 	case '*':
 		_ = r.Broadcast(data)
 	case '!':
-		_ = from.Send([]byte(enlarged(string(data))))
+		_ = from.Send([]byte(repeatToMiB(string(data))))
 	default:
 		_ = from.Send(data)
 	}
 }
 
-const mebi = 1 << 20
+const oneMiB = 1 << 20
 
-func enlarged(m string) string { return strings.Repeat(m, mebi/len(m)+1)[:mebi] }
+func repeatToMiB(m string) string { return strings.Repeat(m, oneMiB/len(m)+1)[:oneMiB] }

@@ -39,7 +39,7 @@ var cases = []testCase{
 
 // checkJoin checks the connection details that the client and the backend see.
 func checkJoin(ctx context.Context, p *player) error {
-	if _, err := p.until(ctx, "the connection", func(e event) bool { return e.What == "connected" }); err != nil {
+	if _, err := p.awaitEvent(ctx, "the connection", func(e event) bool { return e.What == "connected" }); err != nil {
 		return err
 	}
 	if p.node != 0 {
@@ -67,7 +67,7 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 	}
 	p.ready()
 	select { // wait until all clients have joined the room
-	case <-p.broken:
+	case <-p.faultInjected:
 	case <-ctx.Done():
 		return errors.New("the others have not joined")
 	}
@@ -80,15 +80,15 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 	}
 	present := len(p.backend.players)
 	last := fmt.Sprintf(" %d ", count) // a client sends this final number once it has received an unreliable message from every client
-	for i, finished := 0, false; senders(p.broadcasts, last) < present; i++ {
-		<-time.After(time.Duration(i) * pace) // back off, so that a busy machine can catch up
+	for i, finished := 0, false; countSenders(p.broadcasts, last) < present; i++ {
+		<-time.After(time.Duration(i) * sendInterval) // back off, so that a busy machine can catch up
 		if err := p.sendUnreliable(fmt.Appendf(nil, "~*%s %d", p.user, i)); err != nil {
 			return err
 		}
 		if err := p.roundTrip(ctx, fmt.Sprint("after ", i)); err != nil {
-			return fmt.Errorf("%w; %d of %d have sent unreliable messages, and %d their last one", err, senders(p.unreliable, ""), present, senders(p.broadcasts, last))
+			return fmt.Errorf("%w; %d of %d have sent unreliable messages, and %d their last one", err, countSenders(p.unreliable, ""), present, countSenders(p.broadcasts, last))
 		}
-		if !finished && senders(p.unreliable, "") == present {
+		if !finished && countSenders(p.unreliable, "") == present {
 			finished = true
 			if err := p.sendText(message(p.user, count)); err != nil {
 				return err
@@ -106,8 +106,8 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 	return nil
 }
 
-// senders returns the number of distinct clients that sent a message containing part.
-func senders(messages []string, part string) int {
+// countSenders returns the number of distinct clients that sent a message containing part.
+func countSenders(messages []string, part string) int {
 	users := map[string]bool{}
 	for _, m := range messages {
 		if strings.Contains(m, part) {
@@ -120,11 +120,11 @@ func senders(messages []string, part string) int {
 
 // checkLargeMessages sends 1 MiB in each direction, between small messages.
 func checkLargeMessages(ctx context.Context, p *player) error {
-	large := make([]byte, mebi)
+	large := make([]byte, oneMiB)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(large)
 	large[0] = 'x'
-	if p.largest > 0 {
-		large = large[:p.largest]
+	if p.maxMessageSize > 0 {
+		large = large[:p.maxMessageSize]
 	}
 	if err := p.sendText("before", string(large), "!", "after"); err != nil {
 		return err
@@ -133,7 +133,7 @@ func checkLargeMessages(ctx context.Context, p *player) error {
 }
 
 func checkRejection(ctx context.Context, p *player) error {
-	e, err := p.until(ctx, "the refusal", func(e event) bool { return e.What == "closed" })
+	e, err := p.awaitEvent(ctx, "the refusal", func(e event) bool { return e.What == "closed" })
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func checkGap(ctx context.Context, p *player) error {
 	if err := p.sendThroughFault(ctx); err != nil {
 		return err
 	}
-	if _, err := p.until(ctx, "a gap", func(e event) bool { return e.What == "gap" }); err != nil {
+	if _, err := p.awaitEvent(ctx, "a gap", func(e event) bool { return e.What == "gap" }); err != nil {
 		return err
 	}
 	return p.roundTrip(ctx, "after the gap")
@@ -196,7 +196,7 @@ func checkFailover(ctx context.Context, p *player) error {
 	ctx, cancel := context.WithTimeout(ctx, failoverLimit) // start the clock only after the fault
 	defer cancel()
 	for p.node == 0 {
-		if _, err := p.until(ctx, "another node", func(e event) bool { return e.What == "connected" }); err != nil {
+		if _, err := p.awaitEvent(ctx, "another node", func(e event) bool { return e.What == "connected" }); err != nil {
 			return err
 		}
 	}

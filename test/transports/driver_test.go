@@ -18,14 +18,14 @@ type driver interface {
 	Next(ctx context.Context) (event, error)
 }
 
-// kind is a combination of a client SDK and a transport.
-type kind struct {
+// clientKind is a combination of a client SDK and a transport.
+type clientKind struct {
 	name      string
 	transport string // the transport name that the backend sees
 	// open starts a client that tries the nodes in turn.
-	open    func(w *fixture, at destination) driver
-	tools   []string // programs that must be installed
-	largest int      // maximum message size in bytes, or 0 if the client can send 1 MiB
+	open           func(w *fixture, at destination) driver
+	tools          []string // programs that must be installed
+	maxMessageSize int      // maximum message size in bytes, or 0 if the client can send 1 MiB
 }
 
 // destination identifies the room and the nodes that a client connects to.

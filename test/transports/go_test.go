@@ -20,17 +20,17 @@ type goClient struct {
 
 // goClientKind returns a clientKind that uses the Go SDK. The addr function returns a node's URL. The URL's scheme selects
 // the transport.
-func inGo(name, transport string, addr func(*harness.Node) string) kind {
-	return kind{name: name, transport: transport, open: func(w *fixture, at destination) driver {
+func goClientKind(name, transport string, addr func(*harness.Node) string) clientKind {
+	return clientKind{name: name, transport: transport, open: func(w *fixture, at destination) driver {
 		var addrs []string
 		for _, n := range at.nodes {
 			addrs = append(addrs, addr(n))
 		}
-		return openInGo(w.t, at, addrs)
+		return openGoClient(w.t, at, addrs)
 	}}
 }
 
-func openInGo(t *testing.T, at destination, addrs []string) *goClient {
+func openGoClient(t *testing.T, at destination, addrs []string) *goClient {
 	c := new(goClient)
 	c.client = at.app.Connect(t, sdk.ClientConfig{
 		Addrs: addrs, InOrder: true, Room: at.room, Token: at.token, RootCAs: at.nodes[0].RootCAs(), Keep: 4 << 20, Log: slog.New(slog.DiscardHandler),

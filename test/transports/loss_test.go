@@ -39,10 +39,10 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 			ctx := harness.Context(t)
 			harness.Check(t, p.roundTrip(ctx, "hello"))
 			proxy.SetPath(netsim.Path{Loss: loss, Delay: oneWay})
-			unreliable, reliable, err := p.measure(ctx)
+			unreliable, reliable, err := p.measureRoundTrips(ctx)
 			harness.Check(t, errors.Join(err, p.finish(ctx)))
-			lost, late, after := unreliable.count()
-			_, reliableLate, _ := reliable.count()
+			lost, late, after := unreliable.countLostAndLate()
+			_, reliableLate, _ := reliable.countLostAndLate()
 			t.Logf("of %d unreliable messages %d were lost and %d came late, %d of them after a lost one; of the reliable ones %d came late, by %v at most",
 				len(unreliable), lost, late, after, reliableLate, slices.Max(reliable).Round(time.Millisecond))
 			if lost < 5 || reliableLate <= late {
@@ -55,12 +55,12 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 	}
 }
 
-// trips holds the round-trip time of each message, or 0 if it was lost.
-type trips []time.Duration
+// roundTripTimes holds the round-trip time of each message, or 0 if it was lost.
+type roundTripTimes []time.Duration
 
-// count returns the numbers of lost messages, late messages, and late messages that directly follow a loss. A message is
-// late if its round-trip time exceeds the median by more than oneWay.
-func (all trips) count() (lost, late, after int) {
+// countLostAndLate returns the numbers of lost messages, late messages, and late messages that directly follow a loss. A
+// message is late if its round-trip time exceeds the median by more than oneWay.
+func (all roundTripTimes) countLostAndLate() (lost, late, after int) {
 	usual := slices.Sorted(slices.Values(all))[len(all)/2]
 	for i, d := range all {
 		switch {
@@ -76,11 +76,11 @@ func (all trips) count() (lost, late, after int) {
 	return lost, late, after
 }
 
-// measure sends unreliable and reliable messages in pairs, and returns their round-trip times.
-func (p *player) measure(ctx context.Context) (unreliable, reliable trips, err error) {
+// measureRoundTrips sends unreliable and reliable messages in pairs, and returns their round-trip times.
+func (p *player) measureRoundTrips(ctx context.Context) (unreliable, reliable roundTripTimes, err error) {
 	const count = 300
 	sent := make([]time.Time, count)
-	unreliable, reliable = make(trips, count), make(trips, count)
+	unreliable, reliable = make(roundTripTimes, count), make(roundTripTimes, count)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for i := range count {
@@ -90,7 +90,7 @@ func (p *player) measure(ctx context.Context) (unreliable, reliable trips, err e
 			return nil, nil, err
 		}
 	}
-	_, err = p.until(ctx, "the last reply", func(e event) bool {
+	_, err = p.awaitEvent(ctx, "the last reply", func(e event) bool {
 		var n int
 		if _, err := fmt.Sscanf(string(e.Data), "~%d", &n); err == nil {
 			unreliable[n] = e.At.Sub(sent[n])

@@ -22,21 +22,21 @@ type pageClient struct {
 
 var lastPageClient atomic.Int32
 
-func inPage(name, transport string) kind {
-	return kind{name: name, transport: transport, tools: []string{"chromium"}, open: func(w *fixture, at destination) driver {
+func browserClientKind(name, transport string) clientKind {
+	return clientKind{name: name, transport: transport, tools: []string{"chromium"}, open: func(w *fixture, at destination) driver {
 		options, _ := json.Marshal(map[string]any{
 			"nodes": at.nodes.URLs(), "app": at.app.ID, "room": at.room, "token": at.token, "unreliable": transport == "webtransport",
 		})
 		id := lastPageClient.Add(1)
 		c := &pageClient{page: w.page, id: fmt.Sprintf("players[%d]", id)}
 		harness.Check(w.t, c.page.Eval(harness.Context(w.t), fmt.Sprintf("const id = %d, options = %s;\n%s", id, options, playerJS), nil))
-		harness.Go(w.t, c.listen)
+		harness.Go(w.t, c.collectEvents)
 		return c
 	}}
 }
 
 // collectEvents polls the page for events until the client closes or ctx is canceled.
-func (c *pageClient) listen(ctx context.Context) {
+func (c *pageClient) collectEvents(ctx context.Context) {
 	for {
 		var notes []event
 		if err := c.page.Eval(ctx, "return "+c.id+".take()", &notes); err != nil {

@@ -13,18 +13,18 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// pace is the interval between a client's messages during a fault.
-const pace = 20 * time.Millisecond
+// sendInterval is the interval between a client's messages during a fault.
+const sendInterval = 20 * time.Millisecond
 
 // player runs one case with one client. It checks that the backend handles each message once and in order. It also checks
 // that replies arrive in order, and that the client reports a gap if any are missing.
 type player struct {
-	kind
+	clientKind
 	driver
-	backend *backend
-	user    string
-	ready   func()          // signals that the fault may be injected
-	broken  <-chan struct{} // closed once the fault has been injected
+	backend       *backend
+	user          string
+	ready         func()          // signals that the fault may be injected
+	faultInjected <-chan struct{} // closed once the fault has been injected
 
 	joins   eventlog.Log[sdk.Info] // sessions that the backend has seen
 	handled eventlog.Log[string]   // reliable messages that the backend has handled
@@ -53,7 +53,7 @@ func (p *player) sendText(messages ...string) error {
 	return p.send(data...)
 }
 
-func (p *player) until(ctx context.Context, what string, match func(event) bool) (event, error) {
+func (p *player) awaitEvent(ctx context.Context, what string, match func(event) bool) (event, error) {
 	for {
 		e, err := p.Next(ctx)
 		if err == nil {
@@ -82,12 +82,12 @@ func (p *player) record(e event) error {
 	case "gap":
 		p.gap = true
 	case "message":
-		return p.reply(string(e.Data))
+		return p.checkReply(string(e.Data))
 	}
 	return nil
 }
 
-func (p *player) reply(m string) error {
+func (p *player) checkReply(m string) error {
 	if strings.HasPrefix(m, "~") {
 		p.unreliable = append(p.unreliable, m)
 		return nil
@@ -99,7 +99,7 @@ func (p *player) reply(m string) error {
 		}
 	}
 	skipped := slices.IndexFunc(p.sent[p.replies:], func(sent string) bool {
-		return sent == m || sent[0] == '!' && enlarged(sent) == m
+		return sent == m || sent[0] == '!' && repeatToMiB(sent) == m
 	})
 	switch {
 	case skipped < 0:
@@ -113,7 +113,7 @@ func (p *player) reply(m string) error {
 }
 
 func (p *player) awaitReply(ctx context.Context, m string) error {
-	_, err := p.until(ctx, fmt.Sprintf("the reply to %.40q", m), func(e event) bool { return e.What == "message" && string(e.Data) == m })
+	_, err := p.awaitEvent(ctx, fmt.Sprintf("the reply to %.40q", m), func(e event) bool { return e.What == "message" && string(e.Data) == m })
 	return err
 }
 
@@ -126,9 +126,9 @@ func (p *player) roundTrip(ctx context.Context, m string) error {
 
 // sendThroughFault sends numbered messages before, during and after the fault.
 func (p *player) sendThroughFault(ctx context.Context) error {
-	tick := time.NewTicker(pace)
+	tick := time.NewTicker(sendInterval)
 	defer tick.Stop()
-	broken := p.broken
+	broken := p.faultInjected
 	for i, more := 0, 10; more > 0; i++ {
 		if err := p.sendText(fmt.Sprint("message ", i)); err != nil {
 			return err
@@ -142,7 +142,7 @@ func (p *player) sendThroughFault(ctx context.Context) error {
 			p.ready()
 		}
 		if i == 100 && broken != nil { // slow down so that the other clients can get ready
-			tick.Reset(10 * pace)
+			tick.Reset(10 * sendInterval)
 		}
 		if broken == nil {
 			more--

@@ -25,17 +25,17 @@ type program struct {
 	in      io.Writer
 }
 
-func inC(name, transport string) kind {
-	return kind{name: name, transport: transport, tools: []string{"gcc"}, largest: 32 << 10, open: func(w *fixture, at destination) driver {
+func cClientKind(name, transport string) clientKind {
+	return clientKind{name: name, transport: transport, tools: []string{"gcc"}, maxMessageSize: 32 << 10, open: func(w *fixture, at destination) driver {
 		return openProgram(w.t, at, harness.BuildC(w.t, "gcc", "testdata/player.c"))
 	}}
 }
 
 // godotClientKind returns a clientKind that uses sdk/godot. The engine runs at less than 20 frames per second, and reads its
 // commands from a TCP socket instead of standard input.
-func inGodot(name, transport string) kind {
+func godotClientKind(name, transport string) clientKind {
 	const engine = "godot3-server"
-	return kind{name: name, transport: transport, tools: []string{engine}, largest: 32 << 10, open: func(w *fixture, at destination) driver {
+	return clientKind{name: name, transport: transport, tools: []string{engine}, maxMessageSize: 32 << 10, open: func(w *fixture, at destination) driver {
 		script, err := filepath.Abs("testdata/player.gd")
 		harness.Check(w.t, err)
 		commands, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

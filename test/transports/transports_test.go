@@ -14,14 +14,14 @@ import (
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // clients lists every supported combination of client SDK and transport.
-var clients = []kind{
-	inGo("Go-WebSocket", "websocket", func(n *harness.Node) string { return "wss://" + n.Client }),
-	inGo("Go-TCP", "tcp", func(n *harness.Node) string { return "tls://" + n.TCP }),
-	inGo("Go-QUIC", "quic", func(n *harness.Node) string { return "quic://" + n.Client }),
-	inPage("JavaScript-WebSocket", "websocket"),
-	inPage("JavaScript-WebTransport", "webtransport"),
-	inC("C-DTLS", "udp"),
-	inGodot("Godot-DTLS", "udp"),
+var clients = []clientKind{
+	goClientKind("Go-WebSocket", "websocket", func(n *harness.Node) string { return "wss://" + n.Client }),
+	goClientKind("Go-TCP", "tcp", func(n *harness.Node) string { return "tls://" + n.TCP }),
+	goClientKind("Go-QUIC", "quic", func(n *harness.Node) string { return "quic://" + n.Client }),
+	browserClientKind("JavaScript-WebSocket", "websocket"),
+	browserClientKind("JavaScript-WebTransport", "webtransport"),
+	cClientKind("C-DTLS", "udp"),
+	godotClientKind("Godot-DTLS", "udp"),
 }
 
 type fixture struct {
@@ -34,7 +34,7 @@ type fixture struct {
 type layout struct{ backend, clients harness.Cluster }
 
 func TestEveryClientOnEveryTransport(t *testing.T) {
-	var installed []kind
+	var installed []clientKind
 	for _, k := range clients {
 		if testenv.HasTools(t, k.tools...) {
 			installed = append(installed, k)
@@ -62,7 +62,7 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 }
 
 // runAll runs the case for all clients and layouts concurrently, so that the fault needs to be injected only once.
-func (c *testCase) runAll(w *fixture, clients []kind, layouts map[string]layout) {
+func (c *testCase) runAll(w *fixture, clients []clientKind, layouts map[string]layout) {
 	var backends []*backend
 	players := map[string]*player{}
 	for name, l := range layouts {
@@ -77,7 +77,7 @@ func (c *testCase) runAll(w *fixture, clients []kind, layouts map[string]layout)
 	ctx, broken := harness.Context(w.t), make(chan struct{})
 	for name, p := range players {
 		ready.Add(1)
-		p.ready, p.broken = sync.OnceFunc(ready.Done), broken
+		p.ready, p.faultInjected = sync.OnceFunc(ready.Done), broken
 		running.Go(func() {
 			defer p.ready()
 			if err := errors.Join(c.run(ctx, p), p.finish(ctx)); err != nil {
@@ -93,9 +93,9 @@ func (c *testCase) runAll(w *fixture, clients []kind, layouts map[string]layout)
 	running.Wait()
 }
 
-func (c *testCase) startBackend(t *testing.T, clients []kind, nodes harness.Cluster) *backend {
+func (c *testCase) startBackend(t *testing.T, clients []clientKind, nodes harness.Cluster) *backend {
 	if !c.cutsTunnel {
-		return startBackend(t, clients, nodes.Tunnels()...)
+		return startBackend(t, clients, nodes.TunnelAddrs()...)
 	}
 	proxy := faultnet.StartTCPProxy(t, nodes[0].Tunnel)
 	b := startBackend(t, clients, proxy.Addr)

@@ -52,8 +52,8 @@ type Backend struct {
 	// Frames holds the received frames. It is closed when the connection ends.
 	Frames eventlog.Log[Frame]
 
-	conn net.Conn
-	read sync.WaitGroup
+	conn   net.Conn
+	reader sync.WaitGroup
 }
 
 // Dial connects to addr and sends registration unchanged. If onFrame is not nil, the reading goroutine calls it for each
@@ -69,14 +69,14 @@ func Dial(ctx context.Context, addr string, registration []byte, onFrame func(*B
 		return nil, fmt.Errorf("send registration: %w", err)
 	}
 	b := &Backend{conn: conn}
-	b.read.Go(func() { b.readAll(onFrame) })
+	b.reader.Go(func() { b.readAll(onFrame) })
 	return b, nil
 }
 
 func (b *Backend) readAll(onFrame func(*Backend, Frame)) {
 	r := bufio.NewReader(b.conn)
 	for {
-		f, err := next(r)
+		f, err := readFrame(r)
 		if err != nil {
 			b.Frames.Close(err)
 			b.conn.Close()
@@ -89,7 +89,7 @@ func (b *Backend) readAll(onFrame func(*Backend, Frame)) {
 	}
 }
 
-func next(r io.Reader) (Frame, error) {
+func readFrame(r io.Reader) (Frame, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return Frame{}, err
@@ -98,10 +98,10 @@ func next(r io.Reader) (Frame, error) {
 	if _, err := io.ReadFull(r, body); err != nil {
 		return Frame{}, fmt.Errorf("read frame body: %w", err)
 	}
-	return parse(body)
+	return parseFrame(body)
 }
 
-func parse(body []byte) (Frame, error) {
+func parseFrame(body []byte) (Frame, error) {
 	if len(body) == 0 {
 		return Frame{}, errors.New("parse frame: empty body")
 	}
@@ -168,5 +168,5 @@ func (b *Backend) Write(raw []byte) error {
 // Close closes the connection and waits for the reading goroutine to exit.
 func (b *Backend) Close() {
 	b.conn.Close()
-	b.read.Wait()
+	b.reader.Wait()
 }

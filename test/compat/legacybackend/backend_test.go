@@ -25,14 +25,14 @@ func TestParseFramesOfACoordinator(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := parse(body)
+		got, err := parseFrame(body)
 		if err != nil || got.String() != c.want.String() {
 			t.Errorf("parse %s = %v, %v, want %v", c.body, got, err, c.want)
 		}
 	}
 	for _, bad := range []string{"", "05", "01", "010123456789abcdef", "010123456789abcdef05616c6963", "010123456789abcdef0161ff"} {
 		body, _ := hex.DecodeString(bad)
-		if f, err := parse(body); err == nil {
+		if f, err := parseFrame(body); err == nil {
 			t.Errorf("parse %q = %v, want an error", bad, f)
 		}
 	}

@@ -16,22 +16,22 @@ type Message struct {
 }
 
 // CloseError describes how a connection ended. Code is 0 if the node sent no close code.
-type Closed struct {
+type CloseError struct {
 	Code   int
 	Reason string
 	Err    error // the read error, if there was no close frame
 }
 
-func (c *Closed) Error() string {
+func (c *CloseError) Error() string {
 	return fmt.Sprintf("closed: code %d reason %q: %v", c.Code, c.Reason, c.Err)
 }
 
 // connection holds the state that TCP and WebSocket share.
 type connection struct {
-	conn net.Conn
-	in   eventlog.Log[Message]
-	read sync.WaitGroup
-	mu   sync.Mutex // serializes writes
+	conn   net.Conn
+	in     eventlog.Log[Message]
+	reader sync.WaitGroup
+	mu     sync.Mutex // serializes writes
 }
 
 // Next waits for the next message. After the last message it returns a *CloseError.
@@ -40,5 +40,5 @@ func (c *connection) Next(ctx context.Context) (Message, error) { return c.in.Ne
 // Close closes the socket without sending a close frame, and waits for the reading goroutine to exit.
 func (c *connection) Close() {
 	c.conn.Close()
-	c.read.Wait()
+	c.reader.Wait()
 }

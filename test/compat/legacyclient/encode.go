@@ -20,7 +20,7 @@ func appendString(b []byte, s string) []byte {
 
 // HandshakeB returns the first WebSocket message of protocol revision B. The leading byte is 0 for creating a room and 1 for
 // joining.
-func FirstB(token string, create bool, room uint64) []byte {
+func HandshakeB(token string, create bool, room uint64) []byte {
 	if create {
 		return appendString([]byte{0}, token)
 	}
@@ -28,11 +28,11 @@ func FirstB(token string, create bool, room uint64) []byte {
 }
 
 // HandshakeC returns the first WebSocket message of protocol revision C.
-func FirstC(token string, room uint64) []byte {
+func HandshakeC(token string, room uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString([]byte{0}, token), room)
 }
 
-// Handshake returns the bytes that a TCP client sends to join a room.
-func Handshake(token, app string, room uint64) []byte {
+// HandshakeTCP returns the bytes that a TCP client sends to join a room.
+func HandshakeTCP(token, app string, room uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendString(appendString(nil, token), app), room)
 }

@@ -18,10 +18,10 @@ func TestFirstBytesAreThoseOfThePublishedClients(t *testing.T) {
 		got  []byte
 		want string
 	}{
-		{"7148", Handshake(token, "app", room), "196533302e65794a705a434936496d467361574e6c496e302e78036170700123456789abcdef"},
-		{"C", FirstC(token, room), "00196533302e65794a705a434936496d467361574e6c496e302e780123456789abcdef"},
-		{"B create", FirstB(token, true, room), "00196533302e65794a705a434936496d467361574e6c496e302e78"},
-		{"B join", FirstB(token, false, room), "01196533302e65794a705a434936496d467361574e6c496e302e780123456789abcdef"},
+		{"7148", HandshakeTCP(token, "app", room), "196533302e65794a705a434936496d467361574e6c496e302e78036170700123456789abcdef"},
+		{"C", HandshakeC(token, room), "00196533302e65794a705a434936496d467361574e6c496e302e780123456789abcdef"},
+		{"B create", HandshakeB(token, true, room), "00196533302e65794a705a434936496d467361574e6c496e302e78"},
+		{"B join", HandshakeB(token, false, room), "01196533302e65794a705a434936496d467361574e6c496e302e780123456789abcdef"},
 		{"0", appendUVarint(nil, 0), "00"},
 		{"127", appendUVarint(nil, 127), "7f"},
 		{"128", appendUVarint(nil, 128), "8100"},
@@ -33,7 +33,7 @@ func TestFirstBytesAreThoseOfThePublishedClients(t *testing.T) {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
-	if long := Handshake(strings.Repeat("t", 300), "app", 0); hex.EncodeToString(long[:2]) != "822c" {
+	if long := HandshakeTCP(strings.Repeat("t", 300), "app", 0); hex.EncodeToString(long[:2]) != "822c" {
 		t.Errorf("a token of 300 bytes begins %x, want 822c", long[:2])
 	}
 }

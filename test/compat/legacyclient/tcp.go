@@ -12,8 +12,8 @@ import (
 // ErrFirstByte means that the node's first byte was not 0x00. The published client fails in that case too.
 var ErrFirstByte = errors.New("first byte from the node is not 0x00")
 
-// firstChunk is the size of the published client's read buffer.
-const firstChunk = 64 << 10
+// readBufferSize is the size of the published client's read buffer.
+const readBufferSize = 64 << 10
 
 // TCP is a client connection that uses Hathora's TCP protocol. Send and Pong may be called concurrently.
 type TCP struct{ connection }
@@ -26,12 +26,12 @@ func DialTCP(ctx context.Context, addr, token, app string, room uint64) (*TCP, e
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
-	if _, err := conn.Write(Handshake(token, app, room)); err != nil {
+	if _, err := conn.Write(HandshakeTCP(token, app, room)); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("send handshake: %w", err)
 	}
 	c := &TCP{connection{conn: conn}}
-	c.read.Go(func() { c.in.Close(&Closed{Err: c.readAll()}) })
+	c.reader.Go(func() { c.in.Close(&CloseError{Err: c.readAll()}) })
 	return c, nil
 }
 
@@ -53,7 +53,7 @@ func (c *TCP) write(kind byte, data []byte) error {
 }
 
 func (c *TCP) readAll() error {
-	chunk := make([]byte, firstChunk)
+	chunk := make([]byte, readBufferSize)
 	n, err := c.conn.Read(chunk)
 	if n == 0 {
 		return err

@@ -35,33 +35,33 @@ func (d Dialer) Open(ctx context.Context, path string) (*WebSocket, error) {
 		r = io.MultiReader(early, conn)
 	}
 	w := &WebSocket{connection{conn: conn}}
-	w.read.Go(func() { w.in.Close(w.readAll(bufio.NewReader(r))) })
+	w.reader.Go(func() { w.in.Close(w.readAll(bufio.NewReader(r))) })
 	return w, nil
 }
 
 // JoinA joins a room with protocol revision A, which sends the token and the room ID as text messages.
 func (d Dialer) JoinA(ctx context.Context, app, token, room string) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, text(token), text(room))
+	return d.openAndSend(ctx, "/"+app, textFrame(token), textFrame(room))
 }
 
 // CreateA creates and joins a room with protocol revision A. The first received message is the new room's ID.
 func (d Dialer) CreateA(ctx context.Context, app, token string, init []byte) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, text(token), binaryFrame(init))
+	return d.openAndSend(ctx, "/"+app, textFrame(token), binaryFrame(init))
 }
 
 // JoinB joins a room with protocol revision B.
 func (d Dialer) JoinB(ctx context.Context, app, token string, room uint64) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, false, room)))
+	return d.openAndSend(ctx, "/"+app, binaryFrame(HandshakeB(token, false, room)))
 }
 
 // CreateB creates and joins a room with protocol revision B. The first received message is the new room's ID.
 func (d Dialer) CreateB(ctx context.Context, app, token string) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, binaryFrame(FirstB(token, true, 0)))
+	return d.openAndSend(ctx, "/"+app, binaryFrame(HandshakeB(token, true, 0)))
 }
 
 // JoinC joins a room with protocol revision C.
 func (d Dialer) JoinC(ctx context.Context, app, token string, room uint64) (*WebSocket, error) {
-	return d.open(ctx, "/"+app, binaryFrame(FirstC(token, room)))
+	return d.openAndSend(ctx, "/"+app, binaryFrame(HandshakeC(token, room)))
 }
 
 // JoinD joins a room with protocol revision D. The first received message is the node's acknowledgement.
@@ -73,15 +73,15 @@ func (d Dialer) JoinD(ctx context.Context, app, token, room string) (*WebSocket,
 	if err != nil {
 		return nil, err
 	}
-	return d.open(ctx, "/connect/"+app, binaryFrame(first))
+	return d.openAndSend(ctx, "/connect/"+app, binaryFrame(first))
 }
 
 // JoinE joins a room with protocol revision E, which puts the room ID and the token in the URL.
 func (d Dialer) JoinE(ctx context.Context, room, token string) (*WebSocket, error) {
-	return d.open(ctx, "/"+room+"?token="+token)
+	return d.openAndSend(ctx, "/"+room+"?token="+token)
 }
 
-func (d Dialer) open(ctx context.Context, path string, first ...ws.Frame) (*WebSocket, error) {
+func (d Dialer) openAndSend(ctx context.Context, path string, first ...ws.Frame) (*WebSocket, error) {
 	w, err := d.Open(ctx, path)
 	if err != nil {
 		return nil, err
@@ -95,17 +95,17 @@ func (d Dialer) open(ctx context.Context, path string, first ...ws.Frame) (*WebS
 	return w, nil
 }
 
-func text(s string) ws.Frame           { return ws.NewTextFrame([]byte(s)) }
+func textFrame(s string) ws.Frame      { return ws.NewTextFrame([]byte(s)) }
 func binaryFrame(data []byte) ws.Frame { return ws.NewBinaryFrame(data) }
 
 // Send sends one binary message.
 func (w *WebSocket) Send(data []byte) error { return w.write(binaryFrame(data)) }
 
 // SendText sends one text message.
-func (w *WebSocket) SendText(s string) error { return w.write(text(s)) }
+func (w *WebSocket) SendText(s string) error { return w.write(textFrame(s)) }
 
-// SendParts sends one fragmented binary message. Each part becomes a frame, with a ping between consecutive frames.
-func (w *WebSocket) SendParts(parts ...[]byte) error {
+// SendFragments sends one fragmented binary message. Each part becomes a frame, with a ping between consecutive frames.
+func (w *WebSocket) SendFragments(parts ...[]byte) error {
 	for i, part := range parts {
 		op := ws.OpContinuation
 		if i == 0 {
@@ -143,13 +143,13 @@ func (w *WebSocket) write(f ws.Frame) error {
 }
 
 // readAll records messages until the connection ends, and returns the reason.
-func (w *WebSocket) readAll(r io.Reader) *Closed {
+func (w *WebSocket) readAll(r io.Reader) *CloseError {
 	var message []byte
 	var kind ws.OpCode
 	for {
 		f, err := readFrame(r)
 		if err != nil {
-			return &Closed{Err: err}
+			return &CloseError{Err: err}
 		}
 		switch f.Header.OpCode {
 		case ws.OpPing:
@@ -158,7 +158,7 @@ func (w *WebSocket) readAll(r io.Reader) *Closed {
 		case ws.OpClose:
 			w.write(ws.NewCloseFrame(f.Payload))
 			code, reason := ws.ParseCloseFrameData(f.Payload)
-			return &Closed{Code: int(code), Reason: reason}
+			return &CloseError{Code: int(code), Reason: reason}
 		default:
 			if f.Header.OpCode != ws.OpContinuation {
 				kind = f.Header.OpCode
@@ -191,5 +191,5 @@ func readFrame(r io.Reader) (ws.Frame, error) {
 	return f, err
 }
 
-// ParseState parses a base-36 room ID. Like the published clients, it ignores case and leading zeros.
-func ParseState(s string) (uint64, error) { return strconv.ParseUint(s, 36, 64) }
+// ParseRoomID parses a base-36 room ID. Like the published clients, it ignores case and leading zeros.
+func ParseRoomID(s string) (uint64, error) { return strconv.ParseUint(s, 36, 64) }
