@@ -111,7 +111,6 @@ func (a API) post(ctx context.Context, path string, header http.Header, body []b
 	return doJSON(cmp.Or(a.HTTPClient, http.DefaultClient), req, result)
 }
 
-// doJSON sends req and decodes the JSON response into result.
 func doJSON(client *http.Client, req *http.Request, result any) error {
 	resp, err := client.Do(req)
 	if err != nil {

@@ -23,7 +23,7 @@ type attachment struct {
 	dirty      []*Room // rooms with new events since the last call to Flush
 }
 
-// input tracks the incoming messages on one tunnel channel, which carries one session.
+// input tracks the incoming messages of one session on one tunnel channel.
 type input struct {
 	att             *attachment
 	conn            wire.ConnID
@@ -93,7 +93,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// sweep queues an event in every room to remove the sessions that have not resumed.
+// sweep makes every room end the sessions that have not resumed on this tunnel.
 func (att *attachment) sweep() {
 	att.b.mu.Lock()
 	all := att.b.roomsLocked()
@@ -240,10 +240,10 @@ func (att *attachment) GoAway() {
 	}
 }
 
-// flushOutput flushes the tunnel. If other rooms are still running handlers (others is true), it asks controlLoop to flush
-// instead, so that several rooms can share one write.
-func (att *attachment) flushOutput(others bool) {
-	if !others {
+// flushOutput flushes the tunnel. While other rooms are running handlers, it leaves the flush to controlLoop, so that
+// several rooms share one write.
+func (att *attachment) flushOutput(otherRoomsBusy bool) {
+	if !otherRoomsBusy {
 		att.tun.Flush()
 		return
 	}

@@ -79,7 +79,8 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (hosts []string, 
 	return hosts, rtt, nil
 }
 
-// httpHost returns the host and port of a node's HTTP API. QUIC uses the same port number.
+// httpHost returns the host and port of a node's HTTP API. It also works for QUIC URLs, because nodes serve both protocols
+// on one port number.
 func httpHost(u *url.URL) string {
 	switch {
 	case u.Port() != "":

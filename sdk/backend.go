@@ -44,7 +44,7 @@ type BackendConfig struct {
 	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn, starting with a
 	// random one.
 	Addrs []string
-	// InOrder makes the backend start with the first address in Addrs instead of a random one.
+	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
 	// Secret is the app's secret.
 	Secret Secret
@@ -116,7 +116,6 @@ type CloseError struct {
 	Reason string
 }
 
-// Error returns the code and the reason.
 func (e *CloseError) Error() string { return fmt.Sprintf("closed with code %d: %q", e.Code, e.Reason) }
 
 var (
@@ -128,7 +127,6 @@ var (
 	ErrTooBig = errors.New("message exceeds the size limit")
 )
 
-// loginJSON encodes the configuration for the backend's registration.
 func (l *Login) loginJSON() (json.RawMessage, error) {
 	if l == nil {
 		return nil, nil

@@ -23,11 +23,11 @@ const (
 	maxMessage = 15 << 20
 	// writeTimeout is how long a write may make no progress before the connection is closed.
 	writeTimeout = 10 * time.Second
-	// dialTimeout limits a client's dial and handshake together. It also caps a backend's dial timeout, which grows after
-	// failures.
+	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
+	// timeout.
 	dialTimeout = 10 * time.Second
-	// connectTimeout is a backend's initial dial timeout. Dialing and registration together may take twice as long. A
-	// backend's rooms move 7.5 seconds after its node fails, so the backend must give up on an unresponsive address sooner.
+	// connectTimeout limits a backend's first dial. Dialing and registration together may take twice as long. That total
+	// must stay below 7.5 seconds, after which the backend of a failed node loses its rooms.
 	connectTimeout    = 3 * time.Second
 	defaultRejoinWait = 10 * time.Second
 )
@@ -49,7 +49,7 @@ type Backend struct {
 
 	mu     sync.Mutex
 	rooms  map[wire.RoomID]*Room
-	ending map[wire.RoomID]<-chan struct{} // Room.finished of each removed room whose Gone handler has not returned yet
+	ending map[wire.RoomID]<-chan struct{} // Room.finished of each removed room, until its Gone handler returns
 	att    *attachment                     // nil while detached
 }
 
@@ -67,10 +67,10 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		return nil, errors.New("sdk: BackendConfig.Secret is empty: set it to the app's secret")
 	}
 	if cfg.Capacity < 0 {
-		return nil, errors.New("sdk: BackendConfig.Capacity is negative: use a number of sessions, or 0 to leave it unspecified")
+		return nil, fmt.Errorf("sdk: invalid BackendConfig.Capacity %d: use a positive number of sessions, or 0 to leave it unspecified", cfg.Capacity)
 	}
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
-		return nil, errors.New("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB")
+		return nil, fmt.Errorf("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
 	}
 	if cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage
@@ -122,8 +122,8 @@ func (b *Backend) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		// CodeTakenOver is not fatal. It means that a slow node committed an earlier registration of this same process,
-		// which displaced the current tunnel.
+		// Retry after CodeTakenOver. A slow node can commit an earlier registration of this process, and that registration
+		// then replaces the current tunnel.
 		var code *tunnel.CodeError
 		if errors.As(err, &code) && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever &&
 			code.Code != wire.CodeTakenOver {
@@ -214,7 +214,6 @@ func (b *Backend) Rooms() int {
 	return len(b.rooms)
 }
 
-// heldRooms lists the backend's rooms for its registration.
 func (b *Backend) heldRooms() []tunnel.Held {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -294,7 +293,7 @@ func (b *Backend) dropLocked(r *Room) {
 	}
 }
 
-// finish closes r.finished. A new room with the same ID waits for this channel before it runs any handler.
+// finish allows the next room with r's ID to start running its handlers.
 func (b *Backend) finish(r *Room) {
 	close(r.finished)
 	b.mu.Lock()
@@ -326,7 +325,6 @@ func (b *Backend) findOrCreate(att *attachment, id wire.RoomID, epoch wire.Epoch
 	return r, true
 }
 
-// find returns the room with the given ID and epoch, or nil.
 func (b *Backend) find(id wire.RoomID, epoch wire.Epoch) *Room {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -211,7 +211,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	}
 }
 
-// A room that returns with a later epoch is reloaded after the previous Gone handler has returned.
+// If a room is reassigned to the same backend with a later epoch, Load must wait for the previous Gone handler.
 func TestLaterEpochReplacesTheRoom(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h := recordingHandlers(j)

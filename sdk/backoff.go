@@ -57,7 +57,7 @@ func (b *backoff) next() (addr string, wait time.Duration) {
 	return addr, wait
 }
 
-// prefer replaces the address list with addr followed by others.
+// prefer makes addr the next address to dial, with others as fallbacks.
 func (b *backoff) prefer(addr string, others []string) {
 	b.addrs, b.index = append([]string{addr}, others...), 0
 }
@@ -92,7 +92,6 @@ func explainTrust(err error) error {
 	return err
 }
 
-// portHints holds the hint that explainPort adds for each URL scheme.
 var portHints = map[string]string{
 	"ws":   "WebSockets without TLS on this port (the default port is 443, for 'trunkline dev' 8080; for TLS, use wss://)",
 	"wss":  "WebSockets with TLS on this port (the default port is 443, for 'trunkline dev' 8080; without TLS, use ws://)",
@@ -109,7 +108,8 @@ func explainPort(addr string, err error) error {
 	var broken *net.OpError
 	switch {
 	case errors.As(err, &closed):
-		if closed.Code != wire.CodeProtocol && closed.Code != 1006 { // 1006 means that an HTTP server other than a node rejected the WebSocket upgrade
+		// Code 1006 means that the WebSocket upgrade was rejected by an HTTP server other than a node.
+		if closed.Code != wire.CodeProtocol && closed.Code != 1006 {
 			return err
 		}
 	case errors.As(err, &silent), errors.As(err, &record), errors.Is(err, io.EOF), errors.Is(err, wire.ErrMagic):

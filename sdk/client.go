@@ -28,7 +28,7 @@ type ClientConfig struct {
 	//
 	// Only QUIC sends unreliable messages as datagrams and survives a change of the client's IP address.
 	Addrs []string
-	// InOrder makes the client start with the first address in Addrs instead of a random one.
+	// InOrder makes the client start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
 	// Auto makes a connected client measure its latency to each region in the background. The next reconnect tries the
 	// nearest region first. Auto requires WebSocket or QUIC addresses.
@@ -94,7 +94,6 @@ type Gap struct {
 }
 
 const (
-	// defaultKeep is the default for ClientConfig.Keep.
 	defaultKeep = 1 << 20
 	// messageOverhead is the number of bytes that each message uses in the send buffer in addition to its payload.
 	messageOverhead = 64
@@ -163,13 +162,13 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		return nil, fmt.Errorf("sdk: invalid ClientConfig.Room: %w", err)
 	}
 	if len(cfg.Version) > wire.MaxVersionText {
-		return nil, fmt.Errorf("sdk: ClientConfig.Version exceeds %d bytes", wire.MaxVersionText)
+		return nil, fmt.Errorf("sdk: ClientConfig.Version must be at most %d bytes, got %d", wire.MaxVersionText, len(cfg.Version))
 	}
 	if cfg.Keep < 0 {
-		return nil, errors.New("sdk: ClientConfig.Keep is negative: use a size in bytes, or 0 for the default")
+		return nil, fmt.Errorf("sdk: invalid ClientConfig.Keep %d: use a positive size in bytes, or 0 for the default", cfg.Keep)
 	}
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
-		return nil, errors.New("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB")
+		return nil, fmt.Errorf("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
 	}
 	if cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage
@@ -280,13 +279,13 @@ func (c *Client) Flush(ctx context.Context) error {
 	return nil
 }
 
-// complete records that the messages up to seq need no resend. The caller holds c.mu.
+// complete records that the messages up to seq are acknowledged or reported lost, and wakes Flush. The caller holds c.mu.
 func (c *Client) complete(seq uint64) {
 	c.completed = max(c.completed, seq)
 	c.flushed.Broadcast()
 }
 
-// dropOldest drops the n oldest pending messages. The caller holds c.mu.
+// dropOldest removes the first n messages from the send buffer. The caller holds c.mu.
 func (c *Client) dropOldest(n int) {
 	for i := range n {
 		c.pendingBytes -= len(c.pending[i].data) + messageOverhead

@@ -17,7 +17,6 @@ const (
 	readTimeout = 40 * time.Second
 )
 
-// errGoAway ends a connection after a GoAway frame.
 var errGoAway = &CloseError{Code: wire.CodeGoingAway, Reason: "node is going away"}
 
 // errCannotResend forces a reconnect. The new connection starts at the oldest message that the client still has.
@@ -146,7 +145,7 @@ func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.Co
 		var reply wire.ConnectedBody
 		return &reply, reply.Decode(f.Payload)
 	}
-	return nil, fmt.Errorf("unexpected %v frame during handshake", f.Type)
+	return nil, fmt.Errorf("read handshake reply: got %v frame, want %v", f.Type, wire.Connected)
 }
 
 // serve runs one connection. It reads the stream on the calling goroutine, and starts goroutines for writing and for
@@ -211,7 +210,7 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 			c.handleAck(f.Seq)
 		case wire.Lost:
 			if f.Index == 0 || f.Index >= f.Seq {
-				return errors.New("the node sent a Lost frame with an invalid range")
+				return fmt.Errorf("read from node: Lost frame has invalid sequence range [%d, %d)", f.Index, f.Seq)
 			}
 			c.handleAck(f.Seq - 1)
 			c.reportGap(Gap{Lost: int(f.Seq - f.Index)})
@@ -244,7 +243,7 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 		case wire.Close:
 			return &CloseError{Code: f.Code, Reason: string(f.Payload)}
 		default:
-			return fmt.Errorf("unexpected %v frame from node", f.Type)
+			return fmt.Errorf("read from node: unexpected %v frame", f.Type)
 		}
 	}
 }
@@ -292,8 +291,13 @@ func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 		return nil, nil
 	}
 	have, last := len(m.buf)+len(f.Payload), f.Flags&wire.More == 0
-	if m.size == 0 || f.Seq != m.seq || have > m.size || last != (have == m.size) {
-		return nil, errors.New("the node sent an unexpected message fragment")
+	switch {
+	case m.size == 0 || f.Seq != m.seq:
+		return nil, fmt.Errorf("reassemble message %d: first fragment is missing", f.Seq)
+	case have > m.size || last && have < m.size:
+		return nil, fmt.Errorf("reassemble message %d: fragments total %d bytes, want %d", f.Seq, have, m.size)
+	case !last && have == m.size:
+		return nil, fmt.Errorf("reassemble message %d: final fragment has the More flag set", f.Seq)
 	}
 	m.buf = append(m.buf, f.Payload...)
 	if !last {

@@ -25,7 +25,7 @@ func runClient(t testing.TB, j *eventLog, cfg ClientConfig) (c *Client, stop fun
 	}
 	cfg.OnMessage = func(b []byte) { j.record("message %s", abbreviate(b)) }
 	cfg.OnConnected = func(c Connected) { j.record("connected %v resumed %v", c.Room, c.Resumed) }
-	cfg.OnGap = func(peer Gap) { j.record("gap %d-%d lost %d certain %v", peer.From, peer.To, peer.Lost, peer.Certain) }
+	cfg.OnGap = func(g Gap) { j.record("gap %d-%d lost %d certain %v", g.From, g.To, g.Lost, g.Certain) }
 	cfg.OnDisconnected = func(error) { j.record("disconnected") }
 	c, err := NewClient(cfg)
 	if err != nil {

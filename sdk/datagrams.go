@@ -25,7 +25,7 @@ func (c *Client) readDatagrams(t datagramTransport) {
 	}
 }
 
-// deliverUnreliable delivers an unreliable message, unless a newer one has already been delivered.
+// deliverUnreliable passes f to OnMessage, unless a newer unreliable message has already been delivered.
 func (c *Client) deliverUnreliable(f *wire.Frame) {
 	c.callbackMu.Lock()
 	defer c.callbackMu.Unlock()
@@ -35,7 +35,6 @@ func (c *Client) deliverUnreliable(f *wire.Frame) {
 	}
 }
 
-// deliver calls OnMessage. The caller holds c.callbackMu.
 func (c *Client) deliver(data []byte) {
 	if c.cfg.OnMessage != nil {
 		c.cfg.OnMessage(data)

@@ -18,9 +18,8 @@
 // A client reconnects automatically. If the node closes the connection with a code that forbids a retry, [Client.Run]
 // returns a [CloseError].
 //
-// A client needs a token. It can get one from a node with [API.Login]. If your own server
-// authenticates users, it can create tokens with [IssueToken] instead. All tokens of a client
-// must belong to the same user.
+// A client needs a token, which [API.Login] requests from a node. If your own server authenticates users, it can create
+// tokens with [IssueToken] instead. All of a client's tokens must belong to the same user.
 //
 // # Delivery
 //
@@ -36,9 +35,8 @@
 // Clients of this package then call OnGap, so that the application can reload the room.
 // Legacy clients are closed with code 4409 and must reconnect.
 //
-// Unreliable messages (SendUnreliable, BroadcastUnreliable) may be lost, but never arrive
-// after a newer one. Sending them never blocks. Use them for data that the next message
-// replaces, such as positions.
+// Unreliable messages (SendUnreliable, BroadcastUnreliable) may be lost, but never arrive out of order. Sending them never
+// blocks. Use them for data that the next message replaces, such as positions.
 //
 // A legacy backend, which uses the Hathora protocol, has no acknowledgements or duplicate
 // detection. If its tunnel breaks, recent messages may be lost, and OnGap is called. If the

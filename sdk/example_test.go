@@ -95,8 +95,8 @@ func ExampleRoom() {
 func ExampleRoom_Do() {
 	type game struct{ clicks int }
 	start := func(room *sdk.Room) error {
-		peer := &game{}
-		room.Data = peer
+		state := &game{}
+		room.Data = state
 		go func() {
 			turns := time.NewTicker(time.Second / 20)
 			defer turns.Stop()
@@ -106,9 +106,9 @@ func ExampleRoom_Do() {
 					return
 				case <-turns.C:
 					room.Do(func() {
-						if peer.clicks > 0 {
-							room.Broadcast(fmt.Appendf(nil, "%d clicks", peer.clicks))
-							peer.clicks = 0
+						if state.clicks > 0 {
+							room.Broadcast(fmt.Appendf(nil, "%d clicks", state.clicks))
+							state.clicks = 0
 						}
 					})
 				}

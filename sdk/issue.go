@@ -60,12 +60,16 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 	case t.User == "" || len(t.User) > maxUserID:
 		return "", fmt.Errorf("issue token: user ID must be 1 to %d bytes, got %d", maxUserID, len(t.User))
 	case len(t.Name) > maxUserName:
-		return "", fmt.Errorf("issue token: user name exceeds %d bytes", maxUserName)
+		return "", fmt.Errorf("issue token: user name must be at most %d bytes, got %d", maxUserName, len(t.Name))
 	case len(t.Room) > wire.MaxRoomName:
-		return "", fmt.Errorf("issue token: room name exceeds %d bytes", wire.MaxRoomName)
-	case !utf8.ValidString(t.User + " " + t.Name + " " + t.Room):
+		return "", fmt.Errorf("issue token: room name must be at most %d bytes, got %d", wire.MaxRoomName, len(t.Room))
+	case !utf8.ValidString(t.User):
 		// JSON encoding replaces invalid bytes, so different users could get the same ID.
-		return "", errors.New("issue token: user ID, name and room must be valid UTF-8")
+		return "", fmt.Errorf("issue token: user ID %q is not valid UTF-8", t.User)
+	case !utf8.ValidString(t.Name):
+		return "", fmt.Errorf("issue token: user name %q is not valid UTF-8", t.Name)
+	case !utf8.ValidString(t.Room):
+		return "", fmt.Errorf("issue token: room name %q is not valid UTF-8", t.Room)
 	case len(data) > maxUserData:
 		return "", fmt.Errorf("issue token: data is %d bytes as JSON, limit is %d", len(data), maxUserData)
 	}

@@ -45,7 +45,7 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "join 2 u")
-	c.awaitLine(t, "joined 1") // otherwise Join would run again after the reconnect
+	c.awaitLine(t, "joined 1") // an unconfirmed session would join again after the reconnect
 	a.cut()
 	<-detached
 	turn()
@@ -62,7 +62,7 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	j.expect(t, "loop ended")
 }
 
-// The race detector would flag count if Do ran concurrently with a handler.
+// Do and the Message handler increment a counter without a lock. The race detector fails the test if they overlap.
 func TestDoRunsBetweenHandlers(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	rooms := make(chan *Room, 1)

@@ -80,7 +80,7 @@ func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config
 
 func (t *quicTransport) openSocket() (*quic.Transport, error) {
 	if len(t.sockets) == maxSockets {
-		return nil, errors.New("open QUIC socket: too many connection migrations")
+		return nil, fmt.Errorf("migrate QUIC connection: reached the limit of %d sockets", maxSockets)
 	}
 	nc, err := net.ListenUDP("udp", nil)
 	if err != nil {
@@ -95,7 +95,7 @@ func (t *quicTransport) read(b []byte) ([]byte, error) {
 	b, err := readSome(t.stream, t.stream, b)
 	t.requestPing()
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.ErrorMessage != "" {
-		err = errors.New("the QUIC connection was closed: " + closed.ErrorMessage)
+		err = fmt.Errorf("QUIC connection closed: %s", closed.ErrorMessage)
 	}
 	return b, err
 }
@@ -149,8 +149,8 @@ func (t *quicTransport) monitor() {
 		case <-t.conn.Context().Done():
 			return
 		}
-		// A packet that arrives after m may have been sent just before the node died. So check the node again with a ping,
-		// unless another write is already waiting to be checked.
+		// A packet that arrives after the checkpoint may have left the node just before a crash. Confirm with a ping, unless
+		// a newer write will trigger another check anyway.
 		if t.unresponsive(m) || len(t.wrote) == 0 && t.unresponsive(t.ping()) {
 			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
 			return
@@ -158,8 +158,8 @@ func (t *quicTransport) monitor() {
 	}
 }
 
-// unresponsive reports whether the node stays silent after m, for a timeout based on the round-trip time. Before returning
-// true, it tries to reach the node from a new socket, because the client's address may have changed.
+// unresponsive waits a few round trips and reports whether the node has been silent since checkpoint m. Before giving up, it
+// tries a new socket, because the client's address may have changed.
 func (t *quicTransport) unresponsive(m checkpoint) bool {
 	path := t.conn.ConnectionStats()
 	timeout := max(quicAckTimeout, 4*path.SmoothedRTT+12*path.MeanDeviation+quicAckTimeout/4) // allows two retransmissions

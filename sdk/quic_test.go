@@ -26,14 +26,14 @@ type quicNode struct {
 	in     frameReader
 }
 
-// faultySocket simulates loss, delay and node failure. Once dying is set, it drops all packets except one outgoing packet.
-// The exception simulates a packet that was still in flight when the node died.
+// faultySocket simulates loss, delay and node failure. Once down is set, it drops all traffic except one outgoing packet.
+// That packet stands for data that was still in flight when the node died.
 type faultySocket struct {
 	net.PacketConn
 	dying   atomic.Bool
 	dropped chan struct{} // closed after the first dropped read
 	first   sync.Once
-	last    chan struct{} // holds one value, which allows one more outgoing packet after dying is set
+	last    chan struct{} // holds a token that permits one outgoing packet while the node is down
 	lose    atomic.Int32  // number of incoming packets to drop
 	delay   atomic.Int64  // delay of outgoing packets, as a time.Duration
 }

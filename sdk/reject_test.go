@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The backend must not leak the channels of clients whose room failed to load.
+// When a room fails to load, the backend must free the channels of the room's clients.
 func TestRefusedClientsAreForgotten(t *testing.T) {
 	c := newTunnelNode(t)
 	attached, detached := make(chan struct{}, 2), make(chan struct{}, 2)

@@ -45,13 +45,13 @@ type Room struct {
 	name           string // empty if only the ID is known
 	phase          phase
 	att            *attachment   // nil while detached
-	up             tunnel.Uplink // sends the room's frames on the tunnel upAtt
+	up             tunnel.Uplink // sends the room's frames on the tunnel uplinkAtt
 	upAtt          *attachment
 	sessions       map[clientKey]*Session
-	broadcasted    bool           // Broadcast or SendUser was called since the last detach
+	broadcasted    bool           // Broadcast or SendUser has been called since the tunnel last closed
 	ended          []endedSession // recently ended sessions, oldest first
-	endedTruncated bool           // an entry was dropped from ended
-	joining        *Session       // the session whose Join handler is running, or nil
+	endedTruncated bool           // recordEnded has discarded at least one old entry
+	joining        *Session       // set while the Join handler runs
 	inbox          []event
 	arena          []byte // payloads of the events in inbox
 	running        bool   // a worker is processing inbox or is about to start
@@ -238,8 +238,8 @@ func (r *Room) recordMissed(to *Session) {
 	}
 }
 
-// push queues an event. If first is true, the caller must call start. A finished room rejects all events, and a room with a
-// backlog rejects unreliable messages.
+// push adds an event to the inbox. If first is true, the room was idle and the caller must call startWorker. A stopped room
+// rejects all events, and an overloaded room rejects unreliable messages.
 func (r *Room) push(e event, payload []byte) (first, queued bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -344,7 +344,7 @@ func (r *Room) activate(att *attachment) bool {
 	return true
 }
 
-// call runs a handler. If the handler panics, call logs the panic and returns errPanic.
+// call runs one of the application's handlers. It recovers from a panic, logs the stack trace and returns errPanic.
 func (r *Room) call(name string, handler func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

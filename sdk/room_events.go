@@ -47,14 +47,13 @@ const maxUnreliableBytes = 64 << 10
 // maxSpareArena is the size of the largest payload buffer that a room keeps for reuse.
 const maxSpareArena = 64 << 10
 
-// work runs handlers until the inbox is empty.
 func (r *Room) work() {
 	if r.previousFinished != nil {
 		<-r.previousFinished
 		r.previousFinished = nil
 	}
 	last := time.Now()
-	var att *attachment // retained after a detach, so that pending output is flushed
+	var att *attachment // outlives r.att, so that output is still flushed after the room detaches
 	for {
 		r.mu.Lock()
 		if r.att != nil {
@@ -162,7 +161,6 @@ func (r *Room) initialize(name string, att *attachment, handler func() error) {
 	r.evict()
 }
 
-// open joins a new session or resumes an existing one.
 func (r *Room) open(e *event) {
 	s := e.session
 	r.mu.Lock()
@@ -181,7 +179,8 @@ func (r *Room) open(e *event) {
 	if !current {
 		return
 	}
-	if !joined { // join even if the session has moved to another channel, because this channel's messages are queued next
+	// Run Join even if the session has moved to another channel. Messages from the old channel follow in the inbox.
+	if !joined {
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		err := r.call("Join", func() error {
@@ -229,7 +228,7 @@ func (r *Room) setJoining(s *Session) {
 
 func (r *Room) rejectSession(s *Session, err error) {
 	if errors.Is(err, errPanic) {
-		_ = s.Close(wire.CodeInternal, "") // otherwise the client would cause the same panic on the next backend
+		_ = s.Close(wire.CodeInternal, "") // keep this client from triggering the same panic on the next backend
 		r.releaseAfterPanic()
 		return
 	}
@@ -257,7 +256,8 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 			}
 			return nil
 		})
-		s.lastHandled = max(s.lastHandled, e.seq) // mark the message as handled even after a panic, because a resend would cause another panic
+		// Mark the message as handled even after a panic, because a resend would panic again.
+		s.lastHandled = max(s.lastHandled, e.seq)
 	}
 	if reliable {
 		if current && joined && !s.unacked {
@@ -286,7 +286,7 @@ func (r *Room) do(f func()) error {
 	return nil
 }
 
-// returnCredit returns a message's flow control credit to the node, even if the room has ended.
+// returnCredit gives the node back the flow control credit for a message of n bytes, even if the room has ended.
 func (r *Room) returnCredit(att *attachment, n int) {
 	r.mu.Lock()
 	up, same := r.up, r.upAtt == att
@@ -336,7 +336,7 @@ func (r *Room) removeSession(s *Session, resumed func() bool) {
 		r.mu.Unlock()
 		return
 	}
-	if r.sessions[s.client] == s { // otherwise the client has a newer session
+	if r.sessions[s.client] == s { // a newer session of the same client may have replaced s
 		delete(r.sessions, s.client)
 		r.b.sessions.Add(-1)
 	}

@@ -149,7 +149,8 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	c.awaitPrefix(t, "session 1 ")
 	for n := 0; ; n++ {
 		lines := c.await(t, n)
-		if slices.ContainsFunc(lines, func(line string) bool { return strings.HasSuffix(line, "the end") }) { // the message may not be the last line, because an acknowledgement can follow
+		// Search all lines, because an acknowledgement can follow the message.
+		if slices.ContainsFunc(lines, func(line string) bool { return strings.HasSuffix(line, "the end") }) {
 			if len(lines) >= limit {
 				t.Errorf("%d messages arrived, so none was dropped", len(lines))
 			}

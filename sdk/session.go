@@ -20,7 +20,7 @@ type Session struct {
 	client clientKey
 
 	// Guarded by room.mu.
-	att      *attachment // the tunnel that carries channel
+	att      *attachment // the tunnel on which the session's channel is open
 	conn     wire.ConnID // identifies the client's connection to its node
 	channel  uint32
 	firstSeq uint64 // sequence number of the first message on channel
@@ -50,7 +50,7 @@ type clientKey struct {
 	id   wire.ClientID
 }
 
-// bind finds or creates a client's session and assigns it a channel. If the session has already joined, bind confirms the
+// bind finds or creates a client's session and assigns it a channel. If the session has already joined, bindSession confirms the
 // join to the node and returns true.
 func (r *Room) bind(att *attachment, o *tunnel.Session) (s *Session, confirmed bool) {
 	r.mu.Lock()
@@ -92,7 +92,7 @@ func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	if len(r.inbox) < backlogThreshold || s.joined || s.left || s.kicked || s == r.joining || r.att != att || s.att != att || s.channel != channel {
 		return false
 	}
-	s.left = true // makes Room.open skip the session's queued evOpen event
+	s.left = true // makes joinOrResume skip the session's queued evOpen event
 	delete(r.sessions, s.client)
 	r.b.sessions.Add(-1)
 	r.up.CloseSession(channel, s.lastSent+1, wire.CodeNormal, "")
@@ -203,8 +203,8 @@ func (s *Session) Room() *Room { return s.room }
 // or [ErrTooBig].
 func (s *Session) Send(data []byte) error { return s.send(data, false) }
 
-// SendUnreliable sends a message that may be lost, for example under congestion. It may overtake reliable messages, but
-// never arrives after a newer unreliable one. The size limit is 32 KiB. Messages of up to 1,000 bytes fit on every
+// SendUnreliable sends a message that may be lost, for example under congestion. The message may overtake reliable messages,
+// but unreliable messages never arrive out of order. The size limit is 32 KiB. Messages of up to 1,000 bytes fit on every
 // transport.
 func (s *Session) SendUnreliable(data []byte) error { return s.send(data, true) }
 

@@ -22,7 +22,7 @@ func cachedTokens() func(context.Context, bool) (string, error) {
 	}
 }
 
-// A node that restarts with new keys rejects the stored token. The client must then request a new one from TokenSource.
+// A node that restarts with new keys rejects the stored token. The client must then request a new token from TokenSource.
 func TestClientReplacesARejectedToken(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeTokenExpired} {
 		t.Run(code.String(), func(t *testing.T) {

@@ -169,16 +169,18 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 			return b, err
 		}
 		switch {
-		case h.Masked || h.Rsv != 0:
-			return b, errors.New("the node sent a malformed WebSocket frame")
+		case h.Masked:
+			return b, errors.New("read from node: WebSocket frames from a server must not be masked")
+		case h.Rsv != 0:
+			return b, fmt.Errorf("read from node: WebSocket frame has reserved bits %03b set", h.Rsv)
 		case h.OpCode.IsControl():
 			if err := t.handleControl(h); err != nil {
 				return b, err
 			}
 		case h.OpCode == ws.OpText:
-			return b, errors.New("the node sent an unexpected WebSocket text message")
+			return b, errors.New("read from node: got a WebSocket text message, want binary")
 		case h.Length > maxWSRead:
-			return b, fmt.Errorf("read from node: WebSocket frame of %d bytes is too large", h.Length)
+			return b, fmt.Errorf("read from node: WebSocket frame of %d bytes exceeds the limit of %d", h.Length, maxWSRead)
 		default:
 			t.left = h.Length
 		}
@@ -191,7 +193,7 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 
 func (t *wsTransport) handleControl(h ws.Header) error {
 	if h.Length > ws.MaxControlFramePayloadSize {
-		return errors.New("the node sent a malformed WebSocket control frame")
+		return fmt.Errorf("read from node: WebSocket control frame of %d bytes exceeds the limit of %d", h.Length, ws.MaxControlFramePayloadSize)
 	}
 	payload := make([]byte, h.Length)
 	if _, err := io.ReadFull(t.r, payload); err != nil {

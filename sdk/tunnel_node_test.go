@@ -191,7 +191,6 @@ func (c *tunnelNode) nextTunnel(t testing.TB) *nodeTunnel {
 	}
 }
 
-// cut resets the tunnel's TCP connection.
 func (a *nodeTunnel) cut() {
 	a.raw.(*net.TCPConn).SetLinger(0)
 	a.raw.Close()

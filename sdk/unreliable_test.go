@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Unreliable messages are not acknowledged and do not affect the sequence numbers of reliable ones.
+// Unreliable messages get no acknowledgement and are numbered separately from reliable messages.
 func TestBackendHandlesUnreliableMessages(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h := recordingHandlers(j)
@@ -107,7 +107,7 @@ func TestClientSendsAndGetsUnreliableMessages(t *testing.T) {
 	j.expect(t, "disconnected", "connected 5 resumed true", "message again from one")
 }
 
-// On a slow connection, the newest unreliable message replaces the queued ones.
+// When the queue of unreliable messages is full, the client drops the old messages and keeps the newest.
 func TestNewestUnreliableMessageOfAClientWins(t *testing.T) {
 	o := &outbox{c: &Client{}, ready: make(chan struct{}, 1)}
 	for i := range 200 {

@@ -48,7 +48,7 @@ func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 	})
 }
 
-// At 64 KiB per second, writing the message takes longer than writeTimeout.
+// A write that keeps making progress must succeed, even if it takes longer than writeTimeout in total.
 func TestLargeMessageIsWrittenOnASlowPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, node := net.Pipe()

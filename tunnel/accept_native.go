@@ -10,10 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// window is the number of bytes that a room may have in transit. minWindow is the smallest window that a peer may offer. A
-// full fragment must still fit when three quarters of minWindow are in use.
 const (
-	window    = 1 << 20
+	// window is the number of bytes that a room may have in transit.
+	window = 1 << 20
+	// minWindow is the smallest window that a peer may offer. A quarter of the window must hold a full fragment.
 	minWindow = 8 * wire.MaxFragment
 )
 
@@ -65,8 +65,8 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 	}
 }
 
-// acceptNative reads the hello and the Register and Hold frames. It replies only if they are invalid. Confirm sends the
-// reply to a valid registration.
+// acceptNative reads a backend's hello, Register frame and Hold frames. It rejects an invalid registration with a Close
+// frame. A valid registration gets its reply later, from Confirm.
 func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	theirs, err := readHello(r)
 	if err != nil {
@@ -109,10 +109,10 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 		return nil, 0, fail(ReasonRegistration, err)
 	}
 	if len(body.Login) > 0 && !json.Valid(body.Login) {
-		return nil, 0, fail(ReasonRegistration, errors.New("the backend's login configuration is not valid JSON"))
+		return nil, 0, fail(ReasonRegistration, errors.New("read registration: login configuration is not valid JSON"))
 	}
 	if body.Credit < minWindow {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("the backend's flow control window of %d bytes is below the minimum of %d", body.Credit, minWindow))
+		return nil, 0, fail(ReasonRegistration, fmt.Errorf("read registration: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
 	if int(body.Held) > cfg.MaxHolds {
 		return nil, 0, fail(ReasonRegistration, fmt.Errorf("registration lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))

@@ -226,7 +226,8 @@ func TestSecretsDoNotPrint(t *testing.T) {
 	}
 }
 
-// Accept must not read the room list of an unknown app's backend, because the list could use 16 MiB.
+// Accept must skip the room list if the app is unknown. Otherwise an unauthenticated peer could make the node allocate 16
+// MiB.
 func TestHoldsOfAnUnknownAppAreNotRead(t *testing.T) {
 	cfg := testConfig()
 	cfg.Known = func(r *Registration) bool { return r.Secret == "known" }

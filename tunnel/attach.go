@@ -41,28 +41,28 @@ type Attachment struct {
 	gen     wire.Gen
 }
 
-// Dial connects to a node's tunnel port at addr. It uses plain TCP if secure is nil. The TLS server name defaults to the
-// host in addr. The connection closes if the node reads nothing for the stall duration.
-func Dial(ctx context.Context, addr string, secure *tls.Config, stall time.Duration, cfg Config) (net.Conn, error) {
+// Dial connects to a node's tunnel port at addr. It uses plain TCP if tlsConfig is nil. The TLS server name defaults to the
+// host in addr. The connection closes if a write makes no progress for writeTimeout.
+func Dial(ctx context.Context, addr string, tlsConfig *tls.Config, writeTimeout time.Duration, cfg Config) (net.Conn, error) {
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	base := pipe.NewConn(nc, cfg.PipeOptions(stall))
-	if secure == nil {
+	base := pipe.NewConn(nc, cfg.PipeOptions(writeTimeout))
+	if tlsConfig == nil {
 		return base, nil
 	}
-	if secure.ServerName == "" {
+	if tlsConfig.ServerName == "" {
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {
 			base.Close()
 			return nil, err
 		}
-		secure = secure.Clone()
-		secure.ServerName = host
+		tlsConfig = tlsConfig.Clone()
+		tlsConfig.ServerName = host
 	}
-	c := tls.Client(base, secure)
+	c := tls.Client(base, tlsConfig)
 	if err := c.HandshakeContext(ctx); err != nil {
 		base.Close()
 		return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
@@ -140,7 +140,7 @@ func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 		return nil, fail(ReasonFrame, err)
 	}
 	if body.Credit < minWindow {
-		return nil, fail(ReasonFrame, fmt.Errorf("the node's flow control window is below the minimum of %d bytes", minWindow))
+		return nil, fail(ReasonFrame, fmt.Errorf("read registration reply: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
 	if beat := time.Duration(body.HeartbeatMs) * time.Millisecond; beat > 0 {
 		beats := (c.cfg.Silence + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
@@ -176,13 +176,13 @@ func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.room(room, epoch)}
 }
 
-// Arrived reports whether all frames sent on u are known to have reached the node. They count as arrived if the node
-// acknowledged a heartbeat that was sent well after the last frame. Call Arrived only after the tunnel has ended.
+// Arrived reports whether all frames sent on u are known to have reached the node. This requires the node to have
+// acknowledged the second heartbeat after the last frame. Call AllDelivered only after the tunnel has ended.
 func (a *Attachment) Arrived(u Uplink) bool {
 	b := a.w.Acquire()
-	left := u.room.lastSent
+	lastSent := u.room.lastSent
 	a.w.Release(b)
-	return a.ackedHeartbeat.Load()-left > int64(a.cfg.Heartbeat)*3/2
+	return a.ackedHeartbeat.Load()-lastSent > int64(a.cfg.Heartbeat)*3/2
 }
 
 func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A CLOSE frame that is queued in a room without credit must still reach the peer when the room ends.
+// A room runs out of credit and then ends. Its queued CLOSE frame must still reach the peer.
 func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	p.handler.onData = func(uint32, []byte) {}
@@ -188,7 +188,8 @@ func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
 				t.Fatalf("room %d has to wait before it has used its credit", room)
 			}
 			p.near.Flush()
-			select { // the connection is full; credit may run out while it drains
+			// Poll, because the room may run out of credit while it waits for the transport to drain.
+			select {
 			case <-wait:
 			case <-time.After(time.Millisecond):
 			}

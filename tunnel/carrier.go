@@ -21,7 +21,7 @@ type Carrier interface {
 	Charge(n int)
 }
 
-// carrierMux is a mux whose frames go through a Carrier.
+// carrierMux is a mux that sends its frames through a Carrier.
 type carrierMux struct{ *mux }
 
 // carrierTransport adapts a Carrier to transport and io.WriteCloser.
@@ -45,8 +45,9 @@ func (c carrierTransport) charge(n int) { c.Charge(n) }
 
 func (c carrierTransport) pending() int { return c.Pending() }
 
-// flushWhenWritable returns true if the Carrier is full, because its owner then calls Flush when the congestion ends.
-// Otherwise it yields to the goroutine that is about to send the batch, and returns false.
+// flushWhenWritable implements transport. A full Carrier needs no action, because its owner calls Flush when the congestion
+// ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable yields before the
+// caller retries.
 func (c carrierTransport) flushWhenWritable() bool {
 	if c.Full() {
 		return true
@@ -75,8 +76,8 @@ func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) e
 	return err
 }
 
-// FlushUrgent writes the batch, unless the batch holds only acknowledgements from AckSoon. In that case it returns true, and
-// the caller must call Flush shortly afterwards.
+// FlushUrgent writes the buffered frames. If they are all acknowledgements from AckSoon, it postpones the write and returns
+// true. The caller must then call Flush soon.
 func (c *carrierMux) FlushUrgent() (later bool) {
 	if c.needsSchedule.Load() || c.urgent.Load() {
 		c.Flush()

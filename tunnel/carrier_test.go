@@ -49,9 +49,9 @@ func (m *memoryCarrier) Pending() int {
 	return len(m.have)
 }
 
-// next removes and returns about n bytes of complete frames. room reports whether the carrier has just stopped being
-// congested.
-func (m *memoryCarrier) next(n int) (batch []byte, room bool) {
+// next removes and returns about n bytes of complete frames. drained reports whether this call ended the
+// congestion.
+func (m *memoryCarrier) next(n int) (batch []byte, drained bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	used := 0
@@ -70,7 +70,7 @@ func (m *memoryCarrier) next(n int) (batch []byte, room bool) {
 	return batch, false
 }
 
-func (m *memoryCarrier) run(ctx context.Context, take func(batch []byte) error, drained, room func()) error {
+func (m *memoryCarrier) run(ctx context.Context, receive func(batch []byte) error, flushReceiver, flushSender func()) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -80,13 +80,13 @@ func (m *memoryCarrier) run(ctx context.Context, take func(batch []byte) error, 
 		for {
 			batch, free := m.next(16 << 10)
 			if len(batch) > 0 {
-				if err := take(batch); err != nil {
+				if err := receive(batch); err != nil {
 					return err
 				}
-				drained()
+				flushReceiver()
 			}
 			if free {
-				room()
+				flushSender()
 			}
 			if len(batch) == 0 {
 				break
@@ -243,7 +243,7 @@ func TestRoomsShareACarrierFairly(t *testing.T) {
 	}
 	ahead, ack := 0, -1
 	for {
-		batch, room := down.next(16 << 10)
+		batch, drained := down.next(16 << 10)
 		if len(batch) == 0 {
 			t.Fatal("the small message never comes")
 		}
@@ -266,7 +266,7 @@ func TestRoomsShareACarrierFairly(t *testing.T) {
 			}
 			batch = batch[n:]
 		}
-		if room {
+		if drained {
 			near.Flush()
 		}
 	}
@@ -294,7 +294,8 @@ func FuzzCarried(f *testing.F) {
 		near.Downlink(5, 9).Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
 		_ = near.Receive(data, nearRecorder{newRecorder()})
 		_ = far.Receive(data, newRecorder())
-		for _, l := range slices.Concat(near.partial, far.partial) { // buffers must grow with the bytes received, whatever size the sender declared
+		// Buffers must grow with the bytes received, regardless of the size that the sender declared.
+		for _, l := range slices.Concat(near.partial, far.partial) {
 			if n := cap(l.part.buf); n > 2*wire.MaxFragment+2*len(data) {
 				t.Fatalf("buffered %d bytes for %d bytes of input", n, len(data))
 			}

@@ -2,6 +2,7 @@ package tunnel
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 )
@@ -29,13 +30,16 @@ type Config struct {
 	// Known, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read Registration.Holds, and the caller must reject the registration.
 	Known func(*Registration) bool
-	// RoomMark and TunnelMark are the high-water marks for queued bytes, per room and per tunnel. Above them, Admit applies
-	// backpressure.
-	RoomMark, TunnelMark int
+	// RoomMark is the number of bytes that one room may queue before Admit applies backpressure.
+	RoomMark int
+	// TunnelMark is the number of bytes that all rooms together may queue before Admit applies backpressure.
+	TunnelMark int
 	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
 	LegacyIdle time.Duration
-	// Heartbeat is the heartbeat interval of a native tunnel, and Silence is its read timeout.
-	Heartbeat, Silence time.Duration
+	// Heartbeat is the heartbeat interval of a native tunnel.
+	Heartbeat time.Duration
+	// Silence is the read timeout of a native tunnel.
+	Silence time.Duration
 	// Linger limits how long a closed tunnel keeps writing queued frames.
 	Linger time.Duration
 }
@@ -66,23 +70,31 @@ func Default() Config {
 	}
 }
 
-// Validate returns an error if the configuration is invalid.
+// Validate returns an error that names the first invalid field.
 func (c *Config) Validate() error {
 	switch {
 	case c.Now == nil:
 		return errors.New("tunnel: Config.Now is required")
-	case c.RegisterTimeout <= 0 || c.LegacyIdle <= 0 || c.Heartbeat <= 0 || c.Linger <= 0:
-		return errors.New("tunnel: RegisterTimeout, LegacyIdle, Heartbeat and Linger must be positive")
+	case c.RegisterTimeout <= 0:
+		return fmt.Errorf("tunnel: Config.RegisterTimeout must be positive, got %v", c.RegisterTimeout)
+	case c.LegacyIdle <= 0:
+		return fmt.Errorf("tunnel: Config.LegacyIdle must be positive, got %v", c.LegacyIdle)
+	case c.Heartbeat <= 0:
+		return fmt.Errorf("tunnel: Config.Heartbeat must be positive, got %v", c.Heartbeat)
+	case c.Linger <= 0:
+		return fmt.Errorf("tunnel: Config.Linger must be positive, got %v", c.Linger)
 	case c.Silence < 2*c.Heartbeat:
-		return errors.New("tunnel: Silence must be at least twice Heartbeat")
+		return fmt.Errorf("tunnel: Config.NativeIdle must be at least twice Heartbeat (%v), got %v", c.Heartbeat, c.Silence)
 	case c.MaxMessage <= 0 || c.MaxMessage > maxLegacyFrame-maxLegacyHeader:
-		return errors.New("tunnel: MaxMessage must be between 1 byte and 16 MiB minus 2 KiB")
+		return fmt.Errorf("tunnel: Config.MaxMessage must be between 1 and %d, got %d", maxLegacyFrame-maxLegacyHeader, c.MaxMessage)
 	case c.MaxAssembly < c.MaxMessage:
-		return errors.New("tunnel: MaxAssembly must be at least MaxMessage")
+		return fmt.Errorf("tunnel: Config.MaxAssembly must be at least MaxMessage (%d), got %d", c.MaxMessage, c.MaxAssembly)
 	case c.RoomMark <= 0 || c.TunnelMark < c.RoomMark:
-		return errors.New("tunnel: RoomMark must be between 1 and TunnelMark")
-	case c.MaxSkip < 0 || c.MaxHolds < 0:
-		return errors.New("tunnel: MaxSkip and MaxHolds must not be negative")
+		return fmt.Errorf("tunnel: Config.RoomMark must be between 1 and TunnelMark (%d), got %d", c.TunnelMark, c.RoomMark)
+	case c.MaxSkip < 0:
+		return fmt.Errorf("tunnel: Config.MaxSkip must not be negative, got %d", c.MaxSkip)
+	case c.MaxHolds < 0:
+		return fmt.Errorf("tunnel: Config.MaxHolds must not be negative, got %d", c.MaxHolds)
 	}
 	return nil
 }

@@ -22,10 +22,10 @@ const (
 	highWater = 128 << 10
 )
 
-// PipeOptions returns connection options with enough buffer space for a tunnel. A stall of 0 selects the default of package
-// pipe.
-func (c *Config) PipeOptions(stall time.Duration) pipe.Options {
-	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: stall}
+// PipeOptions returns connection options with enough buffer space for a tunnel. If writeTimeout is 0, package pipe uses
+// its default.
+func (c *Config) PipeOptions(writeTimeout time.Duration) pipe.Options {
+	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: writeTimeout}
 }
 
 // core holds the state that is common to tunnels over a connection and tunnels over a Carrier.
@@ -71,7 +71,7 @@ type conn struct {
 	r    *pipe.Reader
 
 	start     time.Time
-	lastRead  atomic.Int64  // nanoseconds since start
+	lastRead  atomic.Int64  // time of the last read, in nanoseconds since start
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
 	// onClose, if set, is called when the tunnel ends, and may send a final frame to the peer.
@@ -155,7 +155,7 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 	stop()
 	wg.Wait()
 	c.r.Close()
-	cause := c.cause // immutable after end
+	cause := c.cause // needs no lock, because cause is set only once
 	switch cause.Reason {
 	case ReasonPeer, ReasonIdle, ReasonStalled:
 		c.nc.Close() // the peer will not read the remaining bytes
@@ -164,15 +164,15 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 	return cause
 }
 
-// guard calls read and converts a panic to an error, so that the panic ends this tunnel instead of the process.
-func (c *conn) guard(read func() error) (err error) {
+// guard calls f and converts a panic to an error, so that the panic ends only this tunnel.
+func (c *conn) guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.cfg.Log.Error("tunnel handler panicked", panics.Attr(p))
 			err = fail(ReasonPanic, errors.New(panics.Text(p)))
 		}
 	}()
-	return read()
+	return f()
 }
 
 // These TCP keepalive settings detect a dead peer after 30 s.

@@ -2,8 +2,8 @@
 // backend's end.
 //
 // A native tunnel uses the frames of package wire. A legacy tunnel uses the protocol of the Hathora Coordinator. Between two
-// nodes, native frames travel over a [Carrier], whose ends are [Near] and [Far]. The code that runs for every native message
-// is in send.go and receive.go.
+// nodes, a [Carrier] transports native frames between a [Near] and a [Far]. The code that runs for every native message is
+// in send.go and receive.go.
 //
 // # Ordering and flow control
 //

@@ -11,9 +11,9 @@ import (
 // The receiver buffers fragments until a message is complete. The sender therefore keeps the total size of its unfinished
 // messages within half of Config.MaxAssembly.
 //
-// A message that has started must be able to finish, or it would block the large messages of other rooms. The receiver may
-// withhold half a window of credit until the message is consumed, and another eighth to batch Credit frames. A large message
-// therefore starts only when its room has credit for the whole message, or three quarters of a window.
+// A partly sent message must be able to finish, or it would block the large messages of other rooms. The receiver may
+// withhold half a window of credit until the message is consumed. It may withhold another eighth to batch Credit frames. The
+// sender therefore waits until the room has credit for the whole message, or at least three quarters of a window.
 
 // finishLarge stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped.
 func (r *muxRoom) finishLarge() {
@@ -34,7 +34,7 @@ func (r *muxRoom) wakeNextLarge() {
 	}
 }
 
-// partialMessage is a message under reassembly. A room has at most one.
+// partialMessage is a message that is being reassembled. Each room reassembles one message at a time.
 type partialMessage struct {
 	typ     wire.Type
 	flags   wire.Flags // flags of the first fragment, without More
@@ -117,7 +117,6 @@ func (m *mux) endPart(r *muxRoom) {
 	m.partial = without(m.partial, r)
 }
 
-// sweepParts drops the partial messages of rooms that have ended.
 func (m *mux) sweepParts() {
 	for i := len(m.partial) - 1; i >= 0; i-- {
 		if r := m.partial[i]; r.ended.Load() {

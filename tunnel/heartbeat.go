@@ -68,7 +68,8 @@ func (m *connMux) heartbeat() {
 		load := m.load()
 		f.Size, f.Index = load.Permille, load.Sessions
 	}
-	m.lastHeartbeat.Store(int64(f.Seq)) // store this before sending, or Arrived could count a later frame as acknowledged
+	// Update lastHeartbeat before sending. Otherwise AllDelivered could count a later frame as acknowledged.
+	m.lastHeartbeat.Store(int64(f.Seq))
 	m.sendControl(&f)
 }
 
@@ -80,7 +81,7 @@ func (m *connMux) recordRTT(seq uint64) {
 	}
 }
 
-// Probe sends a heartbeat and waits until the peer acknowledges that heartbeat or a later one.
+// Probe sends a heartbeat and waits for its acknowledgement. The acknowledgement of a later heartbeat also counts.
 func (m *connMux) Probe(ctx context.Context) error {
 	sentAt := int64(m.c.elapsed())
 	m.heartbeat()

@@ -39,7 +39,7 @@ func (t *legacy) Flush() { _ = t.w.FlushShared() }
 
 func (t *legacy) Close(reason string) { t.end(fail(reason, nil)) }
 
-// put appends one frame to the batch. The caller holds the lock.
+// put appends one frame to the batch. The caller holds the write lock.
 func (t *legacy) put(b []byte, add func([]byte) []byte) []byte {
 	if t.dead.Load() {
 		return b
@@ -149,7 +149,7 @@ func (t *legacy) runTimers() {
 	}
 }
 
-// wakeDrained wakes the blocked senders whose queued bytes have drained, and reports whether others are still blocked.
+// wakeDrained wakes the senders of each room that has drained. It reports whether any sender is still blocked.
 func (t *legacy) wakeDrained() bool {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
@@ -197,13 +197,13 @@ type legacyRoom struct {
 	// Guarded by the lock of t.w.
 	total uint64 // total bytes sent for this room
 	marks [shareMarks]shareMark
-	next  int // next index in the circular buffer marks
+	next  int // next index to overwrite in checkpoints
 	wait  chan struct{}
 }
 
-// shareMark records how many bytes a room had sent when the tunnel's output reached offset. Once the output has drained past
-// offset, those bytes are no longer queued. A room adds a mark about every shareStep bytes, and uses its marks to estimate
-// its share of the tunnel's queue.
+// shareMark records how many bytes a room had sent when the tunnel's output reached offset. Once the tunnel has written past
+// offset, those bytes have left the queue. A room records a checkpoint about every checkpointInterval bytes, for use by
+// estimateQueued.
 type shareMark struct{ offset, total uint64 }
 
 const (
@@ -213,7 +213,8 @@ const (
 	legacyOverhead = 24
 )
 
-// add appends a frame whose user ID and payload total n bytes. It drops a frame that is too large.
+// add appends a frame to the batch, or drops the frame if it is too large. n is the combined size of the user ID and the
+// payload.
 func (r *legacyRoom) add(n int, frame func([]byte) []byte) {
 	if n+legacyOverhead > hathora.MaxFrame {
 		r.t.cfg.Counters.drop(dropTooBig)
@@ -231,7 +232,7 @@ func (r *legacyRoom) add(n int, frame func([]byte) []byte) {
 }
 
 // share estimates how many of the tunnel's queued bytes belong to the room. drained is the number of bytes that the tunnel
-// has written so far. The caller holds the lock.
+// has written so far. The caller holds the write lock.
 func (r *legacyRoom) share(drained uint64) int {
 	base := uint64(0)
 	for _, m := range r.marks {
@@ -240,7 +241,7 @@ func (r *legacyRoom) share(drained uint64) int {
 		}
 	}
 	if base == 0 && r.marks[r.next].offset != 0 {
-		base = r.marks[r.next].total // fall back to the oldest mark
+		base = r.marks[r.next].total // fall back to the oldest checkpoint
 	}
 	return int(r.total - base)
 }
@@ -291,7 +292,7 @@ func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	return r.wait
 }
 
-// wake unblocks the room's senders. The caller holds the lock.
+// wake unblocks the room's senders. The caller holds the write lock.
 func (r *legacyRoom) wake() {
 	close(r.wait)
 	r.wait = nil

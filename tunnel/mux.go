@@ -32,8 +32,8 @@ type mux struct {
 
 	chans struct {
 		sync.Mutex
-		m    map[uint32]*channel
-		half int // number of channels that only this end has closed
+		m          map[uint32]*channel
+		halfClosed int // number of channels that only this end has closed
 	}
 
 	// Used by the reader only.
@@ -70,8 +70,8 @@ func newMux(c *core, b transport, peerWindow int) *mux {
 	return m
 }
 
-// room returns the muxRoom for the given epoch, creating it if necessary. A newer epoch ends and replaces the existing
-// muxRoom. An older epoch gets a muxRoom that has already ended.
+// room returns the muxRoom for the given epoch. A newer epoch ends and replaces the existing muxRoom. For a stale epoch, the
+// returned muxRoom has already ended and drops all messages.
 func (m *mux) room(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
@@ -143,10 +143,10 @@ func (m *mux) closeLocal(id uint32) (first bool) {
 		return false
 	}
 	ch.closedLocal = true
-	if ch.closedRemote || m.chans.half >= maxHalfClosed {
+	if ch.closedRemote || m.chans.halfClosed >= maxHalfClosed {
 		m.removeChannel(id, ch)
 	} else {
-		m.chans.half++
+		m.chans.halfClosed++
 	}
 	return true
 }
@@ -162,7 +162,7 @@ func (m *mux) closeRemote(id uint32) (first, isReply bool) {
 	}
 	ch.closedRemote = true
 	if ch.closedLocal {
-		m.chans.half--
+		m.chans.halfClosed--
 		m.removeChannel(id, ch)
 		return true, true
 	}
@@ -180,7 +180,7 @@ func (m *mux) removeChannels(r *muxRoom) {
 	for id := range r.chans {
 		if ch := m.chans.m[id]; ch != nil && ch.room == r {
 			if ch.closedLocal {
-				m.chans.half--
+				m.chans.halfClosed--
 			}
 			delete(m.chans.m, id)
 		}

@@ -32,7 +32,7 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 	t.Flush()
 }
 
-// appendHello appends the hello that must precede all frames. The caller holds the lock.
+// appendHello appends the hello that must precede all frames. The caller holds the write lock.
 func (t *native) appendHello(b []byte) []byte {
 	t.confirmed = true
 	return wire.AppendHello(b, t.hello)

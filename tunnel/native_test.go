@@ -84,8 +84,8 @@ func nativeConversation(t *testing.T, p *pair) {
 	}
 	expectLines(t, p.handler, data...)
 	m := p.nearMux
-	if m.chans.half != 0 || len(m.chans.m) != 0 {
-		t.Errorf("%d channels are left, %d half open", len(m.chans.m), m.chans.half)
+	if m.chans.halfClosed != 0 || len(m.chans.m) != 0 {
+		t.Errorf("%d channels are left, %d half open", len(m.chans.m), m.chans.halfClosed)
 	}
 	if p.node == nil {
 		return
@@ -161,7 +161,8 @@ func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 			return wait
 		}
 		p.near.Flush()
-		select { // the connection or carrier is full; credit may run out while it drains
+		// Poll, because the room may run out of credit while it waits for the transport to drain.
+		select {
 		case <-wait:
 		case <-time.After(time.Millisecond):
 		}
@@ -410,7 +411,7 @@ func notOwnerDropsQueuedFrames(t *testing.T, p *pair) {
 	}
 	old.NotOwner()
 	next := p.near.Downlink(5, 9)
-	p.near.Downlink(5, 8).NotOwner() // a late reply for the old epoch must not affect the new one
+	p.near.Downlink(5, 8).NotOwner() // a late reply for epoch 8 must not affect epoch 9
 	n := &Session{Channel: 2, Room: 5, Epoch: 9, User: "u"}
 	next.Open(n)
 	next.Data(n, 1, []byte("new"), false)
@@ -580,7 +581,7 @@ func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 	p.backend.Close("over")
 	p.backendRun.ended(t)
 	if !arrived(12 * beat) {
-		t.Error("the end of the tunnel has changed the result of Arrived")
+		t.Error("the end of the tunnel has changed the result of AllDelivered")
 	}
 	up.ToAll(0, []byte("ho"), false)
 	if arrived(100 * beat) {

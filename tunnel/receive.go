@@ -3,6 +3,7 @@ package tunnel
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -50,7 +51,6 @@ func (c *conn) fill(n int) ([]byte, error) {
 	return b, nil
 }
 
-// elapsed returns the age of the connection.
 func (c *conn) elapsed() time.Duration { return c.cfg.Now().Sub(c.start) }
 
 // decodeFrames passes the complete frames in b to handle and returns their total size.
@@ -195,8 +195,11 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 	case wire.NewRoom:
 		return m.handleNewRoom(f, h)
 	case wire.Open:
-		if r, _ := m.channelRoom(f.Channel); f.Channel == 0 || r != nil {
-			return fail(ReasonFrame, fmt.Errorf("open session: channel %d is reserved or already open", f.Channel))
+		if f.Channel == 0 {
+			return fail(ReasonFrame, errors.New("open session: channel 0 is reserved"))
+		}
+		if r, _ := m.channelRoom(f.Channel); r != nil {
+			return fail(ReasonFrame, fmt.Errorf("open session: channel %d is already open", f.Channel))
 		}
 		if err := new(wire.JoinBody).Decode(f.Payload); err != nil {
 			return fail(ReasonFrame, err)
@@ -265,7 +268,8 @@ func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
 	return ch.room, !ch.closedLocal
 }
 
-// checkChannel reports whether a channel is open. If not, it counts the caller's frame as dropped.
+// checkChannel reports whether the channel of an incoming frame is open. If the channel is closed, it counts the frame as
+// dropped.
 func (m *mux) checkChannel(channel uint32) bool {
 	_, live := m.channelRoom(channel)
 	if !live {

@@ -22,12 +22,12 @@ type muxRoom struct {
 	credit        int
 	sendingSize   int      // size of the message that is partly sent, or 0
 	waitsForLarge bool     // the room is in m.largeWaiters
-	lastSent      int64    // m.lastHeartbeat when the last frame was sent, or nothingSent or frameDropped
+	lastSent      int64    // value of m.lastHeartbeat when the room last sent a frame
 	seq           uint64   // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
 	next          *muxRoom // next room in the m.ready list
 	wait          chan struct{}
 	minBlocked    int         // size of the smallest message that Admit has blocked
-	ended         atomic.Bool // written under the lock
+	ended         atomic.Bool // written only while m.w is locked
 
 	chans      map[uint32]struct{} // guarded by m.chans
 	uncredited atomic.Int32        // consumed bytes that have not been credited to the peer
@@ -38,9 +38,10 @@ type muxRoom struct {
 // second is the message size for a first fragment, and 0 otherwise.
 const recordHeader = 8
 
-// Special values of muxRoom.lastSent.
 const (
-	nothingSent  = math.MinInt64 / 2
+	// nothingSent is the value of muxRoom.lastSent until the room sends its first frame.
+	nothingSent = math.MinInt64 / 2
+	// frameDropped is the value of muxRoom.lastSent after a frame was dropped. It makes AllDelivered return false.
 	frameDropped = math.MaxInt64
 )
 
@@ -117,8 +118,8 @@ func without(rooms []*muxRoom, r *muxRoom) []*muxRoom {
 	return slices.DeleteFunc(rooms, func(other *muxRoom) bool { return other == r })
 }
 
-// End removes the room and its channels. It drops all queued frames except CLOSE frames, without which the peer would keep
-// those sessions open.
+// End removes the room and its channels, and drops the queued messages. Queued CLOSE frames are still sent, so that the peer
+// closes those sessions.
 func (r *muxRoom) End() {
 	b := r.m.w.Acquire()
 	for rest := r.queue[r.head:]; len(rest) > 0; {

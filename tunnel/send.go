@@ -55,7 +55,6 @@ func (r *muxRoom) canStart(n int) bool {
 	return r.credit >= min(n+messageCost, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinished+n <= m.cfg.MaxAssembly/2
 }
 
-// aboveMarks reports whether the room or the tunnel has queued more bytes than the given limits.
 func (r *muxRoom) aboveMarks(room, tunnel int) bool {
 	return len(r.queue)-r.head > room || r.m.queued > tunnel
 }
@@ -142,7 +141,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 }
 
 // canSendFrame reports whether a frame may be sent now. total is the message size for a first fragment, and 0 otherwise. If
-// the fragmented messages of other rooms must finish first, canSendFrame adds r to largeWaiters. The caller holds the lock.
+// the fragmented messages of other rooms must finish first, canSendFrame adds r to largeWaiters. The caller holds the write lock.
 func (r *muxRoom) canSendFrame(cost, total int) bool {
 	m := r.m
 	if total == 0 {
@@ -214,8 +213,8 @@ func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	m.w.Release(b)
 }
 
-// markUrgent makes FlushUrgent write the batch without delay. The caller must hold the lock, so that the Flush that clears
-// the flag also writes the caller's frame.
+// markUrgent makes the next FlushUrgent write the batch. The caller holds the lock, so a concurrent Flush cannot clear the
+// flag and miss the caller's frame.
 func (m *mux) markUrgent() {
 	if !m.urgent.Load() {
 		m.urgent.Store(true)
@@ -225,7 +224,7 @@ func (m *mux) markUrgent() {
 // hasSpace reports whether the transport can accept n more bytes without becoming congested.
 func (m *mux) hasSpace(n int) bool { return n+m.transport.pending() < highWater }
 
-// channelLive reports whether this end may send on a channel. The caller holds the Writer's lock, so no frame can follow the
+// channelLive reports whether this end may send on a channel. The caller holds the write lock, so no frame can follow the
 // channel's CLOSE.
 func (m *mux) channelLive(id uint32) bool {
 	_, live := m.channelRoom(id)
@@ -259,7 +258,7 @@ func (m *mux) Flush() {
 	_ = m.w.FlushShared()
 }
 
-// schedule moves queued frames to the batch, round-robin by room, and wakes blocked senders. The caller holds the lock.
+// schedule moves queued frames to the batch, round-robin by room, and wakes blocked senders. The caller holds the write lock.
 func (m *mux) schedule(b []byte) []byte {
 	for m.ready != nil && m.hasSpace(len(b)) {
 		r := m.ready.next
@@ -297,7 +296,6 @@ func (r *muxRoom) markReady() {
 	r.m.needsSchedule.Store(true)
 }
 
-// sendable reports whether the first queued frame may be sent.
 func (r *muxRoom) sendable() bool { return r.head < len(r.queue) && r.canSendFrame(r.peekRecord()) }
 
 // peekRecord returns the credit cost of the first queued frame. total is the message size for a first fragment, and 0

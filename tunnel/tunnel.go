@@ -81,8 +81,8 @@ type Tunnel interface {
 	End
 	// Confirm accepts the registration. Call it once, before sending any frame. It does nothing on a legacy tunnel.
 	Confirm(backend wire.BackendID, gen wire.Gen)
-	// Greet sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but it may crash other
-	// versions. Greet does nothing on a native tunnel.
+	// Greet sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but other versions may crash
+	// on receiving it. SendConnected does nothing on a native tunnel.
 	Greet(appID string)
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
@@ -157,8 +157,9 @@ type Sink interface {
 	CloseUser(room wire.RoomID, user []byte)
 	// CloseSession closes one session (native only).
 	CloseSession(channel uint32, code wire.Code, reason []byte)
-	// RoomAccepted and RoomRefused report the result of Downlink.New (native only).
+	// RoomAccepted is called when a native backend has created or loaded a room.
 	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
+	// RoomRefused is called when a native backend fails to create or load a room.
 	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
 	// RoomReleased is called when the backend releases a room.
 	RoomReleased(room wire.RoomID, epoch wire.Epoch)

@@ -43,7 +43,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 	}
 }
 
-// A congested tunnel drops and counts unreliable messages, and queues reliable ones.
+// A congested tunnel queues reliable messages, but drops and counts unreliable messages.
 func TestUnreliableMessagesAreDroppedUnderCongestion(t *testing.T) {
 	cfg := testConfig()
 	near := NewNear(newMemoryCarrier(), cfg)

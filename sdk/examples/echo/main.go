@@ -39,7 +39,6 @@ func main() {
 	}
 }
 
-// secret returns APP_SECRET if it is set, and otherwise the development app's secret.
 func secret() sdk.Secret {
 	if s := os.Getenv("APP_SECRET"); s != "" {
 		return sdk.Secret(s)

@@ -43,7 +43,7 @@ func create(r *sdk.Room, _ string, data []byte) error {
 func load(r *sdk.Room) error { return create(r, "", nil) }
 
 func join(r *sdk.Room, player *sdk.Session) error {
-	if len(r.Sessions()) > maxPlayers { // includes the new player
+	if len(r.Sessions()) > maxPlayers { // Sessions already includes the joining player
 		return &sdk.CloseError{Code: closeFull, Reason: "the room is full"}
 	}
 	_ = player.Send(fmt.Appendf(nil, "guess a number from 1 to %d", maxNumber))
