@@ -110,7 +110,7 @@ func (f *fakeTunnel) Downlink(id wire.RoomID, epoch wire.Epoch) tunnel.Downlink 
 	return &fakeDownlink{f, id, epoch, f.downlinks[id]}
 }
 func (f *fakeTunnel) Confirm(wire.BackendID, wire.Gen) { f.note("confirm") }
-func (f *fakeTunnel) Greet(string)                     { f.note("greet") }
+func (f *fakeTunnel) SendConnected(string)             { f.note("greet") }
 func (f *fakeTunnel) Flush() {
 	if flushed := f.flushed; flushed != nil {
 		flushed()

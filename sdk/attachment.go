@@ -13,34 +13,34 @@ import (
 // attachment is one connection from the backend to a node. It implements tunnel.Handler and turns incoming frames into room
 // events.
 type attachment struct {
-	b          *Backend
-	tun        *tunnel.Attachment
-	flush      chan struct{} // requests a flush from controlLoop
-	goAway     chan struct{} // signaled when the node sends GoAway
-	flushTimer *time.Timer   // flushes the output of slow handlers
-	armed      atomic.Bool   // flushTimer is running
-	inputs     map[uint32]*input
-	dirty      []*Room // rooms with new events since the last call to Flush
+	b              *Backend
+	tun            *tunnel.Attachment
+	flushRequests  chan struct{} // requests a flush from controlLoop
+	goAway         chan struct{} // signaled when the node sends GoAway
+	flushTimer     *time.Timer   // flushes the output of slow handlers
+	flushScheduled atomic.Bool   // flushTimer is running
+	inputs         map[uint32]*inboundChannel
+	dirty          []*Room // rooms with new events since the last call to Flush
 }
 
-// input tracks the incoming messages of one session on one tunnel channel.
-type input struct {
+// inboundChannel tracks the incoming messages of one session on one tunnel channel.
+type inboundChannel struct {
 	att             *attachment
 	conn            wire.ConnID
 	channel         uint32
 	session         *Session
 	nextSeq         uint64
-	resendRequested bool   // a resend from nextSeq has been requested
-	older           *input // the session's previous channel on this tunnel
+	resendRequested bool            // a resend from nextSeq has been requested
+	prev            *inboundChannel // the session's previous channel on this tunnel
 }
 
 func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
 	att := &attachment{
-		b: b, tun: a, flush: make(chan struct{}, 1), goAway: make(chan struct{}, 1),
-		inputs: make(map[uint32]*input),
+		b: b, tun: a, flushRequests: make(chan struct{}, 1), goAway: make(chan struct{}, 1),
+		inputs: make(map[uint32]*inboundChannel),
 	}
 	att.flushTimer = time.AfterFunc(time.Hour, func() {
-		att.armed.Store(false)
+		att.flushScheduled.Store(false)
 		a.Flush()
 	})
 	return att
@@ -48,7 +48,7 @@ func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
 
 // scheduleFlush flushes the tunnel within flushAfter, even if handlers are still running.
 func (att *attachment) scheduleFlush() {
-	if !att.armed.Load() && att.armed.CompareAndSwap(false, true) {
+	if !att.flushScheduled.Load() && att.flushScheduled.CompareAndSwap(false, true) {
 		att.flushTimer.Reset(flushAfter)
 	}
 }
@@ -79,28 +79,28 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			return
 		case <-done:
 			done = nil
-			att.tun.Goodbye()
+			att.tun.AnnounceShutdown()
 			att.tun.Close("going_away")
 		case <-att.goAway:
 			att.tun.Close("going_away")
-		case <-att.flush:
+		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.
 			runtime.Gosched()
 			att.tun.Flush()
 		case <-rejoin.C:
-			att.sweep()
+			att.expireSessions()
 		}
 	}
 }
 
-// sweep makes every room end the sessions that have not resumed on this tunnel.
-func (att *attachment) sweep() {
+// expireSessions makes every room end the sessions that have not resumed on this tunnel.
+func (att *attachment) expireSessions() {
 	att.b.mu.Lock()
 	all := att.b.roomsLocked()
 	att.b.mu.Unlock()
 	for _, r := range all {
-		if first, _ := r.push(event{kind: evSweep, att: att}, nil); first {
-			r.start()
+		if first, _ := r.push(event{kind: evExpireSessions, att: att}, nil); first {
+			r.startWorker()
 		}
 	}
 }
@@ -120,34 +120,34 @@ func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 func (att *attachment) Flush() {
 	for i, r := range att.dirty {
 		att.dirty[i] = nil
-		r.start()
+		r.startWorker()
 	}
 	att.dirty = att.dirty[:0]
 }
 
 // NewRoom sets up a room that a user has created.
 func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
-	if r, created := att.b.findOrCreate(att, id, epoch); created {
+	if r, created := att.b.findOrCreateRoom(att, id, epoch); created {
 		att.enqueue(r, event{kind: evNew, user: string(user)}, data)
 	}
 }
 
 // Open adds a session to its room and loads the room if necessary.
 func (att *attachment) Open(o tunnel.Session) {
-	r, created := att.b.findOrCreate(att, o.Room, o.Epoch)
+	r, created := att.b.findOrCreateRoom(att, o.Room, o.Epoch)
 	if created {
 		att.enqueue(r, event{kind: evLoad}, nil)
 	}
-	session, confirmed := r.bind(att, &o)
-	in := &input{att: att, conn: o.Conn, channel: o.Channel, session: session, nextSeq: o.Next}
-	if latest := session.latest; latest != nil && latest.att == att {
-		in.older = latest
+	session, confirmed := r.bindSession(att, &o)
+	in := &inboundChannel{att: att, conn: o.Conn, channel: o.Channel, session: session, nextSeq: o.Next}
+	if latest := session.newestChannel; latest != nil && latest.att == att {
+		in.prev = latest
 	}
-	session.latest, att.inputs[o.Channel] = in, in
-	if r.opened == nil {
-		r.opened = make(map[uint32]struct{})
+	session.newestChannel, att.inputs[o.Channel] = in, in
+	if r.channels == nil {
+		r.channels = make(map[uint32]struct{})
 	}
-	r.opened[o.Channel] = struct{}{}
+	r.channels[o.Channel] = struct{}{}
 	att.enqueue(r, event{kind: evOpen, confirmed: confirmed, session: session, channel: o.Channel}, nil)
 }
 
@@ -170,7 +170,7 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 			return
 		}
 	case seq < in.nextSeq:
-		att.tun.Uplink(r.id, r.epoch).Ack(channel, min(seq, in.session.acked.Load()))
+		att.tun.Uplink(r.id, r.epoch).Ack(channel, min(seq, in.session.lastAcked.Load()))
 	case !in.resendRequested:
 		in.resendRequested = true
 		att.tun.Uplink(r.id, r.epoch).Repeat(channel, in.nextSeq)
@@ -186,9 +186,9 @@ func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	}
 	r := in.session.room
 	delete(att.inputs, channel)
-	delete(r.opened, channel)
+	delete(r.channels, channel)
 	if other := in.unlink(); other != nil {
-		r.rebind(in.session, att, channel, other)
+		r.rebindSession(in.session, att, channel, other)
 	}
 	if !in.session.sentData && r.skipSession(in.session, att, channel) {
 		return
@@ -200,15 +200,15 @@ func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 
 // unlink removes a closed channel from its session and returns the newest remaining channel, or nil. While a client switches
 // nodes, its session has two channels, which can close in either order.
-func (in *input) unlink() (latest *input) {
-	at := &in.session.latest
+func (in *inboundChannel) unlink() (latest *inboundChannel) {
+	at := &in.session.newestChannel
 	for *at != nil && *at != in {
-		at = &(*at).older
+		at = &(*at).prev
 	}
 	if *at == in {
-		*at = in.older
+		*at = in.prev
 	}
-	return in.session.latest
+	return in.session.newestChannel
 }
 
 // Released evicts a room after the node has confirmed its release.
@@ -218,16 +218,16 @@ func (att *attachment) Released(id wire.RoomID, epoch wire.Epoch) { att.evict(id
 func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
 func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
-	r := att.b.find(id, epoch)
+	r := att.b.findRoom(id, epoch)
 	if r == nil {
 		att.tun.Uplink(id, epoch).End()
 		return
 	}
-	for channel := range r.opened {
+	for channel := range r.channels {
 		delete(att.inputs, channel)
 	}
-	r.opened = nil
-	att.b.drop(r)
+	r.channels = nil
+	att.b.removeRoom(r)
 	r.evict()
 	att.tun.Uplink(id, epoch).End()
 }
@@ -248,7 +248,7 @@ func (att *attachment) flushOutput(otherRoomsBusy bool) {
 		return
 	}
 	select {
-	case att.flush <- struct{}{}:
+	case att.flushRequests <- struct{}{}:
 	default:
 	}
 }

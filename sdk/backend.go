@@ -127,7 +127,7 @@ var (
 	ErrTooBig = errors.New("message exceeds the size limit")
 )
 
-func (l *Login) loginJSON() (json.RawMessage, error) {
+func (l *Login) encode() (json.RawMessage, error) {
 	if l == nil {
 		return nil, nil
 	}

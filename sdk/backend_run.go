@@ -26,10 +26,10 @@ const (
 	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
 	// timeout.
 	dialTimeout = 10 * time.Second
-	// connectTimeout limits a backend's first dial. Dialing and registration together may take twice as long. That total
+	// initialDialTimeout limits a backend's first dial. Dialing and registration together may take twice as long. That total
 	// must stay below 7.5 seconds, after which the backend of a failed node loses its rooms.
-	connectTimeout    = 3 * time.Second
-	defaultRejoinWait = 10 * time.Second
+	initialDialTimeout = 3 * time.Second
+	defaultRejoinWait  = 10 * time.Second
 )
 
 // Backend hosts rooms of one app. Create one with [NewBackend].
@@ -47,10 +47,10 @@ type Backend struct {
 	idleWorkers atomic.Int64
 	stopped     chan struct{} // closed when Run returns, to stop idle workers
 
-	mu     sync.Mutex
-	rooms  map[wire.RoomID]*Room
-	ending map[wire.RoomID]<-chan struct{} // Room.finished of each removed room, until its Gone handler returns
-	att    *attachment                     // nil while detached
+	mu           sync.Mutex
+	rooms        map[wire.RoomID]*Room
+	closingRooms map[wire.RoomID]<-chan struct{} // Room.finished of each removed room, until its Gone handler returns
+	att          *attachment                     // nil while detached
 }
 
 // NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
@@ -81,13 +81,13 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
-	login, err := cfg.Login.loginJSON()
+	login, err := cfg.Login.encode()
 	if err != nil {
 		return nil, err
 	}
 	b := &Backend{
 		cfg: cfg, handlers: h, tunnelConfig: tunnel.Default(),
-		rooms: make(map[wire.RoomID]*Room), ending: make(map[wire.RoomID]<-chan struct{}),
+		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
 	}
 	b.handoff = make(chan *Room)
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
@@ -127,19 +127,19 @@ func (b *Backend) Run(ctx context.Context) error {
 		var code *tunnel.CodeError
 		if errors.As(err, &code) && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever &&
 			code.Code != wire.CodeTakenOver {
-			return fmt.Errorf("attach to %s: %w", addr, b.explain(err))
+			return fmt.Errorf("attach to %s: %w", addr, b.addConfigHint(err))
 		}
 		if attached {
 			retry.reset()
 			clear(logged)
 		} else if logged.shouldLog(addr) {
-			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.explain(err))
+			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.addConfigHint(err))
 		}
 	}
 }
 
-// explain adds a hint to a connection error that is probably caused by the configuration.
-func (b *Backend) explain(err error) error {
+// addConfigHint adds a hint to a connection error that is probably caused by the configuration.
+func (b *Backend) addConfigHint(err error) error {
 	var code *tunnel.CodeError
 	var dial *net.OpError
 	var record tls.RecordHeaderError
@@ -153,7 +153,7 @@ func (b *Backend) explain(err error) error {
 	case b.tlsConfig == nil:
 		return fmt.Errorf("this port does not accept plain tunnels (the default port is 7147; for TLS, do not set Plain): %w", err)
 	}
-	return explainTrust(err)
+	return addCertHint(err)
 }
 
 // attach dials addr and serves the tunnel until it ends. attached reports whether the node accepted the registration.
@@ -170,19 +170,19 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	took := time.Since(start)
 	reg := b.reg
 	reg.Holds = b.heldRooms()
-	a, err := tunnel.Attach(dialCtx, nc, &reg, b.load, b.tunnelConfig)
+	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
 		return false, err
 	}
-	retry.connected(took)
+	retry.adaptTimeout(took)
 	att := newAttachment(b, a)
-	b.resume(att)
+	b.resumeRooms(att)
 	b.cfg.Log.Info("attached to "+addr, "backend", uint64(a.Backend()))
 	if b.cfg.OnAttached != nil {
 		b.cfg.OnAttached(addr)
 	}
 	err = att.serve(ctx)
-	b.suspend(att)
+	b.suspendRooms(att)
 	if ctx.Err() == nil {
 		b.cfg.Log.Warn("detached from "+addr+", reconnecting", "err", err)
 	}
@@ -192,7 +192,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	return true, err
 }
 
-func (b *Backend) load() tunnel.Load {
+func (b *Backend) loadReport() tunnel.Load {
 	n := uint64(max(b.sessions.Load(), 0))
 	load := tunnel.Load{Sessions: n}
 	switch {
@@ -224,8 +224,7 @@ func (b *Backend) heldRooms() []tunnel.Held {
 	return held
 }
 
-// resume moves the backend's rooms to a new tunnel.
-func (b *Backend) resume(att *attachment) {
+func (b *Backend) resumeRooms(att *attachment) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.att = att
@@ -234,15 +233,15 @@ func (b *Backend) resume(att *attachment) {
 	}
 }
 
-// suspend detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
-func (b *Backend) suspend(att *attachment) {
+// suspendRooms detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
+func (b *Backend) suspendRooms(att *attachment) {
 	b.mu.Lock()
 	b.att = nil
 	kept := b.roomsLocked()
 	b.mu.Unlock()
 	for _, r := range kept {
 		if !r.suspend() {
-			b.drop(r)
+			b.removeRoom(r)
 		}
 	}
 }
@@ -261,27 +260,27 @@ func (b *Backend) evictAll() {
 	b.mu.Unlock()
 	for _, r := range all {
 		r.evict()
-		b.drop(r)
+		b.removeRoom(r)
 	}
 }
 
-// drop removes r from the backend, unless a newer room has replaced it.
-func (b *Backend) drop(r *Room) {
+// removeRoom removes r from the backend, unless a newer room has replaced it.
+func (b *Backend) removeRoom(r *Room) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.dropLocked(r)
+	b.removeRoomLocked(r)
 }
 
-// reject notifies the node that a room failed to start, and removes the room under the same lock. Otherwise a new session
+// rejectRoom notifies the node that a room failed to start, and removes the room under the same lock. Otherwise a new session
 // could join the rejected room, or create a room on an uplink that is about to close.
-func (b *Backend) reject(r *Room, att *attachment, code wire.Code, reason string) {
+func (b *Backend) rejectRoom(r *Room, att *attachment, code wire.Code, reason string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r.withUplink(att, func(up tunnel.Uplink) { up.Refuse(code, reason) })
-	b.dropLocked(r)
+	b.removeRoomLocked(r)
 }
 
-func (b *Backend) dropLocked(r *Room) {
+func (b *Backend) removeRoomLocked(r *Room) {
 	if b.rooms[r.id] != r {
 		return
 	}
@@ -289,23 +288,23 @@ func (b *Backend) dropLocked(r *Room) {
 	select {
 	case <-r.finished:
 	default:
-		b.ending[r.id] = r.finished
+		b.closingRooms[r.id] = r.finished
 	}
 }
 
-// finish allows the next room with r's ID to start running its handlers.
-func (b *Backend) finish(r *Room) {
+// markFinished allows the next room with r's ID to start running its handlers.
+func (b *Backend) markFinished(r *Room) {
 	close(r.finished)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ending[r.id] == r.finished {
-		delete(b.ending, r.id)
+	if b.closingRooms[r.id] == r.finished {
+		delete(b.closingRooms, r.id)
 	}
 }
 
-// findOrCreate returns the room with the given ID and epoch, and creates it if necessary. It evicts a room with the same ID from an
+// findOrCreateRoom returns the room with the given ID and epoch, and creates it if necessary. It evicts a room with the same ID from an
 // earlier epoch.
-func (b *Backend) findOrCreate(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, created bool) {
+func (b *Backend) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, created bool) {
 	b.mu.Lock()
 	old := b.rooms[id]
 	if old != nil && old.epoch == epoch {
@@ -313,7 +312,7 @@ func (b *Backend) findOrCreate(att *attachment, id wire.RoomID, epoch wire.Epoch
 		return old, false
 	}
 	r = newRoom(b, att, id, epoch)
-	r.previousFinished = b.ending[id]
+	r.previousFinished = b.closingRooms[id]
 	if old != nil {
 		r.previousFinished = old.finished
 	}
@@ -325,7 +324,7 @@ func (b *Backend) findOrCreate(att *attachment, id wire.RoomID, epoch wire.Epoch
 	return r, true
 }
 
-func (b *Backend) find(id wire.RoomID, epoch wire.Epoch) *Room {
+func (b *Backend) findRoom(id wire.RoomID, epoch wire.Epoch) *Room {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r := b.rooms[id]; r != nil && r.epoch == epoch {

@@ -177,7 +177,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	a.Flush()
 	<-blocked
 	c.expect(t, "accepted 2 1", "joined 1", "joined 2")
-	a.cut()
+	a.resetConn()
 	if err := <-sendErr; !errors.Is(err, ErrDetached) {
 		t.Fatalf("a send on a broken tunnel: %v", err)
 	}
@@ -201,7 +201,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		t.Errorf("%d sessions", b.Sessions())
 	}
 	// The room moves to another backend during the next disconnect.
-	again.cut()
+	again.resetConn()
 	third := c.nextTunnel(t)
 	third.Downlink(2, 1).NotOwner()
 	third.Flush()
@@ -230,8 +230,8 @@ func TestLaterEpochReplacesTheRoom(t *testing.T) {
 
 func TestRefusedRegistrationEndsRun(t *testing.T) {
 	c := newTunnelNode(t)
-	c.refuse <- "shutdown" // the backend retries after this rejection
-	c.refuse <- "unknown_app"
+	c.rejectReasons <- "shutdown" // the backend retries after this rejection
+	c.rejectReasons <- "unknown_app"
 	b, err := NewBackend(BackendConfig{Addrs: []string{c.addr()}, Plain: true, Secret: "x"}, Handlers{})
 	if err != nil {
 		t.Fatal(err)
@@ -282,7 +282,7 @@ func TestBackendSkipsAnUnresponsiveAddressInTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer silent.Close()
-			server, roots := certificate(t)
+			server, roots := newTestTLS(t)
 			if plain {
 				server = nil
 			}
@@ -377,8 +377,8 @@ func TestLargeMessages(t *testing.T) {
 		"session 1 3 3145728 bytes", "session 1 4 3145728 bytes", "session 1 5 3145728 bytes")
 }
 
-// certificate returns a TLS server configuration for 127.0.0.1, and a root pool that trusts its certificate.
-func certificate(t *testing.T) (*tls.Config, *x509.CertPool) {
+// newTestTLS returns a TLS server configuration for 127.0.0.1, and a root pool that trusts its certificate.
+func newTestTLS(t *testing.T) (*tls.Config, *x509.CertPool) {
 	t.Helper()
 	https := httptest.NewTLSServer(nil) // started only for its certificate
 	https.Close()
@@ -388,7 +388,7 @@ func certificate(t *testing.T) (*tls.Config, *x509.CertPool) {
 }
 
 func TestBackendUsesTLSByDefault(t *testing.T) {
-	server, roots := certificate(t)
+	server, roots := newTestTLS(t)
 	c, j := newSecureTunnelNode(t, server), newEventLog()
 	_, stop := runBackend(t, BackendConfig{Addrs: []string{c.addr()}}, Handlers{})
 	c.awaitPrefix(t, "refused: ") // the backend does not trust the certificate

@@ -46,7 +46,7 @@ func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 	a.Downlink(3, 1).New("x", nil)
 	a.Flush()
 	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
-	s := b.find(2, 1)
+	s := b.findRoom(2, 1)
 	s.mu.Lock()
 	events, sessions := cap(s.inbox), len(s.sessions)
 	s.mu.Unlock()

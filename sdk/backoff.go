@@ -25,17 +25,17 @@ const (
 // backoff chooses the address and the delay of each connection attempt. The delay doubles after each round of failures and
 // after each ReconnectLater code, up to maxBackoff. Jitter keeps the clients of a failed node from reconnecting all at once.
 type backoff struct {
-	addrs []string
-	index int
-	tried int // attempts in the current round
-	delay time.Duration
+	addrs    []string
+	index    int
+	attempts int // addresses dialed in the current round
+	delay    time.Duration
 	// timeout limits a backend's dial. Dialing and registration together may take twice as long. The timeout grows after
 	// each failed round, in case the network or DNS is slow.
 	timeout time.Duration
 }
 
 func newBackoff(addrs []string, inOrder bool) *backoff {
-	b := &backoff{addrs: addrs, timeout: connectTimeout}
+	b := &backoff{addrs: addrs, timeout: initialDialTimeout}
 	if !inOrder {
 		b.index = rand.IntN(len(addrs))
 	}
@@ -44,14 +44,14 @@ func newBackoff(addrs []string, inOrder bool) *backoff {
 
 // next returns the next address and the delay before dialing it.
 func (b *backoff) next() (addr string, wait time.Duration) {
-	if b.tried == len(b.addrs) {
-		b.tried = 0
+	if b.attempts == len(b.addrs) {
+		b.attempts = 0
 		b.delay = min(max(2*b.delay, minBackoff), maxBackoff)
 		b.timeout = min(2*b.timeout, dialTimeout)
 	}
 	addr = b.addrs[b.index]
 	b.index = (b.index + 1) % len(b.addrs)
-	if b.tried++; b.tried == 1 && b.delay > 0 {
+	if b.attempts++; b.attempts == 1 && b.delay > 0 {
 		wait = b.delay/2 + rand.N(b.delay/2)
 	}
 	return addr, wait
@@ -62,30 +62,30 @@ func (b *backoff) prefer(addr string, others []string) {
 	b.addrs, b.index = append([]string{addr}, others...), 0
 }
 
-// connected derives the next timeout from the duration of a successful dial. A backend on a slow network can then reconnect
+// adaptTimeout derives the next timeout from the duration of a successful dial. A backend on a slow network can then reconnect
 // on its first attempt.
-func (b *backoff) connected(took time.Duration) {
-	b.timeout = min(max(2*took, connectTimeout), dialTimeout)
+func (b *backoff) adaptTimeout(took time.Duration) {
+	b.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
 }
 
 // reset restores the minimum delay after a successful connection.
 func (b *backoff) reset() {
-	b.tried, b.delay = 0, minBackoff/2
+	b.attempts, b.delay = 0, minBackoff/2
 }
 
-// apply changes the next attempt according to a close code's policy. ReconnectNow retries the same address, and
+// applyPolicy changes the next attempt according to a close code's policy. ReconnectNow retries the same address, and
 // ReconnectLater increases the delay.
-func (b *backoff) apply(r wire.Reconnect) {
+func (b *backoff) applyPolicy(r wire.Reconnect) {
 	switch r {
 	case wire.ReconnectNow:
 		b.index = (b.index + len(b.addrs) - 1) % len(b.addrs)
 	case wire.ReconnectLater:
-		b.tried = len(b.addrs)
+		b.attempts = len(b.addrs)
 	}
 }
 
-// explainTrust adds a hint to err if an unknown CA signed the node's certificate.
-func explainTrust(err error) error {
+// addCertHint adds a hint to err if an unknown CA signed the node's certificate.
+func addCertHint(err error) error {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
 		return fmt.Errorf("the node's certificate is not trusted (for 'trunkline dev', set RootCAs or SSL_CERT_FILE to the CA file that it prints): %w", err)
 	}
@@ -100,8 +100,8 @@ var portHints = map[string]string{
 	"tls":  "TCP clients with TLS on this port (the default port is 7148; without TLS, use tcp://)",
 }
 
-// explainPort adds a hint to a connection error that is probably caused by a wrong port.
-func explainPort(addr string, err error) error {
+// addPortHint adds a hint to a connection error that is probably caused by a wrong port.
+func addPortHint(addr string, err error) error {
 	var closed *CloseError
 	var silent *quic.IdleTimeoutError
 	var record tls.RecordHeaderError

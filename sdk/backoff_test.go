@@ -47,7 +47,7 @@ func TestSlowPathGetsMoreTimeToConnect(t *testing.T) {
 		}
 	}
 	for took, want := range map[time.Duration]time.Duration{0: 3, 4: 8, 9: 10} {
-		b.connected(took * time.Second)
+		b.adaptTimeout(took * time.Second)
 		b.reset()
 		b.next()
 		if want *= time.Second; b.timeout != want {
@@ -73,7 +73,7 @@ func TestBackoffFollowsTheReconnectPolicy(t *testing.T) {
 		if i == 0 {
 			b.next()
 		}
-		b.apply(step.then)
+		b.applyPolicy(step.then)
 		if addr, wait := b.next(); addr != step.addr || wait < step.pause/2 || wait > step.pause {
 			t.Errorf("step %d, %s: %q after %v, want %q after up to %v", i, step.then, addr, wait, step.addr, step.pause)
 		}

@@ -112,11 +112,11 @@ type Client struct {
 	addrs      []string
 
 	// Owned by the goroutine that calls Run.
-	seen      uint64 // sequence number of the last received message
-	connected bool   // the client has connected at least once
-	renew     bool   // the node rejected the most recent token
-	user      string // user ID in the last token from TokenSource, if known
-	nearest   string // address in a nearer region to try next, if any
+	lastReceived  uint64 // sequence number of the last received message
+	everConnected bool   // the client has connected at least once
+	tokenRejected bool   // the node rejected the most recent token
+	user          string // user ID in the last token from TokenSource, if known
+	nearest       string // address in a nearer region to try next, if any
 
 	// callbackMu serializes OnMessage and OnGap between the stream and datagram readers.
 	callbackMu     sync.Mutex
@@ -125,7 +125,7 @@ type Client struct {
 	mu           sync.Mutex
 	pending      []pendingMessage // unacknowledged messages, oldest first
 	pendingBytes int              // size of pending, including messageOverhead
-	next         int              // index of the first pending message that this connection has not sent
+	nextUnsent   int              // index of the first pending message that this connection has not sent
 	seq          uint64           // sequence number of the last message passed to Send
 	lost         int              // unacknowledged messages dropped since the last connect
 	completed    uint64           // sequence number of the last message that was acknowledged or reported lost
@@ -220,7 +220,7 @@ func (c *Client) Send(data []byte) error {
 	}
 	// A slow backend must not block Send. To make space, drop the oldest messages that were sent but not acknowledged, and
 	// count them for OnGap.
-	for c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep && c.next > 0 {
+	for c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep && c.nextUnsent > 0 {
 		c.dropOldest(1)
 		c.lost++
 	}
@@ -279,8 +279,8 @@ func (c *Client) Flush(ctx context.Context) error {
 	return nil
 }
 
-// complete records that the messages up to seq are acknowledged or reported lost, and wakes Flush. The caller holds c.mu.
-func (c *Client) complete(seq uint64) {
+// markCompleted records that the messages up to seq are acknowledged or reported lost, and wakes Flush. The caller holds c.mu.
+func (c *Client) markCompleted(seq uint64) {
 	c.completed = max(c.completed, seq)
 	c.flushed.Broadcast()
 }
@@ -292,7 +292,7 @@ func (c *Client) dropOldest(n int) {
 		c.pending[i] = pendingMessage{}
 	}
 	c.pending = c.pending[n:]
-	c.next = max(c.next-n, 0)
+	c.nextUnsent = max(c.nextUnsent-n, 0)
 }
 
 // handleAck drops the pending messages up to seq, but only if they were sent on this connection. An acknowledgement can also
@@ -301,8 +301,8 @@ func (c *Client) dropOldest(n int) {
 func (c *Client) handleAck(seq uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dropOldest(c.countUpTo(seq, c.next))
-	c.complete(seq)
+	c.dropOldest(c.countUpTo(seq, c.nextUnsent))
+	c.markCompleted(seq)
 	if first := c.firstSeqLocked(); seq < first {
 		c.lost = min(c.lost, int(first-1-seq)) // dropped messages that are now acknowledged no longer count as lost
 	}
@@ -312,9 +312,9 @@ func (c *Client) handleAck(seq uint64) {
 func (c *Client) startAt(seq uint64) {
 	c.mu.Lock()
 	c.dropOldest(c.countUpTo(seq-1, len(c.pending)))
-	c.complete(seq - 1)
+	c.markCompleted(seq - 1)
 	c.mu.Unlock()
-	c.rewind(seq)
+	c.resendFrom(seq)
 }
 
 // countUpTo returns how many of the first limit pending messages have a sequence number of at most seq. The caller holds
@@ -326,21 +326,21 @@ func (c *Client) countUpTo(seq uint64, limit int) (n int) {
 	return n
 }
 
-// disconnected marks all pending messages as unsent, so that the client resends them after it reconnects.
-func (c *Client) disconnected() {
+// markDisconnected marks all pending messages as unsent, so that the client resends them after it reconnects.
+func (c *Client) markDisconnected() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.out, c.next = nil, 0
+	c.out, c.nextUnsent = nil, 0
 }
 
-// rewind resends all messages starting at seq. It returns false if message seq is no longer in the send buffer.
-func (c *Client) rewind(seq uint64) bool {
+// resendFrom resends all messages starting at seq. It returns false if message seq is no longer in the send buffer.
+func (c *Client) resendFrom(seq uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if seq < c.firstSeqLocked() {
 		return false
 	}
-	c.next = c.countUpTo(seq-1, len(c.pending))
+	c.nextUnsent = c.countUpTo(seq-1, len(c.pending))
 	if c.out != nil {
 		c.out.wake()
 	}

@@ -57,12 +57,12 @@ func (o *outbox) sendUnreliable(data []byte) {
 	o.wake()
 }
 
-// renew gets a new token from TokenSource and sends it to the node on the open connection.
-func (o *outbox) renew(ctx context.Context) {
+// renewToken gets a new token from TokenSource and sends it to the node on the open connection.
+func (o *outbox) renewToken(ctx context.Context) {
 	defer o.renewing.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	token, err := o.c.token(ctx, true)
+	token, err := o.c.fetchToken(ctx, true)
 	if err != nil {
 		o.c.cfg.Log.Warn("cannot renew the token", "err", err)
 		return
@@ -72,9 +72,9 @@ func (o *outbox) renew(ctx context.Context) {
 	}
 }
 
-// run writes queued frames until the connection closes. When ctx is canceled, it sends a Close frame. After a write error it
+// writeLoop writes queued frames until the connection closes. When ctx is canceled, it sends a Close frame. After a write error it
 // closes the transport, which stops the reader.
-func (o *outbox) run(ctx context.Context, ended <-chan struct{}) {
+func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
 	var b []byte
@@ -113,9 +113,9 @@ func (o *outbox) nextBatch(b []byte) []byte {
 	c := o.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.next < len(c.pending) && len(b) < writeBatch {
-		b = appendMessage(b, &c.pending[c.next])
-		c.next++
+	for c.nextUnsent < len(c.pending) && len(b) < writeBatch {
+		b = appendMessage(b, &c.pending[c.nextUnsent])
+		c.nextUnsent++
 	}
 	return b
 }
@@ -160,7 +160,7 @@ func (in *frameReader) fill() error {
 	return nil
 }
 
-func (in *frameReader) hello() (wire.Hello, error) {
+func (in *frameReader) readHello() (wire.Hello, error) {
 	for {
 		h, n, err := wire.ParseHello(in.buf[in.used:])
 		if err != nil {
@@ -175,8 +175,8 @@ func (in *frameReader) hello() (wire.Hello, error) {
 	}
 }
 
-// next decodes the next frame into f. The payload is valid until the next call.
-func (in *frameReader) next(f *wire.Frame) error {
+// readFrame decodes the next frame into f. The payload is valid until the next call.
+func (in *frameReader) readFrame(f *wire.Frame) error {
 	for {
 		body, n, err := wire.SplitFrame(in.buf[in.used:], wire.MaxFrame)
 		if err != nil {

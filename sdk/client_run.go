@@ -30,7 +30,7 @@ func (c *Client) Run(ctx context.Context) error {
 	defer func() {
 		c.mu.Lock()
 		c.stopped = true
-		c.pending, c.pendingBytes, c.next = nil, 0, 0
+		c.pending, c.pendingBytes, c.nextUnsent = nil, 0, 0
 		c.flushed.Broadcast()
 		c.mu.Unlock()
 	}()
@@ -63,7 +63,7 @@ func (c *Client) Run(ctx context.Context) error {
 			clear(logged)
 			c.cfg.Log.Warn("disconnected from "+addr+", reconnecting", "err", err)
 		} else if logged.shouldLog(addr) {
-			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", explainTrust(err))
+			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", addCertHint(err))
 		}
 	}
 }
@@ -72,11 +72,11 @@ func (c *Client) Run(ctx context.Context) error {
 // immediately retries once with a new token.
 func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
 	policy := code.Reconnect()
-	if code.NewToken() && c.cfg.TokenSource != nil && !c.renew {
-		c.renew, policy = true, wire.ReconnectNow
+	if code.NewToken() && c.cfg.TokenSource != nil && !c.tokenRejected {
+		c.tokenRejected, policy = true, wire.ReconnectNow
 		retry.reset()
 	}
-	retry.apply(policy)
+	retry.applyPolicy(policy)
 	return policy != wire.ReconnectNever
 }
 
@@ -84,13 +84,13 @@ func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
 func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err error) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	token, err := c.token(dialCtx, c.renew)
+	token, err := c.fetchToken(dialCtx, c.tokenRejected)
 	if err != nil {
 		return false, fmt.Errorf("get token from TokenSource: %w", err)
 	}
 	t, err := c.dial(dialCtx, addr)
 	if err != nil {
-		return false, explainPort(addr, err)
+		return false, addPortHint(addr, err)
 	}
 	defer t.close()
 	in := &frameReader{t: t}
@@ -103,7 +103,7 @@ func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err e
 		if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct
 			return false, err
 		}
-		return false, explainPort(addr, err)
+		return false, addPortHint(addr, err)
 	}
 	if c.cfg.Auto {
 		defer c.measureRegions(ctx, addr)()
@@ -114,25 +114,25 @@ func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err e
 // handshake sends the hello and the Connect frame, and reads the node's response.
 func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.ConnectedBody, error) {
 	body := wire.ConnectBody{
-		App: c.app, Client: c.id, Next: c.firstSeq(), Seen: c.seen, Room: []byte(c.cfg.Room), Token: []byte(token),
+		App: c.app, Client: c.id, Next: c.firstSeq(), Seen: c.lastReceived, Room: []byte(c.cfg.Room), Token: []byte(token),
 		Version: []byte(c.cfg.Version),
 	}
 	if err := body.Check(); err != nil {
 		return nil, fmt.Errorf("build connect request: %w", err)
 	}
 	f := wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}
-	if c.connected {
+	if c.everConnected {
 		f.Flags = wire.Resumed
 	}
 	ours := wire.OurHello()
 	if err := t.write(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
 		return nil, err
 	}
-	theirs, err := in.hello()
+	theirs, err := in.readHello()
 	if err != nil {
 		return nil, err
 	}
-	if err := in.next(&f); err != nil {
+	if err := in.readFrame(&f); err != nil {
 		return nil, err
 	}
 	switch f.Type {
@@ -151,8 +151,8 @@ func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.Co
 // serve runs one connection. It reads the stream on the calling goroutine, and starts goroutines for writing and for
 // datagrams.
 func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr string, reply *wire.ConnectedBody) error {
-	resumed := c.connected
-	c.connected, c.renew = true, false
+	resumed := c.everConnected
+	c.everConnected, c.tokenRejected = true, false
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
 	c.mu.Lock()
 	c.out = out
@@ -160,10 +160,10 @@ func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr s
 	c.lost = 0
 	c.mu.Unlock()
 	c.startAt(reply.Next)
-	if resumed && reply.Down > c.seen+1 {
-		gap.From, gap.To, gap.Certain = c.seen+1, reply.Down-1, true
+	if resumed && reply.Down > c.lastReceived+1 {
+		gap.From, gap.To, gap.Certain = c.lastReceived+1, reply.Down-1, true
 	}
-	c.seen, c.lastUnreliable = max(reply.Down, 1)-1, 0
+	c.lastReceived, c.lastUnreliable = max(reply.Down, 1)-1, 0
 	c.cfg.Log.Debug("connected", "addr", addr, "room", reply.Room.String())
 	if c.cfg.OnConnected != nil {
 		c.cfg.OnConnected(Connected{Addr: addr, Room: reply.Room, Resumed: resumed})
@@ -173,15 +173,15 @@ func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr s
 	}
 	ended := make(chan struct{})
 	var wg sync.WaitGroup
-	wg.Go(func() { out.run(ctx, ended) })
+	wg.Go(func() { out.writeLoop(ctx, ended) })
 	if d, ok := t.(datagramTransport); ok {
 		wg.Go(func() { c.readDatagrams(d) })
 	}
-	err := c.read(ctx, in, out, &wg)
+	err := c.readLoop(ctx, in, out, &wg)
 	close(ended)
 	t.close()
 	wg.Wait()
-	c.disconnected()
+	c.markDisconnected()
 	return err
 }
 
@@ -193,12 +193,11 @@ func (c *Client) reportGap(g Gap) {
 	}
 }
 
-// read processes incoming frames until the connection closes.
-func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *sync.WaitGroup) error {
+func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg *sync.WaitGroup) error {
 	var f wire.Frame
 	var message reassembler
 	for {
-		if err := in.next(&f); err != nil {
+		if err := in.readFrame(&f); err != nil {
 			return err
 		}
 		switch f.Type {
@@ -215,7 +214,7 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 			c.handleAck(f.Seq - 1)
 			c.reportGap(Gap{Lost: int(f.Seq - f.Index)})
 		case wire.Repeat:
-			if !c.rewind(f.Seq) {
+			if !c.resendFrom(f.Seq) {
 				return errCannotResend
 			}
 		case wire.Gap:
@@ -223,7 +222,7 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 			if f.Index < f.Seq {
 				g = Gap{From: f.Index, To: f.Seq - 1, Certain: true}
 			}
-			c.seen = max(f.Seq, 1) - 1
+			c.lastReceived = max(f.Seq, 1) - 1
 			c.reportGap(g)
 		case wire.Heartbeat:
 			if ctx.Err() != nil {
@@ -236,7 +235,7 @@ func (c *Client) read(ctx context.Context, in *frameReader, out *outbox, wg *syn
 		case wire.HeartbeatAck:
 		case wire.Token:
 			if c.cfg.TokenSource != nil && out.renewing.CompareAndSwap(false, true) {
-				wg.Go(func() { out.renew(ctx) })
+				wg.Go(func() { out.renewToken(ctx) })
 			}
 		case wire.GoAway:
 			return errGoAway
@@ -268,16 +267,16 @@ func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 			return err
 		}
 	}
-	if f.Seq <= c.seen {
+	if f.Seq <= c.lastReceived {
 		return nil
 	}
-	if f.Seq > c.seen+1 {
-		c.reportGap(Gap{From: c.seen + 1, To: f.Seq - 1, Certain: true})
+	if f.Seq > c.lastReceived+1 {
+		c.reportGap(Gap{From: c.lastReceived + 1, To: f.Seq - 1, Certain: true})
 	}
-	c.seen = f.Seq
+	c.lastReceived = f.Seq
 	c.callbackMu.Lock()
 	defer c.callbackMu.Unlock()
-	c.deliver(payload)
+	c.deliverLocked(payload)
 	return nil
 }
 

@@ -48,7 +48,7 @@ func runClient(t testing.TB, j *eventLog, cfg ClientConfig) (c *Client, stop fun
 	return c, stop
 }
 
-func data(seq uint64, text string) wire.Frame {
+func dataFrame(seq uint64, text string) wire.Frame {
 	return wire.Frame{Type: wire.Data, Seq: seq, Payload: []byte(text)}
 }
 
@@ -71,25 +71,25 @@ func TestClientOverWebSocketAndTCP(t *testing.T) {
 			peer.accept(1, 1)
 			big := bytes.Repeat([]byte("x"), 3*wire.MaxFragment+5)
 			c.Send(big)
-			if got := peer.data(1); string(got) != "before connecting" {
+			if got := peer.readMessage(1); string(got) != "before connecting" {
 				t.Errorf("got %q", got)
 			}
-			if got := peer.data(2); !bytes.Equal(got, big) {
+			if got := peer.readMessage(2); !bytes.Equal(got, big) {
 				t.Errorf("%d bytes", len(got))
 			}
-			peer.send(data(1, "hello"), wire.Frame{Type: wire.Heartbeat, Seq: 99},
+			peer.send(dataFrame(1, "hello"), wire.Frame{Type: wire.Heartbeat, Seq: 99},
 				wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 2, Size: 6, Payload: []byte("abc")},
 				wire.Frame{Type: wire.Data, Flags: wire.Cont, Seq: 2, Payload: []byte("def")},
-				data(2, "again"), data(5, "five"))
+				dataFrame(2, "again"), dataFrame(5, "five"))
 			j.expect(t, "connected 5 resumed false", "message hello", "message abcdef",
 				"gap 3-4 lost 0 certain true", "message five")
-			if f := peer.next(); f.Type != wire.HeartbeatAck || f.Seq != 99 {
+			if f := peer.readFrame(); f.Type != wire.HeartbeatAck || f.Seq != 99 {
 				t.Errorf("%v %d", f.Type, f.Seq)
 			}
 			if err := stop(); err != nil {
 				t.Fatal(err)
 			}
-			if f := peer.next(); f.Type != wire.Close || f.Code != wire.CodeNormal {
+			if f := peer.readFrame(); f.Type != wire.Close || f.Code != wire.CodeNormal {
 				t.Errorf("%v %v", f.Type, f.Code)
 			}
 			if err := c.Send(nil); !errors.Is(err, ErrGone) {
@@ -117,9 +117,9 @@ func TestClientReconnectsResendsAndReportsGaps(t *testing.T) {
 	peer.accept(1, 1)
 	for i := 1; i <= 3; i++ {
 		c.Send(fmt.Append(nil, "m", i))
-		peer.data(uint64(i))
+		peer.readMessage(uint64(i))
 	}
-	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, data(1, "one"))
+	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, dataFrame(1, "one"))
 	j.expect(t, "connected 5 resumed false", "message one")
 	peer.nc.Close()
 
@@ -132,25 +132,25 @@ func TestClientReconnectsResendsAndReportsGaps(t *testing.T) {
 	}
 	second.accept(2, 4) // the backend's messages 2 and 3 are lost
 	second.send(wire.Frame{Type: wire.Gap, Seq: 4, Index: 4})
-	if string(second.data(2)) != "m2" || string(second.data(3)) != "m3" {
+	if string(second.readMessage(2)) != "m2" || string(second.readMessage(3)) != "m3" {
 		t.Error("unacknowledged messages were not resent")
 	}
 	j.expect(t, "disconnected", "connected 5 resumed true", "gap 2-3 lost 0 certain true", "gap 0-0 lost 0 certain false")
 	second.send(wire.Frame{Type: wire.Repeat, Seq: 3})
-	if string(second.data(3)) != "m3" {
+	if string(second.readMessage(3)) != "m3" {
 		t.Error("client ignored Repeat")
 	}
 	c.Send([]byte("m4"))
-	second.data(4)
+	second.readMessage(4)
 	second.send(wire.Frame{Type: wire.Lost, Index: 2, Seq: 3}, wire.Frame{Type: wire.Repeat, Seq: 3})
-	if string(second.data(3)) != "m3" || string(second.data(4)) != "m4" {
+	if string(second.readMessage(3)) != "m3" || string(second.readMessage(4)) != "m4" {
 		t.Error("the client did not repeat exactly the messages after the dropped one")
 	}
 	j.expect(t, "gap 0-0 lost 1 certain false")
 	second.nc.Close() // disconnect without acknowledging the remaining messages
 	third := next()
 	third.accept(3, 4)
-	if string(third.data(3)) != "m3" || string(third.data(4)) != "m4" {
+	if string(third.readMessage(3)) != "m3" || string(third.readMessage(4)) != "m4" {
 		t.Error("unacknowledged messages are not repeated")
 	}
 	j.expect(t, "disconnected", "connected 5 resumed true")
@@ -171,7 +171,7 @@ func TestClientRenewsItsToken(t *testing.T) {
 	}
 	peer.accept(1, 1)
 	peer.send(wire.Frame{Type: wire.Token, Size: 60})
-	if f := peer.next(); f.Type != wire.Token || string(f.Payload) != "token-2-true" {
+	if f := peer.readFrame(); f.Type != wire.Token || string(f.Payload) != "token-2-true" {
 		t.Fatalf("%v %q", f.Type, f.Payload)
 	}
 	peer.send(wire.Frame{Type: wire.Close, Code: wire.CodeTokenExpired})
@@ -197,14 +197,14 @@ func TestClientSendBufferIsBounded(t *testing.T) {
 	}
 	peer.accept(1, 1)
 	for i := 1; i < sent; i++ {
-		peer.data(uint64(i))
+		peer.readMessage(uint64(i))
 	}
 	for range 3 * sent { // without acknowledgements, the client drops the oldest messages
 		for c.Send(make([]byte, 1000)) != nil {
-			peer.data(uint64(sent))
+			peer.readMessage(uint64(sent))
 			sent++
 		}
-		peer.data(uint64(sent))
+		peer.readMessage(uint64(sent))
 		sent++
 	}
 	if c.pendingBytes > 10_000 {
@@ -272,10 +272,10 @@ func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 		}
 	}
 	c.startAt(2)
-	c.next = 2 // mark messages 2 and 3 as sent
+	c.nextUnsent = 2 // mark messages 2 and 3 as sent
 	c.handleAck(4)
-	if c.next != 0 || len(c.pending) != 2 || c.pending[0].seq != 4 {
-		t.Errorf("kept %v, the next is at %d", c.pending, c.next)
+	if c.nextUnsent != 0 || len(c.pending) != 2 || c.pending[0].seq != 4 {
+		t.Errorf("kept %v, the next is at %d", c.pending, c.nextUnsent)
 	}
 	c.startAt(6)
 	if len(c.pending) != 0 || c.pendingBytes != 0 {
@@ -294,7 +294,7 @@ func TestClientReportsMessagesThatItCannotRepeat(t *testing.T) {
 		if err := c.Send([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		peer.data(uint64(i))
+		peer.readMessage(uint64(i))
 	}
 	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, wire.Frame{Type: wire.Repeat, Seq: 2})
 	peer = n.nextClient(t)
@@ -302,6 +302,6 @@ func TestClientReportsMessagesThatItCannotRepeat(t *testing.T) {
 		t.Fatalf("connects again with %+v", peer.body)
 	}
 	peer.accept(4, 1)
-	peer.data(4)
+	peer.readMessage(4)
 	j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true", "gap 0-0 lost 2 certain false")
 }

@@ -31,11 +31,11 @@ func (c *Client) deliverUnreliable(f *wire.Frame) {
 	defer c.callbackMu.Unlock()
 	if f.Seq > c.lastUnreliable {
 		c.lastUnreliable = f.Seq
-		c.deliver(f.Payload)
+		c.deliverLocked(f.Payload)
 	}
 }
 
-func (c *Client) deliver(data []byte) {
+func (c *Client) deliverLocked(data []byte) {
 	if c.cfg.OnMessage != nil {
 		c.cfg.OnMessage(data)
 	}

@@ -43,7 +43,7 @@ func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 		}
 		waits(flushed)
 		c.startAt(1)
-		c.next = 4 // mark all messages as sent
+		c.nextUnsent = 4 // mark all messages as sent
 		c.handleAck(2)
 		waits(flushed)
 		c.handleAck(3)
@@ -76,7 +76,7 @@ func TestFlushWaitsForMessagesThatTheClientHasDropped(t *testing.T) {
 		if err := c.Send([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		c.next = 1 // mark the message as sent
+		c.nextUnsent = 1 // mark the message as sent
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

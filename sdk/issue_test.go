@@ -30,7 +30,7 @@ func TestIssueTokenRejectsInvalidClaims(t *testing.T) {
 
 func TestUserOfAToken(t *testing.T) {
 	token, err := IssueToken("s", UserToken{User: "ann"})
-	if err != nil || userOf(token) != "ann" {
-		t.Errorf("user %q, %v", userOf(token), err)
+	if err != nil || tokenUserID(token) != "ann" {
+		t.Errorf("user %q, %v", tokenUserID(token), err)
 	}
 }

@@ -42,8 +42,8 @@ func (l logRecords) await(t testing.TB, text string) string {
 	}
 }
 
-// standardLog captures the output of the standard logger until the test ends.
-func standardLog(t testing.TB) logRecords {
+// captureLog captures the output of the standard logger until the test ends.
+func captureLog(t testing.TB) logRecords {
 	l := make(logRecords, 100)
 	before := log.Writer()
 	log.SetOutput(l)
@@ -52,11 +52,11 @@ func standardLog(t testing.TB) logRecords {
 }
 
 func TestBackendLogsToTheDefaultLogger(t *testing.T) {
-	logs := standardLog(t)
+	logs := captureLog(t)
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
 	logs.await(t, "attached to "+c.addr())
-	c.nextTunnel(t).cut()
+	c.nextTunnel(t).resetConn()
 	logs.await(t, "detached from "+c.addr())
 	logs.await(t, "attached to "+c.addr())
 }
@@ -67,7 +67,7 @@ func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed.Close()
-	server, _ := certificate(t)
+	server, _ := newTestTLS(t)
 	plain, secure := newTunnelNode(t), newSecureTunnelNode(t, server)
 	for _, c := range []struct {
 		name, addr string
@@ -80,7 +80,7 @@ func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
 		{"unknown certificate", secure.addr(), false, "SSL_CERT_FILE"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			logs := standardLog(t)
+			logs := captureLog(t)
 			runBackend(t, BackendConfig{Addrs: []string{c.addr}, Plain: c.plain}, Handlers{})
 			if got := logs.await(t, "cannot attach to "+c.addr); !strings.Contains(got, c.want) {
 				t.Errorf("%q does not contain %q", got, c.want)
@@ -107,7 +107,7 @@ func TestClientNamesTheDefaultPortWhenItCannotConnect(t *testing.T) {
 		"wss://" + web.Listener.Addr().String(): "use ws://",
 	} {
 		t.Run(addr, func(t *testing.T) {
-			logs := standardLog(t)
+			logs := captureLog(t)
 			runClient(t, newEventLog(), ClientConfig{Addrs: []string{addr}})
 			if got := logs.await(t, "cannot connect to "+addr); !strings.Contains(got, want) {
 				t.Errorf("%q does not contain %q", got, want)
@@ -125,7 +125,7 @@ func TestClientNamesTheDefaultPortWhenItCannotConnect(t *testing.T) {
 
 func TestUnknownSecretIsExplained(t *testing.T) {
 	c := newTunnelNode(t)
-	c.refuse <- wire.CodeUnknownApp.String()
+	c.rejectReasons <- wire.CodeUnknownApp.String()
 	b, err := NewBackend(BackendConfig{Addrs: []string{c.addr()}, Plain: true, Secret: "mistyped"}, Handlers{})
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestUnknownSecretIsExplained(t *testing.T) {
 }
 
 func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
-	logs := standardLog(t)
+	logs := captureLog(t)
 	c, j := newTunnelNode(t), newEventLog()
 	h := recordingHandlers(j)
 	h.Message = func(_ *Room, _ *Session, data []byte) {
@@ -216,7 +216,7 @@ func TestJoiningSessionIsListedAndReceivesBroadcasts(t *testing.T) {
 }
 
 func TestClientLogsToTheDefaultLogger(t *testing.T) {
-	logs := standardLog(t)
+	logs := captureLog(t)
 	n, j := newFakeNode(t, false), newEventLog()
 	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}})
 	n.nextClient(t).reject(wire.CodeNoBackend, "no backend")
@@ -233,7 +233,7 @@ func TestClientLogsToTheDefaultLogger(t *testing.T) {
 // If Join panics, the session must be closed. Otherwise the client would immediately join the room on the next backend and
 // cause the same panic there.
 func TestPanicInJoinClosesTheSession(t *testing.T) {
-	logs := standardLog(t)
+	logs := captureLog(t)
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{
 		Join: func(*Room, *Session) error { panic("out of luck") },
@@ -246,7 +246,7 @@ func TestPanicInJoinClosesTheSession(t *testing.T) {
 }
 
 func TestClientExplainsAnUntrustedCertificate(t *testing.T) {
-	logs := standardLog(t)
+	logs := captureLog(t)
 	n, j := newQUICNode(t), newEventLog()
 	addr := "quic://" + n.ln.Addr().String()
 	runClient(t, j, ClientConfig{Addrs: []string{addr}, RootCAs: x509.NewCertPool()})

@@ -46,7 +46,7 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	a.Flush()
 	j.expect(t, "join 2 u")
 	c.awaitLine(t, "joined 1") // an unconfirmed session would join again after the reconnect
-	a.cut()
+	a.resetConn()
 	<-detached
 	turn()
 	j.expect(t, "tick: "+ErrDetached.Error())

@@ -42,10 +42,10 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 	l.Data(ann, 3+messages, []byte("end"), false)
 	a.Flush()
 	j.await(t, 2)
-	r := b.find(2, 1)
+	r := b.findRoom(2, 1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if n := cap(r.inbox) + cap(r.spare); n > 4*backlogThreshold {
+	if n := cap(r.inbox) + cap(r.spareInbox); n > 4*backlogThreshold {
 		t.Errorf("the room has memory for %d events", n)
 	}
 }

@@ -106,11 +106,11 @@ func (peer *nodeClient) readHandshake() error {
 		}
 		peer.in.t = &wsServerTransport{nc: peer.nc}
 	}
-	if _, err := peer.in.hello(); err != nil {
+	if _, err := peer.in.readHello(); err != nil {
 		return err
 	}
 	var f wire.Frame
-	if err := peer.in.next(&f); err != nil {
+	if err := peer.in.readFrame(&f); err != nil {
 		return err
 	}
 	peer.resumed = f.Flags&wire.Resumed != 0
@@ -155,22 +155,22 @@ func (peer *nodeClient) send(all ...wire.Frame) {
 	peer.write(b)
 }
 
-func (peer *nodeClient) next() wire.Frame {
+func (peer *nodeClient) readFrame() wire.Frame {
 	peer.t.Helper()
 	var f wire.Frame
 	_ = peer.nc.SetReadDeadline(time.Now().Add(testTimeout))
-	if err := peer.in.next(&f); err != nil {
+	if err := peer.in.readFrame(&f); err != nil {
 		peer.t.Fatalf("client's next frame: %v", err)
 	}
 	return f
 }
 
-// data reads and reassembles the client's message with sequence number seq.
-func (peer *nodeClient) data(seq uint64) []byte {
+// readMessage reads and reassembles the client's message with sequence number seq.
+func (peer *nodeClient) readMessage(seq uint64) []byte {
 	peer.t.Helper()
 	var whole []byte
 	for {
-		f := peer.next()
+		f := peer.readFrame()
 		if f.Type != wire.Data || f.Seq != seq {
 			peer.t.Fatalf("%v %d instead of data %d", f.Type, f.Seq, seq)
 		}

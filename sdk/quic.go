@@ -32,11 +32,11 @@ var errUnresponsive = errors.New("node is not responding")
 
 // quicTransport is one QUIC connection with one stream.
 type quicTransport struct {
-	conn       *quic.Conn
-	stream     *quic.Stream
-	wrote      chan checkpoint
-	pingWanted chan struct{} // signaled by requestPing and drained by ping
-	out        chan []byte   // datagrams to send
+	conn         *quic.Conn
+	stream       *quic.Stream
+	lastWrite    chan checkpoint
+	pingRequests chan struct{} // signaled by requestPing and drained by ping
+	datagrams    chan []byte   // send queue
 
 	goroutines sync.WaitGroup
 	closeOnce  sync.Once
@@ -58,7 +58,7 @@ func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config
 	_ = route.Close()
 	tlsConfig = tlsConfig.Clone()
 	tlsConfig.MinVersion, tlsConfig.NextProtos = tls.VersionTLS13, []string{quicProtocol}
-	t := &quicTransport{wrote: make(chan checkpoint, 1), pingWanted: make(chan struct{}, 1), out: make(chan []byte, maxQueuedDatagrams)}
+	t := &quicTransport{lastWrite: make(chan checkpoint, 1), pingRequests: make(chan struct{}, 1), datagrams: make(chan []byte, maxQueuedDatagrams)}
 	socket, err := t.openSocket()
 	if err == nil {
 		t.conn, err = socket.Dial(ctx, route.RemoteAddr(), tlsConfig, &quic.Config{
@@ -102,10 +102,10 @@ func (t *quicTransport) read(b []byte) ([]byte, error) {
 
 func (t *quicTransport) write(b []byte) error {
 	select {
-	case <-t.wrote: // monitor only needs the latest write
+	case <-t.lastWrite: // monitor only needs the latest write
 	default:
 	}
-	t.wrote <- t.now() // cannot block, because there is only one writer
+	t.lastWrite <- t.newCheckpoint() // cannot block, because there is only one writer
 	return writeAll(t.stream, b)
 }
 
@@ -124,15 +124,17 @@ func (t *quicTransport) close() {
 	})
 }
 
-func (t *quicTransport) now() checkpoint { return checkpoint{time.Now(), t.packets()} }
+func (t *quicTransport) newCheckpoint() checkpoint {
+	return checkpoint{time.Now(), t.packetsReceived()}
+}
 
-func (t *quicTransport) packets() uint64 { return t.conn.ConnectionStats().PacketsReceived }
+func (t *quicTransport) packetsReceived() uint64 { return t.conn.ConnectionStats().PacketsReceived }
 
 // requestPing makes monitor ping the node. Otherwise a client that only reads would not detect a dead node until its next
 // heartbeat.
 func (t *quicTransport) requestPing() {
 	select {
-	case t.pingWanted <- struct{}{}:
+	case t.pingRequests <- struct{}{}:
 	default:
 	}
 }
@@ -143,24 +145,24 @@ func (t *quicTransport) monitor() {
 	for {
 		var m checkpoint
 		select {
-		case m = <-t.wrote:
-		case <-t.pingWanted:
+		case m = <-t.lastWrite:
+		case <-t.pingRequests:
 			m = t.ping()
 		case <-t.conn.Context().Done():
 			return
 		}
 		// A packet that arrives after the checkpoint may have left the node just before a crash. Confirm with a ping, unless
 		// a newer write will trigger another check anyway.
-		if t.unresponsive(m) || len(t.wrote) == 0 && t.unresponsive(t.ping()) {
+		if t.detectTimeout(m) || len(t.lastWrite) == 0 && t.detectTimeout(t.ping()) {
 			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
 			return
 		}
 	}
 }
 
-// unresponsive waits a few round trips and reports whether the node has been silent since checkpoint m. Before giving up, it
+// detectTimeout waits a few round trips and reports whether the node has been silent since checkpoint m. Before giving up, it
 // tries a new socket, because the client's address may have changed.
-func (t *quicTransport) unresponsive(m checkpoint) bool {
+func (t *quicTransport) detectTimeout(m checkpoint) bool {
 	path := t.conn.ConnectionStats()
 	timeout := max(quicAckTimeout, 4*path.SmoothedRTT+12*path.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
 	select {
@@ -168,18 +170,18 @@ func (t *quicTransport) unresponsive(m checkpoint) bool {
 	case <-t.conn.Context().Done():
 		return false
 	}
-	return t.packets() == m.packets && t.migrate() != nil && t.packets() == m.packets
+	return t.packetsReceived() == m.packets && t.migrate() != nil && t.packetsReceived() == m.packets
 }
 
 // ping sends an empty datagram, which the node acknowledges and drops.
 func (t *quicTransport) ping() checkpoint {
 	select {
-	case <-t.pingWanted:
+	case <-t.pingRequests:
 	default:
 	}
-	m := t.now()
+	m := t.newCheckpoint()
 	select {
-	case t.out <- nil:
+	case t.datagrams <- nil:
 	default: // the queued datagrams serve as pings
 	}
 	return m
@@ -213,7 +215,7 @@ func (t *quicTransport) sendDatagram(f *wire.Frame) bool {
 	}
 	t.requestPing()
 	select {
-	case t.out <- b:
+	case t.datagrams <- b:
 	default: // drop the datagram if the queue is full
 	}
 	return true
@@ -222,7 +224,7 @@ func (t *quicTransport) sendDatagram(f *wire.Frame) bool {
 func (t *quicTransport) sendDatagrams() {
 	for {
 		select {
-		case b := <-t.out:
+		case b := <-t.datagrams:
 			_ = t.conn.SendDatagram(b) // the reader reports connection errors
 		case <-t.conn.Context().Done():
 			return

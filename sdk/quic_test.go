@@ -30,35 +30,35 @@ type quicNode struct {
 // That packet stands for data that was still in flight when the node died.
 type faultySocket struct {
 	net.PacketConn
-	dying   atomic.Bool
-	dropped chan struct{} // closed after the first dropped read
-	first   sync.Once
-	last    chan struct{} // holds a token that permits one outgoing packet while the node is down
-	lose    atomic.Int32  // number of incoming packets to drop
-	delay   atomic.Int64  // delay of outgoing packets, as a time.Duration
+	down       atomic.Bool
+	dropped    chan struct{} // closed after the first dropped read
+	dropOnce   sync.Once
+	lastPacket chan struct{} // holds a token that permits one outgoing packet while the node is down
+	dropCount  atomic.Int32  // number of incoming packets to drop
+	delay      atomic.Int64  // delay of outgoing packets, as a time.Duration
 }
 
 func (s *faultySocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := s.PacketConn.ReadFrom(b)
-		if err == nil && s.lose.Load() > 0 {
-			s.lose.Add(-1)
+		if err == nil && s.dropCount.Load() > 0 {
+			s.dropCount.Add(-1)
 			continue
 		}
-		if err != nil || !s.dying.Load() {
+		if err != nil || !s.down.Load() {
 			return n, from, err
 		}
-		s.first.Do(func() {
-			s.last <- struct{}{}
+		s.dropOnce.Do(func() {
+			s.lastPacket <- struct{}{}
 			close(s.dropped)
 		})
 	}
 }
 
 func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
-	if s.dying.Load() {
+	if s.down.Load() {
 		select {
-		case <-s.last:
+		case <-s.lastPacket:
 		default:
 			return len(b), nil
 		}
@@ -73,13 +73,13 @@ func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
 
 func newQUICNode(t *testing.T) *quicNode {
 	t.Helper()
-	server, _ := certificate(t)
+	server, _ := newTestTLS(t)
 	server.NextProtos = []string{quicProtocol}
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket := &faultySocket{PacketConn: udp, dropped: make(chan struct{}), last: make(chan struct{}, 1)}
+	socket := &faultySocket{PacketConn: udp, dropped: make(chan struct{}), lastPacket: make(chan struct{}, 1)}
 	ln, err := quic.Listen(socket, server, &quic.Config{EnableDatagrams: true})
 	if err != nil {
 		t.Fatal(err)
@@ -112,10 +112,10 @@ func (n *quicNode) accept(ctx context.Context) {
 		n.t.Fatal(err)
 	}
 	n.in = frameReader{t: n}
-	if _, err := n.in.hello(); err != nil {
+	if _, err := n.in.readHello(); err != nil {
 		n.t.Fatal(err)
 	}
-	if f := n.next(); f.Type != wire.Connect {
+	if f := n.readFrame(); f.Type != wire.Connect {
 		n.t.Fatalf("the client begins with %v", f.Type)
 	}
 	hello, _ := wire.OurHello().Answer(wire.OurHello())
@@ -123,9 +123,9 @@ func (n *quicNode) accept(ctx context.Context) {
 	_ = n.write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
 }
 
-func (n *quicNode) next() (f wire.Frame) {
+func (n *quicNode) readFrame() (f wire.Frame) {
 	n.t.Helper()
-	if err := n.in.next(&f); err != nil {
+	if err := n.in.readFrame(&f); err != nil {
 		n.t.Fatal(err)
 	}
 	return f
@@ -155,7 +155,7 @@ func TestUnreliableMessagesOnQUICAreDatagrams(t *testing.T) {
 	if err := c.SendUnreliable(make([]byte, wire.MaxDatagram)); err != nil { // with its header, this message is too large for a datagram
 		t.Fatal(err)
 	}
-	if f := n.next(); f.Flags != wire.Unreliable || f.Seq != 2 || len(f.Payload) != wire.MaxDatagram {
+	if f := n.readFrame(); f.Flags != wire.Unreliable || f.Seq != 2 || len(f.Payload) != wire.MaxDatagram {
 		t.Errorf("unexpected stream frame %v %v %d", f.Type, f.Flags, f.Seq)
 	}
 	for _, d := range []struct {
@@ -202,9 +202,9 @@ func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
 		if err := c.Send([]byte("hello")); err != nil {
 			t.Fatal(err)
 		}
-		n.next()
+		n.readFrame()
 	}
-	n.socket.dying.Store(true)
+	n.socket.down.Store(true)
 	if err := c.Send([]byte("are you there?")); err != nil {
 		t.Fatal(err)
 	}
@@ -236,12 +236,12 @@ func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
 	}
 	client := dialled.(*quicTransport)
 	for range 3 {
-		n.socket.dying.Store(true)
+		n.socket.down.Store(true)
 		if client.migrate() == nil {
 			t.Fatal("migration succeeded although the node is down")
 		}
-		n.socket.dying.Store(false)
-		for before := client.packets(); client.packets() == before; time.Sleep(10 * time.Millisecond) { // wait until the node responds again
+		n.socket.down.Store(false)
+		for before := client.packetsReceived(); client.packetsReceived() == before; time.Sleep(10 * time.Millisecond) { // wait until the node responds again
 			if err := client.conn.SendDatagram(nil); err != nil {
 				t.Fatal(err)
 			}
@@ -267,7 +267,7 @@ func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 			if err := c.Send([]byte("hello")); err != nil {
 				t.Fatal(err)
 			}
-			n.next()
+			n.readFrame()
 			b, err := n.conn.ReceiveDatagram(ctx) // the client pings after the message is acknowledged
 			if err != nil || len(b) > 0 {
 				t.Fatal(b, err)
@@ -276,7 +276,7 @@ func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 	}
 	talk(3)
 	before := n.conn.RemoteAddr().String()
-	n.socket.lose.Store(5)
+	n.socket.dropCount.Store(5)
 	talk(2)
 	if after := n.conn.RemoteAddr().String(); after != before {
 		t.Errorf("the client has moved from %s to %s", before, after)

@@ -112,7 +112,7 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 				a.Downlink(2, 1).NotOwner()
 			default:
 				j.awaitLine(t, "storing")
-				a.cut()
+				a.resetConn()
 				a, epoch = c.nextTunnel(t), 1
 			}
 			a.Flush()
@@ -140,7 +140,7 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
-	c.beat.Store(int64(500 * time.Millisecond))
+	c.heartbeatInterval.Store(int64(500 * time.Millisecond))
 	rooms, detached := make(chan *Room, 4), make(chan struct{}, 4)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, OnDetached: func(error) { detached <- struct{}{} }}, Handlers{
 		Load: func(r *Room) error { rooms <- r; return nil },
@@ -162,9 +162,9 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 		c.awaitLine(t, "joined "+string(rune('2'+id)))
 	}
 	for range 4 { // wait for several heartbeats, so that the node has acknowledged all earlier messages
-		<-c.beats
+		<-c.heartbeats
 	}
-	a.cut()
+	a.resetConn()
 	<-detached
 	lost := []error{of[3].Broadcast([]byte("x")), of[4].SendUser("u", []byte("x")), nil}
 	for _, session := range of[5].Sessions() {
@@ -201,7 +201,7 @@ func TestLeaveFollowsAJoinDuringWhichTheTunnelBroke(t *testing.T) {
 		a.Downlink(2, 1).Open(session)
 		a.Flush()
 		<-joining
-		a.cut()
+		a.resetConn()
 		a = c.nextTunnel(t)
 		want := []string{"load 2", "join 2 u", "leave 2 u"}
 		if back {
@@ -231,7 +231,7 @@ func joinAndBreakTunnel(t *testing.T, c *tunnelNode, j *eventLog, h Handlers) (r
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u", "join 2 v")
 	c.awaitLine(t, "joined 2")
-	a.cut()
+	a.resetConn()
 	a = c.nextTunnel(t)
 	return func(user string) {
 		s := sessions[user]

@@ -46,7 +46,7 @@ type Room struct {
 	phase          phase
 	att            *attachment   // nil while detached
 	up             tunnel.Uplink // sends the room's frames on the tunnel uplinkAtt
-	upAtt          *attachment
+	uplinkAtt      *attachment
 	sessions       map[clientKey]*Session
 	broadcasted    bool           // Broadcast or SendUser has been called since the tunnel last closed
 	ended          []endedSession // recently ended sessions, oldest first
@@ -57,18 +57,18 @@ type Room struct {
 	running        bool   // a worker is processing inbox or is about to start
 	stopped        bool   // the room accepts no more events
 
-	opened map[uint32]struct{} // open channels, owned by the tunnel's reader
+	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 
 	// Owned by the worker that runs the room's handlers.
-	spare      []event
-	spareArena []byte
-	acks       []*Session
+	spareInbox  []event
+	spareArena  []byte
+	pendingAcks []*Session
 }
 
 func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	r := &Room{
 		b: b, id: id, epoch: epoch, finished: make(chan struct{}), sessions: make(map[clientKey]*Session),
-		att: att, up: att.tun.Uplink(id, epoch), upAtt: att,
+		att: att, up: att.tun.Uplink(id, epoch), uplinkAtt: att,
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
@@ -103,7 +103,7 @@ func (r *Room) Do(f func()) error {
 		return ErrGone
 	}
 	if first {
-		r.start()
+		r.startWorker()
 	}
 	return <-done
 }
@@ -234,7 +234,7 @@ func (r *Room) recordMissed(to *Session) {
 	if to == nil {
 		r.broadcasted = true
 	} else {
-		to.missed = true
+		to.mayHaveGap = true
 	}
 }
 
@@ -256,23 +256,23 @@ func (r *Room) push(e event, payload []byte) (first, queued bool) {
 	return first, true
 }
 
-// start hands the room to a worker, which runs handlers until the inbox is empty.
-func (r *Room) start() {
+// startWorker hands the room to a worker, which runs handlers until the inbox is empty.
+func (r *Room) startWorker() {
 	r.b.busyRooms.Add(1)
 	select {
 	case r.b.handoff <- r:
 	default:
-		r.b.wg.Go(func() { r.b.worker(r) })
+		r.b.wg.Go(func() { r.b.runWorker(r) })
 	}
 }
 
 const maxIdleWorkers = 64
 
-// worker runs the handlers of one room after another. Reusing the goroutine avoids
+// runWorker runs the handlers of one room after another. Reusing the goroutine avoids
 // growing a new stack each time.
-func (b *Backend) worker(r *Room) {
+func (b *Backend) runWorker(r *Room) {
 	for {
-		r.work()
+		r.drainInbox()
 		if b.idleWorkers.Add(1) > maxIdleWorkers {
 			b.idleWorkers.Add(-1)
 			return
@@ -290,17 +290,17 @@ func (b *Backend) worker(r *Room) {
 func (r *Room) resume(att *attachment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.att, r.up, r.upAtt = att, att.tun.Uplink(r.id, r.epoch), att
-	r.opened = nil
+	r.att, r.up, r.uplinkAtt = att, att.tun.Uplink(r.id, r.epoch), att
+	r.channels = nil
 }
 
 // suspend detaches the room from a closed tunnel and reports whether the backend should keep it.
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
 	if r.att != nil {
-		lost := !r.att.tun.Arrived(r.up)
+		lost := !r.att.tun.AllDelivered(r.up)
 		for _, s := range r.sessions {
-			s.missed = lost || (s.missed || r.broadcasted) && s.att != r.att
+			s.mayHaveGap = lost || (s.mayHaveGap || r.broadcasted) && s.att != r.att
 		}
 		r.broadcasted = false
 	}
@@ -328,7 +328,7 @@ func (r *Room) evict() {
 	r.sessions = nil
 	r.mu.Unlock()
 	if first, _ := r.push(event{kind: evGone, initialized: initialized}, nil); first {
-		r.start()
+		r.startWorker()
 	}
 }
 
@@ -344,8 +344,8 @@ func (r *Room) activate(att *attachment) bool {
 	return true
 }
 
-// call runs one of the application's handlers. It recovers from a panic, logs the stack trace and returns errPanic.
-func (r *Room) call(name string, handler func() error) (err error) {
+// callHandler runs one of the application's handlers. It recovers from a panic, logs the stack trace and returns errPanic.
+func (r *Room) callHandler(name string, handler func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			log := r.b.cfg.Log

@@ -11,15 +11,15 @@ import (
 type eventKind uint8
 
 const (
-	evNew        eventKind = iota // a user created the room
-	evLoad                        // the room must be loaded
-	evOpen                        // a session joins or resumes
-	evData                        // a reliable message arrived
-	evUnreliable                  // an unreliable message arrived
-	evClose                       // a session ends
-	evSweep                       // RejoinWait has expired
-	evDo                          // Do was called
-	evGone                        // the room was evicted
+	evNew            eventKind = iota // a user created the room
+	evLoad                            // the room must be loaded
+	evOpen                            // a session joins or resumes
+	evData                            // a reliable message arrived
+	evUnreliable                      // an unreliable message arrived
+	evClose                           // a session ends
+	evExpireSessions                  // RejoinWait has expired
+	evDo                              // Do was called
+	evGone                            // the room was evicted
 )
 
 // event is one entry of a room's inbox. Its payload is arena[from:to].
@@ -47,7 +47,7 @@ const maxUnreliableBytes = 64 << 10
 // maxSpareArena is the size of the largest payload buffer that a room keeps for reuse.
 const maxSpareArena = 64 << 10
 
-func (r *Room) work() {
+func (r *Room) drainInbox() {
 	if r.previousFinished != nil {
 		<-r.previousFinished
 		r.previousFinished = nil
@@ -69,11 +69,11 @@ func (r *Room) work() {
 			return
 		}
 		events, arena := r.inbox, r.arena
-		r.inbox, r.arena = r.spare[:0], r.spareArena[:0]
+		r.inbox, r.arena = r.spareInbox[:0], r.spareArena[:0]
 		r.mu.Unlock()
 		for i := range events {
 			e := &events[i]
-			r.handle(e, arena[e.from:e.to:e.to])
+			r.handleEvent(e, arena[e.from:e.to:e.to])
 			if now := time.Now(); now.Sub(last) > flushAfter {
 				last = now
 				r.sendAcks()
@@ -81,17 +81,17 @@ func (r *Room) work() {
 		}
 		r.sendAcks()
 		clear(events)
-		r.spare, r.spareArena = events[:0], arena[:0]
+		r.spareInbox, r.spareArena = events[:0], arena[:0]
 		if cap(arena) > maxSpareArena {
 			r.spareArena = nil
 		}
 		if cap(events) > 2*backlogThreshold {
-			r.spare = nil
+			r.spareInbox = nil
 		}
 	}
 }
 
-func (r *Room) handle(e *event, payload []byte) {
+func (r *Room) handleEvent(e *event, payload []byte) {
 	switch e.kind {
 	case evNew:
 		r.initialize("NewRoom", e.att, func() error {
@@ -111,17 +111,17 @@ func (r *Room) handle(e *event, payload []byte) {
 			return nil
 		})
 	case evOpen:
-		r.open(e)
+		r.joinOrResume(e)
 	case evData, evUnreliable:
 		r.handleMessage(e, payload)
 	case evClose:
 		r.handleClose(e)
-	case evSweep:
-		r.sweep(e.att)
+	case evExpireSessions:
+		r.expireSessions(e.att)
 	case evDo:
-		e.done <- r.do(e.do)
+		e.done <- r.handleDo(e.do)
 	case evGone:
-		r.end(e.initialized)
+		r.handleGone(e.initialized)
 	}
 }
 
@@ -143,12 +143,12 @@ func (r *Room) initialize(name string, att *attachment, handler func() error) {
 	if !wanted {
 		return
 	}
-	err := r.call(name, handler)
+	err := r.callHandler(name, handler)
 	if err == nil {
 		if r.activate(att) {
 			r.withUplink(att, tunnel.Uplink.Accept)
 		} else if r.b.handlers.Gone != nil {
-			_ = r.call("Gone", func() error { r.b.handlers.Gone(r); return nil })
+			_ = r.callHandler("Gone", func() error { r.b.handlers.Gone(r); return nil })
 		}
 		return
 	}
@@ -157,17 +157,17 @@ func (r *Room) initialize(name string, att *attachment, handler func() error) {
 	if errors.As(err, &closeErr) {
 		code, reason = closeErr.Code, closeErr.Reason
 	}
-	r.b.reject(r, att, code, reason)
+	r.b.rejectRoom(r, att, code, reason)
 	r.evict()
 }
 
-func (r *Room) open(e *event) {
+func (r *Room) joinOrResume(e *event) {
 	s := e.session
 	r.mu.Lock()
 	current := r.phase == phaseActive && r.att == e.att && !s.left && !s.kicked
 	joined := s.joined
 	if !joined {
-		before, ok := r.lastEnded(s.client)
+		before, ok := r.findEndedSession(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
 		// Report a gap if the client stayed connected after its previous session ended, because it missed the broadcasts in
 		// between. Also report a gap if the record of that session may have been dropped from r.ended.
@@ -183,7 +183,7 @@ func (r *Room) open(e *event) {
 	if !joined {
 		r.setJoining(s)
 		defer r.setJoining(nil)
-		err := r.call("Join", func() error {
+		err := r.callHandler("Join", func() error {
 			if r.b.handlers.Join == nil {
 				return nil
 			}
@@ -207,15 +207,15 @@ func (r *Room) open(e *event) {
 	r.mu.Unlock()
 	if aborted { // the session or the tunnel closed during Join, so a returning client must join again
 		r.setJoining(nil)
-		r.leave(s)
+		r.callLeave(s)
 	}
 }
 
-func (r *Room) leave(s *Session) {
+func (r *Room) callLeave(s *Session) {
 	if r.b.handlers.Leave == nil {
 		return
 	}
-	if err := r.call("Leave", func() error { r.b.handlers.Leave(r, s); return nil }); err != nil {
+	if err := r.callHandler("Leave", func() error { r.b.handlers.Leave(r, s); return nil }); err != nil {
 		r.releaseAfterPanic()
 	}
 }
@@ -250,7 +250,7 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 	reliable := e.kind == evData
 	var err error
 	if current && joined && (e.seq > s.lastHandled || !reliable) {
-		err = r.call("Message", func() error {
+		err = r.callHandler("Message", func() error {
 			if r.b.handlers.Message != nil {
 				r.b.handlers.Message(r, s, payload)
 			}
@@ -262,7 +262,7 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 	if reliable {
 		if current && joined && !s.unacked {
 			s.unacked = true
-			r.acks = append(r.acks, s)
+			r.pendingAcks = append(r.pendingAcks, s)
 		}
 		r.returnCredit(e.att, len(payload))
 	}
@@ -272,14 +272,14 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 	}
 }
 
-func (r *Room) do(f func()) error {
+func (r *Room) handleDo(f func()) error {
 	r.mu.Lock()
 	current := r.phase == phaseActive
 	r.mu.Unlock()
 	if !current {
 		return ErrGone
 	}
-	if err := r.call("Do", func() error { f(); return nil }); err != nil {
+	if err := r.callHandler("Do", func() error { f(); return nil }); err != nil {
 		r.releaseAfterPanic()
 		return ErrGone
 	}
@@ -289,7 +289,7 @@ func (r *Room) do(f func()) error {
 // returnCredit gives the node back the flow control credit for a message of n bytes, even if the room has ended.
 func (r *Room) returnCredit(att *attachment, n int) {
 	r.mu.Lock()
-	up, same := r.up, r.upAtt == att
+	up, same := r.up, r.uplinkAtt == att
 	r.mu.Unlock()
 	if same {
 		up.Consumed(n)
@@ -299,20 +299,20 @@ func (r *Room) returnCredit(att *attachment, n int) {
 
 // sendAcks acknowledges the handled messages of each session.
 func (r *Room) sendAcks() {
-	if len(r.acks) == 0 {
+	if len(r.pendingAcks) == 0 {
 		return
 	}
 	r.mu.Lock()
-	for i, s := range r.acks {
+	for i, s := range r.pendingAcks {
 		if s.unacked = false; s.att == r.att && r.att != nil && !s.left {
 			r.up.Ack(s.channel, s.lastHandled)
 			r.att.scheduleFlush()
-			s.acked.Store(s.lastHandled)
+			s.lastAcked.Store(s.lastHandled)
 		}
-		r.acks[i] = nil
+		r.pendingAcks[i] = nil
 	}
 	r.mu.Unlock()
-	r.acks = r.acks[:0]
+	r.pendingAcks = r.pendingAcks[:0]
 }
 
 // handleClose ends a session, unless it has resumed on another channel.
@@ -348,12 +348,12 @@ func (r *Room) removeSession(s *Session, resumed func() bool) {
 	s.joined = false
 	r.mu.Unlock()
 	if joined {
-		r.leave(s)
+		r.callLeave(s)
 	}
 }
 
-// sweep ends the sessions that have not resumed on the current tunnel.
-func (r *Room) sweep(att *attachment) {
+// expireSessions ends the sessions that have not resumed on the current tunnel.
+func (r *Room) expireSessions(att *attachment) {
 	r.mu.Lock()
 	var missing []*Session
 	if r.att == att {
@@ -372,18 +372,18 @@ func (r *Room) sweep(att *attachment) {
 // releaseAfterPanic releases the room, because its state may be inconsistent.
 func (r *Room) releaseAfterPanic() {
 	if r.Release() != nil {
-		r.b.drop(r)
+		r.b.removeRoom(r)
 		r.evict()
 	}
 }
 
-// end stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
-func (r *Room) end(initialized bool) {
+// handleGone stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
+func (r *Room) handleGone(initialized bool) {
 	if initialized && r.b.handlers.Gone != nil {
-		_ = r.call("Gone", func() error { r.b.handlers.Gone(r); return nil })
+		_ = r.callHandler("Gone", func() error { r.b.handlers.Gone(r); return nil })
 	}
 	r.mu.Lock()
 	r.stopped = true
 	r.mu.Unlock()
-	r.b.finish(r)
+	r.b.markFinished(r)
 }

@@ -165,7 +165,7 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 func TestQuietSessionsMissNothing(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
-	c.beat.Store(int64(500 * time.Millisecond))
+	c.heartbeatInterval.Store(int64(500 * time.Millisecond))
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{Message: func(_ *Room, from *Session, data []byte) {
 		_ = from.Send(data)
 	}})
@@ -180,12 +180,12 @@ func TestQuietSessionsMissNothing(t *testing.T) {
 	open(a)
 	c.awaitLine(t, "joined 1")
 	for range 4 { // wait for several heartbeats, so that the node has acknowledged all earlier messages
-		<-c.beats
+		<-c.heartbeats
 	}
 	a.Downlink(3, 1).Data(busy, 1, []byte("hi"), false)
 	a.Flush()
 	c.awaitLine(t, "session 2 1 hi")
-	a.cut()
+	a.resetConn()
 	open(c.nextTunnel(t))
 	c.awaitLine(t, "gap 2")
 	if lines := c.await(t, 0); slices.Contains(lines, "gap 1") {
@@ -216,6 +216,6 @@ func TestQuietSessionsMissNothingWhenTheTunnelFlaps(t *testing.T) {
 		if slices.Contains(lines, "gap 1") {
 			t.Fatalf("idle session got a gap: %q", lines)
 		}
-		a.cut()
+		a.resetConn()
 	}
 }

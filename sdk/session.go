@@ -20,27 +20,27 @@ type Session struct {
 	client clientKey
 
 	// Guarded by room.mu.
-	att      *attachment // the tunnel on which the session's channel is open
-	conn     wire.ConnID // identifies the client's connection to its node
-	channel  uint32
-	firstSeq uint64 // sequence number of the first message on channel
-	lastSent uint64 // sequence number of the last message sent to the client
-	joined   bool
-	join     []byte // encoded wire.JoinBody
-	missed   bool   // messages sent before the session resumed may be lost
-	kicked   bool   // Close was called
-	left     bool
-	resumed  bool // the client was reconnecting when it opened this session
+	att        *attachment // the tunnel on which the session's channel is open
+	conn       wire.ConnID // identifies the client's connection to its node
+	channel    uint32
+	firstSeq   uint64 // sequence number of the first message on channel
+	lastSent   uint64 // sequence number of the last message sent to the client
+	joined     bool
+	joinBody   []byte // encoded wire.JoinBody
+	mayHaveGap bool   // messages sent before the session resumed may be lost
+	kicked     bool   // Close was called
+	left       bool
+	resumed    bool // the client was reconnecting when it opened this session
 
 	// Owned by the tunnel's reader.
-	latest   *input // the most recently opened channel
-	sentData bool   // the client has sent a reliable message
+	newestChannel *inboundChannel // the most recently opened channel
+	sentData      bool            // the client has sent a reliable message
 
 	// Owned by the worker that runs the room's handlers.
 	lastHandled uint64 // sequence number of the last handled message
 	unacked     bool
 
-	acked atomic.Uint64 // sequence number of the last acknowledged message
+	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
 }
 
 // clientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over
@@ -50,9 +50,9 @@ type clientKey struct {
 	id   wire.ClientID
 }
 
-// bind finds or creates a client's session and assigns it a channel. If the session has already joined, bindSession confirms the
+// bindSession finds or creates a client's session and assigns it a channel. If the session has already joined, bindSession confirms the
 // join to the node and returns true.
-func (r *Room) bind(att *attachment, o *tunnel.Session) (s *Session, confirmed bool) {
+func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, confirmed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	client := clientKey{o.User, o.Client}
@@ -65,16 +65,16 @@ func (r *Room) bind(att *attachment, o *tunnel.Session) (s *Session, confirmed b
 			r.sessions[client] = s
 		}
 	}
-	s.join = o.Join
+	s.joinBody = o.Join
 	var body wire.JoinBody
 	if r.name == "" && body.Decode(o.Join) == nil {
 		r.name = string(body.Room)
 	}
-	missed := s.missed || r.broadcasted && s.att != att
+	missed := s.mayHaveGap || r.broadcasted && s.att != att
 	if s.att != att || o.Next >= s.firstSeq { // ignore a late Open from the client's previous node
 		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
 	}
-	if !s.joined || s.kicked || r.upAtt != att {
+	if !s.joined || s.kicked || r.uplinkAtt != att {
 		return s, false
 	}
 	if missed { // report the gap before any further message
@@ -138,8 +138,8 @@ func (r *Room) recordEnded(s *Session) {
 	r.ended = append(r.ended[old:], endedSession{s.client, s.conn, s.lastHandled, now})
 }
 
-// lastEnded returns the client's previous session. The caller holds r.mu.
-func (r *Room) lastEnded(client clientKey) (_ endedSession, ok bool) {
+// findEndedSession returns the client's previous session. The caller holds r.mu.
+func (r *Room) findEndedSession(client clientKey) (_ endedSession, ok bool) {
 	for i := len(r.ended) - 1; i >= 0; i-- {
 		if r.ended[i].client == client {
 			return r.ended[i], true
@@ -148,14 +148,14 @@ func (r *Room) lastEnded(client clientKey) (_ endedSession, ok bool) {
 	return endedSession{}, false
 }
 
-// rebind moves a session from a closed channel to another of its channels. It reports a gap, because messages on the closed
+// rebindSession moves a session from a closed channel to another of its channels. It reports a gap, because messages on the closed
 // channel may be lost.
-func (r *Room) rebind(s *Session, att *attachment, ended uint32, to *input) {
+func (r *Room) rebindSession(s *Session, att *attachment, ended uint32, to *inboundChannel) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.att == att && s.channel == ended {
 		s.conn, s.channel, s.firstSeq = to.conn, to.channel, 0
-		if r.upAtt == att {
+		if r.uplinkAtt == att {
 			r.up.Gap(to.channel, s.lastSent+1)
 		}
 	}
@@ -184,7 +184,7 @@ type Info struct {
 func (s *Session) Info() Info {
 	s.room.mu.Lock()
 	var body wire.JoinBody
-	_ = body.Decode(s.join) // already validated by the tunnel
+	_ = body.Decode(s.joinBody) // already validated by the tunnel
 	s.room.mu.Unlock()
 	return Info{
 		Name: string(body.Name), Data: bytes.Clone(body.Data), Addr: string(body.Addr), Transport: string(body.Transport),
@@ -239,7 +239,7 @@ func (s *Session) Close(code wire.Code, reason string) error {
 	running := r.running
 	r.mu.Unlock()
 	if first, _ := r.push(event{kind: evClose, att: att, session: s, channel: channel}, nil); first {
-		r.start()
+		r.startWorker()
 	} else if !running {
 		att.flushOutput(false)
 	}

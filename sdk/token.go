@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-func (c *Client) token(ctx context.Context, renew bool) (string, error) {
+func (c *Client) fetchToken(ctx context.Context, renew bool) (string, error) {
 	if c.cfg.TokenSource == nil {
 		return c.cfg.Token, nil
 	}
@@ -16,7 +16,7 @@ func (c *Client) token(ctx context.Context, renew bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	user := userOf(token)
+	user := tokenUserID(token)
 	if user != "" && c.user != "" && user != c.user {
 		c.cfg.Log.Warn("TokenSource returned a token for another user, so resent messages may be handled twice")
 	}
@@ -24,8 +24,8 @@ func (c *Client) token(ctx context.Context, renew bool) (string, error) {
 	return token, nil
 }
 
-// userOf returns the user ID in a token, or "" if there is none. It does not verify the token.
-func userOf(token string) string {
+// tokenUserID returns the user ID in a token, or "" if there is none. It does not verify the token.
+func tokenUserID(token string) string {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
 		return ""

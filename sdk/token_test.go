@@ -47,7 +47,7 @@ func TestClientReplacesARejectedToken(t *testing.T) {
 			connect("token-1").reject(code, "")
 			peer := connect("token-2")
 			peer.accept(1, 1)
-			if got := peer.data(1); string(got) != "unsent" {
+			if got := peer.readMessage(1); string(got) != "unsent" {
 				t.Errorf("the node got %q", got)
 			}
 			peer.nc.Close()

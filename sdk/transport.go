@@ -99,16 +99,18 @@ func readSome(r io.Reader, nc interface{ SetReadDeadline(t time.Time) error }, b
 
 func (t *tcpTransport) write(b []byte) error { return writeAll(t.nc, b) }
 
-// writable is a net.Conn or a QUIC stream.
-type writable interface {
+// deadlineWriter is a net.Conn or a QUIC stream.
+type deadlineWriter interface {
 	io.Writer
 	SetWriteDeadline(t time.Time) error
 }
 
-func extendWriteDeadline(nc writable) error { return nc.SetWriteDeadline(time.Now().Add(writeTimeout)) }
+func extendWriteDeadline(nc deadlineWriter) error {
+	return nc.SetWriteDeadline(time.Now().Add(writeTimeout))
+}
 
 // writeAll sets a new deadline for each chunk of b, so that a large message does not time out on a slow network.
-func writeAll(nc writable, b []byte) error {
+func writeAll(nc deadlineWriter, b []byte) error {
 	for part := range slices.Chunk(b, maxWSWrite) {
 		if err := extendWriteDeadline(nc); err != nil {
 			return err
@@ -126,9 +128,9 @@ func (t *tcpTransport) close() { t.nc.Close() }
 
 // wsTransport is a WebSocket with the native subprotocol.
 type wsTransport struct {
-	nc   net.Conn
-	r    io.Reader
-	left int64 // unread payload bytes of the current frame
+	nc        net.Conn
+	r         io.Reader
+	remaining int64 // unread payload bytes of the current frame
 
 	mu  sync.Mutex // serializes writes of messages and pongs
 	out []byte
@@ -160,7 +162,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, app string, tlsConfig *tls.C
 
 // read appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.
 func (t *wsTransport) read(b []byte) ([]byte, error) {
-	for t.left == 0 {
+	for t.remaining == 0 {
 		if err := t.nc.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 			return b, err
 		}
@@ -182,12 +184,12 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 		case h.Length > maxWSRead:
 			return b, fmt.Errorf("read from node: WebSocket frame of %d bytes exceeds the limit of %d", h.Length, maxWSRead)
 		default:
-			t.left = h.Length
+			t.remaining = h.Length
 		}
 	}
 	before := len(b)
-	b, err := readSome(io.LimitReader(t.r, t.left), t.nc, b)
-	t.left -= int64(len(b) - before)
+	b, err := readSome(io.LimitReader(t.r, t.remaining), t.nc, b)
+	t.remaining -= int64(len(b) - before)
 	return b, err
 }
 

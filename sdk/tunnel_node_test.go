@@ -25,19 +25,19 @@ const testTimeout = 20 * time.Second
 
 // eventLog records events as lines of text that tests can wait for.
 type eventLog struct {
-	mu    sync.Mutex
-	lines []string
-	grown chan struct{}
+	mu      sync.Mutex
+	lines   []string
+	changed chan struct{}
 }
 
-func newEventLog() *eventLog { return &eventLog{grown: make(chan struct{})} }
+func newEventLog() *eventLog { return &eventLog{changed: make(chan struct{})} }
 
 func (j *eventLog) record(format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.lines = append(j.lines, fmt.Sprintf(format, args...))
-	close(j.grown)
-	j.grown = make(chan struct{})
+	close(j.changed)
+	j.changed = make(chan struct{})
 }
 
 // await waits for at least count lines and returns all lines.
@@ -46,7 +46,7 @@ func (j *eventLog) await(t testing.TB, count int) []string {
 	deadline := time.After(testTimeout)
 	for {
 		j.mu.Lock()
-		lines, grown := append([]string(nil), j.lines...), j.grown
+		lines, grown := append([]string(nil), j.lines...), j.changed
 		j.mu.Unlock()
 		if len(lines) >= count {
 			return lines
@@ -101,15 +101,15 @@ func (j *eventLog) expect(t testing.TB, want ...string) {
 // tunnelNode is a fake node that accepts tunnels and records the frames that backends send.
 type tunnelNode struct {
 	*eventLog
-	t       testing.TB
-	ln      net.Listener
-	tunnels chan *nodeTunnel
-	refuse  chan string   // reasons for rejecting the next registrations
-	quiet   bool          // omit acknowledgements and joins from the log
-	secure  *tls.Config   // nil without TLS
-	beat    atomic.Int64  // heartbeat interval, or zero for the default
-	stall   chan struct{} // if set, sink.ToSession blocks until this channel is closed
-	beats   chan struct{} // receives a value for each backend heartbeat
+	t                 testing.TB
+	ln                net.Listener
+	tunnels           chan *nodeTunnel
+	rejectReasons     chan string   // reasons for rejecting the next registrations
+	quiet             bool          // omit acknowledgements and joins from the log
+	tlsConfig         *tls.Config   // nil without TLS
+	heartbeatInterval atomic.Int64  // zero selects the default
+	stall             chan struct{} // if set, sink.ToSession blocks until this channel is closed
+	heartbeats        chan struct{} // receives a value for each backend heartbeat
 }
 
 // nodeTunnel is the node's side of a tunnel.
@@ -128,8 +128,8 @@ func newSecureTunnelNode(t testing.TB, secure *tls.Config) *tunnelNode {
 		t.Fatal(err)
 	}
 	c := &tunnelNode{
-		eventLog: newEventLog(), t: t, ln: ln, secure: secure, tunnels: make(chan *nodeTunnel, 16), refuse: make(chan string, 16),
-		beats: make(chan struct{}, 1000),
+		eventLog: newEventLog(), t: t, ln: ln, tlsConfig: secure, tunnels: make(chan *nodeTunnel, 16), rejectReasons: make(chan string, 16),
+		heartbeats: make(chan struct{}, 1000),
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -151,12 +151,12 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 			return
 		}
 		raw := nc
-		if c.secure != nil {
-			nc = tls.Server(nc, c.secure)
+		if c.tlsConfig != nil {
+			nc = tls.Server(nc, c.tlsConfig)
 		}
 		cfg := tunnel.Default()
 		cfg.Linger = 200 * time.Millisecond
-		if beat := time.Duration(c.beat.Load()); beat > 0 {
+		if beat := time.Duration(c.heartbeatInterval.Load()); beat > 0 {
 			cfg.Heartbeat = beat
 		}
 		reg, tun, err := tunnel.Accept(ctx, nc, cfg)
@@ -166,7 +166,7 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		}
 		a := &nodeTunnel{Tunnel: tun, reg: reg, raw: raw, ended: make(chan struct{})}
 		select {
-		case reason := <-c.refuse:
+		case reason := <-c.rejectReasons:
 			tun.Close(reason)
 			continue
 		default:
@@ -191,7 +191,7 @@ func (c *tunnelNode) nextTunnel(t testing.TB) *nodeTunnel {
 	}
 }
 
-func (a *nodeTunnel) cut() {
+func (a *nodeTunnel) resetConn() {
 	a.raw.(*net.TCPConn).SetLinger(0)
 	a.raw.Close()
 	<-a.ended
@@ -250,7 +250,7 @@ func (s *sink) Acked(ch uint32, seq uint64) {
 
 func (s *sink) Repeat(ch uint32, seq uint64) { s.record("repeat %d %d", ch, seq) }
 func (s *sink) Gap(ch uint32)                { s.record("gap %d", ch) }
-func (s *sink) Load(tunnel.Load)             { s.beats <- struct{}{} }
+func (s *sink) Load(tunnel.Load)             { s.heartbeats <- struct{}{} }
 func (s *sink) Leaving()                     { s.record("leaving") }
 func (s *sink) Flush()                       {}
 

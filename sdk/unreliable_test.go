@@ -36,7 +36,7 @@ func TestBackendHandlesUnreliableMessages(t *testing.T) {
 	c.awaitLine(t, "all 2 1 but 0 unreliable to all")
 	c.awaitLine(t, "session 1 2 reliable again")
 	c.awaitLine(t, "acked 1 2")
-	if err := b.find(2, 1).BroadcastUnreliable(make([]byte, wire.MaxFragment+1)); !errors.Is(err, ErrTooBig) {
+	if err := b.findRoom(2, 1).BroadcastUnreliable(make([]byte, wire.MaxFragment+1)); !errors.Is(err, ErrTooBig) {
 		t.Errorf("oversized unreliable send returned %v", err)
 	}
 }
@@ -83,20 +83,20 @@ func TestClientSendsAndGetsUnreliableMessages(t *testing.T) {
 	unreliable := func(seq uint64, text string) wire.Frame {
 		return wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: seq, Payload: []byte(text)}
 	}
-	peer.send(unreliable(3, "three"), data(1, "one"), unreliable(2, "old"), unreliable(5, "five"), data(2, "two"))
+	peer.send(unreliable(3, "three"), dataFrame(1, "one"), unreliable(2, "old"), unreliable(5, "five"), dataFrame(2, "two"))
 	j.expect(t, "connected 5 resumed false", "message three", "message one", "message five", "message two")
 	for i := range uint64(2) {
 		if err := c.SendUnreliable([]byte("here")); err != nil {
 			t.Fatal(err)
 		}
-		if f := peer.next(); f.Flags != wire.Unreliable || f.Seq != i+1 || string(f.Payload) != "here" {
+		if f := peer.readFrame(); f.Flags != wire.Unreliable || f.Seq != i+1 || string(f.Payload) != "here" {
 			t.Errorf("got %+v", f)
 		}
 	}
 	if err := c.Send([]byte("reliable")); err != nil {
 		t.Fatal(err)
 	}
-	peer.data(1)
+	peer.readMessage(1)
 	if err := c.SendUnreliable(make([]byte, wire.MaxFragment+1)); !errors.Is(err, ErrTooBig) {
 		t.Errorf("oversized unreliable send returned %v", err)
 	}

@@ -26,19 +26,19 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	}
 	_ = nc.SetReadDeadline(time.Now().Add(cfg.RegisterTimeout))
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
-	reg, t, err := sniff(nc, r, cfg)
+	reg, t, err := readRegistration(nc, r, cfg)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
 	if err != nil {
 		e := registrationError(ctx, err)
-		cfg.Counters.refuse(e.Reason)
+		cfg.Counters.countRefused(e.Reason)
 		r.Close()
 		nc.Close()
 		return nil, nil, e
 	}
 	_ = nc.SetReadDeadline(time.Time{})
-	cfg.Counters.accept(reg.Kind)
+	cfg.Counters.countAccepted(reg.Kind)
 	return reg, t, nil
 }
 
@@ -48,15 +48,15 @@ func registrationError(ctx context.Context, err error) *Error {
 	case errors.As(err, &e):
 		return e
 	case ctx.Err() != nil:
-		return fail(ReasonContext, context.Cause(ctx))
+		return newError(ReasonContext, context.Cause(ctx))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fail(ReasonTimeout, nil)
+		return newError(ReasonTimeout, nil)
 	}
-	return fail(ReasonPeer, err)
+	return newError(ReasonPeer, err)
 }
 
-// sniff detects the legacy or native protocol from the first byte, and reads the registration.
-func sniff(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
+// readRegistration detects the legacy or native protocol from the first byte, and reads the registration.
+func readRegistration(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	b, err := r.Fill(1)
 	if err != nil {
 		return nil, nil, err
@@ -71,7 +71,7 @@ func sniff(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, erro
 	case first == wire.Magic[0]:
 		return acceptNative(nc, r, cfg)
 	case first > ' ' && first < 0x7f:
-		return nil, nil, fail(ReasonBareText, nil)
+		return nil, nil, newError(ReasonBareText, nil)
 	}
-	return nil, nil, fail(ReasonSniff, nil)
+	return nil, nil, newError(ReasonSniff, nil)
 }

@@ -26,25 +26,25 @@ func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) 
 		n, err := scan.Scan(b)
 		switch {
 		case errors.Is(err, hathora.ErrRegistrationTooBig):
-			return nil, fail(ReasonRegistrationSize, nil)
+			return nil, newError(ReasonRegistrationSize, nil)
 		case errors.Is(err, hathora.ErrBareText):
-			return nil, fail(ReasonBareText, nil)
+			return nil, newError(ReasonBareText, nil)
 		case err != nil:
-			return nil, fail(ReasonRegistration, err)
+			return nil, newError(ReasonRegistration, err)
 		case n == 0:
 			need = len(b) + 1
 			continue
 		}
-		reg, err := legacyRegistration(b[:n])
+		reg, err := parseLegacyRegistration(b[:n])
 		r.Discard(n)
 		return reg, err
 	}
 }
 
-func legacyRegistration(text []byte) (*Registration, error) {
+func parseLegacyRegistration(text []byte) (*Registration, error) {
 	parsed, err := hathora.ParseRegistration(text)
 	if err != nil {
-		return nil, fail(ReasonRegistration, err)
+		return nil, newError(ReasonRegistration, err)
 	}
 	reg := &Registration{
 		Kind: Legacy, Secret: wire.Secret(parsed.AppSecret), BackendName: parsed.StoreID, Named: parsed.StoreID != "",
@@ -52,7 +52,7 @@ func legacyRegistration(text []byte) (*Registration, error) {
 	}
 	if parsed.AppID != "" {
 		if reg.AppID, err = wire.ParseAppID(parsed.AppID); err != nil {
-			return nil, fail(ReasonRegistration, err)
+			return nil, newError(ReasonRegistration, err)
 		}
 	}
 	if !reg.Named {
@@ -79,15 +79,15 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 		}
 		size, err := hathora.FrameSize(b)
 		if err != nil {
-			return fail(ReasonLength, err)
+			return newError(ReasonLength, err)
 		}
 		if size < 5 || b[4] > hathora.Ping {
-			return fail(ReasonOldFraming, nil)
+			return newError(ReasonOldFraming, nil)
 		}
 		if skipped += size; skipped > cfg.MaxSkip {
-			return fail(ReasonSkipped, nil)
+			return newError(ReasonSkipped, nil)
 		}
-		cfg.Counters.skip(1)
+		cfg.Counters.countSkipped(1)
 		if err := discard(r, size); err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func discard(r *pipe.Reader, n int) error {
 	return nil
 }
 
-// oldLength reports whether b starts with a little-endian length, which Hathora used before 2022.
-func oldLength(b []byte) bool {
+// hasLittleEndianLength reports whether b starts with a little-endian length, which Hathora used before 2022.
+func hasLittleEndianLength(b []byte) bool {
 	return len(b) >= 4 && b[0] != 0 && binary.LittleEndian.Uint32(b) < maxLegacyFrame
 }

@@ -38,11 +38,11 @@ func readFrame(r *pipe.Reader, f *wire.Frame) (done func(), err error) {
 func frameError(err error) *Error {
 	switch {
 	case errors.Is(err, wire.ErrTooBig):
-		return fail(ReasonLength, err)
+		return newError(ReasonLength, err)
 	case errors.Is(err, wire.ErrType):
-		return fail(ReasonType, err)
+		return newError(ReasonType, err)
 	}
-	return fail(ReasonFrame, err)
+	return newError(ReasonFrame, err)
 }
 
 func readHello(r *pipe.Reader) (wire.Hello, error) {
@@ -54,9 +54,9 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 		hello, n, err := wire.ParseHello(b)
 		switch {
 		case errors.Is(err, wire.ErrMagic):
-			return wire.Hello{}, fail(ReasonSniff, err)
+			return wire.Hello{}, newError(ReasonSniff, err)
 		case err != nil:
-			return wire.Hello{}, fail(ReasonVersion, err)
+			return wire.Hello{}, newError(ReasonVersion, err)
 		case n > 0:
 			r.Discard(n)
 			return hello, nil
@@ -77,9 +77,9 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	if err != nil {
 		t := newNative(c, wire.OurHello(), window)
 		t.sendClose(wire.CodeVersion.String())
-		return nil, nil, fail(ReasonVersion, err)
+		return nil, nil, newError(ReasonVersion, err)
 	}
-	reg, credit, err := readRegister(r, &cfg)
+	reg, credit, err := readNativeRegistration(r, &cfg)
 	if err != nil {
 		t := newNative(c, hello, window)
 		t.sendClose(refusalCode(err).String())
@@ -95,27 +95,27 @@ func refusalCode(err error) wire.Code {
 	return wire.CodeProtocol
 }
 
-func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
+func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	var f wire.Frame
 	done, err := readFrame(r, &f)
 	if err != nil {
 		return nil, 0, err
 	}
 	if f.Type != wire.Register {
-		return nil, 0, fail(ReasonType, fmt.Errorf("read registration: got %v frame, want register", f.Type))
+		return nil, 0, newError(ReasonType, fmt.Errorf("read registration: got %v frame, want register", f.Type))
 	}
 	var body wire.RegisterBody
 	if err := body.Decode(f.Payload); err != nil {
-		return nil, 0, fail(ReasonRegistration, err)
+		return nil, 0, newError(ReasonRegistration, err)
 	}
 	if len(body.Login) > 0 && !json.Valid(body.Login) {
-		return nil, 0, fail(ReasonRegistration, errors.New("read registration: login configuration is not valid JSON"))
+		return nil, 0, newError(ReasonRegistration, errors.New("read registration: login configuration is not valid JSON"))
 	}
 	if body.Credit < minWindow {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("read registration: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
+		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
 	if int(body.Held) > cfg.MaxHolds {
-		return nil, 0, fail(ReasonRegistration, fmt.Errorf("registration lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
+		return nil, 0, newError(ReasonRegistration, fmt.Errorf("registration lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
 	}
 	reg := &Registration{
 		Kind: Native, Secret: wire.Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
@@ -125,7 +125,7 @@ func readRegister(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	reg.Login = append(reg.Login, body.Login...)
 	credit, held := int(min(body.Credit, 64<<20)), int(body.Held)
 	done()
-	if cfg.Known != nil && !cfg.Known(reg) {
+	if cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
 		return reg, credit, nil
 	}
 	reg.Holds, err = readHolds(r, held)
@@ -143,10 +143,10 @@ func readHolds(r *pipe.Reader, n int) ([]Held, error) {
 			return nil, err
 		}
 		if f.Type != wire.Hold {
-			return nil, fail(ReasonType, fmt.Errorf("read the backend's room list: got %v frame, want hold", f.Type))
+			return nil, newError(ReasonType, fmt.Errorf("read the backend's room list: got %v frame, want hold", f.Type))
 		}
 		if batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(holds)); err != nil {
-			return nil, fail(ReasonRegistration, err)
+			return nil, newError(ReasonRegistration, err)
 		}
 		holds = append(holds, batch...)
 		done()

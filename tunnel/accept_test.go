@@ -21,7 +21,7 @@ const registration = `{"appSecret":"s3cr3t","storeId":"store-1","authInfo":{"ano
 // acceptBytes runs Accept against a peer that writes data in pieces of the given size and then half-closes.
 func acceptBytes(t *testing.T, data []byte, piece int, cfg Config) (*Registration, Tunnel, error) {
 	t.Helper()
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	go func() {
 		for len(data) > 0 {
 			n := min(piece, len(data))
@@ -32,7 +32,7 @@ func acceptBytes(t *testing.T, data []byte, piece int, cfg Config) (*Registratio
 		}
 		theirs.CloseWrite()
 	}()
-	return Accept(context.Background(), wrap(ours, cfg), cfg)
+	return Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 }
 
 func TestLegacyRegistrations(t *testing.T) {
@@ -141,19 +141,19 @@ func TestRegistrationTakesTooLong(t *testing.T) {
 	cfg := testConfig()
 	cfg.RegisterTimeout = 20 * time.Millisecond
 	for _, data := range []string{"", "{", "\x00", "TRK1", "\x00\x00\xff\xff\x00"} {
-		ours, theirs := sockets(t)
+		ours, theirs := socketPair(t)
 		io.WriteString(theirs, data)
-		if _, _, err := Accept(context.Background(), wrap(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
+		if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
 			t.Fatalf("%q: %v", data, err)
 		}
 	}
 }
 
 func TestAcceptEndsWithItsContext(t *testing.T) {
-	ours, _ := sockets(t)
+	ours, _ := socketPair(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, _, err := Accept(ctx, wrap(ours, testConfig()), testConfig()); ReasonOf(err) != ReasonContext {
+	if _, _, err := Accept(ctx, newPipeConn(ours, testConfig()), testConfig()); ReasonOf(err) != ReasonContext {
 		t.Fatal(err)
 	}
 }
@@ -183,15 +183,15 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 	for reason, code := range map[string]wire.Code{
 		"unknown_app": wire.CodeUnknownApp, "taken_over": wire.CodeTakenOver, "shutdown": wire.CodeGoingAway,
 	} {
-		ours, theirs := sockets(t)
+		ours, theirs := socketPair(t)
 		cfg := testConfig()
 		go func() {
-			_, tun, err := Accept(context.Background(), wrap(ours, cfg), cfg)
+			_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 			if err == nil {
 				tun.Close(reason)
 			}
 		}()
-		_, err := Attach(context.Background(), wrap(theirs, cfg), &Registration{Secret: "s", BackendName: "i"}, nil, cfg)
+		_, err := Attach(context.Background(), newPipeConn(theirs, cfg), &Registration{Secret: "s", BackendName: "i"}, nil, cfg)
 		var data *CodeError
 		if ReasonOf(err) != ReasonRefused || !errors.As(err, &data) || data.Code != code || data.Reason != reason {
 			t.Fatalf("%s: %v", reason, err)
@@ -201,10 +201,10 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 }
 
 func TestVersionIsRefusedWithACode(t *testing.T) {
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	cfg := testConfig()
 	theirs.Write(wire.AppendHello(nil, wire.Hello{Min: 9, Max: 9}))
-	if _, _, err := Accept(context.Background(), wrap(ours, cfg), cfg); ReasonOf(err) != ReasonVersion {
+	if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonVersion {
 		t.Fatal(err)
 	}
 	answer, _ := io.ReadAll(theirs)
@@ -230,7 +230,7 @@ func TestSecretsDoNotPrint(t *testing.T) {
 // MiB.
 func TestHoldsOfAnUnknownAppAreNotRead(t *testing.T) {
 	cfg := testConfig()
-	cfg.Known = func(r *Registration) bool { return r.Secret == "known" }
+	cfg.IsKnownApp = func(r *Registration) bool { return r.Secret == "known" }
 	for secret, want := range map[string]string{"unknown": "", "known": ReasonPeer} {
 		b := wire.RegisterBody{Credit: window, Secret: []byte(secret), BackendName: []byte("i"), Held: 1000}
 		data := wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Register, Payload: b.Append(nil)})

@@ -107,10 +107,10 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	}
 	defer done()
 	if f.Type == wire.Close {
-		return nil, fail(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
+		return nil, newError(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 	}
 	if err := ours.Check(answer); err != nil {
-		return nil, fail(ReasonVersion, err)
+		return nil, newError(ReasonVersion, err)
 	}
 	return newAttachment(c, &f)
 }
@@ -123,7 +123,7 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 		Version: []byte(reg.Version),
 	}
 	if err := body.Check(); err != nil {
-		return fail(ReasonRegistration, err)
+		return newError(ReasonRegistration, err)
 	}
 	b := wire.AppendHello(c.w.Acquire(), hello)
 	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)})
@@ -134,17 +134,17 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 	var body wire.RegisteredBody
 	if f.Type != wire.Registered {
-		return nil, fail(ReasonType, fmt.Errorf("read registration reply: got %v frame, want registered", f.Type))
+		return nil, newError(ReasonType, fmt.Errorf("read registration reply: got %v frame, want registered", f.Type))
 	}
 	if err := body.Decode(f.Payload); err != nil {
-		return nil, fail(ReasonFrame, err)
+		return nil, newError(ReasonFrame, err)
 	}
 	if body.Credit < minWindow {
-		return nil, fail(ReasonFrame, fmt.Errorf("read registration reply: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
+		return nil, newError(ReasonFrame, fmt.Errorf("read registration reply: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
 	if beat := time.Duration(body.HeartbeatMs) * time.Millisecond; beat > 0 {
-		beats := (c.cfg.Silence + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
-		c.cfg.Heartbeat, c.cfg.Silence = beat, beats*beat
+		beats := (c.cfg.NativeIdle + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
+		c.cfg.Heartbeat, c.cfg.NativeIdle = beat, beats*beat
 	}
 	return &Attachment{
 		connMux: newConnMux(c, int(min(body.Credit, 64<<20))), backend: body.Backend, gen: body.Gen,
@@ -164,8 +164,8 @@ func (a *Attachment) Run(ctx context.Context, h Handler) error {
 	}, a.runTimers)
 }
 
-// Goodbye notifies the node that the backend is shutting down, so that the backend's rooms can move immediately.
-func (a *Attachment) Goodbye() {
+// AnnounceShutdown notifies the node that the backend is shutting down, so that the backend's rooms can move immediately.
+func (a *Attachment) AnnounceShutdown() {
 	a.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	a.Flush()
 }
@@ -173,12 +173,12 @@ func (a *Attachment) Goodbye() {
 // Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
 // invalidates the previous sender and drops its queued frames.
 func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
-	return Uplink{a.room(room, epoch)}
+	return Uplink{a.findOrCreateRoom(room, epoch)}
 }
 
-// Arrived reports whether all frames sent on u are known to have reached the node. This requires the node to have
+// AllDelivered reports whether all frames sent on u are known to have reached the node. This requires the node to have
 // acknowledged the second heartbeat after the last frame. Call AllDelivered only after the tunnel has ended.
-func (a *Attachment) Arrived(u Uplink) bool {
+func (a *Attachment) AllDelivered(u Uplink) bool {
 	b := a.w.Acquire()
 	lastSent := u.room.lastSent
 	a.w.Release(b)

@@ -60,11 +60,11 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
 		stuck.Data(s, seq, make([]byte, 30<<10), false)
 		c.near.Flush()
-		c.next(1 << 20)
+		c.takeBatch(1 << 20)
 	}
 	l, _ := open(2)
 	c.near.Flush()
-	c.next(1 << 20)
+	c.takeBatch(1 << 20)
 	c.fills.Store(true)
 	wait := l.Admit(10)
 	if wait == nil {
@@ -82,7 +82,7 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark
-	cfg.Heartbeat, cfg.Silence = 20*time.Second, time.Minute // a heartbeat would wake the sender and hide a missed wakeup
+	cfg.Heartbeat, cfg.NativeIdle = 20*time.Second, time.Minute // a heartbeat would wake the sender and hide a missed wakeup
 	t.Run("connection", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, nativePair(t, cfg, Registration{})) })
 	t.Run("carried", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, carrierPair(t, cfg)) })
 }
@@ -107,7 +107,7 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 		stuck.Data(s, seq, chunk, false)
 		p.near.Flush()
 	}
-	for got.Load() < window/int64(len(chunk)+messageCost) {
+	for got.Load() < window/int64(len(chunk)+messageOverhead) {
 		time.Sleep(time.Millisecond)
 	}
 	stalls.Store(1)
@@ -145,7 +145,7 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 			near.Flush()
 		}
 	}
-	if n := len(down.have); n > 2*highWater {
+	if n := len(down.buf); n > 2*highWater {
 		t.Errorf("%d KiB are in the link", n>>10)
 	}
 }

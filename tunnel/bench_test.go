@@ -11,12 +11,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-type silentSink struct{ *recorder }
+type discardSink struct{ *recorder }
 
-func (silentSink) ToSession(uint32, uint64, []byte, bool)              {}
-func (silentSink) ToUser(wire.RoomID, wire.Epoch, []byte, []byte)      {}
-func (silentSink) ToAll(wire.RoomID, wire.Epoch, uint32, []byte, bool) {}
-func (silentSink) Acked(uint32, uint64)                                {}
+func (discardSink) ToSession(uint32, uint64, []byte, bool)              {}
+func (discardSink) ToUser(wire.RoomID, wire.Epoch, []byte, []byte)      {}
+func (discardSink) ToAll(wire.RoomID, wire.Epoch, uint32, []byte, bool) {}
+func (discardSink) Acked(uint32, uint64)                                {}
 
 // loopConn repeats the same frames on Read and discards writes, so that benchmarks measure only the tunnel.
 type loopConn struct {
@@ -48,7 +48,7 @@ func (discardCarrier) Send([]byte) error { return nil }
 func (discardCarrier) Pending() int      { return 0 }
 func (discardCarrier) Charge(int)        {}
 
-type quietNear struct{ silentSink }
+type quietNear struct{ discardSink }
 
 // forwarders returns a setup function for each forwarding path. Each setup returns a function that forwards n frames.
 func forwarders() map[string]func() func(n int) {
@@ -89,7 +89,7 @@ func forwarders() map[string]func() func(n int) {
 			near.Downlink(5, 9).Open(session)
 			frame := wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: payload})
 			frame = wire.AppendFrame(frame, &wire.Frame{Type: wire.Ack, Channel: 1, Seq: 1})
-			batch, quiet := repeat(frame), NearSink(quietNear{silentSink{newRecorder()}})
+			batch, quiet := repeat(frame), NearSink(quietNear{discardSink{newRecorder()}})
 			return func(n int) {
 				for ; n > 0; n -= 100 {
 					_ = near.Receive(batch, quiet)
@@ -112,7 +112,7 @@ func forwarders() map[string]func() func(n int) {
 			frame := hathora.AppendSendMessage(nil, 5, "alice", payload)
 			nc, c := open(Legacy, repeat(frame))
 			t := newLegacy(c)
-			return func(n int) { nc.left = n * len(frame); _ = t.read(silentSink{}.withRecorder()) }
+			return func(n int) { nc.left = n * len(frame); _ = t.readLoop(discardSink{}.withRecorder()) }
 		},
 		"native/in": func() func(n int) {
 			frame := wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: payload})
@@ -120,7 +120,7 @@ func forwarders() map[string]func() func(n int) {
 			nc, c := open(Native, repeat(frame))
 			t := newNative(c, wire.OurHello(), window)
 			t.Downlink(5, 9).Open(session)
-			sink := silentSink{}.withRecorder()
+			sink := discardSink{}.withRecorder()
 			return func(n int) {
 				nc.left = n * len(frame)
 				_ = t.readLoop(func(f *wire.Frame) error { return t.handleFrame(f, sink) }, sink.Flush)
@@ -129,7 +129,7 @@ func forwarders() map[string]func() func(n int) {
 	}
 }
 
-func (silentSink) withRecorder() Sink { return silentSink{newRecorder()} }
+func (discardSink) withRecorder() Sink { return discardSink{newRecorder()} }
 
 func BenchmarkForward(b *testing.B) {
 	for name, prepare := range forwarders() {

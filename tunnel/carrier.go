@@ -65,13 +65,13 @@ func newCarrierMux(c Carrier, cfg Config) carrierMux {
 // decodeBatch passes each frame of a batch to handle. It stops if the tunnel ends.
 func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) error {
 	used, err := c.decodeFrames(batch, func(f *wire.Frame) error {
-		if c.dead.Load() {
+		if c.closed.Load() {
 			return c.cause
 		}
 		return handle(f)
 	})
 	if err == nil && used < len(batch) {
-		return fail(ReasonFrame, errors.New("decode frames from another node: batch ends with a truncated frame"))
+		return newError(ReasonFrame, errors.New("decode frames from another node: batch ends with a truncated frame"))
 	}
 	return err
 }
@@ -93,9 +93,9 @@ func (c *carrierMux) FlushUrgent() (later bool) {
 func (c *carrierMux) Fail(err error) {
 	var e *Error
 	if !errors.As(err, &e) {
-		e = fail(ReasonPeer, err)
+		e = newError(ReasonPeer, err)
 	}
-	if c.finish(e) {
+	if c.markClosed(e) {
 		c.endRooms()
 	}
 }
@@ -130,13 +130,13 @@ func NewNear(c Carrier, cfg Config) *Near {
 
 // Downlink implements [End].
 func (n *Near) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
-	return n.room(room, epoch)
+	return n.findOrCreateRoom(room, epoch)
 }
 
 // Leave removes a room that has no local sessions left, and notifies the peer. It does nothing and returns false if the room
 // has queued frames.
 func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {
-	r := n.room(room, epoch)
+	r := n.findOrCreateRoom(room, epoch)
 	b := n.w.Acquire()
 	idle := r.head == len(r.queue)
 	n.w.Release(b)
@@ -167,9 +167,9 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 
 // Close sends the reason to the other end and ends the tunnel.
 func (n *Near) Close(reason string) {
-	n.sendControl(&wire.Frame{Type: wire.Close, Code: codeOf(reason), Payload: []byte(reason)})
+	n.sendControl(&wire.Frame{Type: wire.Close, Code: closeCodeFor(reason), Payload: []byte(reason)})
 	_ = n.w.Flush()
-	n.Fail(fail(reason, nil))
+	n.Fail(newError(reason, nil))
 }
 
 // Far is the peer of a [Near], on the node that holds the backend's tunnel. It acts like the backend's end of a native
@@ -184,12 +184,12 @@ func NewFar(c Carrier, cfg Config) *Far {
 // Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
 // invalidates the previous sender and drops its queued frames.
 func (a *Far) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
-	return Uplink{a.room(room, epoch)}
+	return Uplink{a.findOrCreateRoom(room, epoch)}
 }
 
 // NotOwner removes a room and its sessions, and notifies the peer that this node does not have the room.
 func (a *Far) NotOwner(room wire.RoomID, epoch wire.Epoch) {
-	a.room(room, epoch).NotOwner()
+	a.findOrCreateRoom(room, epoch).NotOwner()
 }
 
 // Receive passes a batch of frames to h. The caller must then call Flush, or close the Carrier if Receive failed.

@@ -16,7 +16,7 @@ import (
 
 type memoryCarrier struct {
 	mu    sync.Mutex
-	have  []byte
+	buf   []byte
 	full  bool // Pending has reported congestion
 	err   error
 	wake  chan struct{}
@@ -31,7 +31,7 @@ func (m *memoryCarrier) Send(batch []byte) error {
 	if m.err != nil {
 		return m.err
 	}
-	m.have = append(m.have, batch...)
+	m.buf = append(m.buf, batch...)
 	m.sends++
 	select {
 	case m.wake <- struct{}{}:
@@ -45,25 +45,25 @@ func (m *memoryCarrier) Charge(int) {}
 func (m *memoryCarrier) Pending() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.full = m.full || len(m.have) >= 64<<10
-	return len(m.have)
+	m.full = m.full || len(m.buf) >= 64<<10
+	return len(m.buf)
 }
 
-// next removes and returns about n bytes of complete frames. drained reports whether this call ended the
+// takeBatch removes and returns about n bytes of complete frames. drained reports whether this call ended the
 // congestion.
-func (m *memoryCarrier) next(n int) (batch []byte, drained bool) {
+func (m *memoryCarrier) takeBatch(n int) (batch []byte, drained bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	used := 0
 	for used < n {
-		_, size, err := wire.SplitFrame(m.have[used:], wire.MaxFrame)
+		_, size, err := wire.SplitFrame(m.buf[used:], wire.MaxFrame)
 		if err != nil || size == 0 {
 			break
 		}
 		used += size
 	}
-	batch, m.have = m.have[:used:used], m.have[used:]
-	if m.full && len(m.have) < 64<<10 {
+	batch, m.buf = m.buf[:used:used], m.buf[used:]
+	if m.full && len(m.buf) < 64<<10 {
 		m.full = false
 		return batch, true
 	}
@@ -78,7 +78,7 @@ func (m *memoryCarrier) run(ctx context.Context, receive func(batch []byte) erro
 		case <-m.wake:
 		}
 		for {
-			batch, free := m.next(16 << 10)
+			batch, free := m.takeBatch(16 << 10)
 			if len(batch) > 0 {
 				if err := receive(batch); err != nil {
 					return err
@@ -102,12 +102,12 @@ func carrierPair(t testing.TB, cfg Config) *pair {
 	down, up := newMemoryCarrier(), newMemoryCarrier()
 	near, far := NewNear(down, cfg), NewFar(up, cfg)
 	p.near, p.far, p.nearMux = near, far, near.mux
-	p.backendRun = start(t, func(ctx context.Context) error {
+	p.backendRun = runInBackground(t, func(ctx context.Context) error {
 		err := down.run(ctx, func(b []byte) error { return far.Receive(b, p.handler) }, far.Flush, near.Flush)
 		far.Fail(err)
 		return err
 	})
-	p.nodeRun = start(t, func(ctx context.Context) error {
+	p.nodeRun = runInBackground(t, func(ctx context.Context) error {
 		err := up.run(ctx, func(b []byte) error { return near.Receive(b, nearRecorder{p.sink}) }, near.Flush, far.Flush)
 		near.Fail(err)
 		return err
@@ -183,7 +183,7 @@ func TestChannelIsOpenedOnce(t *testing.T) {
 func TestClosingNearEndsFar(t *testing.T) {
 	p := carrierPair(t, testConfig())
 	p.near.Close("taken_over")
-	if reason := p.backendRun.ended(t); reason != ReasonRefused {
+	if reason := p.backendRun.awaitReason(t); reason != ReasonRefused {
 		t.Error(reason)
 	}
 	select {
@@ -238,12 +238,12 @@ func TestRoomsShareACarrierFairly(t *testing.T) {
 	small.Data(b, 1, []byte("small"), false)
 	near.sendControl(&wire.Frame{Type: wire.Ack, Channel: 9, Seq: 1})
 	near.Flush()
-	if n := len(down.have); n > highWater+2*wire.MaxFrame {
+	if n := len(down.buf); n > highWater+2*wire.MaxFrame {
 		t.Fatalf("%d bytes are in a carrier that does not move", n)
 	}
 	ahead, ack := 0, -1
 	for {
-		batch, drained := down.next(16 << 10)
+		batch, drained := down.takeBatch(16 << 10)
 		if len(batch) == 0 {
 			t.Fatal("the small message never comes")
 		}
@@ -317,7 +317,7 @@ func TestFlushUrgentDelaysLoneAcks(t *testing.T) {
 		t.Errorf("a lone acknowledgement was flushed: %d bytes", m.Pending())
 	}
 	f.Flush()
-	if b, _ := m.next(1 << 10); len(b) == 0 || f.FlushUrgent() {
+	if b, _ := m.takeBatch(1 << 10); len(b) == 0 || f.FlushUrgent() {
 		t.Errorf("after Flush %d bytes are out, and more waits", len(b))
 	}
 	for name, emit := range map[string]func(){
@@ -331,7 +331,7 @@ func TestFlushUrgentDelaysLoneAcks(t *testing.T) {
 		if f.FlushUrgent() {
 			t.Errorf("%s waits", name)
 		}
-		if b, _ := m.next(1 << 10); len(b) == 0 {
+		if b, _ := m.takeBatch(1 << 10); len(b) == 0 {
 			t.Errorf("%s and an acknowledgement have not left", name)
 		}
 		if f.FlushUrgent() {

@@ -27,9 +27,9 @@ type Config struct {
 	MaxAssembly int
 	// MaxHolds limits the number of rooms that a reconnecting native backend may list in its registration.
 	MaxHolds int
-	// Known, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
+	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read Registration.Holds, and the caller must reject the registration.
-	Known func(*Registration) bool
+	IsKnownApp func(*Registration) bool
 	// RoomMark is the number of bytes that one room may queue before Admit applies backpressure.
 	RoomMark int
 	// TunnelMark is the number of bytes that all rooms together may queue before Admit applies backpressure.
@@ -38,8 +38,8 @@ type Config struct {
 	LegacyIdle time.Duration
 	// Heartbeat is the heartbeat interval of a native tunnel.
 	Heartbeat time.Duration
-	// Silence is the read timeout of a native tunnel.
-	Silence time.Duration
+	// NativeIdle is the read timeout of a native tunnel.
+	NativeIdle time.Duration
 	// Linger limits how long a closed tunnel keeps writing queued frames.
 	Linger time.Duration
 }
@@ -65,7 +65,7 @@ func Default() Config {
 		TunnelMark:      8 << 20,
 		LegacyIdle:      35 * time.Second,
 		Heartbeat:       5 * time.Second,
-		Silence:         15 * time.Second,
+		NativeIdle:      15 * time.Second,
 		Linger:          2 * time.Second,
 	}
 }
@@ -83,8 +83,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("tunnel: Config.Heartbeat must be positive, got %v", c.Heartbeat)
 	case c.Linger <= 0:
 		return fmt.Errorf("tunnel: Config.Linger must be positive, got %v", c.Linger)
-	case c.Silence < 2*c.Heartbeat:
-		return fmt.Errorf("tunnel: Config.NativeIdle must be at least twice Heartbeat (%v), got %v", c.Heartbeat, c.Silence)
+	case c.NativeIdle < 2*c.Heartbeat:
+		return fmt.Errorf("tunnel: Config.NativeIdle must be at least twice Heartbeat (%v), got %v", c.Heartbeat, c.NativeIdle)
 	case c.MaxMessage <= 0 || c.MaxMessage > maxLegacyFrame-maxLegacyHeader:
 		return fmt.Errorf("tunnel: Config.MaxMessage must be between 1 and %d, got %d", maxLegacyFrame-maxLegacyHeader, c.MaxMessage)
 	case c.MaxAssembly < c.MaxMessage:

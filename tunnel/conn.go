@@ -30,11 +30,11 @@ func (c *Config) PipeOptions(writeTimeout time.Duration) pipe.Options {
 
 // core holds the state that is common to tunnels over a connection and tunnels over a Carrier.
 type core struct {
-	kind Kind
-	cfg  Config
-	w    *pipe.Writer
-	done chan struct{} // closed when the tunnel ends
-	dead atomic.Bool   // true once done is closed
+	kind   Kind
+	cfg    Config
+	w      *pipe.Writer
+	done   chan struct{} // closed when the tunnel ends
+	closed atomic.Bool   // true once done is closed
 
 	mu    sync.Mutex
 	cause *Error
@@ -50,15 +50,15 @@ func (c *core) Queued() int { return c.w.Queued() }
 // Done returns a channel that is closed when the tunnel ends.
 func (c *core) Done() <-chan struct{} { return c.done }
 
-// finish marks the tunnel as ended by err. It returns false if the tunnel had already ended.
-func (c *core) finish(err *Error) bool {
+// markClosed marks the tunnel as ended by err. It returns false if the tunnel had already ended.
+func (c *core) markClosed(err *Error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cause != nil {
 		return false
 	}
 	c.cause = err
-	c.dead.Store(true)
+	c.closed.Store(true)
 	close(c.done)
 	return true
 }
@@ -99,9 +99,9 @@ func (c *conn) flushWhenWritable() bool {
 	return true
 }
 
-// end flushes the queued bytes, closes the connection and interrupts the reader. Only the first call has an effect.
-func (c *conn) end(err *Error) {
-	if !c.finish(err) {
+// closeWithError flushes the queued bytes, closes the connection and interrupts the reader. Only the first call has an effect.
+func (c *conn) closeWithError(err *Error) {
+	if !c.markClosed(err) {
 		return
 	}
 	if c.onClose != nil {
@@ -130,28 +130,28 @@ func (c *conn) readError(err error) *Error {
 	case errors.As(err, &e):
 		return e
 	case errors.Is(connErr, pipe.ErrSlow), errors.Is(connErr, pipe.ErrMemory):
-		return fail(ReasonStalled, connErr)
+		return newError(ReasonStalled, connErr)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fail(ReasonIdle, nil)
+		return newError(ReasonIdle, nil)
 	case errors.Is(err, io.EOF):
-		return fail(ReasonPeer, io.EOF)
+		return newError(ReasonPeer, io.EOF)
 	}
-	return fail(ReasonPeer, err)
+	return newError(ReasonPeer, err)
 }
 
 // run calls read and timers concurrently. After both have returned, it returns the error that ended the tunnel.
 func (c *conn) run(ctx context.Context, read func() error, timers func()) error {
-	stop := context.AfterFunc(ctx, func() { c.end(fail(ReasonContext, context.Cause(ctx))) })
+	stop := context.AfterFunc(ctx, func() { c.closeWithError(newError(ReasonContext, context.Cause(ctx))) })
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		runTimers := func() error { timers(); return nil }
-		if err := c.guard(runTimers); err != nil {
-			c.end(c.readError(err))
-			_ = c.guard(runTimers) // after a panic, run the timers again so that they wake blocked senders
+		if err := c.catchPanic(runTimers); err != nil {
+			c.closeWithError(c.readError(err))
+			_ = c.catchPanic(runTimers) // after a panic, run the timers again so that they wake blocked senders
 		}
 	})
-	err := c.readError(c.guard(read))
-	c.end(err)
+	err := c.readError(c.catchPanic(read))
+	c.closeWithError(err)
 	stop()
 	wg.Wait()
 	c.r.Close()
@@ -160,16 +160,16 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 	case ReasonPeer, ReasonIdle, ReasonStalled:
 		c.nc.Close() // the peer will not read the remaining bytes
 	}
-	c.cfg.Counters.end(c.kind, cause.Reason)
+	c.cfg.Counters.countEnded(c.kind, cause.Reason)
 	return cause
 }
 
-// guard calls f and converts a panic to an error, so that the panic ends only this tunnel.
-func (c *conn) guard(f func() error) (err error) {
+// catchPanic calls f and converts a panic to an error, so that the panic ends only this tunnel.
+func (c *conn) catchPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.cfg.Log.Error("tunnel handler panicked", panics.Attr(p))
-			err = fail(ReasonPanic, errors.New(panics.Text(p)))
+			err = newError(ReasonPanic, errors.New(panics.Text(p)))
 		}
 	}()
 	return f()
@@ -188,8 +188,8 @@ const (
 	ackMargin = 12 * time.Millisecond
 )
 
-// tcp returns the underlying TCP connection, or nil.
-func (c *conn) tcp() *net.TCPConn {
+// tcpConn returns the underlying TCP connection, or nil.
+func (c *conn) tcpConn() *net.TCPConn {
 	nc := c.nc
 	if c.base != nil {
 		nc = c.base.Conn
@@ -198,10 +198,12 @@ func (c *conn) tcp() *net.TCPConn {
 	return t
 }
 
-func (c *conn) keepAlive() { c.setKeepAlive(keepAliveIdle, keepAliveInterval, keepAliveCount) }
+func (c *conn) setDefaultKeepAlive() {
+	c.setKeepAlive(keepAliveIdle, keepAliveInterval, keepAliveCount)
+}
 
 func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
-	if t := c.tcp(); t != nil {
+	if t := c.tcpConn(); t != nil {
 		_ = t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: idle, Interval: interval, Count: count})
 	}
 }
@@ -211,7 +213,7 @@ func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
 func (c *conn) Probe(ctx context.Context) error {
 	began, input := time.Now(), c.lastRead.Load()
 	c.setKeepAlive(probeIdle, probeIdle, 2*keepAliveCount)
-	defer c.keepAlive()
+	defer c.setDefaultKeepAlive()
 	tick := time.NewTicker(probePoll)
 	defer tick.Stop()
 	for {
@@ -232,7 +234,7 @@ func (c *conn) Probe(ctx context.Context) error {
 }
 
 func (c *conn) tcpInfo() (info pipe.TCPInfo, ok bool) {
-	if t := c.tcp(); t != nil {
+	if t := c.tcpConn(); t != nil {
 		return pipe.TCPInfoOf(t)
 	}
 	return pipe.TCPInfo{}, false

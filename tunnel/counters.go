@@ -9,7 +9,7 @@ import (
 type Counters struct {
 	accepted, framesIn, framesOut [Native + 1]atomic.Uint64 // indexed by Kind
 	skipped                       atomic.Uint64
-	dropped                       [dropEnd]atomic.Uint64
+	dropped                       [numDropReasons]atomic.Uint64
 
 	mu      sync.Mutex
 	refused map[string]uint64
@@ -29,18 +29,18 @@ const (
 	dropTooBig                       // the message exceeds the size limit
 	dropOverrun                      // the sender ignored Admit and overflowed the queue
 	dropUnreliable                   // the message is unreliable and the connection is congested
-	dropEnd
+	numDropReasons
 )
 
-var dropNames = [dropEnd]string{"channel", "assembly", "too_big", "overrun", "unreliable"}
+var dropNames = [numDropReasons]string{"channel", "assembly", "too_big", "overrun", "unreliable"}
 
-func (c *Counters) accept(k Kind) {
+func (c *Counters) countAccepted(k Kind) {
 	if c != nil {
 		c.accepted[k].Add(1)
 	}
 }
 
-func (c *Counters) refuse(reason string) {
+func (c *Counters) countRefused(reason string) {
 	if c == nil {
 		return
 	}
@@ -52,7 +52,7 @@ func (c *Counters) refuse(reason string) {
 	c.refused[reason]++
 }
 
-func (c *Counters) end(k Kind, reason string) {
+func (c *Counters) countEnded(k Kind, reason string) {
 	if c == nil {
 		return
 	}
@@ -64,13 +64,13 @@ func (c *Counters) end(k Kind, reason string) {
 	c.ended[endKey{k, reason}]++
 }
 
-func (c *Counters) skip(n int) {
+func (c *Counters) countSkipped(n int) {
 	if c != nil {
 		c.skipped.Add(uint64(n))
 	}
 }
 
-func (c *Counters) drop(reason dropReason) {
+func (c *Counters) countDropped(reason dropReason) {
 	if c != nil {
 		c.dropped[reason].Add(1)
 	}

@@ -58,7 +58,7 @@ func ReasonOf(err error) string {
 	return ReasonPeer
 }
 
-func fail(reason string, err error) *Error { return &Error{Reason: reason, Err: err} }
+func newError(reason string, err error) *Error { return &Error{Reason: reason, Err: err} }
 
 // CodeError is a close code that the other end of a native tunnel sent.
 type CodeError struct {

@@ -15,19 +15,19 @@ import (
 // withhold half a window of credit until the message is consumed. It may withhold another eighth to batch Credit frames. The
 // sender therefore waits until the room has credit for the whole message, or at least three quarters of a window.
 
-// finishLarge stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped.
-func (r *muxRoom) finishLarge() {
-	r.m.unfinished -= r.sendingSize
+// finishLargeMessage stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped.
+func (r *muxRoom) finishLargeMessage() {
+	r.m.unfinishedBytes -= r.sendingSize
 	r.sendingSize = 0
-	r.wakeNextLarge()
+	r.wakeNextLargeWaiter()
 }
 
-// wakeNextLarge removes r from largeWaiters and schedules the first room that is still waiting.
-func (r *muxRoom) wakeNextLarge() {
+// wakeNextLargeWaiter removes r from largeWaiters and schedules the first room that is still waiting.
+func (r *muxRoom) wakeNextLargeWaiter() {
 	m := r.m
 	if r.waitsForLarge {
 		r.waitsForLarge = false
-		m.largeWaiters = without(m.largeWaiters, r)
+		m.largeWaiters = deleteRoom(m.largeWaiters, r)
 	}
 	if len(m.largeWaiters) > 0 {
 		m.largeWaiters[0].markReady()
@@ -49,18 +49,18 @@ type partialMessage struct {
 func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	p := &r.part
 	if f.Flags&wire.Cont == 0 {
-		m.dropPart(r)
-		return false, m.beginPart(r, f)
+		m.abortReassembly(r)
+		return false, m.startReassembly(r, f)
 	}
 	if p.buf == nil || p.typ != f.Type || p.channel != f.Channel || p.seq != f.Seq {
-		m.cfg.Counters.drop(dropAssembly)
+		m.cfg.Counters.countDropped(dropAssembly)
 		r.returnCredit(len(f.Payload))
 		return false, nil
 	}
 	have := len(p.buf) + len(f.Payload)
 	last := f.Flags&wire.More == 0
 	if have > p.size || last != (have == p.size) {
-		return false, fail(ReasonFrame, fmt.Errorf("reassemble message: fragments total %d bytes, want %d", have, p.size))
+		return false, newError(ReasonFrame, fmt.Errorf("reassemble message: fragments total %d bytes, want %d", have, p.size))
 	}
 	if have > cap(p.buf) {
 		before := cap(p.buf)
@@ -74,22 +74,22 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 		return false, nil
 	}
 	f.Flags, f.Payload, f.User = p.flags, p.buf, []byte(p.user)
-	m.endPart(r)
+	m.endReassembly(r)
 	return true, nil
 }
 
-// beginPart stores the first fragment of a message. Exceeding MaxMessage or MaxAssembly is a protocol error, because the
+// startReassembly stores the first fragment of a message. Exceeding MaxMessage or MaxAssembly is a protocol error, because the
 // sender knows both limits.
-func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
+func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
 	if size > m.cfg.MaxMessage {
-		return fail(ReasonFrame, fmt.Errorf("incoming message of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
+		return newError(ReasonFrame, fmt.Errorf("incoming message of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
 	}
 	if m.partialBytes+size > m.cfg.MaxAssembly {
-		m.sweepParts()
+		m.abortReassemblyOfEndedRooms()
 	}
 	if m.partialBytes+size > m.cfg.MaxAssembly {
-		return fail(ReasonFrame, fmt.Errorf("reassemble message: unfinished messages exceed the limit of %d bytes", m.cfg.MaxAssembly))
+		return newError(ReasonFrame, fmt.Errorf("reassemble message: unfinished messages exceed the limit of %d bytes", m.cfg.MaxAssembly))
 	}
 	r.part = partialMessage{
 		typ: f.Type, flags: f.Flags &^ wire.More, channel: f.Channel, seq: f.Seq, size: size,
@@ -101,27 +101,27 @@ func (m *mux) beginPart(r *muxRoom, f *wire.Frame) error {
 	return nil
 }
 
-// dropPart drops a partial message that the sender has abandoned, and gives the sender back the message's credit.
-func (m *mux) dropPart(r *muxRoom) {
+// abortReassembly drops a partial message that the sender has abandoned, and gives the sender back the message's credit.
+func (m *mux) abortReassembly(r *muxRoom) {
 	if r.part.buf != nil {
-		m.cfg.Counters.drop(dropAssembly)
-		r.returnCredit(min(len(r.part.buf), withheldCredit(r.part.size)) + messageCost)
-		m.endPart(r)
+		m.cfg.Counters.countDropped(dropAssembly)
+		r.returnCredit(min(len(r.part.buf), withheldCredit(r.part.size)) + messageOverhead)
+		m.endReassembly(r)
 	}
 }
 
-func (m *mux) endPart(r *muxRoom) {
+func (m *mux) endReassembly(r *muxRoom) {
 	m.partialBytes -= r.part.size
 	m.transport.charge(-cap(r.part.buf))
 	r.part = partialMessage{}
-	m.partial = without(m.partial, r)
+	m.partial = deleteRoom(m.partial, r)
 }
 
-func (m *mux) sweepParts() {
+func (m *mux) abortReassemblyOfEndedRooms() {
 	for i := len(m.partial) - 1; i >= 0; i-- {
 		if r := m.partial[i]; r.ended.Load() {
-			m.cfg.Counters.drop(dropAssembly)
-			m.endPart(r)
+			m.cfg.Counters.countDropped(dropAssembly)
+			m.endReassembly(r)
 		}
 	}
 }

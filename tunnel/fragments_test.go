@@ -86,7 +86,7 @@ func TestTooManyUnfinishedMessagesEndTheTunnel(t *testing.T) {
 	if _, err := p.rawBackend.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	if reason := p.nodeRun.ended(t); reason != ReasonFrame {
+	if reason := p.nodeRun.awaitReason(t); reason != ReasonFrame {
 		t.Errorf("the tunnel ended with %s", reason)
 	}
 	if parts := p.nearMux.partialBytes; parts > cfg.MaxAssembly {

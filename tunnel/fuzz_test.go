@@ -31,15 +31,15 @@ type limitSink struct {
 	max int
 }
 
-func (q limitSink) note(p []byte) {
+func (q limitSink) checkSize(p []byte) {
 	if len(p) > q.max {
 		q.t.Fatalf("%d bytes were delivered", len(p))
 	}
 }
 
-func (q limitSink) ToSession(_ uint32, _ uint64, p []byte, _ bool)                { q.note(p) }
-func (q limitSink) ToUser(_ wire.RoomID, _ wire.Epoch, _, p []byte)               { q.note(p) }
-func (q limitSink) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool) { q.note(p) }
+func (q limitSink) ToSession(_ uint32, _ uint64, p []byte, _ bool)                { q.checkSize(p) }
+func (q limitSink) ToUser(_ wire.RoomID, _ wire.Epoch, _, p []byte)               { q.checkSize(p) }
+func (q limitSink) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool) { q.checkSize(p) }
 
 // FuzzNativeReader feeds arbitrary bytes to a registered native tunnel.
 func FuzzNativeReader(f *testing.F) {

@@ -19,7 +19,7 @@ type connMux struct {
 }
 
 func newConnMux(c *conn, peerWindow int) *connMux {
-	c.keepAlive()
+	c.setDefaultKeepAlive()
 	return &connMux{mux: newMux(&c.core, c, peerWindow), c: c}
 }
 
@@ -27,7 +27,7 @@ func newConnMux(c *conn, peerWindow int) *connMux {
 func (m *connMux) RTT() time.Duration { return time.Duration(m.rtt.Load()) }
 
 // Close ends the tunnel. It keeps writing queued frames for up to Config.Linger.
-func (m *connMux) Close(reason string) { m.c.end(fail(reason, nil)) }
+func (m *connMux) Close(reason string) { m.c.closeWithError(newError(reason, nil)) }
 
 // runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested.
 func (m *connMux) runTimers() {
@@ -51,19 +51,19 @@ func (m *connMux) runTimers() {
 			if now := m.c.lastRead.Load(); now != lastRead {
 				silent, lastRead = 0, now
 			}
-			if silent >= m.cfg.Silence {
-				m.c.end(fail(ReasonIdle, nil))
+			if silent >= m.cfg.NativeIdle {
+				m.c.closeWithError(newError(ReasonIdle, nil))
 				continue
 			}
-			m.heartbeat()
+			m.queueHeartbeat()
 			m.Flush()
 		}
 	}
 }
 
-// heartbeat queues a heartbeat. Its sequence number is a timestamp, which the peer echoes.
-func (m *connMux) heartbeat() {
-	f := wire.Frame{Type: wire.Heartbeat, Seq: uint64(m.c.elapsed())}
+// queueHeartbeat uses a timestamp as the sequence number, so that the acknowledgement reveals the round-trip time.
+func (m *connMux) queueHeartbeat() {
+	f := wire.Frame{Type: wire.Heartbeat, Seq: uint64(m.c.age())}
 	if m.load != nil {
 		load := m.load()
 		f.Size, f.Index = load.Permille, load.Sessions
@@ -75,7 +75,7 @@ func (m *connMux) heartbeat() {
 
 func (m *connMux) recordRTT(seq uint64) {
 	sent := time.Duration(seq)
-	if now := m.c.elapsed(); sent >= 0 && sent <= now {
+	if now := m.c.age(); sent >= 0 && sent <= now {
 		m.rtt.Store(int64(max(now-sent, 1)))
 		m.ackedHeartbeat.Store(int64(sent))
 	}
@@ -83,8 +83,8 @@ func (m *connMux) recordRTT(seq uint64) {
 
 // Probe sends a heartbeat and waits for its acknowledgement. The acknowledgement of a later heartbeat also counts.
 func (m *connMux) Probe(ctx context.Context) error {
-	sentAt := int64(m.c.elapsed())
-	m.heartbeat()
+	sentAt := int64(m.c.age())
+	m.queueHeartbeat()
 	m.Flush()
 	tick := time.NewTicker(probePoll / 5)
 	defer tick.Stop()

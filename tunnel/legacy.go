@@ -21,7 +21,7 @@ type legacy struct {
 }
 
 func newLegacy(c *conn) *legacy {
-	c.keepAlive()
+	c.setDefaultKeepAlive()
 	return &legacy{conn: c, rooms: make(map[wire.RoomID]*legacyRoom)}
 }
 
@@ -29,34 +29,34 @@ func (t *legacy) Confirm(wire.BackendID, wire.Gen) {}
 
 func (t *legacy) GoAway() {}
 
-func (t *legacy) Greet(appID string) {
+func (t *legacy) SendConnected(appID string) {
 	b := t.w.Acquire()
-	t.w.Release(t.put(b, func(b []byte) []byte { return hathora.AppendConnected(b, appID) }))
+	t.w.Release(t.appendFrame(b, func(b []byte) []byte { return hathora.AppendConnected(b, appID) }))
 	t.Flush()
 }
 
 func (t *legacy) Flush() { _ = t.w.FlushShared() }
 
-func (t *legacy) Close(reason string) { t.end(fail(reason, nil)) }
+func (t *legacy) Close(reason string) { t.closeWithError(newError(reason, nil)) }
 
-// put appends one frame to the batch. The caller holds the write lock.
-func (t *legacy) put(b []byte, add func([]byte) []byte) []byte {
-	if t.dead.Load() {
+// appendFrame appends one frame to the batch. The caller holds the write lock.
+func (t *legacy) appendFrame(b []byte, add func([]byte) []byte) []byte {
+	if t.closed.Load() {
 		return b
 	}
 	before := len(b)
 	b = add(b)
 	t.appended += uint64(len(b) - before)
-	t.cfg.Counters.out(Legacy)
+	t.cfg.Counters.countSent(Legacy)
 	return b
 }
 
 func (t *legacy) Run(ctx context.Context, sink Sink) error {
-	return t.run(ctx, func() error { return t.read(sink) }, t.runTimers)
+	return t.run(ctx, func() error { return t.readLoop(sink) }, t.runTimers)
 }
 
-// read passes every frame to sink. The idle timeout starts with the first PING.
-func (t *legacy) read(sink Sink) error {
+// readLoop passes every frame to sink. The idle timeout starts with the first PING.
+func (t *legacy) readLoop(sink Sink) error {
 	need, pinged, first := 1, false, true
 	armed := time.Duration(0)
 	for {
@@ -68,10 +68,10 @@ func (t *legacy) read(sink Sink) error {
 		for {
 			body, n, err := hathora.SplitFrame(b[used:], hathora.MaxFrame)
 			if err != nil {
-				if first && oldLength(b[used:]) {
-					return fail(ReasonOldFraming, err)
+				if first && hasLittleEndianLength(b[used:]) {
+					return newError(ReasonOldFraming, err)
 				}
-				return fail(ReasonLength, err)
+				return newError(ReasonLength, err)
 			}
 			if n == 0 {
 				break
@@ -88,10 +88,10 @@ func (t *legacy) read(sink Sink) error {
 		size, _ := hathora.FrameSize(b[used:]) // SplitFrame has validated the length
 		need = max(len(b)-used+1, size)
 		t.r.Discard(used)
-		t.cfg.Counters.in(Legacy, frames)
+		t.cfg.Counters.countReceived(Legacy, frames)
 		sink.Flush()
 		t.Flush()
-		if now := t.elapsed(); pinged && (armed == 0 || now-armed > time.Second) {
+		if now := t.age(); pinged && (armed == 0 || now-armed > time.Second) {
 			armed = now
 			t.setReadTimeout(t.cfg.LegacyIdle)
 		}
@@ -101,11 +101,11 @@ func (t *legacy) read(sink Sink) error {
 func legacyError(first bool, err error) *Error {
 	switch {
 	case first:
-		return fail(ReasonOldFraming, err)
+		return newError(ReasonOldFraming, err)
 	case errors.Is(err, hathora.ErrType):
-		return fail(ReasonType, err)
+		return newError(ReasonType, err)
 	}
-	return fail(ReasonFrame, err)
+	return newError(ReasonFrame, err)
 }
 
 // deliver passes one frame to sink and reports whether the frame was a PING. A PING needs no reply.
@@ -157,7 +157,7 @@ func (t *legacy) wakeDrained() bool {
 	drained := t.appended - min(t.appended, uint64(queued))
 	left := t.waiting[:0]
 	for _, r := range t.waiting {
-		if queued <= t.cfg.TunnelMark/2 && r.share(drained) <= t.cfg.RoomMark/2 {
+		if queued <= t.cfg.TunnelMark/2 && r.estimateQueued(drained) <= t.cfg.RoomMark/2 {
 			r.wake()
 		} else {
 			left = append(left, r)
@@ -195,85 +195,85 @@ type legacyRoom struct {
 	epoch wire.Epoch
 
 	// Guarded by the lock of t.w.
-	total uint64 // total bytes sent for this room
-	marks [shareMarks]shareMark
-	next  int // next index to overwrite in checkpoints
-	wait  chan struct{}
+	total       uint64 // total bytes sent for this room
+	checkpoints [maxCheckpoints]queueCheckpoint
+	next        int // next index to overwrite in checkpoints
+	wait        chan struct{}
 }
 
-// shareMark records how many bytes a room had sent when the tunnel's output reached offset. Once the tunnel has written past
+// queueCheckpoint records how many bytes a room had sent when the tunnel's output reached offset. Once the tunnel has written past
 // offset, those bytes have left the queue. A room records a checkpoint about every checkpointInterval bytes, for use by
 // estimateQueued.
-type shareMark struct{ offset, total uint64 }
+type queueCheckpoint struct{ offset, total uint64 }
 
 const (
-	shareMarks = 8
-	shareStep  = 64 << 10
+	maxCheckpoints     = 8
+	checkpointInterval = 64 << 10
 	// legacyOverhead is an upper bound for the size of a legacy frame without its user and data.
 	legacyOverhead = 24
 )
 
-// add appends a frame to the batch, or drops the frame if it is too large. n is the combined size of the user ID and the
+// sendFrame appends a frame to the batch, or drops the frame if it is too large. n is the combined size of the user ID and the
 // payload.
-func (r *legacyRoom) add(n int, frame func([]byte) []byte) {
+func (r *legacyRoom) sendFrame(n int, frame func([]byte) []byte) {
 	if n+legacyOverhead > hathora.MaxFrame {
-		r.t.cfg.Counters.drop(dropTooBig)
+		r.t.cfg.Counters.countDropped(dropTooBig)
 		return
 	}
 	b := r.t.w.Acquire()
-	if last := r.marks[(r.next+shareMarks-1)%shareMarks]; r.total-last.total >= shareStep || last.offset == 0 {
-		r.marks[r.next] = shareMark{offset: r.t.appended + 1, total: r.total}
-		r.next = (r.next + 1) % shareMarks
+	if last := r.checkpoints[(r.next+maxCheckpoints-1)%maxCheckpoints]; r.total-last.total >= checkpointInterval || last.offset == 0 {
+		r.checkpoints[r.next] = queueCheckpoint{offset: r.t.appended + 1, total: r.total}
+		r.next = (r.next + 1) % maxCheckpoints
 	}
 	before := r.t.appended
-	b = r.t.put(pipe.Grow(b, n+legacyOverhead), frame)
+	b = r.t.appendFrame(pipe.Grow(b, n+legacyOverhead), frame)
 	r.total += r.t.appended - before
 	r.t.w.Release(b)
 }
 
-// share estimates how many of the tunnel's queued bytes belong to the room. drained is the number of bytes that the tunnel
+// estimateQueued estimates how many of the tunnel's queued bytes belong to the room. drained is the number of bytes that the tunnel
 // has written so far. The caller holds the write lock.
-func (r *legacyRoom) share(drained uint64) int {
+func (r *legacyRoom) estimateQueued(drained uint64) int {
 	base := uint64(0)
-	for _, m := range r.marks {
+	for _, m := range r.checkpoints {
 		if m.offset != 0 && m.offset <= drained+1 {
 			base = max(base, m.total)
 		}
 	}
-	if base == 0 && r.marks[r.next].offset != 0 {
-		base = r.marks[r.next].total // fall back to the oldest checkpoint
+	if base == 0 && r.checkpoints[r.next].offset != 0 {
+		base = r.checkpoints[r.next].total // fall back to the oldest checkpoint
 	}
 	return int(r.total - base)
 }
 
 func (r *legacyRoom) New(user string, data []byte) {
-	r.add(len(user)+len(data), func(b []byte) []byte {
+	r.sendFrame(len(user)+len(data), func(b []byte) []byte {
 		return hathora.AppendNewState(b, r.id, user, data)
 	})
 }
 
 func (r *legacyRoom) Open(s *Session) {
-	r.add(len(s.User), func(b []byte) []byte { return hathora.AppendSubscribe(b, r.id, s.User) })
+	r.sendFrame(len(s.User), func(b []byte) []byte { return hathora.AppendSubscribe(b, r.id, s.User) })
 }
 
 func (r *legacyRoom) Data(s *Session, _ uint64, payload []byte, unreliable bool) {
 	if unreliable && r.t.pending() > r.t.cfg.RoomMark {
-		r.t.cfg.Counters.drop(dropUnreliable)
+		r.t.cfg.Counters.countDropped(dropUnreliable)
 		return
 	}
-	r.add(len(s.User)+len(payload), func(b []byte) []byte {
+	r.sendFrame(len(s.User)+len(payload), func(b []byte) []byte {
 		return hathora.AppendMessage(b, r.id, s.User, payload)
 	})
 }
 
 func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
-	r.add(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
+	r.sendFrame(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
 }
 
 // Admit makes the sender wait if the tunnel's queued bytes exceed TunnelMark, or if the room's queued bytes exceed RoomMark.
 func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	t := r.t
-	if t.pending()+n <= t.cfg.RoomMark || t.dead.Load() {
+	if t.pending()+n <= t.cfg.RoomMark || t.closed.Load() {
 		return nil
 	}
 	b := t.w.Acquire()
@@ -281,7 +281,7 @@ func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	queued := len(b) + t.pending()
 	drained := t.appended - min(t.appended, uint64(queued))
 	// Even the largest message is admitted once half of TunnelMark is free.
-	if t.dead.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.share(drained) < t.cfg.RoomMark {
+	if t.closed.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.estimateQueued(drained) < t.cfg.RoomMark {
 		return nil
 	}
 	if r.wait == nil {

@@ -47,7 +47,7 @@ func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
 	readExactly(t, theirs, unhex(t, "00000012000123456789abcdef05616c696365010203"+
 		"0000000f010123456789abcdef05616c696365"+"00000011030123456789abcdef05616c6963656869"+
 		"0000000f030123456789abcdef05616c696365"+"0000000f020123456789abcdef05616c696365"))
-	tun.Greet("abc")
+	tun.SendConnected("abc")
 	readExactly(t, theirs, unhex(t, "000000050403616263"))
 }
 
@@ -67,7 +67,7 @@ func TestLegacyReadsEveryFrameAndAnswersNoPing(t *testing.T) {
 		}
 	}
 	theirs.CloseWrite()
-	if reason := run.ended(t); reason != ReasonPeer {
+	if reason := run.awaitReason(t); reason != ReasonPeer {
 		t.Fatal(reason)
 	}
 	if rest, _ := io.ReadAll(theirs); len(rest) > 0 {
@@ -95,7 +95,7 @@ func TestLegacyFramesThatEndTheTunnel(t *testing.T) {
 			_, theirs, _, run := legacyTunnel(t, cfg)
 			io.WriteString(theirs, c.data)
 			theirs.CloseWrite()
-			if reason := run.ended(t); reason != c.reason {
+			if reason := run.awaitReason(t); reason != c.reason {
 				t.Fatalf("reason %s, want %s", reason, c.reason)
 			}
 		})
@@ -109,7 +109,7 @@ func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 	_, quiet, _, quietRun := legacyTunnel(t, cfg)
 	_, pinged, _, run := legacyTunnel(t, cfg)
 	pinged.Write(hathora.AppendPing(nil))
-	if reason := run.ended(t); reason != ReasonIdle {
+	if reason := run.awaitReason(t); reason != ReasonIdle {
 		t.Fatal(reason)
 	}
 	select {
@@ -118,7 +118,7 @@ func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 	default:
 	}
 	quiet.Close()
-	if reason := quietRun.ended(t); reason != ReasonPeer {
+	if reason := quietRun.awaitReason(t); reason != ReasonPeer {
 		t.Fatal(reason)
 	}
 }
@@ -168,7 +168,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 		t.Error("a drained room has to wait")
 	}
 	run.cancel()
-	if reason := run.ended(t); reason != ReasonContext {
+	if reason := run.awaitReason(t); reason != ReasonContext {
 		t.Fatal(reason)
 	}
 }
@@ -205,7 +205,7 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	wait := l.Admit(1)
 	theirs.SetLinger(0)
 	theirs.Close()
-	run.ended(t)
+	run.awaitReason(t)
 	select {
 	case <-wait:
 	case <-time.After(testTimeout):
@@ -218,7 +218,7 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	io.WriteString(theirs, registration)
 	opt := cfg.PipeOptions(100 * time.Millisecond)
 	nc := pipe.NewConn(ours, opt)
@@ -226,9 +226,9 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
+	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	fillSocket(t, tun, tun.Downlink(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
-	if reason := run.ended(t); reason != ReasonStalled {
+	if reason := run.awaitReason(t); reason != ReasonStalled {
 		t.Fatal(reason)
 	}
 	if q := tun.Queued(); q > opt.MaxPending {
@@ -240,7 +240,7 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 // crashed.
 func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	io.WriteString(theirs, registration)
 	opt := cfg.PipeOptions(testTimeout)
 	opt.Budget = pipe.NewBudget(1 << 10)
@@ -249,9 +249,9 @@ func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
+	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	pipe.Base(nc).Charge(2 << 10)
-	if reason := run.ended(t); reason != ReasonStalled {
+	if reason := run.awaitReason(t); reason != ReasonStalled {
 		t.Error(reason)
 	}
 }
@@ -264,7 +264,7 @@ func TestLegacyCloseCutsNoFrameInHalf(t *testing.T) {
 		l.Data(&Session{User: "u", Room: 1}, 0, payload, false)
 	}
 	tun.Close("taken_over")
-	if reason := run.ended(t); reason != "taken_over" {
+	if reason := run.awaitReason(t); reason != "taken_over" {
 		t.Fatal(reason)
 	}
 	all, err := io.ReadAll(theirs)
@@ -318,7 +318,7 @@ func TestLegacyProbe(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- tun.Probe(ctx) }()
 	theirs.Close()
-	run.ended(t)
+	run.awaitReason(t)
 	if err := <-done; err != nil && !errors.Is(err, net.ErrClosed) {
 		t.Fatal(err)
 	}
@@ -331,10 +331,10 @@ func TestLegacyProbe(t *testing.T) {
 
 func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	io.WriteString(theirs, registration)
 	theirs.Write(hathora.AppendSendMessage(nil, 1, "u", nil))
-	_, tun, err := Accept(context.Background(), wrap(ours, cfg), cfg)
+	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -347,8 +347,8 @@ func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
 // A panic in the timer goroutine ends only its tunnel.
 func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
 	cfg := testConfig()
-	ours, _ := sockets(t)
-	c := newConn(Native, wrap(ours, cfg), pipe.NewReader(ours, readBuffer), cfg)
+	ours, _ := socketPair(t)
+	c := newConn(Native, newPipeConn(ours, cfg), pipe.NewReader(ours, readBuffer), cfg)
 	err := c.run(context.Background(), func() error {
 		<-c.done
 		return nil

@@ -23,8 +23,8 @@ type mux struct {
 	queued     int        // bytes in the queues of all rooms
 	waiting    []*muxRoom // rooms with a sender blocked by Admit
 
-	unfinished   int        // total size of the messages that are partly sent
-	largeWaiters []*muxRoom // rooms waiting to start a fragmented message
+	unfinishedBytes int        // total size of the messages that are partly sent
+	largeWaiters    []*muxRoom // rooms waiting to start a fragmented message
 
 	lastHeartbeat atomic.Int64 // sequence number of the last heartbeat sent, or 0
 	needsSchedule atomic.Bool  // Flush must call schedule, because a room has frames to send or a sender is blocked
@@ -56,7 +56,7 @@ type transport interface {
 // channel is one open session of the tunnel.
 type channel struct {
 	room                      *muxRoom
-	unreliable                uint64 // sequence number of the last unreliable message sent
+	unreliableSeq             uint64 // sequence number of the last unreliable message sent
 	closedLocal, closedRemote bool
 }
 
@@ -70,9 +70,9 @@ func newMux(c *core, b transport, peerWindow int) *mux {
 	return m
 }
 
-// room returns the muxRoom for the given epoch. A newer epoch ends and replaces the existing muxRoom. For a stale epoch, the
+// findOrCreateRoom returns the muxRoom for the given epoch. A newer epoch ends and replaces the existing muxRoom. For a stale epoch, the
 // returned muxRoom has already ended and drops all messages.
-func (m *mux) room(room wire.RoomID, epoch wire.Epoch) *muxRoom {
+func (m *mux) findOrCreateRoom(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
 	old := m.rooms[room]
@@ -85,7 +85,7 @@ func (m *mux) room(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 		return r
 	}
 	if old != nil {
-		old.clear()
+		old.shutdown()
 	}
 	m.rooms[room] = r
 	return r
@@ -108,7 +108,7 @@ func (m *mux) endRooms() {
 	}
 	m.waiting = nil
 	for _, r := range m.rooms {
-		r.clear()
+		r.shutdown()
 	}
 }
 
@@ -130,8 +130,8 @@ func (m *mux) nextUnreliable(id uint32) uint64 {
 	if ch == nil { // the peer closed the channel concurrently
 		return 1
 	}
-	ch.unreliable++
-	return ch.unreliable
+	ch.unreliableSeq++
+	return ch.unreliableSeq
 }
 
 // closeLocal marks a channel as closed by this end. It returns false if the channel is unknown or already marked.

@@ -6,7 +6,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 type native struct {
 	*connMux
 	hello     wire.Hello // the reply to the backend's hello
-	confirmed bool       // guarded by the lock of w
+	helloSent bool       // guarded by the lock of w
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
@@ -24,7 +24,7 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 		Backend: backend, Gen: gen, HeartbeatMs: uint32(t.cfg.Heartbeat.Milliseconds()), Credit: window,
 	}
 	b := t.w.Acquire()
-	if !t.confirmed && !t.dead.Load() {
+	if !t.helloSent && !t.closed.Load() {
 		b = t.appendHello(b)
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	}
@@ -34,24 +34,24 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 
 // appendHello appends the hello that must precede all frames. The caller holds the write lock.
 func (t *native) appendHello(b []byte) []byte {
-	t.confirmed = true
+	t.helloSent = true
 	return wire.AppendHello(b, t.hello)
 }
 
 // sendClose sends a CLOSE frame for the whole tunnel.
 func (t *native) sendClose(reason string) {
 	b := t.w.Acquire()
-	if !t.confirmed {
+	if !t.helloSent {
 		b = t.appendHello(b)
 	}
-	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Close, Code: codeOf(reason), Payload: []byte(reason)})
+	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Close, Code: closeCodeFor(reason), Payload: []byte(reason)})
 	t.w.Release(b)
 	t.Flush()
 }
 
-// codeOf returns the close code for a reason, which may be a Reason constant or the name of a code. The default is
+// closeCodeFor returns the close code for a reason, which may be a Reason constant or the name of a code. The default is
 // CodeGoingAway.
-func codeOf(reason string) wire.Code {
+func closeCodeFor(reason string) wire.Code {
 	for _, info := range wire.Codes() {
 		if info.Name == reason {
 			return info.Code
@@ -68,7 +68,7 @@ func codeOf(reason string) wire.Code {
 	return wire.CodeGoingAway
 }
 
-func (t *native) Greet(string) {}
+func (t *native) SendConnected(string) {}
 
 func (t *native) GoAway() {
 	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
@@ -76,5 +76,5 @@ func (t *native) GoAway() {
 }
 
 func (t *native) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
-	return t.room(room, epoch)
+	return t.findOrCreateRoom(room, epoch)
 }

@@ -26,13 +26,13 @@ func expectLines(t *testing.T, n *recorder, want ...string) {
 	}
 }
 
-// onBoth runs a test over a connection and over a Carrier.
-func onBoth(t *testing.T, test func(t *testing.T, p *pair)) {
+// forEachTransport runs a test over a connection and over a Carrier.
+func forEachTransport(t *testing.T, test func(t *testing.T, p *pair)) {
 	t.Run("connection", func(t *testing.T) { test(t, nativePair(t, testConfig(), Registration{})) })
 	t.Run("carried", func(t *testing.T) { test(t, carrierPair(t, testConfig())) })
 }
 
-func TestNativeConversation(t *testing.T) { onBoth(t, nativeConversation) }
+func TestNativeConversation(t *testing.T) { forEachTransport(t, nativeConversation) }
 
 func nativeConversation(t *testing.T, p *pair) {
 	l := p.near.Downlink(5, 9)
@@ -90,14 +90,14 @@ func nativeConversation(t *testing.T, p *pair) {
 	if p.node == nil {
 		return
 	}
-	p.backend.Goodbye()
+	p.backend.AnnounceShutdown()
 	if got := p.sink.await(t, 12); got[11] != "leaving" {
 		t.Errorf("goodbye: %q", got[11])
 	}
 }
 
 func TestNativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T) {
-	onBoth(t, nativeMessagesOfAnySizeArriveWholeAndInOrder)
+	forEachTransport(t, nativeMessagesOfAnySizeArriveWholeAndInOrder)
 }
 
 func nativeMessagesOfAnySizeArriveWholeAndInOrder(t *testing.T, p *pair) {
@@ -170,7 +170,7 @@ func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 }
 
 // A room with a blocked handler must not block other rooms.
-func TestCreditHoldsOneRoomOnly(t *testing.T) { onBoth(t, creditHoldsOneRoomOnly) }
+func TestCreditHoldsOneRoomOnly(t *testing.T) { forEachTransport(t, creditHoldsOneRoomOnly) }
 
 func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 	var held int
@@ -235,10 +235,10 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 // On a congested connection, a small message overtakes another room's large message.
 func TestRoomsTakeTurns(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	_ = ours.SetWriteBuffer(16 << 10)
 	_ = theirs.SetReadBuffer(16 << 10)
-	c := newConn(Native, wrap(ours, cfg), nil, cfg)
+	c := newConn(Native, newPipeConn(ours, cfg), nil, cfg)
 	tun := newNative(c, wire.OurHello(), 16<<20)
 	defer c.nc.Close()
 	big, small := tun.Downlink(1, 1), tun.Downlink(2, 1)
@@ -248,7 +248,7 @@ func TestRoomsTakeTurns(t *testing.T) {
 	tun.Flush()
 	big.Data(a, 1, make([]byte, 4<<20), false)
 	tun.Flush()
-	tun.heartbeat()
+	tun.queueHeartbeat()
 	small.Data(b, 1, []byte("small"), false)
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -318,7 +318,7 @@ func TestNativeFramesThatEndTheTunnel(t *testing.T) {
 			p.node.Downlink(5, 9)
 			p.rawBackend.Write([]byte(c.data))
 			p.rawBackend.CloseWrite()
-			if reason := p.nodeRun.ended(t); reason != c.reason {
+			if reason := p.nodeRun.awaitReason(t); reason != c.reason {
 				t.Fatalf("reason %s, want %s", reason, c.reason)
 			}
 		})
@@ -356,25 +356,25 @@ func TestNativeFramesThatAreDropped(t *testing.T) {
 
 func TestNativeSilenceEndsTheTunnel(t *testing.T) {
 	cfg := testConfig()
-	cfg.Heartbeat, cfg.Silence = 10*time.Millisecond, 50*time.Millisecond
-	ours, theirs := sockets(t)
+	cfg.Heartbeat, cfg.NativeIdle = 10*time.Millisecond, 50*time.Millisecond
+	ours, theirs := socketPair(t)
 	b := wire.AppendHello(nil, wire.OurHello())
 	body := wire.RegisterBody{Credit: window, Secret: []byte("s"), BackendName: []byte("i")}
 	theirs.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)}))
-	_, tun, err := Accept(context.Background(), wrap(ours, cfg), cfg)
+	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tun.Confirm(1, 1)
-	run := start(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	if reason := run.ended(t); reason != ReasonIdle {
+	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
+	if reason := run.awaitReason(t); reason != ReasonIdle {
 		t.Fatal(reason)
 	}
 }
 
 func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
 	cfg := testConfig()
-	cfg.Heartbeat, cfg.Silence = 10*time.Millisecond, testTimeout
+	cfg.Heartbeat, cfg.NativeIdle = 10*time.Millisecond, testTimeout
 	p := nativePair(t, cfg, Registration{})
 	for _, line := range p.sink.await(t, 3) {
 		if line != "load 250 7" {
@@ -390,14 +390,14 @@ func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
 		t.Error("no round trip was measured")
 	}
 	p.rawBackend.Close()
-	p.nodeRun.ended(t)
+	p.nodeRun.awaitReason(t)
 	if p.node.Probe(ctx) == nil {
 		t.Error("a tunnel that has ended answers a probe")
 	}
 }
 
 func TestNotOwnerDropsQueuedFramesAndSparesTheNextEpoch(t *testing.T) {
-	onBoth(t, notOwnerDropsQueuedFrames)
+	forEachTransport(t, notOwnerDropsQueuedFrames)
 }
 
 func notOwnerDropsQueuedFrames(t *testing.T, p *pair) {
@@ -435,7 +435,7 @@ func notOwnerDropsQueuedFrames(t *testing.T, p *pair) {
 func TestCloseSendsItsReason(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	p.node.Close("taken_over")
-	if reason := p.nodeRun.ended(t); reason != "taken_over" {
+	if reason := p.nodeRun.awaitReason(t); reason != "taken_over" {
 		t.Error(reason)
 	}
 	err := <-p.backendRun.err
@@ -456,7 +456,7 @@ func TestEndedTunnelQueuesNothing(t *testing.T) {
 	s := &Session{Channel: 1, Room: 5, Epoch: 9}
 	l.Open(s)
 	p.nodeRun.cancel()
-	p.nodeRun.ended(t)
+	p.nodeRun.awaitReason(t)
 	for range 100 {
 		l.Data(s, 1, make([]byte, 30<<10), false)
 		l.New("u", make([]byte, 100<<10))
@@ -471,7 +471,7 @@ func TestEndedTunnelQueuesNothing(t *testing.T) {
 }
 
 // Each room's messages arrive in order while several rooms send concurrently.
-func TestNativeUnderConcurrency(t *testing.T) { onBoth(t, nativeUnderConcurrency) }
+func TestNativeUnderConcurrency(t *testing.T) { forEachTransport(t, nativeUnderConcurrency) }
 
 func nativeUnderConcurrency(t *testing.T, p *pair) {
 	const rooms, each = 8, 300
@@ -524,7 +524,7 @@ func nativeUnderConcurrency(t *testing.T, p *pair) {
 }
 
 // Empty messages cost credit too, which limits the number of messages in transit.
-func TestEmptyMessagesTakeCredit(t *testing.T) { onBoth(t, emptyMessagesTakeCredit) }
+func TestEmptyMessagesTakeCredit(t *testing.T) { forEachTransport(t, emptyMessagesTakeCredit) }
 
 func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	const limit = window / 64
@@ -543,7 +543,7 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	line, s := p.near.Downlink(1, 9), &Session{Channel: 1, Room: 1, Epoch: 9}
 	line.Open(s)
 	sent := 0
-	for ; sent < 4*limit && p.awaitAdmission(line, 0, messageCost) == nil; sent++ {
+	for ; sent < 4*limit && p.awaitAdmission(line, 0, messageOverhead) == nil; sent++ {
 		line.Data(s, uint64(sent+1), nil, false)
 		if sent%100 == 0 {
 			p.near.Flush()
@@ -571,7 +571,7 @@ func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 	up := p.backend.Uplink(5, 9)
 	arrived := func(answered int64) bool {
 		p.backend.ackedHeartbeat.Store(answered)
-		return p.backend.Arrived(up)
+		return p.backend.AllDelivered(up)
 	}
 	p.backend.lastHeartbeat.Store(10 * beat)
 	up.ToAll(0, []byte("hi"), false)
@@ -579,7 +579,7 @@ func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 		t.Error("the message counts as arrived too early or too late")
 	}
 	p.backend.Close("over")
-	p.backendRun.ended(t)
+	p.backendRun.awaitReason(t)
 	if !arrived(12 * beat) {
 		t.Error("the end of the tunnel has changed the result of AllDelivered")
 	}

@@ -20,8 +20,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testTimeout = 20 * time.Second
 
-// sockets returns both ends of a loopback TCP connection, and closes them when the test ends.
-func sockets(t testing.TB) (ours, theirs *net.TCPConn) {
+// socketPair returns both ends of a loopback TCP connection, and closes them when the test ends.
+func socketPair(t testing.TB) (ours, theirs *net.TCPConn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -47,27 +47,27 @@ func testConfig() Config {
 	return cfg
 }
 
-func wrap(nc net.Conn, cfg Config) *pipe.Conn {
+func newPipeConn(nc net.Conn, cfg Config) *pipe.Conn {
 	return pipe.NewConn(nc, cfg.PipeOptions(5*time.Second))
 }
 
 // recorder is a Sink and Handler that records its calls as lines of text.
 type recorder struct {
-	mu     sync.Mutex
-	lines  []string
-	grown  chan struct{} // closed and replaced whenever a line is recorded
-	onData func(channel uint32, payload []byte)
-	onAll  func(payload []byte)
+	mu      sync.Mutex
+	lines   []string
+	changed chan struct{} // closed and replaced whenever a line is recorded
+	onData  func(channel uint32, payload []byte)
+	onAll   func(payload []byte)
 }
 
-func newRecorder() *recorder { return &recorder{grown: make(chan struct{})} }
+func newRecorder() *recorder { return &recorder{changed: make(chan struct{})} }
 
 func (n *recorder) record(format string, args ...any) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lines = append(n.lines, fmt.Sprintf(format, args...))
-	close(n.grown)
-	n.grown = make(chan struct{})
+	close(n.changed)
+	n.changed = make(chan struct{})
 }
 
 func (n *recorder) all() []string {
@@ -82,7 +82,7 @@ func (n *recorder) await(t testing.TB, count int) []string {
 	deadline := time.After(testTimeout)
 	for {
 		n.mu.Lock()
-		lines, grown := n.lines, n.grown
+		lines, grown := n.lines, n.changed
 		n.mu.Unlock()
 		if len(lines) >= count {
 			return append([]string(nil), lines...)
@@ -95,7 +95,7 @@ func (n *recorder) await(t testing.TB, count int) []string {
 	}
 }
 
-func short(b []byte) string {
+func abbreviate(b []byte) string {
 	if len(b) > 32 {
 		return fmt.Sprintf("%d bytes", len(b))
 	}
@@ -103,11 +103,11 @@ func short(b []byte) string {
 }
 
 func (n *recorder) ToSession(ch uint32, seq uint64, p []byte, unreliable bool) {
-	n.record("session %d %d %s %v", ch, seq, short(p), unreliable)
+	n.record("session %d %d %s %v", ch, seq, abbreviate(p), unreliable)
 }
 
 func (n *recorder) ToUser(s wire.RoomID, e wire.Epoch, user, p []byte) {
-	n.record("user %v %d %s %s", s, e, user, short(p))
+	n.record("user %v %d %s %s", s, e, user, abbreviate(p))
 }
 
 func (n *recorder) ToAll(s wire.RoomID, e wire.Epoch, except uint32, p []byte, unreliable bool) {
@@ -115,7 +115,7 @@ func (n *recorder) ToAll(s wire.RoomID, e wire.Epoch, except uint32, p []byte, u
 		n.onAll(p)
 		return
 	}
-	n.record("all %v %d but %d %s %v", s, e, except, short(p), unreliable)
+	n.record("all %v %d but %d %s %v", s, e, except, abbreviate(p), unreliable)
 }
 
 func (n *recorder) CloseUser(s wire.RoomID, user []byte) { n.record("close user %v %s", s, user) }
@@ -141,7 +141,7 @@ func (n *recorder) Repeat(ch uint32, seq uint64)             { n.record("repeat 
 func (n *recorder) Pause(ch uint32)                          { n.record("pause %d", ch) }
 
 func (n *recorder) NewRoom(s wire.RoomID, e wire.Epoch, user, data []byte) {
-	n.record("new %v %d %s %s", s, e, user, short(data))
+	n.record("new %v %d %s %s", s, e, user, abbreviate(data))
 }
 
 func (n *recorder) Open(s Session) {
@@ -153,7 +153,7 @@ func (n *recorder) Data(ch uint32, seq uint64, p []byte, unreliable bool) {
 		n.onData(ch, p)
 		return
 	}
-	n.record("data %d %d %s %v", ch, seq, short(p), unreliable)
+	n.record("data %d %d %s %v", ch, seq, abbreviate(p), unreliable)
 }
 
 func (n *recorder) Closed(ch uint32, seq uint64, c wire.Code) {
@@ -163,15 +163,15 @@ func (n *recorder) Released(s wire.RoomID, e wire.Epoch) { n.record("released %v
 func (n *recorder) NotOwner(s wire.RoomID, e wire.Epoch) { n.record("not owner %v %d", s, e) }
 func (n *recorder) GoAway()                              { n.record("go away") }
 
-type running struct {
+type backgroundRun struct {
 	cancel context.CancelFunc
 	err    chan error
 }
 
-// start runs one end of a tunnel in the background until the test finishes.
-func start(t testing.TB, run func(ctx context.Context) error) *running {
+// runInBackground runs one end of a tunnel in the background until the test finishes.
+func runInBackground(t testing.TB, run func(ctx context.Context) error) *backgroundRun {
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &running{cancel: cancel, err: make(chan error, 1)}
+	r := &backgroundRun{cancel: cancel, err: make(chan error, 1)}
 	go func() { r.err <- run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
@@ -184,7 +184,7 @@ func start(t testing.TB, run func(ctx context.Context) error) *running {
 	return r
 }
 
-func (r *running) ended(t testing.TB) string {
+func (r *backgroundRun) awaitReason(t testing.TB) string {
 	t.Helper()
 	select {
 	case err := <-r.err:
@@ -211,7 +211,7 @@ type pair struct {
 	node                Tunnel
 	backend             *Attachment
 	sink, handler       *recorder
-	nodeRun, backendRun *running
+	nodeRun, backendRun *backgroundRun
 	registration        *Registration
 	rawNode, rawBackend *net.TCPConn
 }
@@ -219,19 +219,19 @@ type pair struct {
 func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	t.Helper()
 	p := &pair{sink: newRecorder(), handler: newRecorder()}
-	p.rawNode, p.rawBackend = sockets(t)
+	p.rawNode, p.rawBackend = socketPair(t)
 	if reg.Secret == "" {
 		reg.Secret, reg.BackendName = "s3cr3t", "store-1"
 	}
 	attached := make(chan error, 1)
 	go func() {
 		var err error
-		p.backend, err = Attach(context.Background(), wrap(p.rawBackend, cfg), &reg,
+		p.backend, err = Attach(context.Background(), newPipeConn(p.rawBackend, cfg), &reg,
 			func() Load { return Load{Permille: 250, Sessions: 7} }, cfg)
 		attached <- err
 	}()
 	var err error
-	p.registration, p.node, err = Accept(context.Background(), wrap(p.rawNode, cfg), cfg)
+	p.registration, p.node, err = Accept(context.Background(), newPipeConn(p.rawNode, cfg), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,22 +240,22 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 		t.Fatal(err)
 	}
 	p.near, p.far, p.nearMux = p.node, p.backend, p.node.(*native).mux
-	p.nodeRun = start(t, func(ctx context.Context) error { return p.node.Run(ctx, p.sink) })
-	p.backendRun = start(t, func(ctx context.Context) error { return p.backend.Run(ctx, p.handler) })
+	p.nodeRun = runInBackground(t, func(ctx context.Context) error { return p.node.Run(ctx, p.sink) })
+	p.backendRun = runInBackground(t, func(ctx context.Context) error { return p.backend.Run(ctx, p.handler) })
 	return p
 }
 
 // legacyTunnel returns the running node end of a legacy tunnel, and the socket on which the test plays the backend.
-func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *running) {
+func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *backgroundRun) {
 	t.Helper()
-	ours, theirs := sockets(t)
+	ours, theirs := socketPair(t)
 	io.WriteString(theirs, `{"appSecret":"s3cr3t","storeId":"store-1"}`)
-	_, tun, err := Accept(context.Background(), wrap(ours, cfg), cfg)
+	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	sink := newRecorder()
-	return tun, theirs, sink, start(t, func(ctx context.Context) error { return tun.Run(ctx, sink) })
+	return tun, theirs, sink, runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, sink) })
 }
 
 func readExactly(t testing.TB, r io.Reader, want []byte) {

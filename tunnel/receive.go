@@ -44,14 +44,14 @@ func (c *conn) fill(n int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.lastRead.Store(int64(c.elapsed()))
-	if c.dead.Load() {
-		return nil, fail(ReasonPeer, net.ErrClosed)
+	c.lastRead.Store(int64(c.age()))
+	if c.closed.Load() {
+		return nil, newError(ReasonPeer, net.ErrClosed)
 	}
 	return b, nil
 }
 
-func (c *conn) elapsed() time.Duration { return c.cfg.Now().Sub(c.start) }
+func (c *conn) age() time.Duration { return c.cfg.Now().Sub(c.start) }
 
 // decodeFrames passes the complete frames in b to handle and returns their total size.
 func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, err error) {
@@ -64,7 +64,7 @@ func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, 
 			return used, frameError(err)
 		}
 		if n == 0 {
-			m.cfg.Counters.in(Native, count)
+			m.cfg.Counters.countReceived(Native, count)
 			return used, nil
 		}
 		if err := handle(&m.frame); err != nil {
@@ -98,7 +98,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
 		return m.handleBroadcast(f, sink)
 	case wire.Close:
 		if f.Channel == 0 {
-			return fail(ReasonPeer, &CodeError{Code: f.Code, Reason: string(f.Payload)})
+			return newError(ReasonPeer, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
 		if first, isReply := m.closeRemote(f.Channel); first && !isReply {
 			sink.CloseSession(f.Channel, f.Code, f.Payload)
@@ -122,7 +122,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
 func (m *mux) handleBackendData(f *wire.Frame, sink Sink) error {
 	r, live := m.channelRoom(f.Channel)
 	if r == nil {
-		m.cfg.Counters.drop(dropChannel)
+		m.cfg.Counters.countDropped(dropChannel)
 		return nil
 	}
 	whole, err := m.assemble(r, f)
@@ -132,7 +132,7 @@ func (m *mux) handleBackendData(f *wire.Frame, sink Sink) error {
 	if live {
 		sink.ToSession(f.Channel, f.Seq, f.Payload, f.Flags&wire.Unreliable != 0)
 	} else {
-		m.cfg.Counters.drop(dropChannel)
+		m.cfg.Counters.countDropped(dropChannel)
 	}
 	r.creditMessage(f)
 	return nil
@@ -145,13 +145,13 @@ func (m *mux) handleBroadcast(f *wire.Frame, sink Sink) error {
 	if r == nil || r.epoch != f.Epoch {
 		n := len(f.Payload)
 		if f.Flags&wire.Cont == 0 {
-			n += messageCost
+			n += messageOverhead
 		}
 		if f.Flags&wire.Unreliable == 0 {
 			m.sendControl(&wire.Frame{Type: wire.Credit, Room: f.Room, Size: uint32(n)})
 		}
 		if f.Flags&(wire.More|wire.Cont) != 0 {
-			m.cfg.Counters.drop(dropAssembly)
+			m.cfg.Counters.countDropped(dropAssembly)
 			return nil
 		}
 		broadcast(f, sink)
@@ -196,22 +196,22 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 		return m.handleNewRoom(f, h)
 	case wire.Open:
 		if f.Channel == 0 {
-			return fail(ReasonFrame, errors.New("open session: channel 0 is reserved"))
+			return newError(ReasonFrame, errors.New("open session: channel 0 is reserved"))
 		}
 		if r, _ := m.channelRoom(f.Channel); r != nil {
-			return fail(ReasonFrame, fmt.Errorf("open session: channel %d is already open", f.Channel))
+			return newError(ReasonFrame, fmt.Errorf("open session: channel %d is already open", f.Channel))
 		}
 		if err := new(wire.JoinBody).Decode(f.Payload); err != nil {
-			return fail(ReasonFrame, err)
+			return newError(ReasonFrame, err)
 		}
-		m.openChannel(f.Channel, m.room(f.Room, f.Epoch))
+		m.openChannel(f.Channel, m.findOrCreateRoom(f.Room, f.Epoch))
 		h.Open(Session{
 			Channel: f.Channel, Room: f.Room, Epoch: f.Epoch, Gen: f.Gen, Conn: f.Conn, Client: f.Client,
 			Next: f.Seq, User: string(f.User), Resumed: f.Flags&wire.Resumed != 0, Join: bytes.Clone(f.Payload),
 		})
 	case wire.Close:
 		if f.Channel == 0 {
-			return fail(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
+			return newError(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
 		if first, _ := m.closeRemote(f.Channel); first {
 			h.Closed(f.Channel, f.Seq, f.Code)
@@ -231,7 +231,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 func (m *mux) handleNodeData(f *wire.Frame, h Handler) error {
 	r, live := m.channelRoom(f.Channel)
 	if r == nil {
-		m.cfg.Counters.drop(dropChannel)
+		m.cfg.Counters.countDropped(dropChannel)
 		return nil
 	}
 	whole, err := m.assemble(r, f)
@@ -247,7 +247,7 @@ func (m *mux) handleNodeData(f *wire.Frame, h Handler) error {
 }
 
 func (m *mux) handleNewRoom(f *wire.Frame, h Handler) error {
-	r := m.room(f.Room, f.Epoch)
+	r := m.findOrCreateRoom(f.Room, f.Epoch)
 	whole, err := m.assemble(r, f)
 	if err != nil || !whole {
 		return err
@@ -273,7 +273,7 @@ func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
 func (m *mux) checkChannel(channel uint32) bool {
 	_, live := m.channelRoom(channel)
 	if !live {
-		m.cfg.Counters.drop(dropChannel)
+		m.cfg.Counters.countDropped(dropChannel)
 	}
 	return live
 }
@@ -289,7 +289,7 @@ func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 // creditMessage gives the peer back the credit for a complete message. Unreliable messages cost no credit.
 func (r *muxRoom) creditMessage(f *wire.Frame) {
 	if f.Flags&wire.Unreliable == 0 {
-		r.returnCredit(withheldCredit(len(f.Payload)) + messageCost)
+		r.returnCredit(withheldCredit(len(f.Payload)) + messageOverhead)
 	}
 }
 
@@ -308,13 +308,13 @@ func (r *muxRoom) returnCredit(n int) {
 // back the rest as fragments arrive, so that a message larger than the window can complete.
 func withheldCredit(size int) int { return min(size, window/2) }
 
-// messageCost is the credit that a message costs in addition to its payload. It covers the receiver's memory overhead.
-const messageCost = 64
+// messageOverhead is the credit that a message costs in addition to its payload. It covers the receiver's memory overhead.
+const messageOverhead = 64
 
 // handleCredit applies a Credit frame to its room. Any other frame type is a protocol error.
 func (m *mux) handleCredit(f *wire.Frame) error {
 	if f.Type != wire.Credit {
-		return fail(ReasonType, fmt.Errorf("peer sent an unexpected %v frame", f.Type))
+		return newError(ReasonType, fmt.Errorf("peer sent an unexpected %v frame", f.Type))
 	}
 	b := m.w.Acquire()
 	defer m.w.Release(b)
@@ -325,7 +325,7 @@ func (m *mux) handleCredit(f *wire.Frame) error {
 	return nil
 }
 
-func (c *Counters) in(k Kind, n int) {
+func (c *Counters) countReceived(k Kind, n int) {
 	if c != nil {
 		c.framesIn[k].Add(uint64(n))
 	}

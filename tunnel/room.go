@@ -48,7 +48,7 @@ const (
 // sendFrame sends a frame that needs no credit, in order with the room's messages.
 func (r *muxRoom) sendFrame(f *wire.Frame) {
 	b := r.m.w.Acquire()
-	if r.active() {
+	if r.isOpen() {
 		b = r.appendOrQueue(b, f, 0)
 	} else if lossCausesGap(f.Type) {
 		r.lastSent = frameDropped
@@ -59,7 +59,7 @@ func (r *muxRoom) sendFrame(f *wire.Frame) {
 // sendClose sends a channel's CLOSE frame after its queued messages. Only the first call has an effect.
 func (r *muxRoom) sendClose(f *wire.Frame) {
 	b := r.m.w.Acquire()
-	if r.m.closeLocal(f.Channel) && r.active() {
+	if r.m.closeLocal(f.Channel) && r.isOpen() {
 		b = r.appendOrQueue(b, f, 0)
 	}
 	r.m.w.Release(b)
@@ -98,23 +98,23 @@ func (r *muxRoom) dropQueue() {
 	r.queue, r.head = nil, 0
 }
 
-// clear drops the queue and rejects further frames. The room may stay in the ready list with nothing to send. The caller
+// shutdown drops the queue and rejects further frames. The room may stay in the ready list with nothing to send. The caller
 // holds the lock.
-func (r *muxRoom) clear() {
+func (r *muxRoom) shutdown() {
 	r.ended.Store(true)
 	if r.head < len(r.queue) {
 		r.lastSent = frameDropped
 	}
 	r.dropQueue()
-	r.finishLarge()
+	r.finishLargeMessage()
 	if r.wait != nil {
 		close(r.wait)
 		r.wait = nil
-		r.m.waiting = without(r.m.waiting, r)
+		r.m.waiting = deleteRoom(r.m.waiting, r)
 	}
 }
 
-func without(rooms []*muxRoom, r *muxRoom) []*muxRoom {
+func deleteRoom(rooms []*muxRoom, r *muxRoom) []*muxRoom {
 	return slices.DeleteFunc(rooms, func(other *muxRoom) bool { return other == r })
 }
 
@@ -145,7 +145,7 @@ func (r *muxRoom) endIfIdle() {
 }
 
 func (r *muxRoom) removeLocked() {
-	r.clear()
+	r.shutdown()
 	if r.m.rooms[r.id] == r {
 		delete(r.m.rooms, r.id)
 	}
@@ -159,7 +159,7 @@ func (r *muxRoom) New(user string, data []byte) {
 
 func (r *muxRoom) Open(s *Session) {
 	if len(s.User) > wire.MaxUser {
-		r.m.cfg.Counters.drop(dropTooBig)
+		r.m.cfg.Counters.countDropped(dropTooBig)
 		return
 	}
 	r.m.openChannel(s.Channel, r)
@@ -180,12 +180,12 @@ func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
 	r.sendClose(&wire.Frame{Type: wire.Close, Channel: s.Channel, Seq: seq, Code: code})
 }
 
-func (r *muxRoom) Released() { r.endWith(wire.RoomReleased) }
+func (r *muxRoom) Released() { r.endAndNotify(wire.RoomReleased) }
 
-func (r *muxRoom) NotOwner() { r.endWith(wire.NotOwner) }
+func (r *muxRoom) NotOwner() { r.endAndNotify(wire.NotOwner) }
 
-// endWith ends the room and notifies the peer with a control frame of type t.
-func (r *muxRoom) endWith(t wire.Type) {
+// endAndNotify ends the room and notifies the peer with a control frame of type t.
+func (r *muxRoom) endAndNotify(t wire.Type) {
 	r.End()
 	r.m.sendControl(&wire.Frame{Type: t, Room: r.id, Epoch: r.epoch})
 }

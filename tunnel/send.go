@@ -12,21 +12,21 @@ import (
 
 // Admit implements [Downlink].
 func (r *muxRoom) Admit(n int) <-chan struct{} {
-	wait := r.waitFor(n)
+	wait := r.tryAdmit(n)
 	if wait != nil && !r.m.transport.flushWhenWritable() { // the transport has drained in the meantime
-		return r.waitFor(n)
+		return r.tryAdmit(n)
 	}
 	return wait
 }
 
-// waitFor returns nil if a message of n bytes is admitted. Otherwise it registers the sender and returns the channel to wait
+// tryAdmit returns nil if a message of n bytes is admitted. Otherwise it registers the sender and returns the channel to wait
 // on.
-func (r *muxRoom) waitFor(n int) <-chan struct{} {
+func (r *muxRoom) tryAdmit(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
 	// Count a message as at most half of each limit, so that even the largest message is eventually admitted.
 	room, tunnel := r.m.cfg.RoomMark, r.m.cfg.TunnelMark
-	if !r.active() || r.canSendNow(len(b), n) || !r.aboveMarks(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
+	if !r.isOpen() || r.canSendNow(len(b), n) || !r.exceedsQueueLimits(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
 		return nil
 	}
 	if r.wait != nil {
@@ -49,17 +49,17 @@ func (r *muxRoom) canSendNow(batched, n int) bool {
 // messages.
 func (r *muxRoom) canStart(n int) bool {
 	if n <= wire.MaxFragment {
-		return n+messageCost <= r.credit
+		return n+messageOverhead <= r.credit
 	}
 	m := r.m
-	return r.credit >= min(n+messageCost, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinished+n <= m.cfg.MaxAssembly/2
+	return r.credit >= min(n+messageOverhead, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinishedBytes+n <= m.cfg.MaxAssembly/2
 }
 
-func (r *muxRoom) aboveMarks(room, tunnel int) bool {
+func (r *muxRoom) exceedsQueueLimits(room, tunnel int) bool {
 	return len(r.queue)-r.head > room || r.m.queued > tunnel
 }
 
-func (r *muxRoom) active() bool { return !r.ended.Load() && !r.m.dead.Load() }
+func (r *muxRoom) isOpen() bool { return !r.ended.Load() && !r.m.closed.Load() }
 
 func (r *muxRoom) Data(s *Session, seq uint64, payload []byte, unreliable bool) {
 	f := wire.Frame{Type: wire.Data, Channel: s.Channel, Seq: seq, Payload: payload}
@@ -75,18 +75,18 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	b := r.m.w.Acquire()
 	defer func() { r.m.w.Release(b) }()
 	unreliable := f.Flags&wire.Unreliable != 0
-	if !r.active() {
+	if !r.isOpen() {
 		if !unreliable {
 			r.lastSent = frameDropped
 		}
 		return
 	}
-	if f.Type == wire.Data && !r.m.channelLive(f.Channel) {
-		r.m.cfg.Counters.drop(dropChannel)
+	if f.Type == wire.Data && !r.m.isChannelOpen(f.Channel) {
+		r.m.cfg.Counters.countDropped(dropChannel)
 		return
 	}
 	if len(payload) > r.m.cfg.MaxMessage || len(f.User) > wire.MaxUser || unreliable && len(payload) > wire.MaxFragment {
-		r.m.cfg.Counters.drop(dropTooBig)
+		r.m.cfg.Counters.countDropped(dropTooBig)
 		return
 	}
 	if unreliable {
@@ -94,7 +94,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		return
 	}
 	if len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // only callers that ignore Admit and Queued get here
-		r.m.cfg.Counters.drop(dropOverrun)
+		r.m.cfg.Counters.countDropped(dropOverrun)
 		return
 	}
 	if f.Type != wire.Data {
@@ -102,12 +102,12 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		f.Seq = r.seq
 	}
 	if len(payload) <= wire.MaxFragment {
-		b = r.appendOrQueue(b, f, len(payload)+messageCost)
+		b = r.appendOrQueue(b, f, len(payload)+messageOverhead)
 		return
 	}
 	f.Flags |= wire.More
 	f.Size = uint32(len(payload))
-	for extra := messageCost; len(payload) > wire.MaxFragment; extra = 0 {
+	for extra := messageOverhead; len(payload) > wire.MaxFragment; extra = 0 {
 		f.Payload, payload = payload[:wire.MaxFragment], payload[wire.MaxFragment:]
 		b = r.appendOrQueue(b, f, len(f.Payload)+extra)
 		f.Flags |= wire.Cont
@@ -124,7 +124,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	if f.Flags&(wire.More|wire.Cont) == wire.More {
 		total = int(f.Size)
 	}
-	r.m.cfg.Counters.out(Native)
+	r.m.cfg.Counters.countSent(Native)
 	if r.head == len(r.queue) && r.m.hasSpace(len(b)) && r.canSendFrame(cost, total) {
 		r.recordSent(cost, total, f.Type, f.Flags)
 		r.m.markUrgent()
@@ -147,11 +147,11 @@ func (r *muxRoom) canSendFrame(cost, total int) bool {
 	if total == 0 {
 		return cost <= r.credit
 	}
-	if r.credit < min(total+messageCost, m.peerWindow-m.peerWindow/4) {
+	if r.credit < min(total+messageOverhead, m.peerWindow-m.peerWindow/4) {
 		return false
 	}
 	next := len(m.largeWaiters) == 0 || m.largeWaiters[0] == r
-	if next && (m.unfinished == 0 || m.unfinished+total <= m.cfg.MaxAssembly/2) {
+	if next && (m.unfinishedBytes == 0 || m.unfinishedBytes+total <= m.cfg.MaxAssembly/2) {
 		return true
 	}
 	if !r.waitsForLarge {
@@ -170,10 +170,10 @@ func (r *muxRoom) recordSent(cost, total int, t wire.Type, flags wire.Flags) {
 	switch {
 	case total > 0:
 		r.sendingSize = total
-		r.m.unfinished += total
-		r.wakeNextLarge()
+		r.m.unfinishedBytes += total
+		r.wakeNextLargeWaiter()
 	case flags&(wire.More|wire.Cont) == wire.Cont:
-		r.finishLarge()
+		r.finishLargeMessage()
 	}
 }
 
@@ -186,13 +186,13 @@ func lossCausesGap(t wire.Type) bool { return t != wire.Accept && t != wire.Room
 // lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	if !r.m.hasSpace(len(b) - highWater) {
-		r.m.cfg.Counters.drop(dropUnreliable)
+		r.m.cfg.Counters.countDropped(dropUnreliable)
 		return b
 	}
 	if f.Type == wire.Data {
 		f.Seq = r.m.nextUnreliable(f.Channel)
 	}
-	r.m.cfg.Counters.out(Native)
+	r.m.cfg.Counters.countSent(Native)
 	r.m.markUrgent()
 	return wire.AppendFrame(pipe.Grow(b, maxFrameHeader+len(f.User)+len(f.Payload)), f)
 }
@@ -203,9 +203,9 @@ func (m *mux) sendControl(f *wire.Frame) { m.appendControl(f, true) }
 // appendControl appends a frame to the batch. FlushUrgent may delay the frame unless urgent is set.
 func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	b := m.w.Acquire()
-	if !m.dead.Load() {
+	if !m.closed.Load() {
 		b = wire.AppendFrame(pipe.Grow(b, maxFrameHeader+len(f.Payload)), f)
-		m.cfg.Counters.out(Native)
+		m.cfg.Counters.countSent(Native)
 		if urgent {
 			m.markUrgent()
 		}
@@ -224,9 +224,9 @@ func (m *mux) markUrgent() {
 // hasSpace reports whether the transport can accept n more bytes without becoming congested.
 func (m *mux) hasSpace(n int) bool { return n+m.transport.pending() < highWater }
 
-// channelLive reports whether this end may send on a channel. The caller holds the write lock, so no frame can follow the
+// isChannelOpen reports whether this end may send on a channel. The caller holds the write lock, so no frame can follow the
 // channel's CLOSE.
-func (m *mux) channelLive(id uint32) bool {
+func (m *mux) isChannelOpen(id uint32) bool {
 	_, live := m.channelRoom(id)
 	return live
 }
@@ -272,7 +272,7 @@ func (m *mux) schedule(b []byte) []byte {
 		r.markReady()
 	}
 	m.waiting = slices.DeleteFunc(m.waiting, func(r *muxRoom) bool {
-		if r.aboveMarks(m.cfg.RoomMark/2, m.cfg.TunnelMark/2) && !r.canSendNow(len(b), r.minBlocked) {
+		if r.exceedsQueueLimits(m.cfg.RoomMark/2, m.cfg.TunnelMark/2) && !r.canSendNow(len(b), r.minBlocked) {
 			return false
 		}
 		close(r.wait)
@@ -284,7 +284,7 @@ func (m *mux) schedule(b []byte) []byte {
 
 // markReady adds the room to the round-robin schedule if its first queued frame may be sent.
 func (r *muxRoom) markReady() {
-	if r.next != nil || !r.sendable() {
+	if r.next != nil || !r.canSendQueuedFrame() {
 		return
 	}
 	if last := r.m.ready; last != nil {
@@ -296,7 +296,9 @@ func (r *muxRoom) markReady() {
 	r.m.needsSchedule.Store(true)
 }
 
-func (r *muxRoom) sendable() bool { return r.head < len(r.queue) && r.canSendFrame(r.peekRecord()) }
+func (r *muxRoom) canSendQueuedFrame() bool {
+	return r.head < len(r.queue) && r.canSendFrame(r.peekRecord())
+}
 
 // peekRecord returns the credit cost of the first queued frame. total is the message size for a first fragment, and 0
 // otherwise.
@@ -307,7 +309,7 @@ func (r *muxRoom) peekRecord() (cost, total int) {
 
 // dequeue moves up to wire.MaxFragment bytes of queued frames to the batch. The first frame may exceed that limit.
 func (r *muxRoom) dequeue(b []byte) []byte {
-	for moved := 0; r.sendable(); {
+	for moved := 0; r.canSendQueuedFrame(); {
 		cost, total := r.peekRecord()
 		frame := r.queue[r.head+recordHeader:]
 		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
@@ -326,7 +328,7 @@ func (r *muxRoom) dequeue(b []byte) []byte {
 	return b
 }
 
-func (c *Counters) out(k Kind) {
+func (c *Counters) countSent(k Kind) {
 	if c != nil {
 		c.framesOut[k].Add(1)
 	}

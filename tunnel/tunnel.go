@@ -81,9 +81,9 @@ type Tunnel interface {
 	End
 	// Confirm accepts the registration. Call it once, before sending any frame. It does nothing on a legacy tunnel.
 	Confirm(backend wire.BackendID, gen wire.Gen)
-	// Greet sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but other versions may crash
+	// SendConnected sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but other versions may crash
 	// on receiving it. SendConnected does nothing on a native tunnel.
-	Greet(appID string)
+	SendConnected(appID string)
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
 	// Probe waits for a heartbeat reply or a TCP acknowledgement that shows the backend is alive. It works only while Run is

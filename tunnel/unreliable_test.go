@@ -9,7 +9,9 @@ import (
 )
 
 // The room is out of credit, so reliable messages queue. Unreliable messages overtake them in both directions.
-func TestUnreliableMessagesNeedNoCredit(t *testing.T) { onBoth(t, unreliableMessagesNeedNoCredit) }
+func TestUnreliableMessagesNeedNoCredit(t *testing.T) {
+	forEachTransport(t, unreliableMessagesNeedNoCredit)
+}
 
 func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 	l, s := p.near.Downlink(5, 9), &Session{Channel: 1, Room: 5, Epoch: 9, User: "u", Next: 1}
@@ -38,7 +40,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 	expectLines(t, p.sink, "session 1 1 map false", "session 1 1 position true", "all 5 9 but 0 all positions true",
 		"session 1 2 more map false")
 	up.Consumed(32 << 10)
-	if owed := up.room.uncredited.Load(); owed != 32<<10+messageCost {
+	if owed := up.room.uncredited.Load(); owed != 32<<10+messageOverhead {
 		t.Errorf("%d bytes of credit are owed for one reliable message", owed)
 	}
 }

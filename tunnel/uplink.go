@@ -93,7 +93,7 @@ func (u Uplink) Pause(channel uint32) {
 
 // Consumed gives the node back the credit for a reliable message of n bytes. Call it after handling a message from
 // Handler.Data.
-func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageCost) }
+func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageOverhead) }
 
 // Admit applies backpressure like [Downlink.Admit].
 func (u Uplink) Admit(n int) (wait <-chan struct{}) { return u.room.Admit(n) }

@@ -105,7 +105,7 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 		return nil, nil, refusal
 	}
 	cfg := o.env.Tunnel
-	cfg.Known = func(reg *tunnel.Registration) bool {
+	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := o.authenticate(reg)
 		return refusal == ""
 	}

@@ -60,7 +60,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	}
 	t.Conn.Flush()
 	if greet && !b.Native {
-		t.Conn.Greet(b.App.String())
+		t.Conn.SendConnected(b.App.String())
 		time.Sleep(greetingPause)
 	}
 	if !b.attach(ctx, t) {

@@ -33,13 +33,13 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, strings.Split(*addrs, ","), *plain, secret()); err != nil {
+	if err := run(ctx, strings.Split(*addrs, ","), *plain, appSecret()); err != nil {
 		fmt.Fprintln(os.Stderr, "echo:", err)
 		os.Exit(1)
 	}
 }
 
-func secret() sdk.Secret {
+func appSecret() sdk.Secret {
 	if s := os.Getenv("APP_SECRET"); s != "" {
 		return sdk.Secret(s)
 	}

@@ -22,14 +22,14 @@ type match struct {
 }
 
 func handlers() sdk.Handlers {
-	return sdk.Handlers{NewRoom: create, Load: load, Join: join, Leave: leave, Message: guess}
+	return sdk.Handlers{NewRoom: create, Load: load, Join: join, Leave: leave, Message: handleGuess}
 }
 
 // create starts a match. The room's creator may send the secret number as data.
 func create(r *sdk.Room, _ string, data []byte) error {
 	secret := 1 + rand.IntN(maxNumber)
 	if len(data) > 0 {
-		n, err := number(data)
+		n, err := parseNumber(data)
 		if err != nil {
 			return err
 		}
@@ -55,10 +55,10 @@ func leave(r *sdk.Room, _ *sdk.Session) {
 	_ = r.Broadcast(fmt.Appendf(nil, "%d in the room", len(r.Sessions())))
 }
 
-// guess replies to a player's guess. A correct guess starts the next match.
-func guess(r *sdk.Room, from *sdk.Session, data []byte) {
+// handleGuess replies to a player's guess. A correct guess starts the next match.
+func handleGuess(r *sdk.Room, from *sdk.Session, data []byte) {
 	m := r.Data.(*match)
-	n, err := number(data)
+	n, err := parseNumber(data)
 	if err != nil {
 		_ = from.Send([]byte(err.Error()))
 		return
@@ -77,7 +77,7 @@ func guess(r *sdk.Room, from *sdk.Session, data []byte) {
 
 var errNumber = errors.New("send a number")
 
-func number(text []byte) (int, error) {
+func parseNumber(text []byte) (int, error) {
 	n, err := strconv.Atoi(string(text))
 	if err != nil || n < 1 || n > maxNumber {
 		return 0, errNumber
