@@ -271,7 +271,7 @@ var dependencies = []dependency{
 	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "token verification"},
 	{"go.etcd.io/bbolt", []string{"auth/logins"}, "the login store"},
 	{"github.com/prometheus/client_golang", []string{"admin", "cmd/trunkline"}, "packages keep plain counters"},
-	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parsed at assembly; packages get plain fields"},
+	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parseSources at assembly; packages get plain fields"},
 	{"github.com/agnivade/levenshtein", []string{"cmd/trunkline"}, "suggests the closest name for a misspelled setting"},
 	{"go.yaml.in/yaml/v3", []string{"cmd/trunkline"}, "configuration files are read at assembly"},
 	{"github.com/hashicorp/raft", []string{"cluster"}, "consensus"},
@@ -287,7 +287,7 @@ var dependencies = []dependency{
 	{"github.com/HdrHistogram/hdrhistogram-go", []string{"cmd/trunkline-bench"}, "latency percentiles"},
 }
 
-// Any test file may import these modules.
+// testDependencies lists the modules that any test file may import.
 var testDependencies = []string{"go.uber.org/goleak", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "github.com/letsencrypt/pebble/v2", "github.com/miekg/dns", "github.com/maxmind/mmdbwriter", "golang.org/x/tools"}
 
 // bans lists the standard library packages that a folder must not import.
@@ -352,16 +352,16 @@ func TestDependenciesStayInTheirFolders(t *testing.T) {
 			if strings.HasPrefix(imported, module) || !strings.Contains(strings.SplitN(imported, "/", 2)[0], ".") {
 				continue
 			}
-			if s.test && slices.ContainsFunc(testDependencies, func(m string) bool { return within(imported, m) }) {
+			if s.test && slices.ContainsFunc(testDependencies, func(m string) bool { return hasPathPrefix(imported, m) }) {
 				continue
 			}
-			i := slices.IndexFunc(dependencies, func(g dependency) bool { return within(imported, g.module) })
+			i := slices.IndexFunc(dependencies, func(g dependency) bool { return hasPathPrefix(imported, g.module) })
 			if i < 0 {
 				t.Errorf("%s imports %s, which no rule in arch_test.go admits", s.name, imported)
 				continue
 			}
 			g := dependencies[i]
-			if !slices.ContainsFunc(g.folders, func(f string) bool { return within(s.folder, f) }) {
+			if !slices.ContainsFunc(g.folders, func(f string) bool { return hasPathPrefix(s.folder, f) }) {
 				t.Errorf("%s imports %s, which belongs in %v: %s", s.name, imported, g.folders, g.reason)
 			}
 		}
@@ -376,13 +376,13 @@ func TestPurePackagesStayPure(t *testing.T) {
 		for _, ban := range bans {
 			pattern := regexp.MustCompile(ban.imports)
 			for _, imported := range s.imports {
-				if within(s.folder, ban.folder) && pattern.MatchString(imported) {
+				if hasPathPrefix(s.folder, ban.folder) && pattern.MatchString(imported) {
 					t.Errorf("%s imports %s: %s", s.name, imported, ban.reason)
 				}
 			}
 		}
 		for _, ban := range bannedCalls {
-			if !within(s.folder, ban.folder) {
+			if !hasPathPrefix(s.folder, ban.folder) {
 				continue
 			}
 			ast.Inspect(s.file, func(n ast.Node) bool {
@@ -401,7 +401,7 @@ func TestPurePackagesStayPure(t *testing.T) {
 
 func TestPurePackagesStartNoGoroutine(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.test || !within(s.folder, "wire") && !within(s.folder, "placement") {
+		if s.test || !hasPathPrefix(s.folder, "wire") && !hasPathPrefix(s.folder, "placement") {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {
@@ -522,17 +522,18 @@ func ruleFor(folder string) (importRule, bool) {
 	}
 }
 
-// testMayImport reports whether s is a test file and folder is its own package, a subpackage or a test library.
+// testMayImport reports whether s may import folder because s is a test file. Tests may import their own package, its
+// subpackages and the test libraries.
 func testMayImport(s source, folder string) bool {
-	rig := folder == "cluster/clustertest" && within(s.folder, "cluster")
-	return s.test && (within(folder, s.folder) || rig || folder == "test/testenv")
+	rig := folder == "cluster/clustertest" && hasPathPrefix(s.folder, "cluster")
+	return s.test && (hasPathPrefix(folder, s.folder) || rig || folder == "test/testenv")
 }
 
-func within(name, root string) bool { return name == root || strings.HasPrefix(name, root+"/") }
+func hasPathPrefix(name, root string) bool { return name == root || strings.HasPrefix(name, root+"/") }
 
 func sources(t *testing.T) []source {
 	t.Helper()
-	found, err := parsed()
+	found, err := parseSources()
 	if err != nil {
 		t.Fatalf("read the sources: %v", err)
 	}
@@ -542,8 +543,8 @@ func sources(t *testing.T) []source {
 	return found
 }
 
-// parsed parses all Go files of the module once and caches the result.
-var parsed = sync.OnceValues(func() ([]source, error) {
+// parseSources parses all Go files of the module once and caches the result.
+var parseSources = sync.OnceValues(func() ([]source, error) {
 	var found []source
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {

@@ -11,9 +11,10 @@ import (
 	"time"
 )
 
-// Source finds the region that is nearest to an address. ok is false if the source has no region for addr. In either case,
-// bits is the prefix length of the network around addr for which the result holds.
+// Source maps client addresses to regions.
 type Source interface {
+	// Nearest returns the region that is nearest to addr. ok is false if the region is unknown. In either case, bits is the
+	// prefix length of the network to which the result applies.
 	Nearest(addr netip.Addr) (region string, bits int, why string, ok bool)
 }
 
@@ -30,9 +31,12 @@ type Overrides []Override
 // ParseOverride parses CIDR=REGION.
 func ParseOverride(text string) (Override, error) {
 	network, region, ok := strings.Cut(text, "=")
-	p, err := netip.ParsePrefix(network)
-	if !ok || err != nil || region == "" || p.Addr().Is4In6() {
+	if !ok || region == "" {
 		return Override{}, fmt.Errorf("invalid region override %.80q: want CIDR=REGION, such as 10.0.0.0/8=eu", text)
+	}
+	p, err := netip.ParsePrefix(network)
+	if err != nil || p.Addr().Is4In6() {
+		return Override{}, fmt.Errorf("invalid network %.80q in region override: want CIDR=REGION, such as 10.0.0.0/8=eu", network)
 	}
 	return Override{p.Masked(), region, "--dns-region " + text}, nil
 }
@@ -73,28 +77,28 @@ func commonPrefixLen(a, b netip.Addr) int {
 
 // view is a snapshot of the cluster's nodes and DNS names.
 type view struct {
-	at      time.Time
-	names   map[string]*Node
-	regions map[string]bool
-	exists  map[string]bool // names that have records, and their parents
-	all     pool            // nodes that may be in an answer
-	ipv4    pool            // like all, but only nodes with an IPv4 address
-	ready   int
-	places  map[string]coordinates // position of each region, from the location database
-	ns      []NameServer
+	builtAt      time.Time
+	names        map[string]*Node
+	regions      map[string]bool
+	exists       map[string]bool // names that have records, and their parents
+	all          pool            // nodes that may be in an answer
+	ipv4         pool            // the subset of those nodes with an IPv4 address
+	readyCount   int
+	regionCoords map[string]coordinates // position of each region, from the location database
+	ns           []NameServer
 }
 
 // pool holds the nodes that DNS answers may contain, grouped by region.
 type pool struct {
-	regions map[string][]*Node
-	own     string // the region in this pool that is nearest to this node
+	regions       map[string][]*Node
+	nearestRegion string // the region in this pool that is nearest to this node
 }
 
 func (s *Server) buildView() *view {
 	nodes := s.cfg.Nodes()
 	v := &view{
-		at: s.cfg.Now(), names: make(map[string]*Node, len(nodes)), regions: map[string]bool{}, exists: map[string]bool{"": true},
-		places: map[string]coordinates{}, ns: s.nameServers(nodes),
+		builtAt: s.cfg.Now(), names: make(map[string]*Node, len(nodes)), regions: map[string]bool{}, exists: map[string]bool{"": true},
+		regionCoords: map[string]coordinates{}, ns: s.nameServers(nodes),
 	}
 	for _, ns := range v.ns {
 		v.addName(ns.Name)
@@ -114,34 +118,34 @@ func (s *Server) buildView() *view {
 		if n.Live {
 			live = append(live, n)
 		}
-		if _, known := v.places[n.Region]; !known && s.cfg.Locations != nil {
-			if at, _, ok := s.cfg.Locations.find(n.address()); ok {
-				v.places[n.Region] = at
+		if _, known := v.regionCoords[n.Region]; !known && s.cfg.Locations != nil {
+			if at, _, ok := s.cfg.Locations.lookup(n.primaryAddr()); ok {
+				v.regionCoords[n.Region] = at
 			}
 		}
 	}
-	if v.ready = len(ready); v.ready == 0 { // without a majority no node is ready, but live nodes still serve clients
+	if v.readyCount = len(ready); v.readyCount == 0 { // without a majority no node is ready, but live nodes still serve clients
 		ready = live
 	}
-	v.all = s.pool(ready)
-	v.ipv4 = s.pool(slices.DeleteFunc(slices.Clone(ready), func(n *Node) bool { return !n.IPv4.IsValid() }))
+	v.all = s.newPool(ready)
+	v.ipv4 = s.newPool(slices.DeleteFunc(slices.Clone(ready), func(n *Node) bool { return !n.IPv4.IsValid() }))
 	return v
 }
 
-func (n *Node) address() netip.Addr {
+func (n *Node) primaryAddr() netip.Addr {
 	if n.IPv4.IsValid() {
 		return n.IPv4
 	}
 	return n.IPv6
 }
 
-func (s *Server) pool(nodes []*Node) pool {
+func (s *Server) newPool(nodes []*Node) pool {
 	p := pool{regions: map[string][]*Node{}}
 	for _, n := range nodes {
 		p.regions[n.Region] = append(p.regions[n.Region], n)
 	}
 	if len(nodes) > 0 {
-		p.own = slices.MinFunc(nodes, func(a, b *Node) int { return cmp.Compare(s.distance(a), s.distance(b)) }).Region
+		p.nearestRegion = slices.MinFunc(nodes, func(a, b *Node) int { return cmp.Compare(s.distance(a), s.distance(b)) }).Region
 	}
 	return p
 }
@@ -159,11 +163,11 @@ func (s *Server) distance(n *Node) time.Duration {
 
 // choice is the result of routing a client: a region, and the nodes that the answer may contain.
 type choice struct {
-	region string
-	nodes  []*Node
-	bits   int // prefix length of the client network that gets the same choice
-	by     reason
-	why    []string
+	region    string
+	nodes     []*Node
+	scopeBits int // prefix length of the client network to which this choice applies
+	by        reason
+	why       []string
 }
 
 // reason identifies the rule that chose a region. The values byOverride and byLearned double as indexes into Server.sources.
@@ -173,44 +177,44 @@ const (
 	byOverride reason = iota
 	byLearned
 	byLocation
-	byAsked
-	reasons
+	byQueriedNode
+	numReasons
 )
 
 // String returns the reason's metric label.
 func (r reason) String() string { return [...]string{"override", "learned", "location", "asked"}[r] }
 
-// choose selects a region from p for the client at addr. If explain is set, it describes each step of the decision in c.why.
-func (s *Server) choose(v *view, p pool, addr netip.Addr, explain bool) (c choice) {
-	say := func(format string, args ...any) {
+// chooseRegion selects a region from p for the client at addr. If explain is set, it describes each step of the decision in c.why.
+func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c choice) {
+	addReason := func(format string, args ...any) {
 		if explain {
 			c.why = append(c.why, fmt.Sprintf(format, args...))
 		}
 	}
 	for i, source := range s.sources {
 		region, length, why, ok := source.Nearest(addr)
-		c.bits = max(c.bits, length)
+		c.scopeBits = max(c.scopeBits, length)
 		if !ok {
 			continue
 		}
-		say("%s", why)
+		addReason("%s", why)
 		if nodes := p.regions[region]; len(nodes) > 0 {
 			c.region, c.nodes, c.by = region, nodes, reason(i)
 			return c
 		}
-		say("no node of region %s is ready", region)
+		addReason("no node of region %s is ready", region)
 	}
 	if s.cfg.Locations != nil {
-		region, km, length, ok := s.cfg.Locations.nearest(addr, v.places, p.regions)
-		c.bits = max(c.bits, length)
+		region, km, length, ok := s.cfg.Locations.nearestRegion(addr, v.regionCoords, p.regions)
+		c.scopeBits = max(c.scopeBits, length)
 		if ok {
-			say("--geo-db: region %s is nearest, %.0f km away", region, km)
+			addReason("--geo-db: region %s is nearest, %.0f km away", region, km)
 			c.region, c.nodes, c.by = region, p.regions[region], byLocation
 			return c
 		}
 	}
-	c.region, c.nodes, c.by = p.own, p.regions[p.own], byAsked
-	say("no other rule has chosen a ready region: region %s is nearest to %s, which received the query", p.own, s.cfg.Node)
+	c.region, c.nodes, c.by = p.nearestRegion, p.regions[p.nearestRegion], byQueriedNode
+	addReason("no other rule has chosen a ready region: region %s is nearest to %s, which received the query", p.nearestRegion, s.cfg.Node)
 	return c
 }
 
@@ -224,20 +228,20 @@ type Route struct {
 	Why     []string
 }
 
-// Explain returns the route of an address and the reasons for it.
+// Explain returns the region and nodes that DNS would choose for addr, with the reasons for that choice.
 func (s *Server) Explain(addr netip.Addr) Route {
-	v := s.view()
+	v := s.currentView()
 	p := v.all
 	if addr.Is4() {
 		p = v.ipv4
 	}
-	c := s.choose(v, p, addr, true)
+	c := s.chooseRegion(v, p, addr, true)
 	r := Route{Address: addr, Region: c.region, By: c.by.String(), Why: c.why, Nodes: []string{}}
-	r.Network, _ = addr.Prefix(min(c.bits, addr.BitLen()))
+	r.Network, _ = addr.Prefix(min(c.scopeBits, addr.BitLen()))
 	for _, n := range c.nodes {
 		r.Nodes = append(r.Nodes, n.Name)
 	}
-	if v.ready == 0 {
+	if v.readyCount == 0 {
 		r.Why = append(r.Why, "no node is ready, so every live one may be in an answer")
 	}
 	return r

@@ -12,15 +12,15 @@ import (
 	"github.com/miekg/dns"
 )
 
-// learned is a Source with fixed results.
-type learned map[string]string
+// fakeSource is a Source with fixed results.
+type fakeSource map[string]string
 
-func (l learned) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {
+func (l fakeSource) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {
 	region, ok = l[addr.String()]
 	return region, 24, "12 ms to " + region, ok
 }
 
-func overrides(t *testing.T, texts ...string) (out Overrides) {
+func parseOverrides(t *testing.T, texts ...string) (out Overrides) {
 	t.Helper()
 	for _, text := range texts {
 		o, err := ParseOverride(text)
@@ -36,17 +36,17 @@ func overrides(t *testing.T, texts ...string) (out Overrides) {
 // covers only clients that get the same region.
 func TestNearestRegionIsChosen(t *testing.T) {
 	cfg := config()
-	cfg.Overrides = overrides(t, "10.0.0.0/8=us", "10.9.0.0/16=eu", "10.8.0.0/16=ap", "2001:db8:a::/48=us")
-	cfg.Learned = learned{"198.51.100.0": "us", "203.0.113.0": "ap"}
+	cfg.Overrides = parseOverrides(t, "10.0.0.0/8=us", "10.9.0.0/16=eu", "10.8.0.0/16=ap", "2001:db8:a::/48=us")
+	cfg.Learned = fakeSource{"198.51.100.0": "us", "203.0.113.0": "ap"}
 	var err error
-	cfg.Locations, err = OpenLocations([]string{database(t, map[string]mmdbtype.Map{
-		"192.0.2.1/32": at(50.1, 8.7), "192.0.2.2/32": at(39, -77.5), "192.0.2.3/32": at(1.3, 103.8),
-		"198.18.0.0/15": {"location": at(40.7, -74)}, "203.0.113.0/24": at(-33.9, 151.2), "100.64.0.0/10": at(48.9, 2.4),
+	cfg.Locations, err = OpenLocations([]string{writeDatabase(t, map[string]mmdbtype.Map{
+		"192.0.2.1/32": locationRecord(50.1, 8.7), "192.0.2.2/32": locationRecord(39, -77.5), "192.0.2.3/32": locationRecord(1.3, 103.8),
+		"198.18.0.0/15": {"location": locationRecord(40.7, -74)}, "203.0.113.0/24": locationRecord(-33.9, 151.2), "100.64.0.0/10": locationRecord(48.9, 2.4),
 	})})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := start(t, cfg, threeRegions())
+	w := startServer(t, cfg, threeRegions())
 	const eu, us = "192.0.2.1", "192.0.2.2"
 	for _, c := range []struct {
 		network, want string
@@ -58,27 +58,27 @@ func TestNearestRegionIsChosen(t *testing.T) {
 		{"10.8.1.0/24", eu, 24, "asked"}, // the override selects region ap, which has no ready node
 		{"198.51.100.0/24", us, 24, "learned"},
 		{"198.18.0.0/24", us, 24, "location"},
-		{"203.0.113.0/24", us, 24, "location"}, // us is the nearer of the two ready regions
+		{"203.0.113.0/24", us, 24, "location"}, // region us is nearer than eu, and ap is not ready
 		{"100.64.0.0/24", eu, 24, "location"},
 		{"172.16.0.0/16", eu, 24, "asked"}, // the scope is narrower than the query, because the result varies within the /16
 		{"2001:db8:a::/56", us, 48, "override"},
 	} {
 		p := netip.MustParsePrefix(c.network)
-		m := w.ask(t, question("play.example.com.", dns.TypeA, clientSubnet(c.network)), "udp")
-		if got := values(m.Answer); got != c.want || scope(t, m) != c.scope {
-			t.Errorf("%s is led to %s with scope %d, want %s and %d", c.network, got, scope(t, m), c.want, c.scope)
+		m := w.ask(t, newQuery("play.example.com.", dns.TypeA, clientSubnet(c.network)), "udp")
+		if got := recordData(m.Answer); got != c.want || answerScope(t, m) != c.scope {
+			t.Errorf("%s is led to %s with scope %d, want %s and %d", c.network, got, answerScope(t, m), c.want, c.scope)
 		}
 		if r := w.Explain(p.Addr()); r.By != c.by || len(r.Why) == 0 || !r.Network.Contains(p.Addr()) {
 			t.Errorf("%s: %+v, want %s", c.network, r, c.by)
 		}
 	}
 	for name, m := range map[string]*dns.Msg{
-		"a hidden client": question("play.example.com.", dns.TypeA, clientSubnet("0.0.0.0/0")),
-		"a region":        question("us.play.example.com.", dns.TypeA, clientSubnet("10.1.0.0/16")),
-		"a node":          question("fra-1.play.example.com.", dns.TypeA, clientSubnet("10.1.0.0/16")),
-		"name servers":    question("play.example.com.", dns.TypeNS, clientSubnet("10.1.0.0/16")),
+		"a hidden client": newQuery("play.example.com.", dns.TypeA, clientSubnet("0.0.0.0/0")),
+		"a region":        newQuery("us.play.example.com.", dns.TypeA, clientSubnet("10.1.0.0/16")),
+		"a node":          newQuery("fra-1.play.example.com.", dns.TypeA, clientSubnet("10.1.0.0/16")),
+		"name servers":    newQuery("play.example.com.", dns.TypeNS, clientSubnet("10.1.0.0/16")),
 	} {
-		if got := scope(t, w.ask(t, m, "udp")); got != 0 {
+		if got := answerScope(t, w.ask(t, m, "udp")); got != 0 {
 			t.Errorf("%s: global answer has scope %d", name, got)
 		}
 	}
@@ -93,7 +93,7 @@ func TestInvalidOverridesAreRejected(t *testing.T) {
 }
 
 func TestDatabasesWithoutCoordinatesAreRefused(t *testing.T) {
-	countries := database(t, map[string]mmdbtype.Map{"192.0.2.0/24": {"country_code": mmdbtype.String("DE")}})
+	countries := writeDatabase(t, map[string]mmdbtype.Map{"192.0.2.0/24": {"country_code": mmdbtype.String("DE")}})
 	if _, err := OpenLocations([]string{countries}); !errors.Is(err, errNoCoordinates) {
 		t.Errorf("a database of countries: %v", err)
 	}
@@ -107,7 +107,7 @@ func TestDatabasesWithoutCoordinatesAreRefused(t *testing.T) {
 	if _, err := OpenLocations([]string{text + ".gz"}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a missing file: %v", err)
 	}
-	good := database(t, map[string]mmdbtype.Map{"192.0.2.0/24": at(1, 2)})
+	good := writeDatabase(t, map[string]mmdbtype.Map{"192.0.2.0/24": locationRecord(1, 2)})
 	whole, err := os.ReadFile(good)
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +119,7 @@ func TestDatabasesWithoutCoordinatesAreRefused(t *testing.T) {
 	if err := os.WriteFile(good, whole[:100], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, ok := l.find(netip.MustParseAddr("192.0.2.1")); l.Reload() == nil || !ok {
+	if _, _, ok := l.lookup(netip.MustParseAddr("192.0.2.1")); l.Reload() == nil || !ok {
 		t.Error("half a file has replaced the database")
 	}
 	for n := 0; n < len(whole); n += 7 { // simulate downloads that were cut off at various lengths

@@ -10,47 +10,46 @@ import (
 	"time"
 )
 
-// cookies creates and verifies DNS cookies (RFC 7873) in the layout of RFC 9018. All nodes share the key, so a cookie stays
+// cookieSigner creates and verifies DNS cookies (RFC 7873) in the layout of RFC 9018. All nodes share the key, so a cookie stays
 // valid under anycast.
-type cookies struct{ key []byte }
+type cookieSigner struct{ key []byte }
 
 const (
-	// clientCookie and ourCookie are the sizes of the client and server cookies. A server cookie consists of a version,
-	// three zero bytes, a timestamp and a MAC.
-	clientCookie = 8
-	ourCookie    = 16
+	// Sizes of the two parts of a cookie, in bytes. The server part consists of a version, three zero bytes, a timestamp and
+	// a MAC.
+	clientCookieSize = 8
+	serverCookieSize = 16
 	// A cookie is valid for an hour. Its timestamp may be up to five minutes in the future, to allow for clock skew between
 	// nodes.
-	cookieAge, cookieAhead = time.Hour, 5 * time.Minute
+	maxCookieAge, maxClockSkew = time.Hour, 5 * time.Minute
 )
 
-func newCookies(secret [32]byte) cookies {
+func newCookieSigner(secret [32]byte) cookieSigner {
 	key, err := hkdf.Key(sha256.New, secret[:], nil, "trunkline dns cookie", 32)
 	if err != nil {
 		panic(err) // HKDF fails only for an oversized key length
 	}
-	return cookies{key}
+	return cookieSigner{key}
 }
 
-// answer returns the cookie for the response, and reports whether the query's cookie proves that the source address is
+// verifyAndRenew returns the cookie for the response, and reports whether the query's cookie proves that the source address is
 // genuine. If the query's cookie is malformed, ok is false.
-func (c cookies) answer(received string, from netip.Addr, now time.Time) (full string, proved, ok bool) {
+func (c cookieSigner) verifyAndRenew(received string, from netip.Addr, now time.Time) (cookie string, verified, ok bool) {
 	b, err := hex.DecodeString(received)
-	if err != nil || len(b) != clientCookie && (len(b) < 2*clientCookie || len(b) > 40) {
+	if err != nil || len(b) != clientCookieSize && (len(b) < 2*clientCookieSize || len(b) > 40) {
 		return "", false, false
 	}
 	seconds := uint32(now.Unix())
-	if len(b) == clientCookie+ourCookie {
-		issued := binary.BigEndian.Uint32(b[clientCookie+4:])
+	if len(b) == clientCookieSize+serverCookieSize {
+		issued := binary.BigEndian.Uint32(b[clientCookieSize+4:])
 		age := int32(seconds - issued) // the signed difference stays correct when the 32-bit time wraps
-		inTime := age <= int32(cookieAge.Seconds()) && age >= -int32(cookieAhead.Seconds())
-		proved = inTime && hmac.Equal(b[clientCookie:], c.make(b[:clientCookie], from, issued))
+		inTime := age <= int32(maxCookieAge.Seconds()) && age >= -int32(maxClockSkew.Seconds())
+		verified = inTime && hmac.Equal(b[clientCookieSize:], c.serverCookie(b[:clientCookieSize], from, issued))
 	}
-	return hex.EncodeToString(append(b[:clientCookie:clientCookie], c.make(b[:clientCookie], from, seconds)...)), proved, true
+	return hex.EncodeToString(append(b[:clientCookieSize:clientCookieSize], c.serverCookie(b[:clientCookieSize], from, seconds)...)), verified, true
 }
 
-// make returns the server cookie for a client.
-func (c cookies) make(client []byte, from netip.Addr, seconds uint32) []byte {
+func (c cookieSigner) serverCookie(client []byte, from netip.Addr, seconds uint32) []byte {
 	out := binary.BigEndian.AppendUint32([]byte{1, 0, 0, 0}, seconds)
 	mac := hmac.New(sha256.New, c.key)
 	for _, part := range [][]byte{client, out, from.AsSlice()} {

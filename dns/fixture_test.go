@@ -52,8 +52,8 @@ func config() Config {
 	}
 }
 
-// start runs a DNS server on loopback until the test ends.
-func start(t *testing.T, cfg Config, nodes []Node) *testServer {
+// startServer runs a DNS server on loopback until the test ends.
+func startServer(t *testing.T, cfg Config, nodes []Node) *testServer {
 	t.Helper()
 	w := &testServer{nodes: nodes}
 	cfg.Nodes = func() []Node {
@@ -65,7 +65,7 @@ func start(t *testing.T, cfg Config, nodes []Node) *testServer {
 	if w.Server, err = New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	ln, packets := sockets(t)
+	ln, packets := listenTCPAndUDP(t)
 	w.addr = ln.Addr().String()
 	ctx, cancel := context.WithCancel(t.Context())
 	var serving sync.WaitGroup
@@ -83,7 +83,7 @@ func start(t *testing.T, cfg Config, nodes []Node) *testServer {
 	return w
 }
 
-func sockets(t *testing.T) (net.Listener, net.PacketConn) {
+func listenTCPAndUDP(t *testing.T) (net.Listener, net.PacketConn) {
 	t.Helper()
 	for {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -97,7 +97,7 @@ func sockets(t *testing.T) (net.Listener, net.PacketConn) {
 	}
 }
 
-func question(name string, kind uint16, options ...dns.EDNS0) *dns.Msg {
+func newQuery(name string, kind uint16, options ...dns.EDNS0) *dns.Msg {
 	m := new(dns.Msg)
 	m.SetQuestion(name, kind)
 	if len(options) > 0 {
@@ -125,8 +125,8 @@ func clientSubnet(network string) *dns.EDNS0_SUBNET {
 	return &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: family, SourceNetmask: uint8(p.Bits()), Address: p.Addr().AsSlice()}
 }
 
-// scope returns the prefix length for which a resolver may cache the answer.
-func scope(t *testing.T, m *dns.Msg) uint8 {
+// answerScope returns the prefix length for which a resolver may cache the answer.
+func answerScope(t *testing.T, m *dns.Msg) uint8 {
 	t.Helper()
 	if opt := m.IsEdns0(); opt != nil {
 		for _, o := range opt.Option {
@@ -139,8 +139,8 @@ func scope(t *testing.T, m *dns.Msg) uint8 {
 	return 0
 }
 
-// values returns the sorted data of the records.
-func values(list []dns.RR) string {
+// recordData returns the sorted data of the records.
+func recordData(list []dns.RR) string {
 	var out []string
 	for _, rr := range list {
 		out = append(out, strings.TrimPrefix(rr.String(), rr.Header().String()))
@@ -149,7 +149,7 @@ func values(list []dns.RR) string {
 	return strings.Join(out, " ")
 }
 
-func database(t *testing.T, records map[string]mmdbtype.Map) string {
+func writeDatabase(t *testing.T, records map[string]mmdbtype.Map) string {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "Test", IncludeReservedNetworks: true})
 	if err != nil {
@@ -178,6 +178,6 @@ func database(t *testing.T, records map[string]mmdbtype.Map) string {
 	return path
 }
 
-func at(latitude, longitude float64) mmdbtype.Map {
+func locationRecord(latitude, longitude float64) mmdbtype.Map {
 	return mmdbtype.Map{"latitude": mmdbtype.Float64(latitude), "longitude": mmdbtype.Float64(longitude)}
 }

@@ -16,7 +16,7 @@ type query struct {
 	tcp       bool
 	from      netip.Addr // source address of the query, usually a resolver
 	client    netip.Addr // address of the EDNS client subnet; defaults to the source address
-	size      int        // size limit of a UDP answer
+	maxSize   int        // size limit of a UDP answer
 	validated bool       // TCP or a cookie has validated the sender's address
 	subnet    *dns.EDNS0_SUBNET
 }
@@ -29,12 +29,12 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 			s.cfg.Log.Error("DNS handler panicked", panics.Attr(p))
 		}
 	}()
-	if len(msg.Question) != 1 { // the header may count a question that the packet lacks
+	if len(msg.Question) != 1 { // the question count in the header may be wrong
 		_ = w.WriteMsg(new(dns.Msg).SetRcodeFormatError(msg))
 		return
 	}
-	q := query{question: msg.Question[0], answer: new(dns.Msg), size: dns.MinMsgSize}
-	q.from, q.tcp = source(w.RemoteAddr())
+	q := query{question: msg.Question[0], answer: new(dns.Msg), maxSize: dns.MinMsgSize}
+	q.from, q.tcp = sourceAddr(w.RemoteAddr())
 	q.client, q.validated = q.from, q.tcp
 	q.answer.SetReply(msg)
 	q.answer.Compress = true
@@ -56,13 +56,13 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 		s.resolve(&q)
 	}
 	if !q.tcp {
-		q.answer.Truncate(q.size)
+		q.answer.Truncate(q.maxSize)
 	}
 	s.counts.codes[q.answer.Rcode].Add(1)
 	_ = w.WriteMsg(q.answer) // the client retries if the answer is lost
 }
 
-func source(a net.Addr) (from netip.Addr, tcp bool) {
+func sourceAddr(a net.Addr) (from netip.Addr, tcp bool) {
 	switch a := a.(type) {
 	case *net.UDPAddr:
 		return a.AddrPort().Addr().Unmap().WithZone(""), false
@@ -83,7 +83,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 			return dns.RcodeFormatError
 		}
 	}
-	q.size = min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDP)
+	q.maxSize = min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDP)
 	q.answer.SetEdns0(maxUDP, false)
 	if opt.Version() != 0 {
 		return dns.RcodeBadVers
@@ -92,7 +92,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 	for _, o := range opt.Option {
 		switch o := o.(type) {
 		case *dns.EDNS0_SUBNET:
-			client, ok := subnet(o)
+			client, ok := parseClientSubnet(o)
 			if !ok || q.subnet != nil {
 				return dns.RcodeFormatError
 			}
@@ -106,7 +106,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 				continue
 			}
 			hasCookie = true
-			full, proved, ok := s.cookies.answer(o.Cookie, q.from, s.cfg.Now())
+			full, proved, ok := s.cookies.verifyAndRenew(o.Cookie, q.from, s.cfg.Now())
 			if !ok {
 				return dns.RcodeFormatError
 			}
@@ -117,8 +117,8 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 	return dns.RcodeSuccess
 }
 
-// subnet parses an EDNS client subnet. RFC 7871 requires a known family, a valid prefix length, no host bits and a scope of 0.
-func subnet(o *dns.EDNS0_SUBNET) (netip.Prefix, bool) {
+// parseClientSubnet parses an EDNS client subnet. RFC 7871 requires a known family, a valid prefix length, no host bits and a scope of 0.
+func parseClientSubnet(o *dns.EDNS0_SUBNET) (netip.Prefix, bool) {
 	if o.Family == 0 && o.SourceNetmask == 0 && o.SourceScope == 0 {
 		return netip.Prefix{}, true
 	}

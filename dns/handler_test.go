@@ -18,9 +18,9 @@ func (c *clock) Now() time.Time      { return time.Unix(1_700_000_000, c.at.Load
 func (c *clock) add(d time.Duration) { c.at.Add(int64(d)) }
 
 func TestQueriesThatAreNotAnswered(t *testing.T) {
-	w := start(t, config(), threeRegions())
+	w := startServer(t, config(), threeRegions())
 	change := func(f func(m *dns.Msg)) *dns.Msg {
-		m := question("play.example.com.", dns.TypeA)
+		m := newQuery("play.example.com.", dns.TypeA)
 		m.SetEdns0(4096, false)
 		f(m)
 		return m
@@ -37,10 +37,10 @@ func TestQueriesThatAreNotAnswered(t *testing.T) {
 		"two questions":     {change(func(m *dns.Msg) { m.Question = append(m.Question, m.Question[0]) }), dns.RcodeFormatError},
 		"two OPT records":   {change(func(m *dns.Msg) { m.Extra = append(m.Extra, m.Extra[0]) }), dns.RcodeFormatError},
 		"another class":     {change(func(m *dns.Msg) { m.Question[0].Qclass = dns.ClassCHAOS }), dns.RcodeRefused},
-		"a subnet's scope":  {question("play.example.com.", dns.TypeA, long), dns.RcodeFormatError},
-		"a cookie of 9":     {question("play.example.com.", dns.TypeA, cookieOf("010203040506070809")), dns.RcodeFormatError},
-		"a transfer":        {question("play.example.com.", dns.TypeAXFR), dns.RcodeRefused},
-		"an unknown option": {question("play.example.com.", dns.TypeA, &dns.EDNS0_LOCAL{Code: 65001, Data: []byte{1}}), dns.RcodeSuccess},
+		"a subnet's scope":  {newQuery("play.example.com.", dns.TypeA, long), dns.RcodeFormatError},
+		"a cookie of 9":     {newQuery("play.example.com.", dns.TypeA, cookieOption("010203040506070809")), dns.RcodeFormatError},
+		"a transfer":        {newQuery("play.example.com.", dns.TypeAXFR), dns.RcodeRefused},
+		"an unknown option": {newQuery("play.example.com.", dns.TypeA, &dns.EDNS0_LOCAL{Code: 65001, Data: []byte{1}}), dns.RcodeSuccess},
 	} {
 		if m := w.ask(t, c.m, "udp"); m.Rcode != c.code {
 			t.Errorf("%s: %s, want %s", name, dns.RcodeToString[m.Rcode], dns.RcodeToString[c.code])
@@ -61,7 +61,7 @@ func TestClientSubnetsAreChecked(t *testing.T) {
 		"no family": {&dns.EDNS0_SUBNET{}, true}, "bits beyond the length": {clientSubnet("10.1.2.0/16"), false},
 		"another family": {v6, false}, "too long": {long, false}, "an unknown family": {&dns.EDNS0_SUBNET{Family: 3, SourceNetmask: 8}, false},
 	} {
-		if _, ok := subnet(c.o); ok != c.want {
+		if _, ok := parseClientSubnet(c.o); ok != c.want {
 			t.Errorf("%s is accepted: %v", name, ok)
 		}
 	}
@@ -69,13 +69,13 @@ func TestClientSubnetsAreChecked(t *testing.T) {
 
 // The response to a malformed packet is at most 16 bytes larger than the packet, and the server keeps running.
 func TestMalformedPackets(t *testing.T) {
-	w := start(t, config(), threeRegions())
+	w := startServer(t, config(), threeRegions())
 	conn, err := net.Dial("udp", w.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	good, err := question("play.example.com.", dns.TypeA).Pack()
+	good, err := newQuery("play.example.com.", dns.TypeA).Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,16 +106,16 @@ func TestMalformedPackets(t *testing.T) {
 			t.Errorf("%s: %d bytes are answered with %d", name, len(b), n)
 		}
 	}
-	if m := w.ask(t, question("play.example.com.", dns.TypeA), "udp"); len(m.Answer) != 1 {
+	if m := w.ask(t, newQuery("play.example.com.", dns.TypeA), "udp"); len(m.Answer) != 1 {
 		t.Errorf("afterwards: %v", m)
 	}
 }
 
-func cookieOf(text string) *dns.EDNS0_COOKIE {
+func cookieOption(text string) *dns.EDNS0_COOKIE {
 	return &dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: text}
 }
 
-func cookieIn(m *dns.Msg) string {
+func extractCookie(m *dns.Msg) string {
 	for _, o := range m.IsEdns0().Option {
 		if c, ok := o.(*dns.EDNS0_COOKIE); ok {
 			return c.Cookie
@@ -126,13 +126,13 @@ func cookieIn(m *dns.Msg) string {
 
 // Nodes must accept each other's cookies, because anycast may deliver a client's next query to a different node.
 func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
-	now, here, there := time.Now(), newCookies([32]byte{1}), newCookies([32]byte{1})
+	now, here, there := time.Now(), newCookieSigner([32]byte{1}), newCookieSigner([32]byte{1})
 	from := netip.MustParseAddr("192.0.2.9")
-	full, proved, ok := here.answer("0102030405060708", from, now)
+	full, proved, ok := here.verifyAndRenew("0102030405060708", from, now)
 	if !ok || proved || len(full) != 48 {
 		t.Fatalf("the first cookie: %s, %v, %v", full, proved, ok)
 	}
-	foreign, _, _ := newCookies([32]byte{2}).answer("0102030405060708", from, now)
+	foreign, _, _ := newCookieSigner([32]byte{2}).verifyAndRenew("0102030405060708", from, now)
 	for name, c := range map[string]struct {
 		cookie string
 		from   string
@@ -146,7 +146,7 @@ func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 		"another address":    {full, "192.0.2.8", 0, false},
 		"another cluster":    {foreign, "192.0.2.9", 0, false},
 	} {
-		if _, proved, ok := there.answer(c.cookie, netip.MustParseAddr(c.from), now.Add(c.after)); proved != c.want || !ok {
+		if _, proved, ok := there.verifyAndRenew(c.cookie, netip.MustParseAddr(c.from), now.Add(c.after)); proved != c.want || !ok {
 			t.Errorf("%s: %v, want %v", name, proved, c.want)
 		}
 	}
@@ -161,10 +161,10 @@ func TestServerCannotAmplify(t *testing.T) {
 	for _, name := range []string{"node-with-a-long-name-1", "node-with-a-long-name-2"} {
 		nodes = append(nodes, Node{Name: name, Region: "eu", IPv4: nodes[0].IPv4, IPv6: nodes[0].IPv6, Serves: true})
 	}
-	w := start(t, cfg, nodes)
+	w := startServer(t, cfg, nodes)
 	worst := 0.0
 	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeNS, dns.TypeSOA, dns.TypeTXT, dns.TypeANY, dns.TypeDNSKEY} {
-		q := question("play.example.com.", kind)
+		q := newQuery("play.example.com.", kind)
 		q.SetEdns0(4096, true)
 		in, _ := q.Pack()
 		m := w.ask(t, q, "udp")
@@ -192,31 +192,31 @@ func TestServerCannotAmplify(t *testing.T) {
 		return m
 	}
 	for i := range answerBurst {
-		if m := ask(question("play.example.com.", dns.TypeA)); m.Truncated {
+		if m := ask(newQuery("play.example.com.", dns.TypeA)); m.Truncated {
 			t.Fatalf("answer %d is cut short", i+1)
 		}
 	}
-	m := ask(question("play.example.com.", dns.TypeA, cookieOf("0102030405060708")))
+	m := ask(newQuery("play.example.com.", dns.TypeA, cookieOption("0102030405060708")))
 	if !m.Truncated || len(m.Answer) != 0 {
 		t.Errorf("an answer beyond the limit: %v", m)
 	}
-	if m := ask(question("play.example.com.", dns.TypeA, cookieOf(cookieIn(m)))); m.Truncated || len(m.Answer) != 1 {
+	if m := ask(newQuery("play.example.com.", dns.TypeA, cookieOption(extractCookie(m)))); m.Truncated || len(m.Answer) != 1 {
 		t.Errorf("a client with a cookie is limited: %v", m)
 	}
-	if m := w.ask(t, question("play.example.com.", dns.TypeA), "tcp"); len(m.Answer) != 1 {
+	if m := w.ask(t, newQuery("play.example.com.", dns.TypeA), "tcp"); len(m.Answer) != 1 {
 		t.Errorf("a client on TCP is limited: %v", m)
 	}
 	client.Timeout = 100 * time.Millisecond
-	if m, _, err := client.ExchangeWithConn(question("play.example.com.", dns.TypeA), &dns.Conn{Conn: conn}); err == nil {
+	if m, _, err := client.ExchangeWithConn(newQuery("play.example.com.", dns.TypeA), &dns.Conn{Conn: conn}); err == nil {
 		t.Errorf("every second answer beyond the limit is dropped, not %v", m)
 	}
 }
 
 // Echoing every cookie would amplify traffic, because answers carry options even above the rate limit.
 func TestManyCookiesAreAnsweredWithOne(t *testing.T) {
-	w := start(t, config(), threeRegions())
-	many := slices.Repeat([]dns.EDNS0{cookieOf("0102030405060708")}, 30)
-	if m := w.ask(t, question("play.example.com.", dns.TypeA, many...), "udp"); len(m.IsEdns0().Option) != 1 {
+	w := startServer(t, config(), threeRegions())
+	many := slices.Repeat([]dns.EDNS0{cookieOption("0102030405060708")}, 30)
+	if m := w.ask(t, newQuery("play.example.com.", dns.TypeA, many...), "udp"); len(m.IsEdns0().Option) != 1 {
 		t.Errorf("the answer has %d cookies", len(m.IsEdns0().Option))
 	}
 }
@@ -240,9 +240,9 @@ func TestNetworksHaveLimitsOfTheirOwn(t *testing.T) {
 // No packet may cause a panic or an answer above the client's size limit.
 func FuzzServeDNS(f *testing.F) {
 	for _, m := range []*dns.Msg{
-		question("play.example.com.", dns.TypeA, clientSubnet("198.51.100.0/24"), cookieOf("0102030405060708")),
-		question("_acme-challenge.play.example.com.", dns.TypeTXT),
-		question("x.play.example.com.", dns.TypeANY, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET}),
+		newQuery("play.example.com.", dns.TypeA, clientSubnet("198.51.100.0/24"), cookieOption("0102030405060708")),
+		newQuery("_acme-challenge.play.example.com.", dns.TypeTXT),
+		newQuery("x.play.example.com.", dns.TypeANY, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET}),
 	} {
 		b, err := m.Pack()
 		if err != nil {
@@ -253,7 +253,7 @@ func FuzzServeDNS(f *testing.F) {
 	b, _ := hex.DecodeString("0001000000010000000000010000010001000029ffff000000000000")
 	f.Add(b)
 	cfg, now := config(), clock{}
-	cfg.Nodes, cfg.Log, cfg.Now = threeRegions, failing(f), now.Now
+	cfg.Nodes, cfg.Log, cfg.Now = threeRegions, panicLogger(f), now.Now
 	s, err := New(cfg)
 	if err != nil {
 		f.Fatal(err)

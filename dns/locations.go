@@ -20,8 +20,8 @@ type Locations struct {
 // coordinates is a position in degrees.
 type coordinates struct{ latitude, longitude float64 }
 
-// sample is how many networks Reload inspects before it concludes that a database has no coordinates.
-const sample = 10_000
+// maxProbedNetworks is how many networks Reload inspects before it concludes that a database has no coordinates.
+const maxProbedNetworks = 10_000
 
 // errNoCoordinates is returned for a database without coordinates, such as a country database.
 var errNoCoordinates = errors.New("database has no coordinates: use a city database, such as dbip-city or GeoLite2-City")
@@ -45,7 +45,7 @@ func (l *Locations) Reload() error {
 			return err
 		}
 		if readers[i], err = maxminddb.OpenBytes(b); err != nil {
-			return fmt.Errorf("load location database: %s is not a database in MaxMind's format (.mmdb): %w", path, err)
+			return fmt.Errorf("parse location database %s (expected a MaxMind .mmdb file): %w", path, err)
 		}
 		if !hasCoordinates(readers[i]) {
 			return fmt.Errorf("load %s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
@@ -61,7 +61,7 @@ func hasCoordinates(reader *maxminddb.Reader) bool {
 		if _, ok := coordinatesOf(network); ok {
 			return true
 		}
-		if n++; n == sample || network.Err() != nil {
+		if n++; n == maxProbedNetworks || network.Err() != nil {
 			break
 		}
 	}
@@ -90,8 +90,8 @@ func coordinatesOf(network maxminddb.Result) (coordinates, bool) {
 	return coordinates{}, false
 }
 
-// find returns the position of an address, and the prefix length for which the result holds.
-func (l *Locations) find(addr netip.Addr) (at coordinates, bits int, ok bool) {
+// lookup returns the coordinates of addr, and the prefix length of the network to which the result applies.
+func (l *Locations) lookup(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	for _, reader := range *l.readers.Load() {
 		network := reader.Lookup(addr)
 		if network.Err() != nil { // an IPv4-only database rejects IPv6 addresses
@@ -105,10 +105,10 @@ func (l *Locations) find(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	return at, bits, ok
 }
 
-// nearest returns the region that is geographically closest to addr. It considers only regions that appear in both nodes and
+// nearestRegion returns the region that is geographically closest to addr. It considers only regions that appear in both nodes and
 // places.
-func (l *Locations) nearest(addr netip.Addr, places map[string]coordinates, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
-	at, bits, found := l.find(addr)
+func (l *Locations) nearestRegion(addr netip.Addr, places map[string]coordinates, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
+	at, bits, found := l.lookup(addr)
 	if !found {
 		return "", 0, bits, false
 	}

@@ -10,7 +10,7 @@ type counts struct {
 	udp, tcp           atomic.Uint64
 	codes              [dns.RcodeBadVers + 1]atomic.Uint64
 	truncated, dropped atomic.Uint64 // answers above the rate limit
-	choices            [reasons]atomic.Uint64
+	choices            [numReasons]atomic.Uint64
 }
 
 // Collect emits the server's counters.
@@ -28,5 +28,5 @@ func (s *Server) Collect(emit func(name string, value float64, labels ...string)
 	for by := range c.choices {
 		emit("dns_choices_total", float64(c.choices[by].Load()), "by", reason(by).String())
 	}
-	emit("dns_ready_nodes", float64(s.view().ready))
+	emit("dns_ready_nodes", float64(s.currentView().readyCount))
 }

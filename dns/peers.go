@@ -9,9 +9,9 @@ import (
 const (
 	// PollInterval is how often a node polls its peers.
 	PollInterval = 3 * time.Second
-	// maxSilence is how long an unresponsive peer still counts as ready. DNS needs its own timeout because gossip can take
+	// peerTimeout is how long an unresponsive peer still counts as ready. DNS needs its own timeout because gossip can take
 	// over 10 s to detect a failed region.
-	maxSilence = 7 * time.Second
+	peerTimeout = 7 * time.Second
 )
 
 // Peers tracks which other nodes respond to polls. The zero value is ready for concurrent use.
@@ -30,7 +30,7 @@ func (p *Peers) Report(node, url string) { p.reports.Store(node, peerReport{url,
 // Silent reports whether a node has stopped responding to polls. It returns false for a node that has never responded.
 func (p *Peers) Silent(node string) bool {
 	r, known := p.reports.Load(node)
-	return known && time.Since(r.(peerReport).at) > maxSilence
+	return known && time.Since(r.(peerReport).at) > peerTimeout
 }
 
 // RegionURLs returns the client URL of one random ready peer per region.

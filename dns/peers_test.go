@@ -10,7 +10,7 @@ func TestPeerIsSilentAfterMissedPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Peers
 		p.Report("n2", "https://n2.example")
-		time.Sleep(maxSilence)
+		time.Sleep(peerTimeout)
 		if p.Silent("n2") || p.Silent("new") {
 			t.Error("a peer is silent too early")
 		}

@@ -18,17 +18,17 @@ type recorder struct {
 func (*recorder) RemoteAddr() net.Addr        { return &net.UDPAddr{IP: net.IPv4(192, 0, 2, 99), Port: 53} }
 func (r *recorder) WriteMsg(m *dns.Msg) error { r.answer = m; return nil }
 
-// failing returns a logger that panics on any output.
-func failing(tb testing.TB) *slog.Logger { return slog.New(fails{slog.DiscardHandler, tb}) }
+// panicLogger returns a logger that panics on any output.
+func panicLogger(tb testing.TB) *slog.Logger { return slog.New(panicHandler{slog.DiscardHandler, tb}) }
 
-type fails struct {
+type panicHandler struct {
 	slog.Handler
 	tb testing.TB
 }
 
-func (fails) Enabled(context.Context, slog.Level) bool { return true }
+func (panicHandler) Enabled(context.Context, slog.Level) bool { return true }
 
-func (f fails) Handle(_ context.Context, r slog.Record) error {
+func (f panicHandler) Handle(_ context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool { f.tb.Log(a); return true })
 	panic(r.Message)
 }

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// maxUDP is the size of the largest UDP answer. It fits into one packet on nearly every path.
+	// maxUDP is the maximum size of a UDP answer. This size avoids IP fragmentation on nearly every path.
 	maxUDP = 1232
 	// maxConns limits the connections per listener. maxQueries limits the queries per connection.
 	maxConns   = 512
 	maxQueries = 128
 	// ioTimeout is the read and write timeout of a TCP connection.
 	ioTimeout = 2 * time.Second
-	// Fresh is how long the server caches the list of nodes.
-	Fresh = 100 * time.Millisecond
+	// NodeCacheTTL is how long the server caches the list of nodes.
+	NodeCacheTTL = 100 * time.Millisecond
 )
 
 // Node holds the public addresses and health of a cluster node.
@@ -45,7 +45,7 @@ type Config struct {
 	Node string // the name of this node
 	// Nodes returns the cluster's nodes. The order must be the same on every node.
 	Nodes func() []Node
-	// NameServers lists the zone's name servers. If empty, they are chosen from the nodes that have Serves set.
+	// NameServers lists the zone's name servers. If the list is empty, the server chooses among the nodes that serve DNS.
 	NameServers []NameServer
 	Overrides   Overrides
 	Learned     Source     // optional
@@ -64,11 +64,11 @@ type Server struct {
 	zone    string // lowercase, with a trailing dot
 	sources []Source
 	limit   limiter
-	cookies cookies
+	cookies cookieSigner
 	counts  counts
 
-	seen    atomic.Pointer[view]
-	reading sync.Mutex
+	cachedView atomic.Pointer[view]
+	rebuildMu  sync.Mutex
 }
 
 // New validates the configuration and returns a Server. It starts no goroutines.
@@ -76,7 +76,7 @@ func New(cfg Config) (*Server, error) {
 	if err := CheckZone(cfg.Zone); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, zone: dns.CanonicalName(cfg.Zone), cookies: newCookies(cfg.Secret)}
+	s := &Server{cfg: cfg, zone: dns.CanonicalName(cfg.Zone), cookies: newCookieSigner(cfg.Secret)}
 	s.sources = []Source{cfg.Overrides}
 	if cfg.Learned != nil {
 		s.sources = append(s.sources, cfg.Learned)
@@ -105,7 +105,7 @@ func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 
 func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	started, ended := make(chan struct{}), make(chan error, 1)
-	server.Handler, server.MsgAcceptFunc, server.NotifyStartedFunc = s, accept, func() { close(started) }
+	server.Handler, server.MsgAcceptFunc, server.NotifyStartedFunc = s, filterMessage, func() { close(started) }
 	server.UDPSize, server.MaxTCPQueries, server.ReadTimeout, server.WriteTimeout = maxUDP, maxQueries, ioTimeout, ioTimeout
 	server.IdleTimeout = func() time.Duration { return ioTimeout }
 	go func() { ended <- server.ActivateAndServe() }()
@@ -123,8 +123,8 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	return <-ended
 }
 
-// accept rejects any message that is not a standard query. It needs only the header, so rejected messages are never parsed.
-func accept(h dns.Header) dns.MsgAcceptAction {
+// filterMessage rejects any message that is not a standard query. It needs only the header, so rejected messages are never parsed.
+func filterMessage(h dns.Header) dns.MsgAcceptAction {
 	const response = 1 << 15
 	switch {
 	case h.Bits&response != 0:
@@ -137,20 +137,20 @@ func accept(h dns.Header) dns.MsgAcceptAction {
 	return dns.MsgAccept
 }
 
-// view returns the cached view, and rebuilds it when it is older than Fresh.
-func (s *Server) view() *view {
-	v := s.seen.Load()
-	if v != nil && s.cfg.Now().Sub(v.at) < Fresh {
+// currentView returns the cached view, first rebuilding it if it is older than NodeCacheTTL.
+func (s *Server) currentView() *view {
+	v := s.cachedView.Load()
+	if v != nil && s.cfg.Now().Sub(v.builtAt) < NodeCacheTTL {
 		return v
 	}
-	s.reading.Lock()
-	defer s.reading.Unlock()
-	if newer := s.seen.Load(); newer != v { // another goroutine has just rebuilt the view
+	s.rebuildMu.Lock()
+	defer s.rebuildMu.Unlock()
+	if newer := s.cachedView.Load(); newer != v { // another goroutine has just rebuilt the view
 		return newer
 	}
 	v = s.buildView()
-	s.seen.Store(v)
+	s.cachedView.Store(v)
 	return v
 }
 
-func pick(nodes []*Node) *Node { return nodes[rand.IntN(len(nodes))] }
+func randomNode(nodes []*Node) *Node { return nodes[rand.IntN(len(nodes))] }

@@ -21,7 +21,7 @@ func startUnbound(t *testing.T, server string) string {
 	if err != nil {
 		testenv.SkipOrFail(t, "unbound is not installed (Debian: apt-get install unbound)")
 	}
-	ln, packets := sockets(t)
+	ln, packets := listenTCPAndUDP(t)
 	addr := ln.Addr().String()
 	_, _ = ln.Close(), packets.Close()
 	dir := t.TempDir()
@@ -69,16 +69,16 @@ stub-zone:
 // Unbound caches an answer for clients of the same network, and sends a new query for other networks.
 func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 	cfg := config()
-	cfg.Overrides = overrides(t, "10.0.0.0/8=us", "172.16.0.0/12=eu")
-	w := start(t, cfg, threeRegions())
+	cfg.Overrides = parseOverrides(t, "10.0.0.0/8=us", "172.16.0.0/12=eu")
+	w := startServer(t, cfg, threeRegions())
 	resolver := startUnbound(t, w.addr)
 	client := &dns.Client{Timeout: time.Second}
 	ask := func(network string) string {
-		q := question("play.example.com.", dns.TypeA, clientSubnet(network))
+		q := newQuery("play.example.com.", dns.TypeA, clientSubnet(network))
 		for end := time.Now().Add(30 * time.Second); ; { // wait for Unbound to start
 			m, _, err := client.Exchange(q, resolver)
 			if err == nil && m.Rcode == dns.RcodeSuccess {
-				return values(m.Answer)
+				return recordData(m.Answer)
 			}
 			<-time.After(10 * time.Millisecond)
 			if time.Now().After(end) {

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	ttl     = 30    // TTL of addresses and negative answers, in seconds
-	longTTL = 3600  // TTL of name server records, in seconds
-	maxNS   = 4     // maximum number of NS records if Config.NameServers is empty
-	expiry  = 86400 // required by the SOA record, and otherwise unused
-	// challenge is the label of the TXT records for ACME DNS-01 challenges.
-	challenge = "_acme-challenge"
+	ttl       = 30    // TTL of addresses and negative answers, in seconds
+	longTTL   = 3600  // TTL of name server records, in seconds
+	maxNS     = 4     // maximum number of NS records if Config.NameServers is empty
+	soaExpire = 86400 // required by the SOA record, and otherwise unused
+	// acmeChallengeLabel is the label of the TXT records for ACME DNS-01 challenges.
+	acmeChallengeLabel = "_acme-challenge"
 )
 
 // NameServer is an NS record of the zone: a label below the zone, and its glue addresses.
@@ -28,9 +28,15 @@ type NameServer struct {
 // ParseNameServer parses LABEL=ADDRESS.
 func ParseNameServer(text string) (NameServer, error) {
 	name, address, ok := strings.Cut(text, "=")
-	addr, err := netip.ParseAddr(address)
-	if _, valid := dns.IsDomainName(name); !ok || err != nil || !valid || name == "" || strings.ContainsAny(name, `\*. `) || addr.Zone() != "" {
+	if !ok {
 		return NameServer{}, fmt.Errorf("invalid name server %.80q: want LABEL=ADDRESS, such as ns1=203.0.113.53", text)
+	}
+	if _, valid := dns.IsDomainName(name); !valid || name == "" || strings.ContainsAny(name, `\*. `) {
+		return NameServer{}, fmt.Errorf("invalid name server label %.80q: want a single DNS label, such as ns1", name)
+	}
+	addr, err := netip.ParseAddr(address)
+	if err != nil || addr.Zone() != "" {
+		return NameServer{}, fmt.Errorf("invalid name server address %.80q: want an IP address, such as 203.0.113.53", address)
 	}
 	return NameServer{strings.ToLower(name), []netip.Addr{addr.Unmap()}}, nil
 }
@@ -49,7 +55,7 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 		return list
 	}
 	var serving []*Node
-	turn, of := map[*Node]int{}, map[string]int{} // orders the nodes round-robin by region
+	turn, perRegion := map[*Node]int{}, map[string]int{} // sorting by turn orders the nodes round-robin by region
 	for i := range nodes {
 		if n := &nodes[i]; n.Serves && len(n.addrs()) > 0 {
 			serving = append(serving, n)
@@ -57,8 +63,8 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 	}
 	slices.SortFunc(serving, func(a, b *Node) int { return cmp.Compare(a.Name, b.Name) })
 	for _, n := range serving {
-		turn[n] = of[n.Region]
-		of[n.Region]++
+		turn[n] = perRegion[n.Region]
+		perRegion[n.Region]++
 	}
 	slices.SortStableFunc(serving, func(a, b *Node) int { return cmp.Compare(turn[a], turn[b]) })
 	for _, n := range serving[:min(len(serving), maxNS)] {
@@ -79,23 +85,23 @@ func (s *Server) resolve(q *query) {
 		return
 	}
 	q.answer.Authoritative = true
-	v := s.view()
+	v := s.currentView()
 	label := strings.TrimSuffix(strings.TrimSuffix(name, s.zone), ".")
-	parent, isChallenge := strings.CutPrefix(label+".", challenge+".")
+	parent, isChallenge := strings.CutPrefix(label+".", acmeChallengeLabel+".")
 	isChallenge = isChallenge && v.exists[strings.TrimSuffix(parent, ".")]
 	switch {
 	case !isChallenge && !v.exists[label]:
 		q.answer.Rcode = dns.RcodeNameError
-	case q.question.Qtype == dns.TypeANY: // RFC 8482
+	case q.question.Qtype == dns.TypeANY: // RFC 8482 allows a minimal answer to ANY queries
 		q.add(&dns.HINFO{Hdr: q.header(dns.TypeHINFO, longTTL), Cpu: "RFC8482"})
 	case isChallenge:
-		s.challenges(q, name)
+		s.answerChallenge(q, name)
 	case label == "":
-		s.apex(q, v)
-	case v.server(label) != nil:
-		q.addresses(v.server(label).Addrs, longTTL)
+		s.answerApex(q, v)
+	case v.findNameServer(label) != nil:
+		q.addAddresses(v.findNameServer(label).Addrs, longTTL)
 	case v.names[label] != nil: // a node's own name resolves even if the node is not ready
-		q.addresses(v.names[label].addrs(), ttl)
+		q.addAddresses(v.names[label].addrs(), ttl)
 	case v.regions[label]:
 		s.answerWithNode(q, v, label)
 	}
@@ -104,7 +110,7 @@ func (s *Server) resolve(q *query) {
 	}
 }
 
-func (v *view) server(label string) *NameServer {
+func (v *view) findNameServer(label string) *NameServer {
 	for i := range v.ns {
 		if v.ns[i].Name == label {
 			return &v.ns[i]
@@ -120,7 +126,7 @@ func (v *view) addName(name string) {
 	}
 }
 
-func (s *Server) apex(q *query, v *view) {
+func (s *Server) answerApex(q *query, v *view) {
 	switch q.question.Qtype {
 	case dns.TypeSOA:
 		q.add(s.soa(v))
@@ -132,7 +138,7 @@ func (s *Server) apex(q *query, v *view) {
 				continue
 			}
 			for _, addr := range ns.Addrs {
-				q.answer.Extra = append(q.answer.Extra, address(host, addr, longTTL))
+				q.answer.Extra = append(q.answer.Extra, addressRecord(host, addr, longTTL))
 			}
 		}
 	default:
@@ -153,19 +159,19 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 	}
 	nodes := p.regions[region]
 	if len(nodes) == 0 {
-		c := s.choose(v, p, q.client, false)
+		c := s.chooseRegion(v, p, q.client, false)
 		s.counts.choices[c.by].Add(1)
 		nodes = c.nodes
 		if q.subnet != nil && q.subnet.SourceNetmask > 0 { // a query with prefix length 0 keeps scope 0
-			q.subnet.SourceScope = uint8(c.bits)
+			q.subnet.SourceScope = uint8(c.scopeBits)
 		}
 	}
 	if len(nodes) > 0 {
-		q.addresses(pick(nodes).addrs(), ttl)
+		q.addAddresses(randomNode(nodes).addrs(), ttl)
 	}
 }
 
-func (s *Server) challenges(q *query, name string) {
+func (s *Server) answerChallenge(q *query, name string) {
 	if q.question.Qtype != dns.TypeTXT || s.cfg.Challenges == nil {
 		return
 	}
@@ -181,7 +187,7 @@ func (s *Server) soa(v *view) *dns.SOA {
 	}
 	return &dns.SOA{
 		Hdr: dns.RR_Header{Name: s.zone, Rrtype: dns.TypeSOA, Class: dns.ClassINET, Ttl: ttl},
-		Ns:  primary, Mbox: "hostmaster." + s.zone, Serial: 1, Refresh: longTTL, Retry: longTTL, Expire: expiry, Minttl: ttl,
+		Ns:  primary, Mbox: "hostmaster." + s.zone, Serial: 1, Refresh: longTTL, Retry: longTTL, Expire: soaExpire, Minttl: ttl,
 	}
 }
 
@@ -193,16 +199,16 @@ func (q *query) header(kind uint16, ttl uint32) dns.RR_Header {
 	return dns.RR_Header{Name: q.question.Name, Rrtype: kind, Class: dns.ClassINET, Ttl: ttl}
 }
 
-// addresses adds the addresses that match the query's type to the answer.
-func (q *query) addresses(list []netip.Addr, ttl uint32) {
+// addAddresses appends an answer record for each address that matches the query type (A or AAAA).
+func (q *query) addAddresses(list []netip.Addr, ttl uint32) {
 	for _, addr := range list {
-		if rr := address(q.question.Name, addr, ttl); rr.Header().Rrtype == q.question.Qtype {
+		if rr := addressRecord(q.question.Name, addr, ttl); rr.Header().Rrtype == q.question.Qtype {
 			q.add(rr)
 		}
 	}
 }
 
-func address(name string, addr netip.Addr, ttl uint32) dns.RR {
+func addressRecord(name string, addr netip.Addr, ttl uint32) dns.RR {
 	h := dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: ttl}
 	if addr.Is4() {
 		return &dns.A{Hdr: h, A: addr.AsSlice()}

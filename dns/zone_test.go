@@ -9,7 +9,7 @@ import (
 )
 
 func TestNamesOfTheZone(t *testing.T) {
-	w := start(t, config(), threeRegions())
+	w := startServer(t, config(), threeRegions())
 	for _, c := range []struct {
 		name string
 		kind uint16
@@ -39,9 +39,9 @@ func TestNamesOfTheZone(t *testing.T) {
 		{".", dns.TypeNS, dns.RcodeRefused, ""},
 	} {
 		for _, network := range []string{"udp", "tcp"} {
-			m := w.ask(t, question(c.name, c.kind), network)
-			if m.Rcode != c.code || values(m.Answer) != c.want {
-				t.Errorf("%s: %s %s: %s %q, want %s %q", network, c.name, dns.TypeToString[c.kind], dns.RcodeToString[m.Rcode], values(m.Answer),
+			m := w.ask(t, newQuery(c.name, c.kind), network)
+			if m.Rcode != c.code || recordData(m.Answer) != c.want {
+				t.Errorf("%s: %s %s: %s %q, want %s %q", network, c.name, dns.TypeToString[c.kind], dns.RcodeToString[m.Rcode], recordData(m.Answer),
 					dns.RcodeToString[c.code], c.want)
 			}
 			negative := len(m.Answer) == 0 && c.code != dns.RcodeRefused
@@ -59,12 +59,12 @@ func TestNamesOfTheZone(t *testing.T) {
 }
 
 func TestNameServersHaveTheirAddressesInTheAnswer(t *testing.T) {
-	w := start(t, config(), threeRegions())
-	if m := w.ask(t, question("play.example.com.", dns.TypeNS), "udp"); len(m.Extra) > 0 {
+	w := startServer(t, config(), threeRegions())
+	if m := w.ask(t, newQuery("play.example.com.", dns.TypeNS), "udp"); len(m.Extra) > 0 {
 		t.Errorf("an address that may be forged gets more than it has asked for: %v", m.Extra)
 	}
-	m := w.ask(t, question("play.example.com.", dns.TypeNS), "tcp")
-	if got := values(m.Extra); got != "192.0.2.1 192.0.2.2 2001:db8::1" {
+	m := w.ask(t, newQuery("play.example.com.", dns.TypeNS), "tcp")
+	if got := recordData(m.Extra); got != "192.0.2.1 192.0.2.2 2001:db8::1" {
 		t.Errorf("glue: %s", got)
 	}
 	cfg := config()
@@ -75,12 +75,12 @@ func TestNameServersHaveTheirAddressesInTheAnswer(t *testing.T) {
 		}
 		cfg.NameServers = append(cfg.NameServers, ns)
 	}
-	w = start(t, cfg, threeRegions())
-	m = w.ask(t, question("play.example.com.", dns.TypeNS), "tcp")
-	if got := values(m.Answer) + " " + values(m.Extra); got != "ns1.play.example.com. ns2.play.example.com. 2001:db8::53 203.0.113.53 203.0.113.54" {
+	w = startServer(t, cfg, threeRegions())
+	m = w.ask(t, newQuery("play.example.com.", dns.TypeNS), "tcp")
+	if got := recordData(m.Answer) + " " + recordData(m.Extra); got != "ns1.play.example.com. ns2.play.example.com. 2001:db8::53 203.0.113.53 203.0.113.54" {
 		t.Errorf("name servers of the configuration: %s", got)
 	}
-	if got := values(w.ask(t, question("ns2.play.example.com.", dns.TypeA), "udp").Answer); got != "203.0.113.54" {
+	if got := recordData(w.ask(t, newQuery("ns2.play.example.com.", dns.TypeA), "udp").Answer); got != "203.0.113.54" {
 		t.Errorf("ns2 is at %s", got)
 	}
 	for _, bad := range []string{"", "ns1", "ns1=", "=203.0.113.1", "a.b=203.0.113.1", "ns1=host", "*=203.0.113.1"} {
@@ -98,9 +98,9 @@ func TestNameServersAreInDifferentRegions(t *testing.T) {
 		nodes = slices.Insert(nodes, 1, n)
 	}
 	nodes[5].Serves = true
-	w := start(t, config(), nodes)
+	w := startServer(t, config(), nodes)
 	const want = "fra-1.play.example.com. fra-2.play.example.com. iad-1.play.example.com. sin-1.x.play.example.com."
-	if got := values(w.ask(t, question("play.example.com.", dns.TypeNS), "udp").Answer); got != want {
+	if got := recordData(w.ask(t, newQuery("play.example.com.", dns.TypeNS), "udp").Answer); got != want {
 		t.Errorf("name servers: %s, want %s", got, want)
 	}
 }
@@ -114,7 +114,7 @@ func TestNameServersDoNotDependOnTheOrderOfJoining(t *testing.T) {
 		nodes = append(nodes, n)
 	}
 	const want = "a.play.example.com. b.play.example.com. c.play.example.com. d.play.example.com."
-	if got := values(start(t, config(), nodes).ask(t, question("play.example.com.", dns.TypeNS), "udp").Answer); got != want {
+	if got := recordData(startServer(t, config(), nodes).ask(t, newQuery("play.example.com.", dns.TypeNS), "udp").Answer); got != want {
 		t.Errorf("name servers: %s, want %s", got, want)
 	}
 }
@@ -132,15 +132,15 @@ func TestNodesThatAreNotReadyLeaveTheAnswers(t *testing.T) {
 	now := clock{}
 	cfg := config()
 	cfg.Now = now.Now
-	w := start(t, cfg, threeRegions())
+	w := startServer(t, cfg, threeRegions())
 	set := func(i int, ready bool) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.nodes[i].Ready = ready
 	}
 	a := func() string {
-		now.add(Fresh)
-		return values(w.ask(t, question("play.example.com.", dns.TypeA), "udp").Answer)
+		now.add(NodeCacheTTL)
+		return recordData(w.ask(t, newQuery("play.example.com.", dns.TypeA), "udp").Answer)
 	}
 	if got := a(); got != "192.0.2.1" {
 		t.Errorf("the node that is asked is not in the answer: %s", got)

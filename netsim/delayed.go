@@ -41,7 +41,7 @@ type Delayed struct {
 	RTT func(ip string) time.Duration
 }
 
-func (d Delayed) oneWay(to net.Addr) time.Duration {
+func (d Delayed) oneWayDelay(to net.Addr) time.Duration {
 	host, _, _ := net.SplitHostPort(to.String())
 	return d.RTT(host) / 2
 }
@@ -52,17 +52,17 @@ func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	oneWay := d.oneWay(nc.RemoteAddr())
+	oneWay := d.oneWayDelay(nc.RemoteAddr())
 	select {
 	case <-time.After(2 * oneWay):
-		return delay(nc, oneWay), nil
+		return newDelayedConn(nc, oneWay), nil
 	case <-ctx.Done():
 		_ = nc.Close()
 		return nil, ctx.Err()
 	}
 }
 
-// Listen returns a listener whose connections delay their writes.
+// Listen listens on addr. Writes on accepted connections are delayed.
 func (d Delayed) Listen(addr string) (net.Listener, error) {
 	ln, err := d.Network.Listen(addr)
 	if err != nil {
@@ -90,7 +90,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return delay(nc, l.network.oneWay(nc.RemoteAddr())), nil
+	return newDelayedConn(nc, l.network.oneWayDelay(nc.RemoteAddr())), nil
 }
 
 type packetConn struct {
@@ -101,12 +101,12 @@ type packetConn struct {
 // WriteTo sends the packet after the delay. If that write fails, the packet is lost silently.
 func (p packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	b = bytes.Clone(b)
-	time.AfterFunc(p.network.oneWay(addr), func() { _, _ = p.PacketConn.WriteTo(b, addr) })
+	time.AfterFunc(p.network.oneWayDelay(addr), func() { _, _ = p.PacketConn.WriteTo(b, addr) })
 	return len(b), nil
 }
 
-// conn sends its writes through a Link.
-type conn struct {
+// delayedConn sends its writes through a Link.
+type delayedConn struct {
 	net.Conn
 	link *Link
 
@@ -116,16 +116,16 @@ type conn struct {
 	err      error
 }
 
-func delay(nc net.Conn, oneWay time.Duration) net.Conn {
+func newDelayedConn(nc net.Conn, oneWay time.Duration) net.Conn {
 	if oneWay <= 0 {
 		return nc
 	}
-	c := &conn{Conn: nc, link: &Link{path: Path{Delay: oneWay}}}
+	c := &delayedConn{Conn: nc, link: &Link{path: Path{Delay: oneWay}}}
 	c.changed.L = &c.mu
 	return c
 }
 
-func (c *conn) Write(b []byte) (int, error) {
+func (c *delayedConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.inFlight > maxInFlight && c.err == nil {
@@ -138,13 +138,13 @@ func (c *conn) Write(b []byte) (int, error) {
 	c.inFlight += len(b)
 	c.link.enqueue(func() {
 		_, err := c.Conn.Write(b)
-		c.finish(len(b), err)
+		c.completeWrite(len(b), err)
 	})
 	return len(b), nil
 }
 
-// finish records that n bytes have left the link, and wakes blocked writers.
-func (c *conn) finish(n int, err error) {
+// completeWrite records that n bytes have left the link, and wakes blocked writers.
+func (c *delayedConn) completeWrite(n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inFlight -= n
@@ -153,14 +153,14 @@ func (c *conn) finish(n int, err error) {
 }
 
 // Close interrupts reads immediately. It closes the socket after the data in flight has been delivered.
-func (c *conn) Close() error {
-	c.finish(0, net.ErrClosed)
+func (c *delayedConn) Close() error {
+	c.completeWrite(0, net.ErrClosed)
 	defer c.link.enqueue(func() { _ = c.Conn.Close() })
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(c.link.path.Delay + lingerTimeout))
 	return c.Conn.SetReadDeadline(time.Unix(1, 0))
 }
 
 // SetDeadline applies to reads only, because a write deadline would also discard data in flight.
-func (c *conn) SetDeadline(t time.Time) error { return c.Conn.SetReadDeadline(t) }
+func (c *delayedConn) SetDeadline(t time.Time) error { return c.Conn.SetReadDeadline(t) }
 
-func (c *conn) SetWriteDeadline(time.Time) error { return nil }
+func (c *delayedConn) SetWriteDeadline(time.Time) error { return nil }

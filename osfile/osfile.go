@@ -18,9 +18,9 @@ import (
 // OpenPrivate opens a file that holds secrets, and creates it with mode 0600 if flag has os.O_CREATE. The file must be a regular file
 // that only its owner can access.
 func OpenPrivate(path string, flag int) (*os.File, error) {
-	f, err := os.OpenFile(path, flag|noFollow|noWait, 0o600)
+	f, err := os.OpenFile(path, flag|noFollow|nonBlock, 0o600)
 	if errors.Is(err, syscall.ELOOP) {
-		return nil, fmt.Errorf("%s is a link; use the path of its target", path)
+		return nil, fmt.Errorf("%s is a symbolic link; use the path of its target", path)
 	}
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 // Flags for os.OpenFile.
 const (
 	noFollow = syscall.O_NOFOLLOW // fail with syscall.ELOOP if the file is a symbolic link
-	noWait   = syscall.O_NONBLOCK // do not block if the file is a named pipe
+	nonBlock = syscall.O_NONBLOCK // do not block if the file is a named pipe
 )
 
 // Private reports whether mode grants access to the owner only.

@@ -12,10 +12,10 @@ import (
 // outside the file system.
 const (
 	noFollow = 0
-	noWait   = 0
+	nonBlock = 0
 )
 
-// Private returns true: Windows has no modes, and files inherit the access rights of their directory.
+// Private always returns true, because Windows has no permission bits. Files inherit the access rights of their directory.
 func Private(fs.FileMode) bool { return true }
 
 // Lock tries to take an exclusive lock on f without blocking. It returns false if the file is already locked.

@@ -4,7 +4,7 @@ package process
 
 import "syscall"
 
-// attributes puts the child in its own process group. There is no portable equivalent of Linux's Pdeathsig.
-func attributes() *syscall.SysProcAttr {
+// sysProcAttr puts the child in its own process group. There is no portable equivalent of Linux's Pdeathsig.
+func sysProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

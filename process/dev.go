@@ -3,7 +3,6 @@ package process
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -51,11 +50,11 @@ func (g *Group) StartStoredNodes(ctx context.Context, dir string, n int, flags .
 }
 
 func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, flags []string) ([]*Dev, error) {
-	own, err := os.MkdirTemp(dir, "nodes-")
+	subdir, err := os.MkdirTemp(dir, "nodes-")
 	if err != nil {
 		return nil, fmt.Errorf("create cluster directory: %w", err)
 	}
-	key := filepath.Join(own, "cluster.key")
+	key := filepath.Join(subdir, "cluster.key")
 	p, err := g.Start(ctx, Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "local-cluster"}})
 	if err != nil {
 		return nil, err
@@ -68,14 +67,14 @@ func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, 
 	var nodes []*Dev
 	for i := range n {
 		id := fmt.Sprintf("node-%d", i+1)
-		line := append([]string{"--node-id", id, "--key-file", key}, flags...)
+		args := append([]string{"--node-id", id, "--key-file", key}, flags...)
 		if stored {
-			line = append(line, "--data-dir", filepath.Join(own, id))
+			args = append(args, "--data-dir", filepath.Join(subdir, id))
 		}
 		if i > 0 {
-			line = append(line, "--join", nodes[0].Node)
+			args = append(args, "--join", nodes[0].Node)
 		}
-		d, err := g.StartDev(ctx, own, line...)
+		d, err := g.StartDev(ctx, subdir, args...)
 		if err != nil {
 			return nil, err
 		}
@@ -89,13 +88,13 @@ func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, 
 func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	own, err := os.MkdirTemp(dir, "dev-")
+	subdir, err := os.MkdirTemp(dir, "dev-")
 	if err != nil {
 		return nil, fmt.Errorf("start trunkline dev: %w", err)
 	}
-	file := filepath.Join(own, "ports.json")
+	file := filepath.Join(subdir, "ports.json")
 	p, err := g.Start(ctx, Command{
-		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + own, "XDG_CACHE_HOME=" + own}, // keeps the dev CA out of the user's cache directory
+		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + subdir, "XDG_CACHE_HOME=" + subdir}, // keeps the dev CA out of the user's cache directory
 		Args: append(DevArgs(file), flags...),
 	})
 	if err != nil {
@@ -103,7 +102,7 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	}
 	ports, err := ReadPorts(file)
 	if err != nil {
-		return nil, fmt.Errorf("start trunkline dev: %w%s", err, p.tail.quoted())
+		return nil, fmt.Errorf("start trunkline dev: %w%s", err, p.tail.errorSuffix())
 	}
 	return &Dev{p, ports}, nil
 }
@@ -121,8 +120,11 @@ func ReadPorts(file string) (Ports, error) {
 	if err := json.Unmarshal(text, &p); err != nil {
 		return Ports{}, fmt.Errorf("parse ports file: %w", err)
 	}
-	if p.Client[0] == "" || p.Tunnel[0] == "" {
-		return Ports{}, errors.New("ports file lacks a client or tunnel address")
+	if p.Client[0] == "" {
+		return Ports{}, fmt.Errorf("ports file %s has no client address", file)
+	}
+	if p.Tunnel[0] == "" {
+		return Ports{}, fmt.Errorf("ports file %s has no tunnel address", file)
 	}
 	return Ports{p.Client[0], p.Tunnel[0], p.TCP[0], p.UDP[0], p.Admin[0], p.Node[0], p.CAFile}, nil
 }

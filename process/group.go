@@ -40,7 +40,7 @@ type children struct {
 	stopped bool
 }
 
-// NewGroup returns an empty group whose default program is the current executable.
+// NewGroup returns an empty group. By default, its children run the current executable.
 func NewGroup() *Group { return &Group{children: new(children)} }
 
 // Program returns a Group that shares g's children but runs path by default.
@@ -71,7 +71,7 @@ func (g *Group) Stop() {
 // never arrives, the error includes the child's most recent output.
 func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	ready := make(chan string, 1)
-	p, err := g.add(c, func(line string) {
+	p, err := g.startChild(c, func(line string) {
 		select {
 		case ready <- line:
 		default:
@@ -84,20 +84,20 @@ func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 		return p, nil
 	}
 	select {
-	case p.line = <-ready:
+	case p.readyLine = <-ready:
 	case <-p.done:
 		if len(ready) == 0 {
-			return nil, fmt.Errorf("start %s: exited before it was ready: %v%s", c.Name, p.cmd.ProcessState, p.tail.quoted())
+			return nil, fmt.Errorf("start %s: exited before it was ready: %v%s", c.Name, p.cmd.ProcessState, p.tail.errorSuffix())
 		}
-		p.line = <-ready
+		p.readyLine = <-ready
 	case <-ctx.Done():
 		p.Kill()
-		return nil, fmt.Errorf("start %s: not ready: %w%s", c.Name, ctx.Err(), p.tail.quoted())
+		return nil, fmt.Errorf("wait for %s to become ready: %w%s", c.Name, ctx.Err(), p.tail.errorSuffix())
 	}
 	return p, nil
 }
 
-func (g *Group) add(c Command, onLine func(string)) (p *Process, err error) {
+func (g *Group) startChild(c Command, onLine func(string)) (p *Process, err error) {
 	path := cmp.Or(c.Path, g.path)
 	if path == "" {
 		if path, err = os.Executable(); err != nil {
@@ -121,7 +121,7 @@ func (g *Group) add(c Command, onLine func(string)) (p *Process, err error) {
 }
 
 // Line returns the first line of standard output if Command.Ready was set.
-func (p *Process) Line() string { return p.line }
+func (p *Process) Line() string { return p.readyLine }
 
 // Tail returns the last 4 KiB of the child's combined output. It is empty unless the child was started by a Group.
 func (p *Process) Tail() string { return p.tail.String() }

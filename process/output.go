@@ -28,13 +28,13 @@ func (w *lineWriter) Write(b []byte) (int, error) {
 
 const tailSize = 4 << 10
 
-// tail keeps the last tailSize bytes written to it.
-type tail struct {
+// tailBuffer keeps the last tailSize bytes written to it.
+type tailBuffer struct {
 	mu  sync.Mutex
 	buf []byte
 }
 
-func (t *tail) Write(b []byte) (int, error) {
+func (t *tailBuffer) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.buf = append(t.buf, b...)
@@ -44,14 +44,14 @@ func (t *tail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (t *tail) String() string {
+func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(t.buf)
 }
 
-// quoted formats the output as the suffix of an error message.
-func (t *tail) quoted() string {
+// errorSuffix formats the output as the suffix of an error message.
+func (t *tailBuffer) errorSuffix() string {
 	text := strings.TrimSpace(t.String())
 	if text == "" {
 		return ""

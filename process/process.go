@@ -26,8 +26,8 @@ type Process struct {
 	done chan struct{}
 	err  error // valid once done is closed
 
-	tail tail   // set by Group.Start only
-	line string // set by Group.Start only
+	tail      tailBuffer // set by Group.Start only
+	readyLine string     // set by Group.Start only
 }
 
 // Start starts cmd. Unless cmd has its own SysProcAttr, the child leads a new process group.
@@ -38,7 +38,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 
 func (p *Process) start(cmd *exec.Cmd) (err error) {
 	p.cmd, p.done = cmd, make(chan struct{})
-	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, attributes())
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, sysProcAttr())
 	if cmd.Stdin == nil {
 		if p.Stdin, err = cmd.StdinPipe(); err != nil {
 			return err
@@ -47,7 +47,8 @@ func (p *Process) start(cmd *exec.Cmd) (err error) {
 	started := make(chan error)
 	go func() {
 		defer close(p.done)
-		// Linux kills the child when the thread that started it exits, so this goroutine keeps that thread alive.
+		// Linux kills the child when its parent thread exits. Locking the thread keeps it alive for as long as the child
+		// runs.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		started <- cmd.Start()
@@ -81,7 +82,7 @@ func (p *Process) Wait() error {
 // Signal sends a signal to the child and its process group, unless the child has exited.
 func (p *Process) Signal(s syscall.Signal) {
 	if p.Running() {
-		kill(p.cmd.Process, s)
+		sendSignal(p.cmd.Process, s)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "port 80 is taken")
 		os.Exit(3)
 	case "middle":
-		p, err := NewGroup().Start(context.Background(), mode("stubborn", true))
+		p, err := NewGroup().Start(context.Background(), childCommand("stubborn", true))
 		fmt.Println(p.PID(), err)
 		time.Sleep(time.Hour)
 	case "dev":
@@ -55,13 +55,13 @@ func newGroup(t *testing.T) *Group {
 	return g
 }
 
-func mode(name string, ready bool) Command {
+func childCommand(name string, ready bool) Command {
 	return Command{Name: name, Env: []string{"CHILD_TEST_MODE=" + name}, Ready: ready}
 }
 
 func TestReadyLineAndGracefulStop(t *testing.T) {
 	g := newGroup(t)
-	p, err := g.Start(t.Context(), mode("obedient", true))
+	p, err := g.Start(t.Context(), childCommand("obedient", true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,14 +73,14 @@ func TestReadyLineAndGracefulStop(t *testing.T) {
 	if err := syscall.Kill(p.PID(), 0); !errors.Is(err, syscall.ESRCH) {
 		t.Fatalf("the child still exists: %v", err)
 	}
-	if _, err := g.Start(t.Context(), mode("obedient", true)); !errors.Is(err, ErrEnded) {
+	if _, err := g.Start(t.Context(), childCommand("obedient", true)); !errors.Is(err, ErrEnded) {
 		t.Fatalf("start after the end: %v", err)
 	}
 }
 
 func TestChildThatIgnoresSIGTERMIsKilled(t *testing.T) {
 	g := newGroup(t)
-	p, err := g.Start(t.Context(), mode("stubborn", true))
+	p, err := g.Start(t.Context(), childCommand("stubborn", true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestChildThatIgnoresSIGTERMIsKilled(t *testing.T) {
 
 func TestStartErrorIncludesTheOutput(t *testing.T) {
 	g := newGroup(t)
-	_, err := g.Start(t.Context(), mode("failing", true))
+	_, err := g.Start(t.Context(), childCommand("failing", true))
 	if err == nil || !strings.Contains(err.Error(), "port 80 is taken") || !strings.Contains(err.Error(), "exit status 3") {
 		t.Fatalf("error %v", err)
 	}
@@ -102,14 +102,14 @@ func TestStartGivesUpOnASilentChild(t *testing.T) {
 	g := newGroup(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := g.Start(ctx, mode("silent", true)); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := g.Start(ctx, childCommand("silent", true)); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("error %v", err)
 	}
 }
 
 func TestKill(t *testing.T) {
 	g := newGroup(t)
-	p, err := g.Start(t.Context(), mode("stubborn", true))
+	p, err := g.Start(t.Context(), childCommand("stubborn", true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 		t.Skip("only Linux kills a child when its parent dies")
 	}
 	g := newGroup(t)
-	middle, err := g.Start(t.Context(), mode("middle", true))
+	middle, err := g.Start(t.Context(), childCommand("middle", true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 	syscall.Kill(middle.PID(), syscall.SIGKILL)
 	<-middle.Done()
 	deadline := time.Now().Add(30 * time.Second)
-	for alive(pid) {
+	for isAlive(pid) {
 		if time.Now().After(deadline) {
 			syscall.Kill(pid, syscall.SIGKILL)
 			t.Fatal("the grandchild is still running")
@@ -144,14 +144,14 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 	}
 }
 
-// alive reports whether a process exists and is not a zombie.
-func alive(pid int) bool {
+// isAlive reports whether a process exists and is not a zombie.
+func isAlive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !strings.Contains(string(stat), ") Z ")
 }
 
 func TestTailKeepsTheEnd(t *testing.T) {
-	var tl tail
+	var tl tailBuffer
 	tl.Write([]byte(strings.Repeat("a", tailSize)))
 	tl.Write([]byte("the end"))
 	if s := tl.String(); len(s) != tailSize || !strings.HasSuffix(s, "the end") {
@@ -171,7 +171,7 @@ func TestStartDevReadsThePorts(t *testing.T) {
 		t.Fatalf("%+v", d)
 	}
 	t.Setenv("CHILD_TEST_PORTS", `{"client":["127.0.0.1:1"]}`)
-	if _, err := g.StartDev(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "lacks a client or tunnel address") {
+	if _, err := g.StartDev(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "has no tunnel address") {
 		t.Fatalf("error %v", err)
 	}
 	t.Setenv("CHILD_TEST_MODE", "failing")

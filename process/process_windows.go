@@ -5,11 +5,11 @@ import (
 	"syscall"
 )
 
-func attributes() *syscall.SysProcAttr { return nil }
+func sysProcAttr() *syscall.SysProcAttr { return nil }
 
-// kill ignores every signal except SIGKILL. On Windows, Terminate can only ask a child to stop by closing its standard
+// sendSignal ignores every signal except SIGKILL. On Windows, Terminate can only ask a child to stop by closing its standard
 // input.
-func kill(p *os.Process, s syscall.Signal) {
+func sendSignal(p *os.Process, s syscall.Signal) {
 	if s == syscall.SIGKILL {
 		_ = p.Kill()
 	}

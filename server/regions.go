@@ -56,7 +56,7 @@ func (n *node) regions() []api.Region {
 	o := &n.regionCache
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if time.Since(o.at) < dns.Fresh {
+	if time.Since(o.at) < dns.NodeCacheTTL {
 		return o.list
 	}
 	urls := n.peers.RegionURLs(n.publicNodes())

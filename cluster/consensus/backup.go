@@ -22,8 +22,8 @@ import (
 //
 // Integers are big endian.
 const (
-	backupMagic   = "TRKSAV\x00\x01"
-	maxBackupHead = 4096
+	backupMagic     = "TRKSAV\x00\x01"
+	maxBackupHeader = 4096
 )
 
 // ErrBackup means that a backup is truncated, damaged or of an unsupported version.
@@ -49,11 +49,11 @@ func (r *Replica) Save(w io.Writer) (BackupInfo, error) {
 	snap := r.fsm.table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)
 	if err != nil {
-		return BackupInfo{}, fmt.Errorf("save the table: %w", err)
+		return BackupInfo{}, fmt.Errorf("compute snapshot size: %w", err)
 	}
 	info := BackupInfo{SavedAt: r.cfg.Now().UTC(), SavedBy: r.cfg.ID, Index: snap.Index, Term: r.Term(), Bytes: length}
 	if err := writeBackup(w, info, snap); err != nil {
-		return info, fmt.Errorf("save the table: %w", err)
+		return info, fmt.Errorf("write backup: %w", err)
 	}
 	return info, nil
 }
@@ -79,14 +79,14 @@ func writeBackup(w io.Writer, info BackupInfo, table io.WriterTo) error {
 	return err
 }
 
-// Inspect verifies a backup and returns its description.
+// Inspect verifies a backup and returns its metadata.
 func Inspect(r io.Reader) (BackupInfo, error) {
 	info, _, err := readBackup(r)
 	return info, err
 }
 
 func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err error) {
-	refuse := func(what string, err error) (BackupInfo, *placement.Table, error) {
+	invalid := func(what string, err error) (BackupInfo, *placement.Table, error) {
 		return info, nil, fmt.Errorf("%w: %s: %w", ErrBackup, what, err)
 	}
 	sum := sha256.New()
@@ -94,28 +94,31 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	in := io.TeeReader(file, sum)
 	start := make([]byte, len(backupMagic)+4)
 	if _, err := io.ReadFull(in, start); err != nil {
-		return refuse("read header", err)
+		return invalid("read header", err)
 	}
 	n := binary.BigEndian.Uint32(start[len(backupMagic):])
-	if magic := string(start[:len(backupMagic)]); magic != backupMagic || n > maxBackupHead {
-		return refuse("unsupported format", fmt.Errorf("file starts with %q: use a file written by `trunkline snapshot save`", magic))
+	if magic := string(start[:len(backupMagic)]); magic != backupMagic {
+		return invalid("unsupported format", fmt.Errorf("file starts with %q: use a file written by `trunkline snapshot save`", magic))
+	}
+	if n > maxBackupHeader {
+		return invalid("read header", fmt.Errorf("header length %d exceeds the limit of %d bytes", n, maxBackupHeader))
 	}
 	head := make([]byte, n+8)
 	if _, err := io.ReadFull(in, head); err != nil {
-		return refuse("read header", err)
+		return invalid("read header", err)
 	}
 	if err := json.Unmarshal(head[:n], &info); err != nil {
-		return refuse("parse header", err)
+		return invalid("parse header", err)
 	}
 	table = placement.New()
 	body := &io.LimitedReader{R: in, N: int64(binary.BigEndian.Uint64(head[n:]))}
 	if err := table.Restore(body); err != nil {
-		return refuse("read table", err)
+		return invalid("read table", err)
 	}
 	want := sum.Sum(nil)
 	got := make([]byte, len(want)+1)
 	if n, err := io.ReadFull(file, got); string(got[:n]) != string(want) || body.N != 0 {
-		return refuse("verify file", errors.Join(ErrCorrupt, err))
+		return invalid("verify file", errors.Join(ErrCorrupt, err))
 	}
 	info.Cluster, info.Stats = table.Cluster(), table.Stats()
 	return info, table, nil
@@ -131,12 +134,12 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 		return info, err
 	}
 	if err := startGeneration(table, table.Index()+1, begin(info.Cluster, r.fsm.table.Cluster())); err != nil {
-		return info, fmt.Errorf("restore the table: %w", err)
+		return info, fmt.Errorf("start new generation: %w", err)
 	}
 	snap := table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)
 	if err != nil {
-		return info, fmt.Errorf("restore the table: %w", err)
+		return info, fmt.Errorf("compute snapshot size: %w", err)
 	}
 	reader, writer := io.Pipe()
 	go func() { // this goroutine exits when reader is closed
@@ -145,21 +148,21 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 	}()
 	defer reader.Close()
 	err = r.callRaft(ctx, func(rf *raft.Raft) error {
-		r.restoring.Add(1) // raft panics if it is stopped during a restore
-		defer r.restoring.Add(-1)
+		r.activeRestores.Add(1) // raft panics if it is stopped during a restore
+		defer r.activeRestores.Add(-1)
 		return rf.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: snap.Index, Size: length}, reader, 0)
 	})
 	if err != nil {
-		return info, fmt.Errorf("restore the table: %w", err)
+		return info, fmt.Errorf("restore snapshot: %w", err)
 	}
 	return info, nil
 }
 
-// startGeneration applies the Recover command to table at index, and fails if the table rejects it.
+// startGeneration applies the Recover command to table at index. It returns an error if the table rejects the command.
 func startGeneration(table *placement.Table, index uint64, begin placement.Recover) error {
 	results, err := table.Apply(index, placement.AppendEntry(nil, &begin), nil)
 	if err == nil && results[0].Outcome != placement.Done {
-		err = fmt.Errorf("the table rejected the Recover command: generation %d cannot follow %d (outcome %d)", begin.Generation, table.Generation(), results[0].Outcome)
+		err = fmt.Errorf("apply Recover command: cannot advance from generation %d to %d (outcome %d)", table.Generation(), begin.Generation, results[0].Outcome)
 	}
 	return err
 }

@@ -17,7 +17,7 @@ func nextGeneration(last placement.ClusterInfo) placement.Recover {
 	return placement.Recover{Generation: last.Generation + 1, Incarnation: [16]byte{byte(last.Generation) + 100}, At: 1}
 }
 
-func nextOf(saved, present placement.ClusterInfo) placement.Recover {
+func generationAfterRestore(saved, present placement.ClusterInfo) placement.Recover {
 	if saved.Generation < present.Generation {
 		saved.Generation = present.Generation
 	}
@@ -25,10 +25,10 @@ func nextOf(saved, present placement.ClusterInfo) placement.Recover {
 }
 
 func TestBackupIsRestoredOnAllReplicas(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
-		lead := g.leader()
-		lead.fill(t, 300)
+		lead := g.waitLeader()
+		lead.createRooms(t, 300)
 		var file bytes.Buffer
 		saved, err := lead.Save(&file)
 		if err != nil {
@@ -43,10 +43,10 @@ func TestBackupIsRestoredOnAllReplicas(t *testing.T) {
 		}
 		lead.commit(t, &placement.OpenLease{NodeID: "later"})
 		index := lead.table.Index()
-		if _, err := g.peers[g.follower()].Restore(t.Context(), bytes.NewReader(file.Bytes()), nextOf); !errors.Is(err, ErrNotLeader) {
+		if _, err := g.peers[g.follower()].Restore(t.Context(), bytes.NewReader(file.Bytes()), generationAfterRestore); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("a follower restores: %v", err)
 		}
-		if _, err := lead.Restore(t.Context(), bytes.NewReader(file.Bytes()), nextOf); err != nil {
+		if _, err := lead.Restore(t.Context(), bytes.NewReader(file.Bytes()), generationAfterRestore); err != nil {
 			t.Fatal(err)
 		}
 		if got := lead.table.Generation(); got != 2 {
@@ -61,13 +61,13 @@ func TestBackupIsRestoredOnAllReplicas(t *testing.T) {
 		}
 		g.waitConverged()
 		for i := range g.peers {
-			g.down(i)
+			g.stopReplica(i)
 		}
 		for i := range g.peers {
-			g.up(i)
+			g.startReplica(i)
 		}
 		g.waitConverged()
-		if got := g.leader().table.Generation(); got != 2 {
+		if got := g.waitLeader().table.Generation(); got != 2 {
 			t.Errorf("generation %d after all were restarted", got)
 		}
 	})
@@ -75,13 +75,13 @@ func TestBackupIsRestoredOnAllReplicas(t *testing.T) {
 
 func TestDamagedBackupIsRefused(t *testing.T) {
 	p := startOnlyVoter(t, testConfig(""))
-	p.fill(t, 20)
+	p.createRooms(t, 20)
 	var file bytes.Buffer
 	if _, err := p.Save(&file); err != nil {
 		t.Fatal(err)
 	}
 	whole := file.Bytes()
-	before := sum(p.table)
+	before := tableChecksum(p.table)
 	for i := range whole {
 		b := bytes.Clone(whole)
 		b[i] ^= 1
@@ -95,7 +95,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 		}
 	}
 	for what, b := range map[string][]byte{"more": append(bytes.Clone(whole), 0), "text": []byte(strings.Repeat("backup\n", 100)), "length": []byte(backupMagic + "\xff\xff\xff\xff")} {
-		if _, err := p.Restore(t.Context(), bytes.NewReader(b), nextOf); !errors.Is(err, ErrBackup) {
+		if _, err := p.Restore(t.Context(), bytes.NewReader(b), generationAfterRestore); !errors.Is(err, ErrBackup) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -104,7 +104,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	}); err == nil {
 		t.Error("a generation that is not higher was accepted")
 	}
-	if sum(p.table) != before {
+	if tableChecksum(p.table) != before {
 		t.Error("the table changed")
 	}
 }
@@ -114,7 +114,7 @@ const goldenBackup = "testdata/backup.golden"
 // Existing backup files must stay readable.
 func TestGoldenBackup(t *testing.T) {
 	table := placement.New()
-	for i, c := range []placement.Command{form(), &placement.OpenLease{NodeID: "n"}, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: 2}, &placement.Create{App: wire.AppID{1}, Room: 5, Backend: 3}} {
+	for i, c := range []placement.Command{formCommand(), &placement.OpenLease{NodeID: "n"}, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: 2}, &placement.Create{App: wire.AppID{1}, Room: 5, Backend: 3}} {
 		if _, err := table.Apply(uint64(i+1), placement.AppendEntry(nil, c), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -161,18 +161,18 @@ func FuzzInspect(f *testing.F) {
 
 // After the loss of two voters, the third starts a new generation that other replicas can join.
 func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
-		lead := g.leader()
-		lead.fill(t, 500)
-		lead.snapshot()
+		lead := g.waitLeader()
+		lead.createRooms(t, 500)
+		lead.takeSnapshot()
 		lead.commit(t, &placement.OpenLease{NodeID: "behind the snapshot"})
 		g.waitConverged()
 		index := lead.table.Index()
 		for i := range g.peers {
-			g.down(i)
+			g.stopReplica(i)
 		}
-		p := open(t, g.config(0))
+		p := openPeer(t, g.config(0))
 		term, last, err := p.Position()
 		if err != nil || last < index || term == 0 {
 			t.Errorf("the log ends at %d of term %d, %v", last, term, err)
@@ -192,7 +192,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 			t.Fatalf("the generation begins at %d after %d, %v", at, last, err)
 		}
 		began := time.Now()
-		p = g.up(0)
+		p = g.startReplica(0)
 		if err := p.Lead(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -204,12 +204,12 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 			t.Errorf("generation %d, %d rows, %d leases", p.table.Generation(), st.Rows, st.Leases)
 		}
 		// A lost voter that returns with its old data cannot win an election.
-		g.up(1)
+		g.startReplica(1)
 		time.Sleep(4 * fastTiming().Election) // gives the lost voter time to start an election
 		if !p.Leading() || g.peers[1].Leading() {
 			t.Error("a lost voter disturbed the new generation")
 		}
-		g.down(1)
+		g.stopReplica(1)
 		if err := Wipe(g.dirs[1]); err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +217,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 		if err := p.AddNonvoter(t.Context(), g.ids[1]); err != nil {
 			t.Fatal(err)
 		}
-		g.up(1)
+		g.startReplica(1)
 		g.waitConverged()
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 const rows = 1_000_000
 
-func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
+func startWithRooms(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 	b.Helper()
 	p := startOnlyVoter(b, cfg)
 	node := p.commit(b, &placement.OpenLease{NodeID: "n1"})[0].Node
@@ -37,7 +37,7 @@ func filled(b *testing.B, cfg Config, n int) (*peer, wire.BackendID) {
 func BenchmarkSnapshotStall(b *testing.B) {
 	cfg := testConfig(b.TempDir())
 	cfg.SnapshotBytes = 1 << 40 // disables automatic snapshots
-	p, backend := filled(b, cfg, rows)
+	p, backend := startWithRooms(b, cfg, rows)
 	propose := func(first int) time.Duration {
 		entry := placement.AppendEntry(nil)
 		for i := range 128 {
@@ -68,7 +68,7 @@ func BenchmarkSnapshotStall(b *testing.B) {
 		alone = max(alone, time.Duration(p.fsm.longestApply.Swap(0)))
 		done := make(chan struct{})
 		go func() {
-			p.snapshot()
+			p.takeSnapshot()
 			close(done)
 		}()
 		for busy := true; busy && first < rows-256; {
@@ -94,15 +94,15 @@ func BenchmarkSnapshotStall(b *testing.B) {
 // BenchmarkRestart measures the time from opening a replica with a million rooms until it leads.
 func BenchmarkRestart(b *testing.B) {
 	cfg := testConfig(b.TempDir())
-	p, _ := filled(b, cfg, rows)
-	p.snapshot()
+	p, _ := startWithRooms(b, cfg, rows)
+	p.takeSnapshot()
 	if err := p.stop(); err != nil {
 		b.Fatal(err)
 	}
 	var opening time.Duration
 	for b.Loop() {
 		began := time.Now()
-		p := open(b, cfg)
+		p := openPeer(b, cfg)
 		opening += time.Since(began)
 		p.run(b)
 		if err := p.Lead(context.Background()); err != nil {
@@ -124,7 +124,7 @@ func BenchmarkRestart(b *testing.B) {
 func BenchmarkPropose(b *testing.B) {
 	for _, n := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("entries=%d", n), func(b *testing.B) {
-			p, backend := filled(b, testConfig(b.TempDir()), 1)
+			p, backend := startWithRooms(b, testConfig(b.TempDir()), 1)
 			next := 10
 			for b.Loop() {
 				entries := make([][]byte, n)

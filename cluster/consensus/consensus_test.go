@@ -34,8 +34,8 @@ type peer struct {
 	err   error // set before ended is closed
 }
 
-// open creates a replica without running it.
-func open(t testing.TB, cfg Config) *peer {
+// openPeer creates a replica without running it.
+func openPeer(t testing.TB, cfg Config) *peer {
 	t.Helper()
 	table := placement.New()
 	r, err := New(cfg, table)
@@ -45,10 +45,10 @@ func open(t testing.TB, cfg Config) *peer {
 	return &peer{Replica: r, table: table}
 }
 
-// start creates a replica and runs it until the test ends.
-func start(t testing.TB, cfg Config) *peer {
+// startPeer creates a replica and runs it until the test ends.
+func startPeer(t testing.TB, cfg Config) *peer {
 	t.Helper()
-	return open(t, cfg).run(t)
+	return openPeer(t, cfg).run(t)
 }
 
 func (p *peer) run(t testing.TB) *peer {
@@ -75,7 +75,7 @@ func testConfig(dir string) Config {
 	return Config{Dir: dir, ID: "n1", Timing: OneRegion(), SnapshotBytes: 64 << 20, Log: slog.New(log)}
 }
 
-func until(t testing.TB, what string, done func() bool) {
+func waitFor(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Since(start) > 20*time.Second {
@@ -84,15 +84,15 @@ func until(t testing.TB, what string, done func() bool) {
 	}
 }
 
-func (p *peer) lead(t testing.TB) {
+func (p *peer) waitLeading(t testing.TB) {
 	t.Helper()
-	until(t, "leadership", p.Leading)
+	waitFor(t, "leadership", p.Leading)
 }
 
 // startOnlyVoter starts a new single-voter cluster and commits its Form command.
 func startOnlyVoter(t testing.TB, cfg Config) *peer {
 	t.Helper()
-	p := open(t, cfg)
+	p := openPeer(t, cfg)
 	fresh, err := p.Fresh()
 	if err != nil || !fresh {
 		t.Fatalf("fresh: %v, %v", fresh, err)
@@ -101,12 +101,12 @@ func startOnlyVoter(t testing.TB, cfg Config) *peer {
 		t.Fatal(err)
 	}
 	p.run(t)
-	p.lead(t)
-	p.commit(t, form())
+	p.waitLeading(t)
+	p.commit(t, formCommand())
 	return p
 }
 
-func form() *placement.Form {
+func formCommand() *placement.Form {
 	return &placement.Form{Generation: 1, Incarnation: [16]byte{9}, MACKey: [32]byte{7}}
 }
 
@@ -124,8 +124,8 @@ func (p *peer) commit(t testing.TB, cmds ...placement.Command) []placement.Resul
 	return results
 }
 
-// fill creates n rooms, one per entry.
-func (p *peer) fill(t testing.TB, n int) {
+// createRooms creates n rooms, using one log entry per room.
+func (p *peer) createRooms(t testing.TB, n int) {
 	t.Helper()
 	node := p.commit(t, &placement.OpenLease{NodeID: "n1"})[0].Node
 	backend := p.commit(t, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
@@ -141,26 +141,26 @@ func (p *peer) fill(t testing.TB, n int) {
 	}
 }
 
-func sum(t *placement.Table) [32]byte { return t.Snapshot().Sum() }
+func tableChecksum(t *placement.Table) [32]byte { return t.Snapshot().Sum() }
 
 func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		dir := t.TempDir()
 		p := startOnlyVoter(t, testConfig(dir))
-		p.fill(t, 2000)
-		want := sum(p.table)
+		p.createRooms(t, 2000)
+		want := tableChecksum(p.table)
 		if err := p.stop(); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		again := start(t, testConfig(dir))
+		again := startPeer(t, testConfig(dir))
 		if err := again.Lead(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > 200*time.Millisecond { // an election timeout is at least a second
 			t.Errorf("the only voter led after %v", took)
 		}
-		if sum(again.table) != want {
+		if tableChecksum(again.table) != want {
 			t.Error("the table differs after a restart")
 		}
 		if fresh, err := again.Fresh(); fresh || err != nil {
@@ -171,7 +171,7 @@ func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {
 
 func TestInMemoryReplicaNeedsNoDirectory(t *testing.T) {
 	p := startOnlyVoter(t, testConfig(""))
-	p.fill(t, 10)
+	p.createRooms(t, 10)
 	if n := p.table.Stats().Rows; n != 10 {
 		t.Errorf("%d rows", n)
 	}
@@ -183,23 +183,23 @@ func TestSnapshotReplacesTheLog(t *testing.T) {
 	cfg := testConfig(dir)
 	cfg.SnapshotBytes = 4 << 10
 	p := startOnlyVoter(t, cfg)
-	p.fill(t, 3000)
+	p.createRooms(t, 3000)
 	snapshots := func() bool { return p.counts.snapshots.Load() > 0 }
-	until(t, "a snapshot", snapshots)
-	p.snapshot()
+	waitFor(t, "a snapshot", snapshots)
+	p.takeSnapshot()
 	if first, _ := p.log.FirstIndex(); p.LastIndex()-first > 200 {
 		t.Errorf("the log keeps entries %d to %d after a snapshot, want about 4 KiB", first, p.LastIndex())
 	}
-	want := sum(p.table)
+	want := tableChecksum(p.table)
 	if err := p.stop(); err != nil {
 		t.Fatal(err)
 	}
-	again := start(t, cfg)
-	again.lead(t)
+	again := startPeer(t, cfg)
+	again.waitLeading(t)
 	if err := again.Barrier(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if sum(again.table) != want {
+	if tableChecksum(again.table) != want {
 		t.Error("the table differs after a restart from a snapshot")
 	}
 	_ = again.stop()
@@ -220,7 +220,7 @@ func TestSnapshotReplacesTheLog(t *testing.T) {
 func TestFlippedBitInTheLogStopsTheReplica(t *testing.T) {
 	dir := t.TempDir()
 	p := startOnlyVoter(t, testConfig(dir))
-	p.fill(t, 100)
+	p.createRooms(t, 100)
 	if err := p.stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -263,13 +263,13 @@ func TestEntryAboveTheLimitIsRefusedBeforeRaftSeesIt(t *testing.T) {
 // A failed sync stops the replica. Acknowledged entries survive the restart.
 func TestFailedSyncEndsTheReplica(t *testing.T) {
 	dir := t.TempDir()
-	var d disk
+	var d faultyDisk
 	cfg := testConfig(dir)
 	cfg.Open = d.open
 	p := startOnlyVoter(t, cfg)
-	p.fill(t, 10)
-	want := sum(p.table)
-	d.set(func(d *disk) { d.fails = syscall.EIO })
+	p.createRooms(t, 10)
+	want := tableChecksum(p.table)
+	d.set(func(d *faultyDisk) { d.syncErr = syscall.EIO })
 	if _, err := p.Propose([][]byte{placement.AppendEntry(nil, &placement.OpenLease{NodeID: "n2"})}); !errors.Is(err, ErrUnknown) {
 		t.Errorf("a proposal whose sync failed returned %v", err)
 	}
@@ -277,12 +277,12 @@ func TestFailedSyncEndsTheReplica(t *testing.T) {
 	if err := p.err; !errors.Is(err, syscall.EIO) {
 		t.Errorf("Run ended with %v", err)
 	}
-	again := start(t, testConfig(dir))
-	again.lead(t)
+	again := startPeer(t, testConfig(dir))
+	again.waitLeading(t)
 	if err := again.Barrier(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if again.table.Stats().Rows != 10 || sum(again.table) != want && again.table.Stats().Leases != 2 {
+	if again.table.Stats().Rows != 10 || tableChecksum(again.table) != want && again.table.Stats().Leases != 2 {
 		t.Errorf("the table lost something: %+v", again.table.Stats())
 	}
 }

@@ -12,39 +12,39 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// disk injects faults into the files of one replica.
-type disk struct {
-	mu    sync.Mutex
-	full  bool          // if set, creating a file fails with ENOSPC
-	fails error         // returned by every sync
-	hangs chan struct{} // if non-nil, every sync blocks until this channel is closed
+// faultyDisk injects faults into the files of one replica.
+type faultyDisk struct {
+	mu          sync.Mutex
+	full        bool          // if set, creating a file fails with ENOSPC
+	syncErr     error         // returned by every sync
+	unblockSync chan struct{} // if non-nil, every sync blocks until this channel is closed
 }
 
-func (d *disk) open(path string, size int64) (File, error) {
+func (d *faultyDisk) open(path string, size int64) (File, error) {
 	d.mu.Lock()
 	full := d.full
 	d.mu.Unlock()
 	if _, err := os.Stat(path); full && err != nil {
 		return nil, syscall.ENOSPC
 	}
-	f, err := openDisk(path, size)
-	return diskWithFaults{f, d}, err
+	f, err := openPreallocated(path, size)
+	return faultyFile{f, d}, err
 }
 
-func (d *disk) set(change func(*disk)) {
+func (d *faultyDisk) set(change func(*faultyDisk)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change(d)
 }
 
-type diskWithFaults struct {
+type faultyFile struct {
 	File
-	d *disk
+	d *faultyDisk
 }
 
-func (f diskWithFaults) Sync() error {
+func (f faultyFile) Sync() error {
 	f.d.mu.Lock()
-	hangs, fails := f.d.hangs, f.d.fails
+	hangs, fails := f.d.unblockSync, f.d.syncErr
 	f.d.mu.Unlock()
 	if hangs != nil {
 		<-hangs
@@ -55,27 +55,27 @@ func (f diskWithFaults) Sync() error {
 	return f.File.Sync()
 }
 
-func onDisks(t *testing.T, timing func() Timing) (*group, *[3]disk) {
-	disks := new([3]disk)
+func newGroupWithFaultyDisks(t *testing.T, timing func() Timing) (*group, *[3]faultyDisk) {
+	disks := new([3]faultyDisk)
 	g := newGroup(t, 3, func(i int, cfg *Config) { cfg.Open, cfg.Timing = disks[i].open, timing() })
 	return g, disks
 }
 
 // A leader with a hung disk still sends heartbeats, so its followers never replace it. The leader must stop itself.
 func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g, disks := onDisks(t, OneRegion)
-		lead := g.leader()
-		lead.fill(t, 10)
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, OneRegion)
+		lead := g.waitLeader()
+		lead.createRooms(t, 10)
 		i := g.index(lead)
 		release := make(chan struct{})
 		free := sync.OnceFunc(func() { close(release) })
 		t.Cleanup(free)
 		began := time.Now()
-		disks[i].set(func(d *disk) { d.hangs = release })
+		disks[i].set(func(d *faultyDisk) { d.unblockSync = release })
 		<-lead.ended
 		gaveUp := time.Since(began)
-		next := g.leader(lead)
+		next := g.waitLeader(lead)
 		took := time.Since(began)
 		t.Logf("it gave up after %v, another led after %v", gaveUp, took)
 		if !errors.Is(lead.err, ErrStuck) {
@@ -86,27 +86,27 @@ func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
 			t.Errorf("the replica failed a proposal with %v", err)
 		}
 		// The disk recovers and the replica restarts.
-		disks[i].set(func(d *disk) { d.hangs = nil })
+		disks[i].set(func(d *faultyDisk) { d.unblockSync = nil })
 		free()
-		until(t, "its log to be closed", func() bool {
+		waitFor(t, "its log to be closed", func() bool {
 			lead.log.mu.Lock()
 			defer lead.log.mu.Unlock()
 			return lead.log.segments == nil
 		})
-		g.up(i)
+		g.startReplica(i)
 		g.waitConverged()
 	})
 }
 
 // A follower with a hung disk stops without disturbing the leader.
 func TestFollowerWithAHangingDiskEnds(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g, disks := onDisks(t, OneRegion)
-		lead, i := g.leader(), g.follower()
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, OneRegion)
+		lead, i := g.waitLeader(), g.follower()
 		term, follower := lead.Term(), g.peers[i]
 		release := make(chan struct{})
 		t.Cleanup(func() { close(release) })
-		disks[i].set(func(d *disk) { d.hangs = release })
+		disks[i].set(func(d *faultyDisk) { d.unblockSync = release })
 		lead.commit(t, &placement.OpenLease{NodeID: "n"})
 		<-follower.ended
 		if !errors.Is(follower.err, ErrStuck) {
@@ -121,15 +121,15 @@ func TestFollowerWithAHangingDiskEnds(t *testing.T) {
 
 // If the followers' disks hang, the leadership transfer fails. The followers stop and the leader keeps running.
 func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g, disks := onDisks(t, OneRegion)
-		lead := g.leader()
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, OneRegion)
+		lead := g.waitLeader()
 		release := make(chan struct{})
 		t.Cleanup(func() { close(release) })
 		var followers []*peer
 		for i, p := range g.peers {
 			if p != lead {
-				disks[i].set(func(d *disk) { d.hangs = release })
+				disks[i].set(func(d *faultyDisk) { d.unblockSync = release })
 				followers = append(followers, p)
 			}
 		}
@@ -142,7 +142,7 @@ func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
 		if lead.counts.transfers.Load() == 0 {
 			t.Error("the leader did not try to hand over")
 		}
-		until(t, "the leader to miss them", func() bool { return !lead.Leading() })
+		waitFor(t, "the leader to miss them", func() bool { return !lead.Leading() })
 		select {
 		case <-lead.ended:
 			t.Errorf("the leader ended with %v", lead.err)
@@ -153,13 +153,13 @@ func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
 
 // A sole voter keeps waiting for a hung disk, because no other replica could take over.
 func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		var d disk
+	runWithFakeClock(t, func(t *testing.T) {
+		var d faultyDisk
 		cfg := testConfig(t.TempDir())
 		cfg.Open = d.open
 		p := startOnlyVoter(t, cfg)
 		release := make(chan struct{})
-		d.set(func(d *disk) { d.hangs = release })
+		d.set(func(d *faultyDisk) { d.unblockSync = release })
 		ticked := make(chan error)
 		go func() {
 			_, err := p.Tick(t.Context())
@@ -170,7 +170,7 @@ func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
 			t.Errorf("Run ended with %v", p.err)
 		case <-time.After(time.Minute):
 		}
-		d.set(func(d *disk) { d.hangs = nil })
+		d.set(func(d *faultyDisk) { d.unblockSync = nil })
 		close(release)
 		if err := <-ticked; err != nil {
 			t.Error(err)
@@ -180,32 +180,32 @@ func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
 
 // A leader stops after a failed sync. Its successor has every acknowledged entry.
 func TestFailedSyncOfALeaderLosesNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g, disks := onDisks(t, fastTiming)
-		lead := g.leader()
-		lead.fill(t, 20)
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, fastTiming)
+		lead := g.waitLeader()
+		lead.createRooms(t, 20)
 		i := g.index(lead)
-		disks[i].set(func(d *disk) { d.fails = syscall.EIO })
+		disks[i].set(func(d *faultyDisk) { d.syncErr = syscall.EIO })
 		<-lead.ended
 		if !errors.Is(lead.err, syscall.EIO) {
 			t.Errorf("Run ended with %v", lead.err)
 		}
-		if n := g.leader(lead).table.Stats().Rows; n != 20 {
+		if n := g.waitLeader(lead).table.Stats().Rows; n != 20 {
 			t.Errorf("got %d rows, want 20", n)
 		}
-		disks[i].set(func(d *disk) { d.fails = nil })
-		g.up(i)
+		disks[i].set(func(d *faultyDisk) { d.syncErr = nil })
+		g.startReplica(i)
 		g.waitConverged()
 	})
 }
 
 // A failed write of the vote stops the replica without crashing the process.
 func TestVoteThatFailsEndsTheReplica(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g, disks := onDisks(t, fastTiming)
-		lead, i := g.leader(), g.follower()
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, fastTiming)
+		lead, i := g.waitLeader(), g.follower()
 		follower := g.peers[i]
-		disks[i].set(func(d *disk) { d.fails = syscall.EIO })
+		disks[i].set(func(d *faultyDisk) { d.syncErr = syscall.EIO })
 		if err := lead.TransferLeadership(t.Context(), g.ids[i]); err != nil {
 			t.Log(err)
 		}
@@ -214,17 +214,17 @@ func TestVoteThatFailsEndsTheReplica(t *testing.T) {
 			t.Errorf("Run ended with %v", follower.err)
 		}
 		g.peers[i] = nil
-		g.leader()
+		g.waitLeader()
 	})
 }
 
 // A leader with a full disk is replaced. It catches up once space is freed.
 func TestFullDiskOfALeader(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g, disks := onDisks(t, fastTiming)
-		first := g.leader()
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, fastTiming)
+		first := g.waitLeader()
 		i := g.index(first)
-		disks[i].set(func(d *disk) { d.full = true })
+		disks[i].set(func(d *faultyDisk) { d.full = true })
 		// These commands fill the log but leave the table unchanged, because the app has no secret.
 		refused := &placement.SetApp{Settings: placement.AppSettings{PinnedLogin: make([]byte, placement.MaxLogin)}}
 		entry := placement.AppendEntry(nil)
@@ -232,13 +232,13 @@ func TestFullDiskOfALeader(t *testing.T) {
 			entry = placement.AppendCommand(entry, refused)
 		}
 		committed := 0
-		until(t, "two segments of entries", func() bool {
-			if _, err := g.leader().Propose([][]byte{entry}); err == nil {
+		waitFor(t, "two segments of entries", func() bool {
+			if _, err := g.waitLeader().Propose([][]byte{entry}); err == nil {
 				committed += len(entry)
 			}
 			return int64(committed) > 2*segmentSize
 		})
-		lead := g.leader()
+		lead := g.waitLeader()
 		if lead == first {
 			t.Error("the replica leads with a full disk")
 		}
@@ -251,7 +251,7 @@ func TestFullDiskOfALeader(t *testing.T) {
 			t.Errorf("the replica ended with %v", first.err)
 		default:
 		}
-		disks[i].set(func(d *disk) { d.full = false })
+		disks[i].set(func(d *faultyDisk) { d.full = false })
 		if err := first.table.WaitIndex(t.Context(), index); err != nil {
 			t.Fatal(err)
 		}
@@ -259,8 +259,8 @@ func TestFullDiskOfALeader(t *testing.T) {
 	})
 }
 
-// resync checks that a damaged replica fails to open, wipes it and adds it under a new ID.
-func (g *group) resync(i int) {
+// replaceCorruptReplica checks that a damaged replica fails to open, wipes it and adds it under a new ID.
+func (g *group) replaceCorruptReplica(i int) {
 	g.t.Helper()
 	if _, err := New(g.config(i), placement.New()); !errors.Is(err, ErrCorrupt) {
 		g.t.Fatalf("damaged bytes: %v", err)
@@ -270,11 +270,11 @@ func (g *group) resync(i int) {
 	}
 	old := g.ids[i]
 	g.ids[i] += ".2"
-	p := open(g.t, g.config(i))
+	p := openPeer(g.t, g.config(i))
 	if fresh, err := p.Fresh(); err != nil || !fresh {
 		g.t.Fatalf("fresh after a wipe: %v, %v", fresh, err)
 	}
-	lead := g.leader()
+	lead := g.waitLeader()
 	if err := errors.Join(lead.Remove(g.t.Context(), old), lead.AddNonvoter(g.t.Context(), g.ids[i])); err != nil {
 		g.t.Fatal(err)
 	}
@@ -290,75 +290,75 @@ func TestFlippedBitIsRefusedAndSyncedAgain(t *testing.T) {
 	flip := func(b []byte) { b[0] ^= 4 }
 	run := func(name string, test func(t *testing.T, g *group)) {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) { test(t, newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })) })
+			runWithFakeClock(t, func(t *testing.T) { test(t, newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })) })
 		})
 	}
 	run("log", func(t *testing.T, g *group) {
-		g.leader().fill(t, 100)
+		g.waitLeader().createRooms(t, 100)
 		i := g.follower()
 		g.waitConverged()
-		g.down(i)
+		g.stopReplica(i)
 		overwrite(t, onlySegment(t, g.dirs[i]), 300, flip, 1)
-		g.resync(i)
+		g.replaceCorruptReplica(i)
 	})
 	run("snapshot", func(t *testing.T, g *group) {
-		g.leader().fill(t, 5000)
+		g.waitLeader().createRooms(t, 5000)
 		g.waitConverged()
 		i := g.follower()
-		g.peers[i].snapshot()
-		g.down(i)
+		g.peers[i].takeSnapshot()
+		g.stopReplica(i)
 		files, _ := filepath.Glob(filepath.Join(g.dirs[i], snapshotDir, "*", "state.bin"))
 		if len(files) != 1 {
 			t.Fatalf("snapshots: %v", files)
 		}
 		overwrite(t, files[0], 1000, flip, 1)
-		g.resync(i)
+		g.replaceCorruptReplica(i)
 	})
 	run("description of a snapshot", func(t *testing.T, g *group) {
-		g.leader().fill(t, 100)
+		g.waitLeader().createRooms(t, 100)
 		g.waitConverged()
 		i := g.follower()
-		g.peers[i].snapshot()
-		g.down(i)
+		g.peers[i].takeSnapshot()
+		g.stopReplica(i)
 		files, _ := filepath.Glob(filepath.Join(g.dirs[i], snapshotDir, "*", "meta.json"))
 		overwrite(t, files[0], 0, flip, 1)
-		g.resync(i)
+		g.replaceCorruptReplica(i)
 	})
 	run("vote", func(t *testing.T, g *group) {
 		i := g.follower()
-		g.down(i)
-		for _, at := range []int64{0, voteBlock} {
+		g.stopReplica(i)
+		for _, at := range []int64{0, voteBlockSize} {
 			overwrite(t, filepath.Join(g.dirs[i], voteFile), at, flip, 1)
 		}
-		g.resync(i)
+		g.replaceCorruptReplica(i)
 	})
 }
 
 // A leader detects a flipped bit when it reads the entry for a lagging follower. The replica stops without crashing the
 // process.
 func TestFlippedBitBelowARunningReplica(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
 		away := g.follower()
-		g.down(away)
-		lead := g.leader()
-		lead.fill(t, 2000)
+		g.stopReplica(away)
+		lead := g.waitLeader()
+		lead.createRooms(t, 2000)
 		i := g.index(lead)
 		path := onlySegment(t, g.dirs[i])
 		var spot entryRef
 		lead.log.mu.Lock()
 		spot = lead.log.refs[len(lead.log.refs)/2]
 		lead.log.mu.Unlock()
-		overwrite(t, path, int64(spot.at)+entryHead+2, func(b []byte) { b[0] ^= 1 }, 1)
-		g.up(away)
+		overwrite(t, path, int64(spot.offset)+entryHeaderSize+2, func(b []byte) { b[0] ^= 1 }, 1)
+		g.startReplica(away)
 		<-lead.ended
 		if !errors.Is(lead.err, ErrCorrupt) {
 			t.Errorf("Run ended with %v", lead.err)
 		}
-		g.leader(lead)
+		g.waitLeader(lead)
 		g.peers[i] = nil
-		g.resync(i)
-		if n := g.leader().table.Stats().Rows; n != 2000 {
+		g.replaceCorruptReplica(i)
+		if n := g.waitLeader().table.Stats().Rows; n != 2000 {
 			t.Errorf("got %d rows, want 2000", n)
 		}
 	})
@@ -367,8 +367,8 @@ func TestFlippedBitBelowARunningReplica(t *testing.T) {
 func TestInterruptedWipeIsCompleted(t *testing.T) {
 	dir := t.TempDir()
 	p := startOnlyVoter(t, testConfig(dir))
-	p.fill(t, 10)
-	p.snapshot()
+	p.createRooms(t, 10)
+	p.takeSnapshot()
 	if err := p.stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -376,7 +376,7 @@ func TestInterruptedWipeIsCompleted(t *testing.T) {
 	if err := errors.Join(os.WriteFile(keep, nil, 0o600), os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), os.Remove(filepath.Join(dir, voteFile))); err != nil {
 		t.Fatal(err)
 	}
-	p = open(t, testConfig(dir))
+	p = openPeer(t, testConfig(dir))
 	defer p.Close()
 	if fresh, err := p.Fresh(); err != nil || !fresh {
 		t.Errorf("fresh: %v, %v", fresh, err)

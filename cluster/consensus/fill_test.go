@@ -13,11 +13,11 @@ func TestFullBatchIsFilled(t *testing.T) {
 		now               uint64
 		want              int
 	}{
-		"small entries":            {data: 1000, batch: minAppend, now: term, want: fillAppend/(1000+entryCost) + 1},
-		"large entries":            {data: 200 << 10, batch: minAppend, now: term, want: minAppend},
-		"the end of the log":       {data: 1000, from: 1900, batch: minAppend, now: term, want: 100},
-		"a batch that is not full": {data: 1000, batch: minAppend - 1, now: term, want: minAppend - 1},
-		"another leader since":     {data: 1000, batch: minAppend, now: term + 1, want: minAppend},
+		"small entries":            {data: 1000, batch: raftBatchLimit, now: term, want: targetBatchBytes/(1000+entryOverhead) + 1},
+		"large entries":            {data: 200 << 10, batch: raftBatchLimit, now: term, want: raftBatchLimit},
+		"the end of the log":       {data: 1000, from: 1900, batch: raftBatchLimit, now: term, want: 100},
+		"a batch that is not full": {data: 1000, batch: raftBatchLimit - 1, now: term, want: raftBatchLimit - 1},
+		"another leader since":     {data: 1000, batch: raftBatchLimit, now: term + 1, want: raftBatchLimit},
 	} {
 		store, data := raft.NewInmemStore(), make([]byte, c.data)
 		for i := range uint64(2000) {
@@ -33,7 +33,7 @@ func TestFullBatchIsFilled(t *testing.T) {
 			}
 			args.Entries = append(args.Entries, l)
 		}
-		(&transport{logs: store, term: func() uint64 { return c.now }}).fill(args)
+		(&transport{logs: store, term: func() uint64 { return c.now }}).extendBatch(args)
 		if len(args.Entries) != c.want {
 			t.Errorf("%s: %d entries are sent, want %d", name, len(args.Entries), c.want)
 		}

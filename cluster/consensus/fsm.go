@@ -37,9 +37,10 @@ func newFSM(table *placement.Table, snapshotBytes int64) *fsm {
 	return &fsm{table: table, snapshotBytes: snapshotBytes, snapshotDue: make(chan struct{}, 1), failed: make(chan struct{})}
 }
 
-// Apply applies one entry. After a failure it rejects all later entries, so that the table never skips an entry.
+// Apply applies one log entry to the table. After a failure it rejects all later entries, so that the table never skips an
+// entry.
 func (m *fsm) Apply(l *raft.Log) any {
-	if err := m.failure(); err != nil {
+	if err := m.fatalError(); err != nil {
 		return applyResult{err: err}
 	}
 	began := time.Now()
@@ -77,8 +78,8 @@ func (m *fsm) fail(err error) {
 	})
 }
 
-// failure returns the error that stopped the replica, or nil.
-func (m *fsm) failure() error {
+// fatalError returns the error that stopped the replica, or nil.
+func (m *fsm) fatalError() error {
 	select {
 	case <-m.failed:
 		return m.err
@@ -90,7 +91,7 @@ func (m *fsm) failure() error {
 // Snapshot captures the table. It returns an error once the replica has failed, because raft would otherwise drop unapplied
 // entries from the log.
 func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if err := m.failure(); err != nil {
+	if err := m.fatalError(); err != nil {
 		return nil, err
 	}
 	return fsmSnapshot{m.table.Snapshot()}, nil

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// bubble runs a parallel test on a fake clock, so a busy machine cannot cause an election.
-func bubble(t *testing.T, test func(t *testing.T)) {
+// runWithFakeClock runs a parallel test on a fake clock, so a busy machine cannot cause an election.
+func runWithFakeClock(t *testing.T, test func(t *testing.T)) {
 	t.Parallel()
 	synctest.Test(t, test)
 }
@@ -25,10 +25,10 @@ func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group 
 	t.Helper()
 	g := &group{t: t, net: newPipeNetwork(), change: change}
 	for range voters {
-		g.add()
+		g.reserveReplica()
 	}
 	for i := range voters {
-		p := open(t, g.config(i))
+		p := openPeer(t, g.config(i))
 		if i == 0 {
 			if err := p.Bootstrap(g.ids...); err != nil {
 				t.Fatal(err)
@@ -36,12 +36,12 @@ func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group 
 		}
 		g.peers[i] = p.run(t)
 	}
-	g.leader().commit(t, form())
+	g.waitLeader().commit(t, formCommand())
 	return g
 }
 
-// add reserves a directory, an ID and an address for another replica.
-func (g *group) add() int {
+// reserveReplica reserves a directory, an ID and an address for another replica.
+func (g *group) reserveReplica() int {
 	i := len(g.peers)
 	g.dirs = append(g.dirs, g.t.TempDir())
 	g.ids = append(g.ids, fmt.Sprintf("n%d.1", i))
@@ -61,13 +61,13 @@ func (g *group) config(i int) Config {
 	return cfg
 }
 
-func (g *group) up(i int) *peer {
+func (g *group) startReplica(i int) *peer {
 	g.t.Helper()
-	g.peers[i] = start(g.t, g.config(i))
+	g.peers[i] = startPeer(g.t, g.config(i))
 	return g.peers[i]
 }
 
-func (g *group) down(i int) {
+func (g *group) stopReplica(i int) {
 	g.t.Helper()
 	if err := g.peers[i].stop(); err != nil {
 		g.t.Error(err)
@@ -77,9 +77,9 @@ func (g *group) down(i int) {
 
 func (g *group) addNonvoter() int {
 	g.t.Helper()
-	i := g.add()
-	p := open(g.t, g.config(i))
-	if err := g.leader().AddNonvoter(g.t.Context(), g.ids[i]); err != nil {
+	i := g.reserveReplica()
+	p := openPeer(g.t, g.config(i))
+	if err := g.waitLeader().AddNonvoter(g.t.Context(), g.ids[i]); err != nil {
 		g.t.Fatal(err)
 	}
 	g.peers[i] = p.run(g.t)
@@ -88,11 +88,11 @@ func (g *group) addNonvoter() int {
 
 func (g *group) index(p *peer) int { return slices.Index(g.peers, p) }
 
-// leader waits for a leader other than the given replicas.
-func (g *group) leader(but ...*peer) *peer {
+// waitLeader waits for a leader other than the given replicas.
+func (g *group) waitLeader(but ...*peer) *peer {
 	g.t.Helper()
 	var found *peer
-	until(g.t, "a leader", func() bool {
+	waitFor(g.t, "a leader", func() bool {
 		for _, p := range g.peers {
 			if p != nil && !slices.Contains(but, p) && p.Leading() && p.Barrier(g.t.Context()) == nil {
 				found = p
@@ -106,7 +106,7 @@ func (g *group) leader(but ...*peer) *peer {
 
 func (g *group) follower() int {
 	g.t.Helper()
-	lead := g.leader()
+	lead := g.waitLeader()
 	for i, p := range g.peers {
 		if p != nil && p != lead {
 			return i
@@ -119,7 +119,7 @@ func (g *group) follower() int {
 // waitConverged waits until every running replica has the leader's table.
 func (g *group) waitConverged() {
 	g.t.Helper()
-	lead := g.leader()
+	lead := g.waitLeader()
 	for i, p := range g.peers {
 		if p == nil {
 			continue
@@ -127,15 +127,15 @@ func (g *group) waitConverged() {
 		if err := p.table.WaitIndex(g.t.Context(), lead.table.Index()); err != nil {
 			g.t.Fatal(err)
 		}
-		until(g.t, fmt.Sprintf("the table of replica %d to be the leader's", i), func() bool {
-			return sum(p.table) == sum(lead.table)
+		waitFor(g.t, fmt.Sprintf("the table of replica %d to be the leader's", i), func() bool {
+			return tableChecksum(p.table) == tableChecksum(lead.table)
 		})
 	}
 }
 
 // voters returns the voter IDs in the leader's configuration.
 func (g *group) voters() (ids []string) {
-	for _, s := range g.leader().Servers() {
+	for _, s := range g.waitLeader().Servers() {
 		if s.Voter {
 			ids = append(ids, s.ID)
 		}

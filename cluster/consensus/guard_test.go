@@ -19,18 +19,18 @@ type fullStore struct {
 	full bool
 }
 
-var errNoRoom = errors.New("no space left on device")
+var errDiskFull = errors.New("no space left on device")
 
 func (s *fullStore) StoreLogs(logs []*raft.Log) error {
 	if s.full {
-		return errNoRoom
+		return errDiskFull
 	}
 	return s.InmemStore.StoreLogs(logs)
 }
 
-// guarded calls f with a guardedLog around store, and returns the error passed to abort, if any. f runs on its own goroutine
+// runWithGuardedLog calls f with a guardedLog around store, and returns the error passed to abort, if any. f runs on its own goroutine
 // because abort exits the calling goroutine.
-func guarded(t *testing.T, store raft.LogStore, f func(g *guardedLog)) (ended error) {
+func runWithGuardedLog(t *testing.T, store raft.LogStore, f func(g *guardedLog)) (ended error) {
 	t.Helper()
 	abort := func(err error) error {
 		ended = err
@@ -49,38 +49,38 @@ func guarded(t *testing.T, store raft.LogStore, f func(g *guardedLog)) (ended er
 
 func TestFailedWriteAfterTruncationAborts(t *testing.T) {
 	store := &fullStore{InmemStore: raft.NewInmemStore()}
-	ended := guarded(t, store, func(g *guardedLog) {
-		if err := g.StoreLogs(entries(1, 9, 1)); err != nil {
+	ended := runWithGuardedLog(t, store, func(g *guardedLog) {
+		if err := g.StoreLogs(makeEntries(1, 9, 1)); err != nil {
 			t.Error(err)
 		}
 		if err := g.DeleteRange(5, 9); err != nil {
 			t.Error(err)
 		}
 		store.full = true
-		err := g.StoreLogs(entries(5, 6, 2))
+		err := g.StoreLogs(makeEntries(5, 6, 2))
 		t.Errorf("StoreLogs returned %v instead of aborting", err)
 	})
-	if !errors.Is(ended, errNoRoom) {
+	if !errors.Is(ended, errDiskFull) {
 		t.Errorf("ended with %v", ended)
 	}
 }
 
 func TestFailedAppendDoesNotAbort(t *testing.T) {
 	store := &fullStore{InmemStore: raft.NewInmemStore()}
-	ended := guarded(t, store, func(g *guardedLog) {
+	ended := runWithGuardedLog(t, store, func(g *guardedLog) {
 		for _, err := range []error{
-			g.StoreLogs(entries(1, 9, 1)), g.DeleteRange(5, 9), g.StoreLogs(entries(5, 6, 2)), g.DeleteRange(1, 3),
+			g.StoreLogs(makeEntries(1, 9, 1)), g.DeleteRange(5, 9), g.StoreLogs(makeEntries(5, 6, 2)), g.DeleteRange(1, 3),
 		} {
 			if err != nil {
 				t.Error(err)
 			}
 		}
 		store.full = true
-		if err := g.StoreLogs(entries(7, 7, 2)); !errors.Is(err, errNoRoom) {
+		if err := g.StoreLogs(makeEntries(7, 7, 2)); !errors.Is(err, errDiskFull) {
 			t.Errorf("a full disk returned %v", err)
 		}
 		store.full = false
-		if err := g.StoreLogs(entries(7, 7, 2)); err != nil {
+		if err := g.StoreLogs(makeEntries(7, 7, 2)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -91,10 +91,10 @@ func TestFailedAppendDoesNotAbort(t *testing.T) {
 
 // A panic leaves the table in an unknown state, so neither this package nor raft may recover from it.
 func TestAPanicWhileAnEntryIsAppliedEndsTheProcess(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		const child = "TRUNKLINE_TEST_PANIC"
 		if os.Getenv(child) != "" {
-			leader := newGroup(t, 1, nil).leader()
+			leader := newGroup(t, 1, nil).waitLeader()
 			leader.fsm.table = nil
 			_, err := leader.Propose([][]byte{placement.AppendEntry(nil)})
 			t.Errorf("the panic was recovered: %v", err)

@@ -18,22 +18,22 @@ var segmentSize int64 = 16 << 20
 
 // logStore is a raft.MonotonicLogStore backed by segment files.
 //
-// After a failed write or sync the disk's content is unknown, so all later writes return that error. A failure to create a
-// segment, such as on a full disk, can be retried.
+// A failed write or sync leaves the disk in an unknown state, so all later writes return the same error. A failure to create
+// a segment, such as on a full disk, can be retried.
 type logStore struct {
 	dir  string
 	open func(path string, size int64) (File, error)
 
 	mu       sync.Mutex // held while the log is modified and synced
 	segments []*segment // oldest first
-	broken   error
+	writeErr error
 	buf      []byte
 	disk     *diskMonitor
 
-	// lookup guards refs and first. It is separate from mu so that entries can be read during a sync. Writers hold both
+	// refsMu guards refs and first. It is separate from mu so that entries can be read during a sync. Writers hold both
 	// locks.
-	lookup sync.RWMutex
-	refs   []entryRef // one per entry, starting at first
+	refsMu sync.RWMutex
+	refs   []entryRef // refs[i] locates the entry with index first+i
 	first  uint64     // index of the oldest entry; valid only if refs is not empty
 }
 
@@ -54,25 +54,26 @@ func (s *logStore) close() {
 		seg.file.Close()
 	}
 	s.segments = nil
-	if s.broken == nil {
-		s.broken = os.ErrClosed
+	if s.writeErr == nil {
+		s.writeErr = os.ErrClosed
 	}
 }
 
-// failure returns the write error that disabled the log. It returns nil during a write, so a hung disk cannot block the caller.
-func (s *logStore) failure() error {
+// writeError returns the write error that disabled the log, if any. If a write is in progress, it returns nil instead of
+// waiting, so that a hung disk cannot block the caller.
+func (s *logStore) writeError() error {
 	if s == nil || !s.mu.TryLock() {
 		return nil
 	}
 	defer s.mu.Unlock()
-	return s.broken
+	return s.writeErr
 }
 
 func (s *logStore) IsMonotonic() bool { return true }
 
 func (s *logStore) FirstIndex() (uint64, error) {
-	s.lookup.RLock()
-	defer s.lookup.RUnlock()
+	s.refsMu.RLock()
+	defer s.refsMu.RUnlock()
 	if len(s.refs) == 0 {
 		return 0, nil
 	}
@@ -80,12 +81,12 @@ func (s *logStore) FirstIndex() (uint64, error) {
 }
 
 func (s *logStore) LastIndex() (uint64, error) {
-	s.lookup.RLock()
-	defer s.lookup.RUnlock()
-	return s.last(), nil
+	s.refsMu.RLock()
+	defer s.refsMu.RUnlock()
+	return s.lastIndexLocked(), nil
 }
 
-func (s *logStore) last() uint64 {
+func (s *logStore) lastIndexLocked() uint64 {
 	if len(s.refs) == 0 {
 		return 0
 	}
@@ -95,8 +96,8 @@ func (s *logStore) last() uint64 {
 // trailingEntries returns how many of the newest entries fit in the given size, clamped between minTrailing and maxTrailing.
 // It returns maxTrailing if the whole log fits.
 func (s *logStore) trailingEntries(bytes int64) uint64 {
-	s.lookup.RLock()
-	defer s.lookup.RUnlock()
+	s.refsMu.RLock()
+	defer s.refsMu.RUnlock()
 	n := 0
 	for n < len(s.refs) && n < maxTrailing {
 		if bytes -= int64(s.refs[len(s.refs)-1-n].size); bytes < 0 {
@@ -109,17 +110,17 @@ func (s *logStore) trailingEntries(bytes int64) uint64 {
 
 // GetLog reads the entry at index into l. It returns ErrCorrupt if the entry's checksum is wrong.
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {
-	s.lookup.RLock()
-	if len(s.refs) == 0 || index < s.first || index > s.last() {
-		s.lookup.RUnlock()
+	s.refsMu.RLock()
+	if len(s.refs) == 0 || index < s.first || index > s.lastIndexLocked() {
+		s.refsMu.RUnlock()
 		return raft.ErrLogNotFound
 	}
 	r := s.refs[index-s.first]
 	r.seg.readers.Add(1)
 	defer r.seg.readers.Done()
-	s.lookup.RUnlock()
+	s.refsMu.RUnlock()
 	b := make([]byte, r.size)
-	if _, err := r.seg.file.ReadAt(b, int64(r.at)); err != nil {
+	if _, err := r.seg.file.ReadAt(b, int64(r.offset)); err != nil {
 		return fmt.Errorf("read log entry %d: %w", index, err)
 	}
 	return readEntry(b, index, l)
@@ -127,30 +128,31 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries and syncs them. A gap before the first entry means that a snapshot has replaced the whole log.
+// StoreLogs appends entries and syncs them. If the new entries would leave a gap, a snapshot has superseded the existing
+// log, so StoreLogs deletes that log first.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.refs) > 0 && logs[0].Index > s.last()+1 {
+	if len(s.refs) > 0 && logs[0].Index > s.lastIndexLocked()+1 {
 		if err := s.removeAll(); err != nil {
 			return err
 		}
 	}
 	for len(logs) > 0 {
-		n, err := s.write(logs)
+		n, err := s.writeBatch(logs)
 		if err != nil {
-			return fmt.Errorf("write the log: %w", err)
+			return fmt.Errorf("write raft log: %w", err)
 		}
 		logs = logs[n:]
 	}
 	return nil
 }
 
-// write stores as many entries as fit in one batch and returns their number. The caller holds s.mu.
-func (s *logStore) write(logs []*raft.Log) (n int, err error) {
+// writeBatch stores as many entries as fit in one batch, and returns the number stored. The caller holds s.mu.
+func (s *logStore) writeBatch(logs []*raft.Log) (n int, err error) {
 	first := logs[0].Index
 	s.buf = beginBatch(s.buf[:0])
 	var sizes []int
@@ -160,7 +162,7 @@ func (s *logStore) write(logs []*raft.Log) (n int, err error) {
 			return 0, fmt.Errorf("non-consecutive log entry %d after %d", l.Index, first+uint64(n)-1)
 		}
 		if len(l.Data)+len(l.Extensions) > maxEntrySize {
-			return 0, fmt.Errorf("log entry %d has %d bytes, the limit is %d", l.Index, len(l.Data), maxEntrySize)
+			return 0, fmt.Errorf("log entry %d is too large: %d bytes (limit %d)", l.Index, len(l.Data)+len(l.Extensions), maxEntrySize)
 		}
 		at := len(s.buf)
 		s.buf = appendEntry(s.buf, l)
@@ -168,13 +170,13 @@ func (s *logStore) write(logs []*raft.Log) (n int, err error) {
 		n++
 	}
 	s.buf = endBatch(s.buf, first, n)
-	return n, s.flush(first, sizes)
+	return n, s.flushBatch(first, sizes)
 }
 
-// flush appends the batch in s.buf to the log, syncs it and indexes its entries. The caller holds s.mu.
-func (s *logStore) flush(first uint64, sizes []int) error {
-	if s.broken != nil {
-		return s.broken
+// flushBatch appends the batch in s.buf to the log, syncs it and indexes its entries. The caller holds s.mu.
+func (s *logStore) flushBatch(first uint64, sizes []int) error {
+	if s.writeErr != nil {
+		return s.writeErr
 	}
 	var seg *segment
 	if n := len(s.segments); n > 0 {
@@ -187,15 +189,16 @@ func (s *logStore) flush(first uint64, sizes []int) error {
 		}
 	}
 	if err := s.disk.writeAndSync(seg.file, s.buf, seg.used); err != nil {
-		s.broken = fmt.Errorf("write and sync %s: %w", seg.path, err)
-		return s.broken
+		s.writeErr = fmt.Errorf("write and sync %s: %w", seg.path, err)
+		return s.writeErr
 	}
-	s.index(seg, int(seg.used), first, sizes)
+	s.indexBatch(seg, int(seg.used), first, sizes)
 	seg.used += int64(len(s.buf))
 	return nil
 }
 
-// createSegment creates a segment file whose name sorts after all existing segments, even if the log was truncated.
+// createSegment creates the next segment file. The new file's name sorts after all existing segments, even if the log was
+// truncated.
 func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
@@ -217,18 +220,18 @@ func (s *logStore) createSegment(first uint64) (*segment, error) {
 	return seg, nil
 }
 
-// index adds the entries of the batch at offset in seg to s.refs. They replace any existing entries with an index of first
-// or higher.
-func (s *logStore) index(seg *segment, offset int, first uint64, sizes []int) {
-	s.lookup.Lock()
-	defer s.lookup.Unlock()
-	if len(s.refs) > 0 && first <= s.last() {
+// indexBatch records the location of each entry in a batch. The batch starts at offset in seg, and its first entry has index
+// first. Existing entries at or above that index are dropped.
+func (s *logStore) indexBatch(seg *segment, offset int, first uint64, sizes []int) {
+	s.refsMu.Lock()
+	defer s.refsMu.Unlock()
+	if len(s.refs) > 0 && first <= s.lastIndexLocked() {
 		s.refs = s.refs[:max(first, s.first)-s.first]
 	}
 	if len(s.refs) == 0 {
 		s.first = first
 	}
-	offset += batchHead
+	offset += batchHeaderSize
 	for _, size := range sizes {
 		s.refs = append(s.refs, entryRef{seg, uint32(offset), uint32(size)})
 		offset += size
@@ -242,28 +245,28 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	switch {
 	case len(s.refs) == 0:
 		return nil
-	case from <= s.first && to >= s.last():
+	case from <= s.first && to >= s.lastIndexLocked():
 		return s.removeAll()
 	case from <= s.first:
-		return s.dropUntil(to)
-	case to < s.last():
-		return fmt.Errorf("cannot delete entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.last())
+		return s.dropThrough(to)
+	case to < s.lastIndexLocked():
+		return fmt.Errorf("cannot delete entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.lastIndexLocked())
 	}
 	s.buf = endBatch(beginBatch(s.buf[:0]), from, 0)
-	return s.flush(from, nil)
+	return s.flushBatch(from, nil)
 }
 
-// dropUntil drops all entries up to and including the given index, and deletes the segments that become unused. Dropped
+// dropThrough drops all entries up to and including the given index, and deletes the segments that become unused. Dropped
 // entries in a remaining segment reappear after a restart, which is harmless.
-func (s *logStore) dropUntil(to uint64) error {
+func (s *logStore) dropThrough(to uint64) error {
 	if to >= s.first {
-		s.lookup.Lock()
+		s.refsMu.Lock()
 		s.refs = append([]entryRef(nil), s.refs[to-s.first+1:]...)
 		s.first = to + 1
-		s.lookup.Unlock()
+		s.refsMu.Unlock()
 	}
 	for len(s.segments) > 1 && s.segments[0] != s.refs[0].seg {
-		if err := s.removeOldest(); err != nil {
+		if err := s.removeOldestSegment(); err != nil {
 			return err
 		}
 	}
@@ -272,19 +275,19 @@ func (s *logStore) dropUntil(to uint64) error {
 
 // removeAll deletes every segment. It starts with the oldest, so that a crash cannot leave a gap in the log.
 func (s *logStore) removeAll() error {
-	s.lookup.Lock()
+	s.refsMu.Lock()
 	s.refs = nil
-	s.lookup.Unlock()
+	s.refsMu.Unlock()
 	for len(s.segments) > 0 {
-		if err := s.removeOldest(); err != nil {
+		if err := s.removeOldestSegment(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// removeOldest deletes the oldest segment file. The caller must first drop the segment's entries from s.refs.
-func (s *logStore) removeOldest() error {
+// removeOldestSegment deletes the oldest segment file. The caller must first drop the segment's entries from s.refs.
+func (s *logStore) removeOldestSegment() error {
 	seg := s.segments[0]
 	seg.readers.Wait()
 	seg.file.Close()
@@ -314,7 +317,7 @@ func (g *guardedLog) IsMonotonic() bool {
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	err := g.LogStore.GetLog(index, l)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-		return g.abort(fmt.Errorf("read the log: %w", err))
+		return g.abort(fmt.Errorf("read raft log: %w", err))
 	}
 	return err
 }
@@ -360,5 +363,5 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 	if err := g.LogStore.DeleteRange(from, to); err != nil {
 		return err
 	}
-	return g.abort(fmt.Errorf("discarded the log up to index %d, which conflicts with the leader's snapshot at %d", last, index))
+	return g.abort(fmt.Errorf("raft log (last index %d) conflicts with the leader's snapshot at index %d and was discarded", last, index))
 }

@@ -24,7 +24,7 @@ const segmentPrefix = "log-"
 func (s *logStore) load() error {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {
-		return fmt.Errorf("list the log segments: %w", err)
+		return fmt.Errorf("list log segments: %w", err)
 	}
 	for _, e := range list { // names have a fixed width, so ReadDir returns them in index order
 		digits, found := strings.CutPrefix(e.Name(), segmentPrefix)
@@ -67,10 +67,10 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		if !ok {
 			break
 		}
-		if len(s.refs) > 0 && next.first > s.last()+1 {
-			return fmt.Errorf("%w: gap in the log: entry %d follows entry %d", ErrCorrupt, next.first, s.last())
+		if len(s.refs) > 0 && next.first > s.lastIndexLocked()+1 {
+			return fmt.Errorf("%w: gap in the log: entry %d follows entry %d", ErrCorrupt, next.first, s.lastIndexLocked())
 		}
-		s.index(seg, at, next.first, next.sizes)
+		s.indexBatch(seg, at, next.first, next.sizes)
 		at += next.size
 		if end := at - next.padding; nonzeroEnd(b[:min(at, len(b))], end) != end { // no checksum covers the padding
 			return fmt.Errorf("verify batch padding: %w at byte %d", ErrCorrupt, end)
@@ -91,7 +91,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 	return seg.file.Sync()
 }
 
-// nonzeroEnd returns the offset after the last nonzero byte of b, but no less than at.
+// nonzeroEnd returns the offset after the last nonzero byte in b[at:]. If all of those bytes are zero, it returns at.
 func nonzeroEnd(b []byte, at int) int {
 	var zeros [4096]byte // skip the unused tail in blocks, which is much faster than byte by byte
 	for len(b)-at > len(zeros) && bytes.Equal(b[len(b)-len(zeros):], zeros[:]) {
@@ -118,32 +118,32 @@ func hasLaterBatch(b []byte) bool {
 
 // hasFlippedBit reports whether b starts with a batch that is valid except for one bit. It modifies b temporarily.
 func hasFlippedBit(b []byte) bool {
-	if len(b) < batchHead {
+	if len(b) < batchHeaderSize {
 		return false
 	}
-	without := func(at int, bit byte) bool {
+	intactIfFlipped := func(at int, bit byte) bool {
 		b[at] ^= bit
 		defer func() { b[at] ^= bit }()
 		return isIntact(b)
 	}
-	for i := range 8 * batchSummed { // try each bit of the header fields that the checksum does not cover
-		if without(i/8, 1<<(i%8)) {
+	for i := range 8 * batchChecksumStart { // try each bit of the header fields that the checksum does not cover
+		if intactIfFlipped(i/8, 1<<(i%8)) {
 			return true
 		}
 	}
 	n := int(binary.BigEndian.Uint32(b[4:]))
-	if binary.BigEndian.Uint32(b) != batchMagic || n > len(b)-batchHead {
+	if binary.BigEndian.Uint32(b) != batchMagic || n > len(b)-batchHeaderSize {
 		return false
 	}
-	covered := b[batchSummed : batchHead+n]
-	at, bit, ok := flippedBit(covered, binary.BigEndian.Uint32(b[8:]))
-	return ok && without(batchSummed+at, bit)
+	covered := b[batchChecksumStart : batchHeaderSize+n]
+	at, bit, ok := findFlippedBit(covered, binary.BigEndian.Uint32(b[8:]))
+	return ok && intactIfFlipped(batchChecksumStart+at, bit)
 }
 
 // isIntact reports whether b starts with a batch in which all checksums match.
 func isIntact(b []byte) bool {
 	next, ok := readBatch(b)
-	at := batchHead
+	at := batchHeaderSize
 	for _, size := range next.sizes {
 		var l raft.Log
 		ok = ok && readEntry(b[at:at+size], 0, &l) == nil
@@ -152,18 +152,18 @@ func isIntact(b []byte) bool {
 	return ok
 }
 
-// flippedBit finds the bit to flip in b so that the CRC-32C of b equals sum. Flipping a bit changes the checksum by a unique
+// findFlippedBit finds the bit to flip in b so that the CRC-32C of b equals sum. Flipping a bit changes the checksum by a unique
 // value, which depends only on the bit's distance from the end of b.
-func flippedBit(b []byte, sum uint32) (at int, bit byte, ok bool) {
+func findFlippedBit(b []byte, sum uint32) (at int, bit byte, ok bool) {
 	change := crc32.Checksum(b, castagnoli) ^ sum
-	const byLast = crc32.Castagnoli // the effect of flipping the last bit
-	for i, d := 0, uint32(byLast); i < 8*len(b); i++ {
+	const lastBitDelta = crc32.Castagnoli // the effect of flipping the last bit
+	for i, d := 0, uint32(lastBitDelta); i < 8*len(b); i++ {
 		if d == change {
 			return len(b) - 1 - i/8, 0x80 >> (i % 8), true
 		}
 		carry := d & 1
 		if d >>= 1; carry == 1 {
-			d ^= byLast
+			d ^= lastBitDelta
 		}
 	}
 	return 0, 0, false

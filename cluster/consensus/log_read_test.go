@@ -27,14 +27,14 @@ func (f hookedFile) Sync() error {
 	return f.File.Sync()
 }
 
-// hookedLog returns a log with 300 entries in four segments.
-func hookedLog(t *testing.T) (s *logStore, read, sync *func()) {
+// newHookedLog returns a log with 300 entries in four segments.
+func newHookedLog(t *testing.T) (s *logStore, read, sync *func()) {
 	t.Helper()
 	pass := func() {}
 	read, sync = &pass, new(func())
 	*sync = pass
 	s, err := openLog(t.TempDir(), func(path string, size int64) (File, error) {
-		f, err := openDisk(path, size)
+		f, err := openPreallocated(path, size)
 		return hookedFile{f, read, sync}, err
 	}, new(diskMonitor))
 	if err != nil {
@@ -50,7 +50,7 @@ func hookedLog(t *testing.T) (s *logStore, read, sync *func()) {
 func TestEntryIsReadWhileOldOnesAreRemoved(t *testing.T) {
 	for _, to := range []uint64{290, 300} {
 		synctest.Test(t, func(t *testing.T) {
-			s, read, _ := hookedLog(t)
+			s, read, _ := newHookedLog(t)
 			defer s.close()
 			release := make(chan struct{})
 			*read = func() { <-release }
@@ -69,7 +69,7 @@ func TestEntryIsReadWhileOldOnesAreRemoved(t *testing.T) {
 
 // A sync must not block reads, so that a leader can replicate earlier entries while it writes a new entry.
 func TestEntryIsReadWhileAnotherIsSynced(t *testing.T) {
-	s, _, sync := hookedLog(t)
+	s, _, sync := newHookedLog(t)
 	defer s.close()
 	syncing, release := make(chan struct{}), make(chan struct{})
 	*sync = func() {
@@ -77,7 +77,7 @@ func TestEntryIsReadWhileAnotherIsSynced(t *testing.T) {
 		<-release
 	}
 	read, stored := make(chan error, 1), make(chan error, 1)
-	go func() { stored <- s.StoreLogs(entries(301, 301, 1)) }()
+	go func() { stored <- s.StoreLogs(makeEntries(301, 301, 1)) }()
 	<-syncing
 	go func() { read <- s.GetLog(300, new(raft.Log)) }()
 	select {
@@ -115,7 +115,7 @@ func TestNewestVoteIsKeptInBothBlocks(t *testing.T) {
 		return file
 	}
 	before, after := vote("a.1"), vote("b.2")
-	if err := os.WriteFile(path, append(after[:voteBlock:voteBlock], before[voteBlock:]...), 0o600); err != nil {
+	if err := os.WriteFile(path, append(after[:voteBlockSize:voteBlockSize], before[voteBlockSize:]...), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

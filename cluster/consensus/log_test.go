@@ -16,7 +16,7 @@ import (
 
 func reopen(t *testing.T, dir string) *logStore {
 	t.Helper()
-	s, err := openLog(dir, openDisk, new(diskMonitor))
+	s, err := openLog(dir, openPreallocated, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,8 +24,8 @@ func reopen(t *testing.T, dir string) *logStore {
 	return s
 }
 
-// entries returns entries whose data contains their index and term.
-func entries(from, to, term uint64) (logs []*raft.Log) {
+// makeEntries returns log entries for a range of indexes. The data of each entry contains its index and term.
+func makeEntries(from, to, term uint64) (logs []*raft.Log) {
 	for i := from; i <= to; i++ {
 		logs = append(logs, &raft.Log{Index: i, Term: term, Type: raft.LogCommand, Data: fmt.Appendf(nil, "%d of term %d", i, term)})
 	}
@@ -58,17 +58,17 @@ func expectEntries(t *testing.T, s *logStore, from, to uint64, termOf func(uint6
 	}
 }
 
-func one(uint64) uint64 { return 1 }
+func alwaysTermOne(uint64) uint64 { return 1 }
 
 func TestLogSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
-	store(t, s, entries(1, 10, 1)...)
+	store(t, s, makeEntries(1, 10, 1)...)
 	now := time.Unix(1_700_000_000, 5)
 	store(t, s, &raft.Log{Index: 11, Term: 1, Type: raft.LogConfiguration, Data: []byte("11 of term 1"), Extensions: []byte("x"), AppendedAt: now})
 	s.close()
 	s = reopen(t, dir)
-	expectEntries(t, s, 1, 11, one)
+	expectEntries(t, s, 1, 11, alwaysTermOne)
 	var l raft.Log
 	if err := s.GetLog(11, &l); err != nil || l.Type != raft.LogConfiguration || string(l.Extensions) != "x" || !l.AppendedAt.Equal(now) {
 		t.Errorf("entry 11 is %+v, %v", l, err)
@@ -84,16 +84,16 @@ func TestLogSurvivesARestart(t *testing.T) {
 func TestConflictingEntriesAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
-	store(t, s, entries(1, 20, 1)...)
+	store(t, s, makeEntries(1, 20, 1)...)
 	if err := s.DeleteRange(11, 20); err != nil {
 		t.Fatal(err)
 	}
-	expectEntries(t, s, 1, 10, one)
+	expectEntries(t, s, 1, 10, alwaysTermOne)
 	s.close()
 	s = reopen(t, dir)
-	expectEntries(t, s, 1, 10, one)
-	store(t, s, entries(11, 15, 2)...)
-	store(t, s, entries(13, 18, 3)...) // overwrites without DeleteRange
+	expectEntries(t, s, 1, 10, alwaysTermOne)
+	store(t, s, makeEntries(11, 15, 2)...)
+	store(t, s, makeEntries(13, 18, 3)...) // overwrites without DeleteRange
 	term := func(i uint64) uint64 {
 		switch {
 		case i <= 10:
@@ -130,15 +130,15 @@ func TestOldSegmentsAreRemoved(t *testing.T) {
 	if err := s.GetLog(291, &l); err != nil || !bytes.Equal(l.Data, big) {
 		t.Errorf("entry 291: %v", err)
 	}
-	store(t, s, entries(1000, 1003, 1)...)
-	expectEntries(t, s, 1000, 1003, one)
+	store(t, s, makeEntries(1000, 1003, 1)...)
+	expectEntries(t, s, 1000, 1003, alwaysTermOne)
 	s.close()
 	s = reopen(t, dir)
-	expectEntries(t, s, 1000, 1003, one)
+	expectEntries(t, s, 1000, 1003, alwaysTermOne)
 	if err := s.DeleteRange(1000, 1003); err != nil {
 		t.Fatal(err)
 	}
-	expectEntries(t, s, 0, 0, one)
+	expectEntries(t, s, 0, 0, alwaysTermOne)
 	if left, _ := filepath.Glob(filepath.Join(dir, segmentPrefix+"*")); len(left) != 0 {
 		t.Errorf("files are left: %v", left)
 	}
@@ -177,9 +177,9 @@ func overwrite(t *testing.T, path string, at int64, change func(b []byte), n int
 func TestTornWriteIsDropped(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
-	store(t, s, entries(1, 3, 1)...)
+	store(t, s, makeEntries(1, 3, 1)...)
 	whole := s.segments[0].used
-	store(t, s, entries(4, 6, 1)...)
+	store(t, s, makeEntries(4, 6, 1)...)
 	end := s.segments[0].used
 	s.close()
 	path := onlySegment(t, dir)
@@ -193,11 +193,11 @@ func TestTornWriteIsDropped(t *testing.T) {
 			clear(b[cut:])
 		}, int(end))
 		s := reopen(t, dir)
-		expectEntries(t, s, 1, 3, one)
-		store(t, s, entries(4, 4, 1)...)
+		expectEntries(t, s, 1, 3, alwaysTermOne)
+		store(t, s, makeEntries(4, 4, 1)...)
 		s.close()
 		s = reopen(t, dir)
-		expectEntries(t, s, 1, 4, one)
+		expectEntries(t, s, 1, 4, alwaysTermOne)
 		s.close()
 	}
 }
@@ -208,9 +208,9 @@ func TestFlippedBitIsNeverServed(t *testing.T) {
 	for range 40 {
 		dir := t.TempDir()
 		s := reopen(t, dir)
-		store(t, s, entries(1, 50, 1)...)
+		store(t, s, makeEntries(1, 50, 1)...)
 		synced := s.segments[0].used
-		store(t, s, entries(51, 60, 1)...)
+		store(t, s, makeEntries(51, 60, 1)...)
 		at := rng.Int64N(synced)
 		flip := func(b []byte) { b[0] ^= 1 << rng.IntN(8) }
 		overwrite(t, onlySegment(t, dir), at, flip, 1)
@@ -224,7 +224,7 @@ func TestFlippedBitIsNeverServed(t *testing.T) {
 			}
 		}
 		s.close()
-		if _, err := openLog(dir, openDisk, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
+		if _, err := openLog(dir, openPreallocated, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("byte %d of %d: a replica that starts returned %v", at, synced, err)
 		}
 	}
@@ -234,9 +234,9 @@ func TestFlippedBitIsNeverServed(t *testing.T) {
 func TestFlippedBitInTheLastBatchIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
-	store(t, s, entries(1, 3, 1)...)
+	store(t, s, makeEntries(1, 3, 1)...)
 	from := s.segments[0].used
-	store(t, s, entries(4, 5, 1)...)
+	store(t, s, makeEntries(4, 5, 1)...)
 	end := s.segments[0].used
 	s.close()
 	image, err := os.ReadFile(onlySegment(t, dir))
@@ -258,7 +258,7 @@ func TestFlippedBitInTheLastBatchIsFound(t *testing.T) {
 		}
 	}
 	overwrite(t, onlySegment(t, dir), end-20, func(b []byte) { b[0] ^= 2 }, 1)
-	if _, err := openLog(dir, openDisk, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
+	if _, err := openLog(dir, openPreallocated, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a replica that starts returned %v", err)
 	}
 }
@@ -268,7 +268,7 @@ func TestFlippedBitInPaddingIsFound(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)
 	for i := uint64(1); ; i++ {
-		store(t, s, entries(i, i, i)...)
+		store(t, s, makeEntries(i, i, i)...)
 		b, err := os.ReadFile(onlySegment(t, dir))
 		if err != nil {
 			t.Fatal(err)
@@ -281,7 +281,7 @@ func TestFlippedBitInPaddingIsFound(t *testing.T) {
 			}
 			s.close()
 			overwrite(t, onlySegment(t, dir), int64(at-next.padding), func(b []byte) { b[0] ^= 4 }, 1)
-			if _, err := openLog(dir, openDisk, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
+			if _, err := openLog(dir, openPreallocated, new(diskMonitor)); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("a replica that starts returned %v", err)
 			}
 			return
@@ -292,28 +292,28 @@ func TestFlippedBitInPaddingIsFound(t *testing.T) {
 // A failed sync disables the log, even if the disk recovers.
 func TestNothingIsWrittenAfterAFailedSync(t *testing.T) {
 	dir := t.TempDir()
-	var d disk
+	var d faultyDisk
 	s, err := openLog(dir, d.open, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.close)
-	store(t, s, entries(1, 3, 1)...)
-	d.fails = syscall.EIO
-	if err := s.StoreLogs(entries(4, 4, 1)); !errors.Is(err, syscall.EIO) {
+	store(t, s, makeEntries(1, 3, 1)...)
+	d.syncErr = syscall.EIO
+	if err := s.StoreLogs(makeEntries(4, 4, 1)); !errors.Is(err, syscall.EIO) {
 		t.Errorf("a failed sync returned %v", err)
 	}
-	d.fails = nil
-	if err := s.StoreLogs(entries(4, 4, 1)); !errors.Is(err, syscall.EIO) {
+	d.syncErr = nil
+	if err := s.StoreLogs(makeEntries(4, 4, 1)); !errors.Is(err, syscall.EIO) {
 		t.Errorf("write after a failed sync: %v", err)
 	}
-	expectEntries(t, s, 1, 3, one)
+	expectEntries(t, s, 1, 3, alwaysTermOne)
 }
 
 // A full disk fails the write but does not disable the log. Writes succeed again once space is freed.
 func TestFullDiskIsTriedAgain(t *testing.T) {
 	dir := t.TempDir()
-	var d disk
+	var d faultyDisk
 	s, err := openLog(dir, d.open, new(diskMonitor))
 	if err != nil {
 		t.Fatal(err)
@@ -357,11 +357,11 @@ func TestEntriesBeyondTheLimitAreRefused(t *testing.T) {
 	if err := s.StoreLogs([]*raft.Log{{Index: 1}, {Index: 3}}); err == nil {
 		t.Error("a gap within a batch was stored")
 	}
-	expectEntries(t, s, 0, 0, one)
+	expectEntries(t, s, 0, 0, alwaysTermOne)
 }
 
 func reopenStable(dir string) (*stableStore, error) {
-	return openStable(dir, openDisk, new(diskMonitor), func(err error) error { return err })
+	return openStable(dir, openPreallocated, new(diskMonitor), func(err error) error { return err })
 }
 
 func TestVoteSurvivesARestart(t *testing.T) {
@@ -397,7 +397,7 @@ func TestVoteSurvivesARestart(t *testing.T) {
 // The vote survives one damaged block. Two damaged blocks are reported as corruption.
 func TestVoteSurvivesOneDamagedBlock(t *testing.T) {
 	flip := func(b []byte) { b[0] ^= 1 }
-	for _, at := range []int64{0, 5, 9, voteBlock, voteBlock + 5, voteBlock + 9} {
+	for _, at := range []int64{0, 5, 9, voteBlockSize, voteBlockSize + 5, voteBlockSize + 9} {
 		dir := t.TempDir()
 		for _, term := range []uint64{6, 7} {
 			s, err := reopenStable(dir)
@@ -422,7 +422,7 @@ func TestVoteSurvivesOneDamagedBlock(t *testing.T) {
 			s.close()
 		}
 		overwrite(t, path, 9, flip, 1)
-		overwrite(t, path, voteBlock+9, flip, 1)
+		overwrite(t, path, voteBlockSize+9, flip, 1)
 		if _, err := reopenStable(dir); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("two damaged blocks: %v", err)
 		}
@@ -442,10 +442,10 @@ func TestVoteIsWrittenInPlace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if st, err := os.Stat(filepath.Join(dir, voteFile)); err != nil || st.Size() != 2*voteBlock {
+	if st, err := os.Stat(filepath.Join(dir, voteFile)); err != nil || st.Size() != 2*voteBlockSize {
 		t.Errorf("%v, %v", st.Size(), err)
 	}
-	if err := s.Set([]byte("LastVoteCand"), make([]byte, voteBlock)); err == nil {
+	if err := s.Set([]byte("LastVoteCand"), make([]byte, voteBlockSize)); err == nil {
 		t.Error("more than a block was stored")
 	}
 }
@@ -454,7 +454,7 @@ func TestVoteIsWrittenInPlace(t *testing.T) {
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, n := range []int{1, 16, 256} {
 		b.Run(fmt.Sprintf("batch=%d", n), func(b *testing.B) {
-			s, err := openLog(b.TempDir(), openDisk, new(diskMonitor))
+			s, err := openLog(b.TempDir(), openPreallocated, new(diskMonitor))
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -497,7 +497,7 @@ func TestGoldenLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprintf("%x\n%x\n", b, vote[:nonzeroEnd(vote[:voteBlock], 0)])
+	got := fmt.Sprintf("%x\n%x\n", b, vote[:nonzeroEnd(vote[:voteBlockSize], 0)])
 	want, err := os.ReadFile(goldenLog)
 	if os.Getenv("TRUNKLINE_GOLDEN") != "" {
 		err = os.WriteFile(goldenLog, []byte(got), 0o600)
@@ -519,7 +519,7 @@ func FuzzReadBatch(f *testing.F) {
 	f.Add([]byte{0x54, 0x4c, 0x42, 0x31, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		next, ok := readBatch(b)
-		if total := batchHead; ok {
+		if total := batchHeaderSize; ok {
 			for _, n := range next.sizes {
 				total += n
 			}

@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 )
 
-// ErrPeerJoining is returned by Config.Dial while the peer is still joining the cluster. The replica retries without a warning.
+// ErrPeerJoining is returned by Config.Dial while the peer is still joining the cluster. The replica retries the dial
+// without logging a warning.
 var ErrPeerJoining = errors.New("peer is still joining")
 
 // newRaftLogger forwards raft's log to slog. It rate-limits warnings and errors, and logs everything else at debug level.

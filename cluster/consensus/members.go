@@ -20,7 +20,7 @@ type Server struct {
 	Voter bool
 }
 
-func configuration(voters []string) (conf raft.Configuration) {
+func voterConfiguration(voters []string) (conf raft.Configuration) {
 	for _, id := range voters {
 		conf.Servers = append(conf.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
@@ -55,8 +55,8 @@ func (r *Replica) Leader() (id string, ok bool) {
 	return string(leader), leader != ""
 }
 
-// change runs a raft configuration change and waits until it is committed. The error may wrap ErrNotLeader or ErrUnknown.
-func (r *Replica) change(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
+// changeConfiguration runs a raft configuration change and waits until it is committed. The error may wrap ErrNotLeader or ErrUnknown.
+func (r *Replica) changeConfiguration(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
 	err := r.callRaft(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
 	if err != nil {
 		return fmt.Errorf("%s server %s: %w", what, id, err)
@@ -66,29 +66,30 @@ func (r *Replica) change(ctx context.Context, what string, id string, do func(rf
 
 // AddNonvoter adds a replica that receives the log but does not vote.
 func (r *Replica) AddNonvoter(ctx context.Context, id string) error {
-	return r.change(ctx, "add", id, func(rf *raft.Raft) raft.IndexFuture {
+	return r.changeConfiguration(ctx, "add", id, func(rf *raft.Raft) raft.IndexFuture {
 		return rf.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)
 	})
 }
 
-// Promote turns a non-voter into a voter. The replica should have caught up, or it may delay commits.
+// Promote turns a non-voter into a voter. Promote a replica only after it has caught up, because a lagging voter can delay
+// commits.
 func (r *Replica) Promote(ctx context.Context, id string) error {
 	if !r.HasServer(id) {
 		return fmt.Errorf("promote to voter: unknown server %q", id)
 	}
-	return r.change(ctx, "promote", id, func(rf *raft.Raft) raft.IndexFuture {
+	return r.changeConfiguration(ctx, "promote", id, func(rf *raft.Raft) raft.IndexFuture {
 		return rf.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)
 	})
 }
 
 // Demote turns a voter into a non-voter. A leader should transfer leadership before demoting itself.
 func (r *Replica) Demote(ctx context.Context, id string) error {
-	return r.change(ctx, "demote", id, func(rf *raft.Raft) raft.IndexFuture { return rf.DemoteVoter(raft.ServerID(id), 0, 0) })
+	return r.changeConfiguration(ctx, "demote", id, func(rf *raft.Raft) raft.IndexFuture { return rf.DemoteVoter(raft.ServerID(id), 0, 0) })
 }
 
 // Remove removes a replica without notifying it. A leader should transfer leadership before removing itself.
 func (r *Replica) Remove(ctx context.Context, id string) error {
-	return r.change(ctx, "remove", id, func(rf *raft.Raft) raft.IndexFuture { return rf.RemoveServer(raft.ServerID(id), 0, 0) })
+	return r.changeConfiguration(ctx, "remove", id, func(rf *raft.Raft) raft.IndexFuture { return rf.RemoveServer(raft.ServerID(id), 0, 0) })
 }
 
 // TransferLeadership transfers leadership to the voter with the given ID. An empty ID selects the most up-to-date voter.
@@ -118,7 +119,7 @@ func (r *Replica) Contact(id string) time.Time {
 	case id == r.cfg.ID:
 		return r.cfg.Now()
 	}
-	return r.contacts.last(id)
+	return r.contacts.lastContact(id)
 }
 
 // Answered reports whether a replica has acknowledged a request that was sent after the given time. If so, the replica was
@@ -129,20 +130,20 @@ func (r *Replica) Answered(id string, after time.Time) bool {
 	return r.contacts.acked[raft.ServerID(id)].After(after)
 }
 
-// contacts tracks when each follower last responded.
-type contacts struct {
-	mu    sync.Mutex
-	since time.Time                   // start of this replica's leadership
-	acked map[raft.ServerID]time.Time // send time of the latest acknowledged request
+// contactTracker tracks when each follower last responded.
+type contactTracker struct {
+	mu          sync.Mutex
+	leaderSince time.Time                   // start of this replica's leadership
+	acked       map[raft.ServerID]time.Time // send time of the latest acknowledged request
 }
 
-func (c *contacts) reset(now time.Time) {
+func (c *contactTracker) reset(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.since, c.acked = now, map[raft.ServerID]time.Time{}
+	c.leaderSince, c.acked = now, map[raft.ServerID]time.Time{}
 }
 
-func (c *contacts) record(id raft.ServerID, sent time.Time) {
+func (c *contactTracker) record(id raft.ServerID, sent time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.acked != nil && sent.After(c.acked[id]) {
@@ -150,11 +151,11 @@ func (c *contacts) record(id raft.ServerID, sent time.Time) {
 	}
 }
 
-func (c *contacts) last(id string) time.Time {
+func (c *contactTracker) lastContact(id string) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t := c.acked[raft.ServerID(id)]; t.After(c.since) {
+	if t := c.acked[raft.ServerID(id)]; t.After(c.leaderSince) {
 		return t
 	}
-	return c.since
+	return c.leaderSince
 }

@@ -12,11 +12,11 @@ import (
 type pipeNetwork struct {
 	mu    sync.Mutex
 	hosts map[string]*host // by address
-	of    map[string]*host // by replica ID
+	byID  map[string]*host // by replica ID
 }
 
 type host struct {
-	f        *pipeNetwork
+	network  *pipeNetwork
 	addr     string
 	incoming chan net.Conn
 	closed   chan struct{}
@@ -28,17 +28,17 @@ type host struct {
 var errUnreachable = errors.New("unreachable")
 
 func newPipeNetwork() *pipeNetwork {
-	return &pipeNetwork{hosts: map[string]*host{}, of: map[string]*host{}}
+	return &pipeNetwork{hosts: map[string]*host{}, byID: map[string]*host{}}
 }
 
 func (f *pipeNetwork) listen(addr, id string) *host {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	h := &host{f: f, addr: addr, incoming: make(chan net.Conn), closed: make(chan struct{}), conns: map[net.Conn]bool{}}
+	h := &host{network: f, addr: addr, incoming: make(chan net.Conn), closed: make(chan struct{}), conns: map[net.Conn]bool{}}
 	if old := f.hosts[addr]; old != nil {
 		h.cut = old.cut
 	}
-	f.hosts[addr], f.of[id] = h, h
+	f.hosts[addr], f.byID[id] = h, h
 	return h
 }
 
@@ -56,22 +56,22 @@ func (h *host) Close() error {
 	return nil
 }
 
-func (h *host) Addr() net.Addr { return address(h.addr) }
+func (h *host) Addr() net.Addr { return serverAddr(h.addr) }
 
 // dial connects to the replica with the given ID. It fails if either side is partitioned, or if another replica now listens
 // at the target's address.
 func (h *host) dial(ctx context.Context, id string) (net.Conn, error) {
-	h.f.mu.Lock()
-	to := h.f.of[id]
-	if to == nil || to.cut || h.cut || h.f.hosts[to.addr] != to {
-		h.f.mu.Unlock()
+	h.network.mu.Lock()
+	to := h.network.byID[id]
+	if to == nil || to.cut || h.cut || h.network.hosts[to.addr] != to {
+		h.network.mu.Unlock()
 		return nil, errUnreachable
 	}
 	near, far := net.Pipe()
 	for _, c := range []net.Conn{near, far} {
 		h.conns[c], to.conns[c] = true, true
 	}
-	h.f.mu.Unlock()
+	h.network.mu.Unlock()
 	select {
 	case to.incoming <- far:
 		return near, nil
@@ -81,8 +81,8 @@ func (h *host) dial(ctx context.Context, id string) (net.Conn, error) {
 	return nil, errUnreachable
 }
 
-// cut partitions addr from all other hosts, or heals the partition if cut is false.
-func (f *pipeNetwork) cut(addr string, cut bool) {
+// setPartitioned partitions addr from all other hosts, or heals the partition if cut is false.
+func (f *pipeNetwork) setPartitioned(addr string, cut bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h := f.hosts[addr]

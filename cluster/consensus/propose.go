@@ -33,7 +33,7 @@ func (r *Replica) callRaft(ctx context.Context, do func(rf *raft.Raft) error) er
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-r.ended:
+	case <-r.stopped:
 	}
 	select {
 	case err := <-done:
@@ -67,8 +67,8 @@ func (r *Replica) Lead(ctx context.Context) error {
 		}
 		select {
 		case <-changed:
-		case <-r.ended:
-			return errors.Join(ErrNotLeader, r.fsm.failure())
+		case <-r.stopped:
+			return errors.Join(ErrNotLeader, r.fsm.fatalError())
 		case <-r.fsm.failed:
 			return r.fsm.err
 		case <-ctx.Done():
@@ -91,14 +91,14 @@ func (r *Replica) Barrier(ctx context.Context) error {
 // Propose commits and applies entries in order, and returns the results of all their commands. It has no timeout, but fails
 // if this replica stops or loses leadership. Entries of concurrent calls may interleave.
 func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err error) {
-	kept := make([][]byte, len(entries))
+	copies := make([][]byte, len(entries))
 	for i, e := range entries {
 		if len(e) > placement.MaxEntry {
-			return nil, fmt.Errorf("propose entry: %d bytes exceed the limit of %d: %w", len(e), placement.MaxEntry, placement.ErrEntry)
+			return nil, fmt.Errorf("propose entry: size %d exceeds the limit of %d bytes: %w", len(e), placement.MaxEntry, placement.ErrEntry)
 		}
-		kept[i] = append([]byte(nil), e...) // Raft retains the bytes
+		copies[i] = append([]byte(nil), e...) // copy the entry, because raft retains the slice
 	}
-	results, _, err = r.propose(context.Background(), kept)
+	results, _, err = r.propose(context.Background(), copies)
 	if err == nil {
 		r.counts.proposed.Add(uint64(len(entries)))
 	}
@@ -137,14 +137,14 @@ func applyEntries(rf *raft.Raft, entries [][]byte) (out commitResult, err error)
 	for i, e := range entries {
 		futures[i] = rf.ApplyLog(raft.Log{Data: e}, 0)
 	}
-	refused := 0
+	rejected := 0
 	for i, f := range futures {
 		if ferr := f.Error(); ferr != nil {
 			if err == nil {
-				err = fmt.Errorf("%w: entry %d of %d: %w", ErrUnknown, i+1, len(futures), ferr)
+				err = fmt.Errorf("commit entry %d of %d: %w: %w", i+1, len(futures), ErrUnknown, ferr)
 			}
 			if errors.Is(translateError(ferr), ErrNotLeader) {
-				refused++
+				rejected++
 			}
 			continue
 		}
@@ -154,7 +154,7 @@ func applyEntries(rf *raft.Raft, entries [][]byte) (out commitResult, err error)
 		}
 		out.results, out.index = append(out.results, a.results...), f.Index()
 	}
-	if refused == len(futures) && refused > 0 {
+	if rejected == len(futures) && rejected > 0 {
 		return out, ErrNotLeader
 	}
 	return out, err
@@ -224,7 +224,7 @@ func (p *stallTimer) end() {
 	p.pending--
 }
 
-func (p *stallTimer) stalled() time.Duration {
+func (p *stallTimer) stallDuration() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pending == 0 {
@@ -233,8 +233,7 @@ func (p *stallTimer) stalled() time.Duration {
 	return time.Since(p.since)
 }
 
-// idle returns the time since the last operation began.
-func (p *stallTimer) idle() time.Duration {
+func (p *stallTimer) sinceLastBegin() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Since(p.lastBegin)

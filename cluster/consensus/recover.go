@@ -18,10 +18,10 @@ import (
 const (
 	snapshotDir = "snapshots"
 	wipeFile    = "wiping" // marks a wipe in progress
-	asideDir    = "aside"  // named "aside.new" until SetAside has finished
+	asideDir    = "aside"  // holds the files that SetAside has moved; has the suffix ".new" during the move
 )
 
-// lastSnapshot returns the position of the newest snapshot, or zeros if there is none.
+// lastSnapshot returns the term and index of the newest snapshot, or zeros if there is none.
 func (r *Replica) lastSnapshot() (term, index uint64, err error) {
 	list, err := r.snaps.List()
 	if err != nil || len(list) == 0 {
@@ -70,9 +70,9 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	}
 	defer r.Close()
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // raft uses this transport only to encode addresses
-	err = raft.RecoverCluster(r.config(), r.fsm, r.logs, r.stable, r.snaps, trans, configuration(voters))
-	if err := cmp.Or(r.fsm.failure(), err); err != nil {
-		return 0, fmt.Errorf("replay the log: %w", err)
+	err = raft.RecoverCluster(r.raftConfig(), r.fsm, r.logs, r.stable, r.snaps, trans, voterConfiguration(voters))
+	if err := cmp.Or(r.fsm.fatalError(), err); err != nil {
+		return 0, fmt.Errorf("replay raft log: %w", err)
 	}
 	term, last, err := r.Position()
 	if err != nil {
@@ -97,7 +97,7 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 // New completes an interrupted wipe.
 func Wipe(dir string) error {
 	if err := errors.Join(os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), osfile.SyncDir(dir)); err != nil {
-		return fmt.Errorf("wipe the replica: %w", err)
+		return fmt.Errorf("create wipe marker: %w", err)
 	}
 	return finishWipe(dir)
 }
@@ -121,7 +121,7 @@ func finishWipe(dir string) error {
 		err = osfile.SyncDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("wipe the replica: %w", err)
+		return fmt.Errorf("remove replica files: %w", err)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func SetAside(dir string) error {
 	if _, err := os.Lstat(aside); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(err, Wipe(dir))
 	}
-	err := move(dir, aside+".new")
+	err := moveReplicaFiles(dir, aside+".new")
 	if err == nil {
 		err = os.Rename(aside+".new", aside)
 	}
@@ -153,7 +153,7 @@ func SetAside(dir string) error {
 		err = osfile.SyncDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("move the replica's files aside: %w", err)
+		return fmt.Errorf("move replica files to %s: %w", aside, err)
 	}
 	return nil
 }
@@ -162,17 +162,17 @@ func SetAside(dir string) error {
 func RestoreAside(dir string) error {
 	err := SetAside(dir)
 	aside := filepath.Join(dir, asideDir)
-	if err == nil { // with the ".new" suffix, SetAside can recover from a crash during the move
+	if err == nil { // rename the directory first, so that SetAside can recover from a crash during the move
 		err = os.Rename(aside, aside+".new")
 	}
 	if err == nil {
-		err = move(aside+".new", dir)
+		err = moveReplicaFiles(aside+".new", dir)
 	}
 	if err == nil {
 		err = os.Remove(aside + ".new")
 	}
 	if err != nil {
-		return fmt.Errorf("restore the replica's saved files: %w", err)
+		return fmt.Errorf("restore replica files from %s: %w", aside, err)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func RestoreAside(dir string) error {
 // DropAside removes the files that SetAside has moved.
 func DropAside(dir string) error { return os.RemoveAll(filepath.Join(dir, asideDir)) }
 
-func move(from, to string) error {
+func moveReplicaFiles(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

@@ -34,7 +34,8 @@ func MultiRegion() Timing {
 
 // Config configures a Replica.
 type Config struct {
-	// Dir is an existing private directory for the log, the vote and snapshots. If empty, they are kept in memory.
+	// Dir is an existing private directory for the log, the vote and snapshots. If Dir is empty, the replica keeps its data
+	// in memory.
 	Dir string
 	// ID is the raft server ID. A replica that has lost its data needs a new ID, or it could vote twice in one term.
 	ID string
@@ -59,8 +60,8 @@ var (
 	ErrUnknown = errors.New("proposal outcome unknown")
 	// ErrStuck means that the disk or raft is unresponsive.
 	ErrStuck = errors.New("raft replica is unresponsive")
-	// ErrOld means that this replica's log is stale. The log lists this replica as the only voter, yet another replica leads
-	// or has newer entries. The log may contain entries that the cluster never committed.
+	// ErrOld means that the local log lists this replica as the only voter, although another replica leads or has newer
+	// entries. Such a log may contain entries that the cluster never committed.
 	ErrOld = errors.New("raft log is stale")
 )
 
@@ -75,14 +76,14 @@ type Replica struct {
 
 	raft     atomic.Pointer[raft.Raft] // nil before Run
 	trans    *transport
-	ended    chan struct{} // closed when the replica has shut down
+	stopped  chan struct{} // closed when the replica has shut down
 	running  atomic.Bool   // raft has started its goroutines
 	disk     diskMonitor
 	progress stallTimer
-	contacts contacts
-	counts   counts
-	// restoring counts the backup restores in progress.
-	restoring atomic.Int32
+	contacts contactTracker
+	counts   counters
+	// activeRestores counts the backup restores in progress.
+	activeRestores atomic.Int32
 
 	mu       sync.Mutex
 	closing  bool
@@ -91,35 +92,35 @@ type Replica struct {
 	shutOnce sync.Once
 }
 
-type counts struct {
+type counters struct {
 	proposed, transfers, snapshots, snapshotFailures atomic.Uint64
 }
 
-// New opens or creates a replica's files and verifies their checksums. Raft starts in Run, so the caller can first call
-// Fresh, Bootstrap or Close.
+// New opens or creates a replica's files and verifies their checksums. Raft does not start until Run, so the caller can
+// first inspect, bootstrap or close the replica.
 func New(cfg Config, table *placement.Table) (*Replica, error) {
 	if cfg.ID == "" {
 		return nil, errors.New("open replica: Config.ID is required")
 	}
 	if cfg.Open == nil {
-		cfg.Open = openDisk
+		cfg.Open = openPreallocated
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	r := &Replica{cfg: cfg, fsm: newFSM(table, cfg.SnapshotBytes), ended: make(chan struct{})}
+	r := &Replica{cfg: cfg, fsm: newFSM(table, cfg.SnapshotBytes), stopped: make(chan struct{})}
 	if err := r.openStores(); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func (r *Replica) config() *raft.Config {
+func (r *Replica) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.ID)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = r.cfg.Timing.Heartbeat, r.cfg.Timing.Election, r.cfg.Timing.LeaderLease
 	c.CommitTimeout = min(c.CommitTimeout, r.cfg.Timing.Heartbeat)
-	c.MaxAppendEntries = minAppend
+	c.MaxAppendEntries = raftBatchLimit
 	c.BatchApplyCh = true
 	c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs = time.Minute, 16_384, maxTrailing
 	c.ShutdownOnRemove = false // the caller stops a removed replica
@@ -156,7 +157,7 @@ func (r *Replica) openStores() (err error) {
 		r.closeStores()
 		return err
 	}
-	r.logs, err = raft.NewLogCache(minAppend, r.log) // up-to-date followers read only the latest batch
+	r.logs, err = raft.NewLogCache(raftBatchLimit, r.log) // up-to-date followers read only the latest batch
 	return err
 }
 
@@ -167,10 +168,10 @@ func (r *Replica) openSnapshots() error {
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
-	whole := 0
+	complete := 0
 	for _, path := range found {
 		if !strings.HasSuffix(path, ".tmp") {
-			whole++
+			complete++
 		} else if err := os.RemoveAll(path); err != nil { // a crash left this snapshot incomplete
 			return fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
@@ -182,8 +183,8 @@ func (r *Replica) openSnapshots() error {
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
-	if len(list) < min(whole, 2) { // List skips snapshots with unreadable metadata
-		return fmt.Errorf("read the snapshots in %s: %w", filepath.Join(r.cfg.Dir, snapshotDir), ErrCorrupt)
+	if len(list) < min(complete, 2) { // List skips snapshots with unreadable metadata
+		return fmt.Errorf("read snapshot metadata in %s: %w", filepath.Join(r.cfg.Dir, snapshotDir), ErrCorrupt)
 	}
 	for _, meta := range list[:min(1, len(list))] {
 		_, body, err := r.snaps.Open(meta.ID)
@@ -210,9 +211,9 @@ func (r *Replica) Fresh() (bool, error) {
 	return !has, err
 }
 
-// Bootstrap creates a cluster with the given voters. Call it before Run, on exactly one fresh replica.
+// Bootstrap creates a cluster with the given voters. Call it before Run, on exactly one empty replica.
 func (r *Replica) Bootstrap(voters ...string) error {
-	if err := raft.BootstrapCluster(r.config(), r.logs, r.stable, r.snaps, nil, configuration(voters)); err != nil {
+	if err := raft.BootstrapCluster(r.raftConfig(), r.logs, r.stable, r.snaps, nil, voterConfiguration(voters)); err != nil {
 		return fmt.Errorf("bootstrap cluster: %w", err)
 	}
 	return nil
@@ -224,7 +225,7 @@ func (r *Replica) Close() error {
 	r.closing = true
 	r.mu.Unlock()
 	r.shutOnce.Do(func() {
-		close(r.ended)
+		close(r.stopped)
 		r.closeStores()
 		if r.cfg.Listener != nil {
 			r.cfg.Listener.Close()
@@ -271,14 +272,14 @@ func (r *Replica) Collect(emit func(name string, value float64, labels ...string
 	emit("raft_entries_proposed_total", float64(r.counts.proposed.Load()))
 	emit("raft_watchdog_transfers_total", float64(r.counts.transfers.Load()))
 	emit("raft_apply_longest_seconds", time.Duration(r.fsm.longestApply.Load()).Seconds())
-	emit("raft_proposal_waiting_seconds", r.progress.stalled().Seconds())
+	emit("raft_proposal_waiting_seconds", r.progress.stallDuration().Seconds())
 	if r.log == nil {
 		return
 	}
 	emit("raft_syncs_total", float64(r.disk.syncs.Load()))
 	emit("raft_sync_seconds_total", time.Duration(r.disk.syncNanos.Load()).Seconds())
 	emit("raft_sync_longest_seconds", time.Duration(r.disk.longestSync.Load()).Seconds())
-	emit("raft_sync_waiting_seconds", r.disk.stalled().Seconds())
+	emit("raft_sync_waiting_seconds", r.disk.stallDuration().Seconds())
 	emit("raft_snapshots_total", float64(r.counts.snapshots.Load()))
 	emit("raft_snapshot_failures_total", float64(r.counts.snapshotFailures.Load()))
 }

@@ -13,15 +13,15 @@ import (
 
 // The leader is stopped repeatedly under load. Every acknowledged entry survives and the tables converge.
 func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
-		node := g.leader().commit(t, &placement.OpenLease{NodeID: "n"})[0].Node
-		backend := g.leader().commit(t, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
+		node := g.waitLeader().commit(t, &placement.OpenLease{NodeID: "n"})[0].Node
+		backend := g.waitLeader().commit(t, &placement.Register{App: wire.AppID{1}, BackendName: "s", Node: node})[0].Backend
 		var acknowledged []wire.RoomID
 		next := wire.RoomID(1)
 		const rounds = 8
 		for range rounds {
-			lead := g.leader()
+			lead := g.waitLeader()
 			stopped := make(chan struct{})
 			half := make(chan struct{})
 			go func() { // keeps proposing while the leader is being stopped
@@ -39,17 +39,17 @@ func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
 			}()
 			<-half
 			i := g.index(lead)
-			g.down(i)
+			g.stopReplica(i)
 			<-stopped
-			g.leader()
-			g.up(i)
+			g.waitLeader()
+			g.startReplica(i)
 		}
 		g.waitConverged()
 		if len(acknowledged) < 10*rounds {
 			t.Errorf("only %d of %d proposals were acknowledged", len(acknowledged), 20*rounds)
 		}
 		for _, s := range acknowledged {
-			if _, ok := g.leader().table.Lookup(wire.AppID{1}, s); !ok {
+			if _, ok := g.waitLeader().table.Lookup(wire.AppID{1}, s); !ok {
 				t.Errorf("room %s was acknowledged and is lost", s)
 			}
 		}
@@ -57,17 +57,17 @@ func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
 }
 
 func TestReplicaThatWasAwayCatchesUpAtOnce(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
-		lead := g.leader()
+		lead := g.waitLeader()
 		away := g.follower()
-		g.down(away)
+		g.stopReplica(away)
 		for i := range 60 { // each failed replication increases raft's backoff
 			lead.commit(t, &placement.OpenLease{NodeID: strconv.Itoa(i)})
 			time.Sleep(100 * time.Millisecond)
 		}
 		begun := time.Now()
-		p := g.up(away)
+		p := g.startReplica(away)
 		if err := p.table.WaitIndex(t.Context(), lead.table.Index()); err != nil {
 			t.Fatal(err)
 		}
@@ -79,18 +79,18 @@ func TestReplicaThatWasAwayCatchesUpAtOnce(t *testing.T) {
 
 // After a restart of all replicas, the table is unchanged and indexes keep increasing.
 func TestAllReplicasStartAgain(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
-		g.leader().fill(t, 50)
+		g.waitLeader().createRooms(t, 50)
 		g.waitConverged()
-		rows, index := g.leader().table.Stats(), g.leader().table.Index()
+		rows, index := g.waitLeader().table.Stats(), g.waitLeader().table.Index()
 		for i := range g.peers {
-			g.down(i)
+			g.stopReplica(i)
 		}
 		for i := range g.peers {
-			g.up(i)
+			g.startReplica(i)
 		}
-		lead := g.leader()
+		lead := g.waitLeader()
 		g.waitConverged()
 		if lead.table.Stats() != rows {
 			t.Error("the table differs")
@@ -101,40 +101,40 @@ func TestAllReplicasStartAgain(t *testing.T) {
 	})
 }
 
-// A follower that is behind the start of the log gets a snapshot, followed by the later entries.
+// If the leader has discarded entries that a follower needs, the follower receives a snapshot and then the later entries.
 func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
 		away := g.follower()
-		g.down(away)
-		lead := g.leader()
-		lead.fill(t, 6000)
-		lead.snapshot()
+		g.stopReplica(away)
+		lead := g.waitLeader()
+		lead.createRooms(t, 6000)
+		lead.takeSnapshot()
 		if n := lead.counts.snapshots.Load(); n != 1 {
 			t.Fatalf("%d snapshots", n)
 		}
 		lead.commit(t, &placement.OpenLease{NodeID: "later"})
-		g.up(away)
+		g.startReplica(away)
 		g.waitConverged()
 		if n, err := g.peers[away].snaps.List(); err != nil || len(n) == 0 {
 			t.Errorf("the replica got no snapshot: %v", err)
 		}
-		g.down(away)
-		g.up(away)
+		g.stopReplica(away)
+		g.startReplica(away)
 		g.waitConverged()
 	})
 }
 
 func TestLeadershipIsHandedOver(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
-		lead := g.leader()
+		lead := g.waitLeader()
 		to := g.follower()
 		if err := lead.TransferLeadership(t.Context(), g.ids[to]); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "the successor", g.peers[to].Leading)
-		until(t, "the old leader to learn of it", func() bool {
+		waitFor(t, "the successor", g.peers[to].Leading)
+		waitFor(t, "the old leader to learn of it", func() bool {
 			id, ok := lead.Leader()
 			return ok && id == g.ids[to]
 		})
@@ -151,12 +151,12 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 }
 
 func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
-		g.leader().fill(t, 100)
+		g.waitLeader().createRooms(t, 100)
 		late := g.addNonvoter()
 		g.waitConverged()
-		lead, ctx := g.leader(), t.Context()
+		lead, ctx := g.waitLeader(), t.Context()
 		step := func(err error, want ...string) {
 			t.Helper()
 			if err != nil {
@@ -180,10 +180,10 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		}
 
 		// The replica is removed during a partition, so it still considers itself a voter.
-		g.net.cut(g.addrs[late], true)
+		g.net.setPartitioned(g.addrs[late], true)
 		step(lead.Remove(ctx, d), a, b, c)
 		term := lead.Term()
-		g.net.cut(g.addrs[late], false)
+		g.net.setPartitioned(g.addrs[late], false)
 		time.Sleep(4 * stableTiming().Election) // gives the removed replica time to start an election
 		if !lead.Leading() || lead.Term() != term {
 			t.Errorf("the leader of term %d is in term %d, leading: %v", term, lead.Term(), lead.Leading())
@@ -191,7 +191,7 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		if id, ok := g.peers[late].Leader(); ok {
 			t.Errorf("the removed replica follows %s", id)
 		}
-		g.down(late)
+		g.stopReplica(late)
 
 		// After a wipe, the replica can rejoin at its old address under a new ID.
 		if err := Wipe(g.dirs[late]); err != nil {
@@ -201,21 +201,21 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		if err := lead.AddNonvoter(ctx, g.ids[late]); err != nil {
 			t.Fatal(err)
 		}
-		g.up(late)
+		g.startReplica(late)
 		g.waitConverged()
 	})
 }
 
 // A removed leader steps down but keeps running.
 func TestLeaderThatIsRemovedStepsDown(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
-		lead := g.leader()
+		lead := g.waitLeader()
 		if err := lead.Remove(t.Context(), lead.cfg.ID); err != nil {
 			t.Fatal(err)
 		}
-		next := g.leader(lead)
-		until(t, "the old leader to stop", func() bool { return !lead.Leading() })
+		next := g.waitLeader(lead)
+		waitFor(t, "the old leader to stop", func() bool { return !lead.Leading() })
 		next.commit(t, &placement.OpenLease{NodeID: "n"})
 		select {
 		case <-lead.ended:
@@ -225,11 +225,11 @@ func TestLeaderThatIsRemovedStepsDown(t *testing.T) {
 	})
 }
 
-// Raft records votes by address, so an address must never pass to another replica.
+// Raft records votes by address, so two replicas must never use the same raft address.
 func TestAddressOfAServerIsItsID(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
-		late, lead := g.addNonvoter(), g.leader()
+		late, lead := g.addNonvoter(), g.waitLeader()
 		if err := lead.Promote(t.Context(), g.ids[late]); err != nil {
 			t.Fatal(err)
 		}
@@ -252,9 +252,9 @@ func TestAddressOfAServerIsItsID(t *testing.T) {
 }
 
 func TestTickIsCommittedEverywhereAndChangesNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
-		lead := g.leader()
+		lead := g.waitLeader()
 		before := lead.table.Stats()
 		first, err := lead.Tick(t.Context())
 		if err != nil {
@@ -282,34 +282,34 @@ func TestTickIsCommittedEverywhereAndChangesNothing(t *testing.T) {
 }
 
 func TestLeaderWithoutAMajorityGetsNoTick(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
-		lead := g.leader()
-		g.net.cut(g.addrs[g.index(lead)], true)
+		lead := g.waitLeader()
+		g.net.setPartitioned(g.addrs[g.index(lead)], true)
 		if _, err := lead.Tick(t.Context()); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotLeader) {
 			t.Errorf("it returned %v", err)
 		}
-		next := g.leader(lead)
+		next := g.waitLeader(lead)
 		next.commit(t, &placement.OpenLease{NodeID: "n"})
-		g.net.cut(g.addrs[g.index(lead)], false)
+		g.net.setPartitioned(g.addrs[g.index(lead)], false)
 		g.waitConverged()
 	})
 }
 
 func TestLeaderTracksContactWithFollowers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
-		lead, gone := g.leader(), g.follower()
+		lead, gone := g.waitLeader(), g.follower()
 		if at := lead.Contact(g.ids[gone]); time.Since(at) > time.Second {
 			t.Errorf("a living follower last responded at %v", at)
 		}
-		g.net.cut(g.addrs[gone], true)
-		until(t, "the leader to miss it", func() bool {
+		g.net.setPartitioned(g.addrs[gone], true)
+		waitFor(t, "the leader to miss it", func() bool {
 			at := lead.Contact(g.ids[gone])
 			return !at.IsZero() && time.Since(at) > 300*time.Millisecond
 		})
-		g.net.cut(g.addrs[gone], false)
-		until(t, "the leader to reach it again", func() bool { return time.Since(lead.Contact(g.ids[gone])) < 100*time.Millisecond })
+		g.net.setPartitioned(g.addrs[gone], false)
+		waitFor(t, "the leader to reach it again", func() bool { return time.Since(lead.Contact(g.ids[gone])) < 100*time.Millisecond })
 		if at := g.peers[gone].Contact(lead.cfg.ID); !at.IsZero() {
 			t.Errorf("a follower has contacts: %v", at)
 		}

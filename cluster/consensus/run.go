@@ -26,16 +26,16 @@ func (r *Replica) Run(ctx context.Context) error {
 	var helpers sync.WaitGroup
 	helpers.Go(func() { r.snapshotLoop(ctx) })
 	helpers.Go(func() { r.proposeWhenIdle(ctx) })
-	err := r.watch(ctx)
+	err := r.runWatchdog(ctx)
 	cancel()
 	if errors.Is(err, ErrStuck) && r.Leading() {
-		r.promptSuccessor()
+		r.triggerElectionOnPeer()
 	}
 	return errors.Join(err, r.shutdown(&helpers, err))
 }
 
 func (r *Replica) start() (err error) {
-	conf := r.config()
+	conf := r.raftConfig()
 	r.trans = newTransport(r, conf.Logger)
 	logs := &guardedLog{LogStore: r.logs, abort: r.abort, lastSnapshot: r.lastSnapshot}
 	defer func() {
@@ -50,7 +50,7 @@ func (r *Replica) start() (err error) {
 		}
 	}()
 	rf, err := raft.NewRaft(conf, r.fsm, logs, r.stable, r.snaps, r.trans)
-	if err := cmp.Or(r.fsm.failure(), err); err != nil {
+	if err := cmp.Or(r.fsm.fatalError(), err); err != nil {
 		if rf != nil {
 			rf.Shutdown()
 		}
@@ -59,7 +59,7 @@ func (r *Replica) start() (err error) {
 	r.running.Store(true)
 	rf.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	r.raft.Store(rf)
-	if r.OnlyVoter() { // skip the election timeout
+	if r.OnlyVoter() { // a sole voter need not wait for the election timeout
 		if err := r.trans.timeoutNow(r.cfg.ID); err != nil {
 			r.cfg.Log.Warn("cannot start an election early; waiting for the election timeout", "err", err)
 		}
@@ -109,7 +109,7 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 	r.closing = true
 	r.mu.Unlock()
 	stuck := errors.Is(cause, ErrStuck)
-	defer r.end()
+	defer r.markStopped()
 	defer r.trans.Close()
 	done := make(chan error, 1)
 	go func() {
@@ -118,7 +118,7 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 		err := r.raft.Load().Shutdown().Error()
 		r.trans.CloseStreams()
 		r.trans.stream.accepting.Wait()
-		r.end()
+		r.markStopped()
 		helpers.Wait()
 		r.closeStores()
 		done <- err
@@ -144,7 +144,7 @@ func (r *Replica) drainRequests(stuck bool) {
 		close(answered)
 	}()
 	limit := time.After(min(r.cfg.Timing.LeaderLease+500*time.Millisecond, shutdownTimeout/2))
-	if stuck || r.restoring.Load() > 0 {
+	if stuck || r.activeRestores.Load() > 0 {
 		limit = nil
 	}
 	select {
@@ -153,8 +153,8 @@ func (r *Replica) drainRequests(stuck bool) {
 	}
 }
 
-func (r *Replica) end() {
-	r.shutOnce.Do(func() { close(r.ended) })
+func (r *Replica) markStopped() {
+	r.shutOnce.Do(func() { close(r.stopped) })
 	r.notifyChanged()
 }
 
@@ -162,15 +162,15 @@ func (r *Replica) snapshotLoop(ctx context.Context) {
 	for {
 		select {
 		case <-r.fsm.snapshotDue:
-			r.snapshot()
+			r.takeSnapshot()
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// snapshot writes a snapshot, after which raft truncates the log.
-func (r *Replica) snapshot() {
+// takeSnapshot writes a snapshot, after which raft truncates the log.
+func (r *Replica) takeSnapshot() {
 	began, rf := r.cfg.Now(), r.raft.Load()
 	if r.log != nil {
 		conf := rf.ReloadableConfig()

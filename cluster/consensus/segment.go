@@ -30,12 +30,12 @@ import (
 // Integers are big endian. A batch replaces all entries from its first index on, so an empty batch truncates the log. Synced
 // bytes are never overwritten.
 const (
-	batchMagic   = 0x544c4231 // TLB1
-	batchHead    = 24
-	batchSummed  = 12 // offset of the first byte that the checksum covers
-	batchAlign   = 8
-	entryHead    = 29
-	maxEntrySize = 1 << 20 // limit for the data and extensions of an entry
+	batchMagic         = 0x544c4231 // TLB1
+	batchHeaderSize    = 24
+	batchChecksumStart = 12 // offset of the first byte that the checksum covers
+	batchAlign         = 8
+	entryHeaderSize    = 29
+	maxEntrySize       = 1 << 20 // maximum combined size of an entry's data and extensions
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -62,9 +62,9 @@ type segment struct {
 }
 
 type entryRef struct {
-	seg  *segment
-	at   uint32
-	size uint32
+	seg    *segment
+	offset uint32
+	size   uint32
 }
 
 func appendEntry(dst []byte, l *raft.Log) []byte {
@@ -84,16 +84,16 @@ func appendEntry(dst []byte, l *raft.Log) []byte {
 	return dst
 }
 
-// entrySize returns the length of the entry at the start of b, or 0 if its lengths are invalid.
+// entrySize returns the size of the entry at the start of b, or 0 if the entry is truncated or too large.
 func entrySize(b []byte) int {
-	if len(b) < entryHead {
+	if len(b) < entryHeaderSize {
 		return 0
 	}
 	ext, data := binary.BigEndian.Uint32(b[21:]), binary.BigEndian.Uint32(b[25:])
-	if ext > maxEntrySize || data > maxEntrySize || int(ext+data) > len(b)-entryHead {
+	if ext > maxEntrySize || data > maxEntrySize || int(ext+data) > len(b)-entryHeaderSize {
 		return 0
 	}
-	return entryHead + int(ext+data)
+	return entryHeaderSize + int(ext+data)
 }
 
 // readEntry decodes one entry into l, which then aliases b.
@@ -102,9 +102,9 @@ func readEntry(b []byte, index uint64, l *raft.Log) error {
 		return fmt.Errorf("decode log entry %d: %w", index, ErrCorrupt)
 	}
 	ext := int(binary.BigEndian.Uint32(b[21:]))
-	*l = raft.Log{Index: index, Term: binary.BigEndian.Uint64(b[4:]), Type: raft.LogType(b[12]), Data: b[entryHead+ext:]}
+	*l = raft.Log{Index: index, Term: binary.BigEndian.Uint64(b[4:]), Type: raft.LogType(b[12]), Data: b[entryHeaderSize+ext:]}
 	if ext > 0 {
-		l.Extensions = b[entryHead : entryHead+ext]
+		l.Extensions = b[entryHeaderSize : entryHeaderSize+ext]
 	}
 	if at := int64(binary.BigEndian.Uint64(b[13:])); at != 0 {
 		l.AppendedAt = time.Unix(0, at)
@@ -113,16 +113,16 @@ func readEntry(b []byte, index uint64, l *raft.Log) error {
 }
 
 // beginBatch reserves space for the header that endBatch fills in.
-func beginBatch(dst []byte) []byte { return append(dst, make([]byte, batchHead)...) }
+func beginBatch(dst []byte) []byte { return append(dst, make([]byte, batchHeaderSize)...) }
 
 // endBatch fills in the header of the batch in dst, and pads the batch to a multiple of batchAlign.
 func endBatch(dst []byte, first uint64, count int) []byte {
 	b := dst
 	binary.BigEndian.PutUint32(b, batchMagic)
-	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-batchHead))
+	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-batchHeaderSize))
 	binary.BigEndian.PutUint64(b[12:], first)
 	binary.BigEndian.PutUint32(b[20:], uint32(count))
-	binary.BigEndian.PutUint32(b[8:], crc32.Checksum(b[batchSummed:], castagnoli))
+	binary.BigEndian.PutUint32(b[8:], crc32.Checksum(b[batchChecksumStart:], castagnoli))
 	for len(dst)%batchAlign != 0 {
 		dst = append(dst, 0)
 	}
@@ -138,16 +138,16 @@ type batch struct {
 
 // readBatch decodes the batch at the start of b and reports whether it is valid.
 func readBatch(b []byte) (out batch, ok bool) {
-	if len(b) < batchHead || binary.BigEndian.Uint32(b) != batchMagic {
+	if len(b) < batchHeaderSize || binary.BigEndian.Uint32(b) != batchMagic {
 		return out, false
 	}
 	n := int(binary.BigEndian.Uint32(b[4:]))
-	if n > len(b)-batchHead || binary.BigEndian.Uint32(b[8:]) != crc32.Checksum(b[batchSummed:batchHead+n], castagnoli) {
+	if n > len(b)-batchHeaderSize || binary.BigEndian.Uint32(b[8:]) != crc32.Checksum(b[batchChecksumStart:batchHeaderSize+n], castagnoli) {
 		return out, false
 	}
 	out.first = binary.BigEndian.Uint64(b[12:])
 	count := int(binary.BigEndian.Uint32(b[20:]))
-	body := b[batchHead : batchHead+n]
+	body := b[batchHeaderSize : batchHeaderSize+n]
 	for range count {
 		size := entrySize(body)
 		if size == 0 {
@@ -156,13 +156,13 @@ func readBatch(b []byte) (out batch, ok bool) {
 		out.sizes = append(out.sizes, size)
 		body = body[size:]
 	}
-	out.padding = -(batchHead + n) & (batchAlign - 1)
-	out.size = batchHead + n + out.padding
+	out.padding = -(batchHeaderSize + n) & (batchAlign - 1)
+	out.size = batchHeaderSize + n + out.padding
 	return out, len(body) == 0
 }
 
-// openDisk opens or creates a file and preallocates it to size.
-func openDisk(path string, size int64) (File, error) {
+// openPreallocated opens or creates a file and preallocates it to size.
+func openPreallocated(path string, size int64) (File, error) {
 	f, err := osfile.OpenPrivate(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, err

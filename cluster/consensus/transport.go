@@ -16,10 +16,10 @@ import (
 // transport extends raft's network transport with larger batches and faster retries.
 type transport struct {
 	*raft.NetworkTransport
-	stream   *stream
+	stream   *streamLayer
 	logs     raft.LogStore
 	term     func() uint64
-	contacts *contacts
+	contacts *contactTracker
 
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
@@ -29,7 +29,7 @@ type transport struct {
 func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Second) }
 
 func newTransport(r *Replica, log hclog.Logger) *transport {
-	s := newStream(&r.cfg)
+	s := newStreamLayer(&r.cfg)
 	t := &transport{stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, heartbeats: map[raft.ServerID]chan struct{}{}}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
@@ -43,7 +43,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 // would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	reached := t.nextHeartbeat(id)
-	t.fill(args)
+	t.extendBatch(args)
 	sent := t.stream.cfg.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err == nil {
@@ -63,33 +63,34 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 const (
-	// minAppend is raft's limit on the entries in one AppendEntries request. It keeps a request within 16 MiB.
-	// transport.fill adds more entries if they are small.
-	minAppend = 64
-	// fillAppend is the size in bytes up to which transport.fill extends an AppendEntries request.
-	fillAppend = 1 << 20
-	// entryCost is the approximate size of an entry without its data.
-	entryCost = 128
+	// raftBatchLimit is the maximum number of entries that raft puts in one AppendEntries request. This limit keeps a request
+	// within 16 MiB. If the entries are small, extendBatch adds more.
+	raftBatchLimit = 64
+	// targetBatchBytes is the request size at which extendBatch stops adding entries.
+	targetBatchBytes = 1 << 20
+	// entryOverhead is the approximate size of an entry without its data.
+	entryOverhead = 128
 )
 
-// fill adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip, so a follower
-// 200 ms away would otherwise get only 320 entries per second. Raft continues after the last entry sent.
-func (t *transport) fill(args *raft.AppendEntriesRequest) {
+// extendBatch adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip, so a follower
+// 200 ms away would otherwise get only 320 entries per second. This is safe because raft derives its next index from the
+// last entry in the request.
+func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 	full := args.Entries
-	if len(full) < minAppend {
+	if len(full) < raftBatchLimit {
 		return
 	}
 	size := 0
 	for _, l := range full {
-		size += entryCost + len(l.Data)
+		size += entryOverhead + len(l.Data)
 	}
-	for next := full[len(full)-1].Index + 1; size < fillAppend; next++ {
+	for next := full[len(full)-1].Index + 1; size < targetBatchBytes; next++ {
 		l := new(raft.Log)
-		if err := t.logs.GetLog(next, l); err != nil { // the log ends here, or raft will hit the same error in its next batch
+		if err := t.logs.GetLog(next, l); err != nil { // usually the end of the log; raft handles other errors in its next batch
 			break
 		}
 		args.Entries = append(args.Entries, l)
-		size += entryCost + len(l.Data)
+		size += entryOverhead + len(l.Data)
 	}
 	if t.term() != args.Term { // another leader may have replaced the entries
 		args.Entries = full
@@ -125,25 +126,25 @@ func (t *transport) timeoutNow(to string) error {
 	return t.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &raft.TimeoutNowRequest{RPCHeader: head}, &raft.TimeoutNowResponse{})
 }
 
-var errWrongReplica = errors.New("connection is meant for another replica")
+var errWrongReplica = errors.New("connection is addressed to a different replica")
 
 // targetTimeout limits the wait for the replica ID at the start of a connection.
 const targetTimeout = 10 * time.Second
 
-// stream is a raft.StreamLayer. Closing it closes all of its connections.
+// streamLayer is a raft.StreamLayer. Closing it closes all of its connections.
 //
 // The dialer first sends the ID of the target replica (u8 length, then the ID), and the receiver verifies that ID. Otherwise
 // a leader that dials a removed replica could reach a new replica on the same node and confuse the two.
-type stream struct {
+type streamLayer struct {
 	cfg       *Config
-	ctx       context.Context // ends at Close
+	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 	accepted  chan net.Conn
 	accepting sync.WaitGroup
 }
 
-func newStream(cfg *Config) *stream {
-	s := &stream{cfg: cfg, accepted: make(chan net.Conn)}
+func newStreamLayer(cfg *Config) *streamLayer {
+	s := &streamLayer{cfg: cfg, accepted: make(chan net.Conn)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if cfg.Listener != nil {
 		s.accepting.Go(s.acceptLoop)
@@ -151,7 +152,7 @@ func newStream(cfg *Config) *stream {
 	return s
 }
 
-func (s *stream) acceptLoop() {
+func (s *streamLayer) acceptLoop() {
 	for s.ctx.Err() == nil {
 		if conn, err := s.cfg.Listener.Accept(); err == nil {
 			s.enqueue(conn)
@@ -164,7 +165,7 @@ func (s *stream) acceptLoop() {
 	}
 }
 
-func (s *stream) enqueue(conn net.Conn) {
+func (s *streamLayer) enqueue(conn net.Conn) {
 	c := s.track(conn)
 	c.wantTarget = s.cfg.ID
 	select {
@@ -173,7 +174,7 @@ func (s *stream) enqueue(conn net.Conn) {
 	}
 }
 
-func (s *stream) Accept() (net.Conn, error) {
+func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.accepted:
 		return conn, nil
@@ -182,8 +183,8 @@ func (s *stream) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to the replica whose ID is target.
-func (s *stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+// Dial connects to another replica. The target address is that replica's ID.
+func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	conn, err := s.connect(ctx, string(target))
@@ -199,7 +200,7 @@ func (s *stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Con
 	return conn, nil
 }
 
-func (s *stream) connect(ctx context.Context, id string) (net.Conn, error) {
+func (s *streamLayer) connect(ctx context.Context, id string) (net.Conn, error) {
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -213,9 +214,9 @@ func (s *stream) connect(ctx context.Context, id string) (net.Conn, error) {
 	return s.cfg.Dial(ctx, id)
 }
 
-func (s *stream) Addr() net.Addr { return address(s.cfg.ID) }
+func (s *streamLayer) Addr() net.Addr { return serverAddr(s.cfg.ID) }
 
-func (s *stream) Close() error {
+func (s *streamLayer) Close() error {
 	s.cancel()
 	if s.cfg.Listener != nil {
 		s.cfg.Listener.Close()
@@ -223,7 +224,7 @@ func (s *stream) Close() error {
 	return nil
 }
 
-func (s *stream) track(conn net.Conn) *streamConn {
+func (s *streamLayer) track(conn net.Conn) *streamConn {
 	return &streamConn{Conn: conn, untrack: context.AfterFunc(s.ctx, func() { conn.Close() })}
 }
 
@@ -265,8 +266,8 @@ func (c *streamConn) Close() error {
 	return c.Conn.Close()
 }
 
-// address is a server ID in the form of a net.Addr.
-type address string
+// serverAddr is a server ID in the form of a net.Addr.
+type serverAddr string
 
-func (address) Network() string  { return "raft" }
-func (a address) String() string { return string(a) }
+func (serverAddr) Network() string  { return "raft" }
+func (a serverAddr) String() string { return string(a) }

@@ -13,10 +13,10 @@ import (
 func TestConnectionForAnotherReplicaIsClosed(t *testing.T) {
 	f := newPipeNetwork()
 	h := f.listen("here", "n.7")
-	near := newStream(&Config{ID: "l.1", Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+	near := newStreamLayer(&Config{ID: "l.1", Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 		return f.listen("there", "l.1").dial(ctx, "n.7")
 	}})
-	far := newStream(&Config{ID: "n.7", Listener: h})
+	far := newStreamLayer(&Config{ID: "n.7", Listener: h})
 	defer far.Close()
 	defer near.Close()
 	for id, want := range map[string]error{"n.7": nil, "n.5": errWrongReplica, "": errWrongReplica} {

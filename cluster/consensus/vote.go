@@ -25,9 +25,9 @@ var errNotFound = errors.New("not found")
 // An update overwrites and syncs the first block, then the second. Updates therefore need no free disk space, and a crash
 // leaves at least one block intact. If the first block is damaged, the second block holds the last acknowledged update.
 const (
-	voteFile  = "vote"
-	voteBlock = 4096
-	voteHead  = 8
+	voteFile       = "vote"
+	voteBlockSize  = 4096
+	voteHeaderSize = 8
 )
 
 // stableStore is a raft.StableStore backed by the vote file.
@@ -36,13 +36,13 @@ type stableStore struct {
 	disk  *diskMonitor
 	abort func(error) error // called after a failed write
 
-	mu     sync.Mutex
-	values map[string][]byte
-	broken error
+	mu       sync.Mutex
+	values   map[string][]byte
+	writeErr error
 }
 
 func openStable(dir string, open func(string, int64) (File, error), disk *diskMonitor, abort func(error) error) (*stableStore, error) {
-	f, err := open(filepath.Join(dir, voteFile), 2*voteBlock)
+	f, err := open(filepath.Join(dir, voteFile), 2*voteBlockSize)
 	if err != nil {
 		return nil, fmt.Errorf("open vote file: %w", err)
 	}
@@ -55,23 +55,23 @@ func openStable(dir string, open func(string, int64) (File, error), disk *diskMo
 }
 
 func (s *stableStore) read() error {
-	b := make([]byte, 2*voteBlock)
+	b := make([]byte, 2*voteBlockSize)
 	if _, err := s.file.ReadAt(b, 0); err != nil && err != io.EOF {
 		return err
 	}
-	first, _, ok1 := readVote(b[:voteBlock])
-	second, empty2, ok2 := readVote(b[voteBlock:])
+	first, _, firstOK := readVote(b[:voteBlockSize])
+	second, secondEmpty, secondOK := readVote(b[voteBlockSize:])
 	switch {
-	case ok1:
+	case firstOK:
 		s.values = first
-	case ok2:
+	case secondOK:
 		s.values = second
-	case empty2: // the file is new, or its first write was torn
+	case secondEmpty: // the file is new, or its first write was torn
 		s.values = map[string][]byte{}
 	default:
 		return ErrCorrupt
 	}
-	if !bytes.Equal(b[:voteBlock], b[voteBlock:]) {
+	if !bytes.Equal(b[:voteBlockSize], b[voteBlockSize:]) {
 		return s.write() // both blocks need the newest vote, in case one is damaged later
 	}
 	return nil
@@ -79,10 +79,10 @@ func (s *stableStore) read() error {
 
 func readVote(b []byte) (values map[string][]byte, empty, ok bool) {
 	n := int(binary.BigEndian.Uint32(b[4:]))
-	if n > len(b)-voteHead || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:voteHead+n], castagnoli) {
+	if n > len(b)-voteHeaderSize || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:voteHeaderSize+n], castagnoli) {
 		return nil, nonzeroEnd(b, 0) == 0, false
 	}
-	if err := json.Unmarshal(b[voteHead:voteHead+n], &values); err != nil {
+	if err := json.Unmarshal(b[voteHeaderSize:voteHeaderSize+n], &values); err != nil {
 		return nil, false, false
 	}
 	return values, false, true
@@ -91,8 +91,8 @@ func readVote(b []byte) (values map[string][]byte, empty, ok bool) {
 func (s *stableStore) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.broken == nil {
-		s.broken = os.ErrClosed
+	if s.writeErr == nil {
+		s.writeErr = os.ErrClosed
 		s.file.Close()
 	}
 }
@@ -101,14 +101,14 @@ func (s *stableStore) close() {
 func (s *stableStore) Set(key, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.broken != nil {
-		return s.abort(s.broken)
+	if s.writeErr != nil {
+		return s.abort(s.writeErr)
 	}
 	s.values[string(key)] = append([]byte(nil), value...)
 	if err := s.write(); err != nil {
-		s.broken = fmt.Errorf("write vote file: %w", err)
+		s.writeErr = fmt.Errorf("write vote file: %w", err)
 		s.file.Close()
-		return s.abort(s.broken)
+		return s.abort(s.writeErr)
 	}
 	return nil
 }
@@ -118,17 +118,17 @@ func (s *stableStore) write() error {
 	if err != nil {
 		return err
 	}
-	if len(text) > voteBlock-voteHead {
+	if len(text) > voteBlockSize-voteHeaderSize {
 		return fmt.Errorf("vote record of %d bytes exceeds the 4 KiB block size", len(text))
 	}
-	b := make([]byte, voteBlock)
+	b := make([]byte, voteBlockSize)
 	binary.BigEndian.PutUint32(b[4:], uint32(len(text)))
-	copy(b[voteHead:], text)
-	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:voteHead+len(text)], castagnoli))
+	copy(b[voteHeaderSize:], text)
+	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:voteHeaderSize+len(text)], castagnoli))
 	if err := s.disk.writeAndSync(s.file, b, 0); err != nil {
 		return err
 	}
-	return s.disk.writeAndSync(s.file, b, voteBlock)
+	return s.disk.writeAndSync(s.file, b, voteBlockSize)
 }
 
 func (s *stableStore) Get(key []byte) ([]byte, error) {
@@ -151,7 +151,7 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("read vote file: value of %q is not a uint64", key)
+		return 0, fmt.Errorf("read vote file: value of %q has %d bytes, want 8", key, len(v))
 	}
 	return binary.BigEndian.Uint64(v), nil
 }

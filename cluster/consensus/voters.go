@@ -13,7 +13,7 @@ type Peer struct {
 	Live bool
 	// CaughtUp means that the replica has nearly the whole log and has been stable long enough to be promoted.
 	CaughtUp bool
-	// Region is empty until the node's first lease.
+	// Region is the node's region. It is empty until the node obtains its first lease.
 	Region string
 	// Leaving means that the node has asked to leave the cluster.
 	Leaving bool
@@ -46,7 +46,7 @@ func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change 
 	p.shrink(target)
 	p.replaceDead()
 	p.grow(target)
-	p.replaceLeaving(target)
+	p.demoteLeaving(target)
 	if p.spread {
 		p.balance()
 		p.shrink(target)
@@ -63,29 +63,29 @@ type plan struct {
 	steps             []Change
 }
 
-// maxBalancedVoters returns the largest odd voter count, up to most, that can leave every region with a minority. It returns 1 if
-// none exists.
-func (p *plan) maxBalancedVoters(most int) int {
+// maxBalancedVoters returns the largest odd number of voters, up to limit, for which no region needs to hold a majority. It
+// returns 1 if there is no such number.
+func (p *plan) maxBalancedVoters(limit int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
 		if q.Live && !q.Leaving && q.Region != "" {
 			live[q.Region]++
 		}
 	}
-	for ; most >= 3; most -= 2 {
+	for ; limit >= 3; limit -= 2 {
 		voters := 0
 		for _, n := range live {
-			voters += min(n, most/2)
+			voters += min(n, limit/2)
 		}
-		if voters >= most {
+		if voters >= limit {
 			break
 		}
 	}
-	return most
+	return limit
 }
 
-// inRegion counts a region's live voters, except those that are leaving.
-func (p *plan) inRegion(region string) int {
+// liveVotersIn counts a region's live voters, except those that are leaving.
+func (p *plan) liveVotersIn(region string) int {
 	return p.count(func(q *Peer) bool { return q.Voter && q.Live && !q.Leaving && q.Region == region })
 }
 
@@ -94,7 +94,7 @@ func (p *plan) regionVotes(q *Peer) int {
 	if !p.spread {
 		return 0
 	}
-	return p.inRegion(q.Region)
+	return p.liveVotersIn(q.Region)
 }
 
 func roundDownToOdd(n int) int { return max(n-1+n%2, 1) }
@@ -118,15 +118,17 @@ func (p *plan) count(want func(*Peer) bool) (n int) {
 	return n
 }
 
-// voters counts the voters that are not leaving.
-func (p *plan) voters() int { return p.count(func(q *Peer) bool { return q.Voter && !q.Leaving }) }
+// remainingVoters counts the voters that are not leaving.
+func (p *plan) remainingVoters() int {
+	return p.count(func(q *Peer) bool { return q.Voter && !q.Leaving })
+}
 
-func candidate(q *Peer) bool { return !q.Voter && q.Live && q.CaughtUp && !q.Leaving }
+func isCandidate(q *Peer) bool { return !q.Voter && q.Live && q.CaughtUp && !q.Leaving }
 
-func dead(q *Peer) bool { return q.Voter && !q.Live && !q.Leaving }
+func isDeadVoter(q *Peer) bool { return q.Voter && !q.Live && !q.Leaving }
 
-// promote promotes the best matching candidate from the region with the fewest voters. It does nothing if the live voters
-// would be a minority.
+// promote promotes one candidate that satisfies want, and reports whether it did. It prefers the region with the fewest
+// voters. It does nothing unless the live voters would form a majority afterwards.
 func (p *plan) promote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) + 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live }) + 1
@@ -135,15 +137,15 @@ func (p *plan) promote(want func(*Peer) bool) bool {
 	}
 	var first *Peer
 	for i := range p.peers {
-		if q := &p.peers[i]; candidate(q) && want(q) && (first == nil || p.regionVotes(q) < p.regionVotes(first)) {
+		if q := &p.peers[i]; isCandidate(q) && want(q) && (first == nil || p.regionVotes(q) < p.regionVotes(first)) {
 			first = q
 		}
 	}
-	return p.change(first, true)
+	return p.addStep(first, true)
 }
 
-// change adds the promotion or demotion of q to the plan. It returns false if q is nil.
-func (p *plan) change(q *Peer, promote bool) bool {
+// addStep adds the promotion or demotion of q to the plan. It returns false if q is nil.
+func (p *plan) addStep(q *Peer, promote bool) bool {
 	if q == nil {
 		return false
 	}
@@ -152,8 +154,8 @@ func (p *plan) change(q *Peer, promote bool) bool {
 	return true
 }
 
-// demote demotes the least preferred matching voter from the region with the most voters. It preserves a live majority and
-// never demotes the leader.
+// demote demotes one voter that satisfies want, and reports whether it did. It prefers the region with the most voters. It
+// preserves a live majority and never demotes the leader.
 func (p *plan) demote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) - 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live })
@@ -170,14 +172,14 @@ func (p *plan) demote(want func(*Peer) bool) bool {
 			last = q
 		}
 	}
-	return p.change(last, false)
+	return p.addStep(last, false)
 }
 
 func anyPeer(*Peer) bool { return true }
 
 func (p *plan) replaceDead() {
-	for p.count(dead) > 0 && p.promote(anyPeer) {
-		if !p.demote(dead) {
+	for p.count(isDeadVoter) > 0 && p.promote(anyPeer) {
+		if !p.demote(isDeadVoter) {
 			return
 		}
 	}
@@ -186,9 +188,9 @@ func (p *plan) replaceDead() {
 // grow promotes replicas until there are target voters. It stops early if too few candidates remain to reach the next odd
 // number.
 func (p *plan) grow(target int) {
-	for n := p.voters(); n < target; n = p.voters() {
+	for n := p.remainingVoters(); n < target; n = p.remainingVoters() {
 		need := 1 + n%2
-		if p.count(candidate) < need {
+		if p.count(isCandidate) < need {
 			return
 		}
 		for range need {
@@ -199,17 +201,17 @@ func (p *plan) grow(target int) {
 	}
 }
 
-// replaceLeaving demotes the voters that are leaving. If the remaining number is even and above target, it demotes one more
-// voter.
-func (p *plan) replaceLeaving(target int) {
+// demoteLeaving demotes the voters that are leaving. If the number of remaining voters is even and above target, it demotes
+// one more.
+func (p *plan) demoteLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
 	// A previous leader may have demoted the leaving replica already.
 	left := p.count(func(q *Peer) bool { return q.Leaving && !q.Voter }) > 0
-	for p.demote(leaving) || p.count(func(q *Peer) bool { return q.Voter && q.Leaving && q.ID != p.leader }) > 0 && p.demote(dead) {
+	for p.demote(leaving) || p.count(func(q *Peer) bool { return q.Voter && q.Leaving && q.ID != p.leader }) > 0 && p.demote(isDeadVoter) {
 		left = true
 	}
-	if n := p.voters(); left && n%2 == 0 && n > target {
-		_ = p.demote(dead) || p.demote(anyPeer)
+	if n := p.remainingVoters(); left && n%2 == 0 && n > target {
+		_ = p.demote(isDeadVoter) || p.demote(anyPeer)
 	}
 }
 
@@ -217,7 +219,7 @@ func (p *plan) replaceLeaving(target int) {
 func (p *plan) preferRegion(target int) {
 	inPreferred := func(q *Peer) bool { return q.Region == p.preferred }
 	elsewhere := func(q *Peer) bool { return !inPreferred(q) && q.Live && q.ID != p.leader }
-	if p.voters() < target {
+	if p.remainingVoters() < target {
 		return
 	}
 	for p.count(func(q *Peer) bool { return q.Voter && elsewhere(q) }) > 0 && p.promote(inPreferred) && p.demote(elsewhere) {
@@ -226,9 +228,9 @@ func (p *plan) preferRegion(target int) {
 
 // balance moves votes out of any region that holds at least half of all votes.
 func (p *plan) balance() {
-	most := (p.voters() - 1) / 2
-	overLimit := func(q *Peer) bool { return q.Live && p.inRegion(q.Region) > most }
-	underLimit := func(q *Peer) bool { return p.inRegion(q.Region) < most }
+	most := (p.remainingVoters() - 1) / 2
+	overLimit := func(q *Peer) bool { return q.Live && p.liveVotersIn(q.Region) > most }
+	underLimit := func(q *Peer) bool { return p.liveVotersIn(q.Region) < most }
 	for p.count(func(q *Peer) bool { return q.Voter && overLimit(q) }) > 0 && p.promote(underLimit) && p.demote(overLimit) {
 	}
 }
@@ -242,6 +244,6 @@ func (p *plan) shrink(target int) {
 			regions[q.Region] = true
 		}
 	}
-	for p.spread && len(regions) >= 3 && p.voters() > target && (p.demote(dead) || p.demote(anyPeer)) {
+	for p.spread && len(regions) >= 3 && p.remainingVoters() > target && (p.demote(isDeadVoter) || p.demote(anyPeer)) {
 	}
 }

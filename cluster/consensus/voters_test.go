@@ -8,10 +8,17 @@ import (
 	"testing"
 )
 
-// peersOf parses a list of id:kind pairs, such as "a:V b:c!". The first peer is the leader. The kinds are V (live voter), D
-// (dead voter), C (caught-up non-voter), N (lagging non-voter) and X (dead non-voter). Upper case means the preferred region
-// "eu", and "!" means leaving. A longer ID such as "us2" starts with its region.
-func peersOf(text string) (peers []Peer, leader string) {
+// parsePeers parses a list of id:kind pairs, such as "a:V b:c!". The first peer is the leader. The kinds are:
+//
+//   - V: live voter
+//   - D: dead voter
+//   - C: caught-up non-voter
+//   - N: lagging non-voter
+//   - X: dead non-voter
+//
+// An uppercase kind puts the peer in region "eu", and a lowercase kind in "us". A longer ID such as "ap2" names the region
+// instead. The suffix "!" marks a peer that is leaving.
+func parsePeers(text string) (peers []Peer, leader string) {
 	for _, f := range strings.Fields(text) {
 		id, kind, _ := strings.Cut(f, ":")
 		p := Peer{ID: id, Leaving: strings.HasSuffix(kind, "!")}
@@ -101,14 +108,14 @@ func TestPlannedVoters(t *testing.T) {
 		{"one voter is not spread", "eu1:V us1:C ap1:C", 1, ""},
 		{"a region of unknown name is none", "eu1:V eu2:V eu3:V us1:C --1:N", 3, ""},
 	} {
-		peers, leader := peersOf(c.peers)
-		if got := steps(PlanVoters(peers, leader, "eu", c.most)); got != c.want {
+		peers, leader := parsePeers(c.peers)
+		if got := formatChanges(PlanVoters(peers, leader, "eu", c.most)); got != c.want {
 			t.Errorf("%s: of %q, at most %d: %q, want %q", c.what, c.peers, c.most, got, c.want)
 		}
 	}
 }
 
-func anyRegionMayFail(t *testing.T, text, steps string, peers []Peer) {
+func checkSurvivesRegionLoss(t *testing.T, text, steps string, peers []Peer) {
 	t.Helper()
 	voters := map[string]int{}
 	all := 0
@@ -125,7 +132,7 @@ func anyRegionMayFail(t *testing.T, text, steps string, peers []Peer) {
 	}
 }
 
-func steps(changes []Change) string {
+func formatChanges(changes []Change) string {
 	var out []string
 	for _, c := range changes {
 		out = append(out, map[bool]string{true: "+", false: "-"}[c.Promote]+c.ID)
@@ -146,13 +153,13 @@ func TestPlanIsSafeStepByStep(t *testing.T) {
 				text += "!"
 			}
 		}
-		peers, leader := peersOf(text)
+		peers, leader := parsePeers(text)
 		most := rng.IntN(8)
 		changes := PlanVoters(peers, leader, "eu", most)
 		shuffled := slices.Clone(peers)
 		rng.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 		if again := PlanVoters(shuffled, leader, "eu", most); !slices.Equal(again, changes) {
-			t.Fatalf("%q: %s, and in another order %s", text, steps(changes), steps(again))
+			t.Fatalf("%q: %s, and in another order %s", text, formatChanges(changes), formatChanges(again))
 		}
 		staying := func() (n int) {
 			for _, p := range peers {
@@ -166,10 +173,10 @@ func TestPlanIsSafeStepByStep(t *testing.T) {
 		for k, c := range changes {
 			i := slices.IndexFunc(peers, func(p Peer) bool { return p.ID == c.ID })
 			if peers[i].Voter == c.Promote || c.ID == leader {
-				t.Fatalf("%q: step %d of %s", text, k, steps(changes))
+				t.Fatalf("%q: step %d of %s", text, k, formatChanges(changes))
 			}
 			if c.Promote && (!peers[i].Live || !peers[i].CaughtUp || peers[i].Leaving) {
-				t.Fatalf("%q: step %d of %s promotes an ineligible replica", text, k, steps(changes))
+				t.Fatalf("%q: step %d of %s promotes an ineligible replica", text, k, formatChanges(changes))
 			}
 			peers[i].Voter = c.Promote
 			all, live := 0, 0
@@ -181,7 +188,7 @@ func TestPlanIsSafeStepByStep(t *testing.T) {
 				}
 			}
 			if live < all/2+1 {
-				t.Fatalf("%q: step %d of %s leaves %d of %d voters alive", text, k, steps(changes), live, all)
+				t.Fatalf("%q: step %d of %s leaves %d of %d voters alive", text, k, formatChanges(changes), live, all)
 			}
 		}
 		live := map[string]int{}
@@ -192,13 +199,13 @@ func TestPlanIsSafeStepByStep(t *testing.T) {
 		}
 		spread := len(live) >= 3 && most >= 3
 		if after := staying(); after < before && !leaves && (!spread || after < 3) {
-			t.Fatalf("%q: %s leaves %d voters of %d", text, steps(changes), after, before)
+			t.Fatalf("%q: %s leaves %d voters of %d", text, formatChanges(changes), after, before)
 		}
 		if spread && !leaves && !strings.ContainsAny(text, "DN") {
-			anyRegionMayFail(t, text, steps(changes), peers)
+			checkSurvivesRegionLoss(t, text, formatChanges(changes), peers)
 		}
 		if more := PlanVoters(peers, leader, "eu", most); len(more) > 0 {
-			t.Fatalf("%q: %s, and then %s", text, steps(changes), steps(more))
+			t.Fatalf("%q: %s, and then %s", text, formatChanges(changes), formatChanges(more))
 		}
 	}
 }

@@ -12,10 +12,10 @@ const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
 
-	slowDisk        = 500 * time.Millisecond         // the watchdog logs a warning if a write blocks this long
-	leaderDiskLimit = 2 * time.Second                // a stalled leader stops if a write blocks this long
-	diskLimit       = 5 * time.Second                // any replica but a sole voter stops if a write blocks this long
-	stallLimit      = leaderDiskLimit + idleInterval // a leader transfers leadership after this long without a commit
+	slowWriteThreshold = 500 * time.Millisecond         // the watchdog logs a warning if a write blocks this long
+	leaderDiskLimit    = 2 * time.Second                // a stalled leader stops if a write blocks this long
+	diskLimit          = 5 * time.Second                // any replica but a sole voter stops if a write blocks this long
+	stallLimit         = leaderDiskLimit + idleInterval // a leader transfers leadership after this long without a commit
 
 	transferTimeout = 2 * time.Second
 	transferBackoff = 5 * time.Second
@@ -33,7 +33,7 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if r.Leading() && r.progress.idle() >= idleInterval && !r.OnlyVoter() {
+		if r.Leading() && r.progress.sinceLastBegin() >= idleInterval && !r.OnlyVoter() {
 			limit, cancel := context.WithTimeout(ctx, idleInterval)
 			_, _ = r.Tick(limit) // the watchdog detects a stalled proposal, so the error is not needed
 			cancel()
@@ -41,11 +41,11 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 	}
 }
 
-// watch runs the watchdog. It returns an error if the replica must stop, and nil when ctx ends.
-func (r *Replica) watch(ctx context.Context) error {
+// runWatchdog monitors the disk and commit progress. It returns an error if the replica must stop, and nil when ctx ends.
+func (r *Replica) runWatchdog(ctx context.Context) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	w := watchdog{replica: r, last: time.Now()}
+	w := watchdog{replica: r, lastCheck: time.Now()}
 	for {
 		select {
 		case <-r.fsm.failed:
@@ -54,7 +54,7 @@ func (r *Replica) watch(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			w.detectPause()
-			if err := r.log.failure(); err != nil {
+			if err := r.log.writeError(); err != nil {
 				return err
 			}
 			if err := w.check(ctx); err != nil {
@@ -65,29 +65,29 @@ func (r *Replica) watch(ctx context.Context) error {
 }
 
 type watchdog struct {
-	replica  *Replica
-	transfer chan error // result of the pending leadership transfer
-	began    time.Time  // start of the latest transfer
-	warned   bool       // the current slow write has been logged
-	last     time.Time  // time of the previous check
+	replica       *Replica
+	transfer      chan error // result of the pending leadership transfer
+	transferStart time.Time  // start of the latest transfer
+	warned        bool       // the current slow write has been logged
+	lastCheck     time.Time  // time of the previous check
 }
 
 // detectPause restarts the stall timers after a pause of the process, so the pause does not count as a stall.
 func (w *watchdog) detectPause() {
-	if time.Since(w.last) > pauseThreshold {
+	if time.Since(w.lastCheck) > pauseThreshold {
 		w.replica.disk.restart()
 		w.replica.progress.restart()
 	}
-	w.last = time.Now()
+	w.lastCheck = time.Now()
 }
 
 func (w *watchdog) check(ctx context.Context) error {
 	r := w.replica
-	disk := r.disk.stalled()
-	if disk > slowDisk && !w.warned {
+	disk := r.disk.stallDuration()
+	if disk > slowWriteThreshold && !w.warned {
 		r.cfg.Log.Warn("slow write to the raft log", "waiting", disk)
 	}
-	w.warned = disk > slowDisk
+	w.warned = disk > slowWriteThreshold
 	if r.OnlyVoter() { // no other replica could take over
 		return nil
 	}
@@ -98,7 +98,7 @@ func (w *watchdog) check(ctx context.Context) error {
 		w.transfer = nil
 		return nil
 	}
-	stall, now := r.progress.stalled(), time.Now()
+	stall, now := r.progress.stallDuration(), time.Now()
 	select {
 	case err := <-w.transfer:
 		w.transfer = nil
@@ -110,29 +110,29 @@ func (w *watchdog) check(ctx context.Context) error {
 		return nil
 	case disk >= leaderDiskLimit: // the write blocks raft's main goroutine, so a transfer cannot start
 		return fmt.Errorf("%w: no commit for %v, log write blocked for %v", ErrStuck, stall, disk)
-	case w.transfer != nil && now.Sub(w.began) > transferTimeout:
+	case w.transfer != nil && now.Sub(w.transferStart) > transferTimeout:
 		return fmt.Errorf("%w: no commit for %v, leadership transfer timed out after %v", ErrStuck, stall, transferTimeout)
-	case w.transfer == nil && now.Sub(w.began) > transferBackoff:
+	case w.transfer == nil && now.Sub(w.transferStart) > transferBackoff:
 		r.cfg.Log.Warn("commits are stalled; transferring leadership", "for", stall)
 		r.counts.transfers.Add(1)
 		done := make(chan error, 1)
 		go func() { done <- r.TransferLeadership(ctx, "") }()
-		w.transfer, w.began = done, now
+		w.transfer, w.transferStart = done, now
 	}
 	return nil
 }
 
-// promptSuccessor asks a reachable voter to start an election now, bypassing raft's blocked main goroutine. This saves the cluster an
+// triggerElectionOnPeer asks a reachable voter to start an election now, bypassing raft's blocked main goroutine. This saves the cluster an
 // election timeout.
-func (r *Replica) promptSuccessor() {
+func (r *Replica) triggerElectionOnPeer() {
 	const within = 500 * time.Millisecond
 	limit := time.After(within)
 	for _, s := range r.Servers() {
-		if !s.Voter || s.ID == r.cfg.ID || r.cfg.Now().Sub(r.contacts.last(s.ID)) > within {
+		if !s.Voter || s.ID == r.cfg.ID || r.cfg.Now().Sub(r.contacts.lastContact(s.ID)) > within {
 			continue
 		}
 		done := make(chan error, 1)
-		go func() { done <- r.trans.timeoutNow(s.ID) }() // returns when the transport closes
+		go func() { done <- r.trans.timeoutNow(s.ID) }() // closing the transport unblocks this goroutine
 		select {
 		case err := <-done:
 			if err == nil {

@@ -16,7 +16,7 @@ type Config struct {
 	Cluster string
 	Meta    Meta
 	Profile Profile
-	// Keys returns the key that encrypts and all keys that decrypt.
+	// Keys returns the primary key for encryption, and all keys that are accepted for decryption.
 	Keys func() (primary []byte, all [][]byte)
 	// KeysChanged returns a channel that is closed when the keys change.
 	KeysChanged func() <-chan struct{}
@@ -30,7 +30,7 @@ type Config struct {
 	// Seeds returns the ip:port addresses of the nodes that should be members.
 	Seeds func() []string
 
-	// Loads returns the loads of this node's backends.
+	// Loads returns the current load of each backend that is connected to this node.
 	Loads func() []Load
 	// OnLoad receives the loads of a peer's backends. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)

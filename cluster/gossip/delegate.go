@@ -53,13 +53,16 @@ func (d delegate) checkIncarnation(m Member) error {
 			"to move it here, restart it with an empty data directory and --join",
 		"peer", m.Name, "address", m.Addr, "cluster", d.cfg.Cluster,
 		"incarnation", hex.EncodeToString(ours[:]), "theirs", hex.EncodeToString(theirs[:]))
-	return fmt.Errorf("%w: it belongs to another cluster (incarnation %x)", errRejected, theirs)
+	return fmt.Errorf("%w: node belongs to another cluster (incarnation %x)", errRejected, theirs)
 }
 
 func parseMember(n *memberlist.Node) (Member, error) {
 	ip, ok := netip.AddrFromSlice(n.Addr)
-	if !ok || n.Port == 0 {
-		return Member{}, errors.New("invalid gossip address")
+	if !ok {
+		return Member{}, fmt.Errorf("invalid gossip IP address: got %d bytes, want 4 or 16", len(n.Addr))
+	}
+	if n.Port == 0 {
+		return Member{}, fmt.Errorf("invalid gossip address %s: port is 0", ip)
 	}
 	meta, err := parseMeta(n.Meta)
 	return Member{Name: n.Name, Addr: netip.AddrPortFrom(ip.Unmap(), n.Port), Meta: meta}, errors.Join(err, validateName(n.Name))
@@ -112,7 +115,7 @@ func (d delegate) Write(line []byte) (int, error) {
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "memberlist: "), " meta:")
 	routine := level == "[DEBUG]" || level == "[INFO]" || strings.HasPrefix(text, "Refuting an alive message") // expected after every restart
 	switch {
-	case d.transport.closed(): // errors are expected during shutdown
+	case d.transport.isClosed(): // errors are expected during shutdown
 	case routine, strings.Contains(text, errRejected.Error()):
 		d.cfg.Log.Debug("gossip: " + text)
 	default:

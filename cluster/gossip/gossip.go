@@ -90,7 +90,7 @@ func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 
 // Run gossips until ctx ends. Peers then consider this node dead, unless Leave was called first.
 func (g *Gossip) Run(ctx context.Context) error {
-	if g.transport.closed() {
+	if g.transport.isClosed() {
 		return errors.New("start gossip: already closed")
 	}
 	list, err := memberlist.Create(g.memberlistConfig())
@@ -98,12 +98,12 @@ func (g *Gossip) Run(ctx context.Context) error {
 		g.Close()
 		return fmt.Errorf("start gossip: %w", err)
 	}
-	g.wg.Go(func() { g.transport.repeat(g.transport.acceptStream) })
-	g.wg.Go(func() { g.transport.repeat(g.transport.readPacket) })
-	g.wg.Go(func() { g.rejoin(ctx, list) })
+	g.wg.Go(func() { g.transport.receiveLoop(g.transport.acceptStream) })
+	g.wg.Go(func() { g.transport.receiveLoop(g.transport.readPacket) })
+	g.wg.Go(func() { g.rejoinLoop(ctx, list) })
 	g.wg.Go(func() { g.watchKeys(ctx) })
 	g.setList(list)
-	g.publish(ctx, list)
+	g.publishLoop(ctx, list)
 	g.setList(nil)
 	g.Close() // interrupts pending joins
 	g.wg.Wait()
@@ -157,8 +157,8 @@ func (g *Gossip) UpdateMeta(m Meta) error {
 	return nil
 }
 
-// publish sends metadata changes and loads until ctx ends.
-func (g *Gossip) publish(ctx context.Context, list *memberlist.Memberlist) {
+// publishLoop sends this node's metadata changes and backend loads to its peers until ctx ends.
+func (g *Gossip) publishLoop(ctx context.Context, list *memberlist.Memberlist) {
 	tick := time.Tick(loadInterval)
 	for !g.left.Load() {
 		select {
@@ -179,13 +179,13 @@ func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
 		var packet []byte
 		packet, loads = appendLoads(nil, g.cfg.Name, loads)
 		for _, peer := range peers {
-			_ = list.SendBestEffort(peer.node(), packet) // the next round replaces a lost packet
+			_ = list.SendBestEffort(peer.memberlistNode(), packet) // a lost packet is harmless, because loads are resent every second
 		}
 	}
 }
 
-// rejoin periodically joins missing seeds and prunes the member list.
-func (g *Gossip) rejoin(ctx context.Context, list *memberlist.Memberlist) {
+// rejoinLoop periodically joins missing seeds and prunes the member list.
+func (g *Gossip) rejoinLoop(ctx context.Context, list *memberlist.Memberlist) {
 	log := loglimit.New(g.cfg.Log, time.Minute)
 	for !g.left.Load() {
 		g.members.prune()

@@ -31,7 +31,7 @@ func (w *testNet) startNodes(n int) ([]*node, []string) {
 		nodes[i] = w.start(w.config(name, w.host(name, fmt.Sprintf("10.0.0.%d", i+1)), addrs...))
 	}
 	for _, n := range nodes {
-		n.until(20*time.Second, "all others", lists(names...))
+		n.waitFor(20*time.Second, "all others", hasLiveMembers(names...))
 	}
 	return nodes, names
 }
@@ -46,7 +46,7 @@ func TestFiveNodesFindEachOtherThroughOne(t *testing.T) {
 			nodes = append(nodes, w.start(cfg))
 		}
 		for _, n := range nodes {
-			n.until(15*time.Second, "all others", lists(names...))
+			n.waitFor(15*time.Second, "all others", hasLiveMembers(names...))
 		}
 		m := nodes[3].byName()["b"]
 		if m.Meta != nodes[1].cfg.Meta || m.Addr.String() != addrs[1] {
@@ -70,14 +70,14 @@ func TestMetaChangesReachOthers(t *testing.T) {
 		if err := nodes[1].UpdateMeta(m); err != nil {
 			t.Fatal(err)
 		}
-		nodes[2].until(3*time.Second, "that b drains", func(members map[string]gossip.Member) bool {
+		nodes[2].waitFor(3*time.Second, "that b drains", func(members map[string]gossip.Member) bool {
 			return members["b"].Meta == m
 		})
-		m.Incarnation = blue
+		m.Incarnation = otherIncarnation
 		if err := nodes[1].UpdateMeta(m); !errors.Is(err, gossip.ErrIncarnation) {
 			t.Errorf("another incarnation: %v", err)
 		}
-		m.Incarnation, m.Version = red, strings.Repeat("x", 33)
+		m.Incarnation, m.Version = ourIncarnation, strings.Repeat("x", 33)
 		if err := nodes[1].UpdateMeta(m); err == nil {
 			t.Error("accepted a version of 33 bytes")
 		}
@@ -97,22 +97,22 @@ func TestLeftAndDeadNodesAreDistinguished(t *testing.T) {
 		if !hasState("e", gossip.Left)(nodes[4].byName()) {
 			t.Errorf("e lists itself as %+v", nodes[4].byName()["e"])
 		}
-		nodes[4].end()
+		nodes[4].stopAndWait()
 		for _, n := range nodes[:4] {
-			n.until(2*time.Second, "that e left", hasState("e", gossip.Left))
+			n.waitFor(2*time.Second, "that e left", hasState("e", gossip.Left))
 		}
 		t.Logf("left within %s", time.Since(start))
 		start = time.Now()
 		nodes[3].kill()
 		for _, n := range nodes[:3] {
-			n.until(10*time.Second, "that d is dead", hasState("d", gossip.Dead))
+			n.waitFor(10*time.Second, "that d is dead", hasState("d", gossip.Dead))
 			if !hasState("e", gossip.Left)(n.byName()) {
 				t.Errorf("%s does not list e as left any more", n.cfg.Name)
 			}
 		}
 		t.Logf("found dead within %s", time.Since(start))
 		for _, n := range nodes[:3] {
-			if !lists(names[:3]...)(n.byName()) {
+			if !hasLiveMembers(names[:3]...)(n.byName()) {
 				t.Errorf("%s lists %+v", n.cfg.Name, n.Members())
 			}
 		}
@@ -133,12 +133,12 @@ func TestRestartedNodeRejoins(t *testing.T) {
 
 		cfg := nodes[2].cfg
 		nodes[2].host.Crash()
-		nodes[2].end()
+		nodes[2].stopAndWait()
 		cfg.Log, cfg.Meta.Lease = nil, 77
 		again := w.start(cfg)
 		for _, n := range []*node{nodes[0], nodes[1], again} {
-			n.until(15*time.Second, "c with its new lease", func(members map[string]gossip.Member) bool {
-				return lists(names...)(members) && members["c"].Meta.Lease == 77
+			n.waitFor(15*time.Second, "c with its new lease", func(members map[string]gossip.Member) bool {
+				return hasLiveMembers(names...)(members) && members["c"].Meta.Lease == 77
 			})
 		}
 
@@ -146,8 +146,8 @@ func TestRestartedNodeRejoins(t *testing.T) {
 		cfg = w.config("c", w.host("elsewhere", "10.0.1.3"), addrs[:2]...)
 		moved := w.start(cfg)
 		for _, n := range []*node{nodes[0], nodes[1], moved} {
-			took := n.until(60*time.Second, "c at its new address", func(members map[string]gossip.Member) bool {
-				return lists(names...)(members) && members["c"].Addr.String() == "10.0.1.3:7946"
+			took := n.waitFor(60*time.Second, "c at its new address", func(members map[string]gossip.Member) bool {
+				return hasLiveMembers(names...)(members) && members["c"].Addr.String() == "10.0.1.3:7946"
 			})
 			t.Logf("%s: rejoined after %s", n.cfg.Name, took)
 		}
@@ -155,12 +155,12 @@ func TestRestartedNodeRejoins(t *testing.T) {
 		if err := moved.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		moved.end()
-		nodes[0].until(5*time.Second, "that c left", hasState("c", gossip.Left))
+		moved.stopAndWait()
+		nodes[0].waitFor(5*time.Second, "that c left", hasState("c", gossip.Left))
 		back := w.start(w.config("c", w.host("third", "10.0.2.3"), addrs[:2]...))
-		back.until(5*time.Second, "all", lists(names...))
-		nodes[0].until(5*time.Second, "c at its third address", func(members map[string]gossip.Member) bool {
-			return lists(names...)(members) && members["c"].Addr.String() == "10.0.2.3:7946"
+		back.waitFor(5*time.Second, "all", hasLiveMembers(names...))
+		nodes[0].waitFor(5*time.Second, "c at its third address", func(members map[string]gossip.Member) bool {
+			return hasLiveMembers(names...)(members) && members["c"].Addr.String() == "10.0.2.3:7946"
 		})
 	})
 }
@@ -175,14 +175,14 @@ func TestLongPartitionHeals(t *testing.T) {
 			if i >= 2 {
 				side = names[2:]
 			}
-			if !lists(side...)(n.byName()) {
+			if !hasLiveMembers(side...)(n.byName()) {
 				t.Fatalf("%s is cut off and lists %+v", n.cfg.Name, n.Members())
 			}
 		}
 		w.net.Heal()
 		start := time.Now()
 		for _, n := range nodes {
-			n.until(30*time.Second, "the other half", lists(names...))
+			n.waitFor(30*time.Second, "the other half", hasLiveMembers(names...))
 		}
 		t.Logf("healed within %s", time.Since(start))
 	})
@@ -198,7 +198,7 @@ func TestIsolatedNodeRetriesAndWarns(t *testing.T) {
 			t.Errorf("%d lines in 5 minutes:\n%s", n, a.logs)
 		}
 		w.start(w.config("b", b))
-		a.until(7*time.Second, "b", lists("a", "b"))
+		a.waitFor(7*time.Second, "b", hasLiveMembers("a", "b"))
 	})
 }
 
@@ -206,11 +206,11 @@ func TestBothSidesRejectAnotherIncarnation(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a := w.start(w.config("a", w.host("a", "10.0.0.1"), "10.0.0.2:7946"))
 		cfg := w.config("b", w.host("b", "10.0.0.2"), "10.0.0.1:7946")
-		cfg.Meta.Incarnation = blue
+		cfg.Meta.Incarnation = otherIncarnation
 		b := w.start(cfg)
 		time.Sleep(10 * time.Minute)
 		for _, n := range []*node{a, b} {
-			if !lists(n.cfg.Name)(n.byName()) {
+			if !hasLiveMembers(n.cfg.Name)(n.byName()) {
 				t.Errorf("%s lists %+v", n.cfg.Name, n.Members())
 			}
 			lines := n.logs.warnings("refused a node of another cluster")
@@ -277,10 +277,10 @@ func TestRegionsWithDelayAndLossStayTogether(t *testing.T) {
 			nodes = append(nodes, w.start(cfg))
 		}
 		for _, n := range nodes {
-			n.until(30*time.Second, "all others", lists(names...))
+			n.waitFor(30*time.Second, "all others", hasLiveMembers(names...))
 		}
 		for start := time.Now(); time.Since(start) < 5*time.Minute; time.Sleep(50 * time.Millisecond) {
-			if !lists(names...)(nodes[0].byName()) {
+			if !hasLiveMembers(names...)(nodes[0].byName()) {
 				t.Fatalf("a live node was declared dead: %+v", nodes[0].Members())
 			}
 		}

@@ -23,7 +23,7 @@ import (
 
 // These helpers forge memberlist messages, as an attacker with the key would.
 
-func sealed(label string, key, plain []byte) []byte {
+func encryptedPacket(label string, key, plain []byte) []byte {
 	return append(append([]byte{244, byte(len(label))}, label...), seal(key, plain, []byte(label))...)
 }
 
@@ -40,30 +40,30 @@ func seal(key, plain, associated []byte) []byte {
 	return gcm.Seal(append([]byte{1}, nonce...), nonce, plain, associated)
 }
 
-func sealedStream(label string, key, plain []byte) []byte {
+func encryptedStream(label string, key, plain []byte) []byte {
 	head := binary.BigEndian.AppendUint32([]byte{10}, uint32(1+12+len(plain)+16))
 	b := append([]byte{244, byte(len(label))}, label...)
 	return append(append(b, head...), seal(key, plain, append(slices.Clone(head), label...))...)
 }
 
-func text(s string) []byte { return append([]byte{0xd9, byte(len(s))}, s...) }
+func msgpackString(s string) []byte { return append([]byte{0xd9, byte(len(s))}, s...) }
 
-func dead(node, from string, incarnation uint32) []byte {
+func deadMessage(node, from string, incarnation uint32) []byte {
 	b := []byte{5, 0x83}
-	b = append(append(b, text("Incarnation")...), 0xce)
+	b = append(append(b, msgpackString("Incarnation")...), 0xce)
 	b = binary.BigEndian.AppendUint32(b, incarnation)
-	b = append(append(b, text("Node")...), text(node)...)
-	return append(append(b, text("From")...), text(from)...)
+	b = append(append(b, msgpackString("Node")...), msgpackString(node)...)
+	return append(append(b, msgpackString("From")...), msgpackString(from)...)
 }
 
-func alive(node string, meta []byte) []byte {
+func aliveMessage(node string, meta []byte) []byte {
 	b := []byte{4, 0x86}
-	b = append(append(b, text("Incarnation")...), 1)
-	b = append(append(b, text("Node")...), text(node)...)
-	b = append(append(b, text("Addr")...), 0xc4, 4, 10, 0, 0, 99)
-	b = append(append(b, text("Port")...), 0xcd, 0x1f, 0x0a)
-	b = binary.BigEndian.AppendUint16(append(append(b, text("Meta")...), 0xc5), uint16(len(meta)))
-	b = append(append(b, meta...), text("Vsn")...)
+	b = append(append(b, msgpackString("Incarnation")...), 1)
+	b = append(append(b, msgpackString("Node")...), msgpackString(node)...)
+	b = append(append(b, msgpackString("Addr")...), 0xc4, 4, 10, 0, 0, 99)
+	b = append(append(b, msgpackString("Port")...), 0xcd, 0x1f, 0x0a)
+	b = binary.BigEndian.AppendUint16(append(append(b, msgpackString("Meta")...), 0xc5), uint16(len(meta)))
+	b = append(append(b, meta...), msgpackString("Vsn")...)
 	return append(b, 0xc4, 6, 1, 5, 5, 0, 0, 0)
 }
 
@@ -89,7 +89,7 @@ func TestPacketsWithoutTheKeyAreDropped(t *testing.T) {
 		for range rounds {
 			send(t, attacker, a,
 				[]byte("hello"), []byte{244}, []byte{244, 0}, []byte{244, 200, 1},
-				sealed("north", keyB, []byte{0}), sealed("south", keyA, []byte{0}),
+				encryptedPacket("north", keyB, []byte{0}), encryptedPacket("south", keyA, []byte{0}),
 				append([]byte{244, 5}, "northplain"...), bytes.Repeat([]byte{1}, gossip.MaxPacket+1))
 			time.Sleep(time.Second)
 		}
@@ -104,7 +104,7 @@ func TestPacketsWithoutTheKeyAreDropped(t *testing.T) {
 		if n := len(a.logs.warnings("")); n > 7*5 {
 			t.Errorf("%d lines in a minute:\n%s", n, a.logs)
 		}
-		if !lists("a")(a.byName()) {
+		if !hasLiveMembers("a")(a.byName()) {
 			t.Errorf("lists %+v", a.Members())
 		}
 	})
@@ -122,7 +122,7 @@ func TestWrongKeyOrClusterNameCannotJoin(t *testing.T) {
 				change(&cfg)
 				b := w.start(cfg)
 				time.Sleep(time.Minute)
-				if !lists("a")(a.byName()) || !lists("b")(b.byName()) {
+				if !hasLiveMembers("a")(a.byName()) || !hasLiveMembers("b")(b.byName()) {
 					t.Errorf("a lists %+v, b %+v", a.Members(), b.Members())
 				}
 				if len(a.logs.warnings("")) == 0 {
@@ -139,13 +139,13 @@ func TestWrongKeyOrClusterNameCannotJoin(t *testing.T) {
 func TestALivingNodeRefutesItsDeath(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		nodes, names := w.startNodes(3)
-		for i, lie := range [][]byte{dead("b", "a", 1000), dead("b", "b", 2000)} {
+		for i, lie := range [][]byte{deadMessage("b", "a", 1000), deadMessage("b", "b", 2000)} {
 			time.Sleep(time.Second + time.Millisecond) // send between two gossip rounds, so that the node cannot refute at once
-			send(t, w.host(fmt.Sprint("x", i), fmt.Sprint("10.0.9.", i+1)), nodes[0], sealed("north", keyA, lie))
+			send(t, w.host(fmt.Sprint("x", i), fmt.Sprint("10.0.9.", i+1)), nodes[0], encryptedPacket("north", keyA, lie))
 			time.Sleep(time.Millisecond)
-			nodes[0].until(0, "the forged death", hasState("b", gossip.Dead))
+			nodes[0].waitFor(0, "the forged death", hasState("b", gossip.Dead))
 			for _, n := range nodes {
-				took := n.until(10*time.Second, "b again", lists(names...))
+				took := n.waitFor(10*time.Second, "b again", hasLiveMembers(names...))
 				t.Logf("%s: refuted within %s", n.cfg.Name, took)
 			}
 		}
@@ -155,14 +155,14 @@ func TestALivingNodeRefutesItsDeath(t *testing.T) {
 func TestAliveMessageOfAnotherClusterIsRejected(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
-		foreign := gossip.EncodeMeta(gossip.Meta{Incarnation: blue})
-		send(t, x, a, sealed("north", keyA, alive("f", foreign)), sealed("north", keyA, alive("a", foreign)))
+		foreign := gossip.EncodeMeta(gossip.Meta{Incarnation: otherIncarnation})
+		send(t, x, a, encryptedPacket("north", keyA, aliveMessage("f", foreign)), encryptedPacket("north", keyA, aliveMessage("a", foreign)))
 		time.Sleep(time.Second)
 		if len(a.Members()) != 1 || len(a.logs.warnings("another cluster")) != 1 || a.byName()["a"].Meta != a.cfg.Meta {
 			t.Errorf("members: %+v; log: %s", a.Members(), a.logs)
 		}
-		send(t, x, a, sealed("north", keyA, alive("f", gossip.EncodeMeta(gossip.Meta{Incarnation: red}))))
-		a.until(time.Second, "one of its own", lists("a", "f"))
+		send(t, x, a, encryptedPacket("north", keyA, aliveMessage("f", gossip.EncodeMeta(gossip.Meta{Incarnation: ourIncarnation}))))
+		a.waitFor(time.Second, "one of its own", hasLiveMembers("a", "f"))
 	})
 }
 
@@ -222,13 +222,13 @@ func TestStreamsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = packer.Close()
-		plain := append([]byte{9, 0x82}, text("Algo")...)
-		plain = append(append(plain, 0), text("Buf")...)
+		plain := append([]byte{9, 0x82}, msgpackString("Algo")...)
+		plain = append(append(plain, 0), msgpackString("Buf")...)
 		plain = append(binary.BigEndian.AppendUint32(append(plain, 0xc6), uint32(bomb.Len())), bomb.Bytes()...)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		c = dial()
-		if _, err := c.Write(sealedStream("north", keyA, plain)); err != nil {
+		if _, err := c.Write(encryptedStream("north", keyA, plain)); err != nil {
 			t.Fatal(err)
 		}
 		_, _ = io.Copy(io.Discard, c)
@@ -237,7 +237,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			t.Errorf("a bomb of %d bytes took %d MiB", bomb.Len(), taken>>20)
 		}
 		for _, n := range nodes {
-			n.until(time.Second, "all", lists(names...))
+			n.waitFor(time.Second, "all", hasLiveMembers(names...))
 		}
 	})
 }
@@ -247,15 +247,15 @@ func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		a, x := w.start(w.config("a", w.host("a", "10.0.0.1"))), w.host("x", "10.0.0.9")
 		old := func(plain ...byte) []byte { // builds a packet with memberlist's encryption version 0
-			p := sealed("north", keyA, plain)
+			p := encryptedPacket("north", keyA, plain)
 			p[2+len("north")] = 0
 			return p
 		}
-		send(t, x, a, old(), old(0xff), sealed("north", keyA, nil), sealed("north", keyA, nil)[:20])
+		send(t, x, a, old(), old(0xff), encryptedPacket("north", keyA, nil), encryptedPacket("north", keyA, nil)[:20])
 
-		padded := sealedStream("north", keyA, make([]byte, 40))
+		padded := encryptedStream("north", keyA, make([]byte, 40))
 		padded[2+len("north")+5] = 0
-		for _, b := range [][]byte{sealedStream("north", keyA, nil), padded} {
+		for _, b := range [][]byte{padded, encryptedStream("north", keyA, nil)} {
 			for _, step := range []int{len(b), 1} { // send the stream in one write, then one byte at a time
 				c, err := x.Dial(t.Context(), a.Addr().String())
 				if err != nil {
@@ -274,7 +274,7 @@ func TestMalformedCiphertextCausesNoPanic(t *testing.T) {
 		if len(a.logs.warnings("invalid packet")) == 0 || len(a.logs.warnings("legacy encryption")) == 0 {
 			t.Errorf("drops are missing from the log: %s", a.logs)
 		}
-		if !lists("a")(a.byName()) {
+		if !hasLiveMembers("a")(a.byName()) {
 			t.Errorf("lists %+v", a.Members())
 		}
 	})
@@ -291,13 +291,13 @@ func TestNodesWithBadMetadataAreNotListed(t *testing.T) {
 			slices.Concat(good, bytes.Repeat([]byte(" "), 512)),
 			good[:len(good)-2],
 			bytes.Replace(good, []byte("v1"), []byte{0xff}, 1),
-			gossip.EncodeMeta(gossip.Meta{NodeAddr: "nowhere", Incarnation: red}),
+			gossip.EncodeMeta(gossip.Meta{NodeAddr: "nowhere", Incarnation: ourIncarnation}),
 		} {
-			packet := sealed("north", keyA, alive("x", meta))
+			packet := encryptedPacket("north", keyA, aliveMessage("x", meta))
 			send(t, x, nodes[0], packet, packet)
 			time.Sleep(11 * time.Second)
 			for _, n := range nodes {
-				if !lists(names...)(n.byName()) || len(n.Members()) != len(names) {
+				if !hasLiveMembers(names...)(n.byName()) || len(n.Members()) != len(names) {
 					t.Errorf("with metadata %d, %s lists %+v", i, n.cfg.Name, n.Members())
 				}
 			}
@@ -305,8 +305,8 @@ func TestNodesWithBadMetadataAreNotListed(t *testing.T) {
 				t.Errorf("%d warnings after metadata %d", n, i)
 			}
 		}
-		send(t, x, nodes[0], sealed("north", keyA, alive("y", good)))
-		nodes[1].until(5*time.Second, "y", lists("a", "b", "y"))
+		send(t, x, nodes[0], encryptedPacket("north", keyA, aliveMessage("y", good)))
+		nodes[1].waitFor(5*time.Second, "y", hasLiveMembers("a", "b", "y"))
 	})
 }
 
@@ -318,8 +318,8 @@ func TestInvalidMessagesAndUnknownSendersAreDropped(t *testing.T) {
 		x := w.host("x", "10.0.0.9")
 		loads, _ := gossip.AppendLoads([]byte{8}, "unknown", []gossip.Load{{1, 2, 3}})
 		own, _ := gossip.AppendLoads([]byte{8}, "a", []gossip.Load{{1, 2, 3}})
-		send(t, x, a, sealed("north", keyA, loads), sealed("north", keyA, own),
-			sealed("north", keyA, []byte{8}), sealed("north", keyA, []byte{8, 1, 9, 1, 'a'}))
+		send(t, x, a, encryptedPacket("north", keyA, loads), encryptedPacket("north", keyA, own),
+			encryptedPacket("north", keyA, []byte{8}), encryptedPacket("north", keyA, []byte{8, 1, 9, 1, 'a'}))
 		time.Sleep(time.Second)
 		if len(a.logs.warnings("invalid message")) != 1 {
 			t.Errorf("want one warning, got %s", a.logs)
@@ -342,7 +342,7 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 			nodes[i] = w.start(cfg)
 		}
 		for _, n := range nodes {
-			n.until(15*time.Second, "all", lists(names...))
+			n.waitFor(15*time.Second, "all", hasLiveMembers(names...))
 		}
 		for _, step := range []func(*keys){
 			func(k *keys) { k.set(keyA, keyB) },
@@ -361,7 +361,7 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 			}
 		}
 		for _, n := range nodes {
-			if len(n.logs.warnings("keys")) > 0 || !lists(names...)(n.byName()) {
+			if len(n.logs.warnings("keys")) > 0 || !hasLiveMembers(names...)(n.byName()) {
 				t.Errorf("%s lists %+v; log: %s", n.cfg.Name, n.Members(), n.logs)
 			}
 			if keys := n.MemberlistConfig().Keyring.GetKeys(); len(keys) != 1 || !bytes.Equal(keys[0], keyB) {
@@ -370,13 +370,13 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 		}
 		rings[0].set(keyB[:5]) // an invalid key is ignored
 		time.Sleep(5 * time.Second)
-		if !lists(names...)(nodes[1].byName()) || len(nodes[0].logs.warnings("previous keys")) != 1 {
+		if !hasLiveMembers(names...)(nodes[1].byName()) || len(nodes[0].logs.warnings("previous keys")) != 1 {
 			t.Errorf("after a bad key %+v\n%s", nodes[1].Members(), nodes[0].logs)
 		}
 		// A node that missed the whole rotation is locked out.
 		late := w.start(w.config("d", w.host("d", "10.0.0.4"), addrs...))
 		time.Sleep(30 * time.Second)
-		if !lists("d")(late.byName()) {
+		if !hasLiveMembers("d")(late.byName()) {
 			t.Errorf("with the old key: %+v", late.Members())
 		}
 	})

@@ -36,8 +36,10 @@ func (g *Gossip) loadKeys() error {
 // working during the change.
 func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err error) {
 	wanted := append([][]byte{primary}, all...)
-	if slices.ContainsFunc(wanted, func(key []byte) bool { return len(key) != keySize }) {
-		return fmt.Errorf("invalid gossip key: must be %d bytes", keySize)
+	for _, key := range wanted {
+		if len(key) != keySize {
+			return fmt.Errorf("invalid gossip key: got %d bytes, want %d", len(key), keySize)
+		}
 	}
 	for _, key := range wanted {
 		err = errors.Join(err, ring.AddKey(bytes.Clone(key)))

@@ -28,7 +28,7 @@ func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 			if i >= reliablePeers {
 				send = list.SendBestEffort
 			}
-			sends.Go(func() { _ = send(peer.node(), msg) })
+			sends.Go(func() { _ = send(peer.memberlistNode(), msg) })
 		}
 		sends.Wait()
 		return nil

@@ -33,8 +33,8 @@ type Member struct {
 	goneAt  time.Time
 }
 
-// node returns the fields that memberlist needs to send a message.
-func (m Member) node() *memberlist.Node {
+// memberlistNode converts m to a memberlist.Node. It sets only the fields that are needed to send a message.
+func (m Member) memberlistNode() *memberlist.Node {
 	return &memberlist.Node{Name: m.Name, Addr: m.Addr.Addr().AsSlice(), Port: m.Addr.Port()}
 }
 

@@ -7,10 +7,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Load is the load that a backend reported to its owner node.
+// Load is the utilization that a backend has reported to its owner node.
 type Load struct {
 	Backend  wire.BackendID
-	Permille uint32 // 1000 means full
+	Permille uint32 // utilization in thousandths of the backend's capacity
 	Sessions uint64
 }
 
@@ -32,7 +32,7 @@ const (
 	maxLoadSize = 2*binary.MaxVarintLen64 + binary.MaxVarintLen32
 )
 
-var errMessage = errors.New("invalid gossip message")
+var errInvalidMessage = errors.New("invalid gossip message")
 
 func appendHeader(dst []byte, kind byte, name string) []byte {
 	return append(append(dst, messageVersion, kind, byte(len(name))), name...)
@@ -53,20 +53,20 @@ func appendLoads(dst []byte, name string, loads []Load) ([]byte, []Load) {
 
 func parseMessage(b []byte) (message, error) {
 	if len(b) < 3 || len(b) > maxMessage || b[0] != messageVersion {
-		return message{}, errMessage
+		return message{}, errInvalidMessage
 	}
 	kind, nameLen, b := b[1], int(b[2]), b[3:]
 	if nameLen == 0 || nameLen > min(len(b), maxName) {
-		return message{}, errMessage
+		return message{}, errInvalidMessage
 	}
 	m, b := message{kind: kind, name: string(b[:nameLen])}, b[nameLen:]
 	if kind != kindLoads && (kind != kindLeaving || len(b) > 0) {
-		return message{}, errMessage
+		return message{}, errInvalidMessage
 	}
 	for len(b) > 0 {
 		load, rest, ok := cutLoad(b)
 		if !ok {
-			return message{}, errMessage
+			return message{}, errInvalidMessage
 		}
 		m.loads, b = append(m.loads, load), rest
 	}

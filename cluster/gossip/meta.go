@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -20,7 +21,7 @@ const (
 	maxVersion = 32
 )
 
-// Meta is the metadata that a node publishes about itself. It travels as JSON, so later versions can add fields.
+// Meta is the metadata that a node publishes about itself. It is encoded as JSON, so later versions can add fields.
 type Meta struct {
 	// Incarnation distinguishes clusters that share a name and a key.
 	Incarnation [16]byte     `json:"inc"`
@@ -40,8 +41,11 @@ func (m Meta) encode() []byte {
 }
 
 func parseMeta(b []byte) (m Meta, err error) {
-	if len(b) > memberlist.MetaMaxSize || !utf8.Valid(b) {
-		return m, fmt.Errorf("metadata must be at most %d bytes of UTF-8", memberlist.MetaMaxSize)
+	if len(b) > memberlist.MetaMaxSize {
+		return m, fmt.Errorf("node metadata is too large: %d bytes (limit %d)", len(b), memberlist.MetaMaxSize)
+	}
+	if !utf8.Valid(b) {
+		return m, errors.New("node metadata is not valid UTF-8")
 	}
 	if err := json.Unmarshal(b, &m); err != nil {
 		return m, err
@@ -52,7 +56,7 @@ func parseMeta(b []byte) (m Meta, err error) {
 // Validate returns an error if peers would reject m.
 func (m Meta) Validate() error {
 	switch {
-	case len(m.Version) > maxVersion || !printable(m.Version):
+	case len(m.Version) > maxVersion || !isPrintable(m.Version):
 		return fmt.Errorf("invalid version %.80q: must be at most %d printable bytes", m.Version, maxVersion)
 	case m.NodeAddr != "" && !isHostPort(m.NodeAddr):
 		return fmt.Errorf("invalid node address %.80q: must be host:port", m.NodeAddr)
@@ -67,19 +71,19 @@ func (m Meta) Validate() error {
 }
 
 func validateName(name string) error {
-	if name == "" || len(name) > maxName || !printable(name) {
+	if name == "" || len(name) > maxName || !isPrintable(name) {
 		return fmt.Errorf("invalid node name %.150q: must be 1 to %d printable bytes", name, maxName)
 	}
 	return nil
 }
 
-func printable(s string) bool {
+func isPrintable(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
 func isHostPort(s string) bool {
 	host, port, err := net.SplitHostPort(s)
-	if err != nil || host == "" || !printable(s) {
+	if err != nil || host == "" || !isPrintable(s) {
 		return false
 	}
 	n, err := strconv.ParseUint(port, 10, 16)

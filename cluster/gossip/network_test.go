@@ -18,8 +18,8 @@ var (
 	keyA = bytes.Repeat([]byte{0xa}, gossip.KeySize)
 	keyB = bytes.Repeat([]byte{0xb}, gossip.KeySize)
 
-	red  = [16]byte{1, 2, 3}
-	blue = [16]byte{4, 5, 6}
+	ourIncarnation   = [16]byte{1, 2, 3}
+	otherIncarnation = [16]byte{4, 5, 6}
 )
 
 // testNet starts nodes on one simulated network.
@@ -83,7 +83,7 @@ func (w *testNet) config(name string, host *clustertest.Host, seeds ...string) g
 	}
 	return gossip.Config{
 		Name: name, Cluster: "north", Keys: ring.get, KeysChanged: ring.watch,
-		Meta:    gossip.Meta{Incarnation: red, Lease: wire.LeaseID(len(name)), Version: "v1"},
+		Meta:    gossip.Meta{Incarnation: ourIncarnation, Lease: wire.LeaseID(len(name)), Version: "v1"},
 		Network: host, Bind: bind, Seeds: func() []string { return seeds },
 		Loads: func() []gossip.Load { return nil }, OnLoad: func([]gossip.Load) {},
 	}
@@ -105,12 +105,12 @@ func (w *testNet) start(cfg gossip.Config) *node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
 	go func() { n.done <- g.Run(ctx) }()
-	w.t.Cleanup(n.end)
+	w.t.Cleanup(n.stopAndWait)
 	return n
 }
 
-// end stops the node and waits for Run. It is idempotent.
-func (n *node) end() {
+// stopAndWait stops the node and waits for Run to return. It is idempotent.
+func (n *node) stopAndWait() {
 	n.stop()
 	if err := <-n.done; err != nil {
 		n.t.Errorf("Run of %s: %v", n.cfg.Name, err)
@@ -121,11 +121,11 @@ func (n *node) end() {
 // kill simulates a power failure.
 func (n *node) kill() {
 	n.host.Kill()
-	n.end()
+	n.stopAndWait()
 }
 
-// until polls the node's member list until the predicate holds, and returns the time taken.
-func (n *node) until(limit time.Duration, what string, is func(map[string]gossip.Member) bool) time.Duration {
+// waitFor polls the node's member list until the predicate holds, and returns the time taken.
+func (n *node) waitFor(limit time.Duration, what string, is func(map[string]gossip.Member) bool) time.Duration {
 	n.t.Helper()
 	start := time.Now()
 	for !is(n.byName()) {
@@ -145,8 +145,8 @@ func (n *node) byName() map[string]gossip.Member {
 	return members
 }
 
-// lists returns a predicate that reports whether exactly the named nodes are live.
-func lists(names ...string) func(map[string]gossip.Member) bool {
+// hasLiveMembers returns a predicate that reports whether exactly the named nodes are live.
+func hasLiveMembers(names ...string) func(map[string]gossip.Member) bool {
 	return func(members map[string]gossip.Member) bool {
 		live := 0
 		for _, m := range members {

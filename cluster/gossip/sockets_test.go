@@ -28,7 +28,7 @@ func TestRealSocketsLeakNoGoroutines(t *testing.T) {
 	cfg.Loads = func() []gossip.Load { return []gossip.Load{{1, 2, 3}} }
 	b := w.start(cfg)
 	for _, n := range []*node{a, b} {
-		n.until(20*time.Second, "both", lists("a", "b"))
+		n.waitFor(20*time.Second, "both", hasLiveMembers("a", "b"))
 	}
 	select {
 	case <-got:
@@ -38,8 +38,8 @@ func TestRealSocketsLeakNoGoroutines(t *testing.T) {
 	if err := b.Leave(t.Context()); err != nil {
 		t.Error(err)
 	}
-	a.until(20*time.Second, "that b left", hasState("b", gossip.Left))
-	b.end()
-	a.end()
-	a.until(20*time.Second, "all goroutines to end", func(map[string]gossip.Member) bool { return goleak.Find(before) == nil })
+	a.waitFor(20*time.Second, "that b left", hasState("b", gossip.Left))
+	b.stopAndWait()
+	a.stopAndWait()
+	a.waitFor(20*time.Second, "all goroutines to end", func(map[string]gossip.Member) bool { return goleak.Find(before) == nil })
 }

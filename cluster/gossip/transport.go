@@ -41,7 +41,7 @@ type transport struct {
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	ctx     context.Context // ends at Shutdown
+	ctx     context.Context // canceled by Shutdown
 	cancel  context.CancelFunc
 
 	mu      sync.Mutex
@@ -129,12 +129,12 @@ func (t *transport) Shutdown() error {
 	return nil
 }
 
-func (t *transport) closed() bool { return t.ctx.Err() != nil }
+func (t *transport) isClosed() bool { return t.ctx.Err() != nil }
 
-// repeat calls receive until Shutdown, with exponential backoff after errors.
-func (t *transport) repeat(receive func() error) {
+// receiveLoop calls receive until Shutdown, with exponential backoff after errors.
+func (t *transport) receiveLoop(receive func() error) {
 	var backoff time.Duration
-	for !t.closed() {
+	for !t.isClosed() {
 		if receive() == nil {
 			backoff = 0
 			continue
@@ -152,7 +152,7 @@ func (t *transport) readPacket() error {
 	if err != nil || n == 0 {
 		return err
 	}
-	if n > maxPacket || unsafePacket(t.buf[:n], t.label) {
+	if n > maxPacket || isUnsafePacket(t.buf[:n], t.label) {
 		t.log.Warn("gossip: dropped an invalid packet", "from", from)
 		return nil
 	}
@@ -185,7 +185,7 @@ func (t *transport) acceptStream() error {
 	return nil
 }
 
-// stream is a TCP connection whose input is checked before memberlist sees it.
+// stream wraps a TCP connection and validates incoming data before memberlist reads it.
 type stream struct {
 	net.Conn
 	transport  *transport
@@ -202,7 +202,7 @@ func (t *transport) newStream(conn net.Conn, label []byte) *stream {
 
 func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
-	if err := s.check(b[:n]); err != nil {
+	if err := s.validateInput(b[:n]); err != nil {
 		_ = s.Close()
 		return 0, err
 	}
@@ -244,21 +244,22 @@ const (
 )
 
 var (
-	errUnsafeStream = errors.New("stream is empty or uses legacy encryption")
-	errLongStream   = fmt.Errorf("stream exceeds %d bytes", maxStream)
+	errEmptyStream  = errors.New("gossip stream contains an empty message")
+	errLegacyStream = errors.New("gossip stream uses unknown or legacy encryption")
+	errLongStream   = fmt.Errorf("gossip stream exceeds %d bytes", maxStream)
 )
 
 func labelHeader(cluster string) []byte {
 	return append([]byte{labelMarker, byte(len(cluster))}, cluster...)
 }
 
-func unsafePacket(packet, label []byte) bool {
+func isUnsafePacket(packet, label []byte) bool {
 	ciphertext, labeled := bytes.CutPrefix(packet, label)
 	return labeled && (len(ciphertext) < minCiphertext || ciphertext[0] != encryptionVersion)
 }
 
-// check returns an error if b makes the stream too long or could make memberlist panic.
-func (s *stream) check(b []byte) error {
+// validateInput returns an error if b makes the stream too long or could make memberlist panic.
+func (s *stream) validateInput(b []byte) error {
 	if s.received += len(b); s.received > maxStream {
 		return errLongStream
 	}
@@ -268,8 +269,11 @@ func (s *stream) check(b []byte) error {
 	if !labeled || len(header) < streamHeaderSize || header[0] != encryptedMarker {
 		return nil
 	}
-	if binary.BigEndian.Uint32(header[1:]) < minCiphertext || header[5] != encryptionVersion {
-		return errUnsafeStream
+	if header[5] != encryptionVersion {
+		return errLegacyStream
+	}
+	if binary.BigEndian.Uint32(header[1:]) < minCiphertext {
+		return errEmptyStream
 	}
 	return nil
 }

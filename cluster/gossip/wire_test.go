@@ -76,9 +76,9 @@ func unhex(s string) []byte {
 	return b
 }
 
-// withinMemory fails the test if f allocates more than 2*input bytes plus 64 KiB. It tries up to ten times, because the
+// checkAllocations fails the test if f allocates more than 2*input bytes plus 64 KiB. It tries up to ten times, because the
 // measurement includes other goroutines.
-func withinMemory(t *testing.T, input int, f func()) {
+func checkAllocations(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)
 	var before, after runtime.MemStats
@@ -96,7 +96,7 @@ func withinMemory(t *testing.T, input int, f func()) {
 func FuzzMeta(f *testing.F) {
 	f.Add([]byte(goldenMeta))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		withinMemory(t, len(data), func() { _, _ = parseMeta(data) })
+		checkAllocations(t, len(data), func() { _, _ = parseMeta(data) })
 		m, err := parseMeta(data)
 		if err != nil {
 			return
@@ -112,7 +112,7 @@ func FuzzMessage(f *testing.F) {
 		f.Add(unhex(g.hex))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		withinMemory(t, len(data), func() { _, _ = parseMessage(data) })
+		checkAllocations(t, len(data), func() { _, _ = parseMessage(data) })
 		m, err := parseMessage(data)
 		if err != nil {
 			return
@@ -142,11 +142,11 @@ func FuzzGuard(f *testing.F) {
 		// The result must not depend on how the stream is split into reads.
 		data = data[:min(len(data), maxStream)]
 		whole, cut := stream{label: []byte(label)}, stream{label: []byte(label)}
-		want := whole.check(data)
+		want := whole.validateInput(data)
 		var got error
 		for rest := data; len(rest) > 0 && got == nil; {
 			n := min(max(step, 1), len(rest))
-			got, rest = cut.check(rest[:n]), rest[n:]
+			got, rest = cut.validateInput(rest[:n]), rest[n:]
 		}
 		if got != want {
 			t.Fatalf("%x is %v at once and %v in pieces of %d", data, want, got, step)
@@ -156,6 +156,6 @@ func FuzzGuard(f *testing.F) {
 		if bad != (want != nil) {
 			t.Fatalf("%x is %v", data, want)
 		}
-		_ = unsafePacket(data, []byte(label))
+		_ = isUnsafePacket(data, []byte(label))
 	})
 }

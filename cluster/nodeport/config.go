@@ -14,7 +14,7 @@ const (
 	dialTimeout       = 10 * time.Second // includes the handshake
 	joinLifetime      = 30 * time.Second // maximum age of an accepted Join connection
 	maxHandshakeBytes = 32 << 10
-	maxPending        = 256 // applies separately to handshakes and to Join connections
+	maxPending        = 256 // maximum concurrent handshakes; Join connections have a separate limit of the same size
 	maxPendingPerAddr = 64
 	maxPerNode        = 256 // inbound connections from one peer node
 	listenerBacklog   = 64
@@ -31,12 +31,12 @@ const (
 	Join    Kind = "join"    // the join call, which is also open to nodes that are not members yet
 )
 
-// Claims is a node's description of itself. Config.Authorize validates it.
+// Claims is the identity that a node presents in the handshake. Config.Authorize validates the claims.
 type Claims struct {
 	NodeID      string   `json:"node,omitzero"`
 	Incarnation [16]byte `json:"incarnation,omitzero"` // cluster incarnation, or zero before the first join
-	// PinnedAt is a log index at or after the entry that pinned the node's key. A peer whose table has not reached this
-	// index may not have the key yet.
+	// PinnedAt is a log index at or after the entry that pinned the node's key. A peer that has not applied this index may
+	// not know the key yet.
 	PinnedAt uint64 `json:"pinned_at,omitzero"`
 }
 

@@ -34,10 +34,11 @@ func (c *Conn) abort() {
 
 var (
 	errNotTLS   = &rejection{NotTLS, errors.New("not a TLS handshake")}
-	errTooLarge = &rejection{TooLarge, errors.New("handshake too large")}
+	errTooLarge = &rejection{TooLarge, errors.New("handshake exceeds the size limit")}
 )
 
-// handshakeGuard is the layer below TLS. It limits the size of the handshake, and rejects other protocols by their first two bytes.
+// handshakeGuard wraps the raw connection below TLS. It limits the size of the handshake, and rejects non-TLS traffic after
+// the first two bytes.
 type handshakeGuard struct {
 	net.Conn
 	inbound  bool
@@ -45,7 +46,7 @@ type handshakeGuard struct {
 	read     int
 }
 
-// NetConn returns the connection that the guard reads from.
+// NetConn returns the underlying connection.
 func (g *handshakeGuard) NetConn() net.Conn { return g.Conn }
 
 // finish removes the size limit after the handshake. It also switches a link to non-blocking writes.

@@ -15,13 +15,13 @@ import (
 // the peer rejects this node for that reason. The rejection is not authenticated, so an attacker can forge it.
 var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give the new node the cluster's key file or a new invite")
 
-// ErrInvitesUnavailable is returned instead of ErrNoSharedSecret by a node whose table may be too stale to have the dialer's
-// invite. The error text is sent even to unauthenticated dialers.
+// ErrInvitesUnavailable means that the dialed node cannot verify invites, because its table may be stale. The node sends
+// this error instead of ErrNoSharedSecret, even to unauthenticated dialers.
 var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common, and invites cannot be checked until the peer has rejoined its cluster")
 
 // ErrJoining means that the dialed node has not received its join response yet. This is routine, because members can learn
-// of a new node before the response reaches it. The rejection is sent even to unauthenticated dialers, and is not itself
-// authenticated.
+// of a new node before that response arrives. The rejection is sent even to unauthenticated dialers, and an attacker can
+// forge it.
 var ErrJoining = errors.New("node is still joining")
 
 const maxHello = 4 << 10
@@ -58,24 +58,24 @@ func readHello(r io.Reader) (h hello, err error) {
 	return h, err
 }
 
-// session holds the values from a TLS handshake that are needed to authenticate the peer.
-type session struct {
+// tlsSession holds the values from a TLS handshake that are needed to authenticate the peer.
+type tlsSession struct {
 	peerKey [32]byte
 	// The challenges are exported from the TLS session, so a proof is useless on any other connection. Each direction has
 	// its own challenge, so an attacker cannot reflect a proof back to its sender.
 	dialerChallenge, acceptorChallenge []byte
 }
 
-func handshakeTLS(conn *tls.Conn) (session, error) {
+func handshakeTLS(conn *tls.Conn) (tlsSession, error) {
 	if err := conn.Handshake(); err != nil {
-		return session{}, fmt.Errorf("TLS handshake: %w", err)
+		return tlsSession{}, fmt.Errorf("TLS handshake: %w", err)
 	}
 	state := conn.ConnectionState()
 	b, err := state.ExportKeyingMaterial("EXPORTER-trunkline-peer-proof", nil, 64)
 	if err != nil {
-		return session{}, err
+		return tlsSession{}, err
 	}
-	return session{trust.KeyHash(state.PeerCertificates[0]), b[:32], b[32:]}, nil
+	return tlsSession{trust.KeyHash(state.PeerCertificates[0]), b[:32], b[32:]}, nil
 }
 
 // handshakeOutbound authenticates a dialed connection. An empty nodeID accepts any node.
@@ -115,7 +115,8 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	return nil
 }
 
-// handshakeInbound authenticates an accepted connection. A rejected dialer without a secret learns neither this node's ID nor its cluster.
+// handshakeInbound authenticates an accepted connection. A rejection never reveals this node's ID or cluster to an
+// unauthenticated dialer.
 func (p *Port) handshakeInbound(c *Conn) error {
 	guard := &handshakeGuard{Conn: c.raw, inbound: true}
 	conn := tls.Server(guard, p.tls)

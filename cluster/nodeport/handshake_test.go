@@ -17,10 +17,10 @@ import (
 )
 
 func TestAnySharedSecretIsAccepted(t *testing.T) {
-	b := run(t, config(nodeport.OS(), "b"))
+	b := startPort(t, config(nodeport.OS(), "b"))
 	cfg := config(nodeport.OS(), "a")
 	cfg.Keys = trust.NewKeys("test")
-	from := run(t, cfg)
+	from := startPort(t, cfg)
 	if _, err := from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Control); !errors.Is(err, nodeport.ErrNoSharedSecret) {
 		t.Errorf("dial with another secret: %v", err)
 	}
@@ -33,7 +33,7 @@ func TestInviteOpensJoinConnectionsOnly(t *testing.T) {
 	invite := trust.Invite{Cluster: "test", Secret: trust.NewSecret()}
 	server, client := config(nodeport.OS(), "b"), config(nodeport.OS(), "a")
 	server.Invite, client.Keys = invite.Keys("").Secret, invite.Keys("")
-	b, from := run(t, server), run(t, client)
+	b, from := startPort(t, server), startPort(t, client)
 	for _, kind := range []nodeport.Kind{nodeport.Raft, nodeport.Control, nodeport.Link} {
 		if _, err := from.Dial(t.Context(), b.Addr().String(), "b", kind); !errors.Is(err, nodeport.ErrNoSharedSecret) {
 			t.Errorf("%s: %v", kind, err)
@@ -45,7 +45,7 @@ func TestInviteOpensJoinConnectionsOnly(t *testing.T) {
 // An attacker captures the proof in a dialer's hello. The attacker then relays the proof to another node, and also sends it
 // back to the dialer.
 func TestRelayedAndReflectedProofsAreRejected(t *testing.T) {
-	a, b := run(t, config(nodeport.OS(), "a")), run(t, config(nodeport.OS(), "b"))
+	a, b := startPort(t, config(nodeport.OS(), "a")), startPort(t, config(nodeport.OS(), "b"))
 	attacker := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer attacker.Close()
 	dialed := make(chan error, 1)
@@ -71,7 +71,7 @@ func TestRelayedAndReflectedProofsAreRejected(t *testing.T) {
 func TestInvalidTLSClientsAreRejected(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
 	cfg.Authorize = func(nodeport.Peer) error { return nil }
-	b := run(t, cfg)
+	b := startPort(t, cfg)
 	other := newTLS().Certificates[0].Certificate
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	der := must(x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key))

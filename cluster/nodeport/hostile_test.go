@@ -27,8 +27,8 @@ func clientTLS(t testing.TB, raw net.Conn, conf *tls.Config) *tls.Conn {
 }
 
 func TestNonTLSConnectionsAreClosed(t *testing.T) {
-	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
-		b := run(t, config(there, "b"))
+	onEachNetwork(t, func(t *testing.T, here, there nodeport.Network) {
+		b := startPort(t, config(there, "b"))
 		noise := make([]byte, 4096)
 		_, _ = rand.Read(noise)
 		noise[0] = 0x80
@@ -43,7 +43,7 @@ func TestNonTLSConnectionsAreClosed(t *testing.T) {
 }
 
 func TestNonTLSConnectionsUseLittleMemory(t *testing.T) {
-	b := run(t, config(nodeport.OS(), "b"))
+	b := startPort(t, config(nodeport.OS(), "b"))
 	record := []byte("\x80\xff\xff\xff\xff\xff\xff\xff\xff")
 	const rounds = 200
 	var buf [1]byte
@@ -68,7 +68,7 @@ func TestNonTLSConnectionsUseLittleMemory(t *testing.T) {
 }
 
 func TestALongHandshakeIsClosed(t *testing.T) {
-	b := run(t, config(nodeport.OS(), "b"))
+	b := startPort(t, config(nodeport.OS(), "b"))
 	c := must(net.Dial("tcp", b.Addr().String()))
 	defer c.Close()
 	first := true
@@ -90,7 +90,7 @@ func TestALongHandshakeIsClosed(t *testing.T) {
 }
 
 func TestAnUnknownKindIsClosed(t *testing.T) {
-	b, from := run(t, config(nodeport.OS(), "b")), run(t, config(nodeport.OS(), "a"))
+	b, from := startPort(t, config(nodeport.OS(), "b")), startPort(t, config(nodeport.OS(), "a"))
 	for i, kind := range []nodeport.Kind{"", "other", nodeport.Raft} {
 		expectClosed(t, must(from.Dial(t.Context(), b.Addr().String(), "b", kind)))
 		waitRejected(t, b, nodeport.UnknownKind, uint64(i+1))
@@ -117,7 +117,7 @@ func TestStalledConnectionsAreCut(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := clustertest.New(1)
 				cfg := config(n.Host("b", "10.0.0.2"), "b")
-				b := run(t, cfg)
+				b := startPort(t, cfg)
 				start := time.Now()
 				raw := must(n.Host("a", "10.0.0.1").Dial(t.Context(), b.Addr().String()))
 				defer raw.Close()
@@ -139,7 +139,7 @@ func TestJoinConnectionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
-		b, from := run(t, cfg), run(t, config(n.Host("a", "10.0.0.1"), "a"))
+		b, from := startPort(t, cfg), startPort(t, config(n.Host("a", "10.0.0.1"), "a"))
 		start := time.Now()
 		c := must(from.Dial(t.Context(), b.Addr().String(), "", nodeport.Join))
 		expectRead(t, c, "a\n")
@@ -158,8 +158,8 @@ func TestNodeConnectsDuringAFlood(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
 	var log logBuffer
 	cfg.Log = log.logger()
-	b := run(t, cfg)
-	from := run(t, config(nodeport.OS(), "a"))
+	b := startPort(t, cfg)
+	from := startPort(t, config(nodeport.OS(), "a"))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var flood sync.WaitGroup
@@ -214,7 +214,7 @@ func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
-		b := run(t, cfg)
+		b := startPort(t, cfg)
 		crowd, few := n.Host("crowd", "10.0.1.1"), n.Host("few", "10.0.1.2")
 		var conns []net.Conn
 		dial := func(h *clustertest.Host) net.Conn {
@@ -254,7 +254,7 @@ func TestTheLogIsNotFlooded(t *testing.T) {
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
 		var log logBuffer
 		cfg.Log = log.logger()
-		b := run(t, cfg)
+		b := startPort(t, cfg)
 		h := n.Host("a", "10.0.0.1")
 		connect := func(times int) {
 			for range times {

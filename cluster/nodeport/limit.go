@@ -18,11 +18,12 @@ type pendingConn struct {
 	source netip.Prefix
 }
 
-// add adds c. If that exceeds a limit, it removes and returns the oldest connection of the busiest source.
+// add inserts c into the set. If the set then exceeds a limit, add removes and returns the oldest connection of the busiest
+// source.
 func (s *pendingSet) add(c *Conn) (evicted *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.conns = append(s.conns, pendingConn{c, sourceOf(c.raw.RemoteAddr())})
+	s.conns = append(s.conns, pendingConn{c, sourcePrefix(c.raw.RemoteAddr())})
 	counts, busiest := map[netip.Prefix]int{}, 0
 	for _, p := range s.conns {
 		counts[p.source]++
@@ -49,9 +50,9 @@ func (s *pendingSet) len() int {
 	return len(s.conns)
 }
 
-// sourceOf returns the prefix that a connection counts against: its IPv4 address or its IPv6 /64. Non-IP addresses share the
+// sourcePrefix returns the prefix that a connection counts against: its IPv4 address or its IPv6 /64. Non-IP addresses share the
 // zero prefix.
-func sourceOf(a net.Addr) netip.Prefix {
+func sourcePrefix(a net.Addr) netip.Prefix {
 	addr, _ := netip.ParseAddrPort(a.String())
 	ip := addr.Addr().Unmap()
 	prefix, _ := ip.Prefix(min(ip.BitLen(), 64))

@@ -25,7 +25,7 @@ type Port struct {
 	log               *loglimit.Logger
 	handshakes, joins pendingSet
 
-	accepted, dialed, dialFailed, cut atomic.Uint64
+	accepted, dialed, dialFailed, revoked atomic.Uint64
 
 	mu        sync.Mutex
 	conns     map[*Conn]bool // the value is true for authorized members; the map is nil once Run stops
@@ -105,7 +105,7 @@ func (p *Port) Reauthorize() {
 		}
 		if err := p.cfg.Authorize(c.peer); err != nil {
 			p.cfg.Log.Info("node port: peer is no longer authorized", "peer", c.peer.NodeID, "kind", c.peer.Kind, "err", err)
-			p.cut.Add(1)
+			p.revoked.Add(1)
 			c.abort()
 		}
 	}
@@ -163,7 +163,7 @@ type Counters struct {
 // Counters returns the current statistics.
 func (p *Port) Counters() Counters {
 	c := Counters{
-		Accepted: p.accepted.Load(), Dialed: p.dialed.Load(), DialFailed: p.dialFailed.Load(), Cut: p.cut.Load(),
+		Accepted: p.accepted.Load(), Dialed: p.dialed.Load(), DialFailed: p.dialFailed.Load(), Cut: p.revoked.Load(),
 		Pending: p.handshakes.len() + p.joins.len(), Rejected: map[Reason]uint64{},
 	}
 	p.mu.Lock()

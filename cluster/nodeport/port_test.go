@@ -17,11 +17,11 @@ import (
 )
 
 func TestConnectionsAreRoutedByKind(t *testing.T) {
-	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
+	onEachNetwork(t, func(t *testing.T, here, there nodeport.Network) {
 		cfg := config(there, "b")
-		b := run(t, cfg)
+		b := startPort(t, cfg)
 		raft := b.Listener(nodeport.Raft)
-		from := run(t, config(here, "a"))
+		from := startPort(t, config(here, "a"))
 
 		for _, kind := range []nodeport.Kind{nodeport.Control, nodeport.Link} {
 			c, err := from.Dial(t.Context(), b.Addr().String(), "b", kind)
@@ -71,9 +71,9 @@ func TestConnectionsAreRoutedByKind(t *testing.T) {
 }
 
 func TestDialRejectsAnUnexpectedNode(t *testing.T) {
-	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
-		b := run(t, config(there, "b"))
-		from := run(t, config(here, "a"))
+	onEachNetwork(t, func(t *testing.T, here, there nodeport.Network) {
+		b := startPort(t, config(there, "b"))
+		from := startPort(t, config(here, "a"))
 		if _, err := from.Dial(t.Context(), b.Addr().String(), "c", nodeport.Raft); err == nil || !strings.Contains(err.Error(), `reached node "b"`) {
 			t.Errorf("dial of the wrong node: %v", err)
 		}
@@ -90,7 +90,7 @@ func TestDialTimesOut(t *testing.T) {
 		silent := must(there.Listen(":1")) // never responds
 		defer silent.Close()
 		cfg := config(here, "a")
-		from := run(t, cfg)
+		from := startPort(t, cfg)
 		start := time.Now()
 		if _, err := from.Dial(t.Context(), there.Addr(1), "b", nodeport.Raft); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a silent peer: %v", err)
@@ -108,7 +108,7 @@ func TestDialTimesOut(t *testing.T) {
 }
 
 func TestReauthorizeClosesAllConnectionsOfANode(t *testing.T) {
-	onBoth(t, func(t *testing.T, here, there nodeport.Network) {
+	onEachNetwork(t, func(t *testing.T, here, there nodeport.Network) {
 		cfg := config(there, "b")
 		var revoked atomic.Bool
 		cfg.Authorize = func(p nodeport.Peer) error {
@@ -117,10 +117,10 @@ func TestReauthorizeClosesAllConnectionsOfANode(t *testing.T) {
 			}
 			return nil
 		}
-		b := run(t, cfg)
+		b := startPort(t, cfg)
 		cfg = config(here, "a")
-		bad := run(t, cfg)
-		good := run(t, config(here, "c"))
+		bad := startPort(t, cfg)
+		good := startPort(t, config(here, "c"))
 		dial := func(from, to *nodeport.Port, kind nodeport.Kind, greeting string) net.Conn {
 			c, err := from.Dial(t.Context(), to.Addr().String(), "", kind)
 			if err != nil {
@@ -156,7 +156,7 @@ func TestRevocationDuringAHandshakeRejectsIt(t *testing.T) {
 		}
 		return nil
 	}
-	b, from := run(t, cfg), run(t, config(nodeport.OS(), "a"))
+	b, from := startPort(t, cfg), startPort(t, config(nodeport.OS(), "a"))
 	if _, err := from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Control); err == nil || !strings.Contains(err.Error(), "revoked") {
 		t.Errorf("dial: %v", err)
 	}
@@ -164,8 +164,8 @@ func TestRevocationDuringAHandshakeRejectsIt(t *testing.T) {
 
 func TestANodeHasABoundedNumberOfConnections(t *testing.T) {
 	cfg := config(nodeport.OS(), "b")
-	b := run(t, cfg)
-	from := run(t, config(nodeport.OS(), "a"))
+	b := startPort(t, cfg)
+	from := startPort(t, config(nodeport.OS(), "a"))
 	for range nodeport.MaxPerNode {
 		c := must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Link))
 		expectRead(t, c, "a\n")
@@ -174,7 +174,7 @@ func TestANodeHasABoundedNumberOfConnections(t *testing.T) {
 		t.Error("a connection above the limit was accepted")
 	}
 	waitRejected(t, b, nodeport.TooMany, 1)
-	other := run(t, config(nodeport.OS(), "c"))
+	other := startPort(t, config(nodeport.OS(), "c"))
 	expectRead(t, must(other.Dial(t.Context(), b.Addr().String(), "b", nodeport.Link)), "c\n")
 }
 
@@ -185,8 +185,8 @@ func TestAPanicEndsOneConnection(t *testing.T) {
 	cfg.Serve = map[nodeport.Kind]nodeport.Handler{
 		nodeport.Link: func(context.Context, net.Conn, nodeport.Peer) { panic("broken") }, nodeport.Control: echo,
 	}
-	b := run(t, cfg)
-	from := run(t, config(nodeport.OS(), "a"))
+	b := startPort(t, cfg)
+	from := startPort(t, config(nodeport.OS(), "a"))
 	other := must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Control))
 	expectRead(t, other, "a\n")
 	for i := range 5 {
@@ -209,14 +209,14 @@ func TestRunClosesAllConnections(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- b.Run(ctx) }()
-	from := run(t, config(nodeport.OS(), "a"))
+	from := startPort(t, config(nodeport.OS(), "a"))
 	link := must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Link))
 	expectRead(t, link, "a\n")
 	waits := must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Raft))
 	half := must(net.Dial("tcp", b.Addr().String()))
 	defer half.Close()
 	own := must(b.Dial(t.Context(), from.Addr().String(), "a", nodeport.Raft))
-	until(t, "all three are there", func() bool { n := b.Counters(); return n.Open >= 2 && n.Accepted == 3 })
+	waitFor(t, "all three are there", func() bool { n := b.Counters(); return n.Open >= 2 && n.Accepted == 3 })
 
 	cancel()
 	if err := <-ended; err != nil {
@@ -236,7 +236,7 @@ func TestRunClosesAllConnections(t *testing.T) {
 	}
 }
 
-// failingListener returns the errors from errs in Accept. It accepts connections normally once errs is closed.
+// failingListener makes Accept return each error received from errs. It accepts connections normally once errs is closed.
 type failingListener struct {
 	net.Listener
 	errs chan error
@@ -255,8 +255,8 @@ func TestAcceptRetriesTemporaryErrorsOnly(t *testing.T) {
 	cfg.Listener = &failingListener{cfg.Listener, errs}
 	errs <- &net.OpError{Op: "accept", Err: syscall.EMFILE}
 	close(errs)
-	b := run(t, cfg)
-	from := run(t, config(nodeport.OS(), "a"))
+	b := startPort(t, cfg)
+	from := startPort(t, config(nodeport.OS(), "a"))
 	expectRead(t, must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Link)), "a\n")
 
 	cfg = config(nodeport.OS(), "c")
@@ -269,9 +269,9 @@ func TestAcceptRetriesTemporaryErrorsOnly(t *testing.T) {
 }
 
 func TestListenerBacklogIsLimited(t *testing.T) {
-	b := run(t, config(nodeport.OS(), "b"))
+	b := startPort(t, config(nodeport.OS(), "b"))
 	raft := b.Listener(nodeport.Raft)
-	from := run(t, config(nodeport.OS(), "a"))
+	from := startPort(t, config(nodeport.OS(), "a"))
 	var first net.Conn
 	for i := range nodeport.ListenerBacklog + 1 {
 		c := must(from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Raft))

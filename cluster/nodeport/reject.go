@@ -35,8 +35,8 @@ type rejection struct {
 
 func (r *rejection) Unwrap() error { return r.error }
 
-// reasonOf classifies the error of a handshake.
-func reasonOf(err error) Reason {
+// rejectionReason classifies the error of a handshake.
+func rejectionReason(err error) Reason {
 	if errors.Is(err, ErrJoining) {
 		return Joining
 	}

@@ -36,8 +36,8 @@ func (p *Port) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// temporary reports whether Accept may succeed again after err.
-func temporary(err error) bool {
+// isTemporary reports whether Accept should be retried after err.
+func isTemporary(err error) bool {
 	known := []error{syscall.ECONNABORTED, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR}
 	return slices.ContainsFunc(known, func(target error) bool { return errors.Is(err, target) })
 }
@@ -58,7 +58,7 @@ func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
 			})
 		case ctx.Err() != nil:
 			return nil
-		case temporary(err):
+		case isTemporary(err):
 			p.cfg.Log.Warn("node port: accept failed", "err", err)
 			backoff = min(2*backoff+5*time.Millisecond, time.Second)
 			select {
@@ -87,10 +87,10 @@ func (p *Port) serve(ctx context.Context, c *Conn) {
 	_ = c.raw.SetDeadline(time.Time{})
 	p.handshakes.remove(c)
 	switch handler := p.cfg.Serve[c.peer.Kind]; {
-	case ctx.Err() != nil || c.evicted.Load() || hungUp(err):
+	case ctx.Err() != nil || c.evicted.Load() || isPeerClosed(err):
 		c.abort()
 	case err != nil:
-		p.reject(c, reasonOf(err), err)
+		p.reject(c, rejectionReason(err), err)
 	case handler != nil:
 		p.handle(ctx, c, handler)
 	default:
@@ -100,9 +100,9 @@ func (p *Port) serve(ctx context.Context, c *Conn) {
 	}
 }
 
-// hungUp reports whether err means that the peer closed the connection. This is routine, because a joining node abandons its
+// isPeerClosed reports whether err means that the peer closed the connection. This is routine, because a joining node abandons its
 // other dials once the leader has responded.
-func hungUp(err error) bool {
+func isPeerClosed(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
@@ -143,7 +143,7 @@ func (p *Port) Listener(kind Kind) net.Listener {
 	return l
 }
 
-// enqueue passes c to its listener. It returns an empty reason on success.
+// enqueue passes c to the listener for its kind. It returns the reason for rejecting c, or "" on success.
 func (p *Port) enqueue(c *Conn) Reason {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,7 +24,7 @@ var keys = trust.NewKeys("test")
 
 func newTLS() *tls.Config { return must(trust.OpenIdentity("")).TLS() }
 
-// config returns a configuration that accepts every peer that proves a shared secret. The echo handler serves all kinds
+// config returns a configuration that accepts any peer with a shared secret. The echo handler serves all connection kinds
 // except Raft.
 func config(network nodeport.Network, node string) nodeport.Config {
 	return nodeport.Config{
@@ -40,8 +40,8 @@ func config(network nodeport.Network, node string) nodeport.Config {
 	}
 }
 
-// run starts a port and stops it at the end of the test.
-func run(t testing.TB, cfg nodeport.Config) *nodeport.Port {
+// startPort starts a port and stops it at the end of the test.
+func startPort(t testing.TB, cfg nodeport.Config) *nodeport.Port {
 	t.Helper()
 	p := nodeport.New(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -56,8 +56,8 @@ func run(t testing.TB, cfg nodeport.Config) *nodeport.Port {
 	return p
 }
 
-// onBoth runs a test on the simulated network and on loopback.
-func onBoth(t *testing.T, f func(t *testing.T, here, there nodeport.Network)) {
+// onEachNetwork runs a test on the simulated network and on loopback.
+func onEachNetwork(t *testing.T, f func(t *testing.T, here, there nodeport.Network)) {
 	t.Run("memory", func(t *testing.T) {
 		n := clustertest.New(1)
 		f(t, n.Host("a", "10.0.0.1"), n.Host("b", "10.0.0.2"))
@@ -92,10 +92,10 @@ func expectClosed(t testing.TB, c net.Conn) {
 // waitRejected waits until the port has rejected at least n connections with reason r.
 func waitRejected(t testing.TB, p *nodeport.Port, r nodeport.Reason, n uint64) {
 	t.Helper()
-	until(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
+	waitFor(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
 }
 
-func until(t testing.TB, what string, ok func() bool) {
+func waitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {

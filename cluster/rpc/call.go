@@ -36,11 +36,12 @@ type Method[Req, Resp any] struct {
 	// Bulk marks a method with large responses. Its calls use a second connection, so they cannot delay a lease renewal.
 	// Large requests of any method use that connection too.
 	Bulk bool
-	// Join opens the method to nodes that are not members. Each call uses its own connection of kind nodeport.Join.
+	// Join allows nodes that are not yet members to call the method. Each call uses its own connection of kind
+	// nodeport.Join.
 	Join bool
 }
 
-// Raw is a method that does its own encoding.
+// Raw is a method that sends its request and response as bytes, without JSON encoding.
 type Raw = Method[[]byte, []byte]
 
 const (
@@ -51,7 +52,7 @@ const (
 // Call calls m on a node and waits for the response. It reuses a connection to the node if it can, and otherwise dials addr.
 // An empty nodeID accepts any node at addr. The handler inherits the deadline and the cancellation of ctx.
 func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID string, req Req) (resp Resp, err error) {
-	defer func() { err = c.record(m.Name, addr, nodeID, err) }()
+	defer func() { err = c.finishCall(m.Name, addr, nodeID, err) }()
 	body, err := encode(req, MaxBody)
 	if err != nil {
 		return resp, err
@@ -59,7 +60,7 @@ func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID str
 	if m.Join {
 		conn, err := c.joinConn(ctx, addr, nodeID)
 		if err != nil {
-			return resp, notSent(err)
+			return resp, wrapNotSent(err)
 		}
 		defer conn.close(nil)
 		err = conn.roundTrip(ctx, m.Name, body, &resp)
@@ -68,7 +69,7 @@ func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID str
 	for attempt := 1; ; attempt++ {
 		conn, err := c.sharedConn(ctx, addr, nodeID, m.Bulk || len(body) > bulkThreshold)
 		if err != nil {
-			return resp, notSent(err)
+			return resp, wrapNotSent(err)
 		}
 		err = conn.roundTrip(ctx, m.Name, body, &resp)
 		if !errors.Is(err, errConnLost) || attempt == maxAttempts {
@@ -92,10 +93,10 @@ func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool)
 		c.conns[key] = conn
 	}
 	c.mu.Unlock()
-	return conn, conn.wait(ctx)
+	return conn, conn.waitReady(ctx)
 }
 
-func (c *clientConn) wait(ctx context.Context) error {
+func (c *clientConn) waitReady(ctx context.Context) error {
 	select {
 	case <-c.ready:
 		return nil
@@ -106,8 +107,8 @@ func (c *clientConn) wait(ctx context.Context) error {
 	}
 }
 
-// record counts a finished call and adds its method and target to err.
-func (c *Client) record(method, addr, nodeID string, err error) error {
+// finishCall counts a finished call and adds its method and target to err.
+func (c *Client) finishCall(method, addr, nodeID string, err error) error {
 	c.calls.Add(1)
 	if err == nil {
 		return nil
@@ -122,14 +123,14 @@ func (c *Client) record(method, addr, nodeID string, err error) error {
 // roundTrip sends one request and decodes the response into out.
 func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, out any) error {
 	size := int64(len(body))
-	if err := c.budget.Acquire(ctx, cost(size)); err != nil {
-		return notSent(err)
+	if err := c.budget.Acquire(ctx, budgetCost(size)); err != nil {
+		return wrapNotSent(err)
 	}
-	defer c.budget.Release(cost(size))
+	defer c.budget.Release(budgetCost(size))
 	pending := &requestBody{data: bytes.NewReader(body)}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/"+method, pending)
 	if err != nil {
-		return notSent(err)
+		return wrapNotSent(err)
 	}
 	req.ContentLength = size
 	if deadline, ok := ctx.Deadline(); ok {
@@ -139,13 +140,13 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 	switch {
 	case err == nil:
 		return readResponse(resp, out)
-	case !pending.withdraw():
-		return unknown(err)
+	case !pending.tryCancel():
+		return wrapUnknown(err)
 	case ctx.Err() != nil:
-		return notSent(ctx.Err())
+		return wrapNotSent(ctx.Err())
 	default:
 		c.close(err)
-		return notSent(fmt.Errorf("%w: %w", errConnLost, err))
+		return wrapNotSent(fmt.Errorf("%w: %w", errConnLost, err))
 	}
 }
 
@@ -153,7 +154,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 // it has received the end of the body, so an unread body never reaches a handler.
 type requestBody struct {
 	data    io.Reader
-	claimed atomic.Bool // set by the first Read or by withdraw
+	claimed atomic.Bool // set by the first Read or by tryCancel
 	started bool        // Read has claimed the body
 }
 
@@ -165,23 +166,23 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	return b.data.Read(p)
 }
 
-// withdraw reports whether the body is still unread. If so, all later reads fail.
-func (b *requestBody) withdraw() bool { return !b.claimed.Swap(true) }
+// tryCancel prevents the body from being sent. It returns false if sending has already started.
+func (b *requestBody) tryCancel() bool { return !b.claimed.Swap(true) }
 
 func readResponse(resp *http.Response, out any) error {
 	defer resp.Body.Close()
 	if resp.ContentLength > MaxBody {
-		return unknown(fmt.Errorf("read response: body of %d bytes exceeds the size limit", resp.ContentLength))
+		return wrapUnknown(fmt.Errorf("read response: body of %d bytes exceeds the size limit", resp.ContentLength))
 	}
 	body, err := readBody(resp.Body, resp.ContentLength)
 	if err != nil {
-		return unknown(err)
+		return wrapUnknown(err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return &Error{Code: Code(resp.Header.Get(errorHeader)), Text: truncate(string(body))}
 	}
 	if err := decode(body, out); err != nil {
-		return unknown(fmt.Errorf("decode response: %w", err))
+		return wrapUnknown(fmt.Errorf("decode response: %w", err))
 	}
 	return nil
 }
@@ -233,13 +234,13 @@ func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
 		return nil, ErrUnknownMethod
 	case r.ContentLength > c.maxBody:
 		return nil, ErrTooLarge
-	case !c.budget.TryAcquire(cost(r.ContentLength)):
-		return nil, notSent(errors.New("too many requests in progress"))
+	case !c.budget.TryAcquire(budgetCost(r.ContentLength)):
+		return nil, wrapNotSent(errors.New("too many requests in progress"))
 	}
-	defer c.budget.Release(cost(r.ContentLength))
+	defer c.budget.Release(budgetCost(r.ContentLength))
 	body, err := readBody(r.Body, r.ContentLength)
 	if err != nil {
-		return nil, notSent(err)
+		return nil, wrapNotSent(err)
 	}
 	timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader))
 	if err != nil || timeout > maxTimeout {
@@ -291,6 +292,6 @@ func decode(body []byte, out any) error {
 	return json.Unmarshal(body, out)
 }
 
-// cost returns a request's share of connBudget. An empty request costs 1, so that Serve can wait for all handlers by
+// budgetCost returns a request's share of connBudget. An empty request costs 1, so that Serve can wait for all handlers by
 // acquiring the whole budget.
-func cost(size int64) int64 { return max(size, 1) }
+func budgetCost(size int64) int64 { return max(size, 1) }

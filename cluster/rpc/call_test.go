@@ -102,8 +102,8 @@ func (f *fixture) call(m Raw, body []byte) error {
 	return err
 }
 
-// start begins a call in the background, and returns once the call has blocked or finished.
-func (f *fixture) start(ctx context.Context, m Raw, body []byte) <-chan error {
+// startCall begins a call in the background, and returns once the call has blocked or finished.
+func (f *fixture) startCall(ctx context.Context, m Raw, body []byte) <-chan error {
 	result := make(chan error, 1)
 	go func() {
 		_, err := m.Call(ctx, f.client, "addr", "b", body)
@@ -121,9 +121,9 @@ func (f *fixture) expectCount(name string, got *atomic.Int32, want int32) {
 	}
 }
 
-// expect checks that err matches all targets, or is nil if there are none. It also fails if err matches ErrNotSent or
-// ErrUnknown without that error being a target.
-func expect(t *testing.T, err error, targets ...error) {
+// expectError checks that err matches all targets, or is nil if there are no targets. err may match ErrNotSent or ErrUnknown only
+// if targets includes that error.
+func expectError(t *testing.T, err error, targets ...error) {
 	t.Helper()
 	want := errors.Join(targets...)
 	for _, target := range append(targets, nil, ErrNotSent, ErrUnknown) {
@@ -140,7 +140,7 @@ func TestConcurrentCallsShareAConnection(t *testing.T) {
 		f := newFixture(t, greet.Handler(func(_ context.Context, from nodeport.Peer, n int) (string, error) {
 			return fmt.Sprint(from.NodeID, n), nil
 		}))
-		f.start(t.Context(), hang, nil)
+		f.startCall(t.Context(), hang, nil)
 		var wg sync.WaitGroup
 		for i := range 2 * maxCalls {
 			wg.Go(func() {
@@ -150,8 +150,8 @@ func TestConcurrentCallsShareAConnection(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		expect(t, f.call(Raw(greet), []byte("{")), ErrBadRequest)
-		expect(t, f.call(Raw{Name: "missing"}, nil), ErrUnknownMethod)
+		expectError(t, f.call(Raw(greet), []byte("{")), ErrBadRequest)
+		expectError(t, f.call(Raw{Name: "missing"}, nil), ErrUnknownMethod)
 		f.expectCount("dials", &f.dials, 1)
 		if calls, failed := f.client.Counts(); calls != 2*maxCalls+2 || failed != 2 {
 			t.Errorf("counted %d calls and %d failures", calls, failed)
@@ -166,16 +166,16 @@ func TestErrorsKeepTheirIdentity(t *testing.T) {
 		errors.New(strings.Repeat("long ", 1000)): {uncoded},
 		context.DeadlineExceeded:                  {context.DeadlineExceeded, ErrUnknown},
 		fmt.Errorf("wait: %w", context.Canceled):  {context.Canceled, ErrUnknown},
-		unknown(custom):                           {ErrUnknown},
-		notSent(custom):                           {ErrNotSent},
-		notSent(context.DeadlineExceeded):         {ErrNotSent},
+		wrapUnknown(custom):                       {ErrUnknown},
+		wrapNotSent(custom):                       {ErrNotSent},
+		wrapNotSent(context.DeadlineExceeded):     {ErrNotSent},
 		ErrPanicked:                               {ErrPanicked, ErrUnknown},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fail := Raw{Name: "fail"}
 			f := newFixture(t, fail.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) { return nil, sent }))
 			err := f.call(fail, nil)
-			expect(t, err, want...)
+			expectError(t, err, want...)
 			if err.Error() != "call fail on node b: "+truncate(sent.Error()) {
 				t.Errorf("%q arrived as %q", sent, err)
 			}
@@ -188,9 +188,9 @@ func TestAPanicEndsItsCallOnly(t *testing.T) {
 		crash := Raw{Name: "crash"}
 		f := newFixture(t, crash.Handler(func(context.Context, nodeport.Peer, []byte) ([]byte, error) { panic("hunter2") }))
 		for range 10 {
-			expect(t, f.call(crash, nil), ErrPanicked)
+			expectError(t, f.call(crash, nil), ErrPanicked)
 		}
-		expect(t, f.call(echo, nil))
+		expectError(t, f.call(echo, nil))
 		f.expectCount("dials", &f.dials, 1)
 		if logs := f.logs.String(); strings.Count(logs, "\n") != 1 || strings.Contains(logs, "hunter2") {
 			t.Errorf("want one log line without the panic's value, got %s", logs)
@@ -202,9 +202,9 @@ func TestOversizedBodyFailsItsCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		grow := Raw{Name: "grow"}
 		f := newFixture(t, grow.Handler(func(_ context.Context, _ nodeport.Peer, b []byte) ([]byte, error) { return append(b, 0), nil }))
-		expect(t, f.call(echo, make([]byte, MaxBody+1)), ErrTooLarge)
-		expect(t, f.call(grow, make([]byte, MaxBody)), ErrTooLarge)
-		expect(t, f.call(echo, make([]byte, MaxBody)))
+		expectError(t, f.call(echo, make([]byte, MaxBody+1)), ErrTooLarge)
+		expectError(t, f.call(grow, make([]byte, MaxBody)), ErrTooLarge)
+		expectError(t, f.call(echo, make([]byte, MaxBody)))
 	})
 }
 
@@ -220,13 +220,13 @@ func TestHandlerInheritsDeadlineAndCancellation(t *testing.T) {
 			if got, err := remaining.Call(ctx, f.client, "addr", "b", struct{}{}); got != min(timeout, maxTimeout) {
 				t.Errorf("timeout %v arrived as %v, %v", timeout, got, err)
 			}
-			result := f.start(ctx, hang, nil)
+			result := f.startCall(ctx, hang, nil)
 			cancel()
-			expect(t, <-result, ErrUnknown, context.Canceled)
+			expectError(t, <-result, ErrUnknown, context.Canceled)
 			f.expectCount("handlers", &f.hanging, 0)
 		}
 		start := time.Now()
-		expect(t, f.call(hang, nil), ErrUnknown, context.DeadlineExceeded)
+		expectError(t, f.call(hang, nil), ErrUnknown, context.DeadlineExceeded)
 		if took := time.Since(start); took != maxTimeout {
 			t.Errorf("a call without a deadline ended after %v", took)
 		}
@@ -238,16 +238,16 @@ func TestQueuedCallIsNotSent(t *testing.T) {
 		f := newFixture(t)
 		var running <-chan error
 		for range maxCalls {
-			running = f.start(t.Context(), hang, nil)
+			running = f.startCall(t.Context(), hang, nil)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		expect(t, <-f.start(ctx, echo, nil), ErrNotSent, context.DeadlineExceeded)
+		expectError(t, <-f.startCall(ctx, echo, nil), ErrNotSent, context.DeadlineExceeded)
 
-		queued := f.start(t.Context(), echo, nil)
+		queued := f.startCall(t.Context(), echo, nil)
 		f.lastConn.Load().Close()
-		expect(t, <-running, ErrUnknown)
-		expect(t, <-queued) // the client retries the unsent call on a new connection
+		expectError(t, <-running, ErrUnknown)
+		expectError(t, <-queued) // the client retries the unsent call on a new connection
 		f.expectCount("handlers", &f.hanging, 0)
 	})
 }
@@ -256,15 +256,15 @@ func TestBulkCallsDoNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		for range connBudget/MaxBody + 1 {
-			f.start(t.Context(), hang, make([]byte, MaxBody))
+			f.startCall(t.Context(), hang, make([]byte, MaxBody))
 		}
 		for range maxCalls {
-			f.start(t.Context(), Raw{Name: hang.Name, Bulk: true}, nil)
+			f.startCall(t.Context(), Raw{Name: hang.Name, Bulk: true}, nil)
 		}
 		f.expectCount("handlers", &f.hanging, connBudget/MaxBody)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		expect(t, <-f.start(ctx, echo, nil))
+		expectError(t, <-f.startCall(ctx, echo, nil))
 	})
 }
 
@@ -273,16 +273,16 @@ func TestOneDialServesAllCallers(t *testing.T) {
 		f := newFixture(t)
 		dialed := make(chan error)
 		f.beforeDial = func() error { return <-dialed }
-		failed := f.start(t.Context(), echo, nil)
+		failed := f.startCall(t.Context(), echo, nil)
 		dialed <- net.ErrClosed
-		expect(t, <-failed, ErrNotSent, net.ErrClosed)
+		expectError(t, <-failed, ErrNotSent, net.ErrClosed)
 
 		ctx, cancel := context.WithCancel(t.Context())
-		first, second := f.start(ctx, echo, nil), f.start(t.Context(), echo, nil)
+		first, second := f.startCall(ctx, echo, nil), f.startCall(t.Context(), echo, nil)
 		cancel()
-		expect(t, <-first, ErrNotSent, context.Canceled)
+		expectError(t, <-first, ErrNotSent, context.Canceled)
 		close(dialed)
-		expect(t, <-second)
+		expectError(t, <-second)
 		f.expectCount("dials", &f.dials, 1)
 	})
 }
@@ -291,50 +291,50 @@ func TestOneDialServesAllCallers(t *testing.T) {
 func TestCallsFailUntilARedialSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		running, accept := f.start(t.Context(), hang, nil), f.beforeDial
+		running, accept := f.startCall(t.Context(), hang, nil), f.beforeDial
 		f.beforeDial = func() error { return errors.New("revoked") }
 		f.lastConn.Load().Close()
-		expect(t, <-running, ErrUnknown)
+		expectError(t, <-running, ErrUnknown)
 		f.expectCount("handlers", &f.hanging, 0)
-		expect(t, f.call(echo, nil), ErrNotSent)
+		expectError(t, f.call(echo, nil), ErrNotSent)
 		f.beforeDial = accept
-		expect(t, f.call(echo, nil))
+		expectError(t, f.call(echo, nil))
 	})
 }
 
 func TestBothEndsCloseADeadConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		running, start := f.start(t.Context(), hang, nil), time.Now()
+		running, start := f.startCall(t.Context(), hang, nil), time.Now()
 		f.partitioned.Store(true)
-		expect(t, <-running, ErrUnknown)
+		expectError(t, <-running, ErrUnknown)
 		if took := time.Since(start); took > deadTimeout {
 			t.Errorf("the call failed after %v", took)
 		}
 		f.expectCount("connections", &f.open, 0)
 		f.partitioned.Store(false)
-		expect(t, f.call(echo, nil))
+		expectError(t, f.call(echo, nil))
 	})
 }
 
 func TestIdleConnectionExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		expect(t, f.call(echo, nil))
+		expectError(t, f.call(echo, nil))
 		time.Sleep(idleTimeout - time.Second)
 		f.expectCount("connections", &f.open, 1)
 		time.Sleep(time.Second)
 		f.expectCount("connections", &f.open, 0)
-		expect(t, f.call(echo, nil))
+		expectError(t, f.call(echo, nil))
 	})
 }
 
 func TestStoppingTheClientEndsItsCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		running := f.start(t.Context(), hang, nil)
+		running := f.startCall(t.Context(), hang, nil)
 		f.stopClient()
-		expect(t, <-running, ErrUnknown)
-		expect(t, f.call(echo, nil), ErrNotSent)
+		expectError(t, <-running, ErrUnknown)
+		expectError(t, f.call(echo, nil), ErrNotSent)
 	})
 }

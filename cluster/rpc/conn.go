@@ -104,7 +104,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	}
 	_ = server.Serve(&singleListener{conn: conn}) // returns at once; net/http serves conn in the background
 	<-ctx.Done()
-	_ = c.budget.Acquire(context.Background(), connBudget) // waits for running handlers and rejects late ones
+	_ = c.budget.Acquire(context.Background(), connBudget) // taking the whole budget waits for running handlers and keeps new handlers from starting
 }
 
 // singleListener hands one connection to an http.Server.
@@ -132,7 +132,7 @@ type Dialer interface {
 // Client calls other nodes, and keeps its connections open for reuse.
 type Client struct {
 	dialer Dialer
-	ctx    context.Context // ends with Run
+	ctx    context.Context // canceled when Run stops
 	stop   context.CancelCauseFunc
 	wg     sync.WaitGroup
 
@@ -182,7 +182,7 @@ func (c *Client) joinConn(ctx context.Context, addr, nodeID string) (*clientConn
 	c.mu.Lock()
 	conn := c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, nodeport.Join) })
 	c.mu.Unlock()
-	if err := conn.wait(ctx); err != nil {
+	if err := conn.waitReady(ctx); err != nil {
 		conn.close(err)
 		return nil, err
 	}

@@ -16,8 +16,8 @@ var (
 	errConnLost = errors.New("connection lost")
 )
 
-func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
-func unknown(err error) error { return fmt.Errorf("%w: %w", ErrUnknown, err) }
+func wrapNotSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
+func wrapUnknown(err error) error { return fmt.Errorf("%w: %w", ErrUnknown, err) }
 
 // Code identifies an Error across nodes.
 type Code string
@@ -34,13 +34,13 @@ var (
 	ErrBadRequest      = &Error{"bad-request", "invalid request"}
 	ErrPanicked        = &Error{"panicked", "handler panicked"}
 	ErrTooLarge        = &Error{"too-large", "body too large"}
-	ErrUnauthenticated = &Error{"unauthenticated", "method is only for members"}
+	ErrUnauthenticated = &Error{"unauthenticated", "method requires cluster membership"}
 	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
 )
 
-// implied maps a code to the sentinel errors that errors.Is matches. A handler that panicked or was interrupted may have
+// sentinelsByCode maps a code to the sentinel errors that errors.Is matches. A handler that panicked or was interrupted may have
 // done part of its work, so those codes imply ErrUnknown.
-var implied = map[Code][]error{
+var sentinelsByCode = map[Code][]error{
 	"not-sent": {ErrNotSent},
 	"unknown":  {ErrUnknown},
 	"panicked": {ErrUnknown},
@@ -55,7 +55,7 @@ func (e *Error) Is(target error) bool {
 	if other, ok := target.(*Error); ok {
 		return other.Code == e.Code
 	}
-	return slices.Contains(implied[e.Code], target)
+	return slices.Contains(sentinelsByCode[e.Code], target)
 }
 
 // codeOf returns the code for a handler's error. ErrUnknown and ErrNotSent take precedence, because retries depend on them.

@@ -21,7 +21,7 @@ import (
 // rawConn opens a connection that bypasses the client's own checks.
 func (f *fixture) rawConn(kind nodeport.Kind) *clientConn {
 	conn := f.client.connect(func(context.Context) (net.Conn, error) { return f.connect(kind), nil })
-	expect(f.t, conn.wait(f.t.Context()))
+	expectError(f.t, conn.waitReady(f.t.Context()))
 	return conn
 }
 
@@ -43,13 +43,13 @@ func stalledBody() io.Reader {
 func TestJoinConnectionsAreRestricted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		expect(t, f.call(join, make([]byte, maxJoinBody)))
-		expect(t, f.call(Raw{Name: echo.Name, Join: true}, nil), ErrUnauthenticated)
-		expect(t, f.call(Raw{Name: "missing", Join: true}, nil), ErrUnauthenticated)
+		expectError(t, f.call(join, make([]byte, maxJoinBody)))
+		expectError(t, f.call(Raw{Name: echo.Name, Join: true}, nil), ErrUnauthenticated)
+		expectError(t, f.call(Raw{Name: "missing", Join: true}, nil), ErrUnauthenticated)
 		f.expectCount("connections", &f.open, 0)
 
 		conn := f.rawConn(nodeport.Join)
-		expect(t, conn.post(join, maxJoinBody+1, stalledBody()), ErrTooLarge)
+		expectError(t, conn.post(join, maxJoinBody+1, stalledBody()), ErrTooLarge)
 		if n := conn.http.Available(); n > maxJoinCalls {
 			t.Errorf("the server allows %d concurrent calls", n)
 		}
@@ -60,10 +60,10 @@ func TestAbsurdLengthsCostNoMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn := newFixture(t).rawConn(nodeport.Control)
 		for _, length := range []int64{MaxBody + 1, 1 << 60} {
-			expect(t, conn.post(echo, length, stalledBody()), ErrTooLarge)
-			expect(t, readResponse(&http.Response{ContentLength: length, Body: io.NopCloser(stalledBody())}, nil), ErrUnknown)
+			expectError(t, conn.post(echo, length, stalledBody()), ErrTooLarge)
+			expectError(t, readResponse(&http.Response{ContentLength: length, Body: io.NopCloser(stalledBody())}, nil), ErrUnknown)
 		}
-		expect(t, conn.post(echo, -1, strings.NewReader("undeclared")), ErrNotSent)
+		expectError(t, conn.post(echo, -1, strings.NewReader("undeclared")), ErrNotSent)
 	})
 }
 
@@ -74,9 +74,9 @@ func TestBodiesOfAConnectionHaveABudget(t *testing.T) {
 			go conn.post(echo, MaxBody, stalledBody())
 		}
 		synctest.Wait()
-		expect(t, conn.post(echo, 1, strings.NewReader("x")), ErrNotSent)
+		expectError(t, conn.post(echo, 1, strings.NewReader("x")), ErrNotSent)
 		time.Sleep(transferTimeout + time.Second)
-		expect(t, conn.post(echo, 1, strings.NewReader("x")))
+		expectError(t, conn.post(echo, 1, strings.NewReader("x")))
 	})
 }
 
@@ -88,11 +88,11 @@ func TestUnfinishedRequestReachesNoHandler(t *testing.T) {
 			return nil, nil
 		})).rawConn(nodeport.Control)
 		for _, length := range []int64{0, 100} {
-			expect(t, conn.post(never, length, stalledBody()), ErrNotSent)
+			expectError(t, conn.post(never, length, stalledBody()), ErrNotSent)
 		}
 		withdrawn := &requestBody{data: strings.NewReader("")}
-		withdrawn.withdraw()
-		expect(t, conn.post(never, 0, withdrawn), ErrNotSent)
+		withdrawn.tryCancel()
+		expectError(t, conn.post(never, 0, withdrawn), ErrNotSent)
 		go conn.post(never, 0, stalledBody())
 		synctest.Wait()
 		conn.close(nil)

@@ -55,7 +55,7 @@ func TestKeyFileMustBeARegularFile(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadKeys(link); err == nil || !strings.Contains(err.Error(), "is a link") {
+	if _, err := LoadKeys(link); err == nil || !strings.Contains(err.Error(), "is a symbolic link") {
 		t.Errorf("a link: %v", err)
 	}
 	if _, err := LoadKeys(pipe); err == nil || !strings.Contains(err.Error(), "regular file") {

@@ -3,17 +3,17 @@ package nearest
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"time"
 )
 
 const (
-	// maxAnswer limits the measurements in one poll response. A response has an 8-byte sequence number, then 10 bytes per
-	// measurement.
-	maxAnswer   = 1000
-	measurement = 10
+	// maxPerResponse is the maximum number of measurements in one poll response.
+	maxPerResponse = 1000
+	// measurementSize is the encoded size of a measurement: an 8-byte network and a 2-byte round trip. In a poll response,
+	// the measurements follow an 8-byte sequence number.
+	measurementSize = 10
 )
-
-var errMessage = errors.New("exchange round-trip measurements: malformed poll message")
 
 // PollRequest returns a request for a peer's new measurements. The request holds the first sequence number that this node
 // has not yet received.
@@ -22,23 +22,23 @@ func (m *Map) PollRequest(node string) []byte {
 	defer m.mu.RUnlock()
 	var next uint64
 	if c := m.samples[node]; c != nil {
-		next = c.next
+		next = c.nextSeq
 	}
 	return binary.BigEndian.AppendUint64(nil, next)
 }
 
-// ServePoll returns up to maxAnswer of this node's measurements, starting at the requested sequence number.
-func (m *Map) ServePoll(question []byte) ([]byte, error) {
-	if len(question) != 8 {
-		return nil, errMessage
+// ServePoll returns up to maxPerResponse of this node's measurements, starting at the requested sequence number.
+func (m *Map) ServePoll(request []byte) ([]byte, error) {
+	if len(request) != 8 {
+		return nil, fmt.Errorf("invalid poll request: got %d bytes, want 8", len(request))
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	from := max(binary.BigEndian.Uint64(question), m.written-uint64(len(m.recent)))
-	to := min(from+maxAnswer, m.written)
-	out := binary.BigEndian.AppendUint64(make([]byte, 0, 8+measurement*maxAnswer), to)
+	from := max(binary.BigEndian.Uint64(request), m.nextSeq-uint64(len(m.recent)))
+	to := min(from+maxPerResponse, m.nextSeq)
+	out := binary.BigEndian.AppendUint64(make([]byte, 0, 8+measurementSize*maxPerResponse), to)
 	for ; from < to; from++ {
-		next := m.recent[(from-m.first)%maxRecent]
+		next := m.recent[(from-m.firstSeq)%maxRecent]
 		out = binary.BigEndian.AppendUint64(out, uint64(next.network))
 		out = binary.BigEndian.AppendUint16(out, next.rtt)
 	}
@@ -46,14 +46,17 @@ func (m *Map) ServePoll(question []byte) ([]byte, error) {
 }
 
 // Merge stores the measurements from a node's ServePoll response. It ignores nodes that were not passed to SetNodes.
-func (m *Map) Merge(node string, answer []byte) error {
-	if len(answer) < 8 || len(answer) > 8+measurement*maxAnswer || (len(answer)-8)%measurement != 0 {
-		return errMessage
+func (m *Map) Merge(node string, response []byte) error {
+	if len(response) < 8 || len(response) > 8+measurementSize*maxPerResponse || (len(response)-8)%measurementSize != 0 {
+		return fmt.Errorf("invalid poll response: unexpected length %d", len(response))
 	}
-	list := answer[8:]
-	for i := 0; i < len(list); i += measurement {
-		if !network(binary.BigEndian.Uint64(list[i:])).valid() || binary.BigEndian.Uint16(list[i+8:]) == 0 {
-			return errMessage
+	list := response[8:]
+	for i := 0; i < len(list); i += measurementSize {
+		if n := network(binary.BigEndian.Uint64(list[i:])); !n.valid() {
+			return fmt.Errorf("invalid poll response: malformed network key %#x", uint64(n))
+		}
+		if binary.BigEndian.Uint16(list[i+8:]) == 0 {
+			return errors.New("invalid poll response: round-trip time is zero")
 		}
 	}
 	m.mu.Lock()
@@ -62,15 +65,15 @@ func (m *Map) Merge(node string, answer []byte) error {
 	if c == nil || node == m.node {
 		return nil
 	}
-	c.next = binary.BigEndian.Uint64(answer)
-	for ; len(list) > 0; list = list[measurement:] {
-		m.keep(c, network(binary.BigEndian.Uint64(list)), binary.BigEndian.Uint16(list[8:]))
+	c.nextSeq = binary.BigEndian.Uint64(response)
+	for ; len(list) > 0; list = list[measurementSize:] {
+		m.storeSample(c, network(binary.BigEndian.Uint64(list)), binary.BigEndian.Uint16(list[8:]))
 	}
 	return nil
 }
 
-// forgetAfter is how long the Map keeps the measurements of a departed node.
-const forgetAfter = 24 * time.Hour
+// nodeRetention is how long the Map keeps the measurements of a departed node.
+const nodeRetention = 24 * time.Hour
 
 // SetNodes updates the list of nodes and their round trips from this node. Call it every few seconds.
 func (m *Map) SetNodes(nodes []Node) {
@@ -84,14 +87,14 @@ func (m *Map) SetNodes(nodes []Node) {
 			c = &nodeSamples{networks: map[network]sample{}}
 			m.samples[n.Name] = c
 		}
-		c.region, c.seen = n.Region, now
+		c.region, c.lastSeen = n.Region, now
 		ready[n.Region] = ready[n.Region] || n.Ready
 		if n.Name != m.node {
 			m.record(networkOfNode(n.Name), n.RTT)
 		}
 	}
 	for name, c := range m.samples {
-		if name != m.node && now.Sub(c.seen) > forgetAfter {
+		if name != m.node && now.Sub(c.lastSeen) > nodeRetention {
 			delete(m.samples, name)
 		}
 	}

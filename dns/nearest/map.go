@@ -13,11 +13,12 @@ const (
 	MaxNetworks = 1 << 20
 	// maxRecent is how many of this node's latest measurements other nodes can fetch.
 	maxRecent = 1 << 16
-	// A sample older than replaceAfter hours is replaced by any new measurement, even a slower one. Lookups ignore samples
-	// older than expireAfter hours.
-	replaceAfter, expireAfter = 24, 14 * 24
-	// unit is the resolution of a stored round trip.
-	unit = 100 * time.Microsecond
+	// replaceAfterHours is the age at which any new measurement replaces a sample, even if the new round trip is slower.
+	replaceAfterHours = 24
+	// expireAfterHours is the age at which lookups start to ignore a sample.
+	expireAfterHours = 14 * 24
+	// rttUnit is the resolution of a stored round trip.
+	rttUnit = 100 * time.Microsecond
 	// A network is a /24 or /48, and a block is 16 adjacent networks. The round trip to an unmeasured network is estimated
 	// from the rest of its block.
 	networkBits4, blockBits4 = 24, 20
@@ -29,45 +30,45 @@ const (
 type network uint64
 
 const (
-	ipv4 network = iota + 1
-	ipv6
-	aNode  // marks a cluster node, whose name is hashed to form the prefix
-	family = 56
-	prefix = 1<<48 - 1
+	familyIPv4 network = iota + 1
+	familyIPv6
+	familyNode  // a pseudo-family for cluster nodes; the prefix is a hash of the node name
+	familyShift = 56
+	prefixMask  = 1<<48 - 1
 )
 
 // networkOf returns the network of a client, and the prefix lengths of the network and its block.
 func networkOf(addr netip.Addr) (n network, bits, block int) {
 	if addr = addr.Unmap(); addr.Is4() {
 		b := addr.As4()
-		return ipv4<<family | network(binary.BigEndian.Uint32(b[:])>>(32-networkBits4)), networkBits4, blockBits4
+		return familyIPv4<<familyShift | network(binary.BigEndian.Uint32(b[:])>>(32-networkBits4)), networkBits4, blockBits4
 	}
 	b := addr.As16()
-	return ipv6<<family | network(binary.BigEndian.Uint64(b[:])>>(64-networkBits6)), networkBits6, blockBits6
+	return familyIPv6<<familyShift | network(binary.BigEndian.Uint64(b[:])>>(64-networkBits6)), networkBits6, blockBits6
 }
 
 func networkOfNode(name string) network {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(name))
-	return aNode<<family | network(h.Sum64()&prefix)
+	return familyNode<<familyShift | network(h.Sum64()&prefixMask)
 }
 
 func (n network) valid() bool {
-	of := n >> family
-	return of >= ipv4 && of <= aNode && n&(1<<family-1) <= prefix && (of != ipv4 || n&prefix < 1<<networkBits4)
+	of := n >> familyShift
+	return of >= familyIPv4 && of <= familyNode && n&(1<<familyShift-1) <= prefixMask && (of != familyIPv4 || n&prefixMask < 1<<networkBits4)
 }
 
 // sample is a measured round trip.
 type sample struct {
-	rtt  uint16 // in multiples of unit; 0 if unmeasured
+	rtt  uint16 // in multiples of rttUnit; 0 if unmeasured
 	hour uint16 // time of the measurement, in hours since the Unix epoch, modulo 1<<16
 }
 
 type nodeSamples struct {
 	region   string
 	networks map[network]sample
-	next     uint64 // sequence number for the next request to the node
-	seen     time.Time
+	nextSeq  uint64 // sequence number for the next request to the node
+	lastSeen time.Time
 }
 
 // Node describes a cluster member for [Map.SetNodes].
@@ -82,12 +83,12 @@ type Map struct {
 	node string
 	now  func() time.Time
 
-	mu      sync.RWMutex
-	samples map[string]*nodeSamples // keyed by node name
-	regions []region
-	recent  []networkRTT // this node's measurements, in a ring
-	written uint64       // sequence number of the next measurement
-	first   uint64       // sequence number of this process's first measurement
+	mu       sync.RWMutex
+	samples  map[string]*nodeSamples // keyed by node name
+	regions  []region
+	recent   []networkRTT // ring buffer of this node's latest measurements
+	nextSeq  uint64       // sequence number of the next measurement
+	firstSeq uint64       // sequence number of this process's first measurement
 }
 
 type networkRTT struct {
@@ -100,10 +101,10 @@ func New(node string, now func() time.Time) *Map {
 	// Start the sequence numbers at the current time, so that they keep increasing across restarts. Otherwise peers would
 	// skip this node's new measurements.
 	first := uint64(now().UnixNano())
-	return &Map{node: node, now: now, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, written: first, first: first}
+	return &Map{node: node, now: now, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, nextSeq: first, firstSeq: first}
 }
 
-// Record records the round trip of a client of this node. It ignores a round trip of 0, and private addresses.
+// Record stores the round-trip time between this node and a client. It ignores private addresses and an rtt of 0.
 func (m *Map) Record(client netip.Addr, rtt time.Duration) {
 	if client = client.Unmap(); !client.IsGlobalUnicast() || client.IsPrivate() {
 		return
@@ -115,25 +116,25 @@ func (m *Map) Record(client netip.Addr, rtt time.Duration) {
 }
 
 func (m *Map) record(n network, rtt time.Duration) {
-	units := (rtt + unit - 1) / unit
-	if units <= 0 || units >= 1<<16 || !m.keep(m.samples[m.node], n, uint16(units)) {
+	units := (rtt + rttUnit - 1) / rttUnit
+	if units <= 0 || units >= 1<<16 || !m.storeSample(m.samples[m.node], n, uint16(units)) {
 		return
 	}
 	next := networkRTT{n, uint16(units)}
 	if len(m.recent) < maxRecent {
 		m.recent = append(m.recent, next)
 	} else {
-		m.recent[(m.written-m.first)%maxRecent] = next
+		m.recent[(m.nextSeq-m.firstSeq)%maxRecent] = next
 	}
-	m.written++
+	m.nextSeq++
 }
 
-// keep stores a round trip in c, unless c has a recent sample that is at least as fast. It reports whether the round trip
-// was stored. If c has used up its share of MaxNetworks, keep evicts random networks to make room.
-func (m *Map) keep(c *nodeSamples, n network, rtt uint16) bool {
-	hour := m.hour()
+// storeSample stores rtt in c, unless c has a recent sample that is at least as fast. It reports whether rtt was stored. If c has
+// used up its share of MaxNetworks, random networks are evicted to make room.
+func (m *Map) storeSample(c *nodeSamples, n network, rtt uint16) bool {
+	hour := m.currentHour()
 	old, known := c.networks[n]
-	if known && old.rtt <= rtt && hour-old.hour < replaceAfter {
+	if known && old.rtt <= rtt && hour-old.hour < replaceAfterHours {
 		return false
 	}
 	if share := MaxNetworks / len(m.samples); !known {
@@ -148,4 +149,4 @@ func (m *Map) keep(c *nodeSamples, n network, rtt uint16) bool {
 	return true
 }
 
-func (m *Map) hour() uint16 { return uint16(m.now().Unix() / 3600) }
+func (m *Map) currentHour() uint16 { return uint16(m.now().Unix() / 3600) }

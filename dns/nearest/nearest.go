@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// unknown stands for a round trip that was not measured.
-	unknown = math.MaxUint16
+	// unknownRTT stands for a round trip that was not measured.
+	unknownRTT = math.MaxUint16
 	// minBlockSamples is how many measured networks a block needs for an estimate.
 	minBlockSamples = 3
 )
@@ -38,128 +38,127 @@ func (m *Map) setRegions(ready map[string]bool) {
 		nodes[c.region] = append(nodes[c.region], networkOfNode(name))
 	}
 	slices.SortFunc(regions, func(a, b region) int { return strings.Compare(a.name, b.name) })
-	hour := m.hour()
+	hour := m.currentHour()
 	for i := range regions {
 		regions[i].rtts = make([]uint16, len(regions))
 		for k := range regions[:i] {
-			away := min(regions[i].closest(nodes[regions[k].name], hour), regions[k].closest(nodes[regions[i].name], hour))
-			regions[i].rtts[k], regions[k].rtts[i] = away, away
+			regionRTT := min(regions[i].minRTT(nodes[regions[k].name], hour), regions[k].minRTT(nodes[regions[i].name], hour))
+			regions[i].rtts[k], regions[k].rtts[i] = regionRTT, regionRTT
 		}
 	}
 	m.regions = regions
 }
 
-// closest returns the smallest round trip from r to any network in list.
-func (r *region) closest(list []network, hour uint16) uint16 {
-	rtt := uint16(unknown)
+// minRTT returns the smallest round trip from r to any network in list.
+func (r *region) minRTT(list []network, hour uint16) uint16 {
+	rtt := uint16(unknownRTT)
 	for _, n := range list {
-		rtt = min(rtt, r.measured(n, hour))
+		rtt = min(rtt, r.measuredRTT(n, hour))
 	}
 	return rtt
 }
 
-// measured returns the smallest round trip between a region and a network.
-func (r *region) measured(n network, hour uint16) uint16 {
-	rtt := uint16(unknown)
+// measuredRTT returns the smallest round trip between a region and a network.
+func (r *region) measuredRTT(n network, hour uint16) uint16 {
+	rtt := uint16(unknownRTT)
 	for _, c := range r.samples {
-		if s, ok := c.networks[n]; ok && hour-s.hour < expireAfter {
+		if s, ok := c.networks[n]; ok && hour-s.hour < expireAfterHours {
 			rtt = min(rtt, s.rtt)
 		}
 	}
 	return rtt
 }
 
-// blockMedian returns the median round trip from r to the networks in n's block, or unknown if there are too few samples.
-// The second result reports whether the block has any samples at all.
-func (r *region) blockMedian(n network, hour uint16) (rtt uint16, some bool) {
-	var space [blockSize]uint16
-	list := space[:0]
+// blockMedian returns the median round trip from r to the networks in n's block, or unknownRTT if there are too few samples.
+// hasSamples reports whether the block has any samples at all.
+func (r *region) blockMedian(n network, hour uint16) (rtt uint16, hasSamples bool) {
+	var buf [blockSize]uint16
+	list := buf[:0]
 	for i := range network(blockSize) {
-		if rtt := r.measured(n&^(blockSize-1)|i, hour); rtt != unknown {
+		if rtt := r.measuredRTT(n&^(blockSize-1)|i, hour); rtt != unknownRTT {
 			list = append(list, rtt)
 		}
 	}
 	if len(list) < minBlockSamples {
-		return unknown, len(list) > 0
+		return unknownRTT, len(list) > 0
 	}
 	slices.Sort(list)
 	return list[len(list)/2], true
 }
 
-// Nearest returns the ready region that is nearest to an address. ok is false if another region may be nearer. bits is the prefix
-// length for which the result holds.
+// Nearest returns the ready region that is nearest to addr. ok is false if the measurements are inconclusive. bits is the
+// prefix length of the network to which the result applies.
 func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {
 	n, bits, block := networkOf(addr)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	var space [16]uint16
-	hour, rtts, how := m.hour(), space[:0], "measured"
+	var buf [16]uint16
+	hour, rtts, how := m.currentHour(), buf[:0], "measured"
 	for i := range m.regions {
-		rtts = append(rtts, m.regions[i].measured(n, hour))
+		rtts = append(rtts, m.regions[i].measuredRTT(n, hour))
 	}
-	best, sure := m.best(rtts, rtts)
-	if !sure {
-		all, some := m.estimate(n, rtts, hour)
-		if !some { // the whole block is unmeasured
+	best, certain := m.bestRegion(rtts, rtts)
+	if !certain {
+		all, hasSamples := m.estimateRTTs(n, rtts, hour)
+		if !hasSamples { // the whole block is unmeasured
 			return "", block, "", false
 		}
-		if best, sure = m.best(all, rtts); !sure {
+		if best, certain = m.bestRegion(all, rtts); !certain {
 			return "", bits, "", false
 		}
-		if rtts[best] == unknown {
+		if rtts[best] == unknownRTT {
 			how = "estimated from adjacent networks"
 		}
 		rtts = all
 	}
 	network, _ := addr.Prefix(bits)
-	rtt := time.Duration(rtts[best]) * unit
-	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true
+	rtt := time.Duration(rtts[best]) * rttUnit
+	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v regionRTT from %s, %s", m.regions[best].name, rtt, network, how), true
 }
 
-// estimate takes each region's measured round trip to n, and returns a copy in which unknown values are replaced by the
-// block median. The second result reports whether any region has a sample in n's block.
-func (m *Map) estimate(n network, own []uint16, hour uint16) (all []uint16, some bool) {
-	for i, rtt := range own {
-		if rtt == unknown {
+// estimateRTTs returns a copy of measured, which holds each region's round trip to n. In the copy, the block median replaces
+// each unknown value. hasSamples reports whether any region has a sample in n's block.
+func (m *Map) estimateRTTs(n network, measured []uint16, hour uint16) (all []uint16, hasSamples bool) {
+	for i, rtt := range measured {
+		if rtt == unknownRTT {
 			median, found := m.regions[i].blockMedian(n, hour)
-			rtt, some = median, some || found
+			rtt, hasSamples = median, hasSamples || found
 		} else {
-			some = true
+			hasSamples = true
 		}
 		all = append(all, rtt)
 	}
-	return all, some
+	return all, hasSamples
 }
 
-// best returns the index of the ready region with the smallest round trip to a client. Both arguments are indexed by region.
-// The first may include estimates, and the second holds only measurements.
+// bestRegion returns the index of the ready region with the smallest round trip to a client. Both slices are indexed by region.
+// rtts may include estimates, while measured holds only measurements.
 //
-// A region without a plausible estimate is ranked by its lower bound (see region.least). If such a region ranks first, sure
-// is false.
-func (m *Map) best(rtts, own []uint16) (best int, sure bool) {
-	best, nearest := -1, uint16(unknown)
+// A region without a plausible estimate is ranked by its lower bound. If such a region ranks first, certain is false.
+func (m *Map) bestRegion(rtts, measured []uint16) (best int, certain bool) {
+	best, nearest := -1, uint16(unknownRTT)
 	for i, rtt := range rtts {
 		if !m.regions[i].ready {
 			continue
 		}
-		least := m.regions[i].least(own)
-		uncertain := rtt == unknown || rtt < least && own[i] == unknown
+		least := m.regions[i].lowerBoundRTT(measured)
+		uncertain := rtt == unknownRTT || rtt < least && measured[i] == unknownRTT
 		if uncertain {
 			rtt = least
 		}
 		if rtt < nearest {
-			best, nearest, sure = i, rtt, !uncertain
+			best, nearest, certain = i, rtt, !uncertain
 		}
 	}
-	return best, sure
+	return best, certain
 }
 
-// least returns a lower bound for the round trip to a client. It applies the triangle inequality to the measurements of other regions.
-func (r *region) least(known []uint16) uint16 {
+// lowerBoundRTT returns a lower bound for the round trip to a client. It applies the triangle inequality to the measurements of other regions.
+func (r *region) lowerBoundRTT(known []uint16) uint16 {
 	least := uint16(0)
 	for i, rtt := range known {
-		if away := r.rtts[i]; rtt != unknown && away != unknown {
-			least = max(least, max(away, rtt)-min(away, rtt))
+		if regionRTT := r.rtts[i]; rtt != unknownRTT && regionRTT != unknownRTT {
+			least = max(least, max(regionRTT, rtt)-min(regionRTT, rtt))
 		}
 	}
 	return least

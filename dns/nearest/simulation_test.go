@@ -50,7 +50,7 @@ func readCities(t *testing.T) (regions []string, list []city) {
 	return rows[0][4:], list
 }
 
-func (c *city) kilometres(to *city) float64 {
+func (c *city) distanceKM(to *city) float64 {
 	const degree = math.Pi / 180
 	sin := func(a, b float64) float64 { s := math.Sin((a - b) * degree / 2); return s * s }
 	h := sin(c.latitude, to.latitude) + math.Cos(c.latitude*degree)*math.Cos(to.latitude*degree)*sin(c.longitude, to.longitude)
@@ -65,19 +65,19 @@ type simulation struct {
 	regions  []string
 	cities   []city // the first entries are the cities that host regions
 	maps     []*Map
-	networks []simulated
+	networks []clientNetwork
 	sums     []float64 // cumulative client weights of the networks
 }
 
-// simulated is a /24 network of clients.
-type simulated struct {
-	addr     netip.Addr
-	at       *city
-	database *city // the network's city in the location database
-	access   float64
+// clientNetwork is a /24 network of clients.
+type clientNetwork struct {
+	addr         netip.Addr
+	at           *city
+	databaseCity *city // the network's city in the location database
+	access       float64
 }
 
-func simulate(t *testing.T) *simulation {
+func newSimulation(t *testing.T) *simulation {
 	s := &simulation{T: t, random: rand.New(rand.NewPCG(1, 2))}
 	s.regions, s.cities = readCities(t)
 	for _, region := range s.regions {
@@ -88,7 +88,7 @@ func simulate(t *testing.T) *simulation {
 		for range 4 * int(s.cities[i].weight) {
 			block++
 			for k := range 16 {
-				n := simulated{netip.AddrFrom4([4]byte{11, byte(block >> 4), byte(block<<4 | k), 1}), &s.cities[i], &s.cities[i], 3 + 15*s.random.Float64()}
+				n := clientNetwork{netip.AddrFrom4([4]byte{11, byte(block >> 4), byte(block<<4 | k), 1}), &s.cities[i], &s.cities[i], 3 + 15*s.random.Float64()}
 				if s.random.Float64() < 0.1 { // put 10% of networks in a random city, so the database is wrong about them
 					n.at = &s.cities[s.random.IntN(len(s.cities))]
 				}
@@ -120,7 +120,7 @@ func (s *simulation) exchange() {
 
 func milliseconds(n float64) time.Duration { return time.Duration(n * float64(time.Millisecond)) }
 
-func (s *simulation) least(of func(region int) float64) (best int) {
+func (s *simulation) minRegionBy(of func(region int) float64) (best int) {
 	for i := range s.regions {
 		if of(i) < of(best) {
 			best = i
@@ -129,7 +129,8 @@ func (s *simulation) least(of func(region int) float64) (best int) {
 	return best
 }
 
-// connect simulates one client. It returns the extra latency over the best region, without and with learning.
+// connect simulates one client. It returns how much latency the chosen region adds compared to the best region, first
+// without learning and then with learning.
 func (s *simulation) connect(database bool, measuring float64) (without, with float64) {
 	i, _ := slices.BinarySearch(s.sums, s.random.Float64()*s.sums[len(s.sums)-1])
 	n := &s.networks[i]
@@ -138,10 +139,10 @@ func (s *simulation) connect(database bool, measuring float64) (without, with fl
 	for i := range detours {
 		detours[i] = math.Exp(0.35 * s.random.NormFloat64())
 	}
-	asked := s.least(func(i int) float64 { return n.at.rtts[i] * detours[i] })
+	asked := s.minRegionBy(func(i int) float64 { return n.at.rtts[i] * detours[i] })
 	first := asked
 	if database {
-		first = s.least(func(i int) float64 { return n.database.kilometres(&s.cities[i]) })
+		first = s.minRegionBy(func(i int) float64 { return n.databaseCity.distanceKM(&s.cities[i]) })
 	}
 	to := first
 	if region, _, _, ok := s.maps[asked].Nearest(n.addr); ok {
@@ -157,10 +158,10 @@ func (s *simulation) connect(database bool, measuring float64) (without, with fl
 	return n.at.rtts[first] - best, n.at.rtts[to] - best
 }
 
-// tally collects the extra latency of clients, in milliseconds.
-type tally struct{ n, near, far, excess float64 }
+// latencyStats collects the extra latency of clients, in milliseconds.
+type latencyStats struct{ n, near, far, excess float64 }
 
-func (c *tally) add(excess float64) {
+func (c *latencyStats) add(excess float64) {
 	c.n++
 	c.excess += excess
 	if excess < 5 {
@@ -171,7 +172,7 @@ func (c *tally) add(excess float64) {
 	}
 }
 
-func (c *tally) String() string {
+func (c *latencyStats) String() string {
 	return fmt.Sprintf("%.1f%% within 5 ms of the best region, %.1f%% beyond 50 ms, %.1f ms on average", 100*c.near/c.n, 100*c.far/c.n, c.excess/c.n)
 }
 
@@ -187,8 +188,8 @@ func TestLearningLeadsMoreClientsToTheBestRegion(t *testing.T) {
 		"location database, 10% of clients measure":   {true, 0.1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := simulate(t)
-			var without, with tally
+			s := newSimulation(t)
+			var without, with latencyStats
 			for i := range *connections {
 				a, b := s.connect(c.database, c.measuring)
 				without.add(a)
@@ -201,7 +202,7 @@ func TestLearningLeadsMoreClientsToTheBestRegion(t *testing.T) {
 					if with.excess > without.excess || with.near < without.near {
 						t.Error("learning makes it worse")
 					}
-					without, with = tally{}, tally{}
+					without, with = latencyStats{}, latencyStats{}
 				}
 			}
 		})
