@@ -101,7 +101,7 @@ func generationAt(now time.Time) uint32 {
 
 // formTable commits the first entry of a new cluster, unless an interrupted run has already done so.
 func (n *Node) formTable(ctx context.Context) error {
-	if err := n.replica.Load().Lead(ctx); err != nil {
+	if err := n.replica.Load().WaitForLeadership(ctx); err != nil {
 		return err
 	}
 	if c := n.state().Cluster; n.table.Generation() == 0 {

@@ -77,7 +77,7 @@ func (l *Leader) propose(ctx context.Context, proposals ...*proposal) ([]respons
 
 func (l *Leader) leading() bool {
 	r := l.replica()
-	return r != nil && r.Leading()
+	return r != nil && r.IsLeader()
 }
 
 // catchUp waits until the table has applied all entries of earlier terms. It returns the current term and whether this node
@@ -249,7 +249,7 @@ func (l *Leader) tickLoop(ctx context.Context) {
 		}
 		if pending := l.granter.takePending(); announce || len(pending) > 0 {
 			ctx, cancel := context.WithTimeout(ctx, tickTimeout)
-			_, err := l.replica().Tick(ctx)
+			_, err := l.replica().CommitNoop(ctx)
 			cancel()
 			resolveRenewals(pending, err == nil)
 		}

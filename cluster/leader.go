@@ -55,7 +55,7 @@ type leaderNode interface {
 // run calls runTerm for each term that this node leads, until ctx ends.
 func (l *Leader) run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		changed := l.replica().Changed()
+		changed := l.replica().LeadershipChanged()
 		if term, ok := l.catchUp(ctx); ok {
 			l.runTerm(ctx, term)
 		} else {
@@ -89,8 +89,8 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	tasks.Go(func() { l.repeat(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters) })
 	tasks.Go(func() { l.repeat(ctx, l.cfg.SweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep) })
 	for r := l.replica(); ctx.Err() == nil; {
-		changed := r.Changed()
-		if !r.Leading() || r.Term() != term {
+		changed := r.LeadershipChanged()
+		if !r.IsLeader() || r.Term() != term {
 			l.log.Info("this node no longer leads the cluster", "term", term)
 			return
 		}

@@ -194,7 +194,7 @@ func (n *Node) rpcClient() *rpc.Client { return n.client }
 // leaderChanged returns a channel that is closed at the next change of leader. Call it before reading the leader.
 func (n *Node) leaderChanged() <-chan struct{} {
 	if r := n.replica.Load(); r != nil {
-		return r.Changed()
+		return r.LeadershipChanged()
 	}
 	return nil
 }

@@ -208,7 +208,7 @@ func (o *offline) position() (term, index uint64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	term, index, err = r.Position()
+	term, index, err = r.LastPosition()
 	return term, index, errors.Join(err, r.Close())
 }
 
@@ -261,7 +261,7 @@ func (o *offline) restore(src io.Reader) (report RestoreReport, err error) {
 	go func() { ended <- r.Run(ctx) }()
 	limit, done := context.WithTimeout(ctx, time.Minute)
 	defer done()
-	if err = r.Lead(limit); err == nil {
+	if err = r.WaitForLeadership(limit); err == nil {
 		report.Readmitted = revokedIn(table)
 		_, err = r.Restore(limit, src, func(saved, present placement.ClusterInfo) placement.Recover {
 			return o.nextGeneration(max(saved.Generation, present.Generation))

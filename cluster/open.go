@@ -191,7 +191,7 @@ func (n *Node) loadReplica(s *nodeState) error {
 	if err != nil {
 		return err
 	}
-	fresh, err := r.Fresh()
+	fresh, err := r.IsEmpty()
 	switch {
 	case err != nil || !fresh:
 	case s.Forming:

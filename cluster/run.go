@@ -107,7 +107,7 @@ func (n *Node) watch(ctx context.Context) error {
 			n.port.Reauthorize()
 			err = n.updateState(n.copyFromTable)
 		}
-		if only := n.replica.Load().OnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
+		if only := n.replica.Load().IsOnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
 			n.staleGuard.Store(nil) // other nodes may lead from now on
 			if err = n.updateState(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
 				onlyVoter = only

@@ -26,7 +26,7 @@ func (e *recoveredError) Error() string {
 // isStale reports whether err means that this node must discard its replica and fetch the table again.
 func isStale(err error) bool {
 	_, recovered := errors.AsType[*recoveredError](err)
-	return recovered || errors.Is(err, consensus.ErrOld)
+	return recovered || errors.Is(err, consensus.ErrStaleLog)
 }
 
 // compareCluster returns an error if the node at addr is in another cluster or generation.
@@ -56,7 +56,7 @@ type logPosition struct {
 
 func (n *Node) logPosition() (p logPosition, err error) {
 	if r := n.replica.Load(); r != nil {
-		p.Term, p.Index, err = r.Position()
+		p.Term, p.Index, err = r.LastPosition()
 	}
 	return p, err
 }
@@ -94,9 +94,9 @@ func (n *Node) compareLog(node string, other logPosition) error {
 	case node == n.cfg.NodeID || !g.needsComparison(node):
 		return nil
 	case cmp.Or(cmp.Compare(other.Term, g.start.Term), cmp.Compare(other.Index, g.start.Index)) > 0:
-		return fmt.Errorf("node %s has newer data: %w", node, consensus.ErrOld)
+		return fmt.Errorf("node %s has newer data: %w", node, consensus.ErrStaleLog)
 	case other.Term < n.state().OnlyVoterTerm: // a majority elected this node later, so the missing entries were never committed
-	case !n.replica.Load().Has(other.Term, other.Index): // this node has already led with stale data in an earlier run
+	case !n.replica.Load().HasEntry(other.Term, other.Index): // this node has already led with stale data in an earlier run
 		return fmt.Errorf("nodes %s and %s have changed the table independently: "+
 			"start one of them with an empty data directory and --join, which drops its changes", node, n.cfg.NodeID)
 	}

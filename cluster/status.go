@@ -188,7 +188,7 @@ func (n *Node) Peers() []Peer {
 	var out []Peer
 	for _, s := range r.Servers() {
 		p := Peer{Server: s.ID, Node: nodeOf(s.ID), Addr: n.addrOf(nodeOf(s.ID)), Voter: s.Voter, Leader: s.ID == leader, LastContact: -1}
-		if at := r.Contact(s.ID); !at.IsZero() {
+		if at := r.LastAck(s.ID); !at.IsZero() {
 			p.LastContact = now.Sub(at).Milliseconds()
 		}
 		out = append(out, p)

@@ -128,7 +128,7 @@ func (n *Node) prepareNextRun(cause error) error {
 			s.dropReplica()
 			s.startGeneration(recovered.cluster)
 		}
-	case errors.Is(cause, consensus.ErrOld):
+	case errors.Is(cause, consensus.ErrStaleLog):
 		n.log.Error("this node's data is older than the cluster's; if it finds no other node, start it with --join", "err", cause)
 	case errors.Is(cause, errRemoved):
 		n.log.Warn("this node's replica was removed from the cluster; rejoining with a new one", "server", n.state().Server)

@@ -74,7 +74,7 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	stableSince := map[string]time.Time{}
 	var peers []consensus.Peer
 	for _, s := range r.Servers() {
-		node, silence := nodeOf(s.ID), now.Sub(r.Contact(s.ID))
+		node, silence := nodeOf(s.ID), now.Sub(r.LastAck(s.ID))
 		info, _ := l.table.NodeInfo(node) // unlike a lease, NodeInfo keeps the region while the node restarts
 		p := consensus.Peer{
 			ID: s.ID, Voter: s.Voter, Region: info.Region, Leaving: node == leaving,
@@ -100,7 +100,7 @@ func (l *Leader) otherVoters() []consensus.Server {
 func (l *Leader) probeVoters(ctx context.Context) error {
 	r, start := l.replica(), l.cfg.Now()
 	undecided := func(s consensus.Server) bool {
-		return !r.Answered(s.ID, start) && l.cfg.Now().Sub(r.Contact(s.ID)) < contactTimeout
+		return !r.AckedSince(s.ID, start) && l.cfg.Now().Sub(r.LastAck(s.ID)) < contactTimeout
 	}
 	for slices.ContainsFunc(l.otherVoters(), undecided) {
 		if err := sleep(ctx, retryInterval); err != nil {

@@ -34,8 +34,8 @@ type testServer struct {
 func threeRegions() []Node {
 	at := netip.MustParseAddr
 	return []Node{
-		{Name: "fra-1", Region: "eu", IPv4: at("192.0.2.1"), IPv6: at("2001:db8::1"), Ready: true, Serves: true},
-		{Name: "iad-1", Region: "us", IPv4: at("192.0.2.2"), Ready: true, Serves: true, RTT: 90 * time.Millisecond},
+		{Name: "fra-1", Region: "eu", IPv4: at("192.0.2.1"), IPv6: at("2001:db8::1"), Ready: true, ServesDNS: true},
+		{Name: "iad-1", Region: "us", IPv4: at("192.0.2.2"), Ready: true, ServesDNS: true, RTT: 90 * time.Millisecond},
 		{Name: "sin-1.x", Region: "ap", IPv4: at("192.0.2.3"), RTT: 160 * time.Millisecond},
 	}
 }

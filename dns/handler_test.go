@@ -159,7 +159,7 @@ func TestServerCannotAmplify(t *testing.T) {
 	cfg.Now = now.Now
 	nodes := threeRegions()
 	for _, name := range []string{"node-with-a-long-name-1", "node-with-a-long-name-2"} {
-		nodes = append(nodes, Node{Name: name, Region: "eu", IPv4: nodes[0].IPv4, IPv6: nodes[0].IPv6, Serves: true})
+		nodes = append(nodes, Node{Name: name, Region: "eu", IPv4: nodes[0].IPv4, IPv6: nodes[0].IPv6, ServesDNS: true})
 	}
 	w := startServer(t, cfg, nodes)
 	worst := 0.0

@@ -24,11 +24,11 @@ type peerReport struct {
 	at  time.Time
 }
 
-// Report records that a node has responded to a poll, and stores the URL at which it accepts clients.
-func (p *Peers) Report(node, url string) { p.reports.Store(node, peerReport{url, time.Now()}) }
+// RecordResponse records that a node has responded to a poll, and stores the URL at which it accepts clients.
+func (p *Peers) RecordResponse(node, url string) { p.reports.Store(node, peerReport{url, time.Now()}) }
 
-// Silent reports whether a node has stopped responding to polls. It returns false for a node that has never responded.
-func (p *Peers) Silent(node string) bool {
+// IsUnresponsive reports whether a node has stopped responding to polls. It returns false for a node that has never responded.
+func (p *Peers) IsUnresponsive(node string) bool {
 	r, known := p.reports.Load(node)
 	return known && time.Since(r.(peerReport).at) > peerTimeout
 }

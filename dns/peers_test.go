@@ -9,13 +9,13 @@ import (
 func TestPeerIsSilentAfterMissedPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Peers
-		p.Report("n2", "https://n2.example")
+		p.RecordResponse("n2", "https://n2.example")
 		time.Sleep(peerTimeout)
-		if p.Silent("n2") || p.Silent("new") {
+		if p.IsUnresponsive("n2") || p.IsUnresponsive("new") {
 			t.Error("a peer is silent too early")
 		}
 		time.Sleep(time.Second)
-		if !p.Silent("n2") {
+		if !p.IsUnresponsive("n2") {
 			t.Error("an unresponsive peer is not silent")
 		}
 	})

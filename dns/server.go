@@ -34,9 +34,9 @@ type Node struct {
 	IPv4, IPv6   netip.Addr // zero if the node has no such address
 	// Ready is set if the node is live, responds to polls and is not draining. Answers use Live nodes if no node is ready.
 	Ready, Live bool
-	// Serves is set if the node is a name server of the zone.
-	Serves bool
-	RTT    time.Duration // round trip from this node; 0 if unknown
+	// ServesDNS is set if the node is a name server of the zone.
+	ServesDNS bool
+	RTT       time.Duration // round trip from this node; 0 if unknown
 }
 
 // Config configures a Server.

@@ -57,7 +57,7 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 	var serving []*Node
 	turn, perRegion := map[*Node]int{}, map[string]int{} // sorting by turn orders the nodes round-robin by region
 	for i := range nodes {
-		if n := &nodes[i]; n.Serves && len(n.addrs()) > 0 {
+		if n := &nodes[i]; n.ServesDNS && len(n.addrs()) > 0 {
 			serving = append(serving, n)
 		}
 	}

@@ -97,7 +97,7 @@ func TestNameServersAreInDifferentRegions(t *testing.T) {
 		n.Name = name
 		nodes = slices.Insert(nodes, 1, n)
 	}
-	nodes[5].Serves = true
+	nodes[5].ServesDNS = true
 	w := startServer(t, config(), nodes)
 	const want = "fra-1.play.example.com. fra-2.play.example.com. iad-1.play.example.com. sin-1.x.play.example.com."
 	if got := recordData(w.ask(t, newQuery("play.example.com.", dns.TypeNS), "udp").Answer); got != want {

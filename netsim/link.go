@@ -20,8 +20,8 @@ type Path struct {
 	Loss   float64       // fraction of packets to drop, from 0 to 1
 }
 
-// Arrival returns the arrival time of a packet that is sent now.
-func (p Path) Arrival(random *rand.Rand) time.Time {
+// ArrivalTime returns the arrival time of a packet that is sent now.
+func (p Path) ArrivalTime(random *rand.Rand) time.Time {
 	delay := p.Delay
 	if p.Jitter > 0 {
 		delay += time.Duration(random.Int64N(int64(p.Jitter)))
@@ -29,8 +29,8 @@ func (p Path) Arrival(random *rand.Rand) time.Time {
 	return time.Now().Add(delay)
 }
 
-// Drops reports whether to drop a packet. It returns true with probability p.Loss.
-func (p Path) Drops(random *rand.Rand) bool { return p.Loss > 0 && random.Float64() < p.Loss }
+// ShouldDrop reports whether to drop a packet. It returns true with probability p.Loss.
+func (p Path) ShouldDrop(random *rand.Rand) bool { return p.Loss > 0 && random.Float64() < p.Loss }
 
 // maxQueue is the maximum number of packets in flight on a link. Send drops packets beyond this limit.
 const maxQueue = 4000
@@ -84,7 +84,7 @@ func (l *Link) Dropped() int {
 // Send sends a packet without blocking. Unless the packet is dropped, the link calls deliver at its arrival time.
 func (l *Link) Send(deliver func()) {
 	l.mu.Lock()
-	drop := l.cut || l.path.Drops(l.random) || len(l.queue) >= maxQueue
+	drop := l.cut || l.path.ShouldDrop(l.random) || len(l.queue) >= maxQueue
 	if drop {
 		l.dropped++
 	}
@@ -97,7 +97,7 @@ func (l *Link) Send(deliver func()) {
 func (l *Link) enqueue(deliver func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue = append(l.queue, packet{l.path.Arrival(l.random), deliver})
+	l.queue = append(l.queue, packet{l.path.ArrivalTime(l.random), deliver})
 	if len(l.queue) == 1 {
 		go l.drain()
 	}

@@ -30,7 +30,7 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 		err = statErr
 	case !info.Mode().IsRegular():
 		err = fmt.Errorf("%s is not a regular file; check the path", path)
-	case !Private(info.Mode()):
+	case !IsPrivate(info.Mode()):
 		err = fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod 600 %s`", path, info.Mode().Perm(), path)
 	}
 	if err != nil {
@@ -91,7 +91,7 @@ func MakePrivateDir(path string) error {
 		return err
 	case !info.IsDir():
 		return fmt.Errorf("%s is not a directory (links are not followed); use the path of a real directory", path)
-	case !Private(info.Mode()):
+	case !IsPrivate(info.Mode()):
 		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod -R go= %s`", path, info.Mode().Perm(), path)
 	}
 	return nil

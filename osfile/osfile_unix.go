@@ -15,8 +15,8 @@ const (
 	nonBlock = syscall.O_NONBLOCK // do not block if the file is a named pipe
 )
 
-// Private reports whether mode grants access to the owner only.
-func Private(mode fs.FileMode) bool { return mode.Perm()&0o077 == 0 }
+// IsPrivate reports whether mode grants access to the owner only.
+func IsPrivate(mode fs.FileMode) bool { return mode.Perm()&0o077 == 0 }
 
 // Lock tries to take an exclusive lock on f without blocking. It returns false if the file is already locked.
 func Lock(f *os.File) (bool, error) {

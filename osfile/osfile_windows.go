@@ -15,8 +15,8 @@ const (
 	nonBlock = 0
 )
 
-// Private always returns true, because Windows has no permission bits. Files inherit the access rights of their directory.
-func Private(fs.FileMode) bool { return true }
+// IsPrivate always returns true, because Windows has no permission bits. Files inherit the access rights of their directory.
+func IsPrivate(fs.FileMode) bool { return true }
 
 // Lock tries to take an exclusive lock on f without blocking. It returns false if the file is already locked.
 func Lock(f *os.File) (bool, error) {

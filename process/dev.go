@@ -44,8 +44,8 @@ func (g *Group) StartNodes(ctx context.Context, dir string, n int, flags ...stri
 	return g.startNodes(ctx, dir, n, false, flags)
 }
 
-// StartStoredNodes is like StartNodes, but each node stores its data on disk, in a subdirectory of dir.
-func (g *Group) StartStoredNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
+// StartPersistentNodes is like StartNodes, but each node stores its data on disk, in a subdirectory of dir.
+func (g *Group) StartPersistentNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
 	return g.startNodes(ctx, dir, n, true, flags)
 }
 
@@ -94,7 +94,7 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	}
 	file := filepath.Join(subdir, "ports.json")
 	p, err := g.Start(ctx, Command{
-		Name: "trunkline dev", Ready: true, Env: []string{"HOME=" + subdir, "XDG_CACHE_HOME=" + subdir}, // keeps the dev CA out of the user's cache directory
+		Name: "trunkline dev", WaitReady: true, Env: []string{"HOME=" + subdir, "XDG_CACHE_HOME=" + subdir}, // keeps the dev CA out of the user's cache directory
 		Args: append(DevArgs(file), flags...),
 	})
 	if err != nil {

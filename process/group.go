@@ -12,20 +12,20 @@ import (
 	"time"
 )
 
-// ErrEnded is returned by Group.Start after the group has stopped.
-var ErrEnded = errors.New("process group has stopped")
+// ErrStopped is returned by Group.Start after the group has stopped.
+var ErrStopped = errors.New("process group has stopped")
 
 // killAfter is the time between SIGTERM and SIGKILL when a group stops.
 const killAfter = 3 * time.Second
 
 // Command describes a child process of a Group.
 type Command struct {
-	Name  string   // identifies the child in errors
-	Path  string   // the program; defaults to the group's program
-	Args  []string // arguments, excluding the program name
-	Env   []string // added to the parent's environment
-	Dir   string   // the working directory; defaults to the parent's
-	Ready bool     // whether Start waits for the first line of standard output
+	Name      string   // identifies the child in errors
+	Path      string   // the program; defaults to the group's program
+	Args      []string // arguments, excluding the program name
+	Env       []string // added to the parent's environment
+	Dir       string   // the working directory; defaults to the parent's
+	WaitReady bool     // whether Start waits for the first line of standard output
 }
 
 // Group starts child processes and stops them together.
@@ -43,8 +43,8 @@ type children struct {
 // NewGroup returns an empty group. By default, its children run the current executable.
 func NewGroup() *Group { return &Group{children: new(children)} }
 
-// Program returns a Group that shares g's children but runs path by default.
-func (g *Group) Program(path string) *Group { return &Group{g.children, path} }
+// WithProgram returns a Group that shares g's children but runs path by default.
+func (g *Group) WithProgram(path string) *Group { return &Group{g.children, path} }
 
 // Run blocks until ctx is canceled and then stops all child processes.
 func (g *Group) Run(ctx context.Context) error {
@@ -67,7 +67,7 @@ func (g *Group) Stop() {
 	}
 }
 
-// Start starts a child process. If c.Ready is set, Start waits for the child's first line of standard output. If that line
+// Start starts a child process. If c.WaitReady is set, Start waits for the child's first line of standard output. If that line
 // never arrives, the error includes the child's most recent output.
 func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	ready := make(chan string, 1)
@@ -80,7 +80,7 @@ func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", c.Name, err)
 	}
-	if !c.Ready {
+	if !c.WaitReady {
 		return p, nil
 	}
 	select {
@@ -111,7 +111,7 @@ func (g *Group) startChild(c Command, onLine func(string)) (p *Process, err erro
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.stopped {
-		return nil, ErrEnded
+		return nil, ErrStopped
 	}
 	if err := p.start(cmd); err != nil {
 		return nil, err
@@ -120,8 +120,8 @@ func (g *Group) startChild(c Command, onLine func(string)) (p *Process, err erro
 	return p, nil
 }
 
-// Line returns the first line of standard output if Command.Ready was set.
-func (p *Process) Line() string { return p.readyLine }
+// ReadyLine returns the first line of standard output if Command.WaitReady was set.
+func (p *Process) ReadyLine() string { return p.readyLine }
 
 // Tail returns the last 4 KiB of the child's combined output. It is empty unless the child was started by a Group.
 func (p *Process) Tail() string { return p.tail.String() }

@@ -56,7 +56,7 @@ func newGroup(t *testing.T) *Group {
 }
 
 func childCommand(name string, ready bool) Command {
-	return Command{Name: name, Env: []string{"CHILD_TEST_MODE=" + name}, Ready: ready}
+	return Command{Name: name, Env: []string{"CHILD_TEST_MODE=" + name}, WaitReady: ready}
 }
 
 func TestReadyLineAndGracefulStop(t *testing.T) {
@@ -65,15 +65,15 @@ func TestReadyLineAndGracefulStop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.Line() != "ready at 127.0.0.1:1" {
-		t.Fatalf("line %q", p.Line())
+	if p.ReadyLine() != "ready at 127.0.0.1:1" {
+		t.Fatalf("line %q", p.ReadyLine())
 	}
 	g.Stop()
 	<-p.Done()
 	if err := syscall.Kill(p.PID(), 0); !errors.Is(err, syscall.ESRCH) {
 		t.Fatalf("the child still exists: %v", err)
 	}
-	if _, err := g.Start(t.Context(), childCommand("obedient", true)); !errors.Is(err, ErrEnded) {
+	if _, err := g.Start(t.Context(), childCommand("obedient", true)); !errors.Is(err, ErrStopped) {
 		t.Fatalf("start after the end: %v", err)
 	}
 }
@@ -129,8 +129,8 @@ func TestChildrenDieWithAKilledParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	var pid int
-	if _, err := fmt.Sscanf(middle.Line(), "%d <nil>", &pid); err != nil {
-		t.Fatalf("%q: %v", middle.Line(), err)
+	if _, err := fmt.Sscanf(middle.ReadyLine(), "%d <nil>", &pid); err != nil {
+		t.Fatalf("%q: %v", middle.ReadyLine(), err)
 	}
 	syscall.Kill(middle.PID(), syscall.SIGKILL)
 	<-middle.Done()

@@ -147,7 +147,7 @@ func ReadSecret(flag, path string) (string, error) {
 		return "", fmt.Errorf("read %s: %w", flag, err)
 	case !info.Mode().IsRegular():
 		return "", fmt.Errorf("read %s: %s is not a regular file; check the path", flag, path)
-	case !osfile.Private(info.Mode()):
+	case !osfile.IsPrivate(info.Mode()):
 		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))

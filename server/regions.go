@@ -29,11 +29,11 @@ func (n *node) publicNodes() (out []dns.Node) {
 		}
 		live := m.Status == "live"
 		next := dns.Node{
-			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, Serves: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining,
+			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, ServesDNS: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining,
 		}
 		if m.Node == n.cfg.NodeID {
 			next.Ready = n.ready() == nil
-		} else if n.peers.Silent(m.Node) {
+		} else if n.peers.IsUnresponsive(m.Node) {
 			next.Ready = false
 		}
 		if last := len(out) - 1; last >= 0 && out[last].Name == m.Node { // a restarted node briefly has two leases
@@ -128,7 +128,7 @@ func (n *node) fetchRTTs(ctx context.Context) {
 		url, measurements, ok := bytes.Cut(response, []byte("\n"))
 		err := errors.New("parse round-trip report: missing or oversized client URL")
 		if ok && len(url) <= maxClientURL {
-			n.peers.Report(node, string(url))
+			n.peers.RecordResponse(node, string(url))
 			err = n.rtts.Merge(node, measurements)
 		}
 		if err != nil {

@@ -165,8 +165,8 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		var there time.Time
 		if err == nil && to != nil {
-			if p := h.net.path(h.name, to.name); !p.Drops(h.net.rand) {
-				there = p.Arrival(h.net.rand)
+			if p := h.net.path(h.name, to.name); !p.ShouldDrop(h.net.rand) {
+				there = p.ArrivalTime(h.net.rand)
 			}
 		}
 		h.net.mu.Unlock()
@@ -212,12 +212,12 @@ func (h *Host) handshake(to *Host, at netip.AddrPort) (*conn, time.Time, error) 
 		return nil, time.Time{}, nil
 	}
 	p := n.path(to.name, h.name)
-	back := p.Arrival(n.rand)
+	back := p.ArrivalTime(n.rand)
 	l := to.listeners[at.Port()]
 	if l == nil {
 		return nil, back, errRefused
 	}
-	if len(l.waiting) >= backlog || p.Drops(n.rand) {
+	if len(l.waiting) >= backlog || p.ShouldDrop(n.rand) {
 		return nil, time.Time{}, nil
 	}
 	from := netip.AddrPortFrom(h.ip, h.freePort(func(uint16) bool { return false }))

@@ -79,12 +79,12 @@ func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	}
 	way := n.path(c.host.name, to.name)
 	there := to.packets[at.Port()]
-	if there == nil || len(there.in) >= maxWaiting || !n.reaches(c.host, to) || way.Drops(n.rand) {
+	if there == nil || len(there.in) >= maxWaiting || !n.reaches(c.host, to) || way.ShouldDrop(n.rand) {
 		way.traffic.Lost++
 		return len(b), nil
 	}
 	way.traffic.Packets++
-	there.put(packet{append([]byte(nil), b...), c.addr, way.Arrival(n.rand)})
+	there.put(packet{append([]byte(nil), b...), c.addr, way.ArrivalTime(n.rand)})
 	return len(b), nil
 }
 

@@ -106,7 +106,7 @@ func (s *stream) release() {
 			}
 			continue
 		}
-		at := s.net.path(c.peerHost.name, c.host.name).Arrival(s.net.rand)
+		at := s.net.path(c.peerHost.name, c.host.name).ArrivalTime(s.net.rand)
 		for i := range c.in {
 			if c.in[i].held {
 				c.in[i].held, c.in[i].at = false, at
@@ -158,8 +158,8 @@ func (c *conn) fail(err error) {
 func (c *conn) send(p chunk) {
 	n := c.stream.net
 	way := n.path(c.peerHost.name, c.host.name)
-	p.at = way.Arrival(n.rand)
-	if way.Drops(n.rand) {
+	p.at = way.ArrivalTime(n.rand)
+	if way.ShouldDrop(n.rand) {
 		p.at = p.at.Add(retransmit + 2*way.Delay)
 	}
 	if p.at.Before(c.last) {

@@ -26,8 +26,8 @@ const (
 	maxBackupHeader = 4096
 )
 
-// ErrBackup means that a backup is truncated, damaged or of an unsupported version.
-var ErrBackup = errors.New("invalid backup")
+// ErrInvalidBackup means that a backup is truncated, damaged or of an unsupported version.
+var ErrInvalidBackup = errors.New("invalid backup")
 
 // BackupInfo describes a backup.
 type BackupInfo struct {
@@ -87,7 +87,7 @@ func Inspect(r io.Reader) (BackupInfo, error) {
 
 func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err error) {
 	invalid := func(what string, err error) (BackupInfo, *placement.Table, error) {
-		return info, nil, fmt.Errorf("%w: %s: %w", ErrBackup, what, err)
+		return info, nil, fmt.Errorf("%w: %s: %w", ErrInvalidBackup, what, err)
 	}
 	sum := sha256.New()
 	file := bufio.NewReaderSize(src, 1<<18)

@@ -85,17 +85,17 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	for i := range whole {
 		b := bytes.Clone(whole)
 		b[i] ^= 1
-		if _, err := Inspect(bytes.NewReader(b)); !errors.Is(err, ErrBackup) {
+		if _, err := Inspect(bytes.NewReader(b)); !errors.Is(err, ErrInvalidBackup) {
 			t.Fatalf("byte %d of %d flipped: %v", i, len(whole), err)
 		}
 	}
 	for _, n := range []int{0, 5, 8, 12, 40, len(whole) / 2, len(whole) - 1} {
-		if _, err := Inspect(bytes.NewReader(whole[:n])); !errors.Is(err, ErrBackup) {
+		if _, err := Inspect(bytes.NewReader(whole[:n])); !errors.Is(err, ErrInvalidBackup) {
 			t.Errorf("the first %d of %d bytes: %v", n, len(whole), err)
 		}
 	}
 	for what, b := range map[string][]byte{"more": append(bytes.Clone(whole), 0), "text": []byte(strings.Repeat("backup\n", 100)), "length": []byte(backupMagic + "\xff\xff\xff\xff")} {
-		if _, err := p.Restore(t.Context(), bytes.NewReader(b), generationAfterRestore); !errors.Is(err, ErrBackup) {
+		if _, err := p.Restore(t.Context(), bytes.NewReader(b), generationAfterRestore); !errors.Is(err, ErrInvalidBackup) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -153,7 +153,7 @@ func FuzzInspect(f *testing.F) {
 	f.Add(b)
 	f.Add([]byte(backupMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, err := Inspect(bytes.NewReader(b)); err != nil && !errors.Is(err, ErrBackup) {
+		if _, err := Inspect(bytes.NewReader(b)); err != nil && !errors.Is(err, ErrInvalidBackup) {
 			t.Error(err)
 		}
 	})
@@ -173,7 +173,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 			g.stopReplica(i)
 		}
 		p := openPeer(t, g.config(0))
-		term, last, err := p.Position()
+		term, last, err := p.LastPosition()
 		if err != nil || last < index || term == 0 {
 			t.Errorf("the log ends at %d of term %d, %v", last, term, err)
 		}
@@ -193,7 +193,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 		}
 		began := time.Now()
 		p = g.startReplica(0)
-		if err := p.Lead(t.Context()); err != nil {
+		if err := p.WaitForLeadership(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > time.Second {
@@ -206,7 +206,7 @@ func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 		// A lost voter that returns with its old data cannot win an election.
 		g.startReplica(1)
 		time.Sleep(4 * fastTiming().Election) // gives the lost voter time to start an election
-		if !p.Leading() || g.peers[1].Leading() {
+		if !p.IsLeader() || g.peers[1].IsLeader() {
 			t.Error("a lost voter disturbed the new generation")
 		}
 		g.stopReplica(1)

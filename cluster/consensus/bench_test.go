@@ -105,7 +105,7 @@ func BenchmarkRestart(b *testing.B) {
 		p := openPeer(b, cfg)
 		opening += time.Since(began)
 		p.run(b)
-		if err := p.Lead(context.Background()); err != nil {
+		if err := p.WaitForLeadership(context.Background()); err != nil {
 			b.Fatal(err)
 		}
 		b.StopTimer()

@@ -86,14 +86,14 @@ func waitFor(t testing.TB, what string, done func() bool) {
 
 func (p *peer) waitLeading(t testing.TB) {
 	t.Helper()
-	waitFor(t, "leadership", p.Leading)
+	waitFor(t, "leadership", p.IsLeader)
 }
 
 // startOnlyVoter starts a new single-voter cluster and commits its Form command.
 func startOnlyVoter(t testing.TB, cfg Config) *peer {
 	t.Helper()
 	p := openPeer(t, cfg)
-	fresh, err := p.Fresh()
+	fresh, err := p.IsEmpty()
 	if err != nil || !fresh {
 		t.Fatalf("fresh: %v, %v", fresh, err)
 	}
@@ -154,7 +154,7 @@ func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {
 		}
 		began := time.Now()
 		again := startPeer(t, testConfig(dir))
-		if err := again.Lead(t.Context()); err != nil {
+		if err := again.WaitForLeadership(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > 200*time.Millisecond { // an election timeout is at least a second
@@ -163,7 +163,7 @@ func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {
 		if tableChecksum(again.table) != want {
 			t.Error("the table differs after a restart")
 		}
-		if fresh, err := again.Fresh(); fresh || err != nil {
+		if fresh, err := again.IsEmpty(); fresh || err != nil {
 			t.Errorf("fresh after a restart: %v, %v", fresh, err)
 		}
 	})

@@ -113,7 +113,7 @@ func TestFollowerWithAHangingDiskEnds(t *testing.T) {
 			t.Errorf("Run ended with %v", follower.err)
 		}
 		lead.commit(t, &placement.OpenLease{NodeID: "n"})
-		if !lead.Leading() || lead.Term() != term {
+		if !lead.IsLeader() || lead.Term() != term {
 			t.Error("the leader changed")
 		}
 	})
@@ -142,7 +142,7 @@ func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
 		if lead.counts.transfers.Load() == 0 {
 			t.Error("the leader did not try to hand over")
 		}
-		waitFor(t, "the leader to miss them", func() bool { return !lead.Leading() })
+		waitFor(t, "the leader to miss them", func() bool { return !lead.IsLeader() })
 		select {
 		case <-lead.ended:
 			t.Errorf("the leader ended with %v", lead.err)
@@ -162,7 +162,7 @@ func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
 		d.set(func(d *faultyDisk) { d.unblockSync = release })
 		ticked := make(chan error)
 		go func() {
-			_, err := p.Tick(t.Context())
+			_, err := p.CommitNoop(t.Context())
 			ticked <- err
 		}()
 		select {
@@ -271,7 +271,7 @@ func (g *group) replaceCorruptReplica(i int) {
 	old := g.ids[i]
 	g.ids[i] += ".2"
 	p := openPeer(g.t, g.config(i))
-	if fresh, err := p.Fresh(); err != nil || !fresh {
+	if fresh, err := p.IsEmpty(); err != nil || !fresh {
 		g.t.Fatalf("fresh after a wipe: %v, %v", fresh, err)
 	}
 	lead := g.waitLeader()
@@ -378,7 +378,7 @@ func TestInterruptedWipeIsCompleted(t *testing.T) {
 	}
 	p = openPeer(t, testConfig(dir))
 	defer p.Close()
-	if fresh, err := p.Fresh(); err != nil || !fresh {
+	if fresh, err := p.IsEmpty(); err != nil || !fresh {
 		t.Errorf("fresh: %v, %v", fresh, err)
 	}
 	if _, err := os.Stat(keep); err != nil {

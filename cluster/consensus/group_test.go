@@ -94,7 +94,7 @@ func (g *group) waitLeader(but ...*peer) *peer {
 	var found *peer
 	waitFor(g.t, "a leader", func() bool {
 		for _, p := range g.peers {
-			if p != nil && !slices.Contains(but, p) && p.Leading() && p.Barrier(g.t.Context()) == nil {
+			if p != nil && !slices.Contains(but, p) && p.IsLeader() && p.Barrier(g.t.Context()) == nil {
 				found = p
 				return true
 			}

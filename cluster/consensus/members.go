@@ -110,11 +110,11 @@ func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 	return nil
 }
 
-// Contact returns the send time of the latest request that the given replica has acknowledged. If there is no such request
+// LastAck returns the send time of the latest request that the given replica has acknowledged. If there is no such request
 // yet, it returns the time of this leader's election. On a follower it returns the zero time.
-func (r *Replica) Contact(id string) time.Time {
+func (r *Replica) LastAck(id string) time.Time {
 	switch {
-	case !r.Leading():
+	case !r.IsLeader():
 		return time.Time{}
 	case id == r.cfg.ID:
 		return r.cfg.Now()
@@ -122,9 +122,9 @@ func (r *Replica) Contact(id string) time.Time {
 	return r.contacts.lastContact(id)
 }
 
-// Answered reports whether a replica has acknowledged a request that was sent after the given time. If so, the replica was
+// AckedSince reports whether a replica has acknowledged a request that was sent after the given time. If so, the replica was
 // still alive at that time.
-func (r *Replica) Answered(id string, after time.Time) bool {
+func (r *Replica) AckedSince(id string, after time.Time) bool {
 	r.contacts.mu.Lock()
 	defer r.contacts.mu.Unlock()
 	return r.contacts.acked[raft.ServerID(id)].After(after)

@@ -56,11 +56,11 @@ func translateError(err error) error {
 // errRejected marks a proposal that is known to have failed, so that translateError does not report ErrUnknown.
 var errRejected = errors.New("proposal rejected")
 
-// Lead waits until this replica is the leader and has applied all committed entries. It fails if the replica stops.
-func (r *Replica) Lead(ctx context.Context) error {
+// WaitForLeadership waits until this replica is the leader and has applied all committed entries. It fails if the replica stops.
+func (r *Replica) WaitForLeadership(ctx context.Context) error {
 	for {
-		changed := r.Changed()
-		if r.Leading() {
+		changed := r.LeadershipChanged()
+		if r.IsLeader() {
 			if err := r.Barrier(ctx); !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknown) {
 				return err
 			}
@@ -77,8 +77,8 @@ func (r *Replica) Lead(ctx context.Context) error {
 	}
 }
 
-// Leading reports whether this replica considers itself the leader.
-func (r *Replica) Leading() bool {
+// IsLeader reports whether this replica considers itself the leader.
+func (r *Replica) IsLeader() bool {
 	rf := r.raft.Load()
 	return rf != nil && rf.State() == raft.Leader
 }
@@ -105,8 +105,8 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 	return results, err
 }
 
-// Tick commits an empty entry and returns its index. Success proves that this replica was the leader during the call.
-func (r *Replica) Tick(ctx context.Context) (index uint64, err error) {
+// CommitNoop commits an empty entry and returns its index. Success proves that this replica was the leader during the call.
+func (r *Replica) CommitNoop(ctx context.Context) (index uint64, err error) {
 	_, index, err = r.propose(ctx, [][]byte{placement.AppendEntry(nil)})
 	return index, err
 }

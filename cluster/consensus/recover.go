@@ -30,9 +30,9 @@ func (r *Replica) lastSnapshot() (term, index uint64, err error) {
 	return list[0].Term, list[0].Index, nil
 }
 
-// Position returns the term and index of the last entry, committed or not. To find the more recent of two logs, compare the
+// LastPosition returns the term and index of the last entry, committed or not. To find the more recent of two logs, compare the
 // terms first and then the indexes.
-func (r *Replica) Position() (term, index uint64, err error) {
+func (r *Replica) LastPosition() (term, index uint64, err error) {
 	if term, index, err = r.lastSnapshot(); err != nil {
 		return 0, 0, fmt.Errorf("list snapshots: %w", err)
 	}
@@ -47,9 +47,9 @@ func (r *Replica) Position() (term, index uint64, err error) {
 	return l.Term, last, nil
 }
 
-// Has reports whether the log contains the entry with the given term and index. Entries that a snapshot has replaced count
+// HasEntry reports whether the log contains the entry with the given term and index. Entries that a snapshot has replaced count
 // as present.
-func (r *Replica) Has(term, index uint64) bool {
+func (r *Replica) HasEntry(term, index uint64) bool {
 	if first, err := r.logs.FirstIndex(); err == nil && (first == 0 || index < first) {
 		return true
 	}
@@ -74,7 +74,7 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	if err := cmp.Or(r.fsm.fatalError(), err); err != nil {
 		return 0, fmt.Errorf("replay raft log: %w", err)
 	}
-	term, last, err := r.Position()
+	term, last, err := r.LastPosition()
 	if err != nil {
 		return 0, fmt.Errorf("read log position: %w", err)
 	}

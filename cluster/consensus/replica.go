@@ -60,9 +60,9 @@ var (
 	ErrUnknown = errors.New("proposal outcome unknown")
 	// ErrStuck means that the disk or raft is unresponsive.
 	ErrStuck = errors.New("raft replica is unresponsive")
-	// ErrOld means that the local log lists this replica as the only voter, although another replica leads or has newer
+	// ErrStaleLog means that the local log lists this replica as the only voter, although another replica leads or has newer
 	// entries. Such a log may contain entries that the cluster never committed.
-	ErrOld = errors.New("raft log is stale")
+	ErrStaleLog = errors.New("raft log is stale")
 )
 
 // Replica is one raft server with its copy of the table.
@@ -205,8 +205,8 @@ func (r *Replica) closeStores() {
 	}
 }
 
-// Fresh reports whether the replica has no log, vote or snapshot.
-func (r *Replica) Fresh() (bool, error) {
+// IsEmpty reports whether the replica has no log, vote or snapshot.
+func (r *Replica) IsEmpty() (bool, error) {
 	has, err := raft.HasExistingState(r.logs, r.stable, r.snaps)
 	return !has, err
 }
@@ -243,9 +243,9 @@ func (r *Replica) notifyChanged() {
 	}
 }
 
-// Changed returns a channel that is closed at the next leadership change. To avoid missing a change, call it before Leading
+// LeadershipChanged returns a channel that is closed at the next leadership change. To avoid missing a change, call it before IsLeader
 // or Leader.
-func (r *Replica) Changed() <-chan struct{} {
+func (r *Replica) LeadershipChanged() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.changed == nil {
@@ -261,7 +261,7 @@ func (r *Replica) Collect(emit func(name string, value float64, labels ...string
 		return
 	}
 	leading := 0.0
-	if r.Leading() {
+	if r.IsLeader() {
 		leading = 1
 	}
 	emit("raft_leading", leading)

@@ -133,7 +133,7 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 		if err := lead.TransferLeadership(t.Context(), g.ids[to]); err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, "the successor", g.peers[to].Leading)
+		waitFor(t, "the successor", g.peers[to].IsLeader)
 		waitFor(t, "the old leader to learn of it", func() bool {
 			id, ok := lead.Leader()
 			return ok && id == g.ids[to]
@@ -185,8 +185,8 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		term := lead.Term()
 		g.net.setPartitioned(g.addrs[late], false)
 		time.Sleep(4 * stableTiming().Election) // gives the removed replica time to start an election
-		if !lead.Leading() || lead.Term() != term {
-			t.Errorf("the leader of term %d is in term %d, leading: %v", term, lead.Term(), lead.Leading())
+		if !lead.IsLeader() || lead.Term() != term {
+			t.Errorf("the leader of term %d is in term %d, leading: %v", term, lead.Term(), lead.IsLeader())
 		}
 		if id, ok := g.peers[late].Leader(); ok {
 			t.Errorf("the removed replica follows %s", id)
@@ -215,7 +215,7 @@ func TestLeaderThatIsRemovedStepsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		next := g.waitLeader(lead)
-		waitFor(t, "the old leader to stop", func() bool { return !lead.Leading() })
+		waitFor(t, "the old leader to stop", func() bool { return !lead.IsLeader() })
 		next.commit(t, &placement.OpenLease{NodeID: "n"})
 		select {
 		case <-lead.ended:
@@ -256,11 +256,11 @@ func TestTickIsCommittedEverywhereAndChangesNothing(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
 		lead := g.waitLeader()
 		before := lead.table.Stats()
-		first, err := lead.Tick(t.Context())
+		first, err := lead.CommitNoop(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		second, err := lead.Tick(t.Context())
+		second, err := lead.CommitNoop(t.Context())
 		if err != nil || second <= first {
 			t.Fatalf("tick %d after %d, %v", second, first, err)
 		}
@@ -272,7 +272,7 @@ func TestTickIsCommittedEverywhereAndChangesNothing(t *testing.T) {
 		if after := lead.table.Stats(); after != before {
 			t.Errorf("%+v became %+v", before, after)
 		}
-		if _, err := g.peers[g.follower()].Tick(t.Context()); !errors.Is(err, ErrNotLeader) {
+		if _, err := g.peers[g.follower()].CommitNoop(t.Context()); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("a follower's tick: %v", err)
 		}
 		if lead.LastIndex() < second || lead.CommitIndex() < second || lead.AppliedIndex() < second {
@@ -286,7 +286,7 @@ func TestLeaderWithoutAMajorityGetsNoTick(t *testing.T) {
 		g := newGroup(t, 3, nil)
 		lead := g.waitLeader()
 		g.net.setPartitioned(g.addrs[g.index(lead)], true)
-		if _, err := lead.Tick(t.Context()); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotLeader) {
+		if _, err := lead.CommitNoop(t.Context()); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotLeader) {
 			t.Errorf("it returned %v", err)
 		}
 		next := g.waitLeader(lead)
@@ -300,17 +300,17 @@ func TestLeaderTracksContactWithFollowers(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })
 		lead, gone := g.waitLeader(), g.follower()
-		if at := lead.Contact(g.ids[gone]); time.Since(at) > time.Second {
+		if at := lead.LastAck(g.ids[gone]); time.Since(at) > time.Second {
 			t.Errorf("a living follower last responded at %v", at)
 		}
 		g.net.setPartitioned(g.addrs[gone], true)
 		waitFor(t, "the leader to miss it", func() bool {
-			at := lead.Contact(g.ids[gone])
+			at := lead.LastAck(g.ids[gone])
 			return !at.IsZero() && time.Since(at) > 300*time.Millisecond
 		})
 		g.net.setPartitioned(g.addrs[gone], false)
-		waitFor(t, "the leader to reach it again", func() bool { return time.Since(lead.Contact(g.ids[gone])) < 100*time.Millisecond })
-		if at := g.peers[gone].Contact(lead.cfg.ID); !at.IsZero() {
+		waitFor(t, "the leader to reach it again", func() bool { return time.Since(lead.LastAck(g.ids[gone])) < 100*time.Millisecond })
+		if at := g.peers[gone].LastAck(lead.cfg.ID); !at.IsZero() {
 			t.Errorf("a follower has contacts: %v", at)
 		}
 		if at := g.peers[gone].LastContact(); at.IsZero() {

@@ -28,7 +28,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	helpers.Go(func() { r.proposeWhenIdle(ctx) })
 	err := r.runWatchdog(ctx)
 	cancel()
-	if errors.Is(err, ErrStuck) && r.Leading() {
+	if errors.Is(err, ErrStuck) && r.IsLeader() {
 		r.triggerElectionOnPeer()
 	}
 	return errors.Join(err, r.shutdown(&helpers, err))
@@ -59,7 +59,7 @@ func (r *Replica) start() (err error) {
 	r.running.Store(true)
 	rf.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	r.raft.Store(rf)
-	if r.OnlyVoter() { // a sole voter need not wait for the election timeout
+	if r.IsOnlyVoter() { // a sole voter need not wait for the election timeout
 		if err := r.trans.timeoutNow(r.cfg.ID); err != nil {
 			r.cfg.Log.Warn("cannot start an election early; waiting for the election timeout", "err", err)
 		}
@@ -75,8 +75,8 @@ func (r *Replica) observe(o *raft.Observation) bool {
 		r.contacts.reset(r.cfg.Now())
 		r.notifyChanged()
 	case raft.LeaderObservation:
-		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.OnlyVoter() {
-			r.Fail(ErrOld)
+		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.IsOnlyVoter() {
+			r.Fail(ErrStaleLog)
 		}
 		r.notifyChanged()
 	}
@@ -96,8 +96,8 @@ func (r *Replica) abort(err error) error {
 	return err
 }
 
-// OnlyVoter reports whether this replica is the cluster's only voter.
-func (r *Replica) OnlyVoter() bool {
+// IsOnlyVoter reports whether this replica is the cluster's only voter.
+func (r *Replica) IsOnlyVoter() bool {
 	voters := slices.DeleteFunc(r.Servers(), func(s Server) bool { return !s.Voter })
 	return len(voters) == 1 && voters[0].ID == r.cfg.ID
 }

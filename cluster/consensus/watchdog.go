@@ -33,9 +33,9 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if r.Leading() && r.progress.sinceLastBegin() >= idleInterval && !r.OnlyVoter() {
+		if r.IsLeader() && r.progress.sinceLastBegin() >= idleInterval && !r.IsOnlyVoter() {
 			limit, cancel := context.WithTimeout(ctx, idleInterval)
-			_, _ = r.Tick(limit) // the watchdog detects a stalled proposal, so the error is not needed
+			_, _ = r.CommitNoop(limit) // the watchdog detects a stalled proposal, so the error is not needed
 			cancel()
 		}
 	}
@@ -88,13 +88,13 @@ func (w *watchdog) check(ctx context.Context) error {
 		r.cfg.Log.Warn("slow write to the raft log", "waiting", disk)
 	}
 	w.warned = disk > slowWriteThreshold
-	if r.OnlyVoter() { // no other replica could take over
+	if r.IsOnlyVoter() { // no other replica could take over
 		return nil
 	}
 	if disk > diskLimit {
 		return fmt.Errorf("%w: log write blocked for %v", ErrStuck, disk)
 	}
-	if !r.Leading() {
+	if !r.IsLeader() {
 		w.transfer = nil
 		return nil
 	}

@@ -66,9 +66,9 @@ type clusterConfig struct {
 func (e *environment) startCluster(ctx context.Context, cfg clusterConfig) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	start := e.group.Program(cfg.binary).StartNodes
+	start := e.group.WithProgram(cfg.binary).StartNodes
 	if cfg.disk {
-		start = e.group.Program(cfg.binary).StartStoredNodes
+		start = e.group.WithProgram(cfg.binary).StartPersistentNodes
 	}
 	nodes, err := start(ctx, e.dir, cfg.nodes, "--pprof", "--log-level=warn", "--drain=1ms")
 	if err != nil {
@@ -110,7 +110,7 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 		return nil, err
 	}
 	var info baselineInfo
-	if err := json.Unmarshal([]byte(p.Line()), &info); err != nil {
+	if err := json.Unmarshal([]byte(p.ReadyLine()), &info); err != nil {
 		return nil, fmt.Errorf("decode the baseline server's address: %w", err)
 	}
 	s := &server{
@@ -129,7 +129,7 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 func (e *environment) startChild(ctx context.Context, args []string, env ...string) (*process.Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	return e.group.Start(ctx, process.Command{Name: args[0], Args: args, Env: env, Ready: true})
+	return e.group.Start(ctx, process.Command{Name: args[0], Args: args, Env: env, WaitReady: true})
 }
 
 // exitWithParent exits this process when ctx is canceled or the parent process dies.
