@@ -24,9 +24,9 @@ type chaosRun struct {
 	frames  []string      // the frames that each backend received on all its tunnels
 	players []*player
 	begin   time.Time
-	left    int // remaining events
+	left    int
 
-	cuts   int // depth of nested network cuts
+	cuts   int // number of network cuts currently in effect
 	healBy time.Time
 }
 
@@ -128,7 +128,6 @@ func (s *chaosRun) join() {
 	}
 }
 
-// attach reconnects a backend to a random node.
 func (s *chaosRun) attach(i int) {
 	s.collect(i)
 	if old := s.tuns[i]; old != nil && s.kinds[i] == tunnel.Legacy {

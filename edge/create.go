@@ -66,7 +66,7 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 	}
 }
 
-// backendSignal is a room.Subscriber that signals a channel.
+// backendSignal is a room.Subscriber that wakes a waiting Create call when the app's backends change.
 type backendSignal chan struct{}
 
 func (s backendSignal) BackendsChanged() { env.Wake(s) }
@@ -126,15 +126,15 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 }
 
 // rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. While the
-// cluster has no leader, it keeps retrying in the background. The leader itself does not remove the pending rows of live
-// nodes.
+// cluster has no leader, rollBack keeps retrying in the background. Otherwise the row would leak, because the leader keeps
+// the pending rows of live nodes.
 func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	done := make(chan struct{})
 	r.env.Go(func(ctx context.Context) {
 		defer close(done)
 		for {
-			// Use Release, which also deletes a confirmed row, because a Firm call that returned an error may still have
-			// committed.
+			// The row may be confirmed, because a proposal can commit even if it returns an error. Unlike Remove, Release
+			// also deletes confirmed rows.
 			err := r.env.Placer.Release(ctx, app, placed.Room, placed.Epoch)
 			if err == nil {
 				return
@@ -153,7 +153,7 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	}
 }
 
-// creator returns the tunnel or flow to a backend, or nil.
+// findCreator returns the tunnel or flow that leads to a backend, or nil if this node cannot reach the backend.
 func (r *Router) creator(id wire.BackendID) owner.Creator {
 	if t := r.owner.Tunnel(id); t != nil {
 		return t
@@ -193,7 +193,7 @@ func (r *Router) Status(app wire.AppID, id wire.RoomID) (active bool) {
 	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
 }
 
-// ForClients returns the Router as a client.Router, whose Create returns close codes instead of errors.
+// ForClients adapts the Router to client.Router. The adapter converts the errors of Create to close codes.
 func (r *Router) ForClients() client.Router { return clientRouter{r} }
 
 type clientRouter struct{ *Router }

@@ -53,7 +53,8 @@ func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 	})
 }
 
-// A client joins before Run has adopted the backends in the table.
+// A client joins after a restart, before Run has processed the backends in the table. The join waits for the backend to
+// reconnect.
 func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakePlacer(t)
@@ -68,7 +69,7 @@ func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 			ann, _ := w.tryJoin(secret, 7, "ann")
 			joined <- ann
 		}()
-		synctest.Wait() // the join waits, and Run has not begun
+		synctest.Wait() // let the join block before Run starts
 		done := make(chan error)
 		go func() { done <- w.r.Run(ctx) }()
 		synctest.Wait()
@@ -404,7 +405,8 @@ func TestReleasedOldCopyIsForgotten(t *testing.T) {
 	})
 }
 
-// Many clients leave just before the node notices that the tunnel is dead.
+// Many clients leave just before the node notices that the tunnel is dead. The backend receives every leave on its next
+// tunnel.
 func TestAllLeavesBeforeABreakAreResent(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const n = 300

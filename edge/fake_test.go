@@ -50,20 +50,20 @@ type fakeTunnel struct {
 	kind    tunnel.Kind
 	calls   chan func(tunnel.Sink)
 	done    chan string
-	alive   bool                                          // whether the backend responds to probes
-	on      func(frame string)                            // optional hook for each frame
-	flushed func()                                        // optional hook for each Flush
-	data    func(s *tunnel.Session, seq uint64, p []byte) // optional hook for each message
+	alive   bool
+	on      func(frame string)
+	flushed func()
+	data    func(s *tunnel.Session, seq uint64, p []byte)
 
-	largest int    // MaxMessage of its registration
+	largest int    // the message size limit that the backend states when it registers
 	join    []byte // join body of the last Open
 
 	mu        sync.Mutex
 	frames    []string
 	downlinks map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
-	full      chan struct{}                // if set, Admit returns this channel, which blocks senders
-	only      wire.RoomID                  // if set, full applies only to this room
-	allowance int                          // number of messages to admit even though the full field is set
+	full      chan struct{}                // if set, senders block until this channel is closed
+	only      wire.RoomID                  // if set, only this room's senders block
+	allowance int                          // number of messages to admit while the tunnel is blocked
 }
 
 func newFakeTunnel(kind tunnel.Kind) *fakeTunnel {
@@ -201,9 +201,9 @@ func (l *fakeDownlink) End()      { l.over.Store(l.t.kind == tunnel.Native) }
 
 // fakeOut records the frames for a client.
 type fakeOut struct {
-	flush  func() // optional hook for each Flush
+	flush  func()
 	closed atomic.Bool
-	alive  atomic.Int32 // calls of Heartbeat
+	alive  atomic.Int32
 
 	mu     sync.Mutex
 	frames []string
@@ -288,7 +288,7 @@ func newTestNodeWith(t *testing.T, change func(*Config), p *fakePlacer, deps Dep
 	return &testNode{t: t, r: r, placer: p}
 }
 
-// testLog logs to the test output, which test/gate scans for secrets.
+// testLogger returns a logger that writes to the test output, which test/gate scans for secrets.
 func testLog() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }

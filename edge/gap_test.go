@@ -26,7 +26,8 @@ func (w *testNode) joinSDK(secret string, id wire.RoomID, user string) *player {
 	return p
 }
 
-// onOneAndTwoNodes runs f on one node and on two. The backend attaches to owner, and the clients connect to edge.
+// onOneAndTwoNodes runs f on a one-node cluster and on a two-node cluster. Tests attach backends to owner and connect
+// clients to edge. With one node, both arguments are that node.
 func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode)) {
 	for n := 1; n <= 2; n++ {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
@@ -112,7 +113,8 @@ func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 	})
 }
 
-// The flow to the clients' node breaks while the backend's tunnel stays connected.
+// The flow to the clients' node breaks while the backend's tunnel stays connected. An SDK client is notified of a gap, and
+// other clients are disconnected.
 func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
@@ -329,7 +331,8 @@ func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 	})
 }
 
-// A client reconnects while its flow is broken. A native backend binds a client to its latest OPEN, so the leave must come first.
+// A client reconnects while its flow is broken. A native backend binds a client to its latest OPEN, so the old session must
+// close before the new session opens.
 func TestLeavePrecedesTheClientsNextSessionOnANewFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

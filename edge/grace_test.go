@@ -37,7 +37,8 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 	})
 }
 
-// The backend reconnects immediately, but an election delays its registration beyond the grace period.
+// The backend reconnects immediately, but an election delays its registration beyond the grace period. The backend still
+// keeps its rooms.
 func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.backend(tunnel.Native, secret, "s1")
@@ -52,7 +53,7 @@ func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	})
 }
 
-// The backend reconnects to another node, where an election delays its registration.
+// The backend reconnects to another node, where an election delays its registration. The backend still keeps its rooms.
 func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")

@@ -48,7 +48,8 @@ func sessionInfo(row placement.Row, channel uint32, user string) tunnel.Session 
 
 func remotesIn(w *testNode) int64 { return w.r.env.Stats.RemoteSessions.Load() }
 
-// The row is released after the bridge has checked the table, but before the session has joined.
+// A room's row is released after the bridge has checked the table, but before a peer's session has joined. The join must
+// leave no state behind.
 func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		_, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)

@@ -17,7 +17,7 @@ import (
 // and resets the room's subscribers. It echoes a subscriber's messages to all subscribers, and drops other messages.
 type builderBackend struct {
 	*fakeTunnel
-	events chan string                // frames, and "loaded ROOM USER" at the end of a load
+	events chan string                // received frames, and "loaded ROOM USER" once a room has loaded
 	rooms  map[string]map[string]bool // the users of each loaded room
 	dead   chan struct{}
 }

@@ -13,15 +13,16 @@ func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
 	return r.lobbies.newest(app, region, limit)
 }
 
-// lobbies stores the lobbies created on this node, oldest first. It drops a lobby lazily after the room's row is removed.
+// lobbyStore holds the lobbies created on this node, oldest first. The lobby of an ended room stays in memory until the
+// app's next listing, or until the store is full.
 type lobbies struct {
 	max    int
 	exists func(wire.AppID, wire.RoomID) bool
 
 	mu    sync.Mutex
 	app   map[wire.AppID][]api.Lobby
-	size  map[wire.AppID]int // weight per app
-	total int                // weight of all lobbies
+	size  map[wire.AppID]int
+	total int
 }
 
 // weight returns how much the given lobbies count against Config.MaxLobbies. Each lobby counts as 1, plus 1 per 256 bytes of
@@ -68,7 +69,7 @@ func (l *lobbies) makeSpaceLocked() {
 	}
 }
 
-// pruneLocked drops an app's lobbies whose rooms have ended, and returns the remaining lobbies.
+// pruneLocked drops the lobbies of an app's ended rooms, and returns the remaining lobbies.
 func (l *lobbies) pruneLocked(app wire.AppID) []api.Lobby {
 	list := l.app[app]
 	kept := list[:0]
@@ -92,7 +93,7 @@ func (l *lobbies) keepLocked(app wire.AppID, kept []api.Lobby) {
 	}
 }
 
-// newest returns up to limit public lobbies, newest first. It also prunes the app's lobbies.
+// listPublic returns up to limit public lobbies, newest first. It also drops the lobbies of the app's ended rooms.
 func (l *lobbies) newest(app wire.AppID, region string, limit int) []api.Lobby {
 	l.mu.Lock()
 	defer l.mu.Unlock()

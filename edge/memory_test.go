@@ -120,7 +120,7 @@ func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 		ann := w[1].join(secret, 7, "ann")
 		w[0].placer.hold(false)
 		awaitTimers()
-		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // waits, because the backend has no tunnel
+		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // stays in the backlog, because the backend has no tunnel
 		if w[0].r.env.Memory.Reserve(app.Hash(), 1) {
 			t.Error("the app got more than a quarter")
 		}

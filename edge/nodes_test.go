@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// testCluster is a set of linked Routers whose tables follow one log.
+// testCluster is a set of linked Routers that apply the same command log to their tables.
 type testCluster struct {
 	t      *testing.T
 	list   []*testNode
@@ -22,7 +22,7 @@ type testCluster struct {
 
 	mu      sync.Mutex
 	stopped map[int]bool
-	down    map[[2]int]bool // blocked pairs of dialer and listener
+	down    map[[2]int]bool // pairs of node indexes {from, to} for which dialing fails
 	conns   map[[2]int][]net.Conn
 }
 
@@ -129,7 +129,8 @@ func (c *testCluster) prober() func(context.Context, wire.LeaseID, wire.BackendI
 	}
 }
 
-// cut closes the connections that one node has dialed to another. If down is true, it also blocks new ones.
+// cut closes the connections that one node has dialed to another. New dials fail if down is true, and succeed again if down
+// is false.
 func (c *testCluster) cut(from, to int, down bool) {
 	c.mu.Lock()
 	key := [2]int{from, to}

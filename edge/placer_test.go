@@ -20,8 +20,8 @@ type fakeLog struct {
 	placers []*fakePlacer
 }
 
-// fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless
-// fakePlacer.next selects another backend.
+// fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless the test
+// sets preferredBackend.
 type fakePlacer struct {
 	t     *testing.T
 	table *placement.Table
@@ -34,11 +34,11 @@ type fakePlacer struct {
 	next wire.BackendID
 	firm func() // when not nil, called before a row is made firm
 
-	placing, placed func() // when not nil, called before and after a room is placed
+	placing, placed func()
 
-	leaderless  atomic.Bool  // Barrier, Gone and Release fail
+	leaderless  atomic.Bool  // makes Barrier, Gone and Release fail
 	loseReplies atomic.Bool  // Register and Firm commit but return an error
-	delay       atomic.Int64 // the time.Duration that a registration takes
+	delay       atomic.Int64 // a time.Duration that Register sleeps before it commits
 
 	elected atomic.Pointer[time.Time] // Barrier and Gone block until this time
 }
@@ -90,7 +90,6 @@ func (p *fakePlacer) catchUpLocked() (last placement.Result) {
 	return last
 }
 
-// hold pauses or resumes replication to this node's table.
 func (p *fakePlacer) hold(on bool) {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
@@ -117,8 +116,8 @@ func (p *fakePlacer) errOf(r placement.Result) error {
 func (p *fakePlacer) Table() *placement.Table { return p.table }
 func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
-// choose returns p.next if that is one of the app's backends. Otherwise it returns the first backend, skipping avoid if
-// possible.
+// chooseBackend returns p.preferredBackend if that backend belongs to the app. Otherwise it returns the app's first backend,
+// skipping avoid if possible.
 func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
 	list := p.table.Backends(app)
 	p.mu.Lock()

@@ -49,7 +49,7 @@ func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
 	})
 }
 
-// A page is reloaded while its room is being placed, so one client leaves and another one joins.
+// A user reloads the page while the room is being placed. The user's second connection must receive the backend's messages.
 func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.backend(tunnel.Legacy, secret, "s1")
@@ -226,7 +226,7 @@ func TestRoomsWithoutABackendAreLogged(t *testing.T) {
 }
 
 // A room is released and placed again while one node still holds a kicked client's connection. The backend then attaches to
-// that node.
+// that node, which must serve the room's new epoch.
 func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Native, secret, "s1")
@@ -246,7 +246,8 @@ func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 	})
 }
 
-// A backend moves to another node and straight back. The first flow reports its end after the second one has opened.
+// A backend moves to another node and straight back. A late error from the first flow must not disturb the flows that
+// replaced it.
 func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		w[0].backend(tunnel.Native, secret, "s1")

@@ -20,7 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// tunnelPort serves the Router's tunnel port on a socket until the test ends.
+// startTunnelPort runs a Router that accepts tunnels on loopback until the test ends. It returns the Router and a function
+// that dials the port.
 func tunnelPort(t *testing.T, change func(*Config)) (*Router, func() net.Conn) {
 	t.Helper()
 	return tunnelPortTLS(t, change, nil)

@@ -514,7 +514,8 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 	})
 }
 
-// A kicked client reconnects before its old connection has closed.
+// A kicked client reconnects before its old connection has closed. The new connection must receive the backend's first
+// message.
 func TestFirstMessageAfterAKickReachesTheClient(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].backend(tunnel.Legacy, secret, "s1")

@@ -3,7 +3,7 @@
 // A [Router] assembles three parts:
 //
 //   - Package room keeps the sessions of this node's clients.
-//   - Package owner serves the backends whose tunnels end at this node.
+//   - Package owner serves the backends that have a tunnel to this node.
 //   - Package bridge connects the sessions of one node to the backends of another.
 //
 // The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and
@@ -47,7 +47,7 @@ type Deps struct {
 
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// Probe calls ProbeBackend on a peer. If it is nil, tunnels on peers count as dead.
+	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// OnAttached, if set, is called with the app of each backend that attaches to this node.
 	OnAttached func(app wire.AppID)
@@ -98,8 +98,8 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	return r, nil
 }
 
-// backends implements room.Backends. It chooses a local or a remote route, so rooms need not know where their backend is
-// attached.
+// routeSelector implements room.Backends. It chooses a local or a remote route, which hides the backend's location from
+// package room.
 type backends struct{ *Router }
 
 func (b backends) Route(rm *room.Room, row room.Row) room.Route {
@@ -150,7 +150,7 @@ func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) 
 	}
 }
 
-// ProbeBackend reports whether this node has the given tunnel and the backend responds on it.
+// ProbeBackend reports whether a backend has a tunnel of generation gen to this node and responds to a probe.
 func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen wire.Gen) bool {
 	t := r.owner.Tunnel(backend)
 	return t != nil && t.Gen == gen && t.Conn.Probe(ctx) == nil

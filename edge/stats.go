@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Attachment is this node's view of a backend.
+// Attachment describes a backend's tunnel and sessions on this node.
 type Attachment struct {
 	Connected bool   // the tunnel ends at this node
 	Remote    string // the backend's address
@@ -19,7 +19,7 @@ type Attachment struct {
 	Sessions  int // this node's sessions in the backend's rooms
 }
 
-// Attachment returns this node's view of a backend.
+// Attachment returns the state of a backend's tunnel and sessions on this node.
 func (r *Router) Attachment(id wire.BackendID) (a Attachment) {
 	if t := r.owner.Tunnel(id); t != nil {
 		a = Attachment{Connected: true, Remote: t.RemoteAddr, Version: t.Version, RTT: t.Conn.RTT(), Queued: t.Conn.Queued()}
@@ -41,7 +41,7 @@ func (r *Router) SessionsIn(app wire.AppID, id wire.RoomID) int {
 	return sessions
 }
 
-// RoomName returns the name that clients use for a room, or "" if this node does not know one.
+// RoomName returns the name that clients use for a room, or "" if the name is unknown on this node.
 func (r *Router) RoomName(app wire.AppID, id wire.RoomID) string {
 	name, _ := r.rooms.Find(room.Key{App: app, ID: id}).Describe()
 	return name

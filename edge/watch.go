@@ -50,7 +50,7 @@ func (r *Router) apply(c *placement.Change) {
 		if rm := r.rooms.Find(key); rm != nil {
 			rm.Update(nil)
 		} else {
-			r.owner.ExpireIfTentative(key, r.rooms.Row(key)) // the node that placed the room may have died
+			r.owner.ExpireIfTentative(key, r.rooms.Row(key)) // the node that placed the room may have died before its client joined
 		}
 	}
 }
@@ -72,7 +72,8 @@ func (r *Router) applyAll() {
 	}
 }
 
-// backendChanged closes stale connections to a backend, reconciles the affected rooms, and sends the pending leaves.
+// reconcileBackend closes stale connections to a backend and updates its rooms. It then notifies the backend of users who
+// left while it was unreachable.
 func (r *Router) backendChanged(app wire.AppID, id wire.BackendID) {
 	entry, live := r.env.LiveBackend(id) // read first, so that SendSynced cannot confirm a move that Follow has not seen
 	if !r.owner.Follow(id) {
@@ -88,7 +89,7 @@ func (r *Router) backendChanged(app wire.AppID, id wire.BackendID) {
 	}
 }
 
-// changedBackends is the set of backends that watch must check next.
+// changedBackends is the set of backends that Router.watch has yet to reconcile.
 type changedBackends struct {
 	wake chan struct{}
 

@@ -9,7 +9,6 @@
 package api
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -51,7 +50,7 @@ type API struct {
 	counters counters
 }
 
-// New checks the configuration and returns the handler.
+// New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
 	if err := deps.complete(); err != nil {
 		return nil, err
@@ -60,7 +59,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 		cfg.LoginsPerSecond = DefaultLogins
 	}
 	if cfg.LoginsPerSecond < 0 {
-		return nil, errors.New("api: Config.LoginsPerSecond must not be negative")
+		return nil, fmt.Errorf("api: Config.LoginsPerSecond must not be negative, got %v", cfg.LoginsPerSecond)
 	}
 	if cfg.Secure == nil {
 		cfg.Secure = func(r *http.Request) bool { return r.TLS != nil }
@@ -114,7 +113,7 @@ func (a *API) routes() {
 	}
 }
 
-// endpoint wraps a handler to count its responses and write its errors.
+// wrapHandler adapts handle to http.Handler. The wrapper counts responses, and turns errors and panics into error responses.
 func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rec := &recorder{ResponseWriter: w, status: http.StatusOK}

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	bodyStart = 10 * time.Second // longest allowed pause while reading a body
-	bodyRate  = 1 << 10          // minimum average rate, in bytes per second
-	bodyPiece = 16 << 10         // initial buffer size
+	bodyStart = 10 * time.Second
+	bodyRate  = 1 << 10 // in bytes per second, on average
+	bodyPiece = 16 << 10
 )
 
-// readBody reads a body of at most max bytes. If Content-Length is too large, it skips the body and sets "Connection:
-// close". The buffer grows as bytes arrive and counts against the memory budget. On success, the caller must call release.
+// readBody reads a request body of at most max bytes. A request that announces a larger body is rejected unread, and its
+// connection is closed. The buffer grows as bytes arrive and counts against the memory budget. On success, the caller must
+// call release.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, max int) (body []byte, release func(), err error) {
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close")
@@ -74,8 +75,8 @@ func bodyProblem(err error) error {
 	return problemBody
 }
 
-// paced enforces a minimum upload rate. Each byte extends the read deadline, but never beyond bodyStart from now, so a
-// client cannot send quickly and then stall. Connection deadlines use real time, so paced ignores Deps.Clock.
+// minRateReader enforces a minimum upload rate. Each byte extends the read deadline, up to maxBodyPause from now, so a
+// client cannot send quickly and then stall. Connection deadlines use real time, so the reader ignores Deps.Clock.
 type paced struct {
 	body     io.Reader
 	control  *http.ResponseController
@@ -100,7 +101,8 @@ func (p *paced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// done clears the deadline. The server keeps reading during the handler, so an expired deadline would cancel the request.
+// clearDeadline must be called once the body is read. The HTTP server keeps reading the connection while the handler runs,
+// so an expired deadline would cancel the request.
 func (p *paced) done() { _ = p.control.SetReadDeadline(time.Time{}) }
 
 func isCanceled(err error) bool {

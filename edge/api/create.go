@@ -26,7 +26,7 @@ func (a *API) app(r *http.Request) (wire.AppID, error) {
 	return app, nil
 }
 
-// credential reads the Authorization header, with or without "Bearer ".
+// requestCredential returns the token or secret in the Authorization header, after removing an optional "Bearer " prefix.
 func credential(r *http.Request) string {
 	value := strings.TrimSpace(r.Header.Get("Authorization"))
 	if len(value) > 7 && strings.EqualFold(value[:7], "Bearer ") {
@@ -166,7 +166,7 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 		in.InitialConfig = json.RawMessage("{}")
 	}
 	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: user, CreatedAt: a.deps.Clock()}
-	listed := l // a copy, because l is modified below
+	listed := l // Rooms.Create gets a copy, because l is modified below
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
 		listed.InitialConfig = in.InitialConfig
 	}

@@ -478,7 +478,7 @@ func TestBodyBudget(t *testing.T) {
 }
 
 func TestLobbyJSONIsEscaped(t *testing.T) {
-	// Other clients supply these values, so they must be escaped.
+	// A lobby's creator controls its fields, so a listing must escape them.
 	r := newRig(t, nil)
 	r.rooms.lobbies = []Lobby{{Region: "a", CreatedBy: `"},{"roomId":"x`}}
 	w := r.do("GET", "/lobby/v2/"+testApp.String()+"/list/public", "")

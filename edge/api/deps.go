@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -44,8 +45,8 @@ type Logins interface {
 type Apps interface {
 	// Allowed reports whether the node serves the app. With --apps open it always returns true.
 	Allowed(app wire.AppID) bool
-	// Login returns the login configuration that an operator has set for the app. Without one, it merges the configurations
-	// of the live backends. If no backend is live, it returns the last backend's configuration.
+	// Login returns the login configuration that an operator has set for the app. The default is the merged configuration of
+	// the live backends. If no backend is live, the last backend's configuration applies.
 	Login(app wire.AppID) auth.LoginConfig
 	// MaxMessage returns the app's maximum message size in bytes, which also limits the body of a create request.
 	MaxMessage(app wire.AppID) int
@@ -103,29 +104,29 @@ type Deps struct {
 	Log       *slog.Logger
 	Memory    *pipe.Budget // limits the memory of request bodies; nil means unlimited
 
-	// WebTransport returns the certificate hash that browsers must pin, or "" if they need none. It is nil if WebTransport
-	// is off.
+	// WebTransport returns the certificate hash that browsers must pin, or "" if pinning is unnecessary. The field is nil if
+	// WebTransport is disabled.
 	WebTransport func() (certificateHash string, err error)
 }
 
 func (d *Deps) complete() error {
-	for _, missing := range [...]struct {
-		name string
-		is   bool
+	for _, dep := range [...]struct {
+		name    string
+		missing bool
 	}{
-		{"tokens", d.Tokens == nil},
-		{"providers", d.Providers == nil},
-		{"logins", d.Logins == nil},
-		{"apps", d.Apps == nil},
-		{"rooms", d.Rooms == nil},
-		{"keys", d.Keys == nil},
-		{"ready", d.Ready == nil},
-		{"regions", d.Regions == nil},
-		{"clock", d.Clock == nil},
-		{"log", d.Log == nil},
+		{"Tokens", d.Tokens == nil},
+		{"Providers", d.Providers == nil},
+		{"Logins", d.Logins == nil},
+		{"Apps", d.Apps == nil},
+		{"Rooms", d.Rooms == nil},
+		{"Keys", d.Keys == nil},
+		{"Ready", d.Ready == nil},
+		{"Regions", d.Regions == nil},
+		{"Clock", d.Clock == nil},
+		{"Log", d.Log == nil},
 	} {
-		if missing.is {
-			return errors.New("api: dependency " + missing.name + " is required")
+		if dep.missing {
+			return fmt.Errorf("api: Deps.%s is required", dep.name)
 		}
 	}
 	return nil

@@ -25,16 +25,16 @@ type created struct {
 // attempt tracks a create request that has an Idempotency-Key.
 type attempt struct {
 	key     [sha256.Size]byte
-	request [sha256.Size]byte // hash of the request
+	request [sha256.Size]byte
 	at      time.Time
 	done    chan struct{} // closed when the fields below are set
 	made    created
 	err     error
 }
 
-// attempts caches the results of create requests by app, user and Idempotency-Key for ten minutes. Failures are not cached,
-// so clients can retry them. A full cache evicts its oldest entry, or rejects the new request if that entry is still in
-// progress.
+// idempotencyCache holds the results of create requests by app, user and Idempotency-Key for idempotencyTTL. Failures are
+// not cached, so clients can retry them. A full cache evicts its oldest entry, or rejects the new request if that entry is
+// still in progress.
 type attempts struct {
 	max int
 
@@ -47,7 +47,7 @@ func newAttempts(max int) *attempts {
 	return &attempts{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
 }
 
-// digest hashes parts. It prefixes each part with its length, so that ("ab", "c") and ("a", "bc") have different hashes.
+// hashParts prefixes each part with its length before hashing, so that ("ab", "c") and ("a", "bc") have different hashes.
 func digest(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var n [8]byte
@@ -91,7 +91,8 @@ func (t *attempts) do(ctx context.Context, key, request [sha256.Size]byte, now t
 	return made, false, err
 }
 
-// begin returns the attempt for a key, creating it if necessary.
+// findOrAdd returns the attempt for a key, and reports whether the attempt is new. It fails if the key belongs to a
+// different request or the cache has no space.
 func (t *attempts) begin(key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

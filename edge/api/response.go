@@ -12,8 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// problem is an error response. It has an HTTP status, a machine-readable code, a message and an optional Retry-After in
-// seconds.
+// problem is an error that a handler returns to have it written as a JSON error response.
 type problem struct {
 	status  int
 	code    string

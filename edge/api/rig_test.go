@@ -167,7 +167,7 @@ func newRig(t *testing.T, change func(*Config, *Deps)) *rig {
 	return r
 }
 
-// do sends one request. header alternates between names and values.
+// do sends a request to the API and returns the recorded response. The header arguments alternate between names and values.
 func (r *rig) do(method, path, body string, header ...string) *httptest.ResponseRecorder {
 	r.t.Helper()
 	var in io.Reader

@@ -52,7 +52,7 @@ func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 		if !ok {
 			return problemHost
 		}
-		if at.host == "localhost" { // browsers would try only ::1, which some machines lack
+		if at.host == "localhost" { // browsers resolve localhost only to ::1 here, and some machines lack IPv6
 			at.host = "127.0.0.1"
 		}
 		info.URL, info.CertificateHash = fmt.Sprintf("https://%s:%d", at.host, at.port), hash

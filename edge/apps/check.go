@@ -33,7 +33,7 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	}
 	switch {
 	case len(secret) > maxSecretLength:
-		return fmt.Errorf("app secret must be at most %d bytes; choose a shorter secret", maxSecretLength)
+		return fmt.Errorf("app secret must be at most %d bytes, got %d", maxSecretLength, len(secret))
 	case len(secret) < minSecretLength && !allowWeak:
 		return fmt.Errorf("secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
 	case inUse && owner != app:
@@ -44,8 +44,11 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 
 // CheckName returns an error if the name is too long, is unsafe to print or belongs to another app.
 func (p Policy) CheckName(app wire.AppID, name string) error {
-	if len(name) > maxNameLength || !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return fmt.Errorf("app name must be printable text of at most %d bytes", maxNameLength)
+	if len(name) > maxNameLength {
+		return fmt.Errorf("app name must be at most %d bytes, got %d", maxNameLength, len(name))
+	}
+	if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Errorf("app name must be printable UTF-8 text, got %q", name)
 	}
 	for _, a := range p.Table.Apps() {
 		if name != "" && a.Settings.Name == name && a.ID != app {
@@ -59,9 +62,9 @@ func (p Policy) CheckName(app wire.AppID, name string) error {
 func CheckLimits(maxRooms, maxMessage int) error {
 	switch {
 	case maxRooms < 0:
-		return errors.New("max-rooms must not be negative")
+		return fmt.Errorf("max-rooms must not be negative, got %d", maxRooms)
 	case maxMessage < 0 || maxMessage > MaxMessageLimit:
-		return fmt.Errorf("max-message must be between 0 and %d bytes", MaxMessageLimit)
+		return fmt.Errorf("max-message must be between 0 and %d bytes, got %d", MaxMessageLimit, maxMessage)
 	}
 	return nil
 }
@@ -69,7 +72,7 @@ func CheckLimits(maxRooms, maxMessage int) error {
 // CheckLogin validates a login configuration, which may be empty.
 func CheckLogin(raw json.RawMessage) error {
 	if len(raw) > placement.MaxLogin {
-		return fmt.Errorf("login configuration must be at most %d bytes", placement.MaxLogin)
+		return fmt.Errorf("login configuration must be at most %d bytes, got %d", placement.MaxLogin, len(raw))
 	}
 	if _, err := auth.ParseLogin(raw); err != nil {
 		return fmt.Errorf("invalid login configuration: %w", err)

@@ -19,7 +19,7 @@ const MaxMessageLimit = 15 << 20
 // Policy combines the app settings in the table with the node's defaults.
 type Policy struct {
 	Table *placement.Table
-	// Open allows unlisted apps, which no operator has created.
+	// Open allows any app to use the node, even if no operator has created the app.
 	Open              bool
 	DefaultMaxMessage int
 }

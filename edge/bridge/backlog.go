@@ -45,7 +45,7 @@ type request struct {
 	deadline time.Time // when to stop waiting for the table to catch up; zero until the wait begins
 }
 
-// backlog holds the requests of one room that wait for the table, the tunnel or space on the tunnel.
+// backlog queues a room's requests while this node's table lags, the backend is detached or the tunnel is full.
 //
 // A link's reader serves many rooms and must not block, so a separate goroutine drains the backlog. The peer regains a
 // message's flow-control credit only when the message leaves the backlog. Credit is per room, so other rooms are unaffected.
@@ -56,7 +56,8 @@ type backlog struct {
 	queue []request // a goroutine runs drain while the queue is not empty
 }
 
-// submit handles a request now, or queues it if it must wait. Only the link's reader calls it.
+// handleOrEnqueue handles a request immediately if possible, and otherwise adds the request to the backlog. Only the link's
+// reader may call this method.
 func (rr *remoteRoom) submit(q request) {
 	rr.mu.Lock()
 	behind := len(rr.queue) > 0 && (q.session == nil || q.session.backlog.Load() > 0)
@@ -71,7 +72,7 @@ func (rr *remoteRoom) submit(q request) {
 
 func (rr *remoteRoom) enqueue(q request) {
 	in := rr.in
-	in.forwarded.flush() // keeps acknowledgements in order
+	in.forwarded.flush() // earlier acknowledgements must precede those that drain sends
 	q.payload, q.queued = slices.Clone(q.payload), time.Now()
 	in.charge(len(q.payload), 1)
 	rr.mu.Lock()
@@ -91,7 +92,7 @@ func (rr *remoteRoom) enqueue(q request) {
 	}
 }
 
-// dequeue removes the first request and returns the next one.
+// dequeue removes the oldest request from the backlog, and returns the following request without removing it.
 func (rr *remoteRoom) dequeue() (next request, ok bool) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
@@ -139,7 +140,7 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 		select {
 		case <-retry:
 		case <-rr.wake:
-		case <-time.After(tableTimeout): // lets handle check its deadlines
+		case <-time.After(tableTimeout): // retry periodically, so that the request can time out
 		case <-ctx.Done():
 			return
 		}

@@ -40,7 +40,7 @@ const (
 	probeTimeout     = time.Second
 )
 
-var errCut = errors.New("flow closed: peer reads too slowly, or the flow exceeds its credit or memory limit")
+var errCut = errors.New("flow closed because too much data is queued on it")
 
 // Deps describes how a Bridge reaches its peers.
 type Deps struct {
@@ -65,12 +65,12 @@ type Bridge struct {
 	inbound      sync.Map // set of *Inbound
 	creates      sync.Map // room.Key to *remoteCreate
 	synced       env.Expiring[syncKey, struct{}]
-	earlyNotices atomic.Int64 // number of notices whose backend is not in the table yet
+	earlyNotices atomic.Int64 // number of notices that wait for their backend to appear in the table
 
 	mu          sync.Mutex
 	outbound    map[wire.BackendID]*Outbound
 	unreachable []wire.LeaseID
-	changed     chan struct{} // see peersChanged
+	changed     chan struct{} // closed and replaced at each lease change or sync notice
 }
 
 // New returns a Bridge. The caller must call Links.Run on the result.
@@ -138,7 +138,7 @@ func (b *Bridge) Reachable(entry *placement.Backend) bool {
 // Unreachable returns the peers that this node needs but cannot connect to.
 func (b *Bridge) Unreachable() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
 
-// NodesChanged closes the links to peers whose lease has ended. Only one goroutine may call it.
+// NodesChanged closes the links to peers that no longer have a lease. It is not safe for concurrent use.
 func (b *Bridge) NodesChanged() {
 	current := b.peers()
 	for _, node := range b.leases {
@@ -199,8 +199,8 @@ func (b *Bridge) Inbound() (flows []*Inbound) {
 	return flows
 }
 
-// await blocks until done returns true. It calls done again each time the channel returned by changed is closed. It returns
-// false if the timeout expires or ctx is canceled first.
+// waitUntil blocks until done returns true, and rechecks done whenever the channel from changed is closed. It returns false
+// if the timeout expires or ctx is canceled first.
 func await(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -225,13 +225,13 @@ type Flow interface {
 	Close()
 }
 
-// meteredFlow is a tunnel.Carrier whose queues count against an app's memory budget.
+// meteredFlow is a tunnel.Carrier that counts its queued bytes against an app's memory budget.
 type meteredFlow struct {
 	Flow
 	memory *pipe.Conn
 }
 
-// meter registers a flow with the memory budget as if it were a connection. The budget calls cut to close the flow.
+// newMeteredFlow registers a flow with the memory budget. The budget calls cut if it must close the flow to free memory.
 func (b *Bridge) meter(flow Flow, cut func()) meteredFlow {
 	return meteredFlow{flow, pipe.NewConn(closerConn{close: cut}, pipe.Options{Budget: b.env.Memory})}
 }

@@ -40,7 +40,7 @@ func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Cod
 	out.creates.Finish(id, epoch, cmp.Or(code, wire.CodeTryLater))
 }
 
-// remoteCreate is a room that a backend on this node received from a peer, and whose row is still pending.
+// remoteCreate tracks a room that a peer is creating on one of this node's backends, until the row is confirmed or removed.
 type remoteCreate struct {
 	room    *remoteRoom
 	tunnel  *owner.Tunnel
@@ -77,12 +77,12 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 	rr.in.far.Flush()
 }
 
-// NotOwner frees the flow's state for a room whose creation the peer has abandoned. RowChanged notifies the backend once the
-// row is removed.
+// NotOwner frees the flow's state for a room after the peer has given up creating the room. RowChanged notifies the backend
+// once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
 
 // RowChanged checks a room that a peer is creating on one of this node's backends. If the room's row was removed or
-// reassigned, it tells the backend to drop the room. If the peer has disappeared, it confirms the pending row.
+// reassigned, the backend is asked to drop the room. If the peer has disappeared, this node confirms the pending row.
 func (b *Bridge) RowChanged(key room.Key) {
 	value, ok := b.creates.Load(key)
 	if !ok {

@@ -75,8 +75,8 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 	}
 }
 
-// forward tries to send a message to the backend, and returns false if the message must wait. Otherwise it returns the
-// message's flow-control credit to the peer, even if the message was dropped.
+// forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
+// dropped, the peer regains the message's flow-control credit.
 func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
 	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
 		why := a.Refusal
@@ -216,8 +216,8 @@ func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, 
 // throttle blocks while the queue to the peer is full, which slows the backend down. It closes the flow if the deadline
 // passes or the link is disconnected. A link's reader must not call throttle.
 //
-// A zero deadline means throttleTimeout after the wait begins. throttle returns the deadline so that other flows can share
-// it.
+// A zero deadline is set to throttleTimeout from the start of the wait. The deadline is returned, so that the caller can
+// apply the same deadline to other flows.
 func (in *Inbound) throttle(deadline time.Time) time.Time {
 	limit := in.env.Tunnel.MaxMessage + in.env.Tunnel.TunnelMark/2
 	for in.far.Queued() > limit && !in.ended.Load() {

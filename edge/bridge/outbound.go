@@ -17,14 +17,13 @@ import (
 
 // Outbound is a flow from this node to a backend on a peer. It implements link.Receiver, tunnel.NearSink and owner.Creator.
 type Outbound struct {
-	// Process and Backend identify the backend.
 	Process owner.Process
 	Backend wire.BackendID
 
 	bridge *Bridge
 	env    *env.Env
 	node   wire.LeaseID
-	gen    atomic.Uint32 // the backend's latest generation on node
+	gen    atomic.Uint32 // generation of the backend's latest tunnel to the peer
 
 	opened chan struct{} // closed once flow and near are set
 	flow   meteredFlow
@@ -36,8 +35,8 @@ type Outbound struct {
 	done      chan struct{}
 
 	state   atomic.Int32 // flowOpen, flowBroken or flowClosed
-	stalled atomic.Bool  // the peer is unreachable
-	blocked atomic.Bool  // a client waits for the link to reconnect
+	stalled atomic.Bool
+	blocked atomic.Bool // a client waits for the link to reconnect
 
 	lastUsed time.Time // guarded by Bridge.mu
 
@@ -55,11 +54,12 @@ type channel struct {
 	route   *route
 	session *room.Session
 	number  uint32
-	next    uint64      // the number of the next message
+	next    uint64      // sequence number of the client's next message
 	ready   atomic.Bool // the owner node accepts messages; written under the room's lock
 	closed  bool
 
-	// unreportedGap is set if a flow may have lost messages while the tunnel kept working. The backend cannot report that gap.
+	// unreportedGap is set if a flow may have lost messages while the tunnel kept working. The backend is unaware of such a
+	// loss, so this node must notify the client.
 	unreportedGap bool
 }
 
@@ -72,7 +72,7 @@ func (c *channel) Downlink() *room.Downlink {
 	}
 	if !out.flow.Connected() {
 		out.blocked.Store(true)
-		if !out.flow.Connected() { // Resumed may have run before blocked was set
+		if !out.flow.Connected() { // check again, because Resumed may have run before the flag was set
 			return nil
 		}
 	}
@@ -93,7 +93,7 @@ func (out *Outbound) Receive(batch []byte) error {
 	return out.near.Receive(batch, out)
 }
 
-// Flush flushes the clients that received messages, and returns credit to the owner node.
+// Flush writes the queued messages to the clients, and returns flow-control credit to the owner node.
 func (out *Outbound) Flush() {
 	out.batch.Flush()
 	out.near.Flush()
@@ -237,7 +237,7 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 	out.updateChannel(number, func(c *channel) {
 		out.env.Stats.Kicks.Add(1)
 		rt, rooms := c.route, out.bridge.rooms
-		// The owner node may have removed the tentative row already.
+		// Fall back to the route's copy of the row, because the owner node may have removed the row already.
 		if code == wire.CodeRoomNotFound && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
 			rooms.Deny(rt.room.Key)
 		}

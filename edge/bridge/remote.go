@@ -20,7 +20,7 @@ import (
 // reopenTimeout is how long sessions outlive their flow, so that the peer can reopen them without the backend seeing a leave.
 const reopenTimeout = 2 * time.Second
 
-// remoteRoom is one room and epoch on an Inbound flow. It implements owner.Audience.
+// remoteRoom holds a peer's sessions in one room, for one epoch. It implements owner.Audience.
 type remoteRoom struct {
 	in       *Inbound
 	id       wire.RoomID
@@ -51,7 +51,7 @@ type remoteSession struct {
 	info     tunnel.Session
 	joined   bool
 	accepted bool
-	ackIndex int // the session's last position in forwarded.acks
+	ackIndex int // index of the session's latest entry in pendingFlush.acks
 }
 
 // Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
@@ -100,8 +100,7 @@ func (in *Inbound) Ended(err error) {
 	})
 }
 
-// allRooms returns the flow's rooms. That includes rooms that the peer has released or replaced, if they still have
-// sessions.
+// allRooms returns the flow's current rooms, and any released or replaced rooms that still have sessions.
 func (in *Inbound) allRooms() map[*remoteRoom]bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -185,7 +184,7 @@ func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 
 // reject sends NOT_OWNER, which makes the peer look up the room again. The caller must call close afterwards.
 func (rr *remoteRoom) reject() {
-	if !rr.closed.Swap(true) { // set first, so that the peer's retry gets a new remoteRoom
+	if !rr.closed.Swap(true) { // mark the room closed first, so that the peer's retry gets a new remoteRoom
 		rr.in.sendNotOwner(rr.id, rr.epoch)
 	}
 }
@@ -200,7 +199,7 @@ func (rr *remoteRoom) Evict() {
 	rr.room.Later(rr.close)
 }
 
-// close drops the backlog and removes the remaining sessions. The caller must hold no lock.
+// close drops the backlog and removes the remaining sessions. The caller must not hold any lock.
 func (rr *remoteRoom) close() {
 	in := rr.in
 	rr.closed.Store(true)
@@ -223,7 +222,7 @@ func (rr *remoteRoom) close() {
 func (s *remoteSession) join(key room.Key) (hosted bool) {
 	rr, b := s.parent, s.parent.in.bridge
 	b.rooms.Update(key, func(r *room.Room) {
-		s.room.Store(r) // stored before closed is read, so that a concurrent close finds the session
+		s.room.Store(r) // store before reading rr.closed, so that a concurrent close finds the session
 		host := b.owner.Host(r, rr.in.target.Backend, rr.epoch)
 		if host == nil || rr.closed.Load() {
 			return

@@ -31,12 +31,12 @@ const (
 	flowClosed // the backend has moved, or the flow was idle
 )
 
-// Connect returns the flow to a backend on a peer, opening it if necessary. It returns nil if the backend is not on a peer,
-// or if its previous flow is still closing.
+// Connect returns the flow to a backend on a peer, and opens the flow if necessary. It returns nil if the backend is not on
+// a peer, or if the previous flow is still closing.
 func (b *Bridge) Connect(id wire.BackendID) *Outbound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	entry, live := b.env.LiveBackend(id) // read under the lock, so that Follow cannot miss a flow to the previous node
+	entry, live := b.env.LiveBackend(id) // read under the lock, so that Reconcile cannot miss a flow to the previous node
 	if !live || !b.IsPeer(entry.Node) || b.env.Stopped() {
 		return nil
 	}
@@ -211,8 +211,7 @@ type route struct {
 	closed   atomic.Bool
 }
 
-// Route returns a route for a room whose backend is on a peer, or nil if Connect returns no flow. The caller must hold r's
-// lock.
+// Route returns a route from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
 func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	out := b.Connect(row.Backend)
 	if out == nil {
@@ -236,8 +235,8 @@ func (rt *route) Ready() bool { return !rt.out.stalled.Load() }
 
 func (rt *route) Isolation() chan struct{} { return rt.out.isolation }
 
-// Stale implements room.Route. It ignores a changed row while the owner node is reachable, because that node sends NOT_OWNER
-// after the backend's last messages.
+// Stale implements room.Route. While the owner node is reachable, the route outlives a change of the row, so that the
+// backend's last messages still arrive. The owner node then ends the route with NOT_OWNER.
 func (rt *route) Stale(row room.Row) bool {
 	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
 }
@@ -262,7 +261,7 @@ func (rt *route) Close() {
 	rt.closed.Store(true)
 	for c := range rt.channels {
 		out.channels.Remove(c.number)
-		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a paused session still receives messages
+		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a broken flow may also have lost messages to a paused session
 			c.unreportedGap = true
 		}
 		// The backend reports only recent losses. An unreachable peer may have lost older messages, so this node reports the

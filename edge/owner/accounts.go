@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// confirmDelay is how long a tunnel must keep working before a leave counts as received. Legacy backends acknowledge nothing.
+	// confirmDelay is how long a tunnel must keep working before an UNSUBSCRIBE sent on it counts as received. The node
+	// relies on time because legacy backends send no acknowledgements.
 	confirmDelay = 10 * time.Second
-	// leaveTTL is how long the node keeps a pending leave for a backend that is unreachable.
+	// leaveTTL is how long the node keeps trying to notify an unreachable backend that a user has left.
 	leaveTTL = 10 * time.Minute
-	// maxLeaves limits the pending leaves per backend.
+	// maxLeaves limits the undelivered leave notifications per backend.
 	maxLeaves = 100_000
 	// maxLedgers limits the number of backend processes with pending leaves. Above the limit, the node drops the leaves of
 	// backends that are gone.
@@ -95,7 +96,8 @@ func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
 	}
 }
 
-// record adds a leave, unless the user has a session or the leave is already known.
+// recordLeave queues a leave for delivery. It does nothing if the user still has a session, the leave is already queued or
+// the ledger is full.
 func (l *ledger) record(a *account, key leaveKey, s *tunnel.Session, sentTo Attachment) {
 	if a.sessions[s.User] == 0 && a.leaves[key] == nil && l.leaves < maxLeaves {
 		a.leaves[key] = &leave{*s, sentTo, time.Now()}
@@ -122,8 +124,8 @@ func (as *Accounts) Enter(p Process, s *tunnel.Session) {
 	}
 }
 
-// Leave records the end of a session whose backend is reachable. It reports whether the caller must send the leave on the
-// tunnel that sentTo identifies.
+// Leave records the end of a session while its backend is reachable. It reports whether the caller must send the leave on
+// the tunnel that sentTo identifies.
 func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send bool) {
 	if p.Native {
 		return true
@@ -184,7 +186,8 @@ func (as *Accounts) filter(p Process, only *wire.RoomID, keep func(*leave) bool)
 	}
 }
 
-// MarkUnsent makes the next Report resend the leaves of a process. A non-nil room ID restricts the call to that room.
+// MarkUnsent makes the next SendLeaves call resend the leaves of a process. A non-nil room ID restricts the call to that
+// room.
 func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
 	as.filter(p, only, func(lv *leave) bool {
 		lv.sentTo = Attachment{}
@@ -192,8 +195,8 @@ func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
 	})
 }
 
-// Report sends a process its pending leaves, if its current tunnel is reachable. A non-nil room ID restricts the call to
-// that room. The caller must hold no lock.
+// SendLeaves sends the pending leaves to a backend process, if the process is reachable. A non-nil room ID restricts the
+// call to that room. The caller must not hold any lock.
 func (as *Accounts) Report(p Process, only *wire.RoomID) {
 	o := as.owner
 	entry, ok := o.lookup(p)

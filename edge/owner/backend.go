@@ -23,7 +23,7 @@ type backend struct {
 	owner  *Owner
 	id     wire.BackendID
 	tunnel atomic.Pointer[Tunnel] // nil while the backend is detached
-	graces atomic.Int32           // number of grace periods in progress
+	graces atomic.Int32
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -53,13 +53,13 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	b.owner.Accounts.reportTo(t, nil) // send pending leaves before any session reopens
+	b.owner.Accounts.reportTo(t, nil) // a late leave could remove a user who has rejoined
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.takeOver(ctx)) {
 			return false
 		}
 	}
-	if !b.isCurrent(t.Gen) { // check after the swap, because an earlier Follow call could not see t
+	if !b.isCurrent(t.Gen) { // check after the swap, because an earlier Reconcile call could not see t
 		return false
 	}
 	b.updateRooms()
@@ -74,8 +74,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	return true
 }
 
-// detach pauses the backend's rooms after the reader of t has returned. It starts the grace period if the backend may
-// reconnect.
+// detach pauses the backend's rooms after tunnel t has ended. It starts the grace period if the backend may reconnect.
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.Try(t.Flush)
@@ -135,8 +134,8 @@ func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	}
 }
 
-// Adopt starts the grace period of the backends that were attached before this node restarted. If the node has peers, those
-// backends expire with its previous lease instead.
+// StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. In a cluster
+// with peers, those backends expire with this node's previous lease instead.
 func (o *Owner) Adopt(entries []placement.Backend) {
 	alone := o.Remote.Alone()
 	for _, entry := range entries {
@@ -149,8 +148,8 @@ func (o *Owner) Adopt(entries []placement.Backend) {
 	}
 }
 
-// restartGraces starts a grace period for each detached backend that has no grace period running. A failed commit leaves a
-// backend in that state, and its rooms would otherwise never move.
+// startMissingGraces starts a grace period for each detached backend that has no grace period running. That state follows a
+// failed commit. Without a new grace period, the backend's rooms would never move.
 func (o *Owner) restartGraces() {
 	if o.env.Draining.Load() {
 		return
@@ -166,8 +165,8 @@ func (o *Owner) restartGraces() {
 	}
 }
 
-// Follow reconciles a backend's tunnel and rooms with the table. It returns false while a superseded tunnel is still
-// closing. The router calls Follow again when that tunnel has ended.
+// Reconcile brings a backend's tunnel and rooms in line with the table. It returns false while a superseded tunnel is still
+// closing. The router calls Reconcile again when that tunnel has ended.
 func (o *Owner) Follow(id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)
 	b := o.find(id)
@@ -194,7 +193,8 @@ func (o *Owner) remove(b *backend) {
 	o.LogGone(b.Process, b.id, len(b.allHosts()))
 }
 
-// LogGone logs that a backend is gone. rooms is the number of its rooms in use on this node.
+// LogGone logs that a backend is gone, and whether its rooms can move. The rooms argument counts the backend's rooms in use
+// on this node.
 func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int) {
 	message := "backend is gone, its rooms move"
 	if len(o.env.Table.Backends(p.App)) == 0 {

@@ -25,7 +25,7 @@ func (c *Creates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
 	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
 }
 
-// Finish calls the callback registered for the room and epoch with code. It reports whether a callback was registered.
+// Finish passes code to the pending Create call for the room and epoch. It reports whether such a call existed.
 func (c *Creates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
 	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
 	if ok {
@@ -52,8 +52,8 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 	}
 }
 
-// RoomAccepted reports success to the pending Create call. If the create was already rolled back, it makes the backend drop
-// the room.
+// RoomAccepted reports success to the pending Create call. If the room's creation was already rolled back, the backend is
+// asked to drop the room.
 func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	if !t.creates.Finish(id, epoch, 0) && !t.row(id).Assigns(t.Backend, epoch) {
 		t.Disown(id, epoch)

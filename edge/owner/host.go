@@ -60,7 +60,7 @@ func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *Host {
 }
 
 // Stale implements room.Host. If the backend has moved to another node, the host becomes stale only once the old tunnel has
-// ended. This keeps messages in order.
+// ended. Clients therefore receive the old tunnel's messages before those of the new tunnel.
 func (h *Host) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
 }
@@ -105,7 +105,7 @@ func (h *Host) leaveTunnel() {
 		m.pause()
 	}
 	h.endLoad()
-	if !h.backend.Native { // a native downlink keeps its credit for as long as the backend has the room
+	if !h.backend.Native { // a native downlink must keep its flow-control credit while the backend has the room
 		h.downlink.End()
 	}
 	h.tunnel, h.downlink = nil, nil
@@ -139,7 +139,7 @@ func (h *Host) End() {
 // AddAudience subscribes an audience to the room's broadcasts and per-user messages.
 func (h *Host) AddAudience(a Audience) { h.audiences = append(h.audiences, a) }
 
-// RemoveAudience undoes AddAudience.
+// RemoveAudience stops forwarding the room's messages to an audience.
 func (h *Host) RemoveAudience(a Audience) {
 	h.audiences = slices.DeleteFunc(h.audiences, func(other Audience) bool { return other == a })
 }

@@ -10,8 +10,9 @@ import (
 
 // This file works around two flaws of legacy backends.
 //
-// A backend from Hathora's builder loads a room on the first SUBSCRIBE. A second SUBSCRIBE restarts the load and loses the first
-// user. The host therefore announces one user, and announces the others after the backend's first message.
+// A backend from Hathora's builder loads a room on the first SUBSCRIBE. If a second SUBSCRIBE arrives meanwhile, the backend
+// loads the room again and forgets the first user. The host therefore announces one user, and announces the others after the
+// backend's first message.
 //
 // Some backends crash on a SUBSCRIBE for a room that they do not have. If a backend dies while taking over rooms, the next
 // backend loads those rooms one at a time. If the second backend dies too, the node removes the room that was loading. After
@@ -25,11 +26,11 @@ const (
 	maxCrashedRooms = 100_000
 )
 
-// load tracks a room that a legacy backend is loading. The room's lock guards it.
+// roomLoad tracks a room that a legacy backend is loading. The room's lock guards all fields.
 type load struct {
-	takeover bool          // the room had users before this tunnel loaded it
+	takeover bool          // the room already had users on an earlier tunnel
 	started  bool          // the first user has been announced
-	finished bool          // the backend has replied, or the load was canceled
+	finished bool          // the backend has replied, or the node has stopped waiting
 	done     chan struct{} // closed when finished is set
 }
 
@@ -90,7 +91,7 @@ func (h *Host) announceOtherUsers(l *load) {
 	if h.load != l {
 		return
 	}
-	defer h.endLoad() // deferred, so that leaves cannot precede the announcements
+	defer h.endLoad() // leaves stay queued until all users have been announced
 	h.owner.crashes.Take(h.room.Key)
 	subscribed := make(map[string]bool)
 	for _, m := range h.inJoinOrder() {
@@ -128,8 +129,8 @@ func (t *Tunnel) recordCrash() {
 		}
 		h.room.Unlock()
 	}
-	// Remove the rooms only after the loop above. Each removal starts the next room's load, and the loop would wrongly blame
-	// that room for the crash.
+	// Remove the rooms in a second pass. Each removal lets another room start loading, and the first pass would wrongly
+	// blame that room for the crash.
 	for _, h := range fatal {
 		t.env.Log.Warn("removing a room: several backends died while loading it", "app", h.room.App.String(), "room", h.room.ID.String())
 		h.room.Update(h.removeCrashingRoom)

@@ -45,7 +45,7 @@ type Member struct {
 
 	state     memberState
 	announced bool // the member was open on this or an earlier tunnel
-	repeating bool // the member is waiting for the first resent message
+	repeating bool // the client was asked to resend, and its first resent message has not arrived yet
 	progress  room.Progress
 }
 
@@ -57,8 +57,8 @@ type memberKey struct {
 
 func (m *Member) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
 
-// NewMember returns a member that is not in a room yet. The member retains info, and updates it each time the session opens
-// on a tunnel.
+// NewMember returns a member for Host.Add. The member retains info, and updates info each time the session opens on a
+// tunnel.
 func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 	m := &Member{info: info, client: c, serial: o.lastMember.Add(1)}
 	m.progress.Start(info.Next)
@@ -122,7 +122,8 @@ func (m *Member) open(sendFrame bool) {
 	}
 }
 
-// reportLosses notifies the client of messages that the previous tunnel may have lost. A native backend reports its own gaps.
+// reportLosses handles messages that the previous tunnel may have lost. With a legacy backend, the client is notified of a
+// gap. A native backend reports gaps itself, so the client is only asked to resend unacknowledged messages.
 func (m *Member) reportLosses() {
 	if !m.host.backend.Native {
 		m.client.Gap()
@@ -159,7 +160,7 @@ func (m *Member) Kick(code wire.Code, reason string) {
 // Close implements room.Channel.
 func (m *Member) Close(code wire.Code) {
 	h, wasOpen := m.host, m.state == memberOpen
-	defer h.owner.env.Recover(nil) // a failed leave must not close the other members
+	defer h.owner.env.Recover(nil) // a panic here must not close the room's other members
 	switch accounts, p := &h.owner.Accounts, h.backend.Process; {
 	case !m.remove():
 	case p.Native && !m.announced && !m.info.Resumed: // the backend never saw the session

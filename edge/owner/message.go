@@ -84,8 +84,8 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 	t.batch.Count(payload, 1)
 }
 
-// ToAll forwards a broadcast. It queues the message for peers first, so that they can write to their clients in parallel
-// with this node.
+// ToAll forwards a broadcast to the room's sessions on all nodes. Peers get the message first, so that all nodes write to
+// their clients in parallel.
 func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
 	h := t.lockHost(id, epoch)
 	if h == nil {

@@ -1,4 +1,4 @@
-// Package owner serves the backends whose tunnels end at this node.
+// Package owner serves the backends that have a tunnel to this node.
 //
 // It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
@@ -32,7 +32,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Remote reaches backends whose tunnels end at other nodes.
+// Remote gives an Owner access to peers and to the backends attached to them.
 type Remote interface {
 	// IsPeer reports whether a lease is valid and belongs to another node.
 	IsPeer(node wire.LeaseID) bool
@@ -54,8 +54,8 @@ type Attachment struct {
 	Gen     wire.Gen
 }
 
-// Process identifies a backend by name. Unlike the backend's ID, it stays the same if the backend reconnects after its grace
-// period.
+// Process identifies a backend process by app, name and incarnation. A backend that reconnects after its grace period gets a
+// new ID but keeps its Process.
 type Process struct {
 	App         wire.AppID
 	Name        string
@@ -63,7 +63,7 @@ type Process struct {
 	Incarnation [16]byte // zero for a legacy backend
 }
 
-// ProcessOf returns the Process of a table entry.
+// ProcessOf returns the process identity of a backend in the table.
 func ProcessOf(entry *placement.Backend) Process {
 	return Process{entry.App, entry.BackendName, entry.Native, entry.Incarnation}
 }
@@ -158,8 +158,8 @@ func (o *Owner) find(id wire.BackendID) *backend {
 	return o.backends[id]
 }
 
-// findOrAdd returns the backend with the given ID, adding it if necessary. It returns nil if the backend is gone. It reads
-// the table while holding o.mu, so that it cannot re-add a backend that Follow has just removed.
+// findOrAdd returns the state of a backend, creating the state if necessary. It returns nil if the backend is gone. The
+// table is read under o.mu, so that a backend that Reconcile has just removed stays removed.
 func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	o.mu.Lock()
 	defer o.mu.Unlock()

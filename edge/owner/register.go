@@ -22,7 +22,8 @@ const (
 	registerRate     = 100
 	registerAttempts = 5
 	probeTimeout     = 3 * time.Second
-	// greetingPause separates the greeting from the next frame. Server SDK 0.5.0 crashes if both arrive in one segment.
+	// greetingPause separates the greeting from the next frame. Hathora's server SDK 0.5.0 crashes if both arrive in one TCP
+	// segment.
 	greetingPause = 50 * time.Millisecond
 
 	minDuplicateDelay = time.Second
@@ -102,7 +103,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 	return refusal
 }
 
-// track includes conn in the result of Conns until untrack is called.
+// trackConn adds conn to the connections that the node notifies when draining and closes when stopping.
 func (o *Owner) track(conn tunnel.Tunnel) (untrack func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -166,9 +167,10 @@ func (o *Owner) commitRegistration(ctx context.Context, p Process, q placement.R
 	return o.env.Placer.Register(ctx, q)
 }
 
-// supersede decides whether a new tunnel may replace the backend's previous tunnel. A native backend proves its identity
-// with its incarnation, so its new tunnel always wins. Two legacy processes may share a name, so the old tunnel wins if it
-// is alive.
+// replacePreviousTunnel clears the way for a backend's new tunnel, or returns the reason to refuse that tunnel.
+//
+// A native backend proves its identity with its incarnation, so its previous tunnel is always replaced. Two legacy processes
+// may share a name, so a legacy tunnel is replaced only if it fails a probe.
 func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (refusal string) {
 	if o.Remote.IsPeer(previous.Node) {
 		if !previous.Native && o.Remote.Probe(ctx, previous) {
@@ -189,8 +191,8 @@ func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (ref
 	return ""
 }
 
-// refuseDuplicate rejects a backend whose name is in use. It first sleeps with exponential backoff, because legacy SDKs
-// reconnect forever.
+// refuseDuplicate rejects a backend that uses the name of a live backend. The rejection is delayed with exponential backoff,
+// because legacy SDKs reconnect forever.
 func (o *Owner) refuseDuplicate(ctx context.Context, p Process) (refusal string) {
 	delay := min(max(2*o.duplicates.Take(p), minDuplicateDelay), maxDuplicateDelay)
 	o.duplicates.Add(p, delay, duplicateTTL)

@@ -35,13 +35,13 @@ type Tunnel struct {
 	// user may still have a session on one of those nodes.
 	syncing atomic.Bool
 
-	// Only the reader uses these fields.
+	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch
-	lastHost *Host // most frames address the same room as the previous frame
+	lastHost *Host // caches the last lookup, because consecutive frames usually address the same room
 	goodbye  bool  // the backend has announced its shutdown
 }
 
-// run confirms the registration and reads the tunnel until it ends.
+// run confirms the registration to the backend, and then reads frames until the tunnel ends.
 func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	b, reason := t.backend, tunnel.ReasonPanic
 	b.log().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr)
@@ -137,8 +137,8 @@ func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	})
 }
 
-// CloseUser kicks all sessions of a user. For a tentative row, the frame means that the legacy backend did not find the
-// room.
+// CloseUser disconnects all sessions of a user. If the room's row is still tentative, the call means that the legacy backend
+// did not find the room.
 func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	h := t.backend.host(id)
 	if h == nil {
@@ -184,7 +184,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	}
 }
 
-// Load publishes the load that the backend reports.
+// Load publishes the backend's reported utilization and session count as a hint for placement.
 func (t *Tunnel) Load(load tunnel.Load) { t.env.Placer.Report(t.Backend, load.Permille, load.Sessions) }
 
 // Leaving records that the backend is shutting down, so its rooms move without a grace period.

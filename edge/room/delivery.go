@@ -17,8 +17,8 @@ import (
 // only if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy
 // backend also resends it after each SUBSCRIBE.
 
-// IsolationTimeout limits the wait for a backend's isolation semaphore. The semaphore serializes the messages and rooms that
-// may have crashed the previous backend.
+// IsolationTimeout limits the wait for a backend's isolation semaphore. After a backend crashes, the node retries the
+// affected messages and rooms one at a time to find the cause. The semaphore enforces that order.
 const IsolationTimeout = 3 * time.Second
 
 // delivery tracks which of a session's messages the backend has acknowledged.
@@ -27,12 +27,12 @@ const IsolationTimeout = 3 * time.Second
 // If that backend dies too, the node drops the message in flight, so that one message cannot crash every backend.
 type delivery struct {
 	progress    Progress
-	lastSuspect uint64                 // messages up to this number are suspect
+	lastSuspect uint64                 // messages up to this sequence number may have crashed a backend
 	isolation   atomic.Pointer[func()] // releases the backend's isolation semaphore; nil if not held
 	gapOnReopen bool                   // the previous route may have lost messages to the client
 }
 
-// Progress tracks the numbered messages of one client on their way to the backend.
+// Progress tracks how many of a client's messages were sent to the backend, and how many were acknowledged.
 type Progress struct {
 	Sent  uint64        // the last message sent; guarded by the room's lock
 	Acked atomic.Uint64 // the last message acknowledged
@@ -94,7 +94,7 @@ func (s *Session) Repeat(first uint64) {
 	s.room.FlushLater(s.out)
 }
 
-// Gap notifies the client that it may have missed messages. It closes a client that cannot recover.
+// Gap notifies an SDK client that it may have missed messages. Other clients are disconnected if the backend is native.
 func (s *Session) Gap() {
 	switch {
 	case s.sdk:
@@ -105,7 +105,8 @@ func (s *Session) Gap() {
 	}
 }
 
-// RouteLost records that the session's route has ended. If gap is true, the session reports a gap when it reopens.
+// RouteLost records that the session's route has ended. If gap is true, Gap is called when the session opens on its next
+// route.
 func (s *Session) RouteLost(gap bool) {
 	_, count := s.progress.Unacked()
 	s.room.env.Stats.Unacked.Add(count)

@@ -22,14 +22,15 @@ const (
 	// StuckReason is the close reason sent to a client when the backend has accepted none of the room's messages for
 	// Config.Hold.
 	StuckReason = "The backend does not accept messages, try again later"
-	// InlineFlushes is the maximum number of broadcast recipients that a Batch flushes synchronously. Each write takes about
-	// 10 µs and delays the reader, which may also serve other apps.
+	// InlineFlushes is the maximum number of broadcast recipients that a Batch flushes synchronously. Each write blocks the
+	// tunnel's or link's reader for about 10 µs, and a link also carries the traffic of other apps.
 	InlineFlushes = 64
-	// MaxReadAhead is how many bytes a reader may deliver while background flushes are running. It bounds the clients' queues.
+	// MaxReadAhead is how many bytes a Batch may deliver while its background flushes are running. The limit keeps the
+	// clients' write queues bounded.
 	MaxReadAhead = 512 << 10
 
-	// minSharedSize is the size of the smallest broadcast whose recipients share one buffer. Smaller messages are faster to
-	// copy.
+	// minSharedSize is the message size at which the recipients of a broadcast start to share one buffer. Smaller messages
+	// are faster to copy.
 	minSharedSize     = 4 << 10
 	heartbeatInterval = time.Second
 )
@@ -56,7 +57,7 @@ type Downlink struct {
 	tunnel.Downlink
 	Conn       Flusher
 	MaxMessage int  // the largest message that the backend accepts, or 0 if unknown
-	NoAcks     bool // the downlink ends at a legacy backend, so the sender acknowledges messages after flushing them
+	NoAcks     bool // set for a legacy backend's tunnel; the node then acknowledges messages itself
 }
 
 func (l *Downlink) tooBig(payload []byte) bool {
@@ -101,7 +102,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	case s.closed != nil:
 		a.Refusal = s.closed
 	case downlink != nil && s.sdk && s.out.Repeats():
-		return true // the client will resend this message after the lost ones
+		return true // drop the message, because the client is about to resend it
 	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.isolated != r.route.Isolation():
 		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
 	case r.Admit(downlink, payload, a):
@@ -119,8 +120,8 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	return false
 }
 
-// Admit reports whether the caller may send a reliable message on downlink now. If not, it updates the Attempt with a
-// refusal or with the event to wait for. Admit is used for both local and remote clients.
+// Admit reports whether the caller may send a reliable message on downlink now. When Admit returns false, the Attempt holds
+// a refusal or describes the event to wait for. The same rules apply to local and remote clients.
 func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
@@ -175,7 +176,7 @@ func (s *Session) wait(a *Attempt) {
 	}
 }
 
-// Flush flushes the messages that Down has queued.
+// Flush writes the messages that Down has queued, and acknowledges them if the backend uses the legacy protocol.
 func (s *Session) Flush() {
 	if conn := s.unflushed; conn != nil {
 		s.unflushed = nil
@@ -246,8 +247,8 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	return head != nil
 }
 
-// ToAll queues a message for every accepted session whose channel number differs from except. It returns the number of
-// recipients.
+// ToAll queues a message for every accepted session, skipping the session with channel number except. It returns the number
+// of recipients.
 func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
 	var shared *pipe.Shared
 	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
@@ -275,7 +276,7 @@ type Output struct {
 	// Throttle, if set, may block after the flush to slow the backend down. All outputs of a flush share one deadline.
 	Throttle func(deadline time.Time) time.Time
 
-	dirty atomic.Bool // the output is in a Batch
+	dirty atomic.Bool // the output is already in a Batch and awaits a flush
 }
 
 // Batch collects the outputs that have queued messages, so that each is flushed once. A Batch belongs to the reader of one
@@ -319,7 +320,8 @@ func (b *Batch) Flush() {
 	b.outputs, b.large = b.outputs[:0], false
 }
 
-// limitReadAhead waits for the background flushes if the reader is MaxReadAhead bytes ahead of them.
+// limitReadAhead blocks until the background flushes finish, if the batch has delivered MaxReadAhead bytes since they
+// started.
 func (b *Batch) limitReadAhead() {
 	if b.readAhead >= MaxReadAhead {
 		select {
@@ -356,7 +358,7 @@ func (b *Batch) flushInBackground(outputs []*Output) {
 
 func flushOutputs(outputs []*Output, deadline time.Time) time.Time {
 	for _, o := range outputs {
-		o.dirty.Store(false) // cleared first, so that a concurrent delivery causes another flush
+		o.dirty.Store(false) // clear before flushing, so that a concurrent delivery causes another flush
 		o.To.Flush()
 	}
 	for _, o := range outputs {

@@ -16,10 +16,10 @@ const (
 	maxBackoff = time.Second
 )
 
-// reconcile makes at most one change to bring the room in line with the table and its tunnel. It reports whether the caller
-// must call it again.
+// reconcile makes at most one change to bring the room in line with the table and the backend's tunnel. Callers repeat the
+// call until it returns false.
 //
-// It depends only on the current state, so events may arrive late, twice or in any order.
+// The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {
 	row := r.registry.Row(r.Key)
 	staleHost := r.Host != nil && r.Host.Stale(row)
@@ -42,7 +42,6 @@ func (r *Room) reconcile() bool {
 		r.route.Close()
 		r.route = nil
 
-	// Switch to the backend's current tunnel.
 	case r.Host != nil && r.Host.TunnelChanged():
 		r.Host.SwitchTunnel()
 
@@ -119,11 +118,11 @@ func (r *Room) startPlacement() {
 	r.placing, r.placeTried = true, true
 	slots := r.registry.placementSlots(r.App)
 	r.env.Go(func(ctx context.Context) {
-		placed, refusal := false, Refusal(wire.CodeInternal) // the outcome if place panics
+		placed, refusal := false, Refusal(wire.CodeInternal) // these values apply if r.place panics
 		defer r.Update(func() {
 			r.placing = false
 			if placed {
-				r.placeTried = false // the new backend may already be gone
+				r.placeTried = false // allow another placement, because the chosen backend may already be gone
 			}
 			if refusal != nil && r.route == nil {
 				r.CloseAll(refusal)
@@ -133,8 +132,8 @@ func (r *Room) startPlacement() {
 	})
 }
 
-// place asks the cluster to assign the room to a backend. It runs without the lock. If it returns false and no refusal, the
-// clients keep waiting.
+// place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. A result of (false, nil)
+// means that the clients keep waiting for a backend.
 func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, refusal *client.Refusal) {
 	select {
 	case slots <- struct{}{}:

@@ -28,7 +28,7 @@ type Backends interface {
 	Unused(key Key, row Row)
 }
 
-// A Subscriber waits for a backend of an app.
+// A Subscriber is notified when the backends of an app change.
 type Subscriber interface {
 	// BackendsChanged is called after a backend of the app attaches, detaches, moves or is marked as gone.
 	BackendsChanged()
@@ -149,7 +149,7 @@ func (g *Registry) remove(r *Room, row Row) {
 // Deny rejects joins to a room with close code 4000 for Config.DeniedTTL.
 func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.DeniedTTL) }
 
-// Sweep frees the expired entries that Deny has added.
+// Sweep frees the memory of denials that are older than Config.DeniedTTL.
 func (g *Registry) Sweep() { g.denied.Sweep() }
 
 // Subscribe registers s for changes to the app's backends.
@@ -162,7 +162,7 @@ func (g *Registry) Subscribe(app wire.AppID, s Subscriber) {
 	g.waiting[app].subscribers[s] = struct{}{}
 }
 
-// Unsubscribe undoes Subscribe.
+// Unsubscribe stops notifying s. The caller must have subscribed s to the app.
 func (g *Registry) Unsubscribe(app wire.AppID, s Subscriber) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -48,7 +48,8 @@ func (r Row) Assigns(id wire.BackendID, epoch wire.Epoch) bool {
 
 // A Route connects a room to its backend for one epoch. Callers hold the room's lock.
 type Route interface {
-	// Ready reports whether the backend is reachable. While it is not, joins wait and the hold timer runs.
+	// Ready reports whether the backend is reachable. While Ready returns false, joins wait and sessions time out after
+	// Config.Hold.
 	Ready() bool
 	// Stale reports whether the room must replace the route.
 	Stale(row Row) bool
@@ -65,11 +66,11 @@ type Route interface {
 type Host interface {
 	// Stale reports whether the room is no longer assigned to the host's backend, or the backend has moved to another node.
 	Stale(row Row) bool
-	// Idle reports whether the host is unused.
+	// Idle reports whether the host has no members, has no local route and is not loading the room.
 	Idle() bool
 	// TunnelChanged reports whether the backend's tunnel has closed or been replaced since the last SwitchTunnel.
 	TunnelChanged() bool
-	// SwitchTunnel moves the sessions to the backend's current tunnel, or pauses them if there is none.
+	// SwitchTunnel moves the sessions to the backend's current tunnel. It pauses the sessions if the backend has no tunnel.
 	SwitchTunnel()
 	// KickAll closes the sessions of all nodes.
 	KickAll(code wire.Code, reason string)
@@ -87,7 +88,7 @@ type Room struct {
 
 	env      *env.Env
 	registry *Registry
-	name     string // empty if clients use the ID
+	name     string // empty if clients address the room by ID
 	removed  bool   // the room has left the registry
 
 	joining  []*Session          // joins that wait for a ready route, oldest first
@@ -108,12 +109,12 @@ type Room struct {
 	backoff    time.Duration
 	backingOff bool // the room waits for retryAt before it opens a route
 
-	flushes  []Flusher // see FlushLater
-	deferred []func()  // see Later
+	flushes  []Flusher // flushed after Update unlocks the room
+	deferred []func()  // called after Update unlocks the room
 }
 
-// Update locks the room, calls change if it is not nil, and reconciles the room. It then unlocks the room and runs the work
-// queued by FlushLater and Later.
+// Update locks the room, calls the optional change function, and reconciles the room. After unlocking the room, Update runs
+// the work queued by FlushLater and AfterUnlock.
 func (r *Room) Update(change func()) {
 	r.Lock()
 	r.updateAndUnlock(change)
@@ -179,7 +180,7 @@ func (r *Room) Freeze() { r.frozen = true }
 // Frozen reports whether the room's row is being removed.
 func (r *Room) Frozen() bool { return r.frozen }
 
-// Unfreeze resumes the sessions and joins that Freeze paused. If refusal is not nil, it rejects the waiting joins.
+// Unfreeze resumes the sessions and joins that Freeze paused. A non-nil refusal rejects the waiting joins instead.
 func (r *Room) Unfreeze(refusal *client.Refusal) {
 	r.frozen = false
 	if refusal != nil {
@@ -190,7 +191,7 @@ func (r *Room) Unfreeze(refusal *client.Refusal) {
 // HasClients reports whether any client of this node has joined the room or waits to join it.
 func (r *Room) HasClients() bool { return len(r.sessions)+len(r.joining) > 0 }
 
-// LearnName sets the room's name from an encoded wire.JoinBody, unless the room already has one.
+// SetNameFromJoin sets the room's name from an encoded wire.JoinBody, unless the room is already named.
 func (r *Room) LearnName(join []byte) {
 	var body wire.JoinBody
 	if r.name == "" && body.Decode(join) == nil {
@@ -198,8 +199,8 @@ func (r *Room) LearnName(join []byte) {
 	}
 }
 
-// Describe locks the room and returns its name and the number of its sessions on this node. It returns zero values if r is
-// nil.
+// NameAndSessions returns the room's name and the number of its sessions on this node. It acquires the room's lock itself. A
+// nil room yields zero values.
 func (r *Room) Describe() (name string, sessions int) {
 	if r == nil {
 		return "", 0

@@ -15,11 +15,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is one client's membership of a room. It implements client.Session, whose methods lock the room themselves.
-//
-// The channel field is nil until the join completes.
+// Session is one client's membership of a room. It implements client.Session. The methods of that interface acquire the
+// room's lock themselves.
 type Session struct {
-	// Info describes the session to the backend. The current route sets its channel number and generation.
+	// Info describes the session to the backend. The room's current route sets Info.Channel and Info.Gen.
 	Info tunnel.Session
 
 	room   *Room
@@ -29,13 +28,13 @@ type Session struct {
 
 	channel  Channel
 	closed   *client.Refusal // why the session ended, or nil
-	accepted bool            // the backend has accepted the session, so it receives broadcasts
+	accepted bool            // set once the backend accepts the session; only accepted sessions receive broadcasts
 	wake     chan struct{}   // wakes the client's reader; nil until the reader first waits
 	index    int             // position in Room.sessions
 	next     *Session        // the same user's next session
 	delivery
 
-	// Only the client's reader uses these fields.
+	// Only the goroutine that reads from the client uses these fields.
 	unflushed Flusher // the connection that the next Flush must write to
 	ackDue    uint64  // the message to acknowledge on behalf of a legacy backend, or 0
 }
@@ -143,7 +142,7 @@ func (r *Room) admitNext() {
 	s.index, s.next = len(r.sessions), r.users[s.Info.User]
 	r.sessions = append(r.sessions, s)
 	r.users[s.Info.User] = s
-	s.out.Registered() // must precede the backend's first message
+	s.out.Registered() // the client must receive this confirmation before the backend's first message
 	s.open(nil)
 }
 
@@ -171,7 +170,7 @@ func (s *Session) Pause() {
 	env.Wake(s.wake)
 }
 
-// Resume wakes the client's reader. It is called when the channel becomes ready.
+// Resume unblocks a pending Down call after the session's channel has become ready.
 func (s *Session) Resume() { env.Wake(s.wake) }
 
 // Leave ends the session after the client has disconnected.
@@ -197,7 +196,7 @@ func (s *Session) remove(why *client.Refusal) {
 	s.closed = why
 	s.room.unlink(s)
 	env.Wake(s.wake)
-	if s.channel != nil { // nil if the first Open panicked
+	if s.channel != nil { // the channel is nil if Route.Open panicked during the join
 		s.channel.Close(why.Code)
 	}
 }
@@ -221,7 +220,7 @@ func (r *Room) unlink(s *Session) {
 	}
 }
 
-// WakeReaders makes all blocked clients retry their message.
+// WakeReaders makes every blocked Session.Down call in the room retry its message.
 func (r *Room) WakeReaders() {
 	for _, s := range r.sessions {
 		env.Wake(s.wake)

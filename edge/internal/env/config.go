@@ -1,7 +1,6 @@
 package env
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"time"
@@ -9,7 +8,7 @@ import (
 
 // Config holds the timeouts and limits of a router.
 type Config struct {
-	// Region is this node's region. New rooms prefer backends in it.
+	// Region is this node's region. Placement prefers backends in this region for new rooms.
 	Region string
 	// OpenApps treats any unknown secret as a new app. If false, the node serves only the apps in the table.
 	OpenApps bool
@@ -23,7 +22,7 @@ type Config struct {
 	TunnelStall time.Duration
 	// AcceptWait is how long a native backend may take to accept a new room.
 	AcceptWait time.Duration
-	// TentativeTTL is how long a room that its backend has not confirmed stays in the table after its last session ends.
+	// TentativeTTL is how long an unconfirmed room stays in the table after its last session ends.
 	TentativeTTL time.Duration
 	// DeniedTTL is how long the node rejects joins to a room that its backend did not find.
 	DeniedTTL time.Duration
@@ -49,8 +48,8 @@ type UnknownRate struct {
 	PerAddr, PerUser, PerApp float64
 }
 
-// idleLimit is the time after which a silent client counts as dead. Hold must be shorter, because the node stops reading
-// from a client whose message is waiting for a backend.
+// clientIdleTimeout is the time after which a silent client counts as dead. Config.Hold must be shorter, because the node
+// stops reading from a client while the client's message waits for a backend.
 const idleLimit = 45 * time.Second
 
 // Validate returns an error for the first invalid field.
@@ -73,10 +72,20 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Hold >= idleLimit {
-		return fmt.Errorf("hold of %v must be shorter than the client idle timeout of %v: lower --hold", c.Hold, idleLimit)
+		return fmt.Errorf("--hold must be shorter than the client idle timeout of %v, got %v", idleLimit, c.Hold)
 	}
-	if c.MaxTunnels <= 0 || c.MaxLobbies <= 0 || c.TunnelsPerApp <= 0 || c.TunnelsPerAddr <= 0 {
-		return errors.New("limits MaxTunnels, MaxLobbies, TunnelsPerApp and TunnelsPerAddr must be positive")
+	for _, limit := range []struct {
+		name string
+		v    int
+	}{
+		{"MaxTunnels", c.MaxTunnels},
+		{"MaxLobbies", c.MaxLobbies},
+		{"TunnelsPerApp", c.TunnelsPerApp},
+		{"TunnelsPerAddr", c.TunnelsPerAddr},
+	} {
+		if limit.v <= 0 {
+			return fmt.Errorf("%s must be positive, got %d", limit.name, limit.v)
+		}
 	}
 	return nil
 }

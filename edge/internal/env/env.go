@@ -81,7 +81,8 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// Recover recovers from a panic, logs it and calls cleanup, which may be nil. The caller must defer Recover directly.
+// Recover stops a panic and logs it. After a panic, it also calls the optional cleanup function. The caller must defer
+// Recover directly.
 func (e *Env) Recover(cleanup func()) {
 	p := recover()
 	if p == nil {
@@ -94,7 +95,7 @@ func (e *Env) Recover(cleanup func()) {
 	}
 }
 
-// Try calls f and recovers from its panics.
+// CallWithRecover calls f. If f panics, the panic is logged and counted, and the caller continues.
 func (e *Env) Try(f func()) {
 	defer e.Recover(nil)
 	f()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Expiring is a bounded map whose entries expire. It is safe for concurrent use.
+// Expiring is a bounded map with a time to live for each entry. It is safe for concurrent use.
 type Expiring[K comparable, V any] struct {
 	// Limit is the maximum number of entries. A full map ignores new keys.
 	Limit int
@@ -35,7 +35,7 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	return true
 }
 
-// Get returns the value of k, unless it has expired.
+// Get returns the value stored under k. It returns false if the entry is missing or has expired.
 func (e *Expiring[K, V]) Get(k K) (v V, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -19,7 +19,7 @@ type Placer interface {
 
 	// Create chooses an ID and a backend for a new room, and commits a pending row.
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
-	// Place chooses a backend for a room whose row is missing or free.
+	// Place chooses a backend for a room that is not in the table or has lost its backend.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
 	// Firm records that the backend has the room. Like Remove and Release, it changes a row only if the row still has the
 	// given epoch.
