@@ -17,7 +17,7 @@ import (
 // rooms keep working.
 func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		var stuck []*player
 		for i := range 40 {
 			stuck = append(stuck, edge.join(secret, 7, fmt.Sprint("user", i)))
@@ -28,13 +28,13 @@ func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 		for _, p := range stuck {
 			p.send("x")
 		}
-		b.take()
+		b.takeFrames()
 		bob.send("hello")
-		want(t, "backend", b.take(), `data 8 bob 1 "hello"`)
+		checkReceived(t, "backend", b.takeFrames(), `data 8 bob 1 "hello"`)
 		time.Sleep(Default().Hold + 2*tableTimeout)
 		synctest.Wait()
 		for i, p := range stuck {
-			if received := p.take(); received != "registered; closed 1013 "+room.StuckReason || p.busy.Load() {
+			if received := p.takeFrames(); received != "registered; closed 1013 "+room.StuckReason || p.busy.Load() {
 				t.Errorf("client %d received %q, still waits: %v", i, received, p.busy.Load())
 			}
 			p.leave()
@@ -49,7 +49,7 @@ func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 // Closing a session unblocks its reader, even if the reader is waiting for the backend.
 func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		b.block(make(chan struct{}), 0)
 		ann.send("x")
@@ -64,7 +64,7 @@ func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
 // Clients stay connected as long as the backend keeps accepting messages, however slowly.
 func TestSlowBackendKeepsItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		var all []*player
 		for i := range 40 {
 			all = append(all, edge.join(secret, 7, fmt.Sprint("user", i)))
@@ -74,7 +74,7 @@ func TestSlowBackendKeepsItsClients(t *testing.T) {
 		for _, p := range all {
 			p.send("x")
 		}
-		b.take()
+		b.takeFrames()
 		for range all {
 			time.Sleep(5 * time.Second)
 			b.admitOne()
@@ -84,11 +84,11 @@ func TestSlowBackendKeepsItsClients(t *testing.T) {
 		b.full = nil
 		b.mu.Unlock()
 		awaitTimers()
-		if n := strings.Count(b.take(), `"x"`); n != len(all) {
+		if n := strings.Count(b.takeFrames(), `"x"`); n != len(all) {
 			t.Errorf("the backend got %d of %d messages", n, len(all))
 		}
 		for _, p := range all {
-			want(t, "client", p.take(), "registered")
+			checkReceived(t, "client", p.takeFrames(), "registered")
 			p.leave()
 		}
 	})
@@ -108,7 +108,7 @@ func (f *fakeTunnel) admitOne() {
 func TestClientThatLeavesWakesNoOther(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const clients = 200
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		var all []*player
 		for i := range clients {
 			all = append(all, w.join(secret, 7, fmt.Sprint("user", i)))
@@ -142,7 +142,7 @@ func TestClientThatLeavesWakesNoOther(t *testing.T) {
 // sessions.
 func TestFlowToAStalledNodeIsCutAndReopened(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		c.cut(1, 0, true)
 		payload := bytes.Repeat([]byte("x"), 1<<20)
@@ -152,27 +152,27 @@ func TestFlowToAStalledNodeIsCutAndReopened(t *testing.T) {
 		if n := w[0].r.env.Stats.FlowsCut.Load(); n != 1 {
 			t.Errorf("%d flows were cut, want 1", n)
 		}
-		b.take()
+		b.takeFrames()
 		c.cut(1, 0, false)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if received := b.take(); !strings.HasSuffix(received, "open 7 ann") {
+		if received := b.takeFrames(); !strings.HasSuffix(received, "open 7 ann") {
 			t.Errorf("the backend received %q, want the user once more", received)
 		}
-		ann.take()
+		ann.takeFrames()
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("all there is")) })
-		want(t, "client", ann.take(), "all there is")
+		checkReceived(t, "client", ann.takeFrames(), "all there is")
 		ann.leave()
-		want(t, "backend", b.take(), "close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")
 	})
 }
 
 // Under backpressure, a client's last messages reach the backend before its leave.
 func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		b.take()
+		b.takeFrames()
 		full := make(chan struct{})
 		b.block(full, 0)
 		for range 18 { // 18 messages exceed the flow-control window
@@ -184,7 +184,7 @@ func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
 		close(full)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		received := b.take()
+		received := b.takeFrames()
 		if n := strings.Count(received, "data 7 ann"); n != 18 || !strings.HasSuffix(received, "close 7 ann") {
 			t.Errorf("%d of 18 messages arrived, then %q", n, received[max(0, len(received)-20):])
 		}

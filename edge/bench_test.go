@@ -43,8 +43,8 @@ func (nullDownlink) End()                                           {}
 
 type nullDownlink struct{}
 
-// benchRoom returns a Router with one room on a null tunnel, the tunnel's sink and the room's sessions.
-func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
+// newBenchRoom returns a Router with one room on a null tunnel, the tunnel's sink and the room's sessions.
+func newBenchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
 	p, app := newFakePlacer(&testing.T{}), room7.App
 	r := newTestNode(&testing.T{}, nil, p).r
 	r.env.Log = slog.New(slog.DiscardHandler)
@@ -77,7 +77,7 @@ func benchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Si
 func BenchmarkFrame(b *testing.B) {
 	payload := make([]byte, 64)
 	b.Run("down", func(b *testing.B) {
-		_, _, joined := benchRoom(b, tunnel.Legacy, 1)
+		_, _, joined := newBenchRoom(b, tunnel.Legacy, 1)
 		b.ReportAllocs()
 		for b.Loop() {
 			_ = joined[0].Down(payload)
@@ -85,7 +85,7 @@ func BenchmarkFrame(b *testing.B) {
 		}
 	})
 	b.Run("up/user", func(b *testing.B) {
-		_, a, _ := benchRoom(b, tunnel.Legacy, 100)
+		_, a, _ := newBenchRoom(b, tunnel.Legacy, 100)
 		user := []byte("42")
 		b.ReportAllocs()
 		for b.Loop() {
@@ -94,7 +94,7 @@ func BenchmarkFrame(b *testing.B) {
 		}
 	})
 	b.Run("up/all of 100", func(b *testing.B) {
-		r, a, _ := benchRoom(b, tunnel.Native, 100)
+		r, a, _ := newBenchRoom(b, tunnel.Native, 100)
 		epoch := r.rooms.Row(room7).Epoch
 		b.ReportAllocs()
 		for b.Loop() {
@@ -107,7 +107,7 @@ func BenchmarkFrame(b *testing.B) {
 // BenchmarkRemoteFrame measures the cost of forwarding one frame between a flow and a tunnel on the owner node.
 func BenchmarkRemoteFrame(b *testing.B) {
 	payload := make([]byte, 64)
-	r, a, _ := benchRoom(b, tunnel.Legacy, 0)
+	r, a, _ := newBenchRoom(b, tunnel.Legacy, 0)
 	row := r.rooms.Row(room7)
 	in := r.bridge.Accept(99, row.Backend, row.Gen, nullFlow{})
 	defer in.Cut()

@@ -15,16 +15,16 @@ import (
 
 // chaosRun is a sequence of random events on three nodes. No session or room may remain at the end.
 type chaosRun struct {
-	t       *testing.T
-	rng     *rand.Rand
-	c       *testCluster
-	w       []*testNode
-	kinds   []tunnel.Kind
-	tuns    []*fakeTunnel // each backend's tunnel, or nil while the backend is disconnected
-	frames  []string      // the frames that each backend received on all its tunnels
-	players []*player
-	begin   time.Time
-	left    int
+	t          *testing.T
+	rng        *rand.Rand
+	c          *testCluster
+	w          []*testNode
+	kinds      []tunnel.Kind
+	tunnels    []*fakeTunnel // each backend's tunnel, or nil while the backend is disconnected
+	frames     []string      // the frames that each backend received on all its tunnels
+	players    []*player
+	begin      time.Time
+	eventsLeft int
 
 	cuts   int // number of network cuts currently in effect
 	healBy time.Time
@@ -42,9 +42,9 @@ func TestRandomFaultsLeaveNoState(t *testing.T) {
 					kinds: []tunnel.Kind{tunnel.Legacy, tunnel.Native, tunnel.Legacy, tunnel.Native},
 				}
 				s.begin = time.Now()
-				s.tuns, s.frames = make([]*fakeTunnel, len(s.kinds)), make([]string, len(s.kinds))
-				for s.left = 150; s.left > 0; {
-					s.runEvents(s.left + 1)
+				s.tunnels, s.frames = make([]*fakeTunnel, len(s.kinds)), make([]string, len(s.kinds))
+				for s.eventsLeft = 150; s.eventsLeft > 0; {
+					s.runEvents(s.eventsLeft + 1)
 				}
 				s.healAndCheck()
 			})
@@ -52,9 +52,9 @@ func TestRandomFaultsLeaveNoState(t *testing.T) {
 	}
 }
 
-// app returns the app secret of backend i. Legacy and native backends use separate apps, so rooms never move between the two
+// appSecret returns the app secret of backend i. Legacy and native backends use separate apps, so rooms never move between the two
 // kinds.
-func (s *chaosRun) app(i int) string {
+func (s *chaosRun) appSecret(i int) string {
 	return fmt.Sprintf("the secret of %s backends", s.kinds[i%len(s.kinds)])
 }
 
@@ -65,7 +65,7 @@ func (s *chaosRun) logf(format string, a ...any) {
 	}
 }
 
-func (s *chaosRun) event() {
+func (s *chaosRun) runRandomEvent() {
 	switch n := s.rng.IntN(10); {
 	case n < 3:
 		s.join()
@@ -79,9 +79,9 @@ func (s *chaosRun) event() {
 		p.leave()
 		s.players = append(s.players[:i], s.players[i+1:]...)
 	case n < 6:
-		s.attach(s.rng.IntN(len(s.tuns)))
+		s.reattachToRandomNode(s.rng.IntN(len(s.tunnels)))
 	case n < 7:
-		s.breakTunnel(s.rng.IntN(len(s.tuns)))
+		s.breakTunnel(s.rng.IntN(len(s.tunnels)))
 	case n < 8:
 		a, b := s.rng.IntN(3), s.rng.IntN(3)
 		s.logf("cut %d %d", a, b)
@@ -95,11 +95,11 @@ func (s *chaosRun) event() {
 		s.logf("healed %d %d", a, b)
 	case n < 9: // delay one node's table for less than the lease duration
 		p := s.w[s.rng.IntN(3)].placer
-		p.hold(true)
+		p.pauseReplication(true)
 		s.join()
-		s.attach(s.rng.IntN(len(s.tuns)))
+		s.reattachToRandomNode(s.rng.IntN(len(s.tunnels)))
 		time.Sleep(time.Duration(s.rng.IntN(3000)) * time.Millisecond)
-		p.hold(false)
+		p.pauseReplication(false)
 	case len(s.players) > 0:
 		if p := s.players[s.rng.IntN(len(s.players))]; !p.busy.Load() {
 			p.send("x")
@@ -109,16 +109,16 @@ func (s *chaosRun) event() {
 
 func (s *chaosRun) runEvents(n int) {
 	for range s.rng.IntN(n) {
-		if s.left--; s.left < 0 || s.cuts > 0 && time.Now().After(s.healBy) {
+		if s.eventsLeft--; s.eventsLeft < 0 || s.cuts > 0 && time.Now().After(s.healBy) {
 			return
 		}
-		s.event()
+		s.runRandomEvent()
 		time.Sleep(time.Duration(s.rng.IntN(800)) * time.Millisecond)
 	}
 }
 
 func (s *chaosRun) join() {
-	w, app := s.w[s.rng.IntN(3)], s.app(s.rng.IntN(2))
+	w, app := s.w[s.rng.IntN(3)], s.appSecret(s.rng.IntN(2))
 	id, user := wire.RoomID(s.rng.IntN(5)+1), fmt.Sprint("user", s.rng.IntN(4))
 	p, refusal := w.tryJoin(app, id, user)
 	s.logf("joins %s %s at node %d app %s: %v", id, user, s.c.indexOf(w.placer.node), app, refusal)
@@ -128,31 +128,31 @@ func (s *chaosRun) join() {
 	}
 }
 
-func (s *chaosRun) attach(i int) {
-	s.collect(i)
-	if old := s.tuns[i]; old != nil && s.kinds[i] == tunnel.Legacy {
+func (s *chaosRun) reattachToRandomNode(i int) {
+	s.collectFrames(i)
+	if old := s.tunnels[i]; old != nil && s.kinds[i] == tunnel.Legacy {
 		s.breakTunnel(i)
 	}
 	tun := newFakeTunnel(s.kinds[i])
-	s.tuns[i] = tun
+	s.tunnels[i] = tun
 	at := s.rng.IntN(3)
 	s.logf("attach backend %d at node %d", i, at)
-	s.w[at].attach(tun, s.app(i), fmt.Sprint("s", i))
+	s.w[at].attach(tun, s.appSecret(i), fmt.Sprint("s", i))
 }
 
 func (s *chaosRun) breakTunnel(i int) {
-	if tun := s.tuns[i]; tun != nil {
-		s.collect(i)
+	if tun := s.tunnels[i]; tun != nil {
+		s.collectFrames(i)
 		s.logf("breaks backend %d", i)
 		tun.Close(tunnel.ReasonIdle) // the process survives and keeps its users
-		s.tuns[i] = nil
+		s.tunnels[i] = nil
 		synctest.Wait()
 	}
 }
 
-func (s *chaosRun) collect(i int) {
-	if tun := s.tuns[i]; tun != nil {
-		if h := tun.take(); h != "" {
+func (s *chaosRun) collectFrames(i int) {
+	if tun := s.tunnels[i]; tun != nil {
+		if h := tun.takeFrames(); h != "" {
 			s.logf("backend %d received %s", i, h)
 			s.frames[i] += "; " + h
 		}
@@ -164,25 +164,25 @@ func (s *chaosRun) collect(i int) {
 func (s *chaosRun) healAndCheck() {
 	s.logf("rest")
 	for i := range 3 {
-		s.w[i].placer.hold(false)
+		s.w[i].placer.pauseReplication(false)
 		for j := range 3 {
 			s.c.cut(i, j, false)
 		}
 	}
-	for i := range s.tuns {
-		s.attach(i)
+	for i := range s.tunnels {
+		s.reattachToRandomNode(i)
 	}
 	time.Sleep(50 * time.Second)
 	for i, p := range s.players {
-		if p.take(); p.busy.Load() {
+		if p.takeFrames(); p.busy.Load() {
 			s.t.Errorf("%s in room %s is still held", p.user, p.room)
 			continue
 		}
 		p.send(fmt.Sprint("last words of ", i))
 	}
 	time.Sleep(5 * time.Second)
-	for i := range s.tuns {
-		s.collect(i)
+	for i := range s.tunnels {
+		s.collectFrames(i)
 	}
 	all := strings.Join(s.frames, "|")
 	for i, p := range s.players {
@@ -192,8 +192,8 @@ func (s *chaosRun) healAndCheck() {
 		p.leave()
 	}
 	time.Sleep(time.Minute)
-	for i := range s.tuns {
-		s.collect(i)
+	for i := range s.tunnels {
+		s.collectFrames(i)
 		s.checkUsers(i)
 	}
 	for i, w := range s.w {

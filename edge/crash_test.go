@@ -21,7 +21,7 @@ func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int3
 	w.r.env.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			tun, dead := newFakeTunnel(tunnel.Legacy), make(chan struct{})
-			tun.on = func(frame string) {
+			tun.onFrame = func(frame string) {
 				f := strings.Fields(frame)
 				if f[0] != "open" {
 					return
@@ -44,7 +44,7 @@ func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int3
 					}
 				})
 			}
-			w.serve(tun, secret, name)
+			w.startTunnel(tun, secret, name)
 			select {
 			case <-dead:
 				deaths.Add(1)
@@ -63,7 +63,7 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 	for _, grace := range []time.Duration{3 * time.Second, time.Second} { // the 1.5 s restart fits only in the longer grace period
 		t.Run(fmt.Sprint("grace ", grace), func(t *testing.T) {
 			withNode(t, func(c *Config) { c.LegacyGrace = grace }, func(w *testNode) {
-				b := w.backend(tunnel.Legacy, secret, "s1")
+				b := w.attachBackend(tunnel.Legacy, secret, "s1")
 				ann, bob, eve := w.join(secret, 7, "ann"), w.join(secret, 7, "bob"), w.join(secret, 8, "eve")
 				for _, id := range []wire.RoomID{7, 8} {
 					w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(id, 0, []byte("ann"), nil); s.ToUser(id, 0, []byte("eve"), nil) })
@@ -72,10 +72,10 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 				deaths := w.runCrashingBackend("s1", "7")
 				time.Sleep(20 * time.Second)
 				closed := "closed 4000 " + wire.CodeRoomNotFound.Reason()
-				if a, b := ann.take(), bob.take(); !strings.Contains(a, closed) || !strings.Contains(b, closed) {
+				if a, b := ann.takeFrames(), bob.takeFrames(); !strings.Contains(a, closed) || !strings.Contains(b, closed) {
 					t.Errorf("the clients received %q and %q", a, b)
 				}
-				if received := eve.take(); !strings.HasSuffix(received, "hi") {
+				if received := eve.takeFrames(); !strings.HasSuffix(received, "hi") {
 					t.Errorf("the client of the other room received %q", received)
 				}
 				if n := deaths.Load(); n != 2 {
@@ -94,13 +94,13 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 
 func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 	withNode(t, func(c *Config) { c.LegacyGrace = time.Second }, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), nil) })
 		one, two := w.runCrashingBackend("s2", "7"), w.runCrashingBackend("s3", "7")
 		w.breakTunnel(b)
 		time.Sleep(20 * time.Second)
-		if received := ann.take(); !strings.Contains(received, "closed 4000") {
+		if received := ann.takeFrames(); !strings.Contains(received, "closed 4000") {
 			t.Errorf("the client received %q", received)
 		}
 		if n := one.Load() + two.Load(); n != 2 {
@@ -113,14 +113,14 @@ func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 // A backend without persistence loses its rooms in a restart, and then crashes on each room that the node asks it to load.
 func TestBackendWithoutItsRoomsCrashesThreeTimesAtMost(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		var players []*player
 		var rooms []string
 		for i := range 20 {
 			id := wire.RoomID(100 + i)
 			players, rooms = append(players, w.join(secret, id, "ann")), append(rooms, id.String())
 		}
-		awaitLoad()
+		awaitRoomLoad()
 		w.breakTunnel(b)
 		deaths := w.runCrashingBackend("s1", rooms...)
 		time.Sleep(25 * time.Second)
@@ -128,7 +128,7 @@ func TestBackendWithoutItsRoomsCrashesThreeTimesAtMost(t *testing.T) {
 			t.Errorf("the backend died %d times", n)
 		}
 		for _, p := range players {
-			if received := p.take(); !strings.Contains(received, "closed 4000") {
+			if received := p.takeFrames(); !strings.Contains(received, "closed 4000") {
 				t.Errorf("a client received %q", received)
 			}
 			p.leave()

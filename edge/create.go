@@ -105,7 +105,7 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.Ro
 
 // completeCreate sends a new room to its backend and then confirms the room's pending row. On failure it removes the row.
 func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
-	backend, err := r.creator(placed.Backend), errNoTunnel
+	backend, err := r.findCreator(placed.Backend), errNoTunnel
 	if backend != nil {
 		err = r.sendRoom(ctx, backend, placed, q)
 	}
@@ -139,7 +139,7 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 			if err == nil {
 				return
 			}
-			r.env.ProposalFailed("release", app, placed.Room, err)
+			r.env.LogFailedProposal("release", app, placed.Room, err)
 			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
 			if !temporary || !env.Sleep(ctx, createBackoff) {
 				return
@@ -154,7 +154,7 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 }
 
 // findCreator returns the tunnel or flow that leads to a backend, or nil if this node cannot reach the backend.
-func (r *Router) creator(id wire.BackendID) owner.Creator {
+func (r *Router) findCreator(id wire.BackendID) owner.Creator {
 	if t := r.owner.Tunnel(id); t != nil {
 		return t
 	}
@@ -188,8 +188,8 @@ func (r *Router) sendRoom(ctx context.Context, backend owner.Creator, placed pla
 	return errRefused
 }
 
-// Status reports whether clients may join a room. It returns false only while the room is being created.
-func (r *Router) Status(app wire.AppID, id wire.RoomID) (active bool) {
+// IsJoinable reports whether clients may join a room. It returns false only while the room is being created.
+func (r *Router) IsJoinable(app wire.AppID, id wire.RoomID) bool {
 	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
 }
 

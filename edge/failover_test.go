@@ -25,9 +25,9 @@ func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 		first.ctx = ctx
 		done := make(chan error)
 		go func() { done <- first.r.Run(ctx) }()
-		first.backend(tunnel.Legacy, secret, "s1")
-		first.backend(tunnel.Legacy, secret, "s2")
-		p.next = p.table.Backends(app)[1].ID
+		first.attachBackend(tunnel.Legacy, secret, "s1")
+		first.attachBackend(tunnel.Legacy, secret, "s2")
+		p.preferredBackend = p.table.Backends(app)[1].ID
 		first.join(secret, 7, "ann").leave()
 		cancel()
 		<-done
@@ -37,12 +37,12 @@ func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 		second.ctx = ctx
 		go func() { done <- second.r.Run(ctx) }()
 		synctest.Wait()
-		s1 := second.backend(tunnel.Legacy, secret, "s1")
+		s1 := second.attachBackend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * time.Second)
-		s2 := second.backend(tunnel.Legacy, secret, "s2")
+		s2 := second.attachBackend(tunnel.Legacy, secret, "s2")
 		ann := second.join(secret, 7, "ann")
-		want(t, "the other backend", s1.take(), "confirm")
-		want(t, "the owner from before", s2.take(), "confirm; open 7 ann")
+		checkReceived(t, "the other backend", s1.takeFrames(), "confirm")
+		checkReceived(t, "the owner from before", s2.takeFrames(), "confirm; open 7 ann")
 		ann.leave()
 		time.Sleep(5 * time.Second)
 		if n := len(p.table.Backends(app)); n != 2 {
@@ -74,7 +74,7 @@ func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 		go func() { done <- w.r.Run(ctx) }()
 		synctest.Wait()
 		b := newFakeTunnel(tunnel.Legacy)
-		w.serve(b, secret, "s1")
+		w.startTunnel(b, secret, "s1")
 		if ann := <-joined; ann.session == nil {
 			t.Error("the join was refused")
 		}
@@ -85,37 +85,37 @@ func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 
 func TestNativeBackendReceivesLeavesAfterReconnecting(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := w.join(secret, 7, "ann"), w.join(secret, 7, "bob")
 		w.breakTunnel(b)
 		bob.leave()
-		again := w.backend(tunnel.Native, secret, "s1")
-		want(t, "backend", again.take(), "confirm; open 7 bob; close 7 bob; open 7 ann")
+		again := w.attachBackend(tunnel.Native, secret, "s1")
+		checkReceived(t, "backend", again.takeFrames(), "confirm; open 7 bob; close 7 bob; open 7 ann")
 		ann.leave()
 	})
 }
 
 func TestUnnamedBackendHasNoGrace(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b1 := w.backend(tunnel.Legacy, secret, "")
+		b1 := w.attachBackend(tunnel.Legacy, secret, "")
 		ann := w.join(secret, 7, "ann")
-		b2 := w.backend(tunnel.Legacy, secret, "s2")
-		b2.take()
+		b2 := w.attachBackend(tunnel.Legacy, secret, "s2")
+		b2.takeFrames()
 		w.breakTunnel(b1)
-		want(t, "the other backend", b2.take(), "open 7 ann")
+		checkReceived(t, "the other backend", b2.takeFrames(), "open 7 ann")
 		ann.leave()
 	})
 }
 
 func TestManyRoomsMoveTogether(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b1 := w.backend(tunnel.Legacy, secret, "s1")
+		b1 := w.attachBackend(tunnel.Legacy, secret, "s1")
 		var players []*player
 		for i := range 300 {
 			players = append(players, w.join(secret, wire.RoomID(i+1), fmt.Sprint("user", i)))
 		}
-		b2 := w.backend(tunnel.Legacy, secret, "s2")
-		b2.take()
+		b2 := w.attachBackend(tunnel.Legacy, secret, "s2")
+		b2.takeFrames()
 		w.breakTunnel(b1)
 		time.Sleep(3100 * time.Millisecond)
 		b2.mu.Lock()
@@ -132,32 +132,33 @@ func TestManyRoomsMoveTogether(t *testing.T) {
 
 func TestFlappingTunnelMovesNothing(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w.join(secret, 7, "ann")
-		other := w.backend(tunnel.Legacy, secret, "s2")
-		other.take()
+		other := w.attachBackend(tunnel.Legacy, secret, "s2")
+		other.takeFrames()
 		for range 10 {
 			w.breakTunnel(b)
 			time.Sleep(1500 * time.Millisecond)
-			b = w.backend(tunnel.Legacy, secret, "s1")
-			want(t, "backend", b.take(), "confirm; open 7 ann")
-			awaitLoad() // a disconnect during the load would count as a crash
+			b = w.attachBackend(tunnel.Legacy, secret, "s1")
+			checkReceived(t, "backend", b.takeFrames(), "confirm; open 7 ann")
+			// Let room 7 finish loading. Otherwise the node would blame the room for the next disconnect.
+			awaitRoomLoad()
 		}
 		time.Sleep(10 * time.Second)
-		want(t, "the other backend", other.take(), "")
+		checkReceived(t, "the other backend", other.takeFrames(), "")
 		ann.leave()
 	})
 }
 
 func TestDrainRedirectsClientsAndBackends(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
-		b.take()
-		ann.take()
+		b.takeFrames()
+		ann.takeFrames()
 		w.r.Drain()
-		want(t, "backend", b.take(), "goaway; close 7 ann")
-		want(t, "client", ann.take(), "closed 1012 node is going away, reconnect")
+		checkReceived(t, "backend", b.takeFrames(), "goaway; close 7 ann")
+		checkReceived(t, "client", ann.takeFrames(), "closed 1012 node is going away, reconnect")
 		if _, refusal := w.tryJoin(secret, 8, "bob"); refusal == nil || refusal.Code != wire.CodeRestart {
 			t.Errorf("a join while draining got %v, want 1012", refusal)
 		}
@@ -178,7 +179,7 @@ func TestDrainRedirectsClientsAndBackends(t *testing.T) {
 
 func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		app := wire.AppIDOf(secret)
 		create := func(visibility, region string) wire.RoomID {
 			ids := make(chan wire.RoomID, 1)
@@ -192,9 +193,9 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 				ids <- id
 			})
 			synctest.Wait()
-			roomID := w.placer.ids
+			roomID := w.placer.lastRoomID
 			row, _ := w.r.env.Table.Lookup(app, roomID)
-			if w.r.Status(app, roomID) {
+			if w.r.IsJoinable(app, roomID) {
 				t.Error("a pending room is reported as active")
 			}
 			w.fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(roomID, row.Epoch) })
@@ -221,7 +222,7 @@ func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		for _, away := range []time.Duration{0, 500 * time.Millisecond, 4 * time.Second} {
 			withNode(t, nil, func(w *testNode) {
-				b := w.backend(kind, secret, "s1")
+				b := w.attachBackend(kind, secret, "s1")
 				w.breakTunnel(b)
 				time.Sleep(away)
 				answers := make(chan error, 1)
@@ -230,7 +231,7 @@ func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 					answers <- err
 				})
 				time.Sleep(2 * time.Second)
-				b = w.backend(kind, secret, "s1")
+				b = w.attachBackend(kind, secret, "s1")
 				if kind == tunnel.Native {
 					for _, row := range w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10) {
 						w.fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(row.Room, row.Epoch) })
@@ -259,7 +260,7 @@ func TestCreateWithoutABackendEndsInTime(t *testing.T) {
 
 func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b1 := w.backend(tunnel.Native, secret, "s1")
+		b1 := w.attachBackend(tunnel.Native, secret, "s1")
 		start := time.Now()
 		_, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 		if err != api.ErrNoBackend || time.Since(start) != 15*time.Second {
@@ -269,15 +270,15 @@ func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 			t.Errorf("%d rows left behind", n)
 		}
 		late := wire.MakeEpoch(1, 3)
-		b1.take()
+		b1.takeFrames()
 		w.fromBackend(b1, func(s tunnel.Sink) { s.RoomAccepted(1001, late) })
-		want(t, "the late backend", b1.take(), "not-owner "+wire.RoomID(1001).String())
+		checkReceived(t, "the late backend", b1.takeFrames(), "not-owner "+wire.RoomID(1001).String())
 	})
 }
 
 func TestFailedCreateIsRolledBackAfterAnElection(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		w.backend(tunnel.Native, secret, "silent")
+		w.attachBackend(tunnel.Native, secret, "silent")
 		w.placer.leaderless.Store(true)
 		if _, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"}); err == nil {
 			t.Fatal("the create succeeded")
@@ -292,10 +293,10 @@ func TestFailedCreateIsRolledBackAfterAnElection(t *testing.T) {
 
 func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
-		b.take()
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		b.takeFrames()
 		w.fromBackend(b, func(s tunnel.Sink) { s.ToAll(99, 5, 0, []byte("x"), false) })
-		want(t, "backend", b.take(), "not-owner "+wire.RoomID(99).String())
+		checkReceived(t, "backend", b.takeFrames(), "not-owner "+wire.RoomID(99).String())
 		counted := map[string]float64{}
 		w.r.Collect(func(name string, v float64, labels ...string) { counted[fmt.Sprint(name, labels)] = v })
 		if counted["edge_frames_dropped_total[reason not_owner]"] != 1 {
@@ -307,7 +308,7 @@ func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 // A backend sends many frames for a room that has a tentative row and no sessions. The node calls Placer.Firm only once.
 func TestRowIsMadeFirmOnce(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		w.join(secret, 7, "ann").leave()
 		var proposals atomic.Int32
 		committed := make(chan struct{})
@@ -330,7 +331,7 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 		if row, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || row.Tentative {
 			t.Errorf("the row is %+v, %v", row, ok)
 		}
-		w.r.owner.MakeFirm(room7, w.r.rooms.Row(room7).Epoch)
+		w.r.owner.ConfirmRow(room7, w.r.rooms.Row(room7).Epoch)
 		synctest.Wait()
 		if proposals.Load() != 2 {
 			t.Error("the finished proposal still blocks new ones")
@@ -340,14 +341,14 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 
 func TestUnacknowledgedFramesAreCountedWhenARoomMoves(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
-		ann.take()
+		ann.takeFrames()
 		for _, m := range []string{"a", "b", "c"} {
 			ann.send(m)
 		}
 		w.fromBackend(b, func(s tunnel.Sink) { s.Acked(1, 1) })
-		want(t, "client", ann.take(), "ack 1")
+		checkReceived(t, "client", ann.takeFrames(), "ack 1")
 		w.breakTunnel(b)
 		if n := w.r.env.Stats.Unacked.Load(); n != 2 {
 			t.Errorf("%d frames counted as unacknowledged, want 2", n)
@@ -358,19 +359,19 @@ func TestUnacknowledgedFramesAreCountedWhenARoomMoves(t *testing.T) {
 
 func TestLeaveOnADeadTunnelIsResent(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		w.join(secret, 7, "ann").leave() // the UNSUBSCRIBE is written to a dead connection
 		w.breakTunnel(b)
-		again := w.backend(tunnel.Legacy, secret, "s1")
-		want(t, "backend", again.take(), "confirm; close 7 ann")
+		again := w.attachBackend(tunnel.Legacy, secret, "s1")
+		checkReceived(t, "backend", again.takeFrames(), "confirm; close 7 ann")
 	})
 }
 
 func TestLegacyOwnerAcknowledgesToNativeClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		w.backend(tunnel.Legacy, secret, "s1")
+		w.attachBackend(tunnel.Legacy, secret, "s1")
 		out := &fakeOut{}
-		q := joinOfSDK(secret, 7, "ann", out)
+		q := sdkJoin(secret, 7, "ann", out)
 		q.Next = 5
 		session, refusal := w.r.Join(w.ctx, q)
 		if refusal != nil {
@@ -380,23 +381,23 @@ func TestLegacyOwnerAcknowledgesToNativeClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		session.Flush()
-		want(t, "client", out.take(), "registered; ack 5")
+		checkReceived(t, "client", out.takeFrames(), "registered; ack 5")
 		session.Leave()
 	})
 }
 
 func TestReleasedOldCopyIsForgotten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b1 := w.backend(tunnel.Native, secret, "s1")
+		b1 := w.attachBackend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		w.backend(tunnel.Native, secret, "s2")
+		w.attachBackend(tunnel.Native, secret, "s2")
 		w.breakTunnel(b1)
 		time.Sleep(1100 * time.Millisecond)
 		if moved, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); moved.Taint != "s1" {
 			t.Fatalf("taint %q after the move, want s1", moved.Taint)
 		}
-		back := w.backend(tunnel.Native, secret, "s1")
+		back := w.attachBackend(tunnel.Native, secret, "s1")
 		w.fromBackend(back, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
 		if after, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); after.Taint != "" || after.Free {
 			t.Errorf("row %+v, want it where it was and without a taint", after)
@@ -410,18 +411,18 @@ func TestReleasedOldCopyIsForgotten(t *testing.T) {
 func TestAllLeavesBeforeABreakAreResent(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const n = 300
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		var all []*player
 		for i := range n {
 			all = append(all, w.join(secret, 7, fmt.Sprint("user", i)))
 		}
-		awaitLoad()
+		awaitRoomLoad()
 		for _, p := range all {
 			p.leave()
 		}
 		w.breakTunnel(b)
-		b = w.backend(tunnel.Legacy, secret, "s1")
-		if told := strings.Count(b.take(), "close 7 user"); told != n {
+		b = w.attachBackend(tunnel.Legacy, secret, "s1")
+		if told := strings.Count(b.takeFrames(), "close 7 user"); told != n {
 			t.Errorf("the backend received %d of %d leaves", told, n)
 		}
 	})
@@ -429,7 +430,7 @@ func TestAllLeavesBeforeABreakAreResent(t *testing.T) {
 
 func TestFailedCreateIsRolledBackIfItsConfirmationCommitted(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		w.backend(tunnel.Legacy, secret, "s1")
+		w.attachBackend(tunnel.Legacy, secret, "s1")
 		w.placer.loseReplies.Store(true)
 		if _, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"}); err == nil {
 			t.Fatal("the create succeeded")

@@ -31,52 +31,52 @@ const (
 	throttleTimeout    = 3 * time.Second
 	idleTimeout        = 30 * time.Second
 	probeTimeout       = time.Second
-	slowAfter          = 1024
+	pauseThreshold     = 1024
 	maxBacklogRequests = 100_000
 
-	refusedPlain    = "plain_from"
-	refusedTaken    = "name_in_use"
-	refusedTable    = "table"
-	refusedLimit    = "limit"
-	refusedShare    = "share"
-	refusedRate     = "registration_rate"
-	refusedDraining = "draining"
+	refusedPlain     = "plain_from"
+	refusedNameInUse = "name_in_use"
+	refusedTable     = "table"
+	refusedLimit     = "limit"
+	refusedQuota     = "share"
+	refusedRate      = "registration_rate"
+	refusedDraining  = "draining"
 )
 
 var room7 = room.Key{App: wire.AppIDOf(secret), ID: 7}
 
 // fakeTunnel records the frames for a backend. Like a real tunnel, it calls its sink only from the goroutine of Run.
 type fakeTunnel struct {
-	kind    tunnel.Kind
-	calls   chan func(tunnel.Sink)
-	done    chan string
-	alive   bool
-	on      func(frame string)
-	flushed func()
-	data    func(s *tunnel.Session, seq uint64, p []byte)
+	kind             tunnel.Kind
+	calls            chan func(tunnel.Sink)
+	done             chan string
+	respondsToProbes bool
+	onFrame          func(frame string)
+	onFlush          func()
+	onData           func(s *tunnel.Session, seq uint64, p []byte)
 
-	largest int    // the message size limit that the backend states when it registers
-	join    []byte // join body of the last Open
+	maxMessage   int    // the message size limit that the backend states when it registers
+	lastJoinBody []byte // join body of the last Open
 
-	mu        sync.Mutex
-	frames    []string
-	downlinks map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
-	full      chan struct{}                // if set, senders block until this channel is closed
-	only      wire.RoomID                  // if set, only this room's senders block
-	allowance int                          // number of messages to admit while the tunnel is blocked
+	mu          sync.Mutex
+	frames      []string
+	downlinks   map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
+	full        chan struct{}                // if set, senders block until this channel is closed
+	blockedRoom wire.RoomID                  // if set, only this room's senders block
+	allowance   int                          // number of messages to admit while the tunnel is blocked
 }
 
 func newFakeTunnel(kind tunnel.Kind) *fakeTunnel {
 	return &fakeTunnel{kind: kind, calls: make(chan func(tunnel.Sink)), done: make(chan string, 1)}
 }
 
-func (f *fakeTunnel) note(format string, args ...any) {
+func (f *fakeTunnel) record(format string, args ...any) {
 	frame := fmt.Sprintf(format, args...)
 	f.mu.Lock()
 	f.frames = append(f.frames, frame)
 	f.mu.Unlock()
-	if f.on != nil {
-		f.on(frame)
+	if f.onFrame != nil {
+		f.onFrame(frame)
 	}
 }
 
@@ -84,12 +84,12 @@ func (f *fakeTunnel) note(format string, args ...any) {
 // channel unblocks the tunnel.
 func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
-	f.full, f.only = full, only
+	f.full, f.blockedRoom = full, only
 	f.mu.Unlock()
 }
 
-// take returns and clears the recorded frames.
-func (f *fakeTunnel) take() string {
+// takeFrames returns and clears the recorded frames.
+func (f *fakeTunnel) takeFrames() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := strings.Join(f.frames, "; ")
@@ -109,19 +109,19 @@ func (f *fakeTunnel) Downlink(id wire.RoomID, epoch wire.Epoch) tunnel.Downlink 
 	}
 	return &fakeDownlink{f, id, epoch, f.downlinks[id]}
 }
-func (f *fakeTunnel) Confirm(wire.BackendID, wire.Gen) { f.note("confirm") }
-func (f *fakeTunnel) SendConnected(string)             { f.note("greet") }
+func (f *fakeTunnel) Confirm(wire.BackendID, wire.Gen) { f.record("confirm") }
+func (f *fakeTunnel) SendConnected(string)             { f.record("greet") }
 func (f *fakeTunnel) Flush() {
-	if flushed := f.flushed; flushed != nil {
+	if flushed := f.onFlush; flushed != nil {
 		flushed()
 	}
 }
 func (f *fakeTunnel) Queued() int        { return 0 }
 func (f *fakeTunnel) RTT() time.Duration { return 0 }
-func (f *fakeTunnel) GoAway()            { f.note("goaway") }
+func (f *fakeTunnel) GoAway()            { f.record("goaway") }
 
 func (f *fakeTunnel) Probe(ctx context.Context) error {
-	if f.alive {
+	if f.respondsToProbes {
 		return nil
 	}
 	<-ctx.Done()
@@ -153,40 +153,40 @@ type fakeDownlink struct {
 	t     *fakeTunnel
 	room  wire.RoomID
 	epoch wire.Epoch
-	over  *atomic.Bool
+	ended *atomic.Bool
 }
 
-func (l *fakeDownlink) New(user string, data []byte) { l.t.note("new %s %s %q", l.room, user, data) }
+func (l *fakeDownlink) New(user string, data []byte) { l.t.record("new %s %s %q", l.room, user, data) }
 
 func (l *fakeDownlink) Open(s *tunnel.Session) {
 	l.t.mu.Lock()
-	l.t.join = s.Join
+	l.t.lastJoinBody = s.Join
 	l.t.mu.Unlock()
-	l.t.note("open %s %s", l.room, s.User)
+	l.t.record("open %s %s", l.room, s.User)
 }
 
 func (l *fakeDownlink) Data(s *tunnel.Session, seq uint64, p []byte, unreliable bool) {
-	if l.over.Load() {
+	if l.ended.Load() {
 		return
 	}
 	if unreliable {
-		l.t.note("unreliable %s %s %q", l.room, s.User, p)
+		l.t.record("unreliable %s %s %q", l.room, s.User, p)
 		return
 	}
-	l.t.note("data %s %s %d %q", l.room, s.User, seq, p)
-	if l.t.data != nil {
-		l.t.data(s, seq, p)
+	l.t.record("data %s %s %d %q", l.room, s.User, seq, p)
+	if l.t.onData != nil {
+		l.t.onData(s, seq, p)
 	}
 }
 
 func (l *fakeDownlink) Close(s *tunnel.Session, _ uint64, _ wire.Code) {
-	l.t.note("close %s %s", l.room, s.User)
+	l.t.record("close %s %s", l.room, s.User)
 }
 
 func (l *fakeDownlink) Admit(int) <-chan struct{} {
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()
-	if l.t.only != 0 && l.t.only != l.room {
+	if l.t.blockedRoom != 0 && l.t.blockedRoom != l.room {
 		return nil
 	}
 	if l.t.allowance > 0 {
@@ -195,52 +195,52 @@ func (l *fakeDownlink) Admit(int) <-chan struct{} {
 	}
 	return l.t.full
 }
-func (l *fakeDownlink) Released() { l.t.note("released %s", l.room) }
-func (l *fakeDownlink) NotOwner() { l.t.note("not-owner %s", l.room) }
-func (l *fakeDownlink) End()      { l.over.Store(l.t.kind == tunnel.Native) }
+func (l *fakeDownlink) Released() { l.t.record("released %s", l.room) }
+func (l *fakeDownlink) NotOwner() { l.t.record("not-owner %s", l.room) }
+func (l *fakeDownlink) End()      { l.ended.Store(l.t.kind == tunnel.Native) }
 
 // fakeOut records the frames for a client.
 type fakeOut struct {
-	flush  func()
-	closed atomic.Bool
-	alive  atomic.Int32
+	onFlush    func()
+	closed     atomic.Bool
+	heartbeats atomic.Int32
 
 	mu     sync.Mutex
 	frames []string
 }
 
-func (o *fakeOut) note(s string) {
+func (o *fakeOut) record(s string) {
 	o.mu.Lock()
 	o.frames = append(o.frames, s)
 	o.mu.Unlock()
 }
 
-func (o *fakeOut) take() string {
+func (o *fakeOut) takeFrames() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out := strings.Join(o.frames, "; ")
 	o.frames = nil
 	return out
 }
-func (o *fakeOut) Registered()                          { o.note("registered") }
-func (o *fakeOut) Deliver(p []byte, _ bool)             { o.note(string(p)) }
-func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.note(string(m.Bytes())) }
-func (o *fakeOut) Acked(seq uint64)                     { o.note(fmt.Sprintf("ack %d", seq)) }
-func (o *fakeOut) Lost(from, to uint64)                 { o.note(fmt.Sprintf("lost %d-%d", from, to-1)) }
-func (o *fakeOut) Gap()                                 { o.note("gap") }
-func (o *fakeOut) Repeat(next uint64)                   { o.note(fmt.Sprintf("repeat %d", next)) }
+func (o *fakeOut) Registered()                          { o.record("registered") }
+func (o *fakeOut) Deliver(p []byte, _ bool)             { o.record(string(p)) }
+func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.record(string(m.Bytes())) }
+func (o *fakeOut) Acked(seq uint64)                     { o.record(fmt.Sprintf("ack %d", seq)) }
+func (o *fakeOut) Lost(from, to uint64)                 { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
+func (o *fakeOut) Gap()                                 { o.record("gap") }
+func (o *fakeOut) Repeat(next uint64)                   { o.record(fmt.Sprintf("repeat %d", next)) }
 func (o *fakeOut) Repeats() bool                        { return false }
-func (o *fakeOut) Heartbeat()                           { o.alive.Add(1) }
+func (o *fakeOut) Heartbeat()                           { o.heartbeats.Add(1) }
 func (o *fakeOut) Queued() int                          { return 0 }
 func (o *fakeOut) Flush() {
-	if o.flush != nil {
-		o.flush()
+	if o.onFlush != nil {
+		o.onFlush()
 	}
 }
 
 func (o *fakeOut) Close(code wire.Code, reason string) {
 	if !o.closed.Swap(true) {
-		o.note(fmt.Sprintf("closed %d %s", code, reason))
+		o.record(fmt.Sprintf("closed %d %s", code, reason))
 	}
 }
 
@@ -280,7 +280,7 @@ func newTestNodeWith(t *testing.T, change func(*Config), p *fakePlacer, deps Dep
 	if change != nil {
 		change(&cfg)
 	}
-	deps.Placer, deps.Log, deps.Tunnel = p, testLog(), tunnel.Default()
+	deps.Placer, deps.Log, deps.Tunnel = p, testLogger(), tunnel.Default()
 	r, err := New(cfg, deps)
 	if err != nil {
 		t.Fatal(err)
@@ -289,25 +289,25 @@ func newTestNodeWith(t *testing.T, change func(*Config), p *fakePlacer, deps Dep
 }
 
 // testLogger returns a logger that writes to the test output, which test/gate scans for secrets.
-func testLog() *slog.Logger {
+func testLogger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// backend attaches a fake backend and waits until all goroutines are idle.
-func (w *testNode) backend(kind tunnel.Kind, secret, name string) *fakeTunnel {
+// attachBackend attaches a fake backend and waits until all goroutines are idle.
+func (w *testNode) attachBackend(kind tunnel.Kind, secret, name string) *fakeTunnel {
 	tun := newFakeTunnel(kind)
 	w.attach(tun, secret, name)
 	return tun
 }
 
 func (w *testNode) attach(tun *fakeTunnel, secret, name string) {
-	w.serve(tun, secret, name)
+	w.startTunnel(tun, secret, name)
 	synctest.Wait()
 }
 
-// serve registers a backend in the background.
-func (w *testNode) serve(tun *fakeTunnel, secret, name string) {
-	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.largest}
+// startTunnel registers a backend in the background.
+func (w *testNode) startTunnel(tun *fakeTunnel, secret, name string) {
+	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.maxMessage}
 	if tun.kind == tunnel.Native {
 		copy(reg.Incarnation[:], name+"-incarnation")
 	}
@@ -351,19 +351,19 @@ func (w *testNode) join(secret string, id wire.RoomID, user string) *player {
 
 func (w *testNode) tryJoin(secret string, id wire.RoomID, user string) (*player, *client.Refusal) {
 	p := &player{fakeOut: &fakeOut{}, w: w}
-	session, refusal := w.r.Join(w.ctx, joinOf(secret, id, user, p.fakeOut))
+	session, refusal := w.r.Join(w.ctx, plainJoin(secret, id, user, p.fakeOut))
 	p.session = session
 	synctest.Wait()
 	return p, refusal
 }
 
-// joinOf returns the join request of a client without the SDK.
-func joinOf(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+// plainJoin returns the join request of a client without the SDK.
+func plainJoin(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
 	return client.JoinRequest{App: wire.AppIDOf(secret), Room: id, User: user, Addr: netip.MustParseAddr("127.0.0.1"), Next: 1, Out: out}
 }
 
-func joinOfSDK(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
-	q := joinOf(secret, id, user, out)
+func sdkJoin(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	q := plainJoin(secret, id, user, out)
 	q.Native, q.Client = true, wire.ClientID{1}
 	return q
 }
@@ -385,8 +385,8 @@ func (p *player) leave() {
 	synctest.Wait()
 }
 
-// awaitLoad sleeps until the node stops waiting for a silent legacy backend to load its rooms.
-func awaitLoad() {
+// awaitRoomLoad sleeps until the node stops waiting for a silent legacy backend to load its rooms.
+func awaitRoomLoad() {
 	time.Sleep(loadTimeout)
 	synctest.Wait()
 }
@@ -396,7 +396,7 @@ type fakeAddr struct{}
 func (fakeAddr) Network() string { return "tcp" }
 func (fakeAddr) String() string  { return "127.0.0.1:9" }
 
-func want(t *testing.T, receiver, got, expected string) {
+func checkReceived(t *testing.T, receiver, got, expected string) {
 	t.Helper()
 	if got != expected {
 		t.Errorf("%s received %q, want %q", receiver, got, expected)

@@ -47,11 +47,11 @@ func (f *crashingBackends) runBackend(ctx context.Context, name string) {
 		text string
 	}
 	tun, inbox := newFakeTunnel(tunnel.Native), make(chan message, 1000)
-	tun.data = func(s *tunnel.Session, seq uint64, p []byte) {
+	tun.onData = func(s *tunnel.Session, seq uint64, p []byte) {
 		copied := *s
 		inbox <- message{&copied, seq, string(p)}
 	}
-	f.serve(tun, secret, name)
+	f.startTunnel(tun, secret, name)
 	for {
 		select {
 		case m := <-inbox:
@@ -71,32 +71,32 @@ func (f *crashingBackends) runBackend(ctx context.Context, name string) {
 	}
 }
 
-// repeater imitates an SDK client. It sends its messages in order and resends them on request.
-type repeater struct {
+// resendingClient imitates an SDK client. It sends its messages in order and resends them on request.
+type resendingClient struct {
 	fakeOut
-	again atomic.Uint64
-	woken chan struct{}
+	resendFrom atomic.Uint64
+	wake       chan struct{}
 }
 
-func (c *repeater) Repeat(next uint64) {
-	c.again.Store(next)
-	env.Wake(c.woken)
+func (c *resendingClient) Repeat(next uint64) {
+	c.resendFrom.Store(next)
+	env.Wake(c.wake)
 }
 
-func (c *repeater) Repeats() bool { return c.again.Load() != 0 }
+func (c *resendingClient) Repeats() bool { return c.resendFrom.Load() != 0 }
 
-func (c *repeater) run(session client.Session, messages []string, stop <-chan struct{}) {
+func (c *resendingClient) run(session client.Session, messages []string, stop <-chan struct{}) {
 	defer session.Leave()
 	for next := uint64(1); ; next++ {
 		for next > uint64(len(messages)) && !c.Repeats() {
 			session.Flush()
 			select {
-			case <-c.woken:
+			case <-c.wake:
 			case <-stop:
 				return
 			}
 		}
-		if again := c.again.Swap(0); again != 0 {
+		if again := c.resendFrom.Swap(0); again != 0 {
 			next = again
 		}
 		if next <= uint64(len(messages)) && session.Down([]byte(messages[next-1])) != nil {
@@ -115,12 +115,12 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 		for i := range 20 {
 			messages[fmt.Sprint("user", i)] = []string{"1", "2", "3", "4", "5"}
 		}
-		clients := make(map[string]*repeater)
+		clients := make(map[string]*resendingClient)
 		stop := make(chan struct{})
 		for user, texts := range messages {
-			c := &repeater{woken: make(chan struct{}, 1)}
+			c := &resendingClient{wake: make(chan struct{}, 1)}
 			clients[user] = c
-			session, refusal := edge.r.Join(edge.ctx, joinOfSDK(secret, wire.RoomID(len(clients)%3), user, c))
+			session, refusal := edge.r.Join(edge.ctx, sdkJoin(secret, wire.RoomID(len(clients)%3), user, c))
 			if refusal != nil {
 				t.Fatal(refusal)
 			}
@@ -131,7 +131,7 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 			t.Errorf("%d backends have crashed, want 2", n)
 		}
 		for user, texts := range messages {
-			received := clients[user].take()
+			received := clients[user].takeFrames()
 			for i, text := range texts {
 				f.mu.Lock()
 				n := f.handled[user+" "+text]
@@ -152,10 +152,10 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 // A panic while forwarding a message or a leave ends only one session.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := edge.join(secret, 7, "ann"), edge.joinSDK(secret, 7, "bob")
 		var panicked [2]bool
-		b.on = func(frame string) {
+		b.onFrame = func(frame string) {
 			for i, what := range []string{"data 7 ann", "close 7 ann"} {
 				if strings.HasPrefix(frame, what) && !panicked[i] {
 					panicked[i] = true
@@ -168,9 +168,9 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 			_ = ann.session.Down([]byte("hello"))
 		})
 		time.Sleep(20 * time.Second)
-		b.take()
+		b.takeFrames()
 		bob.send("still here")
-		if received := b.take(); !strings.Contains(received, "still here") {
+		if received := b.takeFrames(); !strings.Contains(received, "still here") {
 			t.Errorf("the backend received %q", received)
 		}
 		bob.leave()
@@ -180,11 +180,11 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 // A panic while opening or reopening a session affects only its room.
 func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := edge.join(secret, 7, "ann"), edge.join(secret, 8, "bob")
 		panicsAt := func(b *fakeTunnel, opened string) {
 			done := false
-			b.on = func(frame string) {
+			b.onFrame = func(frame string) {
 				if frame == opened && !done {
 					done = true
 					panic("a mistake")
@@ -199,7 +199,7 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		bob.send("still here")
-		if received := b.take(); !strings.Contains(received, "still here") {
+		if received := b.takeFrames(); !strings.Contains(received, "still here") {
 			t.Errorf("the backend received %q after a join failed", received)
 		}
 		owner.fromBackend(b, func(s tunnel.Sink) { s.Acked(2, 1) })
@@ -209,7 +209,7 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 		owner.attach(b, secret, "s1")
 		time.Sleep(10 * time.Second)
 		bob.send("here too")
-		if received := b.take(); !strings.Contains(received, "here too") {
+		if received := b.takeFrames(); !strings.Contains(received, "here too") {
 			t.Errorf("the backend received %q after it had come back", received)
 		}
 		bob.leave()
@@ -220,20 +220,20 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 // A panic while subscribing the users of a newly loaded room affects only that room.
 func TestPanicAfterARoomWasLoadedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Legacy, secret, "s1")
-		b.on = func(frame string) {
+		b := owner.attachBackend(tunnel.Legacy, secret, "s1")
+		b.onFrame = func(frame string) {
 			if frame == "open 7 eve" {
 				panic("a mistake")
 			}
 		}
 		bob := edge.join(secret, 8, "bob")
 		ann, eve := edge.join(secret, 7, "ann"), edge.join(secret, 7, "eve")
-		awaitLoad()
+		awaitRoomLoad()
 		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.ToUser(7, 0, []byte("ann"), []byte("a"))
 			s.ToUser(8, 0, []byte("bob"), []byte("b"))
 		})
-		if received := bob.take(); received != "registered; b" {
+		if received := bob.takeFrames(); received != "registered; b" {
 			t.Errorf("a client of another room received %q", received)
 		}
 		for _, p := range []*player{ann, eve, bob} {

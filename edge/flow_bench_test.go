@@ -12,7 +12,7 @@ import (
 func BenchmarkFlowThereAndBack(b *testing.B) {
 	opened, back := make(chan struct{}, 1), make(chan struct{}, 1)
 	payload := make([]byte, 64)
-	r := newNearAndFar(b, func(r *nearAndFar) {
+	r := newFlowPair(b, func(r *flowPair) {
 		r.onOpen = func(tunnel.Session) { opened <- struct{}{} }
 		r.onData = func(ch uint32, p []byte) {
 			up := r.far.Load().far.Uplink(wire.RoomID(ch), 9)
@@ -21,7 +21,7 @@ func BenchmarkFlowThereAndBack(b *testing.B) {
 		}
 		r.onSession = func(uint32, uint64) { back <- struct{}{} }
 	})
-	s := r.sessions(b, 1, opened)[0]
+	s := r.openSessions(b, 1, opened)[0]
 	near := r.near.Load().near
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -35,11 +35,11 @@ func BenchmarkFlowThereAndBack(b *testing.B) {
 // BenchmarkFlowBroadcast measures a 1 KiB broadcast on a flow with a thousand sessions.
 func BenchmarkFlowBroadcast(b *testing.B) {
 	opened, got := make(chan struct{}, 1000), make(chan struct{}, 1)
-	r := newNearAndFar(b, func(r *nearAndFar) {
+	r := newFlowPair(b, func(r *flowPair) {
 		r.onOpen = func(tunnel.Session) { opened <- struct{}{} }
 		r.onAll = func([]byte) { got <- struct{}{} }
 	})
-	r.sessions(b, 1000, opened)
+	r.openSessions(b, 1000, opened)
 	up, payload := r.far.Load().far, make([]byte, 1024)
 	before, wires := r.links[1].Peers()[0].BytesOut, r.bytes[1].Load()
 	b.SetBytes(int64(len(payload)))

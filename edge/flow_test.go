@@ -23,19 +23,19 @@ import (
 
 const flowTimeout = 20 * time.Second
 
-type counted struct {
+type countingConn struct {
 	net.Conn
 	n *atomic.Int64
 }
 
-func (c counted) Write(p []byte) (int, error) {
+func (c countingConn) Write(p []byte) (int, error) {
 	c.n.Add(int64(len(p)))
 	return c.Conn.Write(p)
 }
 
-// nearAndFar connects a tunnel.Near to a tunnel.Far through a flow over TLS. The hooks may be nil.
-type nearAndFar struct {
-	near, far atomic.Pointer[carriedEnd]
+// flowPair connects a tunnel.Near to a tunnel.Far through a flow over TLS. The hooks may be nil.
+type flowPair struct {
+	near, far atomic.Pointer[flowEnd]
 	flow      *link.Flow
 	links     [2]*link.Links // the client's node and the owner node
 	bytes     [2]atomic.Int64
@@ -50,8 +50,8 @@ type nearAndFar struct {
 	conns []net.Conn
 }
 
-// carriedEnd adapts a tunnel.Near or a tunnel.Far to link.Receiver.
-type carriedEnd struct {
+// flowEnd adapts a tunnel.Near or a tunnel.Far to link.Receiver.
+type flowEnd struct {
 	near    *tunnel.Near
 	far     *tunnel.Far
 	sink    tunnel.NearSink
@@ -59,16 +59,16 @@ type carriedEnd struct {
 	ended   chan error
 }
 
-func (e *carriedEnd) Receive(batch []byte) error {
+func (e *flowEnd) Receive(batch []byte) error {
 	if e.near != nil {
 		return e.near.Receive(batch, e.sink)
 	}
 	return e.far.Receive(batch, e.handler)
 }
 
-func (e *carriedEnd) Flush() { e.Writable() }
+func (e *flowEnd) Flush() { e.Writable() }
 
-func (e *carriedEnd) Writable() {
+func (e *flowEnd) Writable() {
 	if e.near != nil {
 		e.near.Flush()
 		return
@@ -76,45 +76,45 @@ func (e *carriedEnd) Writable() {
 	e.far.Flush()
 }
 
-func (e *carriedEnd) Resumed() {}
+func (e *flowEnd) Resumed() {}
 
-func (e *carriedEnd) Ended(err error) { e.ended <- err }
+func (e *flowEnd) Ended(err error) { e.ended <- err }
 
-// late is a link.Receiver that looks up the tunnel.Near on each call. Opening a flow requires a receiver, but the Near can
+// lazyReceiver is a link.Receiver that looks up the tunnel.Near on each call. Opening a flow requires a receiver, but the Near can
 // be created only once the flow exists.
-type late struct{ r *nearAndFar }
+type lazyReceiver struct{ r *flowPair }
 
-func (l late) Receive(batch []byte) error { return l.r.near.Load().Receive(batch) }
-func (l late) Flush()                     { l.r.near.Load().Flush() }
-func (l late) Ended(err error)            { l.r.near.Load().Ended(err) }
-func (l late) Resumed()                   {}
+func (l lazyReceiver) Receive(batch []byte) error { return l.r.near.Load().Receive(batch) }
+func (l lazyReceiver) Flush()                     { l.r.near.Load().Flush() }
+func (l lazyReceiver) Ended(err error)            { l.r.near.Load().Ended(err) }
+func (l lazyReceiver) Resumed()                   {}
 
-func (l late) Writable() {
+func (l lazyReceiver) Writable() {
 	if e := l.r.near.Load(); e != nil {
 		e.Writable()
 	}
 }
 
-type sinkOf struct {
+type hookSink struct {
 	tunnel.NearSink
-	r *nearAndFar
+	r *flowPair
 }
 
-func (s sinkOf) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool) { s.r.onAll(p) }
-func (s sinkOf) ToSession(ch uint32, seq uint64, _ []byte, _ bool)             { s.r.onSession(ch, seq) }
+func (s hookSink) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool) { s.r.onAll(p) }
+func (s hookSink) ToSession(ch uint32, seq uint64, _ []byte, _ bool)             { s.r.onSession(ch, seq) }
 
-type handlerOf struct {
+type hookHandler struct {
 	tunnel.Handler
-	r *nearAndFar
+	r *flowPair
 }
 
-func (h handlerOf) Open(s tunnel.Session)                      { h.r.onOpen(s) }
-func (h handlerOf) Data(ch uint32, _ uint64, p []byte, _ bool) { h.r.onData(ch, p) }
-func (h handlerOf) Closed(_ uint32, _ uint64, _ wire.Code)     {}
+func (h hookHandler) Open(s tunnel.Session)                      { h.r.onOpen(s) }
+func (h hookHandler) Data(ch uint32, _ uint64, p []byte, _ bool) { h.r.onData(ch, p) }
+func (h hookHandler) Closed(_ uint32, _ uint64, _ wire.Code)     {}
 
-// newNearAndFar connects both ends and closes them when the test ends.
-func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
-	r := &nearAndFar{ready: make(chan struct{})}
+// newFlowPair connects both ends and closes them when the test ends.
+func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
+	r := &flowPair{ready: make(chan struct{})}
 	hooks(r)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -138,7 +138,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 			r.mu.Lock()
 			r.conns = append(r.conns, nc)
 			r.mu.Unlock()
-			return tls.Client(counted{nc, &r.bytes[0]}, client), nil
+			return tls.Client(countingConn{nc, &r.bytes[0]}, client), nil
 		},
 	})
 	if err != nil {
@@ -147,7 +147,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	r.links[1], err = link.New(cfg, link.Deps{
 		Self: 2, Dial: func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed },
 		Accept: func(_ wire.LeaseID, _ wire.BackendID, _ wire.Gen, flow *link.Flow) link.Receiver {
-			e := &carriedEnd{far: tunnel.NewFar(uncounted{flow}, tunnel.Default()), handler: handlerOf{r: r}, ended: make(chan error, 1)}
+			e := &flowEnd{far: tunnel.NewFar(unmeteredFlow{flow}, tunnel.Default()), handler: hookHandler{r: r}, ended: make(chan error, 1)}
 			r.far.Store(e)
 			close(r.ready)
 			return e
@@ -165,7 +165,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 			if err != nil {
 				return
 			}
-			all.Go(func() { _ = r.links[1].Serve(ctx, tls.Server(counted{nc, &r.bytes[1]}, server), 1) })
+			all.Go(func() { _ = r.links[1].Serve(ctx, tls.Server(countingConn{nc, &r.bytes[1]}, server), 1) })
 		}
 	})
 	t.Cleanup(func() {
@@ -173,8 +173,8 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 		cancel()
 		all.Wait()
 	})
-	r.flow = r.links[0].Flow(2, 7, 1, late{r})
-	r.near.Store(&carriedEnd{near: tunnel.NewNear(uncounted{r.flow}, tunnel.Default()), sink: sinkOf{r: r}, ended: make(chan error, 1)})
+	r.flow = r.links[0].Flow(2, 7, 1, lazyReceiver{r})
+	r.near.Store(&flowEnd{near: tunnel.NewNear(unmeteredFlow{r.flow}, tunnel.Default()), sink: hookSink{r: r}, ended: make(chan error, 1)})
 	select {
 	case <-r.ready:
 	case <-time.After(flowTimeout):
@@ -183,7 +183,7 @@ func newNearAndFar(t testing.TB, hooks func(r *nearAndFar)) *nearAndFar {
 	return r
 }
 
-func (r *nearAndFar) breakAll() {
+func (r *flowPair) breakAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, nc := range r.conns {
@@ -192,8 +192,8 @@ func (r *nearAndFar) breakAll() {
 	r.conns = nil
 }
 
-// sessions opens n sessions in separate rooms, and waits until the far end has received their OPEN frames.
-func (r *nearAndFar) sessions(t testing.TB, n int, opened <-chan struct{}) []*tunnel.Session {
+// openSessions opens n sessions in separate rooms, and waits until the far end has received their OPEN frames.
+func (r *flowPair) openSessions(t testing.TB, n int, opened <-chan struct{}) []*tunnel.Session {
 	var out []*tunnel.Session
 	near := r.near.Load().near
 	for i := range n {
@@ -218,11 +218,11 @@ func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 	t.Run("", func(t *testing.T) {
 		got := make(chan int, 10)
 		opened := make(chan struct{}, 1000)
-		r := newNearAndFar(t, func(r *nearAndFar) {
+		r := newFlowPair(t, func(r *flowPair) {
 			r.onAll = func(p []byte) { got <- len(p) }
 			r.onOpen = func(tunnel.Session) { opened <- struct{}{} }
 		})
-		r.sessions(t, 1000, opened)
+		r.openSessions(t, 1000, opened)
 		up := r.far.Load().far
 		before, wires := r.links[1].Peers()[0].BytesOut, r.bytes[1].Load()
 		const times = 50
@@ -231,9 +231,9 @@ func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 			up.Flush()
 			<-got
 		}
-		said, wire := (r.links[1].Peers()[0].BytesOut-before)/times, (r.bytes[1].Load()-wires)/times
-		t.Logf("%d bytes on the link for each, %d with TLS", said, wire)
-		if said > 1229 || wire > 1229 {
+		linkBytes, wire := (r.links[1].Peers()[0].BytesOut-before)/times, (r.bytes[1].Load()-wires)/times
+		t.Logf("%d bytes on the link for each, %d with TLS", linkBytes, wire)
+		if linkBytes > 1229 || wire > 1229 {
 			t.Errorf("more than 1.2 KiB")
 		}
 	})
@@ -247,7 +247,7 @@ func TestMessagesStayInOrderAcrossBrokenConnections(t *testing.T) {
 		next := make([]uint64, rooms+1)
 		opened, done := make(chan struct{}, rooms), make(chan struct{})
 		total := 0
-		r := newNearAndFar(t, func(r *nearAndFar) {
+		r := newFlowPair(t, func(r *flowPair) {
 			r.onOpen = func(tunnel.Session) { opened <- struct{}{} }
 			r.onData = func(ch uint32, p []byte) {
 				var seq uint64
@@ -263,7 +263,7 @@ func TestMessagesStayInOrderAcrossBrokenConnections(t *testing.T) {
 		})
 		near := r.near.Load().near
 		var senders sync.WaitGroup
-		for i, s := range r.sessions(t, rooms, opened) {
+		for i, s := range r.openSessions(t, rooms, opened) {
 			senders.Go(func() {
 				l := near.Downlink(s.Room, 9)
 				for seq := 1; seq <= each; seq++ {
@@ -297,13 +297,13 @@ func TestMessagesStayInOrderAcrossBrokenConnections(t *testing.T) {
 }
 
 func TestFramesOnTheLinkDoNotAllocate(t *testing.T) {
-	if raced {
-		t.Skip("pools forget under the race detector")
+	if raceEnabled {
+		t.Skip("sync.Pool drops items under the race detector")
 	}
 	opened, done := make(chan struct{}, 1), make(chan struct{}, 1)
 	const frames = 20_000
 	count := 0
-	r := newNearAndFar(t, func(r *nearAndFar) {
+	r := newFlowPair(t, func(r *flowPair) {
 		r.onOpen = func(tunnel.Session) { opened <- struct{}{} }
 		r.onData = func(ch uint32, p []byte) {
 			r.far.Load().far.Uplink(wire.RoomID(ch), 9).Consumed(len(p))
@@ -312,7 +312,7 @@ func TestFramesOnTheLinkDoNotAllocate(t *testing.T) {
 			}
 		}
 	})
-	near, s, payload := r.near.Load().near, r.sessions(t, 1, opened)[0], make([]byte, 64)
+	near, s, payload := r.near.Load().near, r.openSessions(t, 1, opened)[0], make([]byte, 64)
 	send := func() {
 		l := near.Downlink(s.Room, 9)
 		for i := range frames {
@@ -344,7 +344,7 @@ func BenchmarkFlow(b *testing.B) {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
 			opened, done := make(chan struct{}, 8), make(chan struct{})
 			count := 0
-			r := newNearAndFar(b, func(r *nearAndFar) {
+			r := newFlowPair(b, func(r *flowPair) {
 				r.onOpen = func(tunnel.Session) { opened <- struct{}{} }
 				r.onData = func(ch uint32, p []byte) {
 					r.far.Load().far.Uplink(wire.RoomID(ch), 9).Consumed(len(p))
@@ -353,7 +353,7 @@ func BenchmarkFlow(b *testing.B) {
 					}
 				}
 			})
-			all := r.sessions(b, 8, opened)
+			all := r.openSessions(b, 8, opened)
 			near := r.near.Load().near
 			payload := make([]byte, size)
 			b.SetBytes(int64(size))
@@ -378,6 +378,6 @@ func BenchmarkFlow(b *testing.B) {
 	}
 }
 
-type uncounted struct{ *link.Flow }
+type unmeteredFlow struct{ *link.Flow }
 
-func (uncounted) Charge(int) {}
+func (unmeteredFlow) Charge(int) {}

@@ -26,7 +26,7 @@ func (w *testNode) acceptSessions(b *fakeTunnel, all []*player) {
 // The tunnel's reader keeps reading during a large broadcast, so the broadcast does not delay a reply to another client.
 func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		const clients = 1000
 		gate, written := make(chan struct{}), new(atomic.Int32)
 		all := make([]*player, clients)
@@ -35,8 +35,8 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 		}
 		w.acceptSessions(b, all)
 		for i, p := range all {
-			p.take()
-			p.flush = func() {
+			p.takeFrames()
+			p.onFlush = func() {
 				written.Add(1)
 				if i >= room.InlineFlushes {
 					<-gate
@@ -45,9 +45,9 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 		}
 		time.AfterFunc(time.Minute, func() { close(gate) })
 		one := w.join(secret, 8, "one")
-		one.take()
+		one.takeFrames()
 		answered := new(atomic.Int32)
-		one.flush = func() { answered.Add(1) }
+		one.onFlush = func() { answered.Add(1) }
 		row7, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		row8, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 8)
 		toAll := func(text string) {
@@ -71,7 +71,7 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 			t.Errorf("%d of %d clients were written to", n, clients)
 		}
 		for _, p := range all {
-			want(t, p.user, p.take(), "first; second")
+			checkReceived(t, p.user, p.takeFrames(), "first; second")
 		}
 		written.Store(0)
 		toAll("third")
@@ -87,14 +87,14 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 // The tunnel's reader waits if background flushes fall too far behind. That limits the clients' queues.
 func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		gate := make(chan struct{})
 		all := make([]*player, room.InlineFlushes+1)
 		for i := range all {
 			all[i] = w.join(secret, 7, fmt.Sprint("user", i))
 		}
 		w.acceptSessions(b, all)
-		all[len(all)-1].flush = func() { <-gate }
+		all[len(all)-1].onFlush = func() { <-gate }
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		read := 0
 		w.fromBackend(b, func(s tunnel.Sink) {
@@ -122,21 +122,21 @@ func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 // too.
 func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].joinSDK(secret, 7, "ann")
-		ann.take()
-		ann.flush = func() { ann.note("written") }
+		ann.takeFrames()
+		ann.onFlush = func() { ann.record("written") }
 		c.cut(1, 0, true) // after the reconnect, the message and the flow's end arrive in one read
 		synctest.Wait()
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
 		w[0].r.bridge.Inbound()[0].Cut()
 		c.cut(1, 0, false)
 		time.Sleep(5 * time.Second)
-		if received := ann.take(); !strings.Contains(received, "first; written") || !strings.Contains(received, "gap; written") {
+		if received := ann.takeFrames(); !strings.Contains(received, "first; written") || !strings.Contains(received, "gap; written") {
 			t.Errorf("the client received %q", received)
 		}
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(2, 1, []byte("second"), false) })
-		want(t, "client", ann.take(), "second; written")
+		checkReceived(t, "client", ann.takeFrames(), "second; written")
 		ann.leave()
 	})
 }
@@ -144,7 +144,7 @@ func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 // The owner node sends a broadcast to its peers before it writes to its own clients.
 func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		here, there := w[0].join(secret, 7, "here"), w[1].join(secret, 7, "there")
 		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].fromBackend(b, func(s tunnel.Sink) {
@@ -153,18 +153,18 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 			s.Flush()
 		})
 		synctest.Wait()
-		here.take()
-		there.take()
+		here.takeFrames()
+		there.takeFrames()
 		gate := make(chan struct{})
-		here.flush = func() { <-gate }
+		here.onFlush = func() { <-gate }
 		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.ToAll(7, row.Epoch, 0, []byte("hello"), false)
 			s.Flush()
 		})
-		want(t, "a client at the other node", there.take(), "hello")
+		checkReceived(t, "a client at the other node", there.takeFrames(), "hello")
 		close(gate)
 		synctest.Wait()
-		want(t, "a client at the node with the tunnel", here.take(), "hello")
+		checkReceived(t, "a client at the node with the tunnel", here.takeFrames(), "hello")
 		here.leave()
 		there.leave()
 	})

@@ -17,7 +17,7 @@ import (
 func (w *testNode) joinSDK(secret string, id wire.RoomID, user string) *player {
 	w.t.Helper()
 	p := &player{fakeOut: &fakeOut{}, w: w}
-	session, refusal := w.r.Join(w.ctx, joinOfSDK(secret, id, user, p.fakeOut))
+	session, refusal := w.r.Join(w.ctx, sdkJoin(secret, id, user, p.fakeOut))
 	if refusal != nil {
 		w.t.Fatalf("%s may not join %s: %v", user, id, refusal)
 	}
@@ -40,7 +40,7 @@ func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode))
 // messages. A client without the SDK is disconnected if any of its messages were lost.
 func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann, bob, eve := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob"), edge.join(secret, 7, "eve")
 		for i := range 3 {
 			ann.send(fmt.Sprint("a", i+1))
@@ -54,16 +54,16 @@ func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 		})
 		owner.breakTunnel(b)
 		for _, p := range []*player{ann, bob, eve} {
-			p.take()
+			p.takeFrames()
 		}
-		b = owner.backend(tunnel.Native, secret, "s1")
+		b = owner.attachBackend(tunnel.Native, secret, "s1")
 		bob.send("b4") // must not change the close code
 		time.Sleep(time.Second)
-		want(t, "the SDK client", ann.take(), "repeat 2")
-		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
-		want(t, "the client without unhandled messages", eve.take(), "")
+		checkReceived(t, "the SDK client", ann.takeFrames(), "repeat 2")
+		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
+		checkReceived(t, "the client without unhandled messages", eve.takeFrames(), "")
 		ann.send("a2")
-		if received := b.take(); !strings.HasSuffix(received, `data 7 ann 2 "a2"`) || strings.Contains(received, "data 7 bob") {
+		if received := b.takeFrames(); !strings.HasSuffix(received, `data 7 ann 2 "a2"`) || strings.Contains(received, "data 7 bob") {
 			t.Errorf("the backend received %s", received)
 		}
 		for _, p := range []*player{ann, bob, eve} {
@@ -75,7 +75,7 @@ func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 // The node forwards a backend's GAP frame to an SDK client, and closes a client without the SDK.
 func TestGapsOfABackendReachItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
 		owner.fromBackend(b, func(s tunnel.Sink) {
 			s.ToSession(1, 1, []byte("before"), false)
@@ -83,8 +83,8 @@ func TestGapsOfABackendReachItsClients(t *testing.T) {
 			s.ToSession(1, 2, []byte("after"), false)
 			s.Gap(2)
 		})
-		want(t, "the SDK client", ann.take(), "registered; before; gap; after")
-		want(t, "the other client", bob.take(), "registered; closed 4409 Messages may be lost")
+		checkReceived(t, "the SDK client", ann.takeFrames(), "registered; before; gap; after")
+		checkReceived(t, "the other client", bob.takeFrames(), "registered; closed 4409 Messages may be lost")
 		ann.leave()
 		bob.leave()
 	})
@@ -93,19 +93,19 @@ func TestGapsOfABackendReachItsClients(t *testing.T) {
 // A legacy backend resends the room's state after each SUBSCRIBE, so its clients can stay connected despite lost messages.
 func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Legacy, secret, "s1")
+		b := owner.attachBackend(tunnel.Legacy, secret, "s1")
 		ann, bob := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
-		awaitLoad()
+		awaitRoomLoad()
 		ann.send("a1")
 		bob.send("b1")
-		ann.take()
-		bob.take()
+		ann.takeFrames()
+		bob.takeFrames()
 		owner.breakTunnel(b)
-		b = owner.backend(tunnel.Legacy, secret, "s1")
-		awaitLoad()
-		want(t, "the SDK client", without(ann.take(), "ack"), "gap")
-		want(t, "the other client", without(bob.take(), "ack"), "")
-		if received := b.take(); !strings.Contains(received, "open 7 ann") || !strings.Contains(received, "open 7 bob") {
+		b = owner.attachBackend(tunnel.Legacy, secret, "s1")
+		awaitRoomLoad()
+		checkReceived(t, "the SDK client", withoutFrames(ann.takeFrames(), "ack"), "gap")
+		checkReceived(t, "the other client", withoutFrames(bob.takeFrames(), "ack"), "")
+		if received := b.takeFrames(); !strings.Contains(received, "open 7 ann") || !strings.Contains(received, "open 7 bob") {
 			t.Errorf("the backend received %s", received)
 		}
 		ann.leave()
@@ -117,15 +117,15 @@ func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 // other clients are disconnected.
 func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := w[1].joinSDK(secret, 7, "ann"), w[1].join(secret, 7, "bob")
-		ann.take()
-		bob.take()
+		ann.takeFrames()
+		bob.takeFrames()
 		w[0].r.bridge.Inbound()[0].Cut()
 		time.Sleep(5 * time.Second)
-		want(t, "the SDK client", ann.take(), "gap")
-		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
-		b.take()
+		checkReceived(t, "the SDK client", ann.takeFrames(), "gap")
+		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
+		b.takeFrames()
 		ann.leave()
 		bob.leave()
 	})
@@ -135,13 +135,13 @@ func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 // itself.
 func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].joinSDK(secret, 7, "ann")
 		w[0].breakTunnel(b)
-		b = w[0].backend(tunnel.Native, secret, "s1")
+		b = w[0].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Minute)
 		w[0].loseMessage(b)
-		want(t, "client", ann.take(), "registered; gap")
+		checkReceived(t, "client", ann.takeFrames(), "registered; gap")
 		ann.leave()
 	})
 }
@@ -149,14 +149,14 @@ func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
 // A client that is paused by backpressure still receives messages, so it must be notified of a gap too.
 func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].joinSDK(secret, 7, "ann")
 		b.block(make(chan struct{}), 7)
-		for range slowAfter {
+		for range pauseThreshold {
 			ann.send("a")
 		}
 		w[0].loseMessage(b)
-		want(t, "client", ann.take(), "registered; repeat 1; gap")
+		checkReceived(t, "client", ann.takeFrames(), "registered; repeat 1; gap")
 		ann.leave()
 	})
 }
@@ -171,10 +171,10 @@ func (w *testNode) loseMessage(b *fakeTunnel) {
 // A backend reports a missing message on a healthy tunnel. The node closes the session, which would otherwise hang.
 func TestSessionWithAMissingMessageIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann := edge.joinSDK(secret, 7, "ann")
 		owner.fromBackend(b, func(s tunnel.Sink) { s.Repeat(1, 1) })
-		want(t, "client", ann.take(), "registered; closed 4409 Messages may be lost")
+		checkReceived(t, "client", ann.takeFrames(), "registered; closed 4409 Messages may be lost")
 		ann.leave()
 	})
 }
@@ -182,13 +182,13 @@ func TestSessionWithAMissingMessageIsClosed(t *testing.T) {
 func TestMessageAboveTheBackendsLimitClosesItsClient(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := newFakeTunnel(tunnel.Native)
-		b.largest = 10
+		b.maxMessage = 10
 		owner.attach(b, secret, "s1")
 		ann := edge.join(secret, 7, "ann")
 		ann.send("0123456789")
 		ann.send("0123456789a")
-		want(t, "client", ann.take(), "registered; closed 1009 Message too big")
-		if received := b.take(); !strings.Contains(received, `data 7 ann 1 "0123456789"`) || strings.Contains(received, "9a") {
+		checkReceived(t, "client", ann.takeFrames(), "registered; closed 1009 Message too big")
+		if received := b.takeFrames(); !strings.Contains(received, `data 7 ann 1 "0123456789"`) || strings.Contains(received, "9a") {
 			t.Errorf("the backend received %s", received)
 		}
 		ann.leave()
@@ -198,13 +198,13 @@ func TestMessageAboveTheBackendsLimitClosesItsClient(t *testing.T) {
 func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := newFakeTunnel(tunnel.Native)
-		b.largest = 10
+		b.maxMessage = 10
 		owner.attach(b, secret, "s1")
 		_, err := edge.r.Create(edge.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann", Data: []byte("0123456789a")})
 		if !errors.Is(err, api.ErrTooBig) {
 			t.Errorf("the create ended with: %v", err)
 		}
-		if received := b.take(); strings.Contains(received, "9a") {
+		if received := b.takeFrames(); strings.Contains(received, "9a") {
 			t.Errorf("the backend received %s", received)
 		}
 	})
@@ -214,16 +214,16 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 // messages the former owner node failed to forward, so the clients' node must report the gap.
 func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Native, secret, "s1")
+		w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := w[1].joinSDK(secret, 7, "ann"), w[1].join(secret, 7, "bob")
-		ann.take()
-		bob.take()
+		ann.takeFrames()
+		bob.takeFrames()
 		c.cut(1, 0, true)
 		time.Sleep(5 * time.Second)
-		w[2].backend(tunnel.Native, secret, "s1")
+		w[2].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Second)
-		want(t, "the SDK client", ann.take(), "gap")
-		want(t, "the other client", bob.take(), "closed 4409 Messages may be lost")
+		checkReceived(t, "the SDK client", ann.takeFrames(), "gap")
+		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
 		c.cut(1, 0, false)
 		ann.leave()
 		bob.leave()
@@ -234,20 +234,20 @@ func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 // must never be asked to resend those acknowledged messages.
 func TestClientRepeatsNothingThatALegacyBackendHad(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		old := owner.backend(tunnel.Legacy, secret, "s1")
+		old := owner.attachBackend(tunnel.Legacy, secret, "s1")
 		ann := edge.joinSDK(secret, 7, "ann")
-		awaitLoad()
+		awaitRoomLoad()
 		ann.send("a1")
 		ann.send("a2")
 		owner.breakTunnel(old)
-		b := owner.backend(tunnel.Native, secret, "s2")
+		b := owner.attachBackend(tunnel.Native, secret, "s2")
 		time.Sleep(10 * time.Second)
 		ann.send("a3")
-		ann.take()
+		ann.takeFrames()
 		owner.breakTunnel(b)
-		owner.backend(tunnel.Native, secret, "s2")
+		owner.attachBackend(tunnel.Native, secret, "s2")
 		time.Sleep(time.Second)
-		want(t, "client", ann.take(), "repeat 3")
+		checkReceived(t, "client", ann.takeFrames(), "repeat 3")
 		ann.leave()
 	})
 }
@@ -256,7 +256,7 @@ func TestClientRepeatsNothingThatALegacyBackendHad(t *testing.T) {
 // no flow breaks.
 func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		var all []*player
 		for i := range 6 {
 			all = append(all, w[1].join(secret, wire.RoomID(7+i), "ann"))
@@ -269,7 +269,7 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		for _, p := range all {
-			if received := p.take(); len(received) != len("registered; ")+6<<20 {
+			if received := p.takeFrames(); len(received) != len("registered; ")+6<<20 {
 				t.Errorf("a client got %d bytes: %.60q", len(received), strings.ReplaceAll(received, "\x00", ""))
 			}
 			p.leave()
@@ -284,9 +284,9 @@ func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 // message must still arrive.
 func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		ann.flush = func() { time.Sleep(time.Second) }
+		ann.onFlush = func() { time.Sleep(time.Second) }
 		owner := w[0]
 		owner.fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("first"), false) })
 		owner.fromBackend(b, func(s tunnel.Sink) {
@@ -296,7 +296,7 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 			s.ToSession(1, 4, []byte("last"), false)
 		})
 		time.Sleep(time.Minute)
-		if received := ann.take(); !strings.HasSuffix(received, "last") {
+		if received := ann.takeFrames(); !strings.HasSuffix(received, "last") {
 			t.Errorf("the client received %d bytes: %q", len(received), strings.ReplaceAll(received, "\x00", ""))
 		}
 		if n := owner.r.env.Stats.FlowsCut.Load(); n > 0 {
@@ -309,11 +309,11 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 // Several peers stop reading. The tunnel's reader waits for all of them under one shared deadline.
 func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 	withCluster(t, 5, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		var all []*player
 		for _, edge := range w[1:] {
 			p := edge.join(secret, 7, "ann")
-			p.flush = func() { time.Sleep(20 * time.Second) }
+			p.onFlush = func() { time.Sleep(20 * time.Second) }
 			all = append(all, p)
 		}
 		longest, last := time.Duration(0), time.Now()
@@ -335,14 +335,14 @@ func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 // close before the new session opens.
 func TestLeavePrecedesTheClientsNextSessionOnANewFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].joinSDK(secret, 7, "ann")
 		w[0].r.bridge.Inbound()[0].Cut()
 		ann.leave()
-		b.take()
+		b.takeFrames()
 		ann = w[1].joinSDK(secret, 7, "ann")
 		awaitTimers()
-		want(t, "backend", b.take(), "open 7 ann; close 7 ann; close 7 ann; open 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "open 7 ann; close 7 ann; close 7 ann; open 7 ann")
 		ann.leave()
 	})
 }

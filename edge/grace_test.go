@@ -9,15 +9,15 @@ import (
 
 func TestRoomsMoveIfTheirBackendDiedWhileNoNodeLed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann := edge.joinSDK(secret, 7, "ann")
-		other := owner.backend(tunnel.Native, secret, "s2")
+		other := owner.attachBackend(tunnel.Native, secret, "s2")
 		owner.placer.leaderless.Store(true)
 		owner.breakTunnel(b)
 		time.Sleep(15 * time.Second)
 		owner.placer.leaderless.Store(false)
 		time.Sleep(5 * time.Second)
-		want(t, "the other backend", other.take(), "confirm; open 7 ann")
+		checkReceived(t, "the other backend", other.takeFrames(), "confirm; open 7 ann")
 		ann.leave()
 	})
 }
@@ -26,10 +26,10 @@ func TestRoomsMoveIfTheirBackendDiedWhileNoNodeLed(t *testing.T) {
 // never retries.
 func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		w.breakTunnel(w.backend(tunnel.Native, secret, "known"))
+		w.breakTunnel(w.attachBackend(tunnel.Native, secret, "known"))
 		w.placer.loseReplies.Store(true)
-		w.backend(tunnel.Native, secret, "known")
-		w.backend(tunnel.Native, secret, "new")
+		w.attachBackend(tunnel.Native, secret, "known")
+		w.attachBackend(tunnel.Native, secret, "new")
 		time.Sleep(5 * time.Second)
 		for _, entry := range w.r.env.Table.AllBackends() {
 			t.Errorf("backend %q is live in the table", entry.BackendName)
@@ -41,14 +41,14 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 // keeps its rooms.
 func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Native, secret, "s1")
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann := edge.joinSDK(secret, 7, "ann")
-		other := owner.backend(tunnel.Native, secret, "s2")
-		owner.placer.delay.Store(int64(2 * time.Second))
+		other := owner.attachBackend(tunnel.Native, secret, "s2")
+		owner.placer.registerDelay.Store(int64(2 * time.Second))
 		owner.breakTunnel(b)
-		owner.backend(tunnel.Native, secret, "s1")
+		owner.attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(5 * time.Second)
-		want(t, "the other backend", other.take(), "confirm")
+		checkReceived(t, "the other backend", other.takeFrames(), "confirm")
 		ann.leave()
 	})
 }
@@ -56,16 +56,16 @@ func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 // The backend reconnects to another node, where an election delays its registration. The backend still keeps its rooms.
 func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].joinSDK(secret, 7, "ann")
-		other := w[0].backend(tunnel.Native, secret, "s2")
+		other := w[0].attachBackend(tunnel.Native, secret, "s2")
 		elected := time.Now().Add(2 * time.Second)
-		w[0].placer.elected.Store(&elected)
-		w[1].placer.delay.Store(int64(2100 * time.Millisecond))
+		w[0].placer.electionEnd.Store(&elected)
+		w[1].placer.registerDelay.Store(int64(2100 * time.Millisecond))
 		w[0].breakTunnel(b)
-		w[1].backend(tunnel.Native, secret, "s1")
+		w[1].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(5 * time.Second)
-		want(t, "the other backend", other.take(), "confirm")
+		checkReceived(t, "the other backend", other.takeFrames(), "confirm")
 		ann.leave()
 	})
 }

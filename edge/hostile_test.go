@@ -22,15 +22,15 @@ const otherSecret = "canary-secret-of-another-app, long enough"
 func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		app := wire.AppIDOf(secret)
-		own := w.backend(tunnel.Native, secret, "s1")
+		own := w.attachBackend(tunnel.Native, secret, "s1")
 		p := w.join(secret, 7, "ann")
 		w.fromBackend(own, func(s tunnel.Sink) { s.SessionAccepted(1) })
 		before, _ := w.r.env.Table.Lookup(app, 7)
 		for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
-			foreign := w.backend(kind, otherSecret, "s1")
-			own.take()
-			p.take()
-			foreign.take()
+			foreign := w.attachBackend(kind, otherSecret, "s1")
+			own.takeFrames()
+			p.takeFrames()
+			foreign.takeFrames()
 			dropped := w.r.env.Stats.DroppedNotOwner.Load() + w.r.env.Stats.DroppedNoSession.Load() + w.r.env.Stats.DroppedStaleEpoch.Load()
 			w.fromBackend(foreign, func(s tunnel.Sink) {
 				s.ToUser(7, before.Epoch, []byte("ann"), []byte("canary-payload to a user"))
@@ -45,8 +45,8 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 				s.Acked(1, 100)
 				s.Repeat(1, 100)
 			})
-			want(t, "client of the other app", p.take(), "")
-			want(t, "backend of the other app", own.take(), "")
+			checkReceived(t, "client of the other app", p.takeFrames(), "")
+			checkReceived(t, "backend of the other app", own.takeFrames(), "")
 			if row, ok := w.r.env.Table.Lookup(app, 7); !ok || row != before {
 				t.Errorf("the row was %+v and is %+v, %v", before, row, ok)
 			}
@@ -57,7 +57,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 			time.Sleep(10 * time.Second) // wait for the grace period to expire
 		}
 		p.send("still here")
-		want(t, "backend", own.take(), `data 7 ann 1 "still here"`)
+		checkReceived(t, "backend", own.takeFrames(), `data 7 ann 1 "still here"`)
 		p.leave()
 	})
 }
@@ -66,10 +66,10 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 func TestOnlyItsOwnBackendConfirmsARoom(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		withNode(t, nil, func(w *testNode) {
-			owner := w.backend(kind, secret, "s1")
+			owner := w.attachBackend(kind, secret, "s1")
 			w.join(secret, 7, "ann").leave()
 			row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-			other := w.backend(kind, secret, "s2")
+			other := w.attachBackend(kind, secret, "s2")
 			vouch := func(s tunnel.Sink) { s.ToUser(7, row.Epoch, []byte("ann"), []byte("x")) }
 			w.fromBackend(other, vouch)
 			if now, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7); !ok || !now.Tentative || w.r.env.Stats.DroppedNotOwner.Load() != 1 {
@@ -86,12 +86,12 @@ func TestOnlyItsOwnBackendConfirmsARoom(t *testing.T) {
 // A backend that releases another backend's room receives NOT_OWNER, and the node proposes no table change.
 func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
-		other := w.backend(tunnel.Native, secret, "s2")
-		b.take()
-		other.take()
+		other := w.attachBackend(tunnel.Native, secret, "s2")
+		b.takeFrames()
+		other.takeFrames()
 		before := w.r.env.Table.Index()
 		const many = 100
 		w.fromBackend(other, func(s tunnel.Sink) {
@@ -101,7 +101,7 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 			}
 		})
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch+1) }) // the epoch is wrong
-		if n := strings.Count(other.take(), "not-owner"); n != 2*many {
+		if n := strings.Count(other.takeFrames(), "not-owner"); n != 2*many {
 			t.Errorf("the backend received NOT_OWNER %d times, want %d", n, 2*many)
 		}
 		if after := w.r.env.Table.Index(); after != before {
@@ -111,7 +111,7 @@ func TestReleasesOfOthersRoomsAreNotProposed(t *testing.T) {
 			t.Errorf("%d proposals failed", n)
 		}
 		ann.send("still here")
-		want(t, "backend", b.take(), `data 7 ann 1 "still here"`)
+		checkReceived(t, "backend", b.takeFrames(), `data 7 ann 1 "still here"`)
 		ann.leave()
 	})
 }
@@ -126,7 +126,7 @@ func TestNamesAreQuotedInTheLog(t *testing.T) {
 			var log bytes.Buffer
 			withNode(t, nil, func(w *testNode) {
 				w.r.env.Log = slog.New(handler(&log))
-				b := w.backend(tunnel.Legacy, secret, "x\nlevel=ERROR msg=forged\x1b[31m\x00\u2028"+strings.Repeat("y", 200))
+				b := w.attachBackend(tunnel.Legacy, secret, "x\nlevel=ERROR msg=forged\x1b[31m\x00\u2028"+strings.Repeat("y", 200))
 				w.breakTunnel(b)
 				time.Sleep(10 * time.Second)
 			})
@@ -169,12 +169,12 @@ func TestRepeatedFailuresAreLoggedOnce(t *testing.T) {
 		go func() { done <- r.Run(ctx) }()
 		const tries = 100
 		for range tries {
-			w.backend(tunnel.Legacy, secret, "s1")
+			w.attachBackend(tunnel.Legacy, secret, "s1")
 			if _, refusal := w.tryJoin(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeInternal {
 				t.Errorf("a join got %v, want 1011", refusal)
 			}
 		}
-		if n := r.refusals(refusedTable); n != tries {
+		if n := r.refusalCount(refusedTable); n != tries {
 			t.Errorf("%d refusals were counted, want %d", n, tries)
 		}
 		if n := strings.Count(log.String(), "\n"); n > 3 { // allow one line each for the failed registration, the refused tunnel and the failed placement
@@ -198,8 +198,8 @@ func TestUnknownRoomsAreLimitedPerUserAndApp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withNode(t, func(cfg *Config) { cfg.UnknownRate = c.rate }, func(w *testNode) {
-				w.backend(tunnel.Legacy, secret, "s1")
-				w.backend(tunnel.Legacy, otherSecret, "s1")
+				w.attachBackend(tunnel.Legacy, secret, "s1")
+				w.attachBackend(tunnel.Legacy, otherSecret, "s1")
 				for i := range 4 {
 					w.join(secret, wire.RoomID(100+i), c.user).leave()
 				}
@@ -218,7 +218,7 @@ func TestRoomsBeyondTheCapOfAnAppAreNotPlaced(t *testing.T) {
 		w.placer.apply(&placement.SetApp{
 			App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}, Settings: placement.AppSettings{MaxRooms: 2},
 		})
-		w.backend(tunnel.Legacy, secret, "s1")
+		w.attachBackend(tunnel.Legacy, secret, "s1")
 		one, two := w.join(secret, 1, "ann"), w.join(secret, 2, "ann")
 		if _, refusal := w.tryJoin(secret, 3, "ann"); refusal == nil || refusal.Code != wire.CodeTryLater {
 			t.Errorf("a room beyond the cap: %v, want 1013", refusal)

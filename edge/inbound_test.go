@@ -17,36 +17,36 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-type noReceiver struct{}
+type nullReceiver struct{}
 
-func (noReceiver) Receive([]byte) error { return nil }
-func (noReceiver) Flush()               {}
-func (noReceiver) Writable()            {}
-func (noReceiver) Resumed()             {}
-func (noReceiver) Ended(error)          {}
+func (nullReceiver) Receive([]byte) error { return nil }
+func (nullReceiver) Flush()               {}
+func (nullReceiver) Writable()            {}
+func (nullReceiver) Resumed()             {}
+func (nullReceiver) Ended(error)          {}
 
-// inboundFlow returns a new inbound flow. The test acts as the peer by calling the flow's methods directly.
-func inboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inbound {
+// newInboundFlow returns a new inbound flow. The test acts as the peer by calling the flow's methods directly.
+func newInboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inbound {
 	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }
 
 // hostRoom7 places room 7 on a new backend, and returns a peer's flow to that backend.
 func hostRoom7(owner, other *testNode, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
-	b = owner.backend(kind, secret, "s1")
+	b = owner.attachBackend(kind, secret, "s1")
 	app := wire.AppIDOf(secret)
 	entry := owner.r.env.Table.Backends(app)[0]
 	owner.placer.apply(&placement.Create{App: app, Room: 7, Backend: entry.ID, Mode: placement.FirmRow})
 	synctest.Wait()
 	row, _ = owner.r.env.Table.Lookup(app, 7)
-	b.take()
-	return b, inboundFlow(owner, other, entry), row
+	b.takeFrames()
+	return b, newInboundFlow(owner, other, entry), row
 }
 
 func sessionInfo(row placement.Row, channel uint32, user string) tunnel.Session {
 	return tunnel.Session{Channel: channel, Room: 7, Epoch: row.Epoch, User: user, Next: 1, Conn: wire.ConnID{Seq: uint64(channel)}}
 }
 
-func remotesIn(w *testNode) int64 { return w.r.env.Stats.RemoteSessions.Load() }
+func remoteSessionCount(w *testNode) int64 { return w.r.env.Stats.RemoteSessions.Load() }
 
 // A room's row is released after the bridge has checked the table, but before a peer's session has joined. The join must
 // leave no state behind.
@@ -61,7 +61,7 @@ func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
 			w[0].placer.apply(&placement.Release{App: room7.App, Room: 7, Epoch: row.Epoch})
 		})
 		synctest.Wait()
-		if n := remotesIn(w[0]); n != 0 {
+		if n := remoteSessionCount(w[0]); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 		if w[0].r.rooms.Find(room7) != nil {
@@ -75,9 +75,9 @@ func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
 		in.NewRoom(7, row.Epoch, []byte("ann"), nil) // the room already exists
-		awaitLoad()
-		want(t, "backend", b.take(), "open 7 ann; close 7 ann")
-		if n := remotesIn(w[0]); n != 0 {
+		awaitRoomLoad()
+		checkReceived(t, "backend", b.takeFrames(), "open 7 ann; close 7 ann")
+		if n := remoteSessionCount(w[0]); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})
@@ -87,16 +87,16 @@ func TestPeerCannotReplaceAnotherNodesSession(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		entry := w[0].r.env.Table.Backends(wire.AppIDOf(secret))[0]
-		mean := inboundFlow(w[0], w[2], entry)
+		mean := newInboundFlow(w[0], w[2], entry)
 		in.Open(sessionInfo(row, 1, "ann"))
 		theirs := sessionInfo(row, 1, "ann")
 		theirs.Conn.Node = w[1].placer.node
 		mean.Open(theirs)
-		if n := remotesIn(w[0]); n != 2 {
+		if n := remoteSessionCount(w[0]); n != 2 {
 			t.Errorf("%d remote sessions are left", n)
 		}
-		awaitLoad()
-		want(t, "backend", b.take(), "open 7 ann; open 7 ann")
+		awaitRoomLoad()
+		checkReceived(t, "backend", b.takeFrames(), "open 7 ann; open 7 ann")
 	})
 }
 
@@ -119,7 +119,7 @@ func TestLeavesNoticeIsIgnoredForNativeBackends(t *testing.T) {
 		notice := leaveNotice(row.Backend)
 		w[0].r.bridge.HandleNotice(w[1].placer.node, notice)
 		synctest.Wait()
-		want(t, "backend", b.take(), "")
+		checkReceived(t, "backend", b.takeFrames(), "")
 	})
 }
 
@@ -142,25 +142,25 @@ func TestBacklogIsFlushedBeforeLaterMessages(t *testing.T) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
 		in.Open(sessionInfo(row, 2, "bob"))
-		awaitLoad()
+		awaitRoomLoad()
 		full := make(chan struct{})
 		b.block(full, 0)
 		in.Data(1, 1, []byte("one"), false)
 		in.Data(2, 1, []byte("two"), false)
 		synctest.Wait()
-		b.take()
-		b.flushed = func() { b.note("flush") }
+		b.takeFrames()
+		b.onFlush = func() { b.record("flush") }
 		b.block(nil, 0)
 		close(full)
 		synctest.Wait()
-		want(t, "backend", b.take(), `data 7 ann 1 "one"; flush; data 7 bob 1 "two"; flush`)
+		checkReceived(t, "backend", b.takeFrames(), `data 7 ann 1 "one"; flush; data 7 bob 1 "two"; flush`)
 	})
 }
 
 func TestStaleRowGetsNoRoute(t *testing.T) {
 	withCluster(t, 1, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
-		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[0].backend(tunnel.Native, secret, "s2")
+		b1, b2 := w[0].attachBackend(tunnel.Native, secret, "s1"), w[0].attachBackend(tunnel.Native, secret, "s2")
 		ins := w[0].r.env.Table.Backends(app)
 		w[0].placer.apply(&placement.Create{App: app, Room: 7, Backend: ins[0].ID, Mode: placement.FirmRow})
 		row, _ := w[0].r.env.Table.Lookup(app, 7)
@@ -172,35 +172,35 @@ func TestStaleRowGetsNoRoute(t *testing.T) {
 				t.Error("got a route for a stale row")
 			}
 		})
-		b1.take()
-		b2.take()
+		b1.takeFrames()
+		b2.takeFrames()
 		ann := w[0].join(secret, 7, "ann")
-		want(t, "the former backend", b1.take(), "")
-		want(t, "the backend", b2.take(), "open 7 ann")
+		checkReceived(t, "the former backend", b1.takeFrames(), "")
+		checkReceived(t, "the backend", b2.takeFrames(), "open 7 ann")
 		ann.leave()
 	})
 }
 
 func TestRoomLeavesItsOldBackendWhileTheNewOneHasNoTunnel(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b1, b2 := w.backend(tunnel.Native, secret, "s1"), w.backend(tunnel.Native, secret, "s2")
+		b1, b2 := w.attachBackend(tunnel.Native, secret, "s1"), w.attachBackend(tunnel.Native, secret, "s2")
 		ann := w.join(secret, 7, "ann")
 		w.breakTunnel(b2)
-		w.placer.next = w.r.env.Table.Backends(room7.App)[1].ID
+		w.placer.preferredBackend = w.r.env.Table.Backends(room7.App)[1].ID
 		w.placer.apply(&placement.Release{App: room7.App, Room: 7, Epoch: w.r.rooms.Row(room7).Epoch})
 		synctest.Wait()
 		ann.send("held")
-		want(t, "old backend", b1.take(), "confirm; open 7 ann")
-		want(t, "new backend", w.backend(tunnel.Native, secret, "s2").take(), `confirm; open 7 ann; data 7 ann 1 "held"`)
+		checkReceived(t, "old backend", b1.takeFrames(), "confirm; open 7 ann")
+		checkReceived(t, "new backend", w.attachBackend(tunnel.Native, secret, "s2").takeFrames(), `confirm; open 7 ann; data 7 ann 1 "held"`)
 		ann.leave()
 	})
 }
 
 func TestTunnelTakesThePlaceOfAFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Native, secret, "s1")
+		w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		want(t, "backend", w[1].backend(tunnel.Native, secret, "s1").take(), "confirm; open 7 ann")
+		checkReceived(t, "backend", w[1].attachBackend(tunnel.Native, secret, "s1").takeFrames(), "confirm; open 7 ann")
 		if n := w[1].r.env.Stats.OutboundFlows.Load(); n != 0 {
 			t.Errorf("%d flows are left", n)
 		}
@@ -210,7 +210,7 @@ func TestTunnelTakesThePlaceOfAFlow(t *testing.T) {
 
 func TestLinkToANodeWhoseLeaseHasEndedIsClosed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].r.bridge.Links.Flow(4711, 1, 1, noReceiver{})
+		w[0].r.bridge.Links.Flow(4711, 1, 1, nullReceiver{})
 		time.Sleep(4 * time.Second)
 		if peers := w[0].r.Peers(); len(peers) > 0 {
 			t.Errorf("there are links to %v", peers)
@@ -227,19 +227,19 @@ func TestBackendDropsARoomThatAnUnreachableNodeRolledBack(t *testing.T) {
 		row, _ := w[0].r.env.Table.Lookup(app, 8)
 		in.NewRoom(8, row.Epoch, []byte("ann"), []byte("data"))
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(8, row.Epoch) })
-		want(t, "backend", b.take(), `new 8 ann "data"`)
+		checkReceived(t, "backend", b.takeFrames(), `new 8 ann "data"`)
 		w[1].placer.apply(&placement.Remove{App: app, Room: 8, Epoch: row.Epoch})
 		synctest.Wait()
-		want(t, "backend", b.take(), "not-owner 8")
+		checkReceived(t, "backend", b.takeFrames(), "not-owner 8")
 	})
 }
 
 // A client floods a blocked room with empty messages. The other sessions of its node keep working.
 func TestClientWithALongBacklogIsPaused(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 8, "bob")
-		b.take()
+		b.takeFrames()
 		full := make(chan struct{})
 		b.block(full, 7)
 		const messages = maxBacklogRequests + 1000
@@ -262,7 +262,7 @@ func TestClientWithALongBacklogIsPaused(t *testing.T) {
 		close(full)
 		<-done
 		awaitTimers()
-		if received := b.take(); strings.Count(received, "data 7 ann") != messages || !strings.Contains(received, `data 8 bob 1 "unhindered"`) {
+		if received := b.takeFrames(); strings.Count(received, "data 7 ann") != messages || !strings.Contains(received, `data 8 bob 1 "unhindered"`) {
 			t.Errorf("%d of %d messages arrived", strings.Count(received, "data 7 ann"), messages)
 		}
 		ann.leave()
@@ -276,11 +276,11 @@ func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
-		want(t, "backend", b.take(), "open 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "open 7 ann")
 		in.Ended(link.ErrLeaseEnded)
-		again := w[1].backend(tunnel.Legacy, secret, "s1")
+		again := w[1].attachBackend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * syncTimeout)
-		if received := again.take(); !strings.Contains(received, "close 7 ann") {
+		if received := again.takeFrames(); !strings.Contains(received, "close 7 ann") {
 			t.Errorf("the backend got %q, want that ann has left", received)
 		}
 	})

@@ -27,7 +27,7 @@ func (w *testNode) attachBuilderBackend(name string) *builderBackend {
 		fakeTunnel: newFakeTunnel(tunnel.Legacy), events: make(chan string, 1000), rooms: make(map[string]map[string]bool),
 		dead: make(chan struct{}),
 	}
-	g.on = func(frame string) { g.events <- frame }
+	g.onFrame = func(frame string) { g.events <- frame }
 	w.r.env.Go(func(context.Context) {
 		for {
 			select {
@@ -119,14 +119,14 @@ func TestAllPlayersResumeOnABackendThatLoadsRoomsLate(t *testing.T) {
 func checkAllReceive(t *testing.T, when string, players []*player) {
 	t.Helper()
 	for _, p := range players {
-		p.take()
+		p.takeFrames()
 	}
 	for i, p := range players {
 		p.send(when[:2] + fmt.Sprint(i))
 	}
 	awaitTimers()
 	for i, p := range players {
-		received := p.take()
+		received := p.takeFrames()
 		for j := range players {
 			if !strings.Contains(received, fmt.Sprintf("user%d said %q", j, when[:2]+fmt.Sprint(j))) {
 				t.Errorf("%s: user%d did not receive user%d: %q", when, i, j, received)
@@ -139,12 +139,12 @@ func checkAllReceive(t *testing.T, when string, players []*player) {
 // A user opens a second tab while the backend loads the room. The first tab has lost no message, so it gets no gap.
 func TestSecondTabCausesNoGapForTheFirst(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
-		b := owner.backend(tunnel.Legacy, secret, "s1")
+		b := owner.attachBackend(tunnel.Legacy, secret, "s1")
 		one, two := edge.joinSDK(secret, 7, "ann"), edge.joinSDK(secret, 7, "ann")
-		awaitLoad()
-		want(t, "the first tab", one.take(), "registered")
-		want(t, "the second tab", two.take(), "registered")
-		want(t, "backend", b.take(), "confirm; open 7 ann; open 7 ann")
+		awaitRoomLoad()
+		checkReceived(t, "the first tab", one.takeFrames(), "registered")
+		checkReceived(t, "the second tab", two.takeFrames(), "registered")
+		checkReceived(t, "backend", b.takeFrames(), "confirm; open 7 ann; open 7 ann")
 		one.leave()
 		two.leave()
 	})
@@ -153,7 +153,7 @@ func TestSecondTabCausesNoGapForTheFirst(t *testing.T) {
 // Many games give the first player a special role, so the join order must be preserved.
 func TestUsersAreAnnouncedInTheOrderInWhichTheyJoined(t *testing.T) {
 	withCluster(t, 1, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		var opened []string
 		for i := range 20 {
 			user := "user" + strconv.Itoa(i)
@@ -161,6 +161,6 @@ func TestUsersAreAnnouncedInTheOrderInWhichTheyJoined(t *testing.T) {
 			opened = append(opened, "open 7 "+user)
 		}
 		time.Sleep(2 * loadTimeout)
-		want(t, "backend", b.take(), "confirm; "+strings.Join(opened, "; "))
+		checkReceived(t, "backend", b.takeFrames(), "confirm; "+strings.Join(opened, "; "))
 	})
 }

@@ -13,16 +13,16 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 	const most = 100
 	gone := map[wire.RoomID]bool{}
 	lives := func(_ wire.AppID, id wire.RoomID) bool { return !gone[id] }
-	l := &lobbies{}
+	l := &lobbyStore{}
 	l.init(most, lives)
 	add := func(app string, room int) {
 		l.add(wire.AppIDOf(app), wire.RoomID(room), api.Lobby{Visibility: "public"})
 		held := 0
-		for _, list := range l.app {
+		for _, list := range l.byApp {
 			held += len(list)
 		}
-		if held != l.total || held > most {
-			t.Fatalf("after room %d: %d lobbies are held, %d counted, at most %d are allowed", room, held, l.total, most)
+		if held != l.totalWeight || held > most {
+			t.Fatalf("after room %d: %d lobbies are held, %d counted, at most %d are allowed", room, held, l.totalWeight, most)
 		}
 	}
 	for i := range 10 * most { // each lobby has its own app and ends immediately
@@ -30,7 +30,7 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 		gone[wire.RoomID(i)] = true
 	}
 	clear(gone)
-	l = &lobbies{}
+	l = &lobbyStore{}
 	l.init(most, lives)
 	for i := range 10 {
 		add("few", i)
@@ -38,7 +38,7 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 	for i := range 10 * most {
 		add("many", 1000+i)
 	}
-	few, many := l.newest(wire.AppIDOf("few"), "", most), l.newest(wire.AppIDOf("many"), "", most)
+	few, many := l.listPublic(wire.AppIDOf("few"), "", most), l.listPublic(wire.AppIDOf("many"), "", most)
 	if len(few) != 10 || len(many) < most/4 || many[0].Room != 1000+10*most-1 {
 		t.Errorf("an app with few lobbies has %d of 10, the one with many %d, the newest %v", len(few), len(many), many[0].Room)
 	}
@@ -46,23 +46,23 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 
 func TestConfigsOfLobbiesAreBounded(t *testing.T) {
 	const most = 100
-	l := &lobbies{}
+	l := &lobbyStore{}
 	l.init(most, func(wire.AppID, wire.RoomID) bool { return true })
 	l.add(wire.AppIDOf("small"), 1, api.Lobby{Visibility: "public", InitialConfig: []byte(`{"capacity":4}`)})
 	for i := range 10 * most {
 		l.add(wire.AppIDOf("large"), wire.RoomID(i), api.Lobby{Visibility: "public", InitialConfig: make([]byte, api.MaxLobbyConfig)})
 		held := 0
-		for _, lobby := range l.app[wire.AppIDOf("large")] {
+		for _, lobby := range l.byApp[wire.AppIDOf("large")] {
 			held += len(lobby.InitialConfig)
 		}
 		if held > 256*most {
 			t.Fatalf("the lobbies of one app hold %d bytes", held)
 		}
 	}
-	if got := l.newest(wire.AppIDOf("small"), "", most); len(got) != 1 || string(got[0].InitialConfig) != `{"capacity":4}` {
+	if got := l.listPublic(wire.AppIDOf("small"), "", most); len(got) != 1 || string(got[0].InitialConfig) != `{"capacity":4}` {
 		t.Errorf("the other app has %+v", got)
 	}
-	if got := l.newest(wire.AppIDOf("large"), "", most); len(got) == 0 {
+	if got := l.listPublic(wire.AppIDOf("large"), "", most); len(got) == 0 {
 		t.Error("the app with large configs has no lobby at all")
 	}
 }

@@ -20,13 +20,13 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const rooms, budget = 40, 16 << 20
 		w[0].r.env.Memory = pipe.NewBudget(budget)
-		b, other := w[0].backend(tunnel.Legacy, secret, "s1"), w[0].backend(tunnel.Legacy, "another secret of 22 characters", "s2")
+		b, other := w[0].attachBackend(tunnel.Legacy, secret, "s1"), w[0].attachBackend(tunnel.Legacy, "another secret of 22 characters", "s2")
 		bob := w[1].join("another secret of 22 characters", 7, "bob")
 		var all []*player
 		for i := range rooms {
 			all = append(all, w[1].join(secret, wire.RoomID(100+i), "ann"))
 		}
-		awaitLoad()
+		awaitRoomLoad()
 		b.mu.Lock()
 		b.full = make(chan struct{})
 		b.mu.Unlock()
@@ -45,16 +45,16 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			synctest.Wait()
 			for _, in := range w[0].r.bridge.Inbound() {
-				toBackend, _ := in.Queued()
+				toBackend, _ := in.QueuedBytes()
 				most = max(most, int64(toBackend))
 			}
 		}
 		if used, _ := w[0].r.env.Memory.Used(); most > budget+1<<20 || used > budget+1<<20 {
 			t.Errorf("%d bytes waited, the budget counted %d of %d", most, used, budget)
 		}
-		other.take()
+		other.takeFrames()
 		bob.send("hello")
-		if received := other.take(); !strings.Contains(received, "hello") {
+		if received := other.takeFrames(); !strings.Contains(received, "hello") {
 			t.Errorf("the other app's backend received %q", received)
 		}
 		time.Sleep(2 * Default().Hold)
@@ -77,10 +77,10 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 		var all []*player
 		for i := range backends {
 			app := secret + strings.Repeat("x", i/4) // splits the backends between two apps
-			b := w[0].backend(tunnel.Legacy, app, "s"+string(rune('0'+i)))
-			w[1].placer.next = w[1].r.env.Table.AllBackends()[i].ID
+			b := w[0].attachBackend(tunnel.Legacy, app, "s"+string(rune('0'+i)))
+			w[1].placer.preferredBackend = w[1].r.env.Table.AllBackends()[i].ID
 			p := w[1].join(app, wire.RoomID(100+i), "ann")
-			p.flush = func() { time.Sleep(2 * time.Second) }
+			p.onFlush = func() { time.Sleep(2 * time.Second) }
 			all = append(all, p)
 			w[0].r.env.Go(func(context.Context) {
 				time.Sleep(2 * time.Second)
@@ -93,7 +93,7 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 		time.Sleep(2*time.Second + 100*time.Millisecond)
 		queued := int64(0)
 		for _, in := range flows {
-			_, toPeer := in.Queued()
+			_, toPeer := in.QueuedBytes()
 			queued += int64(toPeer)
 		}
 		if used, _ := w[0].r.env.Memory.Used(); len(flows) < backends || queued > budget || used < queued {
@@ -115,10 +115,10 @@ func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].r.env.Memory = pipe.NewBudget(1 << 20)
 		app := wire.AppIDOf(secret)
-		w[0].placer.hold(true)
+		w[0].placer.pauseReplication(true)
 		w[1].placer.apply(&placement.Register{App: app, BackendName: "s1", Node: w[0].placer.node})
 		ann := w[1].join(secret, 7, "ann")
-		w[0].placer.hold(false)
+		w[0].placer.pauseReplication(false)
 		awaitTimers()
 		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // stays in the backlog, because the backend has no tunnel
 		if w[0].r.env.Memory.Reserve(app.Hash(), 1) {

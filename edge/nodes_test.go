@@ -16,7 +16,7 @@ import (
 // testCluster is a set of linked Routers that apply the same command log to their tables.
 type testCluster struct {
 	t      *testing.T
-	list   []*testNode
+	nodes  []*testNode
 	cancel []context.CancelFunc
 	done   []chan error
 
@@ -38,19 +38,19 @@ func withCluster(t *testing.T, n int, change func(*Config), f func(c *testCluste
 		for len(placers) < n {
 			placers = append(placers, first.addNode())
 		}
-		first.hold(false)
+		first.pauseReplication(false)
 		for _, p := range placers {
-			p.hold(false)
+			p.pauseReplication(false)
 		}
 		for i, p := range placers {
-			c.list = append(c.list, newTestNodeWith(t, change, p, Deps{DialLink: c.dialer(i), Probe: c.prober()}))
+			c.nodes = append(c.nodes, newTestNodeWith(t, change, p, Deps{DialLink: c.dialer(i), Probe: c.prober()}))
 		}
-		for i := range c.list {
+		for i := range c.nodes {
 			c.run(i)
 		}
 		synctest.Wait()
-		f(c, c.list)
-		for i := range c.list {
+		f(c, c.nodes)
+		for i := range c.nodes {
 			c.stop(i)
 		}
 	})
@@ -59,9 +59,9 @@ func withCluster(t *testing.T, n int, change func(*Config), f func(c *testCluste
 func (c *testCluster) run(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	c.list[i].ctx = ctx
+	c.nodes[i].ctx = ctx
 	c.cancel, c.done = append(c.cancel, cancel), append(c.done, done)
-	go func() { done <- c.list[i].r.Run(ctx) }()
+	go func() { done <- c.nodes[i].r.Run(ctx) }()
 }
 
 func (c *testCluster) stop(i int) {
@@ -81,13 +81,13 @@ func (c *testCluster) stop(i int) {
 // kill stops a node and ends its lease.
 func (c *testCluster) kill(i int) {
 	c.stop(i)
-	p := c.list[(i+1)%len(c.list)].placer
-	p.apply(&placement.EndLease{Lease: c.list[i].placer.node})
+	p := c.nodes[(i+1)%len(c.nodes)].placer
+	p.apply(&placement.EndLease{Lease: c.nodes[i].placer.node})
 	synctest.Wait()
 }
 
 func (c *testCluster) indexOf(node wire.LeaseID) int {
-	for i, w := range c.list {
+	for i, w := range c.nodes {
 		if w.placer.node == node {
 			return i
 		}
@@ -106,8 +106,8 @@ func (c *testCluster) dialer(from int) func(context.Context, wire.LeaseID) (net.
 		near, far := net.Pipe()
 		c.conns[[2]int{from, to}] = append(c.conns[[2]int{from, to}], near, far)
 		c.mu.Unlock()
-		self := c.list[from].placer.node
-		go c.list[to].r.ServeLink(context.Background(), far, self)
+		self := c.nodes[from].placer.node
+		go c.nodes[to].r.ServeLink(context.Background(), far, self)
 		return near, nil
 	}
 }
@@ -125,7 +125,7 @@ func (c *testCluster) prober() func(context.Context, wire.LeaseID, wire.BackendI
 			<-ctx.Done()
 			return false, ctx.Err()
 		}
-		return c.list[i].r.ProbeBackend(ctx, id, gen), nil
+		return c.nodes[i].r.ProbeBackend(ctx, id, gen), nil
 	}
 }
 

@@ -2,4 +2,4 @@
 
 package edge_test
 
-const raced = false
+const raceEnabled = false

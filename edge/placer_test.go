@@ -23,28 +23,28 @@ type fakeLog struct {
 // fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless the test
 // sets preferredBackend.
 type fakePlacer struct {
-	t     *testing.T
-	table *placement.Table
-	log   *fakeLog
-	slow  bool // the table advances only on this node's own commands; guarded by log.mu
+	t                 *testing.T
+	table             *placement.Table
+	log               *fakeLog
+	replicationPaused bool // the table advances only on this node's own commands; guarded by log.mu
 
-	mu   sync.Mutex
-	node wire.LeaseID
-	ids  wire.RoomID
-	next wire.BackendID
-	firm func() // when not nil, called before a row is made firm
+	mu               sync.Mutex
+	node             wire.LeaseID
+	lastRoomID       wire.RoomID
+	preferredBackend wire.BackendID
+	firm             func() // when not nil, called before a row is made firm
 
-	placing, placed func()
+	beforePlace, afterPlace func()
 
-	leaderless  atomic.Bool  // makes Barrier, Gone and Release fail
-	loseReplies atomic.Bool  // Register and Firm commit but return an error
-	delay       atomic.Int64 // a time.Duration that Register sleeps before it commits
+	leaderless    atomic.Bool  // makes Barrier, Gone and Release fail
+	loseReplies   atomic.Bool  // Register and Firm commit but return an error
+	registerDelay atomic.Int64 // a time.Duration that Register sleeps before it commits
 
-	elected atomic.Pointer[time.Time] // Barrier and Gone block until this time
+	electionEnd atomic.Pointer[time.Time] // Barrier and Gone block until this time
 }
 
 func newFakePlacer(t *testing.T) *fakePlacer {
-	p := &fakePlacer{t: t, table: placement.New(), ids: 1000, log: &fakeLog{}}
+	p := &fakePlacer{t: t, table: placement.New(), lastRoomID: 1000, log: &fakeLog{}}
 	p.log.placers = []*fakePlacer{p}
 	p.apply(&placement.Form{Generation: 1, Incarnation: [16]byte{1}, MACKey: [32]byte{1}})
 	p.node = p.apply(&placement.OpenLease{NodeID: "n1"}).Node
@@ -54,7 +54,7 @@ func newFakePlacer(t *testing.T) *fakePlacer {
 func (p *fakePlacer) addNode() *fakePlacer {
 	p.log.mu.Lock()
 	n := len(p.log.placers) + 1
-	q := &fakePlacer{t: p.t, table: placement.New(), ids: wire.RoomID(1000 * n), log: p.log}
+	q := &fakePlacer{t: p.t, table: placement.New(), lastRoomID: wire.RoomID(1000 * n), log: p.log}
 	p.log.placers = append(p.log.placers, q)
 	p.log.mu.Unlock()
 	q.node = q.apply(&placement.OpenLease{NodeID: fmt.Sprint("n", n)}).Node
@@ -69,7 +69,7 @@ func (p *fakePlacer) apply(c placement.Command) (own placement.Result) {
 	for _, q := range p.log.placers {
 		if q == p {
 			own = q.catchUpLocked()
-		} else if !q.slow {
+		} else if !q.replicationPaused {
 			q.catchUpLocked()
 		}
 	}
@@ -90,15 +90,15 @@ func (p *fakePlacer) catchUpLocked() (last placement.Result) {
 	return last
 }
 
-func (p *fakePlacer) hold(on bool) {
+func (p *fakePlacer) pauseReplication(on bool) {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
-	if p.slow = on; !on {
+	if p.replicationPaused = on; !on {
 		p.catchUpLocked()
 	}
 }
 
-func (p *fakePlacer) errOf(r placement.Result) error {
+func (p *fakePlacer) resultError(r placement.Result) error {
 	switch r.Outcome {
 	case placement.Done:
 		return nil
@@ -118,13 +118,13 @@ func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
 // chooseBackend returns p.preferredBackend if that backend belongs to the app. Otherwise it returns the app's first backend,
 // skipping avoid if possible.
-func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
+func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
 	list := p.table.Backends(app)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var first wire.BackendID
 	for _, entry := range list {
-		if entry.ID == p.next {
+		if entry.ID == p.preferredBackend {
 			return entry.ID, nil
 		}
 		if first == 0 || first == avoid {
@@ -138,27 +138,27 @@ func (p *fakePlacer) choose(app wire.AppID, avoid wire.BackendID) (wire.BackendI
 }
 
 func (p *fakePlacer) Create(_ context.Context, q placement.CreateRequest) (placement.Placed, error) {
-	to, err := p.choose(q.App, q.Avoid)
+	to, err := p.chooseBackend(q.App, q.Avoid)
 	if err != nil {
 		return placement.Placed{}, err
 	}
 	p.mu.Lock()
-	p.ids++
-	id := p.ids
+	p.lastRoomID++
+	id := p.lastRoomID
 	p.mu.Unlock()
 	res := p.apply(&placement.Create{App: q.App, Room: id, Backend: to, Mode: placement.PendingRow})
-	return placement.Placed{Room: id, Backend: to, Epoch: res.Epoch}, p.errOf(res)
+	return placement.Placed{Room: id, Backend: to, Epoch: res.Epoch}, p.resultError(res)
 }
 
 func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error) {
-	if p.placing != nil {
-		p.placing()
+	if p.beforePlace != nil {
+		p.beforePlace()
 	}
 	row, known := p.table.Lookup(q.App, q.Room)
 	if known && !row.Free {
 		return row, nil
 	}
-	to, err := p.choose(q.App, q.Avoid)
+	to, err := p.chooseBackend(q.App, q.Avoid)
 	if err != nil {
 		return placement.Row{}, err
 	}
@@ -166,14 +166,14 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 	if known {
 		c = &placement.Move{App: q.App, Room: q.Room, Expect: row.Epoch, To: to}
 	}
-	if err := p.errOf(p.apply(c)); errors.Is(err, placement.ErrStale) {
+	if err := p.resultError(p.apply(c)); errors.Is(err, placement.ErrStale) {
 		return p.Place(ctx, q) // another node placed the room first
 	} else if err != nil {
 		return placement.Row{}, err
 	}
 	row, _ = p.table.Lookup(q.App, q.Room)
-	if p.placed != nil {
-		p.placed()
+	if p.afterPlace != nil {
+		p.afterPlace()
 	}
 	return row, nil
 }
@@ -186,26 +186,26 @@ func (p *fakePlacer) Firm(_ context.Context, app wire.AppID, id wire.RoomID, epo
 	if p.loseReplies.Load() {
 		return placement.ErrUnknown
 	}
-	return p.errOf(res)
+	return p.resultError(res)
 }
 
 func (p *fakePlacer) Remove(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
-	return p.errOf(p.apply(&placement.Remove{App: app, Room: id, Epoch: epoch}))
+	return p.resultError(p.apply(&placement.Remove{App: app, Room: id, Epoch: epoch}))
 }
 
 func (p *fakePlacer) Release(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
 	if p.leaderless.Load() {
 		return context.DeadlineExceeded
 	}
-	return p.errOf(p.apply(&placement.Release{App: app, Room: id, Epoch: epoch}))
+	return p.resultError(p.apply(&placement.Release{App: app, Room: id, Epoch: epoch}))
 }
 
 func (p *fakePlacer) Untaint(_ context.Context, app wire.AppID, id wire.RoomID, name string) error {
-	return p.errOf(p.apply(&placement.Untaint{App: app, Room: id, BackendName: name}))
+	return p.resultError(p.apply(&placement.Untaint{App: app, Room: id, BackendName: name}))
 }
 
 func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (placement.Attached, error) {
-	time.Sleep(time.Duration(p.delay.Load()))
+	time.Sleep(time.Duration(p.registerDelay.Load()))
 	res := p.apply(&placement.Register{
 		App: q.App, Key: q.Key, BackendName: q.BackendName, Native: q.Native, Incarnation: q.Incarnation, Region: q.Region, Capacity: q.Capacity,
 		Login: q.Login, Node: p.node, Replace: q.Replace, ReplaceGen: q.ReplaceGen,
@@ -213,18 +213,18 @@ func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (p
 	if p.loseReplies.Load() {
 		return placement.Attached{}, placement.ErrUnknown
 	}
-	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Again: res.Known}, p.errOf(res)
+	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Again: res.Known}, p.resultError(res)
 }
 
 func (p *fakePlacer) Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
 	if err := p.Barrier(ctx); err != nil {
 		return err
 	}
-	return p.errOf(p.apply(&placement.Gone{Backend: id, Gen: gen}))
+	return p.resultError(p.apply(&placement.Gone{Backend: id, Gen: gen}))
 }
 
 func (p *fakePlacer) Barrier(context.Context) error {
-	if at := p.elected.Load(); at != nil {
+	if at := p.electionEnd.Load(); at != nil {
 		time.Sleep(time.Until(*at))
 	}
 	if p.leaderless.Load() {

@@ -2,4 +2,4 @@
 
 package edge_test
 
-const raced = true
+const raceEnabled = true

@@ -19,15 +19,15 @@ import (
 // While commits are blocked, joins time out and clients retry. Afterwards every client receives its backend's messages.
 func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		commits := make(chan struct{})
-		w.placer.placing = func() { <-commits }
+		w.placer.beforePlace = func() { <-commits }
 		players := make([]*player, 60)
 		for i := range players {
 			w.r.env.Go(func(context.Context) {
 				for players[i] == nil {
 					p := &player{fakeOut: &fakeOut{}, w: w}
-					session, refusal := w.r.Join(w.ctx, joinOf(secret, wire.RoomID(100+i), "ann", p.fakeOut))
+					session, refusal := w.r.Join(w.ctx, plainJoin(secret, wire.RoomID(100+i), "ann", p.fakeOut))
 					if refusal != nil {
 						time.Sleep(500 * time.Millisecond)
 						continue
@@ -41,9 +41,9 @@ func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		for i, p := range players {
-			p.take()
+			p.takeFrames()
 			w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(wire.RoomID(100+i), 0, []byte("ann"), []byte("hi")) })
-			want(t, fmt.Sprint("client ", i), p.take(), "hi")
+			checkReceived(t, fmt.Sprint("client ", i), p.takeFrames(), "hi")
 			p.leave()
 		}
 	})
@@ -52,12 +52,12 @@ func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
 // A user reloads the page while the room is being placed. The user's second connection must receive the backend's messages.
 func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		placed := make(chan struct{})
-		w.placer.placed = func() { <-placed } // the row is committed, but Place has not returned
+		w.placer.afterPlace = func() { <-placed } // the row is committed, but Place has not returned
 		ctx, reload := context.WithCancel(w.ctx)
 		w.r.env.Go(func(context.Context) {
-			if session, _ := w.r.Join(ctx, joinOf(secret, 7, "ann", &fakeOut{})); session != nil {
+			if session, _ := w.r.Join(ctx, plainJoin(secret, 7, "ann", &fakeOut{})); session != nil {
 				session.Leave()
 			}
 		})
@@ -68,7 +68,7 @@ func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 		ann := w.join(secret, 7, "ann")
 		time.Sleep(time.Second)
 		w.fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
-		want(t, "client", ann.take(), "registered; hi")
+		checkReceived(t, "client", ann.takeFrames(), "registered; hi")
 		ann.leave()
 		time.Sleep(time.Minute)
 		if n := len(w.r.owner.Rooms(w.r.owner.Backends()[0])); n != 0 {
@@ -79,12 +79,14 @@ func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 
 func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Legacy, secret, "s1")
+		w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		commits := make(chan struct{})
-		w[0].placer.placing = func() { <-commits }
+		w[0].placer.beforePlace = func() { <-commits }
 		for i := range 50 {
 			ctx, cancel := context.WithCancel(w[0].ctx)
-			w[0].r.env.Go(func(context.Context) { _, _ = w[0].r.Join(ctx, joinOf(secret, wire.RoomID(100+i), "ann", &fakeOut{})) })
+			w[0].r.env.Go(func(context.Context) {
+				_, _ = w[0].r.Join(ctx, plainJoin(secret, wire.RoomID(100+i), "ann", &fakeOut{}))
+			})
 			synctest.Wait()
 			cancel()
 			synctest.Wait()
@@ -107,20 +109,20 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 // must receive UNSUBSCRIBE.
 func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		bob, zoe := w[0].join(secret, 7, "bob"), w[1].join(secret, 8, "zoe") // creates a room and a flow
-		awaitLoad()
+		awaitRoomLoad()
 		w[0].breakTunnel(b)
 		one, two := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "ann")
-		b = w[0].backend(tunnel.Legacy, secret, "s1")
-		awaitLoad()
+		b = w[0].attachBackend(tunnel.Legacy, secret, "s1")
+		awaitRoomLoad()
 		two.leave()
 		awaitTimers()
 		w[0].breakTunnel(b)
 		one.leave()
-		b = w[0].backend(tunnel.Legacy, secret, "s1")
+		b = w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		time.Sleep(10 * time.Second)
-		want(t, "backend", without(without(b.take(), "open"), "confirm"), "close 7 ann")
+		checkReceived(t, "backend", withoutFrames(withoutFrames(b.takeFrames(), "open"), "confirm"), "close 7 ann")
 		bob.leave()
 		zoe.leave()
 	})
@@ -129,13 +131,13 @@ func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 // A panic during placement fails only the joins that wait for that room.
 func TestPanicWhileARoomIsPlacedRefusesItsClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		w.backend(tunnel.Legacy, secret, "s1")
+		w.attachBackend(tunnel.Legacy, secret, "s1")
 		bob := w.join(secret, 8, "bob")
-		w.placer.placing = func() { panic("test") }
+		w.placer.beforePlace = func() { panic("test") }
 		if _, refusal := w.tryJoin(secret, 7, "ann"); refusal == nil || refusal.Code != wire.CodeInternal {
 			t.Errorf("the join got %v, want 1011", refusal)
 		}
-		w.placer.placing = nil
+		w.placer.beforePlace = nil
 		ann := w.join(secret, 7, "ann")
 		if n := w.r.env.Stats.Panics.Load(); n != 1 {
 			t.Errorf("%d panics were counted, want 1", n)
@@ -148,16 +150,16 @@ func TestPanicWhileARoomIsPlacedRefusesItsClients(t *testing.T) {
 // A panic while draining a backlog ends the flow. The peer then reopens its sessions.
 func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		awaitLoad()
+		awaitRoomLoad()
 		full := make(chan struct{})
 		b.block(full, 0)
 		ann.send("waits")
 		awaitTimers()
 		b.block(nil, 0)
 		once := false
-		b.flushed = func() {
+		b.onFlush = func() {
 			if !once {
 				once = true
 				panic("test")
@@ -165,9 +167,9 @@ func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 		}
 		close(full)
 		time.Sleep(10 * time.Second)
-		b.take()
+		b.takeFrames()
 		ann.send("after it")
-		if received := b.take(); received == "" || w[0].r.env.Stats.Panics.Load() != 1 {
+		if received := b.takeFrames(); received == "" || w[0].r.env.Stats.Panics.Load() != 1 {
 			t.Errorf("the backend received %q after %d panics, want a message and 1", received, w[0].r.env.Stats.Panics.Load())
 		}
 		ann.leave()
@@ -176,7 +178,7 @@ func TestPanicWhileMessagesWaitEndsTheirFlow(t *testing.T) {
 
 func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Legacy, secret, "s1")
+		w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		w[1].join(secret, 7, "ann").leave()
 		row := w[1].r.rooms.Row(room7)
 		w[1].placer.apply(&placement.Gone{Backend: row.Backend, Gen: row.Gen})
@@ -189,14 +191,14 @@ func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
 
 func TestFrozenRoomKeepsItsClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		w.breakTunnel(b)
-		ann.take()
+		ann.takeFrames()
 		rm := w.r.rooms.Find(room7)
 		rm.Update(rm.Freeze)
 		time.Sleep(time.Second)
-		want(t, "the client", ann.take(), "")
+		checkReceived(t, "the client", ann.takeFrames(), "")
 		rm.Update(func() { rm.Unfreeze(nil) })
 		ann.leave()
 	})
@@ -206,7 +208,7 @@ func TestRoomsWithoutABackendAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	withNode(t, nil, func(w *testNode) {
 		w.r.env.Log = slog.New(slog.NewTextHandler(&log, nil))
-		one, two := w.backend(tunnel.Legacy, secret, "s1"), w.backend(tunnel.Legacy, secret, "s2")
+		one, two := w.attachBackend(tunnel.Legacy, secret, "s1"), w.attachBackend(tunnel.Legacy, secret, "s2")
 		for id := range wire.RoomID(5) {
 			w.join(secret, 7+id, "ann")
 		}
@@ -229,7 +231,7 @@ func TestRoomsWithoutABackendAreLogged(t *testing.T) {
 // that node, which must serve the room's new epoch.
 func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].fromBackend(b, func(s tunnel.Sink) {
@@ -237,10 +239,10 @@ func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 			s.RoomReleased(7, row.Epoch)
 		})
 		bob := w[0].join(secret, 7, "bob")
-		b = w[1].backend(tunnel.Native, secret, "s1")
+		b = w[1].attachBackend(tunnel.Native, secret, "s1")
 		awaitTimers()
 		bob.send("hello")
-		want(t, "backend", b.take(), `confirm; open 7 bob; data 7 bob 1 "hello"`)
+		checkReceived(t, "backend", b.takeFrames(), `confirm; open 7 bob; data 7 bob 1 "hello"`)
 		bob.leave()
 		ann.leave()
 	})
@@ -250,17 +252,17 @@ func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 // replaced it.
 func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Native, secret, "s1")
+		w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[2].join(secret, 7, "ann")
 		first := w[2].r.bridge.Outbound()[0]
-		w[1].backend(tunnel.Native, secret, "s1")
+		w[1].attachBackend(tunnel.Native, secret, "s1")
 		first.Ended(io.EOF)
 		synctest.Wait()
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		awaitTimers()
-		b.take()
+		b.takeFrames()
 		ann.send("hello")
-		want(t, "backend", b.take(), `data 7 ann 1 "hello"`)
+		checkReceived(t, "backend", b.takeFrames(), `data 7 ann 1 "hello"`)
 		ann.leave()
 	})
 }
@@ -274,14 +276,14 @@ func TestManyRoomsThatMoveHoldUpNoOtherApp(t *testing.T) {
 		for i := 0; wire.AppIDOf(other).Hash()%64 != wire.AppIDOf(secret).Hash()%64; i++ { // picks an app with a similar hash
 			other = fmt.Sprint("another secret ", i)
 		}
-		w.placer.placing = func() { time.Sleep(200 * time.Millisecond) }
-		one := w.backend(tunnel.Native, secret, "s1")
-		w.backend(tunnel.Native, other, "s2")
+		w.placer.beforePlace = func() { time.Sleep(200 * time.Millisecond) }
+		one := w.attachBackend(tunnel.Native, secret, "s1")
+		w.attachBackend(tunnel.Native, other, "s2")
 		var all []*player
 		for id := range wire.RoomID(rooms) {
 			all = append(all, w.join(secret, 10+id, "user"))
 		}
-		w.backend(tunnel.Native, secret, "s3")
+		w.attachBackend(tunnel.Native, secret, "s3")
 		w.breakTunnel(one)
 		time.Sleep(Default().Grace + 10*time.Millisecond)
 		begun := time.Now()

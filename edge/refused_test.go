@@ -11,11 +11,11 @@ import (
 // The node must close the sessions of a refused room, because a native backend keeps each session until it receives CLOSE.
 func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		ann := w.join(secret, 7, "ann")
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
-		want(t, "backend", b.take(), "confirm; open 7 ann; close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "confirm; open 7 ann; close 7 ann")
 		ann.leave()
 	})
 }
@@ -23,7 +23,7 @@ func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 // The last client leaves before the backend refuses the room. The node still ends the room's downlink.
 func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		w.join(secret, 7, "ann").leave()
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
@@ -37,14 +37,14 @@ func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 // its messages.
 func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		b := w.backend(tunnel.Native, secret, "s1")
+		b := w.attachBackend(tunnel.Native, secret, "s1")
 		bob, out := &player{fakeOut: &fakeOut{}, w: w}, &closingOut{fakeOut: &fakeOut{}}
-		out.closing = func() { bob.session, _ = w.r.Join(w.ctx, joinOf(secret, 7, "bob", bob.fakeOut)) }
-		ann, _ := w.r.Join(w.ctx, joinOf(secret, 7, "ann", out))
+		out.onClose = func() { bob.session, _ = w.r.Join(w.ctx, plainJoin(secret, 7, "bob", bob.fakeOut)) }
+		ann, _ := w.r.Join(w.ctx, plainJoin(secret, 7, "ann", out))
 		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomRefused(7, row.Epoch, wire.CodeRoomNotFound, nil) })
 		bob.send("hello")
-		if received := b.take(); !bob.closed.Load() && !strings.Contains(received, "hello") {
+		if received := b.takeFrames(); !bob.closed.Load() && !strings.Contains(received, "hello") {
 			t.Errorf("bob is connected, and the backend received %s", received)
 		}
 		ann.Leave()
@@ -54,7 +54,7 @@ func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 
 type closingOut struct {
 	*fakeOut
-	closing func()
+	onClose func()
 }
 
-func (o *closingOut) Close(wire.Code, string) { o.closing() }
+func (o *closingOut) Close(wire.Code, string) { o.onClose() }

@@ -22,12 +22,12 @@ import (
 
 // startTunnelPort runs a Router that accepts tunnels on loopback until the test ends. It returns the Router and a function
 // that dials the port.
-func tunnelPort(t *testing.T, change func(*Config)) (*Router, func() net.Conn) {
+func startTunnelPort(t *testing.T, change func(*Config)) (*Router, func() net.Conn) {
 	t.Helper()
-	return tunnelPortTLS(t, change, nil)
+	return startTunnelPortTLS(t, change, nil)
 }
 
-func tunnelPortTLS(t *testing.T, change func(*Config), tlsConfig *tls.Config) (*Router, func() net.Conn) {
+func startTunnelPortTLS(t *testing.T, change func(*Config), tlsConfig *tls.Config) (*Router, func() net.Conn) {
 	t.Helper()
 	w := newTestNode(t, change, newFakePlacer(t))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -71,8 +71,8 @@ func eventually(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// refusals returns how many tunnels were refused with the given reason.
-func (r *Router) refusals(reason string) (count uint64) {
+// refusalCount returns how many tunnels were refused with the given reason.
+func (r *Router) refusalCount(reason string) (count uint64) {
 	r.Collect(func(name string, n float64, labels ...string) {
 		if name == "edge_tunnels_refused_total" && labels[1] == reason {
 			count = uint64(n)
@@ -85,7 +85,7 @@ func (r *Router) refusals(reason string) (count uint64) {
 // the node refuses the new connection.
 func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	const most = 4
-	r, dial := tunnelPort(t, func(c *Config) { c.MaxTunnels = most })
+	r, dial := startTunnelPort(t, func(c *Config) { c.MaxTunnels = most })
 	for range most {
 		dial()
 	}
@@ -102,13 +102,13 @@ func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 		eventually(t, "the backend to be attached", func() bool { return len(r.env.Table.Backends(wire.AppIDOf("secret"))) == i+1 })
 	}
 	eventually(t, "only backends to be left", func() bool { return r.env.Stats.TunnelConns.Load() == most })
-	if n := r.refusals(refusedLimit); n != most {
+	if n := r.refusalCount(refusedLimit); n != most {
 		t.Errorf("%d connections made room, want %d", n, most)
 	}
 	if _, err := io.ReadAll(dial()); err != nil {
 		t.Logf("the connection above the limit ended with %v", err)
 	}
-	eventually(t, "a refusal", func() bool { return r.refusals(refusedLimit) == most+1 })
+	eventually(t, "a refusal", func() bool { return r.refusalCount(refusedLimit) == most+1 })
 	if n := r.env.Stats.TunnelConns.Load(); n != most {
 		t.Errorf("%d connections are counted, %d are there", n, most)
 	}
@@ -119,13 +119,13 @@ func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 		"none": nil, "others": {netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("::/0")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, dial := tunnelPort(t, func(c *Config) { c.PlainFrom = networks })
+			r, dial := startTunnelPort(t, func(c *Config) { c.PlainFrom = networks })
 			conn := dial()
 			if _, err := io.WriteString(conn, `{"appSecret":"secret","storeId":"a"}`); err != nil {
 				t.Fatal(err)
 			}
 			_, _ = io.ReadAll(conn) // returns when the node closes the connection
-			eventually(t, "a refusal", func() bool { return r.refusals(refusedPlain) == 1 })
+			eventually(t, "a refusal", func() bool { return r.refusalCount(refusedPlain) == 1 })
 			if n := len(r.env.Table.Backends(wire.AppIDOf("secret"))); n != 0 {
 				t.Errorf("%d backends were attached", n)
 			}
@@ -135,12 +135,12 @@ func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 
 // A draining node refuses tunnels, and counts none of them as open.
 func TestDrainingNodeRefusesTunnels(t *testing.T) {
-	r, dial := tunnelPort(t, nil)
+	r, dial := startTunnelPort(t, nil)
 	r.Drain()
 	if _, err := io.ReadAll(dial()); err != nil {
 		t.Logf("the connection ended with %v", err)
 	}
-	eventually(t, "a refusal", func() bool { return r.refusals(refusedDraining) == 1 })
+	eventually(t, "a refusal", func() bool { return r.refusalCount(refusedDraining) == 1 })
 	if n := r.env.Stats.TunnelConns.Load(); n != 0 {
 		t.Errorf("%d connections are counted, none is there", n)
 	}
@@ -165,13 +165,13 @@ func TestNativeBackendsGetPermanentCloseCodes(t *testing.T) {
 		}
 		return code.Code
 	}
-	_, dial := tunnelPort(t, func(c *Config) { c.OpenApps = false })
+	_, dial := startTunnelPort(t, func(c *Config) { c.OpenApps = false })
 	_, err := attach(dial())
 	if code := told(err); code != wire.CodeUnknownApp {
 		t.Errorf("an app that is not listed: code %d", code)
 	}
 
-	r, dial := tunnelPort(t, nil)
+	r, dial := startTunnelPort(t, nil)
 	older, err := attach(dial())
 	if err != nil {
 		t.Fatal(err)
@@ -203,7 +203,7 @@ func TestTunnelPortDetectsTLS(t *testing.T) {
 	const registration = `{"appSecret":"` + secret + `","storeId":"s1"}`
 	app := wire.AppIDOf(secret)
 
-	r, dial := tunnelPortTLS(t, nil, server)
+	r, dial := startTunnelPortTLS(t, nil, server)
 	plain := dial()
 	if _, err := plain.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
@@ -216,7 +216,7 @@ func TestTunnelPortDetectsTLS(t *testing.T) {
 	eventually(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 2 })
 
 	far := func(c *Config) { c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} }
-	r, dial = tunnelPortTLS(t, far, server)
+	r, dial = startTunnelPortTLS(t, far, server)
 	plain = dial()
 	if _, err := plain.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
@@ -224,7 +224,7 @@ func TestTunnelPortDetectsTLS(t *testing.T) {
 	if _, err := plain.Read(make([]byte, 1)); err == nil {
 		t.Error("a plain tunnel from elsewhere was served")
 	}
-	eventually(t, "the refusal", func() bool { return r.refusals(refusedPlain) == 1 })
+	eventually(t, "the refusal", func() bool { return r.refusalCount(refusedPlain) == 1 })
 	secure = tls.Client(dial(), client)
 	if _, err := secure.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
@@ -234,7 +234,7 @@ func TestTunnelPortDetectsTLS(t *testing.T) {
 
 // Tunnels are limited per app and, for unlisted apps, per address. A closed tunnel frees its slot.
 func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
-	r, dial := tunnelPort(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 2, 3 })
+	r, dial := startTunnelPort(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 2, 3 })
 	attach := func(secret, name string) net.Conn {
 		conn := dial()
 		if _, err := fmt.Fprintf(conn, `{"appSecret":%q,"storeId":%q}`, secret, name); err != nil {
@@ -247,11 +247,11 @@ func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
 	leaving := attach("one", "b")
 	eventually(t, "two backends of the app", func() bool { return backends("one") == 2 })
 	attach("one", "c")
-	eventually(t, "the app's third to be refused", func() bool { return r.refusals(refusedShare) == 1 })
+	eventually(t, "the app's third to be refused", func() bool { return r.refusalCount(refusedQuota) == 1 })
 	attach("two", "a")
 	eventually(t, "the address's third to be taken", func() bool { return backends("two") == 1 })
 	attach("three", "a")
-	eventually(t, "the address's fourth to be refused", func() bool { return r.refusals(refusedShare) == 2 })
+	eventually(t, "the address's fourth to be refused", func() bool { return r.refusalCount(refusedQuota) == 2 })
 	leaving.Close()
 	eventually(t, "a free tunnel slot", func() bool { attach("three", "a"); return backends("three") == 1 })
 }
@@ -260,15 +260,15 @@ func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
 func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
 	withNode(t, func(c *Config) { c.TunnelsPerApp = 200 }, func(w *testNode) {
 		for range 2 * 200 {
-			w.breakTunnel(w.backend(tunnel.Native, secret, "s1"))
+			w.breakTunnel(w.attachBackend(tunnel.Native, secret, "s1"))
 		}
-		if reason := <-w.backend(tunnel.Native, secret, "s1").done; reason != refusedRate {
+		if reason := <-w.attachBackend(tunnel.Native, secret, "s1").done; reason != refusedRate {
 			t.Errorf("above the limit it was closed with %q", reason)
 		}
-		w.backend(tunnel.Native, "another app", "s1")
+		w.attachBackend(tunnel.Native, "another app", "s1")
 		time.Sleep(2 * time.Second)
-		w.backend(tunnel.Native, secret, "s1")
-		if n := w.r.refusals(refusedRate); n != 1 {
+		w.attachBackend(tunnel.Native, secret, "s1")
+		if n := w.r.refusalCount(refusedRate); n != 1 {
 			t.Errorf("%d registrations were refused, want 1", n)
 		}
 	})
@@ -279,14 +279,14 @@ func TestListedAppsShareAnAddress(t *testing.T) {
 	withNode(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 3, 1 }, func(w *testNode) {
 		w.placer.apply(&placement.SetApp{App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}})
 		for i := range 3 {
-			want(t, "listed app", w.backend(tunnel.Legacy, secret, fmt.Sprint("s", i)).take(), "confirm")
+			checkReceived(t, "listed app", w.attachBackend(tunnel.Legacy, secret, fmt.Sprint("s", i)).takeFrames(), "confirm")
 		}
-		want(t, "fourth tunnel", <-w.backend(tunnel.Legacy, secret, "s3").done, refusedShare)
-		first := w.backend(tunnel.Legacy, "open", "s1")
-		want(t, "first unlisted app", first.take(), "confirm")
-		want(t, "second unlisted app", <-w.backend(tunnel.Legacy, "other", "s1").done, refusedShare)
+		checkReceived(t, "fourth tunnel", <-w.attachBackend(tunnel.Legacy, secret, "s3").done, refusedQuota)
+		first := w.attachBackend(tunnel.Legacy, "open", "s1")
+		checkReceived(t, "first unlisted app", first.takeFrames(), "confirm")
+		checkReceived(t, "second unlisted app", <-w.attachBackend(tunnel.Legacy, "other", "s1").done, refusedQuota)
 		w.breakTunnel(first)
-		want(t, "second unlisted app", w.backend(tunnel.Legacy, "other", "s1").take(), "confirm")
+		checkReceived(t, "second unlisted app", w.attachBackend(tunnel.Legacy, "other", "s1").takeFrames(), "confirm")
 	})
 }
 
@@ -296,14 +296,14 @@ func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
 		w.placer.apply(&placement.SetApp{
 			App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}, Settings: placement.AppSettings{Greeting: true},
 		})
-		b := w.backend(tunnel.Legacy, secret, "s1")
+		b := w.attachBackend(tunnel.Legacy, secret, "s1")
 		time.Sleep(greetingPause)
 		w.join(secret, 1, "ann")
 		w.breakTunnel(b)
-		b = w.backend(tunnel.Legacy, secret, "s1") // a user is already waiting when this tunnel attaches
-		want(t, "at once", b.take(), "confirm; greet")
+		b = w.attachBackend(tunnel.Legacy, secret, "s1") // a user is already waiting when this tunnel attaches
+		checkReceived(t, "at once", b.takeFrames(), "confirm; greet")
 		time.Sleep(greetingPause)
 		synctest.Wait()
-		want(t, "then", b.take(), "open 1 ann")
+		checkReceived(t, "then", b.takeFrames(), "open 1 ann")
 	})
 }

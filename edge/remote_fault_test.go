@@ -17,17 +17,17 @@ import (
 
 func TestOpenAheadOfTheOwnersTableWaits(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		b.take()
-		w[0].placer.hold(true)
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
+		b.takeFrames()
+		w[0].placer.pauseReplication(true)
 		ann := w[1].join(secret, 7, "ann") // only this node's table has the row
 		ann.send("early")
-		want(t, "backend", b.take(), "")
-		w[0].placer.hold(false)
+		checkReceived(t, "backend", b.takeFrames(), "")
+		w[0].placer.pauseReplication(false)
 		synctest.Wait()
-		want(t, "backend", b.take(), `open 7 ann; data 7 ann 1 "early"`)
+		checkReceived(t, "backend", b.takeFrames(), `open 7 ann; data 7 ann 1 "early"`)
 		ann.send("later")
-		want(t, "backend", b.take(), `data 7 ann 2 "later"`)
+		checkReceived(t, "backend", b.takeFrames(), `data 7 ann 2 "later"`)
 		ann.leave()
 		if n := w[0].r.env.Stats.WaitsForTable.Load(); n != 1 {
 			t.Errorf("%d waits for the table counted, want 1", n)
@@ -37,43 +37,43 @@ func TestOpenAheadOfTheOwnersTableWaits(t *testing.T) {
 
 func TestOwnerWhoseTableStaysBehindIsAskedAgain(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
-		b.take()
-		w[0].placer.hold(true)
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
+		b.takeFrames()
+		w[0].placer.pauseReplication(true)
 		ann := w[1].join(secret, 7, "ann")
 		time.Sleep(12 * time.Second)
-		want(t, "backend", b.take(), "")
-		w[0].placer.hold(false)
+		checkReceived(t, "backend", b.takeFrames(), "")
+		w[0].placer.pauseReplication(false)
 		time.Sleep(2 * time.Second)
-		want(t, "backend", b.take(), "open 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "open 7 ann")
 		ann.leave()
-		want(t, "backend", b.take(), "close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")
 	})
 }
 
 func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
-		b1 := w[0].backend(tunnel.Native, secret, "s1")
+		b1 := w[0].attachBackend(tunnel.Native, secret, "s1")
 		w[1].join(secret, 7, "ann").leave() // opens a flow
 		row, _ := w[1].r.env.Table.Lookup(app, 7)
-		b2 := w[2].backend(tunnel.Native, secret, "s2")
-		w[1].placer.hold(true)
+		b2 := w[2].attachBackend(tunnel.Native, secret, "s2")
+		w[1].placer.pauseReplication(true)
 		w[0].fromBackend(b1, func(s tunnel.Sink) { s.RoomReleased(7, row.Epoch) })
-		w[2].placer.next = w[2].r.env.Table.Backends(app)[1].ID
+		w[2].placer.preferredBackend = w[2].r.env.Table.Backends(app)[1].ID
 		eve := w[2].join(secret, 7, "eve")
-		b1.take()
-		b2.take()
+		b1.takeFrames()
+		b2.takeFrames()
 		bob := w[1].join(secret, 7, "bob") // this node's table still has the old row
 		bob.send("hello")
 		time.Sleep(5 * time.Second)
-		want(t, "the former owner's backend", b1.take(), "")
+		checkReceived(t, "the former owner's backend", b1.takeFrames(), "")
 		if n := w[1].r.env.Stats.NotOwnerReceived.Load(); n == 0 || n > 12 {
 			t.Errorf("received NOT_OWNER %d times in 5 s, want few", n)
 		}
-		w[1].placer.hold(false)
+		w[1].placer.pauseReplication(false)
 		synctest.Wait()
-		want(t, "the new owner's backend", b2.take(), `open 7 bob; data 7 bob 1 "hello"`)
+		checkReceived(t, "the new owner's backend", b2.takeFrames(), `open 7 bob; data 7 bob 1 "hello"`)
 		eve.leave()
 		bob.leave()
 	})
@@ -81,9 +81,9 @@ func TestStaleEpochIsAnsweredAndRecovered(t *testing.T) {
 
 func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 8, "bob")
-		b.take()
+		b.takeFrames()
 		full := make(chan struct{})
 		b.block(full, 7)
 		sent := make(chan int, 1000)
@@ -104,7 +104,7 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 			t.Errorf("%d queues at the owner, want 1", n)
 		}
 		bob.send("unhindered")
-		want(t, "backend", b.take(), `data 8 bob 1 "unhindered"`)
+		checkReceived(t, "backend", b.takeFrames(), `data 8 bob 1 "unhindered"`)
 		b.block(nil, 0)
 		close(full)
 		time.Sleep(time.Second)
@@ -112,7 +112,7 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 		if n := len(sent); n != 100 {
 			t.Errorf("%d of 100 messages were accepted in the end", n)
 		}
-		if n := strings.Count(b.take(), "data 7 ann"); n != 100 {
+		if n := strings.Count(b.takeFrames(), "data 7 ann"); n != 100 {
 			t.Errorf("%d of 100 messages arrived", n)
 		}
 		ann.leave()
@@ -123,10 +123,10 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 func TestBrokenLinksLoseNothing(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		const messages = 2000
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		b.take()
-		ann.take()
+		b.takeFrames()
+		ann.takeFrames()
 		w[1].r.env.Go(func(context.Context) {
 			for i := range messages {
 				_ = ann.session.Down(fmt.Append(nil, i))
@@ -151,10 +151,10 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 			down = append(down, fmt.Sprintf(`data 7 ann %d "%d"`, i+1, i))
 			up = append(up, fmt.Sprint(i))
 		}
-		if got := b.take(); got != strings.Join(down, "; ") {
+		if got := b.takeFrames(); got != strings.Join(down, "; ") {
 			t.Errorf("the backend did not receive every message once and in order: %d bytes, want %d", len(got), len(strings.Join(down, "; ")))
 		}
-		if got := without(ann.take(), "ack"); got != strings.Join(up, "; ") {
+		if got := withoutFrames(ann.takeFrames(), "ack"); got != strings.Join(up, "; ") {
 			t.Errorf("the client did not receive every message once and in order: %d bytes, want %d", len(got), len(strings.Join(up, "; ")))
 		}
 		if n := w[1].r.Peers()[0].Breaks; n < 40 {
@@ -166,11 +166,11 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 
 func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		c.cut(1, 0, true)
 		time.Sleep(3 * time.Second)
-		if n := w[1].r.bridge.Unreachable(); len(n) != 1 || n[0] != w[0].placer.node {
+		if n := w[1].r.bridge.UnreachablePeers(); len(n) != 1 || n[0] != w[0].placer.node {
 			t.Errorf("unreachable are %v, want node lease %d", n, w[0].placer.node)
 		}
 		ann.send("meanwhile")
@@ -183,35 +183,35 @@ func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
 		}
 		c.cut(1, 0, false)
 		time.Sleep(5 * time.Second)
-		want(t, "backend", b.take(), `confirm; open 7 ann; data 7 ann 1 "meanwhile"`)
+		checkReceived(t, "backend", b.takeFrames(), `confirm; open 7 ann; data 7 ann 1 "meanwhile"`)
 		bob := w[1].join(secret, 7, "bob")
 		bob.leave()
-		ann.take()
+		ann.takeFrames()
 		c.cut(1, 0, true)
 		time.Sleep(25 * time.Second)
-		want(t, "client", ann.take(), "")
+		checkReceived(t, "client", ann.takeFrames(), "")
 		time.Sleep(10 * time.Second)
-		want(t, "client", ann.take(), "closed 4001 "+wire.CodeNoBackend.Reason())
+		checkReceived(t, "client", ann.takeFrames(), "closed 4001 "+wire.CodeNoBackend.Reason())
 		ann.leave()
 	})
 }
 
 func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		old := w[0].backend(tunnel.Legacy, secret, "s1")
-		old.alive = true
+		old := w[0].attachBackend(tunnel.Legacy, secret, "s1")
+		old.respondsToProbes = true
 		start := time.Now()
 		other := newFakeTunnel(tunnel.Legacy)
-		w[1].serve(other, secret, "s1")
-		want(t, "the newcomer's end", <-other.done, refusedTaken)
+		w[1].startTunnel(other, secret, "s1")
+		checkReceived(t, "the newcomer's end", <-other.done, refusedNameInUse)
 		if d := time.Since(start); d != minDuplicateDelay {
 			t.Errorf("refused after %v, want %v", d, minDuplicateDelay)
 		}
-		old.alive = false // the probe times out
-		w[1].serve(other, secret, "s1")
+		old.respondsToProbes = false // the probe times out
+		w[1].startTunnel(other, secret, "s1")
 		time.Sleep(probeTimeout)
 		synctest.Wait()
-		want(t, "the newcomer", other.take(), "confirm")
+		checkReceived(t, "the newcomer", other.takeFrames(), "confirm")
 		if entry := w[0].r.env.Table.AllBackends(); len(entry) != 1 || entry[0].Node != w[1].placer.node || entry[0].Gen != 2 {
 			t.Errorf("backends %+v, want the one at the second node", entry)
 		}
@@ -223,39 +223,39 @@ func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 
 func TestUserWithATabElsewhereStaysSubscribedWhenTheBackendMoves(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		one, two := w[1].join(secret, 7, "ann"), w[2].join(secret, 7, "ann")
 		bob := w[2].join(secret, 7, "bob")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		w[0].breakTunnel(b)
 		c.cut(1, 2, true) // delays the sync notice from the first tab's node
-		again := w[2].backend(tunnel.Legacy, secret, "s1")
+		again := w[2].attachBackend(tunnel.Legacy, secret, "s1")
 		two.leave()
 		bob.leave()
 		time.Sleep(500 * time.Millisecond)
-		if received := again.take(); strings.Contains(received, "close") {
+		if received := again.takeFrames(); strings.Contains(received, "close") {
 			t.Errorf("the backend received %q before all nodes had synced", received)
 		}
 		c.cut(1, 2, false)
 		time.Sleep(4 * time.Second)
-		received := strings.Replace(again.take(), "; close 7 bob; close 7 bob", "; close 7 bob", 1) // two nodes may report bob's leave
-		want(t, "backend", received, "open 7 ann; close 7 bob")
+		received := strings.Replace(again.takeFrames(), "; close 7 bob; close 7 bob", "; close 7 bob", 1) // two nodes may report bob's leave
+		checkReceived(t, "backend", received, "open 7 ann; close 7 bob")
 		one.leave()
-		want(t, "backend", again.take(), "close 7 ann")
+		checkReceived(t, "backend", again.takeFrames(), "close 7 ann")
 	})
 }
 
 func TestSyncWithASilentNodeTimesOut(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann, bob := w[2].join(secret, 7, "ann"), w[2].join(secret, 7, "bob")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		w[0].breakTunnel(b)
 		c.cut(1, 2, true)
-		again := w[2].backend(tunnel.Legacy, secret, "s1")
+		again := w[2].attachBackend(tunnel.Legacy, secret, "s1")
 		ann.leave()
 		time.Sleep(syncTimeout + time.Second)
-		received := again.take()
+		received := again.takeFrames()
 		if !strings.HasSuffix(received, "; close 7 ann") || !strings.Contains(received, "open 7 ann") || !strings.Contains(received, "open 7 bob") {
 			t.Errorf("backend received %q, want two opens and then one close", received)
 		}
@@ -265,20 +265,20 @@ func TestSyncWithASilentNodeTimesOut(t *testing.T) {
 
 func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		app := wire.AppIDOf(secret)
 		w[1].r.env.Go(func(ctx context.Context) {
 			_, _ = w[1].r.Create(ctx, api.CreateRequest{App: app, User: "ann"})
 		})
 		synctest.Wait()
-		id := w[1].placer.ids
+		id := w[1].placer.lastRoomID
 		c.kill(1)
 		time.Sleep(3 * time.Second)
 		row, ok := w[0].r.env.Table.Lookup(app, id)
 		if ok && row.Pending {
 			t.Errorf("row %+v is pending forever", row)
 		}
-		b.take()
+		b.takeFrames()
 		if len(w[0].r.rooms.All()) != 0 {
 			t.Error("a room is left")
 		}
@@ -287,18 +287,18 @@ func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 
 func TestBackendOfANodeThatDiedAttachesElsewhere(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Native, secret, "s1")
+		w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		c.stop(0)
 		synctest.Wait()
 		ann.send("held")
-		again := w[2].backend(tunnel.Native, secret, "s1")
+		again := w[2].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Second)
 		ann.send("x")
-		want(t, "backend", again.take(), `confirm; open 7 ann; data 7 ann 1 "held"; data 7 ann 2 "x"`)
+		checkReceived(t, "backend", again.takeFrames(), `confirm; open 7 ann; data 7 ann 1 "held"; data 7 ann 2 "x"`)
 		w[2].placer.apply(&placement.EndLease{Lease: w[0].placer.node})
 		ann.send("y")
-		want(t, "backend", again.take(), `data 7 ann 3 "y"`)
+		checkReceived(t, "backend", again.takeFrames(), `data 7 ann 3 "y"`)
 		ann.leave()
 	})
 }
@@ -306,15 +306,15 @@ func TestBackendOfANodeThatDiedAttachesElsewhere(t *testing.T) {
 // The node holds messages while a link is disconnected, because the peer may be dead.
 func TestMessagesForANodeThatCannotBeReachedAreHeld(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		c.cut(1, 0, true)
 		synctest.Wait()
 		ann.send("held")
-		again := w[2].backend(tunnel.Native, secret, "s1")
+		again := w[2].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Second)
-		want(t, "backend", again.take(), `confirm; open 7 ann; data 7 ann 1 "held"`)
-		want(t, "the former tunnel", b.take(), "confirm; open 7 ann")
+		checkReceived(t, "backend", again.takeFrames(), `confirm; open 7 ann; data 7 ann 1 "held"`)
+		checkReceived(t, "the former tunnel", b.takeFrames(), "confirm; open 7 ann")
 		c.cut(1, 0, false)
 		ann.leave()
 	})
@@ -322,44 +322,44 @@ func TestMessagesForANodeThatCannotBeReachedAreHeld(t *testing.T) {
 
 func TestRoomsOfADeadNodeMoveWhenItsLeaseEnds(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Native, secret, "s1")
-		other := w[2].backend(tunnel.Native, secret, "s2")
+		w[0].attachBackend(tunnel.Native, secret, "s1")
+		other := w[2].attachBackend(tunnel.Native, secret, "s2")
 		ann := w[1].join(secret, 7, "ann")
 		c.stop(0)
 		time.Sleep(3 * time.Second)
-		want(t, "the other backend", other.take(), "confirm")
+		checkReceived(t, "the other backend", other.takeFrames(), "confirm")
 		w[2].placer.apply(&placement.EndLease{Lease: w[0].placer.node})
 		synctest.Wait()
-		want(t, "the other backend", other.take(), "open 7 ann")
+		checkReceived(t, "the other backend", other.takeFrames(), "open 7 ann")
 		ann.leave()
 	})
 }
 
 func TestRemoteSessionsStayThroughTheGraceOfTheirBackend(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "bob")
-		awaitLoad()
+		awaitRoomLoad()
 		w[0].breakTunnel(b)
 		ann.send("held")
 		bob.leave()
 		time.Sleep(2 * time.Second)
-		again := w[0].backend(tunnel.Legacy, secret, "s1")
-		awaitLoad()
-		want(t, "backend", again.take(), `confirm; close 7 bob; open 7 ann; data 7 ann 1 "held"`)
+		again := w[0].attachBackend(tunnel.Legacy, secret, "s1")
+		awaitRoomLoad()
+		checkReceived(t, "backend", again.takeFrames(), `confirm; close 7 bob; open 7 ann; data 7 ann 1 "held"`)
 		ann.leave()
 	})
 }
 
 func TestRemoteSessionsLookForTheRoomOfABackendThatIsGone(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		w[0].breakTunnel(b)
 		ann.send("held")
-		other := w[1].backend(tunnel.Legacy, secret, "s2")
+		other := w[1].attachBackend(tunnel.Legacy, secret, "s2")
 		time.Sleep(5 * time.Second)
-		want(t, "the other backend", without(other.take(), "confirm"), `open 7 ann; data 7 ann 1 "held"`)
+		checkReceived(t, "the other backend", withoutFrames(other.takeFrames(), "confirm"), `open 7 ann; data 7 ann 1 "held"`)
 		ann.leave()
 		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
@@ -369,7 +369,7 @@ func TestRemoteSessionsLookForTheRoomOfABackendThatIsGone(t *testing.T) {
 
 func TestIdleFlowIsClosed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Legacy, secret, "s1")
+		w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		w[1].join(secret, 7, "ann").leave()
 		if n := w[1].r.env.Stats.OutboundFlows.Load(); n != 1 {
 			t.Errorf("%d flows, want 1", n)
@@ -385,18 +385,18 @@ func TestIdleFlowIsClosed(t *testing.T) {
 
 func TestLegacyBackendReturningToAnotherNodeReceivesLeaves(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann, bob := w[1].join(secret, 7, "ann"), w[0].join(secret, 7, "bob")
-		other := w[2].backend(tunnel.Legacy, secret, "s2")
-		other.take()
+		other := w[2].attachBackend(tunnel.Legacy, secret, "s2")
+		other.takeFrames()
 		w[0].breakTunnel(b)
 		time.Sleep(5 * time.Second)
-		if received := other.take(); strings.Count(received, "open 7") != 2 {
+		if received := other.takeFrames(); strings.Count(received, "open 7") != 2 {
 			t.Errorf("the other backend received %q, want both users", received)
 		}
-		back := w[2].backend(tunnel.Legacy, secret, "s1")
+		back := w[2].attachBackend(tunnel.Legacy, secret, "s1")
 		awaitTimers()
-		if received := back.take(); !strings.Contains(received, "close 7 ann") || !strings.Contains(received, "close 7 bob") || strings.Contains(received, "open") {
+		if received := back.takeFrames(); !strings.Contains(received, "close 7 ann") || !strings.Contains(received, "close 7 bob") || strings.Contains(received, "open") {
 			t.Errorf("the backend received %q, want that both left", received)
 		}
 		ann.leave()
@@ -436,12 +436,12 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		t.Run(kind.String()+" moves", func(t *testing.T) {
 			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-				b1 := w[0].backend(kind, secret, "s1")
+				b1 := w[0].attachBackend(kind, secret, "s1")
 				ann := w[1].join(secret, 7, "ann")
 				ann.send("hello")
 				handled(w[0], b1, 1)
-				b2 := w[1].backend(kind, secret, "s2")
-				b2.take()
+				b2 := w[1].attachBackend(kind, secret, "s2")
+				b2.takeFrames()
 				w[0].breakTunnel(b1)
 				synctest.Wait()
 				spoken := speak(w[1], ann)
@@ -450,7 +450,7 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 					t.Errorf("%d messages were accepted for a backend that is away", n)
 				}
 				time.Sleep(5 * time.Second)
-				want(t, "the other backend", b2.take(), "open 7 ann"+all(2))
+				checkReceived(t, "the other backend", b2.takeFrames(), "open 7 ann"+all(2))
 				for range most {
 					<-spoken
 				}
@@ -459,23 +459,23 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 		})
 		t.Run(kind.String()+" comes back", func(t *testing.T) {
 			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-				b := w[0].backend(kind, secret, "s1")
+				b := w[0].attachBackend(kind, secret, "s1")
 				ann := w[1].join(secret, 7, "ann")
 				ann.send("hello")
 				handled(w[0], b, 1)
-				ann.take()
+				ann.takeFrames()
 				w[0].breakTunnel(b)
 				synctest.Wait()
 				spoken := speak(w[1], ann)
 				time.Sleep(100 * time.Millisecond)
 				bob := w[1].join(secret, 7, "bob")
 				bob.session.Flush()
-				b = w[0].backend(kind, secret, "s1")
-				awaitLoad()
-				if got := b.take(); !strings.Contains(got, strings.TrimPrefix(all(2), "; ")) {
+				b = w[0].attachBackend(kind, secret, "s1")
+				awaitRoomLoad()
+				if got := b.takeFrames(); !strings.Contains(got, strings.TrimPrefix(all(2), "; ")) {
 					t.Errorf("the backend got %s, want %s in it", got, all(2))
 				}
-				if got := ann.take(); kind == tunnel.Native && strings.Contains(got, "ack") {
+				if got := ann.takeFrames(); kind == tunnel.Native && strings.Contains(got, "ack") {
 					t.Errorf("ann received %s although the backend acknowledged nothing", got)
 				}
 				for range most {
@@ -492,16 +492,16 @@ func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 // user's session, because the room was released meanwhile. The backend must still receive UNSUBSCRIBE for the user.
 func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
-		b := w[1].backend(tunnel.Legacy, secret, "s1")
+		b := w[1].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		awaitLoad()
-		b.take()
+		awaitRoomLoad()
+		b.takeFrames()
 		c.cut(1, 0, true)
 		c.cut(0, 1, true)
 		b.Close(tunnel.ReasonIdle)
-		b = w[0].backend(tunnel.Legacy, secret, "s1")
+		b = w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		time.Sleep(2 * syncTimeout)
-		b.take()
+		b.takeFrames()
 		ann.leave()
 		time.Sleep(2 * confirmDelay)
 		app := wire.AppIDOf(secret)
@@ -510,7 +510,7 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 		c.cut(1, 0, false)
 		c.cut(0, 1, false)
 		time.Sleep(5 * time.Second)
-		want(t, "backend", b.take(), "close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")
 	})
 }
 
@@ -518,14 +518,14 @@ func TestLegacyBackendGetsUnsubscribeForUsersThatItsNewNodeRefused(t *testing.T)
 // message.
 func TestFirstMessageAfterAKickReachesTheClient(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		before := w[1].join(secret, 7, "ann")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("state")) })
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
-		awaitLoad()
+		awaitRoomLoad()
 		ann := w[1].join(secret, 7, "ann")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("state")) })
-		want(t, "ann", ann.take(), "registered; state")
+		checkReceived(t, "ann", ann.takeFrames(), "registered; state")
 		before.leave()
 		ann.leave()
 	})

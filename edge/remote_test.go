@@ -15,28 +15,28 @@ import (
 
 func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
 		ann.send("hello")
 		ann.send("again")
-		want(t, "backend", b.take(), `confirm; open 7 ann; data 7 ann 1 "hello"; data 7 ann 2 "again"`)
+		checkReceived(t, "backend", b.takeFrames(), `confirm; open 7 ann; data 7 ann 1 "hello"; data 7 ann 2 "again"`)
 		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.ToUser(7, 0, []byte("ann"), []byte("hi"))
 			s.ToUser(7, 0, []byte("ann"), []byte("ho"))
 		})
-		want(t, "client", without(ann.take(), "ack"), "registered; hi; ho")
+		checkReceived(t, "client", withoutFrames(ann.takeFrames(), "ack"), "registered; hi; ho")
 		if row, _ := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); row.Tentative {
 			t.Error("the row is not firm after the backend's first message")
 		}
 		ann.leave()
-		want(t, "backend", b.take(), "close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")
 		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
 	})
 }
 
-func without(received, word string) string {
+func withoutFrames(received, word string) string {
 	var out []string
 	for _, s := range strings.Split(received, "; ") {
 		if !strings.HasPrefix(s, word) {
@@ -48,10 +48,10 @@ func without(received, word string) string {
 
 func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "bob")
 		ann.send("hello")
-		want(t, "backend", b.take(), `confirm; open 7 ann; open 7 bob; data 7 ann 1 "hello"`)
+		checkReceived(t, "backend", b.takeFrames(), `confirm; open 7 ann; open 7 bob; data 7 ann 1 "hello"`)
 		row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), 7)
 		w[0].fromBackend(b, func(s tunnel.Sink) {
 			s.SessionAccepted(1)
@@ -62,21 +62,21 @@ func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 			s.ToAll(7, row.Epoch, 1, []byte("all but one"), false)
 			s.ToAll(7, row.Epoch-1, 0, []byte("stale"), false)
 		})
-		want(t, "ann", ann.take(), "registered; ack 1; you; broadcast")
-		want(t, "bob", bob.take(), "registered; all but one")
+		checkReceived(t, "ann", ann.takeFrames(), "registered; ack 1; you; broadcast")
+		checkReceived(t, "bob", bob.takeFrames(), "registered; all but one")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseSession(2, 4000, []byte("out")) })
-		want(t, "bob", bob.take(), "closed 4000 out")
+		checkReceived(t, "bob", bob.takeFrames(), "closed 4000 out")
 		bob.leave()
 		ann.leave()
-		want(t, "backend", b.take(), "close 7 bob; close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 bob; close 7 ann")
 	})
 }
 
 func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-			b := w[0].backend(kind, secret, "s1")
-			b.take()
+			b := w[0].attachBackend(kind, secret, "s1")
+			b.takeFrames()
 			answers := make(chan wire.RoomID, 1)
 			w[1].r.env.Go(func(ctx context.Context) {
 				id, err := w[1].r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann", Data: []byte("map")})
@@ -86,8 +86,8 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 				answers <- id
 			})
 			synctest.Wait()
-			id := w[1].placer.ids
-			want(t, "backend", b.take(), fmt.Sprintf(`new %s ann "map"`, id))
+			id := w[1].placer.lastRoomID
+			checkReceived(t, "backend", b.takeFrames(), fmt.Sprintf(`new %s ann "map"`, id))
 			if kind == tunnel.Native {
 				row, _ := w[0].r.env.Table.Lookup(wire.AppIDOf(secret), id)
 				w[0].fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(id, row.Epoch) })
@@ -96,9 +96,9 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 				t.Errorf("created %s, want %s", got, id)
 			}
 			ann := w[1].join(secret, id, "ann")
-			want(t, "backend", b.take(), fmt.Sprintf("open %s ann", id))
+			checkReceived(t, "backend", b.takeFrames(), fmt.Sprintf("open %s ann", id))
 			ann.leave()
-			awaitLoad()
+			awaitRoomLoad()
 			if rooms := len(w[0].r.rooms.All()); rooms != 0 {
 				t.Errorf("%d rooms are left at the owner", rooms)
 			}
@@ -114,7 +114,7 @@ func TestCreateWaitsForABackendThatAttachesToAnotherNode(t *testing.T) {
 			answers <- err
 		})
 		time.Sleep(time.Second)
-		w[1].backend(tunnel.Legacy, secret, "s1")
+		w[1].attachBackend(tunnel.Legacy, secret, "s1")
 		if err := <-answers; err != nil {
 			t.Error(err)
 		}
@@ -123,14 +123,14 @@ func TestCreateWaitsForABackendThatAttachesToAnotherNode(t *testing.T) {
 
 func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b1, b2 := w[0].backend(tunnel.Native, secret, "s1"), w[1].backend(tunnel.Native, secret, "s2")
+		b1, b2 := w[0].attachBackend(tunnel.Native, secret, "s1"), w[1].attachBackend(tunnel.Native, secret, "s2")
 		answers := make(chan error, 1)
 		w[1].r.env.Go(func(ctx context.Context) {
 			_, err := w[1].r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
 			answers <- err
 		})
 		synctest.Wait()
-		app, first := wire.AppIDOf(secret), w[1].placer.ids
+		app, first := wire.AppIDOf(secret), w[1].placer.lastRoomID
 		row, _ := w[0].r.env.Table.Lookup(app, first)
 		w[0].fromBackend(b1, func(s tunnel.Sink) { s.RoomRefused(first, row.Epoch, wire.CodeTryLater, nil) })
 		second := first + 1
@@ -150,34 +150,34 @@ func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
 
 func TestUserWithTabsOnTwoNodesLeavesWithTheLast(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		one, two, three := w[0].join(secret, 7, "ann"), w[1].join(secret, 7, "ann"), w[2].join(secret, 7, "ann")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("ann"), []byte("hi")) })
 		for _, p := range []*player{one, two, three} {
-			want(t, "a tab", p.take(), "registered; hi")
+			checkReceived(t, "a tab", p.takeFrames(), "registered; hi")
 		}
-		want(t, "backend", b.take(), "confirm; open 7 ann; open 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "confirm; open 7 ann; open 7 ann")
 		one.leave()
 		two.leave()
-		want(t, "backend", b.take(), "")
+		checkReceived(t, "backend", b.takeFrames(), "")
 		c.kill(2)
-		want(t, "backend", b.take(), "close 7 ann")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")
 	})
 }
 
 func TestKickReachesEveryNode(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		one, two := w[1].join(secret, 7, "ann"), w[2].join(secret, 7, "ann")
 		bob := w[1].join(secret, 7, "bob")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToUser(7, 0, []byte("bob"), []byte("hi")) })
-		b.take()
+		b.takeFrames()
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
 		closed := "registered; closed 4000 " + wire.CodeRoomNotFound.Reason()
-		want(t, "one", one.take(), closed)
-		want(t, "two", two.take(), closed)
-		want(t, "bob", bob.take(), "registered; hi")
-		want(t, "backend", b.take(), "close 7 ann")
+		checkReceived(t, "one", one.takeFrames(), closed)
+		checkReceived(t, "two", two.takeFrames(), closed)
+		checkReceived(t, "bob", bob.takeFrames(), "registered; hi")
+		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")
 		one.leave()
 		two.leave()
 		bob.leave()
@@ -186,12 +186,12 @@ func TestKickReachesEveryNode(t *testing.T) {
 
 func TestOwnerRejectsATentativeRoom(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Legacy, secret, "s1")
+		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")
-		b.take()
+		b.takeFrames()
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.CloseUser(7, []byte("ann")) })
-		want(t, "client", ann.take(), "registered; closed 4000 "+wire.CodeRoomNotFound.Reason())
-		want(t, "backend", b.take(), "")
+		checkReceived(t, "client", ann.takeFrames(), "registered; closed 4000 "+wire.CodeRoomNotFound.Reason())
+		checkReceived(t, "backend", b.takeFrames(), "")
 		ann.leave()
 		if _, ok := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); ok {
 			t.Error("the row is still there")
@@ -204,7 +204,7 @@ func TestOwnerRejectsATentativeRoom(t *testing.T) {
 
 func TestTentativeRowWithoutRemoteSessionsExpires(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].backend(tunnel.Legacy, secret, "s1")
+		w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		w[1].join(secret, 7, "ann").leave()
 		app := wire.AppIDOf(secret)
 		time.Sleep(30 * time.Second)
@@ -220,7 +220,7 @@ func TestTentativeRowWithoutRemoteSessionsExpires(t *testing.T) {
 
 func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		var players []*player
 		for i := range 1000 {
 			players = append(players, w[1].join(secret, 7, fmt.Sprint("user", i)))
@@ -240,7 +240,7 @@ func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 			t.Errorf("%d bytes on the link for one broadcast of 1 KiB, want at most 1.2 KiB", n)
 		}
 		for _, p := range players {
-			want(t, "client", p.take(), "registered; "+payload)
+			checkReceived(t, "client", p.takeFrames(), "registered; "+payload)
 			p.session.Leave()
 		}
 	})
@@ -249,16 +249,16 @@ func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
-		b := w[0].backend(tunnel.Native, secret, "s1")
+		b := w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann, bob, eve := w[0].join(secret, 7, "ann"), w[1].join(secret, 7, "bob"), w[2].join(secret, 7, "eve")
 		before, _ := w[1].r.env.Table.Lookup(app, 7)
-		again := w[2].backend(tunnel.Native, secret, "s1")
+		again := w[2].attachBackend(tunnel.Native, secret, "s1")
 		select {
 		case <-b.done:
 		default:
 		}
 		awaitTimers()
-		received := again.take()
+		received := again.takeFrames()
 		for _, user := range []string{"ann", "bob", "eve"} {
 			if strings.Count(received, "open 7 "+user) != 1 {
 				t.Errorf("the backend received %q, want one open of %s", received, user)
@@ -271,7 +271,7 @@ func TestNativeBackendThatAttachesElsewhereKeepsItsRooms(t *testing.T) {
 		for _, p := range []*player{ann, bob, eve} {
 			p.send("x")
 		}
-		if n := strings.Count(again.take(), `1 "x"`); n != 3 {
+		if n := strings.Count(again.takeFrames(), `1 "x"`); n != 3 {
 			t.Errorf("%d of 3 messages arrived", n)
 		}
 		ann.leave()

@@ -63,7 +63,7 @@ type Router struct {
 	rooms   *room.Registry
 	owner   *owner.Owner
 	bridge  *bridge.Bridge
-	lobbies lobbies
+	lobbies lobbyStore
 	changed changedBackends
 
 	startIndex    uint64              // the table's index when New was called
@@ -83,7 +83,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 		_, ok := e.Table.Lookup(app, id)
 		return ok
 	})
-	r.rooms = room.NewRegistry(e, backends{r})
+	r.rooms = room.NewRegistry(e, routeSelector{r})
 	r.owner = owner.New(e, r.rooms)
 
 	peers := bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe, Links: link.Default()}
@@ -100,27 +100,27 @@ func New(cfg Config, deps Deps) (*Router, error) {
 
 // routeSelector implements room.Backends. It chooses a local or a remote route, which hides the backend's location from
 // package room.
-type backends struct{ *Router }
+type routeSelector struct{ *Router }
 
-func (b backends) Route(rm *room.Room, row room.Row) room.Route {
+func (b routeSelector) Route(rm *room.Room, row room.Row) room.Route {
 	if row.Node == b.env.Node {
 		return b.owner.Route(rm, row)
 	}
 	return b.bridge.Route(rm, row)
 }
 
-func (b backends) Unused(key room.Key, row room.Row) { b.owner.ExpireIfTentative(key, row) }
+func (b routeSelector) RoomRemoved(key room.Key, row room.Row) { b.owner.ExpireIfTentative(key, row) }
 
 // Run watches the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
 func (r *Router) Run(ctx context.Context) error {
-	r.owner.Adopt(r.startBackends)
+	r.owner.StartGracesAfterRestart(r.startBackends)
 	r.startBackends = nil
 	r.env.Go(r.watch)
 	r.env.Go(func(ctx context.Context) { _ = r.bridge.Links.Run(ctx) }) // always returns nil
 	for env.Sleep(ctx, time.Second) {
-		r.env.Try(r.rooms.Sweep)
-		r.env.Try(r.bridge.Sweep)
-		r.env.Try(r.owner.Sweep)
+		r.env.CallWithRecover(r.rooms.Sweep)
+		r.env.CallWithRecover(r.bridge.Sweep)
+		r.env.CallWithRecover(r.owner.Sweep)
 	}
 	r.env.Stop()
 	for _, conn := range r.owner.Conns() {

@@ -29,7 +29,7 @@ func (r *Router) Attachment(id wire.BackendID) (a Attachment) {
 		rooms = out.Rooms()
 	}
 	for _, rm := range rooms {
-		_, sessions := rm.Describe()
+		_, sessions := rm.NameAndSessions()
 		a.Sessions += sessions
 	}
 	return a
@@ -37,13 +37,13 @@ func (r *Router) Attachment(id wire.BackendID) (a Attachment) {
 
 // SessionsIn returns the number of this node's sessions in a room.
 func (r *Router) SessionsIn(app wire.AppID, id wire.RoomID) int {
-	_, sessions := r.rooms.Find(room.Key{App: app, ID: id}).Describe()
+	_, sessions := r.rooms.Find(room.Key{App: app, ID: id}).NameAndSessions()
 	return sessions
 }
 
 // RoomName returns the name that clients use for a room, or "" if the name is unknown on this node.
 func (r *Router) RoomName(app wire.AppID, id wire.RoomID) string {
-	name, _ := r.rooms.Find(room.Key{App: app, ID: id}).Describe()
+	name, _ := r.rooms.Find(room.Key{App: app, ID: id}).NameAndSessions()
 	return name
 }
 

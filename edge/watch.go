@@ -19,15 +19,15 @@ func (r *Router) watch(ctx context.Context) {
 		next, latest := table.Changed(), table.Index()
 		var complete bool
 		if changes, complete = table.Changes(index, changes[:0]); !complete {
-			r.env.Try(r.applyAll)
+			r.env.CallWithRecover(r.reconcileAll)
 		}
 		for i := range changes {
-			r.env.Try(func() { r.apply(&changes[i]) })
+			r.env.CallWithRecover(func() { r.applyChange(&changes[i]) })
 			latest = max(latest, changes[i].Index)
 		}
 		index = latest
 		for id, app := range r.changed.take() {
-			r.env.Try(func() { r.backendChanged(app, id) })
+			r.env.CallWithRecover(func() { r.reconcileBackend(app, id) })
 		}
 		select {
 		case <-next:
@@ -38,12 +38,12 @@ func (r *Router) watch(ctx context.Context) {
 	}
 }
 
-func (r *Router) apply(c *placement.Change) {
+func (r *Router) applyChange(c *placement.Change) {
 	switch c.Kind {
 	case placement.NodesChanged:
 		r.bridge.NodesChanged()
 	case placement.BackendChanged, placement.BackendLeft:
-		r.backendChanged(c.App, c.Backend)
+		r.reconcileBackend(c.App, c.Backend)
 	case placement.RowChanged, placement.RowRemoved:
 		key := room.Key{App: c.App, ID: c.Room}
 		r.bridge.RowChanged(key)
@@ -55,14 +55,14 @@ func (r *Router) apply(c *placement.Change) {
 	}
 }
 
-// applyAll reconciles all peers, backends and rooms with the table. The router calls it after missing table changes.
-func (r *Router) applyAll() {
+// reconcileAll reconciles all peers, backends and rooms with the table. The router calls it after missing table changes.
+func (r *Router) reconcileAll() {
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {
-		r.owner.Follow(id)
+		r.owner.Reconcile(id)
 	}
 	for _, out := range r.bridge.Outbound() {
-		r.bridge.Follow(out.Backend)
+		r.bridge.Reconcile(out.Backend)
 	}
 	for _, entry := range r.env.Table.AllBackends() {
 		r.changed.add(entry.App, entry.ID)
@@ -74,17 +74,19 @@ func (r *Router) applyAll() {
 
 // reconcileBackend closes stale connections to a backend and updates its rooms. It then notifies the backend of users who
 // left while it was unreachable.
-func (r *Router) backendChanged(app wire.AppID, id wire.BackendID) {
-	entry, live := r.env.LiveBackend(id) // read first, so that SendSynced cannot confirm a move that Follow has not seen
-	if !r.owner.Follow(id) {
+func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
+	// Read the entry first. If the backend moves during this call, SendSynced must not notify the new owner node before the
+	// sessions have reopened there.
+	entry, live := r.env.LiveBackend(id)
+	if !r.owner.Reconcile(id) {
 		return
 	}
-	r.bridge.Follow(id)
+	r.bridge.Reconcile(id)
 	for _, s := range r.rooms.Subscribers(app) {
 		s.BackendsChanged()
 	}
 	if live {
-		r.owner.Accounts.Report(owner.ProcessOf(&entry), nil)
+		r.owner.Accounts.SendLeaves(owner.ProcessOf(&entry), nil)
 		r.bridge.SendSynced(&entry)
 	}
 }

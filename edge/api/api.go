@@ -41,18 +41,18 @@ type Config struct {
 
 // API is the http.Handler that serves all endpoints.
 type API struct {
-	cfg      Config
-	deps     Deps
-	mux      *http.ServeMux
-	public   *endpoint // if nil, the endpoint is derived from each request
-	buckets  *ratelimit.Buckets[netip.Prefix]
-	attempts *attempts
-	counters counters
+	cfg          Config
+	deps         Deps
+	mux          *http.ServeMux
+	public       *endpoint // if nil, the endpoint is derived from each request
+	loginBuckets *ratelimit.Buckets[netip.Prefix]
+	attempts     *idempotencyCache
+	counters     counters
 }
 
 // New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
-	if err := deps.complete(); err != nil {
+	if err := deps.validate(); err != nil {
 		return nil, err
 	}
 	if cfg.LoginsPerSecond == 0 {
@@ -65,11 +65,11 @@ func New(cfg Config, deps Deps) (*API, error) {
 		cfg.Secure = func(r *http.Request) bool { return r.TLS != nil }
 	}
 	a := &API{
-		cfg:      cfg,
-		deps:     deps,
-		mux:      http.NewServeMux(),
-		buckets:  ratelimit.NewBuckets[netip.Prefix](cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
-		attempts: newAttempts(maxAttempts),
+		cfg:          cfg,
+		deps:         deps,
+		mux:          http.NewServeMux(),
+		loginBuckets: ratelimit.NewBuckets[netip.Prefix](cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
+		attempts:     newIdempotencyCache(maxIdempotencyEntries),
 	}
 	if cfg.PublicURL != "" {
 		public, err := parsePublicURL(cfg.PublicURL)
@@ -78,48 +78,48 @@ func New(cfg Config, deps Deps) (*API, error) {
 		}
 		a.public = public
 	}
-	a.routes()
+	a.registerRoutes()
 	return a, nil
 }
 
-// routes registers all endpoints. Each pattern includes its HTTP method, because ServeMux would otherwise reject overlapping
+// registerRoutes registers all endpoints. Each pattern includes its HTTP method, because ServeMux would otherwise reject overlapping
 // paths as conflicts.
-func (a *API) routes() {
+func (a *API) registerRoutes() {
 	for _, r := range [...]struct {
 		pattern, name string
 		handle        func(http.ResponseWriter, *http.Request) error
 	}{
-		{"POST /registerApp", "register_app", a.registerApp},
-		{"POST /{app}/login/{method}", "login", a.login},
-		{"POST /{app}/create", "create", a.create},
-		{"GET /users/{id}", "user", a.user},
-		{"GET /{app}/users/{id}", "app_user", a.appUser},
-		{"GET /.well-known/jwks.json", "jwks", a.jwks},
-		{"GET /trunkline.js", "script", a.script},
-		{"GET /auto.js", "script", a.script},
-		{"GET /webtransport.json", "webtransport", a.webTransport},
-		{"GET /livez", "livez", a.livez},
-		{"GET /readyz", "readyz", a.readyz},
-		{"POST /auth/v1/{app}/login/{method}", "login", a.login},
-		{"POST /lobby/v2/{app}/create", "lobby_create", a.lobbyCreate},
-		{"GET /lobby/v2/{app}/list/public", "lobby_list", a.lobbyList},
-		{"GET /rooms/v1/{app}/connectioninfo/{room}", "connection_info", a.connectionInfo},
-		{"GET /discovery/v1/ping", "ping", a.ping},
-		{"GET /discovery/v2/ping", "ping", a.ping},
-		{"GET /connect/{app}", "upgrade", a.upgradeOnly},
-		{"GET /{segment}", "upgrade", a.upgradeOnly},
+		{"POST /registerApp", "register_app", a.handleRegisterApp},
+		{"POST /{app}/login/{method}", "login", a.handleLogin},
+		{"POST /{app}/create", "create", a.handleCreate},
+		{"GET /users/{id}", "user", a.handleUser},
+		{"GET /{app}/users/{id}", "app_user", a.handleAppUser},
+		{"GET /.well-known/jwks.json", "jwks", a.handleJWKS},
+		{"GET /trunkline.js", "script", a.handleScript},
+		{"GET /auto.js", "script", a.handleScript},
+		{"GET /webtransport.json", "webtransport", a.handleWebTransportInfo},
+		{"GET /livez", "livez", a.handleLivez},
+		{"GET /readyz", "readyz", a.handleReadyz},
+		{"POST /auth/v1/{app}/login/{method}", "login", a.handleLogin},
+		{"POST /lobby/v2/{app}/create", "lobby_create", a.handleCreateLobby},
+		{"GET /lobby/v2/{app}/list/public", "lobby_list", a.handleListLobbies},
+		{"GET /rooms/v1/{app}/connectioninfo/{room}", "connection_info", a.handleConnectionInfo},
+		{"GET /discovery/v1/ping", "ping", a.handlePing},
+		{"GET /discovery/v2/ping", "ping", a.handlePing},
+		{"GET /connect/{app}", "upgrade", a.handleMissingUpgrade},
+		{"GET /{segment}", "upgrade", a.handleMissingUpgrade},
 	} {
-		a.mux.Handle(r.pattern, a.endpoint(r.name, r.handle))
+		a.mux.Handle(r.pattern, a.wrapHandler(r.name, r.handle))
 	}
 }
 
 // wrapHandler adapts handle to http.Handler. The wrapper counts responses, and turns errors and panics into error responses.
-func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Request) error) http.Handler {
+func (a *API) wrapHandler(name string, handle func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		rec := &recorder{ResponseWriter: w, status: http.StatusOK}
+		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 		defer func() {
 			if v := recover(); v != nil {
-				a.panicked(rec, name, v)
+				a.handlePanic(rec, name, v)
 			}
 			a.counters.add(name, rec.status)
 		}()
@@ -129,8 +129,8 @@ func (a *API) endpoint(name string, handle func(http.ResponseWriter, *http.Reque
 	})
 }
 
-// panicked logs a handler's panic, and responds with status 500 unless the response has already begun.
-func (a *API) panicked(w *recorder, name string, v any) {
+// handlePanic logs a handler's panic, and responds with status 500 unless the response has already begun.
+func (a *API) handlePanic(w *statusRecorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)
 	}
@@ -147,19 +147,19 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Access-Control-Expose-Headers", "Retry-After")
 	h.Set("X-Content-Type-Options", "nosniff")
 	if r.Method == http.MethodOptions {
-		preflight(w, r)
+		handlePreflight(w, r)
 		a.counters.add("preflight", http.StatusNoContent)
 		return
 	}
 	if handler, pattern := a.mux.Handler(r); pattern == "" {
-		a.unmatched(w, r, handler)
+		a.handleUnmatched(w, r, handler)
 		return
 	}
 	a.mux.ServeHTTP(w, r)
 }
 
-// preflight responds to a CORS preflight request, and allows every origin and header.
-func preflight(w http.ResponseWriter, r *http.Request) {
+// handlePreflight responds to a CORS preflight request, and allows every origin and header.
+func handlePreflight(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Access-Control-Allow-Methods", "GET,HEAD,PUT,PATCH,POST,DELETE")
 	if asked := r.Header.Get("Access-Control-Request-Headers"); asked != "" {
@@ -171,10 +171,10 @@ func preflight(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// unmatched writes a JSON error for a request that matches no pattern. It runs ServeMux's fallback handler to choose between
+// handleUnmatched writes a JSON error for a request that matches no pattern. It runs ServeMux's fallback handler to choose between
 // 404 and 405.
-func (a *API) unmatched(w http.ResponseWriter, r *http.Request, found http.Handler) {
-	probe := &discard{header: http.Header{}}
+func (a *API) handleUnmatched(w http.ResponseWriter, r *http.Request, found http.Handler) {
+	probe := &headerRecorder{header: http.Header{}}
 	found.ServeHTTP(probe, r)
 	p := problemNotFound
 	if probe.status == http.StatusMethodNotAllowed {
@@ -202,8 +202,13 @@ func (a *API) publicEndpoint(r *http.Request) (*endpoint, bool) {
 
 func parsePublicURL(s string) (*endpoint, error) {
 	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "" {
+	switch {
+	case err != nil || u.Host == "":
 		return nil, fmt.Errorf("invalid public URL %q: use the form https://edge.example.com:8443", s)
+	case u.User != nil:
+		return nil, fmt.Errorf("invalid public URL %q: remove the user name and password", u.Redacted())
+	case u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
+		return nil, fmt.Errorf("invalid public URL %q: remove everything after the host and port", s)
 	}
 	secure := u.Scheme == "https" || u.Scheme == "wss"
 	if !secure && u.Scheme != "http" && u.Scheme != "ws" {

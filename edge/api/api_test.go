@@ -19,7 +19,7 @@ import (
 )
 
 func TestPaths(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	app := "/" + testApp.String()
 	for _, c := range []struct {
 		method, path string
@@ -52,7 +52,7 @@ func TestPaths(t *testing.T) {
 		{"GET", "/debug/pprof/", 404, "not_found", ""},
 	} {
 		w := r.do(c.method, c.path, "")
-		expect(t, c.method+" "+c.path, w, c.status, c.code)
+		checkResponse(t, c.method+" "+c.path, w, c.status, c.code)
 		if got := w.Header().Get("Allow"); got != c.allow {
 			t.Errorf("%s %s: Allow %q, want %q", c.method, c.path, got, c.allow)
 		}
@@ -66,7 +66,7 @@ func TestPaths(t *testing.T) {
 }
 
 func TestCORS(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	for _, path := range []string{"/" + testApp.String() + "/create", "/registerApp", "/nonsense", "/auth/v1/x/login/anonymous"} {
 		w := r.do("OPTIONS", path, "", "Origin", "https://game.example", "Access-Control-Request-Method", "POST",
 			"Access-Control-Request-Headers", "authorization,content-type")
@@ -91,21 +91,21 @@ func TestCORS(t *testing.T) {
 }
 
 func TestHealth(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	if w := r.do("GET", "/livez", ""); w.Body.String() != `{"status":"ok"}` {
 		t.Errorf("livez %s", w.Body)
 	}
 	r.ready = errors.New("the node is leaving")
 	w := r.do("GET", "/readyz", "")
-	expect(t, "not ready", w, 503, "not_ready")
+	checkResponse(t, "not ready", w, 503, "not_ready")
 	if !strings.Contains(w.Body.String(), "the node is leaving") {
 		t.Errorf("the response lacks the reason: %s", w.Body)
 	}
-	expect(t, "alive all the same", r.do("GET", "/livez", ""), 200, "")
+	checkResponse(t, "alive all the same", r.do("GET", "/livez", ""), 200, "")
 }
 
 func TestJWKS(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	w := r.do("GET", "/.well-known/jwks.json", "")
 	var set struct{ Keys []map[string]string }
 	if err := json.Unmarshal(w.Body.Bytes(), &set); err != nil || len(set.Keys) != 1 || set.Keys[0]["kid"] != "n1.1" || set.Keys[0]["d"] != "" {
@@ -117,7 +117,7 @@ func TestJWKS(t *testing.T) {
 }
 
 func TestNewRefuses(t *testing.T) {
-	good := newRig(t, nil).deps
+	good := newTestAPI(t, nil).deps
 	for name, change := range map[string]func(*Config, *Deps){
 		"tokens":     func(_ *Config, d *Deps) { d.Tokens = nil },
 		"ready":      func(_ *Config, d *Deps) { d.Ready = nil },
@@ -143,7 +143,7 @@ func TestNewRefuses(t *testing.T) {
 }
 
 func TestCollect(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	r.do("GET", "/livez", "")
 	r.do("GET", "/livez", "")
 	r.do("GET", "/nosuch/x/y/z", "")
@@ -173,7 +173,7 @@ func TestCollect(t *testing.T) {
 	}
 }
 
-func dial(t *testing.T, r *rig) net.Conn {
+func dial(t *testing.T, r *testAPI) net.Conn {
 	t.Helper()
 	server := httptest.NewServer(r)
 	t.Cleanup(server.Close)
@@ -188,7 +188,7 @@ func dial(t *testing.T, r *rig) net.Conn {
 	return conn
 }
 
-func readAnswer(t *testing.T, conn net.Conn) (*http.Response, string) {
+func readResponse(t *testing.T, conn net.Conn) (*http.Response, string) {
 	t.Helper()
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
@@ -202,7 +202,7 @@ func readAnswer(t *testing.T, conn net.Conn) (*http.Response, string) {
 }
 
 func TestLargeBodyIsRefusedUnread(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	conn := dial(t, r)
 	// The client sends only the headers.
 	_, err := fmt.Fprintf(conn, "POST /%s/create HTTP/1.1\r\nHost: x\r\nAuthorization: %s\r\nExpect: 100-continue\r\nContent-Length: 4294967296\r\n\r\n",
@@ -210,14 +210,14 @@ func TestLargeBodyIsRefusedUnread(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, body := readAnswer(t, conn)
+	resp, body := readResponse(t, conn)
 	if resp.StatusCode != 413 || !resp.Close || !strings.Contains(body, "body_too_large") {
 		t.Errorf("%d, close %v, %s", resp.StatusCode, resp.Close, body)
 	}
 }
 
 func TestChunkedBodyIsCut(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	r.apps.max = 100
 	for _, c := range []struct {
 		chunks string
@@ -233,7 +233,7 @@ func TestChunkedBodyIsCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp, body := readAnswer(t, conn); resp.StatusCode != c.status {
+		if resp, body := readResponse(t, conn); resp.StatusCode != c.status {
 			t.Errorf("%.10q: %d %s, want %d", c.chunks, resp.StatusCode, body, c.status)
 		}
 	}
@@ -255,22 +255,22 @@ func TestBodyProblems(t *testing.T) {
 	}
 }
 
-type deadlines struct {
+type deadlineRecorder struct {
 	*httptest.ResponseRecorder
 	set []time.Time
 }
 
-func (d *deadlines) SetReadDeadline(at time.Time) error {
+func (d *deadlineRecorder) SetReadDeadline(at time.Time) error {
 	d.set = append(d.set, at)
 	return nil
 }
 
-type paceOf []struct {
+type slowBody []struct {
 	pause time.Duration
 	bytes int
 }
 
-func (p *paceOf) Read(b []byte) (int, error) {
+func (p *slowBody) Read(b []byte) (int, error) {
 	if len(*p) == 0 {
 		return 0, io.EOF
 	}
@@ -282,9 +282,9 @@ func (p *paceOf) Read(b []byte) (int, error) {
 
 func TestDeadlineMovesWithTheBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, nil)
-		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
-		q := httptest.NewRequest("POST", "/"+testApp.String()+"/create", &paceOf{
+		r := newTestAPI(t, nil)
+		w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+		q := httptest.NewRequest("POST", "/"+testApp.String()+"/create", &slowBody{
 			{4 * time.Second, 1 << 10}, // 1 KiB extends the deadline by 1 s
 			{0, 2 << 10},               // 2 KiB extend the deadline by 2 s
 			{0, 8 << 10},               // the deadline is capped at 10 s from now
@@ -293,7 +293,7 @@ func TestDeadlineMovesWithTheBody(t *testing.T) {
 		q.Header.Set("Authorization", r.token(testApp, "ann"))
 		began := time.Now()
 		r.ServeHTTP(w, q)
-		want := []time.Duration{10 * time.Second, 11 * time.Second, 13 * time.Second, 14 * time.Second, 14*time.Second + time.Second/bodyRate}
+		want := []time.Duration{10 * time.Second, 11 * time.Second, 13 * time.Second, 14 * time.Second, 14*time.Second + time.Second/minBodyRate}
 		if w.Code != 200 || len(w.set) != len(want)+1 {
 			t.Fatalf("%d, %d deadlines", w.Code, len(w.set))
 		}
@@ -309,7 +309,7 @@ func TestDeadlineMovesWithTheBody(t *testing.T) {
 }
 
 func TestClientThatLeavesDuringCreate(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	began, ended := make(chan struct{}), make(chan error, 1)
 	r.rooms.create = func(ctx context.Context, _ int) (wire.RoomID, error) {
 		close(began)

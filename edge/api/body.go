@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	bodyStart = 10 * time.Second
-	bodyRate  = 1 << 10 // in bytes per second, on average
-	bodyPiece = 16 << 10
+	maxBodyPause      = 10 * time.Second
+	minBodyRate       = 1 << 10 // in bytes per second, on average
+	initialBodyBuffer = 16 << 10
 )
 
 // readBody reads a request body of at most max bytes. A request that announces a larger body is rejected unread, and its
@@ -33,39 +33,39 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 		body, size = append(make([]byte, 0, to), body...), to
 		return true
 	}
-	give := func() { a.deps.Memory.Unreserve(app.Hash(), size) }
-	paced := newPaced(w, r)
-	defer paced.done()
+	unreserve := func() { a.deps.Memory.Unreserve(app.Hash(), size) }
+	reader := newMinRateReader(w, r)
+	defer reader.clearDeadline()
 	for {
-		if len(body) == cap(body) && !grow(nextSize(size, int(r.ContentLength), max)) {
-			give()
+		if len(body) == cap(body) && !grow(nextBufferSize(size, int(r.ContentLength), max)) {
+			unreserve()
 			return nil, nil, problemBusy
 		}
-		n, err := paced.Read(body[len(body):cap(body)])
+		n, err := reader.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		if len(body) > max {
 			w.Header().Set("Connection", "close")
-			give()
+			unreserve()
 			return nil, nil, problemTooLarge
 		}
 		if errors.Is(err, io.EOF) {
-			return body, give, nil
+			return body, unreserve, nil
 		}
 		if err != nil {
-			give()
+			unreserve()
 			return nil, nil, bodyProblem(err)
 		}
 	}
 }
 
-// nextSize returns the next size of a growing body buffer. The size is capped at one byte above the announced or allowed
+// nextBufferSize returns the next size of a growing body buffer. The size is capped at one byte above the announced or allowed
 // length, so that readBody can detect an oversized body.
-func nextSize(size, announced, max int) int {
+func nextBufferSize(size, announced, max int) int {
 	limit := max + 1
 	if announced >= 0 {
 		limit = announced + 1
 	}
-	return min(limit, 2*size+bodyPiece)
+	return min(limit, 2*size+initialBodyBuffer)
 }
 
 func bodyProblem(err error) error {
@@ -77,24 +77,24 @@ func bodyProblem(err error) error {
 
 // minRateReader enforces a minimum upload rate. Each byte extends the read deadline, up to maxBodyPause from now, so a
 // client cannot send quickly and then stall. Connection deadlines use real time, so the reader ignores Deps.Clock.
-type paced struct {
+type minRateReader struct {
 	body     io.Reader
 	control  *http.ResponseController
 	deadline time.Time
 }
 
-func newPaced(w http.ResponseWriter, r *http.Request) *paced {
-	p := &paced{body: r.Body, control: http.NewResponseController(w), deadline: time.Now().Add(bodyStart)}
+func newMinRateReader(w http.ResponseWriter, r *http.Request) *minRateReader {
+	p := &minRateReader{body: r.Body, control: http.NewResponseController(w), deadline: time.Now().Add(maxBodyPause)}
 	_ = p.control.SetReadDeadline(p.deadline) // fails only in tests, which have no connection
 	return p
 }
 
-func (p *paced) Read(b []byte) (int, error) {
+func (p *minRateReader) Read(b []byte) (int, error) {
 	n, err := p.body.Read(b)
 	if n > 0 {
-		p.deadline = p.deadline.Add(time.Duration(n) * time.Second / bodyRate)
-		if most := time.Now().Add(bodyStart); p.deadline.After(most) {
-			p.deadline = most
+		p.deadline = p.deadline.Add(time.Duration(n) * time.Second / minBodyRate)
+		if limit := time.Now().Add(maxBodyPause); p.deadline.After(limit) {
+			p.deadline = limit
 		}
 		_ = p.control.SetReadDeadline(p.deadline)
 	}
@@ -103,7 +103,7 @@ func (p *paced) Read(b []byte) (int, error) {
 
 // clearDeadline must be called once the body is read. The HTTP server keeps reading the connection while the handler runs,
 // so an expired deadline would cancel the request.
-func (p *paced) done() { _ = p.control.SetReadDeadline(time.Time{}) }
+func (p *minRateReader) clearDeadline() { _ = p.control.SetReadDeadline(time.Time{}) }
 
 func isCanceled(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)

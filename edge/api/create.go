@@ -18,7 +18,7 @@ const (
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
-func (a *API) app(r *http.Request) (wire.AppID, error) {
+func (a *API) appFromPath(r *http.Request) (wire.AppID, error) {
 	app, err := wire.ParseAppID(r.PathValue("app"))
 	if err != nil || !a.deps.Apps.Allowed(app) {
 		return wire.AppID{}, problemApp
@@ -27,7 +27,7 @@ func (a *API) app(r *http.Request) (wire.AppID, error) {
 }
 
 // requestCredential returns the token or secret in the Authorization header, after removing an optional "Bearer " prefix.
-func credential(r *http.Request) string {
+func requestCredential(r *http.Request) string {
 	value := strings.TrimSpace(r.Header.Get("Authorization"))
 	if len(value) > 7 && strings.EqualFold(value[:7], "Bearer ") {
 		return strings.TrimSpace(value[7:])
@@ -35,23 +35,23 @@ func credential(r *http.Request) string {
 	return value
 }
 
-// userOf returns the user ID in the request's token. It returns the given problem if the token is invalid, belongs to
+// authenticateUser returns the user ID in the request's token. It returns the given problem if the token is invalid, belongs to
 // another app or is restricted to one room.
-func (a *API) userOf(r *http.Request, app wire.AppID, otherwise *problem) (string, error) {
-	v, err := a.deps.Tokens.Verify([]byte(credential(r)))
+func (a *API) authenticateUser(r *http.Request, app wire.AppID, otherwise *problem) (string, error) {
+	v, err := a.deps.Tokens.Verify([]byte(requestCredential(r)))
 	if err != nil || v.App != app.String() || v.Room != "" {
 		return "", otherwise
 	}
 	return v.ID, nil
 }
 
-// create creates a room and forwards the request body to its backend.
-func (a *API) create(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.app(r)
+// handleCreate creates a room and forwards the request body to its backend.
+func (a *API) handleCreate(w http.ResponseWriter, r *http.Request) error {
+	app, err := a.appFromPath(r)
 	if err != nil {
 		return err
 	}
-	user, err := a.userOf(r, app, problemForbidden)
+	user, err := a.authenticateUser(r, app, problemForbidden)
 	if err != nil {
 		return err
 	}
@@ -60,52 +60,52 @@ func (a *API) create(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
-	made, err := a.createOnce(r, "create", body, CreateRequest{App: app, User: user, Data: body})
+	result, err := a.createOnce(r, "create", body, CreateRequest{App: app, User: user, Data: body})
 	if err != nil {
 		return err
 	}
 	writeJSON(w, http.StatusOK, struct {
 		RoomID string `json:"stateId"`
-	}{made.room.String()})
+	}{result.room.String()})
 	return nil
 }
 
 // createOnce creates at most one room per Idempotency-Key. If the request has a key, creation continues after the client
 // disconnects, because a retry may be waiting for the result.
-func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateRequest) (created, error) {
+func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
-		return created{}, problemKeyLength
+		return createResult{}, problemKeyLength
 	}
-	run := func(ctx context.Context) (created, error) {
+	run := func(ctx context.Context) (createResult, error) {
 		at := time.Time{}
 		if q.Lobby != nil {
 			at = q.Lobby.CreatedAt
 		}
 		room, err := a.deps.Rooms.Create(ctx, q)
-		return created{room: room, at: at}, err
+		return createResult{room: room, at: at}, err
 	}
 	if key == "" {
 		return run(r.Context())
 	}
 	q.IdempotencyKey = key
-	made, replayed, err := a.attempts.do(r.Context(),
-		digest(q.App[:], []byte(q.User), []byte(key)),
-		digest([]byte(kind), request),
+	result, replayed, err := a.attempts.runOnce(r.Context(),
+		hashParts(q.App[:], []byte(q.User), []byte(key)),
+		hashParts([]byte(kind), request),
 		a.deps.Clock(),
-		func() (created, error) {
+		func() (createResult, error) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), createTimeout)
 			defer cancel()
 			return run(ctx)
 		})
 	if replayed {
-		a.counters.replayed.Add(1)
+		a.counters.createsReplayed.Add(1)
 	}
-	return made, err
+	return result, err
 }
 
-// lobby is the JSON form of a lobby that @hathora/client-sdk and cloud-sdk expect.
-type lobby struct {
+// lobbyJSON is the JSON form of a lobby that @hathora/client-sdk and cloud-sdk expect.
+type lobbyJSON struct {
 	RoomID        string          `json:"roomId"`
 	AppID         string          `json:"appId"`
 	Region        string          `json:"region"`
@@ -117,8 +117,8 @@ type lobby struct {
 	InitialConfig json.RawMessage `json:"initialConfig,omitempty"`
 }
 
-func (a *API) describe(app wire.AppID, l *Lobby) lobby {
-	return lobby{
+func (a *API) lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
+	return lobbyJSON{
 		RoomID:     l.Room.String(),
 		AppID:      app.String(),
 		Region:     l.Region,
@@ -131,14 +131,14 @@ func (a *API) describe(app wire.AppID, l *Lobby) lobby {
 	}
 }
 
-// lobbyCreate creates a room, sends initialConfig to its backend, and lists the room as a lobby. The listing omits an
+// handleCreateLobby creates a room, sends initialConfig to its backend, and lists the room as a lobby. The listing omits an
 // initialConfig above MaxLobbyConfig bytes.
-func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.app(r)
+func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
+	app, err := a.appFromPath(r)
 	if err != nil {
 		return err
 	}
-	user, err := a.userOf(r, app, problemToken)
+	user, err := a.authenticateUser(r, app, problemToken)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 	if json.Unmarshal(body, &in) != nil {
 		return problemJSON
 	}
-	if in.Visibility != "private" && in.Visibility != "public" && in.Visibility != "local" || !isRegion(in.Region) {
+	if in.Visibility != "private" && in.Visibility != "public" && in.Visibility != "local" || !validRegion(in.Region) {
 		return problemVisibility
 	}
 	if len(in.InitialConfig) > limit {
@@ -170,20 +170,20 @@ func (a *API) lobbyCreate(w http.ResponseWriter, r *http.Request) error {
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
 		listed.InitialConfig = in.InitialConfig
 	}
-	made, err := a.createOnce(r, "lobby", body, CreateRequest{App: app, User: user, Data: in.InitialConfig, Region: in.Region, Lobby: &listed})
+	result, err := a.createOnce(r, "lobby", body, CreateRequest{App: app, User: user, Data: in.InitialConfig, Region: in.Region, Lobby: &listed})
 	if err != nil {
 		return err
 	}
-	l.Room, l.CreatedAt = made.room, made.at
-	out := a.describe(app, &l)
+	l.Room, l.CreatedAt = result.room, result.at
+	out := a.lobbyToJSON(app, &l)
 	out.InitialConfig = in.InitialConfig
 	writeJSON(w, http.StatusCreated, out)
 	return nil
 }
 
-// isRegion reports whether s has at most maxRegion bytes of printable ASCII without spaces. Region names are restricted
+// validRegion reports whether s has at most maxRegion bytes of printable ASCII without spaces. Region names are restricted
 // because lobby listings show them to other clients.
-func isRegion(s string) bool {
+func validRegion(s string) bool {
 	if len(s) > maxRegion {
 		return false
 	}
@@ -195,29 +195,29 @@ func isRegion(s string) bool {
 	return true
 }
 
-// lobbyList lists the newest public lobbies. It requires no token.
-func (a *API) lobbyList(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.app(r)
+// handleListLobbies lists the newest public lobbies. It requires no token.
+func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request) error {
+	app, err := a.appFromPath(r)
 	if err != nil {
 		return err
 	}
 	region := r.URL.Query().Get("region")
-	if !isRegion(region) {
+	if !validRegion(region) {
 		return problemVisibility
 	}
 	found := a.deps.Rooms.Lobbies(app, region, maxLobbies)
-	out := make([]lobby, 0, len(found))
+	out := make([]lobbyJSON, 0, len(found))
 	for i := range found[:min(len(found), maxLobbies)] {
-		out = append(out, a.describe(app, &found[i]))
+		out = append(out, a.lobbyToJSON(app, &found[i]))
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil
 }
 
-// connectionInfo responds with the address at which clients can join a room. It also succeeds for an unknown room, because
+// handleConnectionInfo responds with the address at which clients can join a room. It also succeeds for an unknown room, because
 // the first join assigns that room to a backend.
-func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.app(r)
+func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request) error {
+	app, err := a.appFromPath(r)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 		Port          int    `json:"port,omitempty"`
 		RoomID        string `json:"roomId"`
 	}
-	if !a.deps.Rooms.Status(app, room) {
+	if !a.deps.Rooms.IsJoinable(app, room) {
 		writeJSON(w, http.StatusOK, info{Status: "starting", RoomID: room.String()})
 		return nil
 	}
@@ -244,13 +244,13 @@ func (a *API) connectionInfo(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// registerApp responds with a new app ID and secret, unless Config.Listed is set. It stores nothing, because the ID is the
+// handleRegisterApp responds with a new app ID and secret, unless Config.Listed is set. It stores nothing, because the ID is the
 // hash of the secret.
-func (a *API) registerApp(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleRegisterApp(w http.ResponseWriter, r *http.Request) error {
 	if a.cfg.Listed {
 		return problemRegister
 	}
-	if !a.mayLogin(r) {
+	if !a.allowLogin(r) {
 		return problemRate
 	}
 	secret := wire.NewSecret()

@@ -19,12 +19,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-type roomAnswer struct {
+type roomResponse struct {
 	RoomID string `json:"stateId"`
 }
 
 func TestCreateIsVerbatim(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	path := "/" + testApp.String() + "/create"
 	padded := string(append([]byte{1, 2, 3}, make([]byte, 61)...))
 	for i, c := range []struct{ name, auth, kind, body string }{
@@ -37,8 +37,8 @@ func TestCreateIsVerbatim(t *testing.T) {
 		{"as large as allowed", r.token(testApp, "ann"), "application/json", strings.Repeat("x", 1<<20)},
 	} {
 		w := r.do("POST", path, c.body, "Authorization", c.auth, "Content-Type", c.kind)
-		expect(t, c.name, w, 200, "")
-		if got := decode[roomAnswer](t, w).RoomID; got != strconv.FormatInt(int64(i+1), 36) {
+		checkResponse(t, c.name, w, 200, "")
+		if got := decode[roomResponse](t, w).RoomID; got != strconv.FormatInt(int64(i+1), 36) {
 			t.Errorf("%s: room %q", c.name, got)
 		}
 		got := r.rooms.requests()[i]
@@ -48,7 +48,7 @@ func TestCreateIsVerbatim(t *testing.T) {
 	}
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { return 1<<64 - 1, nil }
 	w := r.do("POST", path, "", "Authorization", r.token(testApp, "ann"))
-	if got := decode[roomAnswer](t, w).RoomID; got != "3w5e11264sgsf" {
+	if got := decode[roomResponse](t, w).RoomID; got != "3w5e11264sgsf" {
 		t.Errorf("the largest room is written %q", got)
 	}
 	if used, _ := r.deps.Memory.Used(); used != 0 {
@@ -67,7 +67,7 @@ func (o oneRoomTokens) Verify(token []byte) (auth.Verified, error) {
 }
 
 func TestCreateRefuses(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	path := "/" + testApp.String() + "/create"
 	good := r.token(testApp, "ann")
 	r.deps.Tokens = oneRoomTokens{r.deps.Tokens}
@@ -81,11 +81,11 @@ func TestCreateRefuses(t *testing.T) {
 		"altered":        good[:len(good)-4] + "AAAA",
 		"larger than 8K": strings.Repeat("a", auth.MaxToken+1),
 	} {
-		expect(t, name, r.do("POST", path, "x", "Authorization", token), 403, "forbidden")
+		checkResponse(t, name, r.do("POST", path, "x", "Authorization", token), 403, "forbidden")
 	}
-	expect(t, "no such app", r.do("POST", "/"+unlistedApp.String()+"/create", "", "Authorization", r.token(unlistedApp, "ann")), 404, "app_not_found")
-	expect(t, "too large", r.do("POST", path, strings.Repeat("x", 1<<20+1), "Authorization", good), 413, "body_too_large")
-	expect(t, "long key", r.do("POST", path, "", "Authorization", good, "Idempotency-Key", strings.Repeat("k", 65)), 400, "bad_idempotency_key")
+	checkResponse(t, "no such app", r.do("POST", "/"+unlistedApp.String()+"/create", "", "Authorization", r.token(unlistedApp, "ann")), 404, "app_not_found")
+	checkResponse(t, "too large", r.do("POST", path, strings.Repeat("x", 1<<20+1), "Authorization", good), 413, "body_too_large")
+	checkResponse(t, "long key", r.do("POST", path, "", "Authorization", good, "Idempotency-Key", strings.Repeat("k", 65)), 400, "bad_idempotency_key")
 	if n := len(r.rooms.requests()); n != 0 {
 		t.Errorf("%d rooms were created", n)
 	}
@@ -102,7 +102,7 @@ func TestCreateRefuses(t *testing.T) {
 		{errors.New("disk\n\x1b[31m" + strings.Repeat("x", 1000)), 500, "internal"},
 	} {
 		r.rooms.create = func(context.Context, int) (wire.RoomID, error) { return 0, c.err }
-		expect(t, c.code, r.do("POST", path, "payload-canary", "Authorization", good), c.status, c.code)
+		checkResponse(t, c.code, r.do("POST", path, "payload-canary", "Authorization", good), c.status, c.code)
 	}
 	log := r.log.String()
 	if strings.ContainsAny(log, "\x1b") || strings.Count(log, "\n") != 1 || len(log) > 600 {
@@ -115,7 +115,7 @@ func TestCreateRefuses(t *testing.T) {
 
 // Browsers attach cookies to cross-site requests, so cookies must grant nothing.
 func TestCookiesDoNotAuthenticate(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	token := r.token(testApp, "ann")
 	cookie := []string{"Cookie", "token=" + token + "; Authorization=" + token, "Origin", "https://evil.example"}
 	app := "/" + testApp.String()
@@ -137,21 +137,21 @@ func TestCookiesDoNotAuthenticate(t *testing.T) {
 }
 
 func TestIdempotencyKey(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	create := func(user, key, body string) *httptest.ResponseRecorder {
 		return r.do("POST", "/"+testApp.String()+"/create", body, "Authorization", r.token(testApp, user), "Idempotency-Key", key)
 	}
 	answers := func(name string, w *httptest.ResponseRecorder, want string) {
 		t.Helper()
-		expect(t, name, w, 200, "")
-		if got := decode[roomAnswer](t, w).RoomID; got != want {
+		checkResponse(t, name, w, 200, "")
+		if got := decode[roomResponse](t, w).RoomID; got != want {
 			t.Errorf("%s: room %s, want %s", name, got, want)
 		}
 	}
 	longest := strings.Repeat("k", 64)
 	answers("first", create("ann", longest, "a"), "1")
 	answers("again", create("ann", longest, "a"), "1")
-	expect(t, "another body", create("ann", longest, "b"), 422, "idempotency_key_reused")
+	checkResponse(t, "another body", create("ann", longest, "b"), 422, "idempotency_key_reused")
 	answers("another user", create("bob", longest, "a"), "2")
 	answers("another key", create("ann", "k2", "a"), "3")
 	answers("no key", create("ann", "", "a"), "4")
@@ -166,16 +166,16 @@ func TestIdempotencyKey(t *testing.T) {
 		t.Errorf("%d attempts remembered", n)
 	}
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { return 0, ErrNoBackend }
-	expect(t, "fails", create("ann", "f", "a"), 503, "no_backend")
+	checkResponse(t, "fails", create("ann", "f", "a"), 503, "no_backend")
 	r.rooms.create = nil
 	answers("a failure is not remembered", create("ann", "f", "a"), "9")
-	if n := r.counters.replayed.Load(); n != 2 {
+	if n := r.counters.createsReplayed.Load(); n != 2 {
 		t.Errorf("%d replays counted", n)
 	}
 }
 
 func TestDuplicatesInFlightWait(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	began, release := make(chan struct{}), make(chan struct{})
 	r.rooms.create = func(ctx context.Context, n int) (wire.RoomID, error) {
 		close(began)
@@ -207,12 +207,12 @@ func TestDuplicatesInFlightWait(t *testing.T) {
 	started.Wait()
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
-	expect(t, "a duplicate that leaves", request(gone), 503, "shutting_down")
+	checkResponse(t, "a duplicate that leaves", request(gone), 503, "shutting_down")
 	close(release)
 	for range cap(answers) {
 		w := <-answers
-		expect(t, "duplicate", w, 200, "")
-		if got := decode[roomAnswer](t, w).RoomID; got != "1" {
+		checkResponse(t, "duplicate", w, 200, "")
+		if got := decode[roomResponse](t, w).RoomID; got != "1" {
 			t.Errorf("room %s", got)
 		}
 	}
@@ -223,40 +223,40 @@ func TestDuplicatesInFlightWait(t *testing.T) {
 
 func TestAttemptsAreBounded(t *testing.T) {
 	const most = 100
-	at := newAttempts(most)
+	at := newIdempotencyCache(most)
 	now := time.Unix(0, 0)
-	key := func(i int) [32]byte { return digest([]byte(strconv.Itoa(i))) }
-	made := func() (created, error) { return created{room: 7}, nil }
+	key := func(i int) [32]byte { return hashParts([]byte(strconv.Itoa(i))) }
+	made := func() (createResult, error) { return createResult{room: 7}, nil }
 	for i := range most + 10 {
-		if _, _, err := at.do(context.Background(), key(i), key(i), now, made); err != nil {
+		if _, _, err := at.runOnce(context.Background(), key(i), key(i), now, made); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if n := at.size(); n != most || len(at.byKey) != most {
 		t.Errorf("%d attempts, %d keys", n, len(at.byKey))
 	}
-	if _, replayed, _ := at.do(context.Background(), key(0), key(0), now, made); replayed {
+	if _, replayed, _ := at.runOnce(context.Background(), key(0), key(0), now, made); replayed {
 		t.Error("the oldest was not forgotten")
 	}
 	// A cache that is full of unfinished attempts rejects new requests.
-	full := newAttempts(most)
+	full := newIdempotencyCache(most)
 	for i := range most {
-		if _, first, err := full.begin(key(i), key(i), now); !first || err != nil {
+		if _, first, err := full.findOrAdd(key(i), key(i), now); !first || err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, _, err := full.begin(key(-1), key(-1), now); !errors.Is(err, problemBusy) {
+	if _, _, err := full.findOrAdd(key(-1), key(-1), now); !errors.Is(err, problemBusy) {
 		t.Errorf("all in flight: %v", err)
 	}
 }
 
 func TestAttemptThatPanics(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { panic("secret-canary") }
 	token := r.token(testApp, "ann")
 	for range 2 {
 		w := r.do("POST", "/"+testApp.String()+"/create", "", "Authorization", token, "Idempotency-Key", "k")
-		expect(t, "panic", w, 500, "internal")
+		checkResponse(t, "panic", w, 500, "internal")
 	}
 	if n := r.counters.panics.Load(); n != 2 || r.attempts.size() != 0 {
 		t.Errorf("%d panics, %d attempts left", n, r.attempts.size())
@@ -274,11 +274,11 @@ func TestAttemptThatPanics(t *testing.T) {
 }
 
 func TestLobbyCreate(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	path := "/lobby/v2/" + testApp.String() + "/create"
 	token := r.token(testApp, "ann")
 	w := r.do("POST", path, `{"visibility":"public","region":"Washington_DC","initialConfig":{ "map": "a>b" }}`, "Authorization", token, "Content-Type", "application/json")
-	expect(t, "client-sdk 1.3.1", w, 201, "")
+	checkResponse(t, "client-sdk 1.3.1", w, 201, "")
 	got := decode[map[string]any](t, w)
 	want := map[string]any{
 		"roomId": "1", "appId": testApp.String(), "region": "Washington_DC", "visibility": "public", "createdBy": "ann",
@@ -295,8 +295,8 @@ func TestLobbyCreate(t *testing.T) {
 		t.Errorf("lobby asked for %+v", l)
 	}
 	w = r.do("POST", path, `{"visibility":"local"}`, "Authorization", "Bearer "+token)
-	expect(t, "as little as possible", w, 201, "")
-	if asked := r.rooms.requests()[1]; string(asked.Data) != "{}" || !decode[lobby](t, w).Local {
+	checkResponse(t, "as little as possible", w, 201, "")
+	if asked := r.rooms.requests()[1]; string(asked.Data) != "{}" || !decode[lobbyJSON](t, w).Local {
 		t.Errorf("asked for %q, answered %s", asked.Data, w.Body)
 	}
 	first := r.do("POST", path, `{"visibility":"private"}`, "Authorization", token, "Idempotency-Key", "k")
@@ -306,7 +306,7 @@ func TestLobbyCreate(t *testing.T) {
 		t.Errorf("replayed %s, want %s", again.Body, first.Body)
 	}
 	w = r.do("POST", "/"+testApp.String()+"/create", `{"visibility":"private"}`, "Authorization", token, "Idempotency-Key", "k")
-	expect(t, "the key at another endpoint", w, 422, "idempotency_key_reused")
+	checkResponse(t, "the key at another endpoint", w, 422, "idempotency_key_reused")
 
 	for _, c := range []struct {
 		name, token, body string
@@ -324,17 +324,17 @@ func TestLobbyCreate(t *testing.T) {
 		{"large config", token, `{"visibility":"public","initialConfig":"` + strings.Repeat("x", 1<<20) + `"}`, 413, "body_too_large"},
 		{"large body", token, strings.Repeat(" ", 2<<20), 413, "body_too_large"},
 	} {
-		expect(t, c.name, r.do("POST", path, c.body, "Authorization", c.token), c.status, c.code)
+		checkResponse(t, c.name, r.do("POST", path, c.body, "Authorization", c.token), c.status, c.code)
 	}
-	expect(t, "no such app", r.do("POST", "/lobby/v2/abc/create", "", "Authorization", token), 404, "app_not_found")
+	checkResponse(t, "no such app", r.do("POST", "/lobby/v2/abc/create", "", "Authorization", token), 404, "app_not_found")
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { return 0, ErrNoBackend }
-	expect(t, "no backend", r.do("POST", path, `{"visibility":"public"}`, "Authorization", token), 503, "no_backend")
+	checkResponse(t, "no backend", r.do("POST", path, `{"visibility":"public"}`, "Authorization", token), 503, "no_backend")
 }
 
 // Players choose a public lobby by its initialConfig, so listings include that field. The node does not store the field if
 // it is too large or the lobby is private.
 func TestShortConfigsOfPublicLobbiesAreKept(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	token := r.token(testApp, "ann")
 	for _, c := range []struct{ visibility, config, kept string }{
 		{"public", `{"capacity":4}`, `{"capacity":4}`},
@@ -342,7 +342,7 @@ func TestShortConfigsOfPublicLobbiesAreKept(t *testing.T) {
 		{"private", `{"capacity":4}`, ""},
 	} {
 		body := `{"visibility":"` + c.visibility + `","initialConfig":` + c.config + `}`
-		expect(t, c.visibility, r.do("POST", "/lobby/v2/"+testApp.String()+"/create", body, "Authorization", token), 201, "")
+		checkResponse(t, c.visibility, r.do("POST", "/lobby/v2/"+testApp.String()+"/create", body, "Authorization", token), 201, "")
 		asked := r.rooms.requests()
 		if last := asked[len(asked)-1]; string(last.Lobby.InitialConfig) != c.kept || string(last.Data) != c.config {
 			t.Errorf("a %s lobby with an initialConfig of %d bytes keeps %q", c.visibility, len(c.config), last.Lobby.InitialConfig)
@@ -351,10 +351,10 @@ func TestShortConfigsOfPublicLobbiesAreKept(t *testing.T) {
 }
 
 func TestLobbyList(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	path := "/lobby/v2/" + testApp.String() + "/list/public"
 	w := r.do("GET", path, "")
-	expect(t, "none", w, 200, "")
+	checkResponse(t, "none", w, 200, "")
 	if w.Body.String() != "[]" || r.rooms.limit != 1000 {
 		t.Errorf("%s, limit %d", w.Body, r.rooms.limit)
 	}
@@ -362,17 +362,17 @@ func TestLobbyList(t *testing.T) {
 		r.rooms.lobbies = append(r.rooms.lobbies, Lobby{Room: wire.RoomID(i), Visibility: "public", Region: "London", CreatedBy: "ann", CreatedAt: time.Unix(1_700_000_000, 5e6), InitialConfig: []byte(`{"capacity":4}`)})
 	}
 	w = r.do("GET", path+"?region=London", "", "Authorization", "whatever")
-	expect(t, "many", w, 200, "")
-	got := decode[[]lobby](t, w)
+	checkResponse(t, "many", w, 200, "")
+	got := decode[[]lobbyJSON](t, w)
 	if len(got) != 1000 || r.rooms.region != "London" {
 		t.Fatalf("%d lobbies of %q", len(got), r.rooms.region)
 	}
-	want := lobby{RoomID: "rr", AppID: testApp.String(), Region: "London", Visibility: "public", CreatedBy: "ann", CreatedAt: "2023-11-14T22:13:20.005Z", InitialConfig: []byte(`{"capacity":4}`)}
+	want := lobbyJSON{RoomID: "rr", AppID: testApp.String(), Region: "London", Visibility: "public", CreatedBy: "ann", CreatedAt: "2023-11-14T22:13:20.005Z", InitialConfig: []byte(`{"capacity":4}`)}
 	if fmt.Sprint(got[999]) != fmt.Sprint(want) {
 		t.Errorf("lobby %+v, want %+v", got[999], want)
 	}
-	expect(t, "odd region", r.do("GET", path+"?region=%0a", ""), 400, "bad_lobby")
-	expect(t, "no such app", r.do("GET", "/lobby/v2/abc/list/public", ""), 404, "app_not_found")
+	checkResponse(t, "odd region", r.do("GET", path+"?region=%0a", ""), 400, "bad_lobby")
+	checkResponse(t, "no such app", r.do("GET", "/lobby/v2/abc/list/public", ""), 404, "app_not_found")
 }
 
 func TestConnectionInfo(t *testing.T) {
@@ -400,36 +400,36 @@ func TestConnectionInfo(t *testing.T) {
 		{"plain public URL", public("http://edge.example.com"), "x", info{Host: "edge.example.com", Port: 80, TransportType: "tcp"}},
 		{"plain public WebSocket", public("ws://[2001:db8::1]:81"), "x", info{Host: "[2001:db8::1]", Port: 81, TransportType: "tcp"}},
 	} {
-		r := newRig(t, c.change)
+		r := newTestAPI(t, c.change)
 		w := r.do("GET", "/rooms/v1/"+testApp.String()+"/connectioninfo/00MF9g063v08f", "", "Host", c.host)
-		expect(t, c.name, w, 200, "")
+		checkResponse(t, c.name, w, 200, "")
 		c.want.Status, c.want.RoomID = "active", "mf9g063v08f"
 		if got := decode[info](t, w); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
 		}
 	}
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	r.rooms.pending = map[wire.RoomID]bool{7: true}
 	path := "/rooms/v1/" + testApp.String() + "/connectioninfo/"
 	if w := r.do("GET", path+"7", ""); w.Body.String() != `{"status":"starting","roomId":"7"}` {
 		t.Errorf("a pending room: %s", w.Body)
 	}
 	for _, id := range []string{"3w5e11264sgsg", "-1", "+1", "a_b", "%20", "zzzzzzzzzzzzzzzzzzzzzzzz", "é", "a%2fb"} {
-		expect(t, "id "+id, r.do("GET", path+id, ""), 400, "bad_room_id")
+		checkResponse(t, "id "+id, r.do("GET", path+id, ""), 400, "bad_room_id")
 	}
-	expect(t, "zero is legal", r.do("GET", path+"0", ""), 200, "")
-	expect(t, "no such app", r.do("GET", "/rooms/v1/abc/connectioninfo/7", ""), 404, "app_not_found")
+	checkResponse(t, "zero is legal", r.do("GET", path+"0", ""), 200, "")
+	checkResponse(t, "no such app", r.do("GET", "/rooms/v1/abc/connectioninfo/7", ""), 404, "app_not_found")
 	for _, host := range []string{"a b", "evil.test/x", "evil.test:99999", "evil.test:0", "evil.test:x", "[::1", "[1.2.3.4]", "[::1]x", `"><script>`, strings.Repeat("a", 254), ":80", "user@host"} {
-		expect(t, "host "+host, r.do("GET", path+"8", "", "Host", host), 400, "bad_host")
+		checkResponse(t, "host "+host, r.do("GET", path+"8", "", "Host", host), 400, "bad_host")
 	}
 }
 
 func TestRegisterApp(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	seen := map[string]bool{}
 	for _, header := range [][]string{nil, {"Content-Type", "application/x-www-form-urlencoded"}} {
 		w := r.do("POST", "/registerApp", "", header...)
-		expect(t, "open", w, 200, "")
+		checkResponse(t, "open", w, 200, "")
 		got := decode[struct{ AppID, AppSecret string }](t, w)
 		if got.AppID != wire.AppIDOf(got.AppSecret).String() || len(got.AppSecret) != 43 || seen[got.AppID] {
 			t.Errorf("registered %+v", got)
@@ -439,9 +439,9 @@ func TestRegisterApp(t *testing.T) {
 		}
 		seen[got.AppID] = true
 	}
-	listed := newRig(t, func(c *Config, _ *Deps) { c.Listed = true })
+	listed := newTestAPI(t, func(c *Config, _ *Deps) { c.Listed = true })
 	w := listed.do("POST", "/registerApp", "")
-	expect(t, "listed", w, 403, "apps_listed")
+	checkResponse(t, "listed", w, 403, "apps_listed")
 	if !strings.Contains(w.Body.String(), "trunkline apps create") {
 		t.Errorf("the response lacks a hint: %s", w.Body)
 	}
@@ -449,10 +449,10 @@ func TestRegisterApp(t *testing.T) {
 
 func TestBodyBudget(t *testing.T) {
 	memory := pipe.NewBudget(400 << 10)
-	r := newRig(t, func(_ *Config, d *Deps) { d.Memory = memory })
+	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Memory = memory })
 	path := "/" + testApp.String() + "/create"
 	token := r.token(testApp, "ann")
-	expect(t, "over the budget", r.do("POST", path, strings.Repeat("x", 300<<10), "Authorization", token), 503, "busy")
+	checkResponse(t, "over the budget", r.do("POST", path, strings.Repeat("x", 300<<10), "Authorization", token), 503, "busy")
 	hold, held := make(chan struct{}), make(chan struct{})
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) {
 		close(held)
@@ -465,13 +465,13 @@ func TestBodyBudget(t *testing.T) {
 		r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token)
 	}()
 	<-held
-	expect(t, "while another holds most of the app's share", r.do("POST", path, strings.Repeat("x", 40<<10), "Authorization", token), 503, "busy")
+	checkResponse(t, "while another holds most of the app's share", r.do("POST", path, strings.Repeat("x", 40<<10), "Authorization", token), 503, "busy")
 	r.rooms.create = nil
 	other := "/" + otherApp.String() + "/create"
-	expect(t, "another app", r.do("POST", other, strings.Repeat("x", 40<<10), "Authorization", r.token(otherApp, "ann")), 200, "")
+	checkResponse(t, "another app", r.do("POST", other, strings.Repeat("x", 40<<10), "Authorization", r.token(otherApp, "ann")), 200, "")
 	close(hold)
 	<-done
-	expect(t, "when it is given back", r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token), 200, "")
+	checkResponse(t, "when it is given back", r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token), 200, "")
 	if used, _ := memory.Used(); used != 0 {
 		t.Errorf("%d bytes are still held", used)
 	}
@@ -479,10 +479,10 @@ func TestBodyBudget(t *testing.T) {
 
 func TestLobbyJSONIsEscaped(t *testing.T) {
 	// A lobby's creator controls its fields, so a listing must escape them.
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	r.rooms.lobbies = []Lobby{{Region: "a", CreatedBy: `"},{"roomId":"x`}}
 	w := r.do("GET", "/lobby/v2/"+testApp.String()+"/list/public", "")
-	if got := decode[[]lobby](t, w); len(got) != 1 || got[0].CreatedBy != `"},{"roomId":"x` || !json.Valid(bytes.TrimSpace(w.Body.Bytes())) {
+	if got := decode[[]lobbyJSON](t, w); len(got) != 1 || got[0].CreatedBy != `"},{"roomId":"x` || !json.Valid(bytes.TrimSpace(w.Body.Bytes())) {
 		t.Errorf("list %s", w.Body)
 	}
 }

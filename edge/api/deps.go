@@ -82,9 +82,9 @@ type Rooms interface {
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
-	// Status reports whether clients may join a room. It returns false only while the room is being created. An unknown room
-	// counts as active, because the first join assigns it to a backend.
-	Status(app wire.AppID, room wire.RoomID) (active bool)
+	// IsJoinable reports whether clients may join a room. It returns false only while the room is being created. An unknown room
+	// counts as joinable, because the first join assigns it to a backend.
+	IsJoinable(app wire.AppID, room wire.RoomID) bool
 }
 
 // Region holds a region's name and the URL of one of its nodes. An empty URL means this node.
@@ -109,7 +109,7 @@ type Deps struct {
 	WebTransport func() (certificateHash string, err error)
 }
 
-func (d *Deps) complete() error {
+func (d *Deps) validate() error {
 	for _, dep := range [...]struct {
 		name    string
 		missing bool

@@ -6,32 +6,32 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// jwks serves the public keys that verify tokens.
-func (a *API) jwks(w http.ResponseWriter, _ *http.Request) error {
+// handleJWKS serves the public keys that verify tokens.
+func (a *API) handleJWKS(w http.ResponseWriter, _ *http.Request) error {
 	w.Header().Set("Cache-Control", "public, max-age=60")
 	writeRaw(w, http.StatusOK, auth.JWKS(a.deps.Keys()))
 	return nil
 }
 
-type status struct {
+type healthResponse struct {
 	Status string `json:"status"`
 }
 
-func (a *API) livez(w http.ResponseWriter, _ *http.Request) error {
-	writeJSON(w, http.StatusOK, status{"ok"})
+func (a *API) handleLivez(w http.ResponseWriter, _ *http.Request) error {
+	writeJSON(w, http.StatusOK, healthResponse{"ok"})
 	return nil
 }
 
-func (a *API) readyz(w http.ResponseWriter, _ *http.Request) error {
+func (a *API) handleReadyz(w http.ResponseWriter, _ *http.Request) error {
 	if err := a.deps.Ready(); err != nil {
-		return &problem{problemNotReady.status, problemNotReady.code, "The node is not ready: " + truncateForLog(err.Error()) + ".", problemNotReady.retry}
+		return &problem{problemNotReady.status, problemNotReady.code, "The node is not ready: " + truncateForLog(err.Error()) + ".", problemNotReady.retryAfter}
 	}
-	writeJSON(w, http.StatusOK, status{"ok"})
+	writeJSON(w, http.StatusOK, healthResponse{"ok"})
 	return nil
 }
 
-// ping lists one node per region, so that clients can measure which region is nearest.
-func (a *API) ping(w http.ResponseWriter, r *http.Request) error {
+// handlePing lists one node per region, so that clients can measure which region is nearest.
+func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 	type region struct {
 		Region string `json:"region"`
 		Host   string `json:"host"`
@@ -55,8 +55,8 @@ func (a *API) ping(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// upgradeOnly rejects a plain HTTP request to a WebSocket endpoint.
-func (a *API) upgradeOnly(w http.ResponseWriter, r *http.Request) error {
+// handleMissingUpgrade rejects a plain HTTP request to a WebSocket endpoint.
+func (a *API) handleMissingUpgrade(w http.ResponseWriter, r *http.Request) error {
 	if r.PathValue("segment") == "registerApp" {
 		w.Header().Set("Allow", http.MethodPost)
 		return problemMethod

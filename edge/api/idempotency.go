@@ -12,30 +12,30 @@ import (
 )
 
 const (
-	maxIdempotencyKey = 64
-	keepAttempts      = 10 * time.Minute
-	maxAttempts       = 100_000
+	maxIdempotencyKey     = 64
+	idempotencyTTL        = 10 * time.Minute
+	maxIdempotencyEntries = 100_000
 )
 
-type created struct {
+type createResult struct {
 	room wire.RoomID
 	at   time.Time
 }
 
 // attempt tracks a create request that has an Idempotency-Key.
 type attempt struct {
-	key     [sha256.Size]byte
-	request [sha256.Size]byte
-	at      time.Time
-	done    chan struct{} // closed when the fields below are set
-	made    created
-	err     error
+	key         [sha256.Size]byte
+	requestHash [sha256.Size]byte
+	startedAt   time.Time
+	done        chan struct{} // closed when the fields below are set
+	result      createResult
+	err         error
 }
 
 // idempotencyCache holds the results of create requests by app, user and Idempotency-Key for idempotencyTTL. Failures are
 // not cached, so clients can retry them. A full cache evicts its oldest entry, or rejects the new request if that entry is
 // still in progress.
-type attempts struct {
+type idempotencyCache struct {
 	max int
 
 	mu    sync.Mutex
@@ -43,12 +43,12 @@ type attempts struct {
 	order *list.List // of *attempt, oldest first
 }
 
-func newAttempts(max int) *attempts {
-	return &attempts{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
+func newIdempotencyCache(max int) *idempotencyCache {
+	return &idempotencyCache{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
 }
 
 // hashParts prefixes each part with its length before hashing, so that ("ab", "c") and ("a", "bc") have different hashes.
-func digest(parts ...[]byte) [sha256.Size]byte {
+func hashParts(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var n [8]byte
 	for _, part := range parts {
@@ -59,23 +59,23 @@ func digest(parts ...[]byte) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// do calls run, unless an attempt with the same key is cached or in progress. In that case it waits for the earlier attempt
+// runOnce calls run, unless an attempt with the same key is cached or in progress. In that case it waits for the earlier attempt
 // and returns its result.
-func (t *attempts) do(ctx context.Context, key, request [sha256.Size]byte, now time.Time, run func() (created, error)) (made created, replayed bool, err error) {
-	a, first, err := t.begin(key, request, now)
+func (t *idempotencyCache) runOnce(ctx context.Context, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
+	a, first, err := t.findOrAdd(key, request, now)
 	if err != nil {
-		return created{}, false, err
+		return createResult{}, false, err
 	}
 	if !first {
 		select {
 		case <-a.done:
-			return a.made, true, a.err
+			return a.result, true, a.err
 		case <-ctx.Done():
-			return created{}, true, ctx.Err()
+			return createResult{}, true, ctx.Err()
 		}
 	}
 	defer func() {
-		a.made, a.err = made, err
+		a.result, a.err = result, err
 		if v := recover(); v != nil {
 			a.err = problemInternal
 			t.forget(a)
@@ -87,50 +87,50 @@ func (t *attempts) do(ctx context.Context, key, request [sha256.Size]byte, now t
 		}
 		close(a.done)
 	}()
-	made, err = run()
-	return made, false, err
+	result, err = run()
+	return result, false, err
 }
 
 // findOrAdd returns the attempt for a key, and reports whether the attempt is new. It fails if the key belongs to a
 // different request or the cache has no space.
-func (t *attempts) begin(key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
+func (t *idempotencyCache) findOrAdd(key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
 	if e, ok := t.byKey[key]; ok {
 		a = e.Value.(*attempt)
-		if a.request != request {
+		if a.requestHash != request {
 			return nil, false, problemKeyReused
 		}
 		return a, false, nil
 	}
 	if t.order.Len() >= t.max {
 		oldest := t.order.Front()
-		if !finished(oldest.Value.(*attempt)) {
+		if !isFinished(oldest.Value.(*attempt)) {
 			return nil, false, problemBusy
 		}
 		t.remove(oldest)
 	}
-	a = &attempt{key: key, request: request, at: now, done: make(chan struct{})}
+	a = &attempt{key: key, requestHash: request, startedAt: now, done: make(chan struct{})}
 	t.byKey[key] = t.order.PushBack(a)
 	return a, true, nil
 }
 
-func (t *attempts) expire(now time.Time) {
+func (t *idempotencyCache) expire(now time.Time) {
 	for e := t.order.Front(); e != nil; e = t.order.Front() {
-		if a := e.Value.(*attempt); now.Sub(a.at) < keepAttempts || !finished(a) {
+		if a := e.Value.(*attempt); now.Sub(a.startedAt) < idempotencyTTL || !isFinished(a) {
 			return
 		}
 		t.remove(e)
 	}
 }
 
-func (t *attempts) remove(e *list.Element) {
+func (t *idempotencyCache) remove(e *list.Element) {
 	delete(t.byKey, e.Value.(*attempt).key)
 	t.order.Remove(e)
 }
 
-func (t *attempts) forget(a *attempt) {
+func (t *idempotencyCache) forget(a *attempt) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e, ok := t.byKey[a.key]; ok && e.Value.(*attempt) == a {
@@ -138,13 +138,13 @@ func (t *attempts) forget(a *attempt) {
 	}
 }
 
-func (t *attempts) size() int {
+func (t *idempotencyCache) size() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.order.Len()
 }
 
-func finished(a *attempt) bool {
+func isFinished(a *attempt) bool {
 	select {
 	case <-a.done:
 		return true

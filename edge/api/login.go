@@ -18,24 +18,24 @@ const (
 	maxUserID    = 255
 )
 
-// mayLogin reports whether the client's address is within the login rate limit, and counts the request against that limit.
-func (a *API) mayLogin(r *http.Request) bool {
+// allowLogin reports whether the client's address is within the login rate limit, and counts the request against that limit.
+func (a *API) allowLogin(r *http.Request) bool {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the server has already applied the headers of trusted proxies
 	from := remote.Addr()
-	if a.cfg.LiftLoopback && from.IsLoopback() || a.buckets.Allow(ratelimit.Host(from), a.deps.Clock()) {
+	if a.cfg.LiftLoopback && from.IsLoopback() || a.loginBuckets.Allow(ratelimit.Host(from), a.deps.Clock()) {
 		return true
 	}
-	a.counters.limited.Add(1)
+	a.counters.loginsLimited.Add(1)
 	return false
 }
 
-// login authenticates a user and responds with a token.
-func (a *API) login(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.app(r)
+// handleLogin authenticates a user and responds with a token.
+func (a *API) handleLogin(w http.ResponseWriter, r *http.Request) error {
+	app, err := a.appFromPath(r)
 	if err != nil {
 		return err
 	}
-	if !a.mayLogin(r) {
+	if !a.allowLogin(r) {
 		return problemRate
 	}
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}
@@ -47,7 +47,7 @@ func (a *API) login(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
-	in, err := readLogin(r.Header.Get("Content-Type"), body)
+	in, err := parseLoginBody(r.Header.Get("Content-Type"), body)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (a *API) login(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if id.Type != auth.TypeAnonymous && !a.deps.Logins.Put(app.String(), id) {
-		a.counters.unkept.Add(1)
+		a.counters.loginsNotStored.Add(1)
 	}
 	writeJSON(w, http.StatusOK, struct {
 		Token string `json:"token"`
@@ -81,9 +81,9 @@ type loginBody struct {
 	Nonce    string `json:"nonce"`
 }
 
-// readLogin parses a login body as JSON or as a form. JSON is accepted with any Content-Type, because several Hathora SDKs
+// parseLoginBody parses a login body as JSON or as a form. JSON is accepted with any Content-Type, because several Hathora SDKs
 // omit the header or set it wrongly. A form requires application/x-www-form-urlencoded.
-func readLogin(contentType string, body []byte) (loginBody, error) {
+func parseLoginBody(contentType string, body []byte) (loginBody, error) {
 	var in loginBody
 	body = bytes.TrimSpace(body)
 	if len(body) == 0 {
@@ -115,8 +115,8 @@ func writeProfile(w http.ResponseWriter, id auth.Identity) {
 	writeJSON(w, http.StatusOK, profile{Type: id.Type, ID: id.ID, Name: id.Name})
 }
 
-// user responds with a user's profile, and requires no token. A user ID that exists in several apps counts as not found.
-func (a *API) user(w http.ResponseWriter, r *http.Request) error {
+// handleUser responds with a user's profile, and requires no token. A user ID that exists in several apps counts as not found.
+func (a *API) handleUser(w http.ResponseWriter, r *http.Request) error {
 	id := r.PathValue("id")
 	if id == "" || len(id) > maxUserID {
 		return problemUserID
@@ -132,19 +132,19 @@ func (a *API) user(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// appUser responds with the profile of one of the app's users. The request must carry the app's secret or a token for the
+// handleAppUser responds with the profile of one of the app's users. The request must carry the app's secret or a token for the
 // app.
-func (a *API) appUser(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.app(r)
+func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request) error {
+	app, err := a.appFromPath(r)
 	if err != nil {
 		return err
 	}
-	given := credential(r)
+	given := requestCredential(r)
 	if given == "" || len(given) > auth.MaxToken {
 		return problemSecret
 	}
 	if !a.deps.Apps.HasSecret(app, wire.Secret(given)) {
-		if _, err := a.userOf(r, app, problemSecret); err != nil {
+		if _, err := a.authenticateUser(r, app, problemSecret); err != nil {
 			return err
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-type tokenAnswer struct {
+type tokenResponse struct {
 	Token string `json:"token"`
 }
 
 func TestLoginBodies(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	const form = "application/x-www-form-urlencoded"
 	for _, c := range []struct {
 		name, method, kind, body string
@@ -59,11 +59,11 @@ func TestLoginBodies(t *testing.T) {
 				header = []string{"Content-Type", c.kind}
 			}
 			w := r.do("POST", path+c.method, c.body, header...)
-			expect(t, name, w, c.status, c.code)
+			checkResponse(t, name, w, c.status, c.code)
 			if c.status != 200 || w.Code != 200 {
 				continue
 			}
-			v, err := r.deps.Tokens.Verify([]byte(decode[tokenAnswer](t, w).Token))
+			v, err := r.deps.Tokens.Verify([]byte(decode[tokenResponse](t, w).Token))
 			if err != nil || v.App != testApp.String() || v.Type != c.method {
 				t.Errorf("%s: token has %+v, %v", name, v, err)
 			}
@@ -78,14 +78,14 @@ func TestLoginBodies(t *testing.T) {
 }
 
 func TestLoginApps(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	for name, path := range map[string]string{
 		"not allowed": "/" + unlistedApp.String() + "/login/anonymous",
 		"upper case":  "/" + strings.ToUpper(testApp.String()) + "/login/anonymous",
 		"short":       "/abc/login/anonymous",
 		"cloud":       "/auth/v1/abc/login/anonymous",
 	} {
-		expect(t, name, r.do("POST", path, ""), 404, "app_not_found")
+		checkResponse(t, name, r.do("POST", path, ""), 404, "app_not_found")
 	}
 }
 
@@ -103,11 +103,11 @@ func (p *fakeGoogle) Login(_ context.Context, q auth.LoginRequest) (auth.Identit
 
 func TestLoginConfigured(t *testing.T) {
 	p := &fakeGoogle{}
-	r := newRig(t, func(_ *Config, d *Deps) { p.Providers, d.Providers = d.Providers, p })
+	r := newTestAPI(t, func(_ *Config, d *Deps) { p.Providers, d.Providers = d.Providers, p })
 	r.apps.login = auth.LoginConfig{Configured: true, Google: []string{"client"}}
 	path := "/" + testApp.String() + "/login/"
 	for _, method := range []string{"anonymous", "nickname"} {
-		expect(t, method, r.do("POST", path+method, ""), 404, "login_disabled")
+		checkResponse(t, method, r.do("POST", path+method, ""), 404, "login_disabled")
 	}
 	for _, c := range []struct {
 		err    error
@@ -123,7 +123,7 @@ func TestLoginConfigured(t *testing.T) {
 	} {
 		p.id, p.err = auth.Identity{Type: "google", ID: "42", Name: "Ann", Email: "ann@example.org"}, c.err
 		w := r.do("POST", path+"google", `{"idToken":"the-token","nonce":"the-nonce"}`)
-		expect(t, fmt.Sprint(c.err), w, c.status, c.code)
+		checkResponse(t, fmt.Sprint(c.err), w, c.status, c.code)
 		if p.got.IDToken != "the-token" || p.got.Nonce != "the-nonce" || p.got.Method != "google" {
 			t.Errorf("%v: asked for %+v", c.err, p.got)
 		}
@@ -133,7 +133,7 @@ func TestLoginConfigured(t *testing.T) {
 	}
 	// Mint rejects an identity without an ID, which the API reports as a server error.
 	p.id, p.err = auth.Identity{Type: "google"}, nil
-	expect(t, "no id", r.do("POST", path+"google", `{"idToken":"the-token"}`), 500, "internal")
+	checkResponse(t, "no id", r.do("POST", path+"google", `{"idToken":"the-token"}`), 500, "internal")
 	if strings.Contains(r.log.String(), "the-token") || strings.Contains(r.log.String(), "ann@example.org") {
 		t.Errorf("the log leaks user data: %s", r.log)
 	}
@@ -144,15 +144,15 @@ type fullLogins struct{ Logins }
 func (fullLogins) Put(string, auth.Identity) bool { return false }
 
 func TestLoginWithAFullStore(t *testing.T) {
-	r := newRig(t, func(_ *Config, d *Deps) { d.Logins = fullLogins{d.Logins} })
-	expect(t, "login", r.do("POST", "/"+testApp.String()+"/login/nickname", `{"nickname":"a"}`), 200, "")
-	if r.counters.unkept.Load() != 1 {
+	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Logins = fullLogins{d.Logins} })
+	checkResponse(t, "login", r.do("POST", "/"+testApp.String()+"/login/nickname", `{"nickname":"a"}`), 200, "")
+	if r.counters.loginsNotStored.Load() != 1 {
 		t.Error("not counted")
 	}
 }
 
 func TestLoginLimit(t *testing.T) {
-	r := newRig(t, func(c *Config, _ *Deps) { c.LoginsPerSecond = 2 })
+	r := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond = 2 })
 	path := "/" + testApp.String() + "/login/anonymous"
 	from := func(addr, path string) *httptest.ResponseRecorder {
 		q := httptest.NewRequest("POST", path, nil)
@@ -164,39 +164,39 @@ func TestLoginLimit(t *testing.T) {
 		return w
 	}
 	for range 4 {
-		expect(t, "within the burst", from("192.0.2.1:1000", path), 200, "")
+		checkResponse(t, "within the burst", from("192.0.2.1:1000", path), 200, "")
 	}
-	expect(t, "beyond it", from("192.0.2.1:1001", path), 429, "too_many_requests")
-	expect(t, "registerApp too", from("192.0.2.1:1001", "/registerApp"), 429, "too_many_requests")
-	expect(t, "IPv4 in IPv6 is the same", from("[::ffff:192.0.2.1]:1", path), 429, "too_many_requests")
-	expect(t, "a neighbour", from("192.0.2.2:1000", path), 200, "")
+	checkResponse(t, "beyond it", from("192.0.2.1:1001", path), 429, "too_many_requests")
+	checkResponse(t, "registerApp too", from("192.0.2.1:1001", "/registerApp"), 429, "too_many_requests")
+	checkResponse(t, "IPv4 in IPv6 is the same", from("[::ffff:192.0.2.1]:1", path), 429, "too_many_requests")
+	checkResponse(t, "a neighbour", from("192.0.2.2:1000", path), 200, "")
 	for i := range 4 {
-		expect(t, "one /64", from(fmt.Sprintf("[2001:db8::%d]:1", i), path), 200, "")
+		checkResponse(t, "one /64", from(fmt.Sprintf("[2001:db8::%d]:1", i), path), 200, "")
 	}
-	expect(t, "one /64, beyond", from("[2001:db8::ffff]:1", path), 429, "too_many_requests")
-	expect(t, "another /64", from("[2001:db8:0:1::1]:1", path), 200, "")
+	checkResponse(t, "one /64, beyond", from("[2001:db8::ffff]:1", path), 429, "too_many_requests")
+	checkResponse(t, "another /64", from("[2001:db8:0:1::1]:1", path), 200, "")
 	r.clock.add(time.Second)
-	expect(t, "a second later", from("192.0.2.1:1000", path), 200, "")
-	expect(t, "a second later", from("192.0.2.1:1000", path), 200, "")
-	expect(t, "a second later, beyond", from("192.0.2.1:1000", path), 429, "too_many_requests")
+	checkResponse(t, "a second later", from("192.0.2.1:1000", path), 200, "")
+	checkResponse(t, "a second later", from("192.0.2.1:1000", path), 200, "")
+	checkResponse(t, "a second later, beyond", from("192.0.2.1:1000", path), 429, "too_many_requests")
 	for range 4 {
 		from("127.0.0.1:1", path)
 	}
-	expect(t, "loopback is limited too", from("127.0.0.1:1", path), 429, "too_many_requests")
+	checkResponse(t, "loopback is limited too", from("127.0.0.1:1", path), 429, "too_many_requests")
 
-	lifted := newRig(t, func(c *Config, _ *Deps) { c.LoginsPerSecond, c.LiftLoopback = 2, true })
+	lifted := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond, c.LiftLoopback = 2, true })
 	r = lifted
 	for range 50 {
-		expect(t, "lifted", from("127.0.0.1:1", path), 200, "")
-		expect(t, "lifted", from("[::1]:1", path), 200, "")
+		checkResponse(t, "lifted", from("127.0.0.1:1", path), 200, "")
+		checkResponse(t, "lifted", from("[::1]:1", path), 200, "")
 	}
 }
 
 func TestUsers(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	login := func(app wire.AppID, method, body string) auth.Verified {
 		w := r.do("POST", "/"+app.String()+"/login/"+method, body)
-		v, err := r.deps.Tokens.Verify([]byte(decode[tokenAnswer](t, w).Token))
+		v, err := r.deps.Tokens.Verify([]byte(decode[tokenResponse](t, w).Token))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -211,7 +211,7 @@ func TestUsers(t *testing.T) {
 	check := func(name, path string, want profile, header ...string) {
 		t.Helper()
 		w := r.do("GET", path, "", header...)
-		expect(t, name, w, 200, "")
+		checkResponse(t, name, w, 200, "")
 		if got := decode[profile](t, w); got != want {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
@@ -225,9 +225,9 @@ func TestUsers(t *testing.T) {
 	for name, id := range map[string]string{
 		"two apps": "both", "unknown": "nosuch", "forged": anon.ID[:17] + "!", "odd": "%00%0a%1b", "slash": "a%2fb",
 	} {
-		expect(t, name, r.do("GET", "/users/"+id, ""), 404, "user_not_found")
+		checkResponse(t, name, r.do("GET", "/users/"+id, ""), 404, "user_not_found")
 	}
-	expect(t, "long", r.do("GET", "/users/"+strings.Repeat("x", 256), ""), 400, "bad_user_id")
+	checkResponse(t, "long", r.do("GET", "/users/"+strings.Repeat("x", 256), ""), 400, "bad_user_id")
 
 	perApp := "/" + testApp.String() + "/users/"
 	secret := []string{"Authorization", testSecret}
@@ -236,14 +236,14 @@ func TestUsers(t *testing.T) {
 	check("token", perApp+nick.ID, nickProfile, "Authorization", r.token(testApp, "any"))
 	check("anonymous, the app's separator", perApp+anon.ID, profile{Type: "anonymous", ID: anon.ID, Name: anon.Name}, secret...)
 	check("known to two", perApp+"both", profile{Type: "google", ID: "both", Name: "A"}, secret...)
-	expect(t, "unknown", r.do("GET", perApp+"nosuch", "", secret...), 404, "user_not_found")
-	expect(t, "long", r.do("GET", perApp+strings.Repeat("x", 256), "", secret...), 400, "bad_user_id")
-	expect(t, "no app", r.do("GET", "/abc/users/both", "", secret...), 404, "app_not_found")
+	checkResponse(t, "unknown", r.do("GET", perApp+"nosuch", "", secret...), 404, "user_not_found")
+	checkResponse(t, "long", r.do("GET", perApp+strings.Repeat("x", 256), "", secret...), 400, "bad_user_id")
+	checkResponse(t, "no app", r.do("GET", "/abc/users/both", "", secret...), 404, "app_not_found")
 	for name, value := range map[string]string{
 		"nothing": "", "another secret": "other", "another app's token": r.token(otherApp, "any"), "garbage": "a.b.c", "1 MiB": strings.Repeat("x", 1<<20),
 	} {
 		for _, id := range []string{nick.ID, "nosuch"} { // the response must not reveal whether the user exists
-			expect(t, name, r.do("GET", perApp+id, "", "Authorization", value), 401, "unauthorized")
+			checkResponse(t, name, r.do("GET", perApp+id, "", "Authorization", value), 401, "unauthorized")
 		}
 	}
 }

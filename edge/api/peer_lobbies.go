@@ -49,10 +49,10 @@ type cachedLobbies struct {
 
 // Lobbies returns up to limit public lobbies from all nodes, newest first.
 func (r *peerLobbies) Lobbies(app wire.AppID, region string, limit int) []Lobby {
-	return newest(slices.Concat(r.Rooms.Lobbies(app, region, limit), r.cachedFetch(LobbyQuery{app, region})), limit)
+	return newestLobbies(slices.Concat(r.Rooms.Lobbies(app, region, limit), r.cachedFetch(LobbyQuery{app, region})), limit)
 }
 
-func newest(list []Lobby, limit int) []Lobby {
+func newestLobbies(list []Lobby, limit int) []Lobby {
 	slices.SortStableFunc(list, func(a, b Lobby) int { return b.CreatedAt.Compare(a.CreatedAt) })
 	return slices.Clone(list[:min(len(list), limit)])
 }
@@ -65,7 +65,7 @@ func (r *peerLobbies) cachedFetch(q LobbyQuery) []Lobby {
 		return known.list
 	}
 	got, _, _ := r.fetches.Do(q.App.String()+q.Region, func() (any, error) {
-		list := newest(r.fetch(q), MaxPeerLobbies)
+		list := newestLobbies(r.fetch(q), MaxPeerLobbies)
 		now := time.Now()
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -14,10 +14,10 @@ import (
 
 // problem is an error that a handler returns to have it written as a JSON error response.
 type problem struct {
-	status  int
-	code    string
-	message string
-	retry   int
+	status     int
+	code       string
+	message    string
+	retryAfter int // minimum value of the Retry-After header in seconds, or 0 to omit the header
 }
 
 func (p *problem) Error() string { return p.code }
@@ -57,8 +57,8 @@ var (
 
 // writeProblem writes an error response. It adds jitter to Retry-After, which spreads out the retries.
 func writeProblem(w http.ResponseWriter, p *problem) {
-	if p.retry > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(p.retry+rand.IntN(p.retry+1)))
+	if p.retryAfter > 0 {
+		w.Header().Set("Retry-After", strconv.Itoa(p.retryAfter+rand.IntN(p.retryAfter+1)))
 	}
 	if p.status == http.StatusUpgradeRequired {
 		w.Header().Set("Upgrade", "websocket")
@@ -125,37 +125,37 @@ func truncateForLog(s string) string {
 	return s
 }
 
-type recorder struct {
+type statusRecorder struct {
 	http.ResponseWriter
 	status int
 	wrote  bool
 }
 
-func (r *recorder) WriteHeader(status int) {
+func (r *statusRecorder) WriteHeader(status int) {
 	r.status, r.wrote = status, true
 	r.ResponseWriter.WriteHeader(status)
 }
 
 // Unwrap lets http.ResponseController reach the underlying ResponseWriter.
-func (r *recorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-// discard is a ResponseWriter that records the status and headers, and drops the body.
-type discard struct {
+// headerRecorder is a ResponseWriter that records the status and headers, and drops the body.
+type headerRecorder struct {
 	header http.Header
 	status int
 }
 
-func (d *discard) Header() http.Header         { return d.header }
-func (d *discard) Write(b []byte) (int, error) { return len(b), nil }
-func (d *discard) WriteHeader(status int)      { d.status = status }
+func (d *headerRecorder) Header() http.Header         { return d.header }
+func (d *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
+func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
 
 // counters counts responses by endpoint and status. Clients cannot add new keys, so the map stays small.
 type counters struct {
-	responses sync.Map // responseKey -> *atomic.Uint64
-	panics    atomic.Uint64
-	limited   atomic.Uint64
-	replayed  atomic.Uint64
-	unkept    atomic.Uint64
+	responses       sync.Map // responseKey -> *atomic.Uint64
+	panics          atomic.Uint64
+	loginsLimited   atomic.Uint64
+	createsReplayed atomic.Uint64
+	loginsNotStored atomic.Uint64
 }
 
 type responseKey struct {
@@ -180,8 +180,8 @@ func (a *API) Collect(emit func(name string, value float64, labels ...string)) {
 		return true
 	})
 	emit("http_panics_total", float64(a.counters.panics.Load()))
-	emit("logins_limited_total", float64(a.counters.limited.Load()))
-	emit("logins_not_kept_total", float64(a.counters.unkept.Load()))
-	emit("create_replayed_total", float64(a.counters.replayed.Load()))
+	emit("logins_limited_total", float64(a.counters.loginsLimited.Load()))
+	emit("logins_not_kept_total", float64(a.counters.loginsNotStored.Load()))
+	emit("create_replayed_total", float64(a.counters.createsReplayed.Load()))
 	emit("idempotency_keys", float64(a.attempts.size()))
 }

@@ -14,8 +14,8 @@ import (
 )
 
 type module struct {
-	text, zipped []byte
-	tag          string
+	text, gzipped []byte
+	etag          string
 }
 
 // modules maps URL paths to the modules of the JavaScript client.
@@ -25,17 +25,17 @@ var modules = sync.OnceValue(func() map[string]module {
 
 func newModule(text []byte) (m module) {
 	m.text = text
-	m.tag = fmt.Sprintf(`W/"%x"`, sha256.Sum256(m.text)) // the ETag is weak, because the gzip response uses it too
+	m.etag = fmt.Sprintf(`W/"%x"`, sha256.Sum256(m.text)) // the ETag is weak, because the gzip response uses it too
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, _ = w.Write(m.text) // writes to a Buffer never fail
 	_ = w.Close()
-	m.zipped = b.Bytes()
+	m.gzipped = b.Bytes()
 	return m
 }
 
-// webTransport serves the URL and the optional certificate hash for a WebTransport connection.
-func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
+// handleWebTransportInfo serves the URL and the optional certificate hash for a WebTransport connection.
+func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) error {
 	if a.deps.WebTransport == nil {
 		return problemNotFound
 	}
@@ -52,7 +52,7 @@ func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 		if !ok {
 			return problemHost
 		}
-		if at.host == "localhost" { // browsers resolve localhost only to ::1 here, and some machines lack IPv6
+		if at.host == "localhost" { // for WebTransport, browsers resolve localhost only to ::1, which some machines lack
 			at.host = "127.0.0.1"
 		}
 		info.URL, info.CertificateHash = fmt.Sprintf("https://%s:%d", at.host, at.port), hash
@@ -61,18 +61,18 @@ func (a *API) webTransport(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// script serves a module of the JavaScript client. Browsers must revalidate their cached copy on each load, so the client
+// handleScript serves a module of the JavaScript client. Browsers must revalidate their cached copy on each load, so the client
 // always matches the node's version.
-func (a *API) script(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleScript(w http.ResponseWriter, r *http.Request) error {
 	m, h := modules()[r.URL.Path], w.Header()
 	h.Set("Content-Type", "text/javascript; charset=utf-8")
 	h.Set("Cache-Control", "no-cache")
-	h.Set("ETag", m.tag)
+	h.Set("ETag", m.etag)
 	h.Set("Vary", "Accept-Encoding")
 	text := m.text
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		h.Set("Content-Encoding", "gzip")
-		text = m.zipped
+		text = m.gzipped
 	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(text))
 	return nil

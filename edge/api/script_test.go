@@ -8,7 +8,7 @@ import (
 )
 
 func TestScriptIsOneModuleForPagesOfAnyOrigin(t *testing.T) {
-	r := newRig(t, nil)
+	r := newTestAPI(t, nil)
 	w := r.do("GET", "/trunkline.js", "", "Origin", "null")
 	h, text := w.Header(), w.Body.String()
 	if w.Code != 200 || h.Get("Content-Type") != "text/javascript; charset=utf-8" || h.Get("Access-Control-Allow-Origin") != "*" {
@@ -32,7 +32,7 @@ func TestScriptIsOneModuleForPagesOfAnyOrigin(t *testing.T) {
 
 func TestPageLearnsHowToConnectByWebTransport(t *testing.T) {
 	hash := "q83v"
-	with := newRig(t, func(_ *Config, d *Deps) { d.WebTransport = func() (string, error) { return hash, nil } })
+	with := newTestAPI(t, func(_ *Config, d *Deps) { d.WebTransport = func() (string, error) { return hash, nil } })
 	for _, c := range []struct{ host, hash, want string }{
 		{"localhost:8080", "q83v", `{"url":"https://127.0.0.1:8080","certificateHash":"q83v"}`},
 		{"[::1]:8080", "q83v", `{"url":"https://[::1]:8080","certificateHash":"q83v"}`},
@@ -43,7 +43,7 @@ func TestPageLearnsHowToConnectByWebTransport(t *testing.T) {
 			t.Errorf("%s: %d %s, want %s", c.host, w.Code, w.Body, c.want)
 		}
 	}
-	if w := newRig(t, nil).do("GET", "/webtransport.json", ""); w.Code != 404 {
+	if w := newTestAPI(t, nil).do("GET", "/webtransport.json", ""); w.Code != 404 {
 		t.Errorf("a node without WebTransport returns %d %s", w.Code, w.Body)
 	}
 }

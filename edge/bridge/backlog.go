@@ -13,8 +13,8 @@ import (
 const (
 	// tableTimeout is how long a peer's request waits for this node's table to catch up.
 	tableTimeout = 5 * time.Second
-	// slowAfter is the number of queued requests from one client at which this node asks the peer to pause that client.
-	slowAfter = 1024
+	// pauseThreshold is the number of queued requests from one client at which this node asks the peer to pause that client.
+	pauseThreshold = 1024
 	// maxBacklogRequests and maxBacklogBytes limit the total backlog of one flow. A peer that obeys flow control stays far
 	// below both limits.
 	maxBacklogRequests = 100_000
@@ -41,7 +41,7 @@ type request struct {
 	seq      uint64
 	user     string
 	payload  []byte
-	queued   time.Time
+	queuedAt time.Time
 	deadline time.Time // when to stop waiting for the table to catch up; zero until the wait begins
 }
 
@@ -58,12 +58,12 @@ type backlog struct {
 
 // handleOrEnqueue handles a request immediately if possible, and otherwise adds the request to the backlog. Only the link's
 // reader may call this method.
-func (rr *remoteRoom) submit(q request) {
+func (rr *remoteRoom) handleOrEnqueue(q request) {
 	rr.mu.Lock()
 	behind := len(rr.queue) > 0 && (q.session == nil || q.session.backlog.Load() > 0)
 	rr.mu.Unlock()
 	if !behind {
-		if done, _ := rr.handle(&q, &rr.in.forwarded); done {
+		if done, _ := rr.tryHandle(&q, &rr.in.unflushed); done {
 			return
 		}
 	}
@@ -72,12 +72,12 @@ func (rr *remoteRoom) submit(q request) {
 
 func (rr *remoteRoom) enqueue(q request) {
 	in := rr.in
-	in.forwarded.flush() // earlier acknowledgements must precede those that drain sends
-	q.payload, q.queued = slices.Clone(q.payload), time.Now()
+	in.unflushed.flush() // earlier acknowledgements must precede those that drain sends
+	q.payload, q.queuedAt = slices.Clone(q.payload), time.Now()
 	in.charge(len(q.payload), 1)
 	rr.mu.Lock()
-	if s := q.session; s != nil && s.backlog.Add(1)%slowAfter == 0 {
-		s.slowed = true
+	if s := q.session; s != nil && s.backlog.Add(1)%pauseThreshold == 0 {
+		s.pauseRequested = true
 		rr.uplink.Pause(s.channel)
 	}
 	rr.queue = append(rr.queue, q)
@@ -97,8 +97,8 @@ func (rr *remoteRoom) dequeue() (next request, ok bool) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 	rr.in.charge(-len(rr.queue[0].payload), -1)
-	if s := rr.queue[0].session; s != nil && s.backlog.Add(-1) == 0 && s.slowed {
-		s.slowed = false
+	if s := rr.queue[0].session; s != nil && s.backlog.Add(-1) == 0 && s.pauseRequested {
+		s.pauseRequested = false
 		rr.uplink.Ack(s.channel, 0)
 	}
 	rr.queue[0], rr.queue = request{}, rr.queue[1:]
@@ -117,17 +117,17 @@ func (in *Inbound) charge(bytes, requests int) {
 	in.flow.Charge(bytes + requests*requestOverhead)
 }
 
-// Queued returns the number of bytes queued in each direction, excluding the link's buffer.
-func (in *Inbound) Queued() (toBackend, toPeer int) {
+// QueuedBytes returns the number of bytes queued in each direction, excluding the link's buffer.
+func (in *Inbound) QueuedBytes() (toBackend, toPeer int) {
 	return int(in.backlogBytes.Load()), in.far.Queued() - in.flow.Pending()
 }
 
 // drain handles the queued requests in order until the backlog is empty. q is the first request in the backlog.
 func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	defer rr.in.env.Recover(rr.in.Cut)
-	var f forwarded
+	var f pendingFlush
 	for more := true; more; {
-		done, retry := rr.handle(&q, &f)
+		done, retry := rr.tryHandle(&q, &f)
 		if done {
 			if q.session != nil && q.session.backlog.Load() == 1 {
 				f.flush() // these acknowledgements must precede any that the link's reader sends next
@@ -149,14 +149,14 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	rr.in.far.Flush()
 }
 
-// handle attempts a request without blocking. If done is false, the caller must try again when the retry channel or rr.wake
+// tryHandle attempts a request without blocking. If done is false, the caller must try again when the retry channel or rr.wake
 // fires.
-func (rr *remoteRoom) handle(q *request, f *forwarded) (done bool, retry <-chan struct{}) {
+func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <-chan struct{}) {
 	switch s := q.session; {
 	case q.kind == requestRelease || rr.closed.Load():
 		rr.close()
 	case q.kind == requestData:
-		attempt := room.Attempt{Since: q.queued}
+		attempt := room.Attempt{Since: q.queuedAt}
 		done = s.forward(q.seq, q.payload, &attempt, f)
 		return done, attempt.Space
 	case q.kind == requestClose:

@@ -111,8 +111,8 @@ func (b *Bridge) peers() (peers []wire.LeaseID) {
 	return peers
 }
 
-// Alone implements owner.Remote.
-func (b *Bridge) Alone() bool { return len(b.peers()) == 0 }
+// IsOnlyNode implements owner.Remote.
+func (b *Bridge) IsOnlyNode() bool { return len(b.peers()) == 0 }
 
 // Probe implements owner.Remote. It returns false if the peer does not reply within probeTimeout.
 func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
@@ -129,14 +129,14 @@ func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
 func (b *Bridge) Reachable(entry *placement.Backend) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if out := b.outbound[entry.ID]; out != nil && !out.leadsTo(entry.Node) {
+	if out := b.outbound[entry.ID]; out != nil && !out.isOpenTo(entry.Node) {
 		return false
 	}
 	return b.IsPeer(entry.Node) && !slices.Contains(b.unreachable, entry.Node)
 }
 
-// Unreachable returns the peers that this node needs but cannot connect to.
-func (b *Bridge) Unreachable() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
+// UnreachablePeers returns the peers that this node needs but cannot connect to.
+func (b *Bridge) UnreachablePeers() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
 
 // NodesChanged closes the links to peers that no longer have a lease. It is not safe for concurrent use.
 func (b *Bridge) NodesChanged() {
@@ -166,7 +166,7 @@ func (b *Bridge) signalPeersChanged() {
 
 // Sweep closes idle flows and the links to expired peers. The router calls it once per second.
 func (b *Bridge) Sweep() {
-	unreachable := b.Unreachable()
+	unreachable := b.UnreachablePeers()
 	for _, node := range unreachable {
 		if !b.IsPeer(node) {
 			b.Links.End(node) // the link was opened after the lease had ended
@@ -201,7 +201,7 @@ func (b *Bridge) Inbound() (flows []*Inbound) {
 
 // waitUntil blocks until done returns true, and rechecks done whenever the channel from changed is closed. It returns false
 // if the timeout expires or ctx is canceled first.
-func await(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
+func waitUntil(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
@@ -232,7 +232,7 @@ type meteredFlow struct {
 }
 
 // newMeteredFlow registers a flow with the memory budget. The budget calls cut if it must close the flow to free memory.
-func (b *Bridge) meter(flow Flow, cut func()) meteredFlow {
+func (b *Bridge) newMeteredFlow(flow Flow, cut func()) meteredFlow {
 	return meteredFlow{flow, pipe.NewConn(closerConn{close: cut}, pipe.Options{Budget: b.env.Memory})}
 }
 

@@ -50,7 +50,7 @@ type remoteCreate struct {
 // NewRoom passes a peer's new room to the backend.
 func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
 	if rr := in.findOrAddRoom(id, epoch); rr != nil {
-		rr.submit(request{kind: requestCreate, user: string(user), payload: data})
+		rr.handleOrEnqueue(request{kind: requestCreate, user: string(user), payload: data})
 	} else {
 		in.far.Uplink(id, epoch).Refuse(wire.CodeTryLater, "")
 	}
@@ -98,6 +98,6 @@ func (b *Bridge) RowChanged(key room.Key) {
 		b.creates.CompareAndDelete(key, c)
 	case !c.room.in.ended.Load():
 	case !b.IsPeer(c.room.in.node) || time.Since(c.started) > b.env.Config.AcceptWait+reopenTimeout:
-		b.owner.MakeFirm(key, row.Epoch) // the peer will not finish the create, but the backend has the room
+		b.owner.ConfirmRow(key, row.Epoch) // the peer will not finish the create, but the backend has the room
 	}
 }

@@ -39,7 +39,7 @@ type Inbound struct {
 	backlogBytes    atomic.Int64
 	backlogRequests atomic.Int64
 
-	forwarded      forwarded // used only by the link's reader
+	unflushed      pendingFlush // used only by the link's reader
 	ackTimer       *time.Timer
 	ackScheduled   atomic.Bool
 	flushScheduled atomic.Bool
@@ -70,14 +70,14 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 	case s == nil:
 	case unreliable:
 		s.forwardUnreliable(payload)
-	case s.backlog.Load() > 0 || !s.forward(seq, payload, &attempt, &in.forwarded):
+	case s.backlog.Load() > 0 || !s.forward(seq, payload, &attempt, &in.unflushed):
 		s.parent.enqueue(request{kind: requestData, session: s, seq: seq, payload: payload})
 	}
 }
 
 // forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
 // dropped, the peer regains the message's flow-control credit.
-func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
+func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *pendingFlush) bool {
 	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
 		why := a.Refusal
 		if why == nil {
@@ -89,10 +89,10 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *
 	return true
 }
 
-func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.Attempt, f *forwarded) bool {
+func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.Attempt, f *pendingFlush) bool {
 	r.Lock()
 	defer r.Unlock()
-	if !s.joined || s.member.Obsolete(seq) {
+	if !s.joined || s.member.ShouldDrop(seq) {
 		return true
 	}
 	downlink := s.member.Downlink()
@@ -116,12 +116,12 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 	r.Lock()
 	defer r.Unlock()
 	if conn := r.SendUnreliable(s.member, payload); conn != nil {
-		in.forwarded.addTunnel(conn)
+		in.unflushed.addTunnel(conn)
 	}
 }
 
-// forwarded collects the tunnels to flush and the acknowledgements to send after a batch of messages.
-type forwarded struct {
+// pendingFlush collects the tunnels to flush and the acknowledgements to send after a batch of messages.
+type pendingFlush struct {
 	tunnels []room.Flusher
 	acks    []ack // sent on behalf of a legacy backend
 }
@@ -131,13 +131,13 @@ type ack struct {
 	seq     uint64
 }
 
-func (f *forwarded) addTunnel(t room.Flusher) {
+func (f *pendingFlush) addTunnel(t room.Flusher) {
 	if n := len(f.tunnels); n == 0 || f.tunnels[n-1] != t {
 		f.tunnels = append(f.tunnels, t)
 	}
 }
 
-func (f *forwarded) addAck(s *remoteSession, seq uint64) {
+func (f *pendingFlush) addAck(s *remoteSession, seq uint64) {
 	if i := s.ackIndex; i < len(f.acks) && f.acks[i].session == s {
 		f.acks[i].seq = seq
 		return
@@ -147,7 +147,7 @@ func (f *forwarded) addAck(s *remoteSession, seq uint64) {
 }
 
 // flush writes to the tunnels and then queues the acknowledgements. The caller flushes the flow.
-func (f *forwarded) flush() {
+func (f *pendingFlush) flush() {
 	for i, t := range f.tunnels {
 		t.Flush()
 		f.tunnels[i] = nil
@@ -161,7 +161,7 @@ func (f *forwarded) flush() {
 
 // Flush flushes the tunnel and the flow. If only acknowledgements are queued on the flow, Flush delays them by ackDelay.
 func (in *Inbound) Flush() {
-	in.forwarded.flush()
+	in.unflushed.flush()
 	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
 		in.ackTimer.Reset(ackDelay)
 	}

@@ -49,7 +49,7 @@ func (b *Bridge) SendSynced(entry *placement.Backend) {
 		return
 	}
 	if out := b.Find(entry.ID); out != nil {
-		if !out.leadsTo(entry.Node) {
+		if !out.isOpenTo(entry.Node) {
 			return // SendSynced runs again once the flow is replaced
 		}
 		out.near.Flush()
@@ -63,7 +63,7 @@ func (b *Bridge) AwaitSessions(ctx context.Context, to owner.Attachment) {
 		_, synced := b.synced.Get(syncKey{node, to})
 		return !synced
 	}
-	complete := await(ctx, syncTimeout, b.peersChanged, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
+	complete := waitUntil(ctx, syncTimeout, b.peersChanged, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 	if t := b.owner.Tunnel(to.Backend); !complete && t != nil && t.Attachment == to {
 		b.env.Stats.SyncsTimedOut.Add(1)
 	}
@@ -83,7 +83,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 		for _, s := range sessions {
 			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
 			owner.SendNativeLeave(out.near, entry.Gen, out.channels.Add(nil), &s)
-			out.leaving[s.Room] = s.Epoch
+			out.pendingReleases[s.Room] = s.Epoch
 			out.mu.Unlock()
 		}
 		out.near.Flush()
@@ -114,7 +114,7 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	b.earlyNotices.Add(1)
 	b.env.Go(func(ctx context.Context) {
 		defer b.earlyNotices.Add(-1)
-		await(ctx, syncTimeout, b.env.Table.Changed, func() bool { return b.importLeaves(id, sessions) })
+		waitUntil(ctx, syncTimeout, b.env.Table.Changed, func() bool { return b.importLeaves(id, sessions) })
 	})
 }
 
@@ -124,7 +124,7 @@ func (b *Bridge) importLeaves(id wire.BackendID, sessions []tunnel.Session) bool
 	entry, known := b.env.Table.Backend(id)
 	if known && !entry.Native {
 		for i := range sessions {
-			b.owner.Accounts.Import(owner.ProcessOf(&entry), &sessions[i])
+			b.owner.Accounts.ImportLeave(owner.ProcessOf(&entry), &sessions[i])
 		}
 		b.env.BackendChanged(entry.App, id) // makes the router send the leaves to the backend
 	}

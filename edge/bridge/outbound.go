@@ -30,19 +30,19 @@ type Outbound struct {
 	near   *tunnel.Near
 
 	channels  room.Channels[channel]
-	creates   owner.Creates
+	creates   owner.PendingCreates
 	isolation chan struct{}
 	done      chan struct{}
 
-	state   atomic.Int32 // flowOpen, flowBroken or flowClosed
-	stalled atomic.Bool
-	blocked atomic.Bool // a client waits for the link to reconnect
+	state             atomic.Int32 // flowOpen, flowBroken or flowClosed
+	peerUnreachable   atomic.Bool
+	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
 
 	lastUsed time.Time // guarded by Bridge.mu
 
-	mu      sync.Mutex
-	routes  map[wire.RoomID]*route
-	leaving map[wire.RoomID]wire.Epoch // unused rooms that still have queued frames
+	mu              sync.Mutex
+	routes          map[wire.RoomID]*route
+	pendingReleases map[wire.RoomID]wire.Epoch // unused rooms that still have queued frames
 
 	// Only the link's reader uses these fields.
 	batch     room.Batch
@@ -71,7 +71,7 @@ func (c *channel) Downlink() *room.Downlink {
 		return nil
 	}
 	if !out.flow.Connected() {
-		out.blocked.Store(true)
+		out.hasBlockedClients.Store(true)
 		if !out.flow.Connected() { // check again, because Resumed may have run before the flag was set
 			return nil
 		}
@@ -110,7 +110,7 @@ func (out *Outbound) Writable() {
 
 // Resumed wakes the clients that were waiting for the link to reconnect.
 func (out *Outbound) Resumed() {
-	if out.blocked.Swap(false) {
+	if out.hasBlockedClients.Swap(false) {
 		for _, r := range out.Rooms() {
 			r.Update(r.WakeReaders)
 		}
@@ -125,7 +125,7 @@ func (out *Outbound) ToSession(number uint32, _ uint64, payload []byte, unreliab
 		return
 	}
 	c.session.Deliver(&out.batch, payload, unreliable)
-	out.batch.Count(payload, 1)
+	out.batch.RecordDelivery(payload, 1)
 }
 
 // ToUser forwards a message to all sessions of a user.
@@ -136,7 +136,7 @@ func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []by
 	}
 	defer r.Unlock()
 	if r.ToUser(&out.batch, user, payload) {
-		out.batch.Count(payload, 1)
+		out.batch.RecordDelivery(payload, 1)
 	} else {
 		out.env.Stats.DroppedNoSession.Add(1)
 	}
@@ -147,7 +147,7 @@ func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payl
 	if r := out.lockRoom(id, epoch); r != nil {
 		defer r.Unlock()
 		out.env.Stats.Broadcasts.Add(1)
-		out.batch.Count(payload, r.ToAll(&out.batch, except, payload, unreliable))
+		out.batch.RecordDelivery(payload, r.ToAll(&out.batch, except, payload, unreliable))
 	}
 }
 

@@ -40,12 +40,12 @@ type remoteRoom struct {
 
 // remoteSession is the proxy for a session on a peer. It implements owner.Client.
 type remoteSession struct {
-	parent  *remoteRoom
-	channel uint32 // the session's channel number on the flow
-	member  *owner.Member
-	room    atomic.Pointer[room.Room] // nil until the table has confirmed the room
-	backlog atomic.Int32              // number of this session's requests in the room's backlog
-	slowed  bool                      // the peer was asked to pause the client; guarded by backlog.mu
+	parent         *remoteRoom
+	channel        uint32 // the session's channel number on the flow
+	member         *owner.Member
+	room           atomic.Pointer[room.Room] // nil until the table has confirmed the room
+	backlog        atomic.Int32              // number of this session's requests in the room's backlog
+	pauseRequested bool                      // the peer was asked to pause the client; guarded by backlog.mu
 
 	// The room's lock guards these fields.
 	info     tunnel.Session
@@ -60,7 +60,7 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 		bridge: b, env: b.env, node: from, target: owner.Attachment{Backend: backend, Gen: gen},
 		rooms: make(map[wire.RoomID]*remoteRoom), sessions: make(map[uint32]*remoteSession),
 	}
-	in.flow = b.meter(flow, in.Cut)
+	in.flow = b.newMeteredFlow(flow, in.Cut)
 	in.far = tunnel.NewFar(in.flow, b.env.Tunnel)
 	in.output.To, in.output.Throttle = in.far, in.throttle
 	in.ackTimer = time.AfterFunc(time.Hour, in.flushAcks)
@@ -91,7 +91,7 @@ func (in *Inbound) Ended(err error) {
 		return
 	}
 	in.env.Go(func(ctx context.Context) {
-		await(ctx, reopenTimeout, b.peersChanged, func() bool { return !b.IsPeer(in.node) })
+		waitUntil(ctx, reopenTimeout, b.peersChanged, func() bool { return !b.IsPeer(in.node) })
 		if ctx.Err() == nil {
 			for rr := range in.allRooms() {
 				rr.close()
@@ -151,13 +151,13 @@ func (in *Inbound) Open(info tunnel.Session) {
 	in.mu.Lock()
 	in.sessions[s.channel], rr.sessions[s.channel] = s, s
 	in.mu.Unlock()
-	rr.submit(request{kind: requestOpen, session: s})
+	rr.handleOrEnqueue(request{kind: requestOpen, session: s})
 }
 
 // Closed removes a session once its queued messages have been forwarded.
 func (in *Inbound) Closed(channel uint32, _ uint64, code wire.Code) {
 	if s := in.session(channel); s != nil {
-		s.parent.submit(request{kind: requestClose, session: s, code: code})
+		s.parent.handleOrEnqueue(request{kind: requestClose, session: s, code: code})
 	}
 }
 
@@ -172,7 +172,7 @@ func (in *Inbound) Released(id wire.RoomID, epoch wire.Epoch) {
 	}
 	in.mu.Unlock()
 	if current {
-		rr.submit(request{kind: requestRelease})
+		rr.handleOrEnqueue(request{kind: requestRelease})
 	}
 }
 
@@ -196,7 +196,7 @@ func (rr *remoteRoom) Evict() {
 	entry, live := rr.in.env.LiveBackend(rr.in.target.Backend)
 	rr.handover = entry.Native || live && !rr.in.ended.Load()
 	rr.reject()
-	rr.room.Later(rr.close)
+	rr.room.AfterUnlock(rr.close)
 }
 
 // close drops the backlog and removes the remaining sessions. The caller must not hold any lock.
@@ -234,7 +234,7 @@ func (s *remoteSession) join(key room.Key) (hosted bool) {
 		hosted, s.joined = true, true
 		rr.users[s.info.User]++
 		b.env.Stats.RemoteSessions.Add(1)
-		r.LearnName(s.info.Join)
+		r.SetNameFromJoin(s.info.Join)
 		host.Add(s.member)
 	})
 	return hosted

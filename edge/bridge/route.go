@@ -44,7 +44,7 @@ func (b *Bridge) Connect(id wire.BackendID) *Outbound {
 		b.outbound[id] = b.openFlow(&entry)
 	}
 	out := b.outbound[id]
-	if !out.leadsTo(entry.Node) {
+	if !out.isOpenTo(entry.Node) {
 		return nil
 	}
 	out.lastUsed = time.Now()
@@ -55,18 +55,18 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out := &Outbound{
 		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.Batch{Env: b.env},
 		opened: make(chan struct{}), done: make(chan struct{}), isolation: make(chan struct{}, 1),
-		routes: make(map[wire.RoomID]*route), leaving: make(map[wire.RoomID]wire.Epoch),
+		routes: make(map[wire.RoomID]*route), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
 	defer close(out.opened)
 	out.gen.Store(uint32(entry.Gen))
-	out.flow = b.meter(b.Links.Flow(entry.Node, entry.ID, entry.Gen, out), func() { out.Ended(errCut) })
+	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, out), func() { out.Ended(errCut) })
 	out.flow.memory.SetOwner(entry.App.Hash())
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
 	b.env.Stats.OutboundFlows.Add(1)
 	return out
 }
 
-func (out *Outbound) leadsTo(node wire.LeaseID) bool {
+func (out *Outbound) isOpenTo(node wire.LeaseID) bool {
 	return out.node == node && out.state.Load() == flowOpen
 }
 
@@ -77,8 +77,8 @@ func (b *Bridge) Find(id wire.BackendID) *Outbound {
 	return b.outbound[id]
 }
 
-// Follow updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
-func (b *Bridge) Follow(id wire.BackendID) {
+// Reconcile updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
+func (b *Bridge) Reconcile(id wire.BackendID) {
 	out := b.Find(id)
 	if out == nil {
 		return
@@ -162,11 +162,11 @@ func (out *Outbound) updateRooms() {
 
 // sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
 func (out *Outbound) sweep(stalled bool) {
-	if out.stalled.Swap(stalled) != stalled {
+	if out.peerUnreachable.Swap(stalled) != stalled {
 		out.updateRooms()
 	}
 	out.mu.Lock()
-	leaving, used := maps.Clone(out.leaving), len(out.routes) > 0
+	leaving, used := maps.Clone(out.pendingReleases), len(out.routes) > 0
 	out.mu.Unlock()
 	for id, epoch := range leaving {
 		out.leaveIfUnused(id, epoch)
@@ -194,9 +194,9 @@ func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
 	out.mu.Lock()
 	defer out.mu.Unlock()
 	if out.routes[id] != nil || out.state.Load() != flowOpen || out.near.Leave(id, epoch) {
-		delete(out.leaving, id)
+		delete(out.pendingReleases, id)
 	} else {
-		out.leaving[id] = epoch
+		out.pendingReleases[id] = epoch
 	}
 }
 
@@ -222,7 +222,8 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
 	rt.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
 	out.routes[r.ID] = rt
-	if out.Process.Native { // send pending leaves first, because their OPEN frames would displace the clients' new sessions
+	// Send pending leaves first. Each leave briefly reopens an old session, which would displace the same client's new session.
+	if out.Process.Native {
 		b.owner.Accounts.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
 			owner.SendNativeLeave(out.near, row.Gen, out.channels.Add(nil), s)
 			r.FlushLater(out.near)
@@ -231,7 +232,7 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	return rt
 }
 
-func (rt *route) Ready() bool { return !rt.out.stalled.Load() }
+func (rt *route) Ready() bool { return !rt.out.peerUnreachable.Load() }
 
 func (rt *route) Isolation() chan struct{} { return rt.out.isolation }
 
@@ -250,7 +251,7 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	c.number = out.channels.Add(c)
 	rt.channels[c] = struct{}{}
 	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
-	out.bridge.owner.Accounts.Enter(out.Process, &s.Info)
+	out.bridge.owner.Accounts.AddSession(out.Process, &s.Info)
 	rt.downlink.Open(&s.Info)
 	rt.room.FlushLater(out.near)
 	return c
@@ -266,7 +267,7 @@ func (rt *route) Close() {
 		}
 		// The backend reports only recent losses. An unreachable peer may have lost older messages, so this node reports the
 		// gap.
-		c.session.RouteLost(out.stalled.Load())
+		c.session.RouteLost(out.peerUnreachable.Load())
 	}
 	if rt.rejected || len(rt.channels) > 0 {
 		rt.downlink.End()

@@ -64,8 +64,8 @@ type leave struct {
 	since   time.Time  // when the leave was recorded or last sent
 }
 
-// edit calls change with the account of a room, and creates the account if necessary.
-func (as *Accounts) edit(p Process, id wire.RoomID, change func(l *ledger, a *account)) {
+// updateAccount calls change with the account of a room, and creates the account if necessary.
+func (as *Accounts) updateAccount(p Process, id wire.RoomID, change func(l *ledger, a *account)) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	l := as.ledgers[p]
@@ -98,7 +98,7 @@ func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
 
 // recordLeave queues a leave for delivery. It does nothing if the user still has a session, the leave is already queued or
 // the ledger is full.
-func (l *ledger) record(a *account, key leaveKey, s *tunnel.Session, sentTo Attachment) {
+func (l *ledger) recordLeave(a *account, key leaveKey, s *tunnel.Session, sentTo Attachment) {
 	if a.sessions[s.User] == 0 && a.leaves[key] == nil && l.leaves < maxLeaves {
 		a.leaves[key] = &leave{*s, sentTo, time.Now()}
 	}
@@ -114,10 +114,10 @@ func (a *account) endSession(user string) bool {
 	return true
 }
 
-// Enter records a new session of a user. The caller must later call Leave, LeaveLater or Forget once.
-func (as *Accounts) Enter(p Process, s *tunnel.Session) {
+// AddSession records a new session of a user. The caller must later call Leave, LeaveLater or Forget once.
+func (as *Accounts) AddSession(p Process, s *tunnel.Session) {
 	if !p.Native {
-		as.edit(p, s.Room, func(_ *ledger, a *account) {
+		as.updateAccount(p, s.Room, func(_ *ledger, a *account) {
 			a.sessions[s.User]++
 			delete(a.leaves, leaveKey{user: s.User})
 		})
@@ -130,9 +130,9 @@ func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send
 	if p.Native {
 		return true
 	}
-	as.edit(p, s.Room, func(l *ledger, a *account) {
+	as.updateAccount(p, s.Room, func(l *ledger, a *account) {
 		send = a.endSession(s.User)
-		l.record(a, leaveKey{user: s.User}, &tunnel.Session{Room: s.Room, Epoch: s.Epoch, User: s.User}, sentTo) // omits the large join body
+		l.recordLeave(a, leaveKey{user: s.User}, &tunnel.Session{Room: s.Room, Epoch: s.Epoch, User: s.User}, sentTo) // omits the large join body
 	})
 	return send
 }
@@ -143,30 +143,30 @@ func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.Leave(p, s, Attachment{})
 	} else if row := as.owner.rooms.Row(r.Key); row.Placed() && row.Epoch == s.Epoch {
-		as.edit(p, s.Room, func(l *ledger, a *account) { l.record(a, leaveKey{s.User, s.Conn}, s, Attachment{}) })
+		as.updateAccount(p, s.Room, func(l *ledger, a *account) { l.recordLeave(a, leaveKey{s.User, s.Conn}, s, Attachment{}) })
 	}
-	r.Later(func() { as.Report(p, &r.ID) })
+	r.AfterUnlock(func() { as.SendLeaves(p, &r.ID) })
 }
 
 // Forget removes a session from its user's count without recording a leave, so the backend is not notified.
 func (as *Accounts) Forget(p Process, s *tunnel.Session) {
 	if !p.Native {
-		as.edit(p, s.Room, func(_ *ledger, a *account) { a.endSession(s.User) })
+		as.updateAccount(p, s.Room, func(_ *ledger, a *account) { a.endSession(s.User) })
 	}
 }
 
-// Import records a leave that another node has reported for a legacy backend.
-func (as *Accounts) Import(p Process, s *tunnel.Session) {
-	as.edit(p, s.Room, func(l *ledger, a *account) { l.record(a, leaveKey{user: s.User}, s, Attachment{}) })
+// ImportLeave records a leave that another node has reported for a legacy backend.
+func (as *Accounts) ImportLeave(p Process, s *tunnel.Session) {
+	as.updateAccount(p, s.Room, func(l *ledger, a *account) { l.recordLeave(a, leaveKey{user: s.User}, s, Attachment{}) })
 }
 
 func (as *Accounts) setLoading(p Process, id wire.RoomID, loading bool) {
-	as.edit(p, id, func(_ *ledger, a *account) { a.loading = loading })
+	as.updateAccount(p, id, func(_ *ledger, a *account) { a.loading = loading })
 }
 
-// filter calls keep for each leave of a process, and deletes the leave if keep returns false. It skips rooms that are
+// filterLeaves calls keep for each leave of a process, and deletes the leave if keep returns false. It skips rooms that are
 // loading. A non-nil room ID restricts the call to that room.
-func (as *Accounts) filter(p Process, only *wire.RoomID, keep func(*leave) bool) {
+func (as *Accounts) filterLeaves(p Process, only *wire.RoomID, keep func(*leave) bool) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	l := as.ledgers[p]
@@ -189,7 +189,7 @@ func (as *Accounts) filter(p Process, only *wire.RoomID, keep func(*leave) bool)
 // MarkUnsent makes the next SendLeaves call resend the leaves of a process. A non-nil room ID restricts the call to that
 // room.
 func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
-	as.filter(p, only, func(lv *leave) bool {
+	as.filterLeaves(p, only, func(lv *leave) bool {
 		lv.sentTo = Attachment{}
 		return true
 	})
@@ -197,14 +197,14 @@ func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
 
 // SendLeaves sends the pending leaves to a backend process, if the process is reachable. A non-nil room ID restricts the
 // call to that room. The caller must not hold any lock.
-func (as *Accounts) Report(p Process, only *wire.RoomID) {
+func (as *Accounts) SendLeaves(p Process, only *wire.RoomID) {
 	o := as.owner
-	entry, ok := o.lookup(p)
+	entry, ok := o.lookupProcess(p)
 	if !ok {
 		return
 	}
 	if t := o.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
-		as.reportTo(t, only)
+		as.sendLeavesOnTunnel(t, only)
 	} else if o.Remote.Reachable(&entry) {
 		var sessions []tunnel.Session
 		as.SendUnsent(p, only, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
@@ -212,9 +212,9 @@ func (as *Accounts) Report(p Process, only *wire.RoomID) {
 	}
 }
 
-// reportTo sends pending leaves to a tunnel on this node. It queues them while holding as.mu, so that a leave cannot arrive
+// sendLeavesOnTunnel sends pending leaves to a tunnel on this node. It queues them while holding as.mu, so that a leave cannot arrive
 // after the user's next SUBSCRIBE.
-func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
+func (as *Accounts) sendLeavesOnTunnel(t *Tunnel, only *wire.RoomID) {
 	if t.syncing.Load() {
 		return
 	}
@@ -238,7 +238,7 @@ func (as *Accounts) reportTo(t *Tunnel, only *wire.RoomID) {
 // received. It holds as.mu while calling send.
 func (as *Accounts) SendUnsent(p Process, only *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
 	now := time.Now()
-	as.filter(p, only, func(lv *leave) bool {
+	as.filterLeaves(p, only, func(lv *leave) bool {
 		if s := &lv.session; p.Native {
 			if as.owner.rooms.Row(room.Key{App: p.App, ID: s.Room}).Assigns(to.Backend, s.Epoch) {
 				send(s)
@@ -276,12 +276,12 @@ func (as *Accounts) sweep() {
 	as.mu.Unlock()
 	now := time.Now()
 	for i, p := range pending {
-		entry, live := as.owner.lookup(p)
+		entry, live := as.owner.lookupProcess(p)
 		if live && as.owner.Remote.IsPeer(entry.Node) && !as.owner.Remote.Reachable(&entry) {
 			as.MarkUnsent(p, nil) // the link may end before it delivers the leaves
 		}
-		as.Report(p, nil)
+		as.SendLeaves(p, nil)
 		useful := live || !p.Native && i < maxLedgers
-		as.filter(p, nil, func(lv *leave) bool { return useful && now.Sub(lv.since) < leaveTTL })
+		as.filterLeaves(p, nil, func(lv *leave) bool { return useful && now.Sub(lv.since) < leaveTTL })
 	}
 }

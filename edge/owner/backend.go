@@ -20,10 +20,10 @@ import (
 // marks the backend as gone.
 type backend struct {
 	Process
-	owner  *Owner
-	id     wire.BackendID
-	tunnel atomic.Pointer[Tunnel] // nil while the backend is detached
-	graces atomic.Int32
+	owner         *Owner
+	id            wire.BackendID
+	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
+	runningGraces atomic.Int32
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -41,7 +41,7 @@ func (b *backend) updateRooms() {
 	}
 }
 
-func (b *backend) log() *slog.Logger {
+func (b *backend) logger() *slog.Logger {
 	return b.owner.env.Log.With("app", b.App.String(), "backend", uint64(b.id), "name", b.Name)
 }
 
@@ -53,9 +53,9 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	b.owner.Accounts.reportTo(t, nil) // a late leave could remove a user who has rejoined
+	b.owner.Accounts.sendLeavesOnTunnel(t, nil) // a late leave could remove a user who has rejoined
 	for !b.tunnel.CompareAndSwap(nil, t) {
-		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.takeOver(ctx)) {
+		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
 			return false
 		}
 	}
@@ -68,7 +68,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 		b.owner.env.Go(func(ctx context.Context) {
 			b.owner.Remote.AwaitSessions(ctx, t.Attachment)
 			t.syncing.Store(false)
-			b.owner.Accounts.Report(b.Process, nil)
+			b.owner.Accounts.SendLeaves(b.Process, nil)
 		})
 	}
 	return true
@@ -77,7 +77,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 // detach pauses the backend's rooms after tunnel t has ended. It starts the grace period if the backend may reconnect.
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
-	e.Try(t.Flush)
+	e.CallWithRecover(t.Flush)
 	if !b.Native && reason == tunnel.ReasonPeer && !e.Stopped() {
 		t.recordCrash()
 	}
@@ -86,10 +86,10 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	close(t.ended)
 	e.BackendChanged(b.App, b.id)
 	e.Stats.TunnelsEnded.Add(reason, 1)
-	b.log().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", t.goodbye)
+	b.logger().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", t.shuttingDown)
 	switch {
 	case e.Stopped() || !b.isCurrent(t.Gen):
-	case t.goodbye || !t.named: // the backend will not reconnect under this name
+	case t.shuttingDown || !t.named: // the backend will not reconnect under this name
 		b.markGone(ctx, t.Gen)
 	case !e.Draining.Load(): // a draining node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)
@@ -103,21 +103,21 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	if b.Native {
 		grace = e.Config.Grace
 	}
-	b.graces.Add(1)
+	b.runningGraces.Add(1)
 	e.Go(func(ctx context.Context) {
-		defer b.graces.Add(-1)
+		defer b.runningGraces.Add(-1)
 		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
 		if err := e.Placer.Barrier(ctx); err != nil {
 			e.Stats.ProposalsFailed.Add(1)
 			return
 		}
-		if env.Sleep(ctx, grace+extra) && b.isCurrent(gen) && b.absent() {
+		if env.Sleep(ctx, grace+extra) && b.isCurrent(gen) && b.isDisconnected() {
 			b.markGone(ctx, gen)
 		}
 	})
 }
 
-func (b *backend) absent() bool {
+func (b *backend) isDisconnected() bool {
 	return b.tunnel.Load() == nil && b.owner.registering.Used(b.Process) == 0
 }
 
@@ -130,14 +130,14 @@ func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	case errors.Is(err, placement.ErrStale): // the backend has just registered again
 	case ctx.Err() == nil:
 		e.Stats.ProposalsFailed.Add(1)
-		b.log().Error("freeing the rows of a backend failed; retrying", "err", err)
+		b.logger().Error("freeing the rows of a backend failed; retrying", "err", err)
 	}
 }
 
 // StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. In a cluster
 // with peers, those backends expire with this node's previous lease instead.
-func (o *Owner) Adopt(entries []placement.Backend) {
-	alone := o.Remote.Alone()
+func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
+	alone := o.Remote.IsOnlyNode()
 	for _, entry := range entries {
 		if !alone && entry.Node != o.env.Node {
 			continue
@@ -150,13 +150,13 @@ func (o *Owner) Adopt(entries []placement.Backend) {
 
 // startMissingGraces starts a grace period for each detached backend that has no grace period running. That state follows a
 // failed commit. Without a new grace period, the backend's rooms would never move.
-func (o *Owner) restartGraces() {
+func (o *Owner) startMissingGraces() {
 	if o.env.Draining.Load() {
 		return
 	}
 	for _, id := range o.env.Table.BackendsAt(o.env.Node) {
 		b := o.findOrAdd(id)
-		if b == nil || !b.absent() || b.graces.Load() > 0 {
+		if b == nil || !b.isDisconnected() || b.runningGraces.Load() > 0 {
 			continue
 		}
 		if entry, ok := o.env.LiveBackend(id); ok && entry.Node == o.env.Node {
@@ -167,7 +167,7 @@ func (o *Owner) restartGraces() {
 
 // Reconcile brings a backend's tunnel and rooms in line with the table. It returns false while a superseded tunnel is still
 // closing. The router calls Reconcile again when that tunnel has ended.
-func (o *Owner) Follow(id wire.BackendID) bool {
+func (o *Owner) Reconcile(id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)
 	b := o.find(id)
 	if b == nil || live && entry.Node == o.env.Node {

@@ -17,16 +17,16 @@ type Creator interface {
 	Done() <-chan struct{}
 }
 
-// Creates tracks the Create calls that are waiting for a backend's reply. It is safe for concurrent use.
-type Creates struct{ callbacks sync.Map }
+// PendingCreates tracks the Create calls that are waiting for a backend's reply. It is safe for concurrent use.
+type PendingCreates struct{ callbacks sync.Map }
 
 // Add registers done to be called when the backend accepts or rejects the room.
-func (c *Creates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
+func (c *PendingCreates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
 	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
 }
 
 // Finish passes code to the pending Create call for the room and epoch. It reports whether such a call existed.
-func (c *Creates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
+func (c *PendingCreates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
 	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
 	if ok {
 		done.(func(wire.Code))(code)

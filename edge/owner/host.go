@@ -22,7 +22,7 @@ type Host struct {
 
 	tunnel    *Tunnel        // nil while the members are paused
 	downlink  *room.Downlink // nil while the members are paused
-	load      *load          // not nil while a legacy backend loads the room
+	load      *roomLoad      // not nil while a legacy backend loads the room
 	members   map[memberKey]*Member
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
@@ -87,7 +87,7 @@ func (h *Host) SwitchTunnel() {
 	}
 	h.tunnel = t
 	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
-	members := h.inJoinOrder()
+	members := h.membersInJoinOrder()
 	if h.backend.Native {
 		for _, m := range members {
 			m.open(true)
@@ -111,13 +111,13 @@ func (h *Host) leaveTunnel() {
 	h.tunnel, h.downlink = nil, nil
 }
 
-func (h *Host) inJoinOrder() []*Member {
+func (h *Host) membersInJoinOrder() []*Member {
 	return slices.SortedFunc(maps.Values(h.members), func(a, b *Member) int { return cmp.Compare(a.serial, b.serial) })
 }
 
 // KickAll implements room.Host.
 func (h *Host) KickAll(code wire.Code, reason string) {
-	for _, m := range h.inJoinOrder() {
+	for _, m := range h.membersInJoinOrder() {
 		m.Kick(code, reason)
 	}
 }

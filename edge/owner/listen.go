@@ -27,16 +27,16 @@ const (
 
 // These reasons for refusing a tunnel appear in logs and metric labels. Package tunnel defines more.
 const (
-	refusedPlain    = "plain_from"
-	refusedTLS      = "tls"
-	refusedApp      = "app_not_listed"
-	refusedMismatch = "app_mismatch"
-	refusedTaken    = "name_in_use"
-	refusedTable    = "table"
-	refusedLimit    = "limit"
-	refusedShare    = "share"
-	refusedRate     = "registration_rate"
-	refusedDraining = "draining"
+	refusedPlain     = "plain_from"
+	refusedTLS       = "tls"
+	refusedApp       = "app_not_listed"
+	refusedMismatch  = "app_mismatch"
+	refusedNameInUse = "name_in_use"
+	refusedTable     = "table"
+	refusedLimit     = "limit"
+	refusedQuota     = "share"
+	refusedRate      = "registration_rate"
+	refusedDraining  = "draining"
 )
 
 // Serve accepts tunnels on ln until ctx is canceled. If tlsConfig is nil, it accepts only plain connections.
@@ -46,7 +46,7 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 	for {
 		switch nc, err := ln.Accept(); {
 		case err == nil:
-			o.admit(nc, tlsConfig)
+			o.admitConn(nc, tlsConfig)
 		case ctx.Err() != nil:
 			return nil
 		case os.IsTimeout(err), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
@@ -58,9 +58,9 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 	}
 }
 
-// admit starts serving a connection. At Config.MaxTunnels it evicts a connection that has not registered, so that idle
+// admitConn starts serving a connection. At Config.MaxTunnels it evicts a connection that has not registered, so that idle
 // connections cannot lock backends out.
-func (o *Owner) admit(nc net.Conn, tlsConfig *tls.Config) {
+func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
 	if o.env.Draining.Load() {
 		o.refuse(nc, refusedDraining)
 		return

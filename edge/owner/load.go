@@ -27,7 +27,7 @@ const (
 )
 
 // roomLoad tracks a room that a legacy backend is loading. The room's lock guards all fields.
-type load struct {
+type roomLoad struct {
 	takeover bool          // the room already had users on an earlier tunnel
 	started  bool          // the first user has been announced
 	finished bool          // the backend has replied, or the node has stopped waiting
@@ -35,7 +35,7 @@ type load struct {
 }
 
 // finish stops waiting for the backend to load the room. It does nothing if l is nil.
-func (l *load) finish() {
+func (l *roomLoad) finish() {
 	if l != nil && !l.finished {
 		l.finished = true
 		close(l.done)
@@ -43,7 +43,7 @@ func (l *load) finish() {
 }
 
 func (h *Host) startLoad(first *Member) {
-	t, l := h.tunnel, &load{takeover: first.info.Resumed || first.announced, done: make(chan struct{})}
+	t, l := h.tunnel, &roomLoad{takeover: first.info.Resumed || first.announced, done: make(chan struct{})}
 	h.load = l
 	h.owner.Accounts.setLoading(h.backend.Process, h.room.ID, true)
 	crashes, _ := h.owner.crashes.Get(h.room.Key)
@@ -72,11 +72,11 @@ func (h *Host) startLoad(first *Member) {
 	}
 }
 
-func (h *Host) announceFirstUser(l *load) {
+func (h *Host) announceFirstUser(l *roomLoad) {
 	if h.load != l {
 		return
 	}
-	members := h.inJoinOrder()
+	members := h.membersInJoinOrder()
 	for i, m := range members {
 		if m.info.User == members[0].info.User {
 			l.started = true
@@ -87,14 +87,14 @@ func (h *Host) announceFirstUser(l *load) {
 
 // announceOtherUsers subscribes the remaining users once the backend has loaded the room. It keeps the join order, because
 // many games give the first player a special role.
-func (h *Host) announceOtherUsers(l *load) {
+func (h *Host) announceOtherUsers(l *roomLoad) {
 	if h.load != l {
 		return
 	}
 	defer h.endLoad() // leaves stay queued until all users have been announced
 	h.owner.crashes.Take(h.room.Key)
 	subscribed := make(map[string]bool)
-	for _, m := range h.inJoinOrder() {
+	for _, m := range h.membersInJoinOrder() {
 		if m.state == memberWaiting {
 			m.open(!subscribed[m.info.User])
 			subscribed[m.info.User] = true
@@ -103,7 +103,7 @@ func (h *Host) announceOtherUsers(l *load) {
 			m.resume()
 		}
 	}
-	h.room.Later(func() { h.owner.Accounts.Report(h.backend.Process, &h.room.ID) })
+	h.room.AfterUnlock(func() { h.owner.Accounts.SendLeaves(h.backend.Process, &h.room.ID) })
 }
 
 func (h *Host) endLoad() {
@@ -149,7 +149,7 @@ func (h *Host) removeCrashingRoom() {
 	}
 	o.freezeWhile(r, refusal, func(ctx context.Context) {
 		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
-			o.env.ProposalFailed("release", r.App, r.ID, err)
+			o.env.LogFailedProposal("release", r.App, r.ID, err)
 		}
 	})
 }

@@ -43,10 +43,10 @@ type Member struct {
 	host   *Host
 	serial uint64 // orders members by creation
 
-	state     memberState
-	announced bool // the member was open on this or an earlier tunnel
-	repeating bool // the client was asked to resend, and its first resent message has not arrived yet
-	progress  room.Progress
+	state          memberState
+	announced      bool // the member was open on this or an earlier tunnel
+	awaitingResend bool // the client was asked to resend, and its first resent message has not arrived yet
+	progress       room.Progress
 }
 
 // memberKey identifies a session. The ConnID alone is ambiguous, because a node forwards other nodes' leaves under its own lease.
@@ -69,10 +69,10 @@ func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 // the newer member replaces the older one.
 func (h *Host) Add(m *Member) {
 	m.host = h
-	h.owner.Accounts.Enter(h.backend.Process, m.info)
+	h.owner.Accounts.AddSession(h.backend.Process, m.info)
 	first, duplicate := len(h.members) == 0, h.members[m.key()]
 	if duplicate != nil && duplicate.serial > m.serial {
-		m.supersede()
+		m.closeSuperseded()
 		return
 	}
 	h.members[m.key()] = m
@@ -84,13 +84,13 @@ func (h *Host) Add(m *Member) {
 		m.open(true)
 	}
 	if duplicate != nil {
-		duplicate.supersede()
+		duplicate.closeSuperseded()
 	}
 }
 
-// supersede removes m after a newer member has replaced it. The session continues, so m must not record a leave for later
+// closeSuperseded removes m after a newer member has replaced it. The session continues, so m must not record a leave for later
 // delivery.
-func (m *Member) supersede() {
+func (m *Member) closeSuperseded() {
 	if m.state != memberOpen {
 		m.Discard()
 	}
@@ -128,7 +128,7 @@ func (m *Member) reportLosses() {
 	if !m.host.backend.Native {
 		m.client.Gap()
 	} else if first, count := m.progress.Unacked(); count > 0 {
-		m.progress.Sent, m.repeating = first-1, true
+		m.progress.Sent, m.awaitingResend = first-1, true
 		m.client.Repeat(first)
 	}
 }

@@ -26,16 +26,16 @@ func (m *Member) Downlink() *room.Downlink {
 	return m.host.downlink
 }
 
-// Obsolete reports whether the caller must drop message seq. That is the case if the member is closed, or if the client has
+// ShouldDrop reports whether the caller must drop message seq. That is the case if the member is closed, or if the client has
 // been asked to resend the message.
-func (m *Member) Obsolete(seq uint64) bool {
-	return m.state == memberClosed || m.state == memberOpen && m.repeating && seq != m.progress.Sent+1
+func (m *Member) ShouldDrop(seq uint64) bool {
+	return m.state == memberClosed || m.state == memberOpen && m.awaitingResend && seq != m.progress.Sent+1
 }
 
 // Send implements room.Channel.
 func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
-		m.progress.Sent, m.repeating = seq, false
+		m.progress.Sent, m.awaitingResend = seq, false
 	}
 	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }
@@ -57,7 +57,7 @@ func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable 
 	}
 	m.host.confirmRow()
 	m.client.Deliver(&t.batch, payload, unreliable)
-	t.batch.Count(payload, 1)
+	t.batch.RecordDelivery(payload, 1)
 }
 
 // ToUser forwards a message to all sessions of a user.
@@ -81,7 +81,7 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 	if h.load != nil {
 		h.load.finish()
 	}
-	t.batch.Count(payload, 1)
+	t.batch.RecordDelivery(payload, 1)
 }
 
 // ToAll forwards a broadcast to the room's sessions on all nodes. Peers get the message first, so that all nodes write to
@@ -106,7 +106,7 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 		n += h.room.ToAll(&t.batch, except, payload, unreliable)
 	}
 	t.env.Stats.Broadcasts.Add(1)
-	t.batch.Count(payload, n)
+	t.batch.RecordDelivery(payload, n)
 }
 
 // Flush flushes all clients that have received messages since the last call.
@@ -147,6 +147,6 @@ func (b *backend) host(id wire.RoomID) *Host {
 // room's lock.
 func (h *Host) confirmRow() {
 	if h.tentative.Load() && h.tentative.Swap(false) {
-		h.owner.MakeFirm(h.room.Key, h.epoch)
+		h.owner.ConfirmRow(h.room.Key, h.epoch)
 	}
 }

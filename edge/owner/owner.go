@@ -36,8 +36,8 @@ import (
 type Remote interface {
 	// IsPeer reports whether a lease is valid and belongs to another node.
 	IsPeer(node wire.LeaseID) bool
-	// Alone reports whether this node has no peers.
-	Alone() bool
+	// IsOnlyNode reports whether this node has no peers.
+	IsOnlyNode() bool
 	// Probe reports whether the tunnel of a backend on another node is alive.
 	Probe(ctx context.Context, entry *placement.Backend) bool
 	// Reachable reports whether SendLeaves can currently reach a backend.
@@ -114,7 +114,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 // second.
 func (o *Owner) Sweep() {
 	o.expireTentativeRows()
-	o.restartGraces()
+	o.startMissingGraces()
 	o.Accounts.sweep()
 	o.crashes.Sweep()
 	o.duplicates.Sweep()
@@ -171,7 +171,7 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	return o.backends[id]
 }
 
-func (o *Owner) lookup(p Process) (placement.Backend, bool) {
+func (o *Owner) lookupProcess(p Process) (placement.Backend, bool) {
 	entry, ok := o.env.Table.Named(p.App, p.Name, p.Native, p.Incarnation)
 	return entry, ok && !entry.Gone
 }

@@ -75,7 +75,7 @@ func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal 
 func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) (refusal string) {
 	cfg := &o.env.Config
 	if !o.appTunnels.Acquire(app, cfg.TunnelsPerApp) {
-		return refusedShare
+		return refusedQuota
 	}
 	defer o.appTunnels.Release(app)
 
@@ -83,14 +83,14 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 	entry, _ := o.env.Table.App(app)
 	if addr := ratelimit.Addr(remote); !entry.Listed && addr.IsValid() && !(cfg.LiftLoopback && addr.IsLoopback()) {
 		if !o.addrTunnels.Acquire(ratelimit.Host(addr), cfg.TunnelsPerAddr) {
-			return refusedShare
+			return refusedQuota
 		}
 		defer o.addrTunnels.Release(ratelimit.Host(addr))
 	}
 	if !o.registrations.Allow(app, time.Now()) {
 		return refusedRate
 	}
-	defer o.track(conn)()
+	defer o.trackConn(conn)()
 
 	t := &Tunnel{
 		Conn: conn, RemoteAddr: remote.String(), Version: reg.Version,
@@ -104,7 +104,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 }
 
 // trackConn adds conn to the connections that the node notifies when draining and closes when stopping.
-func (o *Owner) track(conn tunnel.Tunnel) (untrack func()) {
+func (o *Owner) trackConn(conn tunnel.Tunnel) (untrack func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.conns[conn] = struct{}{}
@@ -129,9 +129,9 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		q.Key = s.Key
 	}
 	for range registerAttempts {
-		previous, known := o.lookup(p)
+		previous, known := o.lookupProcess(p)
 		if known {
-			if refusal := o.supersede(ctx, &previous); refusal != "" {
+			if refusal := o.replacePreviousTunnel(ctx, &previous); refusal != "" {
 				return refusal
 			}
 			q.Replace, q.ReplaceGen = previous.ID, previous.Gen
@@ -153,10 +153,10 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		}
 		o.duplicates.Take(p)
 		t.Attachment = Attachment{got.Backend, got.Gen}
-		t.syncing.Store(!p.Native && got.Again && previous.Node != o.env.Node && !o.Remote.Alone())
+		t.syncing.Store(!p.Native && got.Again && previous.Node != o.env.Node && !o.Remote.IsOnlyNode())
 		return ""
 	}
-	return refusedTaken
+	return refusedNameInUse
 }
 
 // commitRegistration proposes a registration. While the call runs, an expiring grace period does not mark the backend as
@@ -167,11 +167,11 @@ func (o *Owner) commitRegistration(ctx context.Context, p Process, q placement.R
 	return o.env.Placer.Register(ctx, q)
 }
 
-// replacePreviousTunnel clears the way for a backend's new tunnel, or returns the reason to refuse that tunnel.
+// replacePreviousTunnel lets a new tunnel take over from the previous tunnel, or returns the reason to refuse the new tunnel.
 //
 // A native backend proves its identity with its incarnation, so its previous tunnel is always replaced. Two legacy processes
 // may share a name, so a legacy tunnel is replaced only if it fails a probe.
-func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (refusal string) {
+func (o *Owner) replacePreviousTunnel(ctx context.Context, previous *placement.Backend) (refusal string) {
 	if o.Remote.IsPeer(previous.Node) {
 		if !previous.Native && o.Remote.Probe(ctx, previous) {
 			return o.refuseDuplicate(ctx, ProcessOf(previous))
@@ -185,7 +185,7 @@ func (o *Owner) supersede(ctx context.Context, previous *placement.Backend) (ref
 	case old == nil:
 	case !previous.Native && old.Conn.Probe(probeCtx) == nil:
 		return o.refuseDuplicate(ctx, ProcessOf(previous))
-	case !old.takeOver(ctx):
+	case !old.closeForTakeover(ctx):
 		return refusedDraining
 	}
 	return ""
@@ -197,5 +197,5 @@ func (o *Owner) refuseDuplicate(ctx context.Context, p Process) (refusal string)
 	delay := min(max(2*o.duplicates.Take(p), minDuplicateDelay), maxDuplicateDelay)
 	o.duplicates.Add(p, delay, duplicateTTL)
 	env.Sleep(ctx, delay)
-	return refusedTaken
+	return refusedNameInUse
 }

@@ -25,13 +25,13 @@ func (o *Owner) proposeOnce(p proposal, commit func(ctx context.Context) error) 
 	o.env.Go(func(ctx context.Context) {
 		defer o.proposing.Release(p)
 		if err := commit(ctx); err != nil {
-			o.env.ProposalFailed(p.command, p.key.App, p.key.ID, err)
+			o.env.LogFailedProposal(p.command, p.key.App, p.key.ID, err)
 		}
 	})
 }
 
-// MakeFirm records in the table that the backend has the room. The commit runs in the background.
-func (o *Owner) MakeFirm(key room.Key, epoch wire.Epoch) {
+// ConfirmRow records in the table that the backend has the room. The commit runs in the background.
+func (o *Owner) ConfirmRow(key room.Key, epoch wire.Epoch) {
 	o.mu.Lock()
 	delete(o.tentative, key)
 	o.mu.Unlock()
@@ -52,7 +52,7 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	}
 	t.env.Stats.DroppedNoSession.Add(1)
 	if row.Tentative {
-		t.owner.MakeFirm(t.key(id), row.Epoch)
+		t.owner.ConfirmRow(t.key(id), row.Epoch)
 	}
 }
 
@@ -60,7 +60,7 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 // joins are then rejected. The caller holds r's lock.
 func (o *Owner) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(ctx context.Context)) {
 	r.Freeze()
-	r.Later(func() {
+	r.AfterUnlock(func() {
 		o.env.Go(func(ctx context.Context) {
 			defer r.Update(func() { r.Unfreeze(refusal) })
 			commit(ctx)
@@ -71,7 +71,7 @@ func (o *Owner) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(c
 func (o *Owner) removeRow(r *room.Room, epoch wire.Epoch, refusal *client.Refusal) {
 	o.freezeWhile(r, refusal, func(ctx context.Context) {
 		if err := o.env.Placer.Remove(ctx, r.App, r.ID, epoch); err != nil {
-			o.env.ProposalFailed("remove", r.App, r.ID, err)
+			o.env.LogFailedProposal("remove", r.App, r.ID, err)
 			return
 		}
 		o.env.Stats.RowsRemoved.Add(1)
@@ -140,7 +140,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 // release commits the release of a room and sends the result to the backend.
 func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	if err := t.env.Placer.Release(ctx, t.backend.App, id, epoch); err != nil {
-		t.env.ProposalFailed("release", t.backend.App, id, err)
+		t.env.LogFailedProposal("release", t.backend.App, id, err)
 		t.Disown(id, epoch)
 		return
 	}

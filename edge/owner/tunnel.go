@@ -26,7 +26,7 @@ type Tunnel struct {
 	named      bool // the backend chose its own name, so it is recognized when it reconnects
 	maxMessage int  // 0 if the backend did not state a limit
 	channels   room.Channels[Member]
-	creates    Creates
+	creates    PendingCreates
 	superseded atomic.Bool
 	isolation  chan struct{} // semaphore for retrying, one at a time, the rooms and messages that may have crashed a backend
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
@@ -36,15 +36,15 @@ type Tunnel struct {
 	syncing atomic.Bool
 
 	// Only the goroutine that reads the tunnel uses these fields.
-	batch    room.Batch
-	lastHost *Host // caches the last lookup, because consecutive frames usually address the same room
-	goodbye  bool  // the backend has announced its shutdown
+	batch        room.Batch
+	lastHost     *Host // caches the last lookup, because consecutive frames usually address the same room
+	shuttingDown bool  // the backend has announced its shutdown
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
 func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	b, reason := t.backend, tunnel.ReasonPanic
-	b.log().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr)
+	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr)
 	defer func() { b.detach(ctx, t, reason) }()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
 	if t.owner.OnAttached != nil {
@@ -80,9 +80,9 @@ func (t *Tunnel) closeSuperseded() {
 	t.Conn.Close(wire.CodeTakenOver.String())
 }
 
-// takeOver closes t in favor of a newer tunnel, and waits for t's reader to return. It returns false if ctx is canceled
+// closeForTakeover closes t in favor of a newer tunnel, and waits for t's reader to return. It returns false if ctx is canceled
 // first.
-func (t *Tunnel) takeOver(ctx context.Context) bool {
+func (t *Tunnel) closeForTakeover(ctx context.Context) bool {
 	t.closeSuperseded()
 	select {
 	case <-t.ended:
@@ -188,4 +188,4 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 func (t *Tunnel) Load(load tunnel.Load) { t.env.Placer.Report(t.Backend, load.Permille, load.Sessions) }
 
 // Leaving records that the backend is shutting down, so its rooms move without a grace period.
-func (t *Tunnel) Leaving() { t.goodbye = true }
+func (t *Tunnel) Leaving() { t.shuttingDown = true }

@@ -56,10 +56,10 @@ func (s *Session) reopen(previous Row) {
 	if !previous.Native { // messages to a legacy backend are never resent
 		s.progress.Acked.Store(s.progress.Sent)
 	}
-	if s.sdk && moved {
+	if s.usesSDK && moved {
 		s.markSuspects()
 	}
-	if s.sdk || !moved {
+	if s.usesSDK || !moved {
 		if first, count := s.progress.Unacked(); count > 0 {
 			s.Repeat(first)
 		}
@@ -69,7 +69,7 @@ func (s *Session) reopen(previous Row) {
 	} else {
 		s.progress.Acked.Store(s.progress.Sent) // the client starts over with the new backend
 	}
-	if s.closed != nil {
+	if s.closeReason != nil {
 		return
 	}
 	s.gapOnReopen, s.Info.Resumed = false, true
@@ -85,7 +85,7 @@ func (s *Session) reopen(previous Row) {
 // Repeat asks the client to resend its messages, starting at sequence number first. It disconnects a client that cannot
 // resend.
 func (s *Session) Repeat(first uint64) {
-	if !s.sdk {
+	if !s.usesSDK {
 		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 		return
 	}
@@ -97,7 +97,7 @@ func (s *Session) Repeat(first uint64) {
 // Gap notifies an SDK client that it may have missed messages. Other clients are disconnected if the backend is native.
 func (s *Session) Gap() {
 	switch {
-	case s.sdk:
+	case s.usesSDK:
 		s.out.Gap()
 		s.room.FlushLater(s.out)
 	case s.room.row.Native:
@@ -125,7 +125,7 @@ func (s *Session) markSuspects() {
 		s.progress.Acked.Store(first)
 		s.out.Lost(first, first+1)
 		if r.env.MayLog("dropped", r.App.String()) {
-			r.Later(func() {
+			r.AfterUnlock(func() {
 				r.env.Log.Warn("dropping a message: two backends died while handling it", "app", r.App.String(), "room", r.ID.String())
 			})
 		}

@@ -70,9 +70,9 @@ type Attempt struct {
 	Refusal *client.Refusal // if not nil, the caller must close the session
 	Space   <-chan struct{} // closed when the downlink has space; nil if the channel is not ready
 
-	timeout   time.Duration // how long to wait before the next attempt, or 0 for no limit
-	isolation chan struct{} // the semaphore to acquire before the next attempt
-	isolated  chan struct{} // the semaphore that the message has already waited for
+	timeout          time.Duration // how long to wait before the next attempt, or 0 for no limit
+	isolation        chan struct{} // the semaphore to acquire before the next attempt
+	awaitedIsolation chan struct{} // the semaphore that the message has already waited for
 }
 
 // Down forwards a client's message to the backend. It blocks while the backend is unreachable or slow, which applies
@@ -86,7 +86,7 @@ func (s *Session) Down(payload []byte) error {
 			return errClosed
 		}
 		s.Flush()
-		s.wait(&a)
+		s.waitToRetry(&a)
 	}
 	return nil
 }
@@ -99,17 +99,17 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	defer r.Unlock()
 	downlink := s.channel.Downlink()
 	switch {
-	case s.closed != nil:
-		a.Refusal = s.closed
-	case downlink != nil && s.sdk && s.out.Repeats():
+	case s.closeReason != nil:
+		a.Refusal = s.closeReason
+	case downlink != nil && s.usesSDK && s.out.Repeats():
 		return true // drop the message, because the client is about to resend it
-	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.isolated != r.route.Isolation():
+	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation():
 		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
 	case r.Admit(downlink, payload, a):
 		s.progress.Sent++
 		s.channel.Send(s.progress.Sent, payload, false)
 		s.unflushed = downlink.Conn
-		if downlink.NoAcks && s.sdk {
+		if downlink.NoAcks && s.usesSDK {
 			s.ackDue = s.progress.Sent
 		}
 		return true
@@ -149,9 +149,9 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	return false
 }
 
-// wait blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
+// waitToRetry blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
 // the client's heartbeats.
-func (s *Session) wait(a *Attempt) {
+func (s *Session) waitToRetry(a *Attempt) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
@@ -165,9 +165,9 @@ func (s *Session) wait(a *Attempt) {
 			continue
 		case a.isolation <- struct{}{}:
 			s.beginIsolation(a.isolation)
-			a.isolated = a.isolation
+			a.awaitedIsolation = a.isolation
 		case <-timeout:
-			a.isolated = cmp.Or(a.isolation, a.isolated)
+			a.awaitedIsolation = cmp.Or(a.isolation, a.awaitedIsolation)
 		case <-a.Space:
 		case <-s.wake:
 		}
@@ -284,10 +284,10 @@ type Output struct {
 type Batch struct {
 	Env *env.Env
 
-	outputs    []*Output
-	large      bool          // the batch contains a broadcast to more than InlineFlushes recipients
-	background chan struct{} // closed when all background flushes have finished; nil if there are none
-	readAhead  int           // bytes delivered since the background flushes started
+	outputs           []*Output
+	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
+	background        chan struct{} // closed when all background flushes have finished; nil if there are none
+	readAhead         int           // bytes delivered since the background flushes started
 }
 
 // Add marks an output for the next Flush.
@@ -297,10 +297,10 @@ func (b *Batch) Add(o *Output) {
 	}
 }
 
-// Count records that a message was queued for the given number of recipients.
-func (b *Batch) Count(payload []byte, recipients int) {
+// RecordDelivery records that a message was queued for the given number of recipients.
+func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 	b.readAhead += len(payload)
-	b.large = b.large || recipients > InlineFlushes
+	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
 
@@ -311,13 +311,13 @@ func (b *Batch) Flush() {
 		b.limitReadAhead()
 	}
 	inline := b.outputs
-	if b.large && len(inline) > InlineFlushes {
+	if b.hasLargeBroadcast && len(inline) > InlineFlushes {
 		b.flushInBackground(slices.Clone(inline[InlineFlushes:]))
 		inline = inline[:InlineFlushes]
 	}
 	flushOutputs(inline, time.Time{})
 	clear(b.outputs)
-	b.outputs, b.large = b.outputs[:0], false
+	b.outputs, b.hasLargeBroadcast = b.outputs[:0], false
 }
 
 // limitReadAhead blocks until the background flushes finish, if the batch has delivered MaxReadAhead bytes since they

@@ -54,7 +54,7 @@ func (r *Room) reconcile() bool {
 		r.endHold()
 
 	// Find a backend. The room retries after subscribing, so it cannot miss a backend that attaches in between.
-	case unbound && r.tryBind(row):
+	case unbound && r.tryOpenRoute(row):
 	case unbound != r.subscribed:
 		r.setSubscribed(unbound)
 	case unbound && !row.Placed() && !r.placing && !r.placeTried:
@@ -72,8 +72,8 @@ func (r *Room) reconcile() bool {
 	return true
 }
 
-// tryBind opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.
-func (r *Room) tryBind(row Row) bool {
+// tryOpenRoute opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.
+func (r *Room) tryOpenRoute(row Row) bool {
 	r.backingOff = row == r.row && time.Now().Before(r.retryAt)
 	if !row.Placed() || row.Pending || r.backingOff {
 		return false
@@ -128,7 +128,7 @@ func (r *Room) startPlacement() {
 				r.CloseAll(refusal)
 			}
 		})
-		r.env.Try(func() { placed, refusal = r.place(ctx, slots) })
+		r.env.CallWithRecover(func() { placed, refusal = r.place(ctx, slots) })
 	})
 }
 
@@ -161,7 +161,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, ref
 func (r *Room) expireHold() {
 	r.env.Stats.HoldsExpired.Add(1)
 	if r.env.MayLog("hold", r.App.String()) {
-		r.Later(func() {
+		r.AfterUnlock(func() {
 			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold", "app", r.App.String(), "hold", r.env.Config.Hold)
 		})
 	}

@@ -24,8 +24,8 @@ const (
 type Backends interface {
 	// Route returns a route to the backend in row. If it returns nil, the room retries when the app's backends change.
 	Route(r *Room, row Row) Route
-	// Unused is called when an idle room is removed from the registry.
-	Unused(key Key, row Row)
+	// RoomRemoved is called when an idle room is removed from the registry.
+	RoomRemoved(key Key, row Row)
 }
 
 // A Subscriber is notified when the backends of an app change.
@@ -139,7 +139,7 @@ func (g *Registry) All() (all []*Room) {
 
 func (g *Registry) remove(r *Room, row Row) {
 	r.removed = true
-	g.backends.Unused(r.Key, row)
+	g.backends.RoomRemoved(r.Key, row)
 	sh := g.shard(r.Key)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

@@ -122,7 +122,7 @@ func (r *Room) Update(change func()) {
 
 func (r *Room) updateAndUnlock(change func()) {
 	defer r.unlockAndFlush()
-	defer r.env.Recover(r.abort)
+	defer r.env.Recover(r.closeAfterPanic)
 	if change != nil {
 		change()
 	}
@@ -135,15 +135,15 @@ func (r *Room) unlockAndFlush() {
 	r.flushes, r.deferred = nil, nil
 	r.Unlock()
 	for _, f := range flushes {
-		r.env.Try(f.Flush)
+		r.env.CallWithRecover(f.Flush)
 	}
 	for _, f := range deferred {
-		r.env.Try(f)
+		r.env.CallWithRecover(f)
 	}
 }
 
-// abort closes all sessions after a panic, because the node and the backend may now disagree about which sessions exist.
-func (r *Room) abort() {
+// closeAfterPanic closes all sessions after a panic, because the node and the backend may now disagree about which sessions exist.
+func (r *Room) closeAfterPanic() {
 	r.CloseAll(Refusal(wire.CodeInternal))
 	if r.Host != nil {
 		r.Host.KickAll(wire.CodeInternal, wire.CodeInternal.Reason())
@@ -159,8 +159,8 @@ func (r *Room) FlushLater(f Flusher) {
 	}
 }
 
-// Later calls f when the current Update has unlocked the room.
-func (r *Room) Later(f func()) { r.deferred = append(r.deferred, f) }
+// AfterUnlock calls f when the current Update has unlocked the room.
+func (r *Room) AfterUnlock(f func()) { r.deferred = append(r.deferred, f) }
 
 // CloseAll closes the sessions of this node's clients and rejects the waiting joins.
 func (r *Room) CloseAll(why *client.Refusal) {
@@ -192,7 +192,7 @@ func (r *Room) Unfreeze(refusal *client.Refusal) {
 func (r *Room) HasClients() bool { return len(r.sessions)+len(r.joining) > 0 }
 
 // SetNameFromJoin sets the room's name from an encoded wire.JoinBody, unless the room is already named.
-func (r *Room) LearnName(join []byte) {
+func (r *Room) SetNameFromJoin(join []byte) {
 	var body wire.JoinBody
 	if r.name == "" && body.Decode(join) == nil {
 		r.name = string(body.Room)
@@ -201,7 +201,7 @@ func (r *Room) LearnName(join []byte) {
 
 // NameAndSessions returns the room's name and the number of its sessions on this node. It acquires the room's lock itself. A
 // nil room yields zero values.
-func (r *Room) Describe() (name string, sessions int) {
+func (r *Room) NameAndSessions() (name string, sessions int) {
 	if r == nil {
 		return "", 0
 	}

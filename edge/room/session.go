@@ -21,17 +21,17 @@ type Session struct {
 	// Info describes the session to the backend. The room's current route sets Info.Channel and Info.Gen.
 	Info tunnel.Session
 
-	room   *Room
-	out    client.Out
-	output Output
-	sdk    bool // the client can resend messages and handle gaps
+	room    *Room
+	out     client.Out
+	output  Output
+	usesSDK bool // the client can resend messages and handle gaps
 
-	channel  Channel
-	closed   *client.Refusal // why the session ended, or nil
-	accepted bool            // set once the backend accepts the session; only accepted sessions receive broadcasts
-	wake     chan struct{}   // wakes the client's reader; nil until the reader first waits
-	index    int             // position in Room.sessions
-	next     *Session        // the same user's next session
+	channel     Channel         // nil until the join completes
+	closeReason *client.Refusal // why the session ended, or nil
+	accepted    bool            // set once the backend accepts the session; only accepted sessions receive broadcasts
+	wake        chan struct{}   // wakes the client's reader; nil until the reader first waits
+	index       int             // position in Room.sessions
+	next        *Session        // the same user's next session
 	delivery
 
 	// Only the goroutine that reads from the client uses these fields.
@@ -50,7 +50,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 		s.room = r
 		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
 			stats.JoinsRateLimited.Add(1)
-			s.closed = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}
+			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}
 			return
 		}
 		r.joining = append(r.joining, s)
@@ -82,7 +82,7 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	if q.Addr.IsValid() {
 		body.Addr = []byte(q.Addr.WithZone("").String())
 	}
-	s := &Session{out: q.Out, sdk: q.Native, output: Output{To: q.Out}}
+	s := &Session{out: q.Out, usesSDK: q.Native, output: Output{To: q.Out}}
 	s.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
@@ -105,7 +105,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 		return nil
 	}
 	s.wake = make(chan struct{}, 1)
-	refusal = s.closed
+	refusal = s.closeReason
 	r.Unlock()
 	if refusal != nil {
 		return refusal
@@ -125,7 +125,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 			refusal = nil
 			return
 		}
-		refusal = cmp.Or(s.closed, refusal)
+		refusal = cmp.Or(s.closeReason, refusal)
 		r.joining = slices.DeleteFunc(r.joining, func(other *Session) bool { return other == s })
 	})
 	return refusal
@@ -135,7 +135,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 func (r *Room) admitNext() {
 	s := r.joining[0]
 	r.joining[0], r.joining = nil, r.joining[1:]
-	r.LearnName(s.Info.Join)
+	r.SetNameFromJoin(s.Info.Join)
 	if r.users == nil {
 		r.users = make(map[string]*Session)
 	}
@@ -148,7 +148,7 @@ func (r *Room) admitNext() {
 
 func (r *Room) rejectJoins(why *client.Refusal) {
 	for _, s := range r.joining {
-		s.closed = why
+		s.closeReason = why
 		env.Wake(s.wake)
 	}
 	r.joining = nil
@@ -183,25 +183,25 @@ func (s *Session) Leave() {
 
 // Close ends the session and disconnects the client.
 func (s *Session) Close(code wire.Code, reason string) {
-	if s.closed == nil {
-		s.room.Later(func() { s.out.Close(code, reason) })
+	if s.closeReason == nil {
+		s.room.AfterUnlock(func() { s.out.Close(code, reason) })
 		s.remove(&client.Refusal{Code: code, Reason: reason})
 	}
 }
 
 func (s *Session) remove(why *client.Refusal) {
-	if s.closed != nil {
+	if s.closeReason != nil {
 		return
 	}
-	s.closed = why
-	s.room.unlink(s)
+	s.closeReason = why
+	s.room.removeSession(s)
 	env.Wake(s.wake)
 	if s.channel != nil { // the channel is nil if Route.Open panicked during the join
 		s.channel.Close(why.Code)
 	}
 }
 
-func (r *Room) unlink(s *Session) {
+func (r *Room) removeSession(s *Session) {
 	last := len(r.sessions) - 1
 	r.sessions[last].index = s.index
 	r.sessions[s.index] = r.sessions[last]

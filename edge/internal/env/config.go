@@ -50,7 +50,7 @@ type UnknownRate struct {
 
 // clientIdleTimeout is the time after which a silent client counts as dead. Config.Hold must be shorter, because the node
 // stops reading from a client while the client's message waits for a backend.
-const idleLimit = 45 * time.Second
+const clientIdleTimeout = 45 * time.Second
 
 // Validate returns an error for the first invalid field.
 func (c *Config) Validate() error {
@@ -71,8 +71,8 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("%s must be positive, got %v", d.name, d.v)
 		}
 	}
-	if c.Hold >= idleLimit {
-		return fmt.Errorf("--hold must be shorter than the client idle timeout of %v, got %v", idleLimit, c.Hold)
+	if c.Hold >= clientIdleTimeout {
+		return fmt.Errorf("--hold must be shorter than the client idle timeout of %v, got %v", clientIdleTimeout, c.Hold)
 	}
 	for _, limit := range []struct {
 		name string

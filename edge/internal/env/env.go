@@ -96,7 +96,7 @@ func (e *Env) Recover(cleanup func()) {
 }
 
 // CallWithRecover calls f. If f panics, the panic is logged and counted, and the caller continues.
-func (e *Env) Try(f func()) {
+func (e *Env) CallWithRecover(f func()) {
 	defer e.Recover(nil)
 	f()
 }
@@ -111,8 +111,8 @@ func (e *Env) MayLog(kind, key string) bool {
 	return keys.Add(key, struct{}{}, logInterval)
 }
 
-// ProposalFailed counts and logs a failed row change. It logs at debug level, because losing a compare-and-set is normal.
-func (e *Env) ProposalFailed(command string, app wire.AppID, id wire.RoomID, err error) {
+// LogFailedProposal counts and logs a failed row change. It logs at debug level, because losing a compare-and-set is normal.
+func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
 	e.Stats.ProposalsFailed.Add(1)
 	if !e.Stopped() {
 		e.Log.Debug("proposal was not applied", "command", command, "app", app.String(), "room", id.String(), "err", err)

@@ -31,20 +31,20 @@ var (
 
 // testRooms creates rooms with consecutive IDs, unless the test sets the create hook.
 type testRooms struct {
-	mu      sync.Mutex
-	asked   []CreateRequest
-	create  func(ctx context.Context, n int) (wire.RoomID, error)
-	lobbies []Lobby
-	region  string
-	limit   int
-	pending map[wire.RoomID]bool
+	mu       sync.Mutex
+	received []CreateRequest
+	create   func(ctx context.Context, n int) (wire.RoomID, error)
+	lobbies  []Lobby
+	region   string
+	limit    int
+	pending  map[wire.RoomID]bool
 }
 
 func (r *testRooms) Create(ctx context.Context, q CreateRequest) (wire.RoomID, error) {
 	r.mu.Lock()
 	q.Data = bytes.Clone(q.Data)
-	r.asked = append(r.asked, q)
-	n, create := len(r.asked), r.create
+	r.received = append(r.received, q)
+	n, create := len(r.received), r.create
 	r.mu.Unlock()
 	if create != nil {
 		return create(ctx, n)
@@ -57,12 +57,12 @@ func (r *testRooms) Lobbies(_ wire.AppID, region string, limit int) []Lobby {
 	return r.lobbies
 }
 
-func (r *testRooms) Status(_ wire.AppID, room wire.RoomID) bool { return !r.pending[room] }
+func (r *testRooms) IsJoinable(_ wire.AppID, room wire.RoomID) bool { return !r.pending[room] }
 
 func (r *testRooms) requests() []CreateRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return append([]CreateRequest(nil), r.asked...)
+	return append([]CreateRequest(nil), r.received...)
 }
 
 type testApps struct {
@@ -118,7 +118,7 @@ func (c *testClock) add(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-type rig struct {
+type testAPI struct {
 	*API
 	t     *testing.T
 	clock *testClock
@@ -128,13 +128,13 @@ type rig struct {
 	ready error
 }
 
-func newRig(t *testing.T, change func(*Config, *Deps)) *rig {
+func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{
+	r := &testAPI{
 		t: t, clock: &testClock{now: time.Unix(1_800_000_000, 0)}, rooms: &testRooms{}, apps: &testApps{max: 1 << 20}, log: &bytes.Buffer{},
 	}
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(r.log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -168,7 +168,7 @@ func newRig(t *testing.T, change func(*Config, *Deps)) *rig {
 }
 
 // do sends a request to the API and returns the recorded response. The header arguments alternate between names and values.
-func (r *rig) do(method, path, body string, header ...string) *httptest.ResponseRecorder {
+func (r *testAPI) do(method, path, body string, header ...string) *httptest.ResponseRecorder {
 	r.t.Helper()
 	var in io.Reader
 	if body != "" {
@@ -187,7 +187,7 @@ func (r *rig) do(method, path, body string, header ...string) *httptest.Response
 	return w
 }
 
-func (r *rig) token(app wire.AppID, user string) string {
+func (r *testAPI) token(app wire.AppID, user string) string {
 	r.t.Helper()
 	token, err := r.deps.Tokens.Mint(app.String(), auth.Identity{Type: auth.TypeNickname, ID: user, Name: user})
 	if err != nil {
@@ -196,8 +196,8 @@ func (r *rig) token(app wire.AppID, user string) string {
 	return token
 }
 
-// expect checks the status and the error code of a response. Pass an empty code for a successful response.
-func expect(t *testing.T, name string, w *httptest.ResponseRecorder, status int, code string) {
+// checkResponse checks the status and the error code of a response. Pass an empty code for a successful response.
+func checkResponse(t *testing.T, name string, w *httptest.ResponseRecorder, status int, code string) {
 	t.Helper()
 	var got struct{ Code, Message string }
 	_ = json.Unmarshal(w.Body.Bytes(), &got)
