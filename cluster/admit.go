@@ -30,7 +30,7 @@ type joinRequest struct {
 	Level      uint16      `json:"level"`
 }
 
-// joinResponse always describes the responder, even if it rejects the request.
+// joinResponse is the reply to a joinRequest. It describes the responding node even if that node rejects the request.
 type joinResponse struct {
 	Node       string      `json:"node"`
 	Self       bool        `json:"self"` // the caller has reached itself
@@ -75,7 +75,7 @@ func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinReque
 		resp.Final = !req.Probe
 		return resp, nil
 	}
-	resp.Error = coded(cmp.Or(codeOf(err), codeUnable), "%v", err)
+	resp.Error = rpcErrorf(cmp.Or(codeOf(err), codeUnavailable), "%v", err)
 	switch resp.Error.Code {
 	case codeRevoked, codeNameTaken, codeBadInvite, codeDenied:
 		resp.Final = true
@@ -83,21 +83,22 @@ func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinReque
 	case codeOtherCluster:
 		n.counts.joinsRejected.Add(1)
 		n.limitedLog.Warn("join rejected", "from", from.Remote, "peer", from.NodeID, "err", err)
-	case codeCopy, codeRemoved:
+	case codeDuplicateNode, codeRemoved:
 		resp.Final = true
 	}
 	return resp, nil
 }
 
-// decideJoin adds the key file, a redirect or an admission to resp.
+// decideJoin processes a join request and stores the result in resp. The leader admits the caller, and a follower redirects
+// the caller to the leader. A caller with a valid invite also receives the key file.
 func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinRequest, resp *joinResponse) (err error) {
 	switch own := resp.Cluster; {
 	case req.Cluster.Name != own.Name:
-		return coded(codeOtherCluster, "the key file of node %s is for cluster %.128q instead of %q", from.NodeID, req.Cluster.Name, own.Name)
+		return rpcErrorf(codeOtherCluster, "the key file of node %s is for cluster %.128q instead of %q", from.NodeID, req.Cluster.Name, own.Name)
 	case !own.exists():
 		return ErrNoLeader
 	case req.Cluster.exists() && req.Cluster.ID != own.ID:
-		return coded(codeOtherCluster, "node %s belongs to another cluster", from.NodeID)
+		return rpcErrorf(codeOtherCluster, "node %s belongs to another cluster", from.NodeID)
 	case req.Cluster.exists() && req.Cluster.Incarnation != own.Incarnation:
 		return ErrNoLeader // the caller detects the generation mismatch from resp.Cluster
 	}
@@ -106,7 +107,7 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 			return err
 		}
 	}
-	if n.leader.leading() {
+	if n.leader.isLeader() {
 		resp.admission, err = n.admit(ctx, from, req)
 		return err
 	}
@@ -133,7 +134,7 @@ func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (
 		return admission{}, err
 	}
 	defer unlock()
-	if !n.leader.leading() || n.replica.Load().Term() != term {
+	if !n.leader.isLeader() || n.replica.Load().Term() != term {
 		return admission{}, ErrNoLeader
 	}
 	if err := n.checkJoin(from, req); err != nil || req.Probe {
@@ -167,14 +168,14 @@ func (n *Node) checkJoin(from nodeport.Peer, req joinRequest) error {
 		return err
 	}
 	if err := placement.CheckLevel(n.table.Level(), req.Level); err != nil {
-		return coded(codeDenied, "%v", err)
+		return rpcErrorf(codeDenied, "%v", err)
 	}
 	hasLease := slices.ContainsFunc(n.table.Leases(), func(l placement.Lease) bool { return l.Node == node })
 	switch {
-	case !local && n.state().PinnedAt == 0: // a new replica could not authenticate this leader yet
+	case !local && n.state().PinnedAt == 0: // the leader must finish its own join before a new replica can authenticate it
 		return ErrNoLeader
 	case info.Key != from.KeyHash && (hasLease || node == n.cfg.NodeID && !local):
-		return nodeError(node, ErrBound)
+		return nodeError(node, ErrNameTaken)
 	case info.Key != from.KeyHash && from.Secret == "":
 		return nodeport.ErrNoSharedSecret
 	case node == n.cfg.NodeID && !local:
@@ -202,8 +203,8 @@ func (n *Node) checkAddress(node, addr string) error {
 }
 
 func duplicateError(node, addr string) error {
-	return coded(codeCopy, "node %s still runs at %s, and this one has a copy of its data: "+
-		"start this one with another --node-id and an empty data directory", node, addr)
+	return rpcErrorf(codeDuplicateNode, "node %s still runs at %s, and this node has a copy of its data: "+
+		"start this node with another --node-id and an empty data directory", node, addr)
 }
 
 // commitJoin pins the caller's key, adds its replica and opens its lease. It skips the steps that a returning node does not need.
@@ -221,8 +222,8 @@ func (n *Node) commitJoin(ctx context.Context, from nodeport.Peer, req joinReque
 			return a, fmt.Errorf("pin node key: %w", err)
 		}
 	}
-	n.admitting.Store(node)
-	defer n.admitting.Store("")
+	n.admittingNode.Store(node)
+	defer n.admittingNode.Store("")
 	if err := n.updateState(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, n.table.Index()+1) }); err != nil {
 		return a, err
 	}

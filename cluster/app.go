@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// PutApp creates a listed app with one secret. It returns placement.ErrAppExists if the app is already listed.
+// PutApp creates an app with one secret and marks the app as listed. It returns placement.ErrAppExists if the app is already
+// listed.
 func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.Secret, s placement.AppSettings) error {
 	err := checkSettings(&s)
 	if err == nil {
@@ -91,9 +92,9 @@ func retryIfStale(compareAndSet func() error) error {
 func checkSettings(s *placement.AppSettings) error {
 	switch {
 	case len(s.Name) > placement.MaxName:
-		return fmt.Errorf("app name must have at most %d bytes", placement.MaxName)
+		return fmt.Errorf("app name must have at most %d bytes, got %d", placement.MaxName, len(s.Name))
 	case s.URLTokens > placement.Off:
-		return errors.New("invalid app settings: URL tokens must be on, off or default")
+		return fmt.Errorf("invalid URLTokens setting %d: want on, off or default", s.URLTokens)
 	}
 	return checkLogin(s.PinnedLogin)
 }
@@ -114,8 +115,11 @@ func (p *Proposer) DeleteApp(ctx context.Context, app wire.AppID) error {
 // PutKey publishes the public key for the tokens that this node signs during its lease.
 // It returns placement.ErrStale if kid names another key, and placement.ErrFull if no key can be evicted.
 func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.PublicKey) error {
-	if kid == "" || len(kid) > placement.MaxKeyID || len(public) != ed25519.PublicKeySize {
-		return fmt.Errorf("publish key %q: ID must be 1 to %d bytes and the key must be %d bytes", kid, placement.MaxKeyID, ed25519.PublicKeySize)
+	if kid == "" || len(kid) > placement.MaxKeyID {
+		return fmt.Errorf("publish key %q: ID has %d bytes, want 1 to %d", kid, len(kid), placement.MaxKeyID)
+	}
+	if len(public) != ed25519.PublicKeySize {
+		return fmt.Errorf("publish key %q: public key has %d bytes, want %d", kid, len(public), ed25519.PublicKeySize)
 	}
 	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.node.LeaseID()}
 	err := outcomeError(p.commit(ctx, put))
@@ -164,7 +168,8 @@ func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
 	}
 }
 
-// keyMayArrive reports whether kid names the current or a later boot of a known node.
+// keyMayArrive reports whether the key kid could still be replicated to this node. A key ID has the form NODE.BOOT. The node
+// must be in the table, and BOOT must be at least that node's boot count.
 func (p *Proposer) keyMayArrive(kid string) bool {
 	dot := strings.LastIndexByte(kid, '.')
 	boot, err := strconv.ParseUint(kid[dot+1:], 10, 32)

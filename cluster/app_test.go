@@ -9,19 +9,19 @@ import (
 )
 
 func TestAppsAndSecrets(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
 	one, two := placement.Secret{Hash: [32]byte{1}}, placement.Secret{Hash: [32]byte{2}}
-	l.want(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
-	l.want(placement.ErrNoApp, l.AddSecret(ctx, app, two))
-	l.want(placement.ErrNoApp, l.DeleteApp(ctx, app))
-	l.legacy("a") // registering a backend adds the app as unlisted
-	l.want(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
-	l.ok(l.PutApp(ctx, app, one, placement.AppSettings{Name: "game"}))
-	l.want(placement.ErrAppExists, l.PutApp(ctx, app, two, placement.AppSettings{}))
-	l.ok(l.SetApp(ctx, app, func(s *placement.AppSettings) { s.MaxMessage = 10; s.PinnedLogin = []byte(`{"nickname":{}}`) }))
-	l.ok(l.AddSecret(ctx, app, two))
-	l.ok(l.AddSecret(ctx, app, two))
+	l.wantErr(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
+	l.wantErr(placement.ErrNoApp, l.AddSecret(ctx, app, two))
+	l.wantErr(placement.ErrNoApp, l.DeleteApp(ctx, app))
+	l.registerLegacy("a") // registering a backend adds the app as unlisted
+	l.wantErr(placement.ErrNoApp, l.SetApp(ctx, app, func(*placement.AppSettings) {}))
+	l.must(l.PutApp(ctx, app, one, placement.AppSettings{Name: "game"}))
+	l.wantErr(placement.ErrAppExists, l.PutApp(ctx, app, two, placement.AppSettings{}))
+	l.must(l.SetApp(ctx, app, func(s *placement.AppSettings) { s.MaxMessage = 10; s.PinnedLogin = []byte(`{"nickname":{}}`) }))
+	l.must(l.AddSecret(ctx, app, two))
+	l.must(l.AddSecret(ctx, app, two))
 	a, ok := l.Table().App(app)
 	if !ok || !a.Listed || a.Settings.Name != "game" || a.Settings.MaxMessage != 10 || len(a.Secrets) != 2 || a.Live != 1 {
 		t.Fatalf("app %+v", a)
@@ -29,7 +29,7 @@ func TestAppsAndSecrets(t *testing.T) {
 	if !a.HasSecret(one.Hash) || !a.HasSecret(two.Hash) || a.HasSecret([32]byte{3}) {
 		t.Fatal("secrets are confused")
 	}
-	l.ok(l.RemoveSecret(ctx, app, one.Hash))
+	l.must(l.RemoveSecret(ctx, app, one.Hash))
 	if err := l.RemoveSecret(ctx, app, one.Hash); err == nil {
 		t.Fatal("a secret was removed twice")
 	}
@@ -37,9 +37,9 @@ func TestAppsAndSecrets(t *testing.T) {
 		t.Fatalf("removing the last secret: %v", err)
 	}
 	for i := range placement.MaxSecrets - 1 {
-		l.ok(l.AddSecret(ctx, app, placement.Secret{Hash: [32]byte{9, byte(i)}}))
+		l.must(l.AddSecret(ctx, app, placement.Secret{Hash: [32]byte{9, byte(i)}}))
 	}
-	l.want(placement.ErrFull, l.AddSecret(ctx, app, placement.Secret{Hash: [32]byte{10}}))
+	l.wantErr(placement.ErrFull, l.AddSecret(ctx, app, placement.Secret{Hash: [32]byte{10}}))
 	for name, s := range map[string]placement.AppSettings{
 		"long name":   {Name: strings.Repeat("x", placement.MaxName+1)},
 		"login array": {PinnedLogin: []byte(`[]`)},
@@ -55,20 +55,20 @@ func TestAppsAndSecrets(t *testing.T) {
 }
 
 func TestDeleteApp(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
-	l.legacy("a")
+	l.must(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
+	l.registerLegacy("a")
 	for range 10 {
 		l.create()
 	}
-	l.ok(l.DeleteApp(ctx, app))
+	l.must(l.DeleteApp(ctx, app))
 	if st := l.Table().Stats(); st.Rows != 0 || st.Backends != 0 || st.Gone != 0 || st.Apps != 0 {
 		t.Fatalf("left of a deleted app: %+v", st)
 	}
 	_, err := l.Create(ctx, placement.CreateRequest{App: app})
-	l.want(placement.ErrNoBackend, err)
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{2}}, placement.AppSettings{}))
+	l.wantErr(placement.ErrNoBackend, err)
+	l.must(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{2}}, placement.AppSettings{}))
 	if a, _ := l.Table().App(app); a.HasSecret([32]byte{1}) {
 		t.Fatal("a recreated app has an old secret")
 	}
@@ -76,12 +76,12 @@ func TestDeleteApp(t *testing.T) {
 
 // An app that is being deleted rejects new backends, and the sweeper finishes the deletion.
 func TestDeletionInterrupted(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
-	l.legacy("a")
+	l.registerLegacy("a")
 	l.create()
 	r, err := l.commit(ctx, &placement.DeleteApp{App: app})
-	l.ok(err)
+	l.must(err)
 	if r.Outcome != placement.Done {
 		t.Fatal(r)
 	}
@@ -89,21 +89,21 @@ func TestDeletionInterrupted(t *testing.T) {
 		t.Fatal("an app being deleted is shown")
 	}
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "b"})
-	l.want(placement.ErrNoApp, err)
-	l.want(placement.ErrNoApp, l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
-	l.ok((&sweeper{Leader: l.leader}).sweep(ctx))
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
+	l.wantErr(placement.ErrNoApp, err)
+	l.wantErr(placement.ErrNoApp, l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
+	l.must((&sweeper{Leader: l.leader}).sweep(ctx))
+	l.must(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{}))
 }
 
 func TestKeys(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
 	key := make(ed25519.PublicKey, 32)
-	l.ok(l.PutKey(ctx, "k", key))
-	l.ok(l.PutKey(ctx, "k", key))
+	l.must(l.PutKey(ctx, "k", key))
+	l.must(l.PutKey(ctx, "k", key))
 	other := append(ed25519.PublicKey(nil), key...)
 	other[0] = 1
-	l.want(placement.ErrStale, l.PutKey(ctx, "k", other))
+	l.wantErr(placement.ErrStale, l.PutKey(ctx, "k", other))
 	if err := l.PutKey(ctx, "", key); err == nil {
 		t.Error("a key without id was taken")
 	}
@@ -119,8 +119,8 @@ func TestKeys(t *testing.T) {
 }
 
 func TestCollect(t *testing.T) {
-	l := start(t, Config{DataDir: t.TempDir()})
-	l.legacy("a")
+	l := startNode(t, Config{DataDir: t.TempDir()})
+	l.registerLegacy("a")
 	l.create()
 	got := map[string]float64{}
 	l.Collect(func(name string, v float64, labels ...string) {
@@ -143,7 +143,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"no node id":    {},
 		"long node id":  {NodeID: strings.Repeat("x", placement.MaxNodeID+1)},
 		"long region":   {NodeID: "n", Region: strings.Repeat("x", placement.MaxRegion+1)},
-		"negative time": {NodeID: "n", FreeRows: -1},
+		"negative time": {NodeID: "n", FreeRowTTL: -1},
 	} {
 		if l, err := Open(cfg); err == nil {
 			l.Close()
@@ -152,11 +152,12 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// A token from a node that has just started may reach a node whose table lacks the key.
+// A token from a node that has just started may arrive before the node's public key is replicated. Key must wait for that
+// key.
 func TestKeyOfANodeThatHasJustStartedIsAwaited(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	public, _, err := ed25519.GenerateKey(nil)
-	l.ok(err)
+	l.must(err)
 	found, asked := make(chan bool), make(chan struct{})
 	go func() {
 		close(asked)
@@ -164,8 +165,8 @@ func TestKeyOfANodeThatHasJustStartedIsAwaited(t *testing.T) {
 		found <- ok && key.Equal(public)
 	}()
 	<-asked
-	l.ok(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{})) // an unrelated table change must not end Key's wait
-	l.ok(l.PutKey(t.Context(), "n1.2", public))
+	l.must(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{})) // an unrelated table change must not end Key's wait
+	l.must(l.PutKey(t.Context(), "n1.2", public))
 	if !<-found {
 		t.Fatal("the key was not found")
 	}

@@ -12,8 +12,8 @@ func (n *Node) claims() nodeport.Claims {
 	return nodeport.Claims{NodeID: s.Node, Incarnation: s.Cluster.Incarnation, PinnedAt: s.PinnedAt}
 }
 
-// self returns the Peer that this node passes when it calls its own handlers directly.
-func (n *Node) self() nodeport.Peer {
+// selfPeer returns the Peer that this node passes when it calls its own handlers directly.
+func (n *Node) selfPeer() nodeport.Peer {
 	return nodeport.Peer{Claims: n.claims(), KeyHash: n.identity.KeyHash(), Secret: n.keys.Primary().ID()}
 }
 
@@ -26,7 +26,7 @@ func (n *Node) authorize(p nodeport.Peer) error {
 		return n.authorizeMember(p)
 	}
 	if p.Secret == "" && !n.hasMemberKey(p) {
-		if p.Inbound && n.keys.Invited() { // this node has no secret to check the peer against
+		if p.Inbound && n.keys.HasOnlyInvite() { // this node has no secret to check the peer against
 			return nodeport.ErrJoining
 		}
 		n.counts.joinsRejected.Add(1)
@@ -45,7 +45,7 @@ func (n *Node) authorize(p nodeport.Peer) error {
 
 // authorizeMember returns an error unless p is a cluster member. Only members may use Raft, RPC and link connections.
 func (n *Node) authorizeMember(p nodeport.Peer) error {
-	index := n.table.Index() // read before info, so that info reflects at least this index
+	index := n.table.Index() // read the index first, so that info is at least as recent
 	info, known := n.table.NodeInfo(p.NodeID)
 	_, held := n.LeaseUntil()
 	joining := n.acceptorIsJoining(p) // read first, because a concurrent join response changes the keys and the incarnation
@@ -96,7 +96,7 @@ func (n *Node) sameIncarnation(p nodeport.Peer) bool {
 // hasSecret reports whether p has proved that it knows one of the cluster's current secrets. An invite does not count.
 func (n *Node) hasSecret(p nodeport.Peer) bool {
 	_, ok := n.keys.Secret(p.Secret)
-	return ok && !n.keys.Invited()
+	return ok && !n.keys.HasOnlyInvite()
 }
 
 // hasMemberKey reports whether p has the pinned key of a node with a lease or replica. It reads the state file's copy of the keys,

@@ -19,7 +19,7 @@ import (
 func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 4)
-		c.Voters(3)
+		c.WaitVoters(3)
 		var away, replaced *clustertest.Node
 		for _, n := range c.All() {
 			if !isVoter(c, n.Name) {
@@ -42,37 +42,36 @@ func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 		}
 		first := c.Node("n1") // n1 is the leader
 		useInvites(c, map[string]*trust.Invite{replaced.Name: invite(t, first, time.Hour)})
-		replaced.Start().Joined()
-		c.Until("the new machine leads", func() bool {
+		replaced.Start().WaitJoined()
+		c.WaitUntil("the new machine leads", func() bool {
 			for _, p := range first.Get().Peers() {
 				if p.Node == replaced.Name && p.Voter && !p.Leader {
-					_ = cluster.HandTo(t.Context(), first.Get(), p.Server) // the next poll retries a failed transfer
+					_ = cluster.TransferLeadership(t.Context(), first.Get(), p.Server) // the next poll retries a failed transfer
 				}
 			}
 			leader, _ := first.Get().Leader()
 			return leader == replaced.Name
 		})
 		c.Heal()
-		c.Until("the node that was cut off has a new lease", func() bool { return away.Get().LeaseID() > lease })
+		c.WaitUntil("the node that was cut off has a new lease", func() bool { return away.Get().LeaseID() > lease })
 	})
 }
 
-// A replaced machine still has the cluster secret. A node must reject the machine's old key even while the node itself has
-// no lease.
+// A replaced machine still has the cluster secret. Its old key must be rejected, even by a node that has lost its lease.
 func TestReplacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		replaced, follower := c.Node("n2"), c.Node("n3")
 		old := cluster.Credentials(replaced.Get())
 		replaced.Kill()
 		if err := os.RemoveAll(replaced.Dir); err != nil {
 			t.Fatal(err)
 		}
-		replaced.Start().Joined()
-		c.Same()
+		replaced.Start().WaitJoined()
+		c.WaitConverged()
 		c.Partition([]string{"n1", "n2"}, []string{"n3"})
-		c.Until("the follower has no lease", func() bool {
+		c.WaitUntil("the follower has no lease", func() bool {
 			_, held := follower.Get().LeaseUntil()
 			return !held
 		})
@@ -124,8 +123,8 @@ func TestPinnedKeyIsEnoughOnlyForMembers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n := c.Node("n2")
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
-		old := cluster.Credentials(n.Restart().Joined())
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		old := cluster.Credentials(n.Restart().WaitJoined())
 		if n.Get().Secrets().Primary() == c.Keys.Primary() {
 			t.Error("the node has received the key file")
 		}
@@ -145,11 +144,11 @@ func TestRemovedNodeNeedsTheSecretToReturn(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		leader, stolen := c.Node("n1").Get(), c.Node("n2")
 		stolen.Kill()
-		c.Until("its lease has ended", func() bool { return len(leader.Table().Leases()) == 1 })
+		c.WaitUntil("its lease has ended", func() bool { return len(leader.Table().Leases()) == 1 })
 		if err := errors.Join(leader.Revoke(t.Context(), "n2"), leader.ForceRemove(t.Context(), "n2")); err != nil {
 			t.Fatal(err)
 		}
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
 		stolen.Start()
 		defer stolen.Kill()
 		time.Sleep(20 * time.Second)
@@ -179,10 +178,10 @@ func TestJoiningNodeRejectsMembersWithoutAWarning(t *testing.T) {
 		}
 		member.Keys = trust.NewKeys(c.Keys.Name())
 		expectDial(t, member, withKey, nodeport.Control, "no secret in common")
-		c.Until("the wrong key causes a warning", func() bool { return strings.Contains(c.Log(), warning) })
+		c.WaitUntil("the wrong key causes a warning", func() bool { return strings.Contains(c.Log(), warning) })
 		unlock()
-		invited.Joined()
-		withKey.Joined()
+		invited.WaitJoined()
+		withKey.WaitJoined()
 	})
 }
 
@@ -203,9 +202,9 @@ func TestLeaderKeepsTheAddressOfANodeDuringItsAdmission(t *testing.T) {
 				kept <- addr != "" && err == nil
 			}
 		})
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Log = slog.New(slog.NewTextHandler(hook, nil)) }
-		leader.Restart().Joined()
-		c.Add("n2", "eu").Start().Joined()
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Log = slog.New(slog.NewTextHandler(hook, nil)) }
+		leader.Restart().WaitJoined()
+		c.Add("n2", "eu").Start().WaitJoined()
 		if len(kept) == 0 || !<-kept {
 			t.Error("the leader had no address for the new replica")
 		}
@@ -227,6 +226,6 @@ func TestNewNodeWaitsForAnElectionBeforeItWarns(t *testing.T) {
 		if warned() {
 			t.Error("the node has warned before an election could finish")
 		}
-		c.Until("the node warns", warned)
+		c.WaitUntil("the node warns", warned)
 	})
 }

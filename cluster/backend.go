@@ -18,10 +18,10 @@ import (
 const registerTimeout = 2500 * time.Millisecond
 
 // Register attaches a backend to this node. A backend that is already in the table keeps its rows. A native backend also
-// reclaims the rooms in r.Holds whose rows are free.
+// reclaims each room in r.Holds that has not been reassigned.
 //
-// Register returns a *placement.HeldError if another attachment uses the name. Set r.Replace to replace that attachment.
-// It can also return placement.ErrNoApp or placement.ErrFull.
+// Register returns a *placement.HeldError if a backend with the same name is already attached. Set r.Replace to replace that
+// backend's registration. Register can also return placement.ErrNoApp or placement.ErrFull.
 func (p *Proposer) Register(ctx context.Context, r placement.RegisterRequest) (placement.Attached, error) {
 	res, err := p.register(ctx, &r)
 	if err = outcomeError(res, err); err == nil && r.Native {
@@ -51,20 +51,20 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 func checkRegistration(r *placement.RegisterRequest) error {
 	switch {
 	case r.BackendName == "" || len(r.BackendName) > placement.MaxBackendName:
-		return fmt.Errorf("backend name must have 1 to %d bytes", placement.MaxBackendName)
+		return fmt.Errorf("backend name must have 1 to %d bytes, got %d", placement.MaxBackendName, len(r.BackendName))
 	case len(r.Region) > placement.MaxRegion:
-		return fmt.Errorf("region must have at most %d bytes", placement.MaxRegion)
+		return fmt.Errorf("region must have at most %d bytes, got %d", placement.MaxRegion, len(r.Region))
 	case r.Native && r.Incarnation == [16]byte{}:
-		return errors.New("a native backend must have an incarnation")
+		return errors.New("field Incarnation is required for a native backend")
 	case !r.Native && r.Incarnation != [16]byte{}:
-		return errors.New("a legacy backend must not have an incarnation")
+		return errors.New("field Incarnation must be zero for a legacy backend")
 	}
 	return checkLogin(r.Login)
 }
 
 func checkLogin(login json.RawMessage) error {
 	if len(login) > placement.MaxLogin {
-		return fmt.Errorf("login configuration must have at most %d bytes", placement.MaxLogin)
+		return fmt.Errorf("login configuration must have at most %d bytes, got %d", placement.MaxLogin, len(login))
 	}
 	if login = bytes.TrimSpace(login); len(login) > 0 && (login[0] != '{' || !json.Valid(login)) {
 		return errors.New("login configuration must be a JSON object")

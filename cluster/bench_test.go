@@ -25,7 +25,7 @@ func BenchmarkCreateLeader256(b *testing.B) { benchmarkCreate(b, 256, 0, true) }
 
 func benchmarkCreate(b *testing.B, inFlight, perSecond int, leader bool) {
 	c := clustertest.Form(b, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	at := c.Follower()
 	if leader {
 		at = c.Leader()

@@ -45,17 +45,18 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	if err := n.createCluster(); err != nil {
 		return err
 	}
-	return j.start(ctx)
+	return j.startReplicaOnce(ctx)
 }
 
-// chooseFounder decides which node forms the cluster. The result has an empty waitingFor if this node may form it now.
+// chooseFounder decides which node forms the cluster. The result's waitingFor is empty if this node is the founder and may
+// proceed.
 func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	names := []string{cfg.NodeID}
 	var problems, disagree []string
 	for _, r := range results {
 		switch {
 		case r.failed() || codeOf(r.err) == codeOtherCluster:
-			problems = append(problems, r.describe())
+			problems = append(problems, r.describeError())
 		case r.resp.Node == cfg.NodeID && !r.resp.Self:
 			problems = append(problems, fmt.Sprintf("the node at %s is also called %s: give each node its own --node-id", r.addr, cfg.NodeID))
 		case r.resp.BootstrapExpect != cfg.BootstrapExpect:

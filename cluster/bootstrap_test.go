@@ -12,10 +12,10 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// firstNodes adds nodes n1, n2, ... that are configured to bootstrap a cluster together.
-func firstNodes(t *testing.T, nodes int) *clustertest.Cluster {
+// newBootstrapCluster adds nodes n1, n2, ... that are configured to bootstrap a cluster together.
+func newBootstrapCluster(t *testing.T, nodes int) *clustertest.Cluster {
 	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) { cfg.BootstrapExpect = nodes }
+	c.Configure = func(_ string, cfg *cluster.Config) { cfg.BootstrapExpect = nodes }
 	var all []string
 	for i := range nodes {
 		all = append(all, c.Add(fmt.Sprintf("n%d", i+1), "eu").Host.Addr(clustertest.NodePort))
@@ -26,37 +26,37 @@ func firstNodes(t *testing.T, nodes int) *clustertest.Cluster {
 	return c
 }
 
-// startFirstNodes bootstraps a cluster and waits until all its nodes are voters.
-func startFirstNodes(t *testing.T, nodes int) *clustertest.Cluster {
+// startBootstrapCluster bootstraps a cluster and waits until all its nodes are voters.
+func startBootstrapCluster(t *testing.T, nodes int) *clustertest.Cluster {
 	t.Helper()
-	c := firstNodes(t, nodes)
+	c := newBootstrapCluster(t, nodes)
 	for _, n := range c.All() {
 		n.Start()
 	}
-	oneCluster(t, c)
-	c.Voters(nodes)
+	expectOneCluster(t, c)
+	c.WaitVoters(nodes)
 	return c
 }
 
-// oneCluster waits until all nodes are members, and checks that they are in the same cluster.
-func oneCluster(t *testing.T, c *clustertest.Cluster) {
+// expectOneCluster waits until all nodes are members, and checks that they are in the same cluster.
+func expectOneCluster(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
-	want := c.Node("n1").Joined().Table().Incarnation()
+	want := c.Node("n1").WaitJoined().Table().Incarnation()
 	for _, n := range c.All() {
-		if got := n.Joined().Table().Incarnation(); got != want {
+		if got := n.WaitJoined().Table().Incarnation(); got != want {
 			t.Errorf("%s is in cluster %x, n1 in %x", n.Name, got, want)
 		}
 	}
 }
 
-// rebuild restarts a node with the same configuration and an empty disk.
-func rebuild(t *testing.T, n *clustertest.Node) *clustertest.Node {
+// startWithEmptyDisk restarts a node with the same configuration and an empty disk.
+func startWithEmptyDisk(t *testing.T, n *clustertest.Node) *clustertest.Node {
 	n.Dir = t.TempDir()
 	return n.Start()
 }
 
-// logged reports whether a node has logged a line with all of the texts.
-func logged(c *clustertest.Cluster, node string, texts ...string) bool {
+// hasLogLine reports whether a node has logged a line with all of the texts.
+func hasLogLine(c *clustertest.Cluster, node string, texts ...string) bool {
 	for line := range strings.Lines(c.Log()) {
 		if strings.Contains(line, "node="+node+" ") && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
 			return true
@@ -68,24 +68,24 @@ func logged(c *clustertest.Cluster, node string, texts ...string) bool {
 // expectWaiting checks that n has not joined, and that it logs the given reason for waiting.
 func expectWaiting(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, what string) {
 	t.Helper()
-	c.Until(n.Name+" waits for "+what, func() bool { return logged(c, n.Name, "waiting to form the cluster", what) })
+	c.WaitUntil(n.Name+" waits for "+what, func() bool { return hasLogLine(c, n.Name, "waiting to form the cluster", what) })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	if n.Get().Joined(ctx) == nil {
+	if n.Get().WaitJoined(ctx) == nil {
 		t.Errorf("%s is a member", n.Name)
 	}
 }
 
 func TestFirstNodesFormOneCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := startFirstNodes(t, 3)
+		c := startBootstrapCluster(t, 3)
 		incarnation := c.Node("n1").Get().Table().Incarnation()
 		for _, n := range []*clustertest.Node{c.Node("n1"), c.Leader()} {
 			n.Kill()
-			if got := rebuild(t, n).Joined().Table().Incarnation(); got != incarnation {
+			if got := startWithEmptyDisk(t, n).WaitJoined().Table().Incarnation(); got != incarnation {
 				t.Errorf("%s is in cluster %x after it was rebuilt, was in %x", n.Name, got, incarnation)
 			}
-			c.Voters(3)
+			c.WaitVoters(3)
 		}
 	})
 }
@@ -93,7 +93,7 @@ func TestFirstNodesFormOneCluster(t *testing.T) {
 // Bootstrapping waits for every node, because an unreachable node may already have the cluster's data.
 func TestFirstNodesWaitForEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := firstNodes(t, 3)
+		c := newBootstrapCluster(t, 3)
 		c.Node("n1").Start()
 		c.Node("n2").Start()
 		expectWaiting(t, c, c.Node("n1"), "10.0.0.3:7947")
@@ -102,35 +102,35 @@ func TestFirstNodesWaitForEachOther(t *testing.T) {
 		c.Node("n3").Start()
 		expectWaiting(t, c, c.Node("n3"), "10.0.0.1:7947")
 		c.Heal()
-		oneCluster(t, c)
+		expectOneCluster(t, c)
 	})
 }
 
 // Nodes outside the bootstrap list must not form the cluster, even if their names sort first.
 func TestLaterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := firstNodes(t, 3)
+		c := newBootstrapCluster(t, 3)
 		for i, name := range []string{"a1", "a2"} {
 			c.Add(name, "eu").Join = c.Node("n1").Join[i:]
 		}
 		for _, n := range c.All() {
 			n.Start()
 		}
-		oneCluster(t, c)
+		expectOneCluster(t, c)
 	})
 }
 
 // A node that loses its disk while all others are down must not form a new cluster.
 func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := startFirstNodes(t, 3)
+		c := startBootstrapCluster(t, 3)
 		for _, n := range c.All() {
 			n.Crash()
 		}
-		expectWaiting(t, c, rebuild(t, c.Node("n1")), "10.0.0.2:7947")
+		expectWaiting(t, c, startWithEmptyDisk(t, c.Node("n1")), "10.0.0.2:7947")
 		c.Node("n2").Start()
 		c.Node("n3").Start()
-		oneCluster(t, c)
+		expectOneCluster(t, c)
 	})
 }
 
@@ -138,19 +138,19 @@ func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
 // not switch to the new cluster.
 func TestMembersOutliveASecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := startFirstNodes(t, 3)
+		c := startBootstrapCluster(t, 3)
 		old, others := c.Node("n1"), []*clustertest.Node{c.Node("n2"), c.Node("n3")}
 		incarnation := old.Get().Table().Incarnation()
 		others[0].Kill()
 		old.Kill()
-		c.Change, old.Join = nil, nil
-		if rebuild(t, old).Joined().Table().Incarnation() == incarnation {
+		c.Configure, old.Join = nil, nil
+		if startWithEmptyDisk(t, old).WaitJoined().Table().Incarnation() == incarnation {
 			t.Fatal("the node has joined the old cluster")
 		}
-		c.Until("a member has met the second cluster", func() bool { return strings.Contains(c.Log(), "belongs to another cluster") })
+		c.WaitUntil("a member has met the second cluster", func() bool { return strings.Contains(c.Log(), "belongs to another cluster") })
 		others[0].Start()
 		for _, n := range others {
-			if got := n.Joined().Table().Incarnation(); got != incarnation {
+			if got := n.WaitJoined().Table().Incarnation(); got != incarnation {
 				t.Errorf("%s is in cluster %x, was in %x", n.Name, got, incarnation)
 			}
 			register(t, n, n.Name)
@@ -159,23 +159,24 @@ func TestMembersOutliveASecondCluster(t *testing.T) {
 	})
 }
 
-// The founder loses its disk after the other nodes have seen its cluster, but before they have joined.
+// The founder loses its disk after the other nodes have seen its cluster, but before they have joined. The founder must then
+// form the cluster again.
 func TestFirstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := firstNodes(t, 3)
+		c := newBootstrapCluster(t, 3)
 		first := c.Node("n1")
 		first.Disk.Hang() // keeps the founder from committing any join
 		for _, n := range c.All() {
 			n.Start()
 		}
 		for _, name := range []string{"n2", "n3"} {
-			c.Until(name+" has seen the cluster", func() bool { return logged(c, name, "has not joined the cluster yet") })
+			c.WaitUntil(name+" has seen the cluster", func() bool { return hasLogLine(c, name, "has not joined the cluster yet") })
 		}
 		c.Net.Partition([]string{"n1"})
 		first.Disk.Heal()
 		first.Kill()
 		c.Heal()
-		rebuild(t, first)
-		oneCluster(t, c)
+		startWithEmptyDisk(t, first)
+		expectOneCluster(t, c)
 	})
 }

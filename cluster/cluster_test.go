@@ -44,7 +44,7 @@ func TestThreeNodesFormAndJoin(t *testing.T) {
 		for _, n := range c.All() {
 			create(t, n)
 		}
-		c.Same()
+		c.WaitConverged()
 		for name, table := range c.Tables() {
 			if rows := table.Stats().Rows; rows != 3 {
 				t.Errorf("%s has %d rows", name, rows)
@@ -53,7 +53,7 @@ func TestThreeNodesFormAndJoin(t *testing.T) {
 				t.Errorf("%s has leases %v", name, table.Leases())
 			}
 		}
-		c.Voters(3)
+		c.WaitVoters(3)
 	})
 }
 
@@ -61,12 +61,12 @@ func TestThreeNodesFormAndJoin(t *testing.T) {
 func TestLeasesEndWhileVotersCannotBeChanged(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		leader, n := c.Leader(), c.Follower()
 		defer cluster.LockServers(leader.Get())()
 		lease := n.Get().LeaseID()
 		n.Kill()
-		c.Until("its lease has ended", func() bool {
+		c.WaitUntil("its lease has ended", func() bool {
 			_, open := leader.Get().Table().Lease(lease)
 			return !open
 		})
@@ -78,14 +78,14 @@ func TestLeasesEndWhileVotersCannotBeChanged(t *testing.T) {
 func TestAbandonedRegistrationDoesNotReplaceTheNextOne(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		for _, other := range c.All() {
 			if other != n {
 				other.Kill()
 			}
 		}
-		c.Until("no node leads", func() bool {
+		c.WaitUntil("no node leads", func() bool {
 			_, led := n.Get().Leader()
 			return !led
 		})
@@ -133,7 +133,7 @@ func TestBarrierUpdatesTheLocalTable(t *testing.T) {
 func TestConcurrentJoinCallsAreCheckedTogether(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		const calls, roundTrip = 30, 40 * time.Millisecond
 		n, leader, began := c.Follower().Get(), c.Leader().Get().NodeAddr(), time.Now()
 		c.Net.SetAll(clustertest.Path{Delay: roundTrip / 2})

@@ -22,8 +22,8 @@ const (
 	proposalOverhead = 256
 	maxCommandBytes  = placement.MaxEntry - proposalOverhead
 
-	// announceDelay is how long the leader waits for another batch after a commit. If none arrives, it sends an empty entry
-	// so that followers learn of the commit.
+	// announceDelay is how long the leader waits for another batch after a commit. If no batch arrives, the leader sends an
+	// empty entry so that followers learn of the commit.
 	announceDelay = time.Millisecond
 	tickTimeout   = 2 * time.Second
 )
@@ -35,14 +35,15 @@ func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []b
 		return nil, rpc.ErrBadRequest
 	}
 	for _, p := range batch {
-		p.rejection = l.validate(from, p)
+		p.rejection = l.validateForwarded(from, p)
 	}
 	responses, err := l.propose(ctx, batch...)
 	return encodeBatch(responses, codeResponse), err
 }
 
-// validate decodes and checks a forwarded proposal. An invalid entry in the log would stop every node.
-func (l *Leader) validate(from nodeport.Peer, p *proposal) (err error) {
+// validateForwarded decodes and checks a proposal from another node. The check matters because an invalid log entry would stop every
+// node.
+func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) {
 	if p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...)); err != nil {
 		return err
 	}
@@ -72,10 +73,10 @@ func (l *Leader) propose(ctx context.Context, proposals ...*proposal) ([]respons
 	if _, ok := l.catchUp(ctx); !ok {
 		return nil, ErrNoLeader
 	}
-	return l.commits.do(ctx, proposals...)
+	return l.commits.submit(ctx, proposals...)
 }
 
-func (l *Leader) leading() bool {
+func (l *Leader) isLeader() bool {
 	r := l.replica()
 	return r != nil && r.IsLeader()
 }
@@ -83,7 +84,7 @@ func (l *Leader) leading() bool {
 // catchUp waits until the table has applied all entries of earlier terms. It returns the current term and whether this node
 // is the leader.
 func (l *Leader) catchUp(ctx context.Context) (term uint64, ok bool) {
-	if !l.leading() {
+	if !l.isLeader() {
 		return 0, false
 	}
 	term = l.replica().Term()
@@ -99,7 +100,7 @@ func (l *Leader) catchUp(ctx context.Context) (term uint64, ok bool) {
 // commitBatch turns proposals into log entries and commits them. Only one call runs at a time.
 func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 	term := l.term.Load()
-	if !l.leading() || l.replica().Term() != term {
+	if !l.isLeader() || l.replica().Term() != term {
 		return nil, ErrNoLeader
 	}
 	b := &batch{candidates: map[wire.AppID][]placement.Candidate{}}
@@ -117,7 +118,7 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 			b.add(resp, p.Request, len(p.Commands), p.decoded...)
 		}
 	}
-	if err := l.write(b); err != nil {
+	if err := l.writeBatch(b); err != nil {
 		return nil, err
 	}
 	for i := range responses {
@@ -127,7 +128,7 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 }
 
 // checkLimits returns an error if p is too large or invalid. It also rejects a command above the cluster's feature level,
-// because older nodes would exit when they applied it.
+// because such a command would make older nodes exit.
 func (l *Leader) checkLimits(p *proposal) error {
 	if len(p.Commands) > maxCommandBytes {
 		return fmt.Errorf("proposal too large: commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)
@@ -171,7 +172,8 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	b.add(resp, placement.Request{}, proposalOverhead, cmd)
 }
 
-// chooseBackend returns a backend of app, or 0 if none is available. Earlier choices in the batch count as load.
+// chooseBackend returns a backend of app, or 0 if none is available. Rooms placed earlier in the same batch count toward
+// each backend's load.
 func (l *Leader) chooseBackend(b *batch, app wire.AppID, in placement.Inputs) wire.BackendID {
 	candidates, ok := b.candidates[app]
 	if !ok {
@@ -191,8 +193,8 @@ func (l *Leader) chooseBackend(b *batch, app wire.AppID, in placement.Inputs) wi
 	return id
 }
 
-// write commits the entries of a batch and fills in its responses.
-func (l *Leader) write(b *batch) error {
+// writeBatch commits the entries of a batch and fills in its responses.
+func (l *Leader) writeBatch(b *batch) error {
 	if len(b.entries) == 0 {
 		return nil
 	}
@@ -209,7 +211,7 @@ func (l *Leader) write(b *batch) error {
 		l.log.Error("failed to write the table", "err", err)
 		return fmt.Errorf("write the table: %w", err)
 	}
-	if l.commits.queued() == 0 {
+	if l.commits.queueLen() == 0 {
 		select {
 		case l.announce <- number:
 		default:
@@ -217,8 +219,8 @@ func (l *Leader) write(b *batch) error {
 	}
 	l.batches.Add(1)
 	l.commands.Add(uint64(len(results)))
-	l.commandsRefused.Add(uint64(len(results)) - countDone(results))
-	b.respond(results)
+	l.commandsRejected.Add(uint64(len(results)) - countDone(results))
+	b.fillResponses(results)
 	return nil
 }
 
@@ -301,8 +303,8 @@ func (b *batch) add(resp *response, request placement.Request, size int, cmds ..
 	e.waiting = append(e.waiting, pendingResponse{resp, len(cmds), request.Counter != 0})
 }
 
-// respond distributes the results of all entries to the responses.
-func (b *batch) respond(results []placement.Result) {
+// fillResponses distributes the results of all entries to the responses.
+func (b *batch) fillResponses(results []placement.Result) {
 	for _, e := range b.entries {
 		for _, resp := range e.waiting {
 			resp.Status = statusDone
@@ -364,7 +366,7 @@ func codeResponse(c *codec, r *response) {
 
 func codeResult(c *codec, r *placement.Result) {
 	if c.decoding {
-		_, _ = binary.Decode(c.read(uint64(binary.Size(r))), binary.BigEndian, r) // read detects a short input
+		_, _ = binary.Decode(c.read(uint64(binary.Size(r))), binary.BigEndian, r) // c.read sets c.failed if the input is too short
 	} else {
 		c.buf, _ = binary.Append(c.buf, binary.BigEndian, r) // cannot fail for a fixed-size type
 	}

@@ -35,16 +35,18 @@ type Config struct {
 
 	// Keys are the cluster's secrets. If nil, the node uses or creates a key file in DataDir.
 	Keys *trust.Keys
-	// Join lists node ports of the cluster as host or host:port. A node with neither data nor Join forms a new cluster.
+	// Join lists the node port addresses of cluster members, as host or host:port. If Join is empty and the node has no
+	// data, the node forms a new cluster.
 	Join []string
 	// Invite lets a node without a key file fetch the file from the cluster. Join must include the invite's addresses.
 	Invite *trust.Invite
-	// BootstrapExpect is the number of initial nodes that form a cluster together, including this one. Zero disables bootstrapping.
+	// BootstrapExpect is the number of initial nodes that form a cluster together, including this node. Zero disables
+	// bootstrapping.
 	BootstrapExpect int
 
 	// Network creates the sockets between nodes. The default is nodeport.OS.
 	Network nodeport.Network
-	// Listener is an already bound node port. If nil, the node binds NodeAddr.
+	// Listener is an existing listener for the node port. If nil, the node listens on NodeAddr.
 	Listener net.Listener
 	// NodeAddr and GossipAddr are the listen addresses. The default is a free port on 127.0.0.1.
 	NodeAddr, GossipAddr string
@@ -65,22 +67,22 @@ type Config struct {
 	Version string
 	// Level is the highest feature level that this node supports. It defaults to placement.MaxLevel.
 	Level uint16
-	// RaiseAfter is how long all nodes must support a feature level before the leader enables it. A downgrade is possible until then.
-	RaiseAfter time.Duration
+	// RaiseLevelAfter is how long all nodes must support a feature level before the leader enables it. A downgrade is possible until then.
+	RaiseLevelAfter time.Duration
 
-	// Handlers serve the calls that other packages define.
+	// Handlers are additional RPC handlers that the node serves on the node port.
 	Handlers []rpc.Handler
 	// Link serves an inbound link connection until it closes. If nil, the node rejects links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
-	// Extra returns additional data for the node's status. It may be nil.
-	Extra func() json.RawMessage
+	// ExtraStatus returns additional data for the node's status. It may be nil.
+	ExtraStatus func() json.RawMessage
 
-	// SweepInterval is how often the leader enforces RaiseAfter, ForgetAfter, FreeRows and KeyRetention.
+	// SweepInterval is how often the leader enforces RaiseLevelAfter, ForgetAfter, FreeRowTTL and KeyRetention.
 	SweepInterval time.Duration
 	// ForgetAfter is how long a node may be without a lease before the leader removes it. Zero disables the removal.
 	ForgetAfter time.Duration
-	// FreeRows is how long the table keeps an unused row whose backend is gone.
-	FreeRows time.Duration
+	// FreeRowTTL is how long the table keeps a room's row after the room has lost its backend.
+	FreeRowTTL time.Duration
 	// KeyRetention is how long the table keeps a token key after the signing node's lease has ended. It must exceed the
 	// lifetime of a token.
 	KeyRetention time.Duration
@@ -94,7 +96,7 @@ type Config struct {
 	OpenFile func(path string, size int64) (File, error)
 }
 
-// MaxBootstrap is the largest BootstrapExpect.
+// MaxBootstrap is the maximum value of Config.BootstrapExpect.
 const MaxBootstrap = 100
 
 // defaultNodePort applies to join addresses without a port.
@@ -103,17 +105,17 @@ const defaultNodePort = "7947"
 // Default returns the defaults listed in docs/configuration.md.
 func Default() Config {
 	return Config{
-		ForgetAfter: 24 * time.Hour, FreeRows: 10 * time.Minute, KeyRetention: 48 * time.Hour, SnapshotBytes: 64 << 20, MaxVoters: 5,
-		Level: placement.MaxLevel, RaiseAfter: time.Hour, SweepInterval: time.Minute,
+		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyRetention: 48 * time.Hour, SnapshotBytes: 64 << 20, MaxVoters: 5,
+		Level: placement.MaxLevel, RaiseLevelAfter: time.Hour, SweepInterval: time.Minute,
 	}
 }
 
 func (c *Config) setDefaults() {
 	d := Default()
 	c.Level = cmp.Or(c.Level, d.Level)
-	c.RaiseAfter = cmp.Or(c.RaiseAfter, d.RaiseAfter)
+	c.RaiseLevelAfter = cmp.Or(c.RaiseLevelAfter, d.RaiseLevelAfter)
 	c.SweepInterval = cmp.Or(c.SweepInterval, d.SweepInterval)
-	c.FreeRows = cmp.Or(c.FreeRows, d.FreeRows)
+	c.FreeRowTTL = cmp.Or(c.FreeRowTTL, d.FreeRowTTL)
 	c.KeyRetention = cmp.Or(c.KeyRetention, d.KeyRetention)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, d.SnapshotBytes)
 	c.MaxVoters = cmp.Or(c.MaxVoters, d.MaxVoters)
@@ -141,16 +143,22 @@ func (c *Config) Validate() error {
 	switch {
 	case len(c.Region) > placement.MaxRegion:
 		return fmt.Errorf("region has %d bytes, the limit is %d: use a shorter --region", len(c.Region), placement.MaxRegion)
-	case c.ForgetAfter < 0 || c.FreeRows < 0 || c.KeyRetention < 0 || c.SnapshotBytes < 0:
-		return errors.New("ForgetAfter, FreeRows, KeyRetention and SnapshotBytes must not be negative")
+	case c.ForgetAfter < 0:
+		return fmt.Errorf("invalid ForgetAfter %v: must not be negative", c.ForgetAfter)
+	case c.FreeRowTTL < 0:
+		return fmt.Errorf("invalid FreeRowTTL %v: must not be negative", c.FreeRowTTL)
+	case c.KeyRetention < 0:
+		return fmt.Errorf("invalid KeyRetention %v: must not be negative", c.KeyRetention)
+	case c.SnapshotBytes < 0:
+		return fmt.Errorf("invalid SnapshotBytes %d: must not be negative", c.SnapshotBytes)
 	case c.MaxVoters < 0 || c.MaxVoters > 0 && c.MaxVoters%2 == 0:
-		return fmt.Errorf("the maximum number of voters must be odd, got %d", c.MaxVoters)
+		return fmt.Errorf("invalid MaxVoters %d: must be odd and positive", c.MaxVoters)
 	case c.Profile > placement.MultiRegion:
 		return fmt.Errorf("unknown profile %d: want OneRegion or MultiRegion", c.Profile)
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > MaxBootstrap:
 		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
-		return fmt.Errorf("BootstrapExpect is %d, but Join has no address of another node", c.BootstrapExpect)
+		return fmt.Errorf("BootstrapExpect is %d, but Join is empty: list the addresses of the initial nodes in Join", c.BootstrapExpect)
 	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
 		return errors.New("a node that joins a cluster needs its key file or an invite: set Keys or Invite")
 	}

@@ -23,14 +23,14 @@ func TestCopyOfTheLeaderDoesNotVote(t *testing.T) {
 
 func copyDoesNotVote(t *testing.T, original, other string) {
 	c := clustertest.Form(t, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	leader, n, behind := c.Node("n1"), c.Node(original), c.Node("n3")
 	register(t, leader, "a")
-	c.Same()
+	c.WaitConverged()
 	behind.Crash()
-	twin := copyOf(t, c, n)
+	twin := startCopy(t, c, n)
 	p := create(t, leader)
-	if err := twin.Ended(); err == nil || !strings.Contains(err.Error(), "still runs at") {
+	if err := twin.WaitExit(); err == nil || !strings.Contains(err.Error(), "still runs at") {
 		t.Fatalf("the copy ended with %v", err)
 	}
 	c.Node(other).Crash()
@@ -39,19 +39,19 @@ func copyDoesNotVote(t *testing.T, original, other string) {
 	if _, err := twin.Open(); err == nil || !strings.Contains(err.Error(), "is a copy") {
 		t.Errorf("the copy was started again: %v", err)
 	}
-	c.Until("the third node waits", func() bool { return behind.Get().WaitingFor() != "" })
-	n.Start().Joined()
-	if _, ok := behind.Joined().Table().Lookup(app, p.Room); !ok {
+	c.WaitUntil("the third node waits", func() bool { return behind.Get().WaitingFor() != "" })
+	n.Start().WaitJoined()
+	if _, ok := behind.WaitJoined().Table().Lookup(app, p.Room); !ok {
 		t.Error("a committed room is lost")
 	}
 }
 
-// copyOf starts a new node with n's ID and a copy of n's data directory.
-func copyOf(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) *clustertest.Node {
+// startCopy starts a new node with n's ID and a copy of n's data directory.
+func startCopy(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) *clustertest.Node {
 	t.Helper()
 	twin := c.Add("twin", "eu")
 	twin.Dir = copyData(t, n)
-	c.Change = func(node string, cfg *cluster.Config) {
+	c.Configure = func(node string, cfg *cluster.Config) {
 		if node == "twin" {
 			cfg.NodeID = n.Name
 		}
@@ -72,8 +72,8 @@ func copyData(t *testing.T, n *clustertest.Node) string {
 func TestCopyOfTheOnlyNodeFormsNoSecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
-		twin := copyOf(t, c, c.Node("n1")) // the copy is configured to join the original
-		if err := twin.Ended(); err == nil || !strings.Contains(err.Error(), "still runs at") {
+		twin := startCopy(t, c, c.Node("n1")) // the copy is configured to join the original
+		if err := twin.WaitExit(); err == nil || !strings.Contains(err.Error(), "still runs at") {
 			t.Fatalf("the copy ended with %v", err)
 		}
 	})

@@ -30,10 +30,10 @@ func recoverTable(t *testing.T, n *clustertest.Node) {
 func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		p := create(t, c.Leader())
-		c.Same()
+		c.WaitConverged()
 		for _, n := range c.All() {
 			n.Crash()
 		}
@@ -42,19 +42,19 @@ func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 			n.FlipBit("log-*", 200)
 			for range 2 { // the second start must keep the damaged files too
 				n.Start()
-				c.Until("its table is set aside", func() bool { return n.Has("aside/log-*") && !n.Has("log-*") })
+				c.WaitUntil("its table is set aside", func() bool { return n.HasRaftFile("aside/log-*") && !n.HasRaftFile("log-*") })
 				n.Crash()
 			}
 		}
 		kept.FlipBit("aside/log-*", 200) // flipping the bit back repairs the log
 		recoverTable(t, kept)
 		kept.Join, other.Join = nil, []string{kept.Host.Addr(clustertest.NodePort)}
-		kept.Start().Joined()
-		other.Start().Joined()
+		kept.Start().WaitJoined()
+		other.Start().WaitJoined()
 		if _, ok := other.Get().Table().Lookup(app, p.Room); !ok {
 			t.Error("a room is lost")
 		}
-		c.Until("the old tables are removed", func() bool { return !kept.Has("aside") && !other.Has("aside") })
+		c.WaitUntil("the old tables are removed", func() bool { return !kept.HasRaftFile("aside") && !other.HasRaftFile("aside") })
 	})
 }
 
@@ -63,16 +63,16 @@ func TestDamagedTableIsKeptUntilTheNodeIsAMember(t *testing.T) {
 func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		create(t, c.Leader())
-		c.Same()
+		c.WaitConverged()
 		n := c.Follower()
 		n.Crash()
 		n.FlipBit("log-*", 200)
-		n.Disk.Full(true) // the node is admitted but cannot create its log
+		n.Disk.SetFull(true) // the node is admitted but cannot create its log
 		n.Start()
-		c.Until("it has ended", func() bool { return n.Err() != nil })
+		c.WaitUntil("it has ended", func() bool { return n.Err() != nil })
 		n.FlipBit("aside/log-*", 200) // flipping the bit back repairs the log
 		recoverTable(t, n)
 	})
@@ -83,9 +83,9 @@ func TestRecoverRestoresATableThatWasNotReplaced(t *testing.T) {
 func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		kept, lost := c.Node("n1"), c.Node("n2")
-		c.Same()
+		c.WaitConverged()
 		kept.Crash()
 		register(t, lost, "a") // the surviving node never receives this backend
 		for range 20 {
@@ -95,17 +95,17 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 			n.Crash()
 		}
 		recoverTable(t, kept)
-		kept.Start().Joined()
-		lost.Disk.Full(true) // the node is admitted but cannot create its log
+		kept.Start().WaitJoined()
+		lost.Disk.SetFull(true) // the node is admitted but cannot create its log
 		lost.Start()
-		c.Until("it has ended", func() bool { return lost.Err() != nil })
-		lost.Disk.Full(false)
+		c.WaitUntil("it has ended", func() bool { return lost.Err() != nil })
+		lost.Disk.SetFull(false)
 		if report, err := cluster.Recover(cluster.RecoverConfig{DataDir: lost.Dir}); err != nil || report.Index == 0 {
 			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
-		lost.Start().Joined()
+		lost.Start().WaitJoined()
 		register(t, kept, "b")
-		c.Same()
+		c.WaitConverged()
 	})
 }
 
@@ -114,12 +114,12 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		for _, n := range c.All() {
 			n.Crash()
 		}
 		n := c.Node("n1").Start().Get()
-		c.Until("it waits", func() bool { return n.WaitingFor() != "" })
+		c.WaitUntil("it waits", func() bool { return n.WaitingFor() != "" })
 		if _, err := n.SnapshotSave(io.Discard); !errors.Is(err, cluster.ErrNotMember) {
 			t.Errorf("save a snapshot: %v", err)
 		}
@@ -157,7 +157,7 @@ func TestSnapshotReplacesADamagedTable(t *testing.T) {
 			if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes())); err != nil {
 				t.Fatalf("with a table that is %s: %v", damage, err)
 			}
-			n.Start().Joined()
+			n.Start().WaitJoined()
 			if _, ok := n.Get().Table().Lookup(app, p.Room); !ok {
 				t.Error("a room is lost")
 			}

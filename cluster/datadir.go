@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// The layout of the data directory. Both subdirectories hold secrets, so only their owner may access them.
+// These constants define the layout of the data directory. Both subdirectories hold secrets, so only their owner may access
+// them.
 const (
 	raftDir    = "raft" // shared with package consensus
 	formatFile = "FORMAT"

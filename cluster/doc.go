@@ -15,13 +15,13 @@
 // # Joining
 //
 // A node with neither data nor join addresses forms a new cluster. Any other node sends a join call at each start (join.go).
-// The leader pins the node's key, adds its replica as a non-voter and opens its lease (admit.go). A node whose replica is
-// corrupt or was removed joins again with a new one.
+// The leader pins the node's key, adds its replica as a non-voter and opens its lease (admit.go). If a node's replica is
+// corrupt or was removed, the node rejoins with a new replica.
 //
 // # Node leases
 //
 // A node may act for the cluster only while it holds its lease (leases.go). A granted renewal is valid for Times.Lease,
-// counted from when the node sent it. The leader waits for the longer Times.Dead, counted from when it received the renewal,
+// counted from when the node sent it. The leader waits for the longer Times.ExpireAfter, counted from when it received the renewal,
 // before it ends the lease (leader.go). The node then loses its backends and locks, and Run returns ErrLeaseOver.
 //
 // After receiving a renewal, the leader must commit a new entry before it grants the renewal. A deposed leader therefore
@@ -31,7 +31,7 @@
 //
 // Every second the leader promotes and demotes replicas to keep a healthy set of voters (voters.go). Every minute it removes
 // expired rows, keys, invites and nodes (sweep.go). The sweep also raises the feature level once all nodes support a higher
-// one.
+// level.
 //
 // # Goroutines
 //

@@ -19,8 +19,8 @@ func LockServers(n *Node) (unlock func()) {
 	return unlock
 }
 
-// PutRaw stores a record without encrypting it.
-func (n *Node) PutRaw(ctx context.Context, name string, data []byte) error {
+// PutUnencrypted stores a record without encrypting it.
+func (n *Node) PutUnencrypted(ctx context.Context, name string, data []byte) error {
 	return n.commitRecord(ctx, &placement.PutRecord{Name: name, Data: data})
 }
 
@@ -35,8 +35,8 @@ func Commit(ctx context.Context, n *Node, cmd placement.Command) error {
 	return err
 }
 
-// HandTo transfers the leadership to a replica.
-func HandTo(ctx context.Context, n *Node, server string) error {
+// TransferLeadership transfers the leadership to a replica.
+func TransferLeadership(ctx context.Context, n *Node, server string) error {
 	return n.replica.Load().TransferLeadership(ctx, server)
 }
 
@@ -52,7 +52,7 @@ func Probe(ctx context.Context, n *Node, addr string) error {
 
 // RefreshedPeerAddr updates the state file from the table, and then returns the peer's stored address.
 func RefreshedPeerAddr(n *Node, peer string) (string, error) {
-	err := n.updateState(n.copyFromTable)
+	err := n.updateState(n.syncStateFromTable)
 	return n.state().Peers[peer].Addr, err
 }
 

@@ -17,20 +17,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// load creates rooms continuously until it is stopped, and records the creates that were acknowledged.
-type load struct {
+// loadGenerator creates rooms continuously until it is stopped, and records the creates that were acknowledged.
+type loadGenerator struct {
 	stop context.CancelFunc
 	all  sync.WaitGroup
 
-	mu      sync.Mutex
-	acked   map[wire.RoomID]wire.Epoch
-	unknown int
-	before  int // row count at the start
+	mu          sync.Mutex
+	acked       map[wire.RoomID]wire.Epoch
+	unknown     int
+	initialRows int // row count at the start
 }
 
-func startLoad(t testing.TB, callers int, nodes ...*clustertest.Node) *load {
+func startLoad(t testing.TB, callers int, nodes ...*clustertest.Node) *loadGenerator {
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &load{stop: cancel, acked: map[wire.RoomID]wire.Epoch{}, before: nodes[0].Get().Table().Stats().Rows}
+	l := &loadGenerator{stop: cancel, acked: map[wire.RoomID]wire.Epoch{}, initialRows: nodes[0].Get().Table().Stats().Rows}
 	for _, n := range nodes {
 		node := n.Get()
 		for range callers {
@@ -45,7 +45,7 @@ func startLoad(t testing.TB, callers int, nodes ...*clustertest.Node) *load {
 	return l
 }
 
-func (l *load) create(ctx context.Context, node *cluster.Node) {
+func (l *loadGenerator) create(ctx context.Context, node *cluster.Node) {
 	ctx, cancel := context.WithTimeout(ctx, 8*time.Second)
 	defer cancel()
 	p, err := node.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
@@ -59,44 +59,44 @@ func (l *load) create(ctx context.Context, node *cluster.Node) {
 	}
 }
 
-func (l *load) count() int {
+func (l *loadGenerator) count() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.acked)
 }
 
-// end stops the load and checks that every table has every acknowledged room. Any extra rows must come from creates that
-// were interrupted or had an unknown outcome.
-func (l *load) end(t testing.TB, c *clustertest.Cluster) {
+// stopAndVerify stops creating rooms and checks that every table has every acknowledged room. Any extra rows must come from creates
+// that were interrupted or had an unknown outcome.
+func (l *loadGenerator) stopAndVerify(t testing.TB, c *clustertest.Cluster) {
 	t.Helper()
 	l.stop()
 	l.all.Wait()
-	c.Same()
+	c.WaitConverged()
 	for name, table := range c.Tables() {
 		for room, epoch := range l.acked {
 			if row, ok := table.Lookup(app, room); !ok || row.Epoch != epoch {
 				t.Fatalf("%s: room %s was acknowledged with epoch %d and is %+v, %v", name, room, epoch, row, ok)
 			}
 		}
-		// Stopping the load interrupts the last create of each caller.
-		if rows, most := table.Stats().Rows-l.before, len(l.acked)+l.unknown+200; rows < len(l.acked) || rows > most {
+		// Allow extra rows, because stopping the generator interrupts the last create of each goroutine.
+		if rows, most := table.Stats().Rows-l.initialRows, len(l.acked)+l.unknown+200; rows < len(l.acked) || rows > most {
 			t.Errorf("%s has %d rows, %d were acknowledged and %d have an unknown outcome", name, rows, len(l.acked), l.unknown)
 		}
 	}
 	t.Logf("%d creates acknowledged, %d unknown", len(l.acked), l.unknown)
 }
 
-// grow waits until the given number of additional rooms has been created.
-func (l *load) grow(c *clustertest.Cluster, by int) {
+// waitForCreates waits until the given number of additional rooms has been created.
+func (l *loadGenerator) waitForCreates(c *clustertest.Cluster, by int) {
 	want := l.count() + by
-	c.Until("creates go on", func() bool { return l.count() >= want })
+	c.WaitUntil("creates go on", func() bool { return l.count() >= want })
 }
 
-// The remaining nodes keep every acknowledged room and continue to create rooms.
+// After the leader is killed, the remaining nodes keep every acknowledged room and continue to create rooms.
 func TestLeaderKilledUnderLoad(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		for round := range 2 {
 			leader := c.Leader()
 			var others []*clustertest.Node
@@ -108,12 +108,12 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 			// Register at a follower, because the leader's backends are lost when it is killed.
 			register(t, others[0], fmt.Sprintf("a%d", round))
 			l := startLoad(t, 8, others...)
-			l.grow(c, 200)
+			l.waitForCreates(c, 200)
 			leader.Kill()
-			l.grow(c, 200)
-			leader.Start().Joined()
-			l.grow(c, 50)
-			l.end(t, c)
+			l.waitForCreates(c, 200)
+			leader.Start().WaitJoined()
+			l.waitForCreates(c, 50)
+			l.stopAndVerify(t, c)
 		}
 	})
 }
@@ -122,10 +122,10 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 func TestAllKilledAndRestarted(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Node("n1"), "a")
 		l := startLoad(t, 4, c.All()...)
-		l.grow(c, 200)
+		l.waitForCreates(c, 200)
 		for _, n := range c.All() {
 			n.Kill()
 		}
@@ -135,7 +135,7 @@ func TestAllKilledAndRestarted(t *testing.T) {
 			n.Start()
 		}
 		for _, n := range c.All() {
-			n.Joined()
+			n.WaitJoined()
 		}
 		register(t, c.Node("n1"), "b") // the lease of backend a may have expired
 		p := create(t, c.Node("n2"))
@@ -144,7 +144,7 @@ func TestAllKilledAndRestarted(t *testing.T) {
 				t.Fatalf("epoch %d after epoch %d", p.Epoch, epoch)
 			}
 		}
-		l.end(t, c)
+		l.stopAndVerify(t, c)
 	})
 }
 
@@ -152,14 +152,14 @@ func TestAllKilledAndRestarted(t *testing.T) {
 func TestSilentNodeLosesItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		before := n.Get().LeaseID()
 		at := register(t, n, "a")
 		p := create(t, n)
 		c.Net.Partition([]string{n.Name})
 		leader := c.Leader()
-		c.Until("its lease has ended", func() bool {
+		c.WaitUntil("its lease has ended", func() bool {
 			_, open := leader.Get().Table().Lease(before)
 			return !open
 		})
@@ -170,7 +170,7 @@ func TestSilentNodeLosesItsLease(t *testing.T) {
 			t.Errorf("row of a backend whose node is gone: %+v", row)
 		}
 		c.Heal()
-		c.Until("it has another lease", func() bool { s := n.Joined().LeaseID(); return s != before && s != 0 })
+		c.WaitUntil("it has another lease", func() bool { s := n.WaitJoined().LeaseID(); return s != before && s != 0 })
 	})
 }
 
@@ -178,15 +178,15 @@ func TestSilentNodeLosesItsLease(t *testing.T) {
 func TestRevokedNodeIsOut(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		began := time.Now()
 		if err := c.Leader().Get().Revoke(t.Context(), n.Name); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("its replica is removed", func() bool { return len(c.Leader().Get().Peers()) == 2 })
+		c.WaitUntil("its replica is removed", func() bool { return len(c.Leader().Get().Peers()) == 2 })
 		t.Logf("out after %v", time.Since(began))
-		if err := n.Ended(); !errors.Is(err, cluster.ErrRevoked) || strings.Contains(err.Error(), "force") {
+		if err := n.WaitExit(); !errors.Is(err, cluster.ErrRevoked) || strings.Contains(err.Error(), "force") {
 			t.Fatalf("ended with %v", err)
 		}
 		t.Logf("ended by itself after %v", time.Since(began))
@@ -197,14 +197,14 @@ func TestRevokedNodeIsOut(t *testing.T) {
 func TestLeaveShrinksTheVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Leader()
 		lease := n.Get().LeaseID()
 		if err := n.Get().Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		n.Crash()
-		c.Voters(1)
+		c.WaitVoters(1)
 		leader := c.Leader().Get()
 		if _, open := leader.Table().Lease(lease); open {
 			t.Error("the lease of a node that has left is open")
@@ -220,15 +220,15 @@ func TestLeaveShrinksTheVoters(t *testing.T) {
 			t.Fatalf("started again: %v", err)
 		}
 		n.Join = append(join, c.Leader().Host.Addr(clustertest.NodePort))
-		n.Start().Joined()
-		c.Voters(3)
+		n.Start().WaitJoined()
+		c.WaitVoters(3)
 	})
 }
 
 func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		before := n.Get().OwnStatus()
 		n.Kill()
@@ -240,12 +240,12 @@ func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 				t.Errorf("the node's replica is still there: %+v", p)
 			}
 		}
-		n.Start().Joined()
-		c.Until("it is another replica", func() bool {
-			now := n.Joined().OwnStatus()
+		n.Start().WaitJoined()
+		c.WaitUntil("it is another replica", func() bool {
+			now := n.WaitJoined().OwnStatus()
 			return now.Server != before.Server && now.Lease != before.Lease && now.Lease != 0
 		})
-		c.Voters(3)
+		c.WaitVoters(3)
 	})
 }
 
@@ -253,7 +253,7 @@ func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 func TestLeaderWithAStuckDisk(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Follower(), "a")
 		old := c.Leader()
 		var others []*clustertest.Node
@@ -263,31 +263,31 @@ func TestLeaderWithAStuckDisk(t *testing.T) {
 			}
 		}
 		l := startLoad(t, 8, others...)
-		l.grow(c, 100)
+		l.waitForCreates(c, 100)
 		began := time.Now()
 		old.Disk.Hang()
-		c.Until("another node leads", func() bool {
+		c.WaitUntil("another node leads", func() bool {
 			name, ok := others[0].Get().Leader()
 			return ok && name != old.Name
 		})
 		t.Logf("another node leads after %v", time.Since(began))
-		l.grow(c, 100)
+		l.waitForCreates(c, 100)
 		old.Disk.Heal()
-		old.Restart().Joined()
-		l.end(t, c)
+		old.Restart().WaitJoined()
+		l.stopAndVerify(t, c)
 	})
 }
 
-// A snapshot is restored on a stopped node, which then replicates it to the others.
+// A snapshot is restored on a stopped node. After its restart, that node replicates the restored table to the other nodes.
 func TestSnapshotIsSavedAndRestored(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		for range 20 {
 			create(t, c.Leader())
 		}
-		c.Same()
+		c.WaitConverged()
 		var saved bytes.Buffer
 		if _, err := c.Follower().Get().SnapshotSave(&saved); err != nil {
 			t.Fatal(err)
@@ -303,7 +303,7 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		if err := n.Get().Revoke(t.Context(), "n2"); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("n3 knows that n2 was revoked", func() bool {
+		c.WaitUntil("n3 knows that n2 was revoked", func() bool {
 			info, _ := n.Get().Table().NodeInfo("n2")
 			return info.Revoked
 		})
@@ -317,7 +317,7 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		if err != nil || len(report.Revoked) > 0 || !slices.Equal(report.Readmitted, []string{"n2"}) {
 			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		if rows := n.Get().Table().Stats().Rows; rows != 20 {
 			t.Fatalf("%d rows", rows)
 		}
@@ -329,17 +329,17 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 			other := c.Node(name)
 			other.Join = []string{n.Host.Addr(clustertest.NodePort)} // otherwise the old cluster's only voter would continue alone
 			other.Start()
-			c.Until(name+" follows", func() bool { return other.Joined().Table().Generation() == generation })
+			c.WaitUntil(name+" follows", func() bool { return other.WaitJoined().Table().Generation() == generation })
 		}
-		c.Same()
+		c.WaitConverged()
 	})
 }
 
-// A node that has left may be the only machine available for a restore.
+// A restore must work on a node that has left, because that node may be the only machine available.
 func TestSnapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		p := create(t, c.Leader())
 		var saved bytes.Buffer
@@ -357,29 +357,24 @@ func TestSnapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Join = nil
-		if _, ok := n.Start().Joined().Table().Lookup(app, p.Room); !ok {
+		if _, ok := n.Start().WaitJoined().Table().Lookup(app, p.Room); !ok {
 			t.Error("a room is lost")
 		}
 	})
 }
 
-func registered(t testing.TB, c *clustertest.Cluster, n *clustertest.Node) *clustertest.Node {
-	register(t, c.Leader(), "a")
-	return n
-}
-
-// Status lists every node even if two followers cannot reach each other. Both still reach the leader, so their leases stay
-// open.
+// Status lists every node even if two followers cannot reach each other. Both followers still reach the leader, so their
+// leases stay open.
 func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		leader := c.Leader()
 		others := slices.DeleteFunc(c.All(), func(n *clustertest.Node) bool { return n == leader })
 		c.Net.Cut(others[0].Name, others[1].Name)
 		for _, n := range c.All() {
 			silent := map[*clustertest.Node]string{others[0]: others[1].Name, others[1]: others[0].Name}[n]
-			c.Until(n.Name+" knows how every node is", func() bool {
+			c.WaitUntil(n.Name+" knows how every node is", func() bool {
 				list := n.Get().Status(t.Context())
 				return len(list) == 3 && !slices.ContainsFunc(list, func(st cluster.NodeStatus) bool {
 					if st.Node == silent {
@@ -396,11 +391,11 @@ func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
 func TestKeyIsRotatedUnderLoad(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		c.OwnKeys = true
+		c.SeparateKeyFiles = true
 		for _, name := range []string{"n1", "n2", "n3"} {
-			c.Add(name, "eu").Start().Joined()
+			c.Add(name, "eu").Start().WaitJoined()
 		}
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Node("n1"), "a")
 		l := startLoad(t, 4, c.All()...)
 		at, ctx := c.Node("n2").Get(), t.Context()
@@ -423,12 +418,12 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 				t.Errorf("%s has %v", n.Name, list)
 			}
 		}
-		l.grow(c, 200)
+		l.waitForCreates(c, 200)
 		if l.unknown > 0 {
 			t.Errorf("%d creates have an unknown outcome", l.unknown)
 		}
-		l.end(t, c)
-		c.Until("gossip knows all", func() bool {
+		l.stopAndVerify(t, c)
+		c.WaitUntil("gossip knows all", func() bool {
 			for _, n := range c.All() {
 				for _, m := range n.Get().Members() {
 					if m.Status != "live" {
@@ -442,14 +437,14 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 }
 
 // Two clusters with the same name and key file never merge. A node that tries to join the other cluster stops with an error
-// that explains how to move it.
+// that explains how to switch clusters.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
 		a, b := c.Add("a1", "eu"), c.Add("b1", "eu")
 		b.Join = nil
-		a.Start().Joined()
-		b.Start().Joined()
+		a.Start().WaitJoined()
+		b.Start().WaitJoined()
 		incarnation := b.Get().Table().Incarnation()
 		if incarnation == a.Get().Table().Incarnation() {
 			t.Fatal("one incarnation for two clusters")
@@ -457,7 +452,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		b.Crash()
 		b.Join = []string{a.Host.Addr(clustertest.NodePort)}
 		b.Start()
-		err := b.Ended()
+		err := b.WaitExit()
 		if err == nil || !strings.Contains(err.Error(), "--join") || !strings.Contains(err.Error(), "empty data directory") {
 			t.Fatalf("ended with %v", err)
 		}
@@ -467,12 +462,12 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		}
 		join := b.Join
 		b.Join = nil
-		if b.Start().Joined().Table().Incarnation() != incarnation {
+		if b.Start().WaitJoined().Table().Incarnation() != incarnation {
 			t.Error("the node has another table now")
 		}
 		b.Crash()
 		b.Join, b.Dir = join, t.TempDir()
-		if b.Start().Joined().Table().Incarnation() == incarnation {
+		if b.Start().WaitJoined().Table().Incarnation() == incarnation {
 			t.Error("with an empty directory it has not joined")
 		}
 	})
@@ -482,7 +477,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 func TestCorruptLogIsRefetched(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		for range 50 {
 			create(t, c.Leader())
@@ -491,25 +486,25 @@ func TestCorruptLogIsRefetched(t *testing.T) {
 		before := n.Get().OwnStatus().Server
 		n.Kill()
 		n.FlipBit("log-*", 200)
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		if now := n.Get().OwnStatus().Server; now == before {
 			t.Errorf("the node is still replica %s", now)
 		}
-		c.Same()
-		c.Voters(3)
+		c.WaitConverged()
+		c.WaitVoters(3)
 	})
 }
 
-// The surviving voter starts a new generation, and the others join it when they return.
+// The surviving voter starts a new generation. The other nodes join that generation when they return.
 func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		for range 20 {
 			create(t, c.Leader())
 		}
-		c.Same()
+		c.WaitConverged()
 		for _, n := range c.All() {
 			n.Kill()
 		}
@@ -521,7 +516,7 @@ func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
 		if report, err = cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil || report.NewGeneration <= report.Generation {
 			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
-		kept.Start().Joined()
+		kept.Start().WaitJoined()
 		table := kept.Get().Table()
 		if table.Generation() != report.NewGeneration || table.Stats().Rows != 20 {
 			t.Fatalf("generation %d with %d rows", table.Generation(), table.Stats().Rows)
@@ -529,9 +524,9 @@ func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
 		for _, name := range []string{"n1", "n3"} {
 			n := c.Node(name)
 			n.Start()
-			c.Until(name+" follows", func() bool { return n.Joined().Table().Generation() == report.NewGeneration })
+			c.WaitUntil(name+" follows", func() bool { return n.WaitJoined().Table().Generation() == report.NewGeneration })
 		}
-		c.Same()
-		c.Voters(3)
+		c.WaitConverged()
+		c.WaitVoters(3)
 	})
 }

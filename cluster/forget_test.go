@@ -28,21 +28,21 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		const limit = time.Minute
 		c := clustertest.NewCluster(t)
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.ForgetAfter, cfg.SweepInterval = limit, time.Second }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.ForgetAfter, cfg.SweepInterval = limit, time.Second }
 		for _, name := range []string{"n1", "n2", "n3", "n4"} {
-			c.Add(name, "eu").Start().Joined()
+			c.Add(name, "eu").Start().WaitJoined()
 		}
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		n.Kill()
 		began := time.Now()
 		time.Sleep(limit / 3)
-		c.Leader().Restart().Joined()
+		c.Leader().Restart().WaitJoined()
 		time.Sleep(time.Until(began.Add(limit)))
 		if serverOf(c, n.Name) == "" {
 			t.Fatal("the node was removed before its time")
 		}
-		c.Until("it is removed", func() bool { return serverOf(c, n.Name) == "" })
+		c.WaitUntil("it is removed", func() bool { return serverOf(c, n.Name) == "" })
 		if took := time.Since(began); took >= limit+limit/3 {
 			t.Errorf("removed after %v: the new leader has restarted the count", took)
 		}
@@ -52,7 +52,7 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 		if !strings.Contains(c.Log(), "has had no lease for too long") {
 			t.Error("the log does not say why")
 		}
-		n.Start().Joined() // the removed node rejoins with a new replica
+		n.Start().WaitJoined() // the removed node rejoins with a new replica
 	})
 }
 
@@ -61,7 +61,7 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 4)
-		c.Voters(3)
+		c.WaitVoters(3)
 		var voters, others []*clustertest.Node
 		for _, n := range c.All() {
 			if isVoter(c, n.Name) {
@@ -73,14 +73,14 @@ func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 		late, voter := others[0], voters[2]
 		for _, n := range []*clustertest.Node{late, voter} { // the non-voter dies first, so that it cannot replace the voter
 			n.Kill()
-			c.Until("its lease has ended", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
+			c.WaitUntil("its lease has ended", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
 		}
 		server := serverOf(c, late.Name)
 		for _, n := range voters[:2] {
 			n.Kill()
 		}
 		time.Sleep(48 * time.Hour)
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.SweepInterval = sweepInterval }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.SweepInterval = sweepInterval }
 		for _, n := range voters[:2] {
 			n.Start()
 		}

@@ -18,42 +18,42 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// other is an authenticated but malicious node.
-var other = nodeport.Peer{Claims: nodeport.Claims{NodeID: "n2"}, KeyHash: [32]byte{2}}
+// hostilePeer has passed authentication, but tries to act on behalf of other nodes.
+var hostilePeer = nodeport.Peer{Claims: nodeport.Claims{NodeID: "n2"}, KeyHash: [32]byte{2}}
 
 func TestNodeCannotActForAnother(t *testing.T) {
-	n := start(t, Config{Link: func(context.Context, net.Conn, wire.LeaseID) { t.Error("a link was served") }})
+	n := startNode(t, Config{Link: func(context.Context, net.Conn, wire.LeaseID) { t.Error("a link was served") }})
 	ctx := t.Context()
 	key := n.identity.KeyHash()
 	for name, a := range map[string]*proposal{
 		"a higher feature level":       newProposal(&placement.RaiseLevel{Level: placement.MaxLevel + 1}),
-		"a lease of another node":      newProposal(&placement.OpenLease{NodeID: "n1", Key: other.KeyHash, Level: 1}),
+		"a lease of another node":      newProposal(&placement.OpenLease{NodeID: "n1", Key: hostilePeer.KeyHash, Level: 1}),
 		"a lease with another's key":   newProposal(&placement.OpenLease{NodeID: "n2", Key: key, Level: 1}),
 		"a request of another's lease": {Kind: proposeCommands, Commands: newProposal(&placement.Untaint{}).Commands, Request: placement.Request{Lease: n.LeaseID(), Counter: 1}},
 		"a lease among other commands": newProposal(&placement.Untaint{}, &placement.OpenLease{NodeID: "n1", Key: key, Level: 1}),
 	} {
-		if rejection(t, n, a) == "" {
+		if rejectionReason(t, n, a) == "" {
 			t.Errorf("%s: done", name)
 		}
 	}
 	own := renewRequest{Lease: n.LeaseID(), Applied: 1, Server: "n1.1"}
-	if _, err := n.leader.handleRenew(ctx, other, own); codeOf(err) != codeDenied {
+	if _, err := n.leader.handleRenew(ctx, hostilePeer, own); codeOf(err) != codeDenied {
 		t.Errorf("renewed the lease of another node: %v", err)
 	}
-	if _, err := n.leader.handleRemove(ctx, other, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.LeaseID()}); codeOf(err) != codeDenied {
+	if _, err := n.leader.handleRemove(ctx, hostilePeer, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.LeaseID()}); codeOf(err) != codeDenied {
 		t.Errorf("left for another node: %v", err)
 	}
-	if _, err := n.handleJoin(ctx, other, joinRequest{Server: "n1.1", NodeAddr: "127.0.0.1:9"}); err == nil {
+	if _, err := n.handleJoin(ctx, hostilePeer, joinRequest{Server: "n1.1", NodeAddr: "127.0.0.1:9"}); err == nil {
 		t.Error("moved the replica of another node to its own address")
 	}
-	n.refusesLinkOf(other, n.LeaseID())
+	n.expectLinkRejected(hostilePeer, n.LeaseID())
 	if s, ok := n.Table().Lease(n.LeaseID()); !ok || s.Node != "n1" || len(n.Table().Leases()) != 1 {
 		t.Errorf("leases are %+v", n.Table().Leases())
 	}
 }
 
-// refusesLinkOf checks that the node rejects a link on which peer claims to hold the given lease.
-func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
+// expectLinkRejected checks that the node rejects a link on which peer claims to hold the given lease.
+func (r *testNode) expectLinkRejected(peer nodeport.Peer, from wire.LeaseID) {
 	r.t.Helper()
 	here, there := net.Pipe()
 	defer here.Close()
@@ -68,9 +68,9 @@ func (r *running) refusesLinkOf(peer nodeport.Peer, from wire.LeaseID) {
 }
 
 func TestANodeCannotMakeItselfAVoter(t *testing.T) {
-	n := start(t, Config{})
+	n := startNode(t, Config{})
 	ctx := t.Context()
-	from := other
+	from := hostilePeer
 	from.Secret = n.keys.Primary().ID()
 	req := joinRequest{RunID: "1", Cluster: n.state().Cluster, NodeAddr: "127.0.0.1:9", Level: placement.MaxLevel}
 	first, err := n.handleJoin(ctx, from, req)
@@ -91,11 +91,11 @@ func TestANodeCannotMakeItselfAVoter(t *testing.T) {
 }
 
 func TestAClusterIsFormedOnce(t *testing.T) {
-	dir, _ := kept(t)
-	n := start(t, Config{DataDir: dir})
+	dir, _ := populateDataDir(t)
+	n := startNode(t, Config{DataDir: dir})
 	before := n.Table().Incarnation()
 	form := newProposal(&placement.Form{Generation: 1 << 20, Name: "mine"})
-	if rejection(t, n, form) == "" {
+	if rejectionReason(t, n, form) == "" {
 		t.Error("another node has it formed again")
 	}
 	if r, err := n.commit(t.Context(), &placement.Form{Generation: 1 << 20, Name: "mine"}); err == nil && r.Outcome == placement.Done {
@@ -104,7 +104,7 @@ func TestAClusterIsFormedOnce(t *testing.T) {
 	if c := n.Table().Cluster(); c.Incarnation != before || c.Name == "mine" {
 		t.Errorf("it was formed again, as %+v", c)
 	}
-	n.halt()
+	n.mustStop()
 	if err := os.Remove(filepath.Join(dir, nodeDir, stateFile)); err != nil {
 		t.Fatal(err)
 	}
@@ -116,8 +116,8 @@ func TestAClusterIsFormedOnce(t *testing.T) {
 	}
 }
 
-// filesOf returns all files in dir, and the subset that other users could open.
-func filesOf(t *testing.T, dir string) (files, open []string) {
+// listFiles returns all files in dir, and the subset that other users could open.
+func listFiles(t *testing.T, dir string) (files, open []string) {
 	t.Helper()
 	shut := map[string]bool{} // directories that other users cannot enter
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -145,11 +145,11 @@ func filesOf(t *testing.T, dir string) (files, open []string) {
 
 // A node's files are accessible only to their owner. Open rejects wider permissions and symbolic links.
 func TestFilesOfTheClusterArePrivate(t *testing.T) {
-	dir, _ := kept(t)
+	dir, _ := populateDataDir(t)
 	if err := os.Chmod(dir, 0o755); err != nil { // an operator may create the directory with this mode
 		t.Fatal(err)
 	}
-	files, open := filesOf(t, dir)
+	files, open := listFiles(t, dir)
 	if len(open) > 0 {
 		t.Errorf("others may open %v", open)
 	}
@@ -166,7 +166,7 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 	seen := 0
 	for _, path := range files {
 		if filepath.Base(filepath.Dir(path)) != nodeDir {
-			continue // the table's files have a test of their own
+			continue // TestSecretsOthersMayReadAreRefused covers the Raft files
 		}
 		seen++
 		if err := os.Chmod(path, 0o640); err != nil {
@@ -187,16 +187,16 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 	if _, err := trust.LoadKeys(filepath.Join(dir, nodeDir, clusterKeyFile)); err != nil {
 		t.Error(err)
 	}
-	start(t, Config{DataDir: dir}).halt()
+	startNode(t, Config{DataDir: dir}).mustStop()
 }
 
 func TestKeyFileIsSentForAnInviteOnly(t *testing.T) {
-	n := start(t, Config{})
+	n := startNode(t, Config{})
 	invite, _, err := n.Invite(t.Context(), time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	from := other
+	from := hostilePeer
 	for _, from.Secret = range []trust.KeyID{"", "dropped", n.keys.Primary().ID(), invite.Secret.ID()} {
 		resp, err := n.handleJoin(t.Context(), from, joinRequest{Probe: true, Cluster: n.state().Cluster, NodeAddr: "127.0.0.1:9"})
 		if err != nil || (resp.KeyFile != nil) != (from.Secret == invite.Secret.ID()) {

@@ -16,40 +16,39 @@ import (
 
 // Limits on the lifetime and number of invites.
 const (
-	MinInvite = time.Minute
-	MaxInvite = 7 * 24 * time.Hour
+	MinInviteTTL = time.Minute
+	MaxInviteTTL = 7 * 24 * time.Hour
 	// MaxInvites limits the invites in the table, including used and expired ones.
 	MaxInvites = 256
 
-	// inviteRetention is how long an expired invite stays in the table. Until then, a node that presents the invite learns
-	// that it has expired.
-	inviteRetention = 24 * time.Hour
-	// invites is the name prefix of invite records.
-	invites = "invites"
+	// inviteRetention is how long an expired invite stays in the table. During that time, a node that presents the invite
+	// gets a specific error about the expiry.
+	inviteRetention    = 24 * time.Hour
+	inviteRecordPrefix = "invites"
 )
 
-// ErrInvite is returned for an invite lifetime below MinInvite or above MaxInvite.
-var ErrInvite = fmt.Errorf("invite lifetime must be 1 minute to %d days", MaxInvite/(24*time.Hour))
+// ErrInviteTTL is returned for an invite lifetime below MinInviteTTL or above MaxInviteTTL.
+var ErrInviteTTL = fmt.Errorf("invite lifetime must be 1 minute to %d days", MaxInviteTTL/(24*time.Hour))
 
 // storedInvite is the table record of an invite.
 type storedInvite struct {
 	Secret  string    `json:"secret"`
 	Expires time.Time `json:"expires"`
 	Node    string    `json:"node,omitempty"` // the node that has used the invite
-	Key     []byte    `json:"key,omitempty"`  // hash of that node's public key
+	Key     []byte    `json:"key,omitempty"`  // public key hash of the node that has used the invite
 }
 
-func inviteRecord(id trust.KeyID) string { return invites + "/" + string(id) }
+func inviteRecordName(id trust.KeyID) string { return inviteRecordPrefix + "/" + string(id) }
 
 // Invite creates an invite for one new node, and returns it with its expiry time.
 func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, time.Time, error) {
 	expires := n.cfg.Now().Add(ttl).Round(0)
 	switch {
-	case ttl < MinInvite || ttl > MaxInvite:
-		return nil, expires, ErrInvite
+	case ttl < MinInviteTTL || ttl > MaxInviteTTL:
+		return nil, expires, ErrInviteTTL
 	case n.LeaseID() == 0:
 		return nil, expires, ErrNotMember
-	case len(n.table.Records(invites)) >= MaxInvites:
+	case len(n.table.Records(inviteRecordPrefix)) >= MaxInvites:
 		return nil, expires, fmt.Errorf("create invite: %w (%d invites); expired invites are removed after a day", placement.ErrFull, MaxInvites)
 	}
 	out := &trust.Invite{Cluster: n.keys.Name(), ClusterID: n.state().Cluster.ID, Secret: trust.NewSecret(), Addrs: []string{n.nodeAddr}}
@@ -60,7 +59,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 	}
 	data, err := json.Marshal(storedInvite{Secret: out.Secret.Reveal(), Expires: expires})
 	if err == nil {
-		err = n.PutRecord(ctx, inviteRecord(out.Secret.ID()), data)
+		err = n.PutRecord(ctx, inviteRecordName(out.Secret.ID()), data)
 	}
 	if err != nil {
 		return nil, expires, fmt.Errorf("create invite: %w", err)
@@ -83,7 +82,7 @@ func (n *Node) readInvite(name string) (i storedInvite, version uint64, ok bool)
 
 // inviteSecret looks up an invite's secret in the table, even if the invite is used or expired.
 func (n *Node) inviteSecret(id trust.KeyID) (trust.Secret, bool) {
-	i, _, _ := n.readInvite(inviteRecord(id))
+	i, _, _ := n.readInvite(inviteRecordName(id))
 	s, err := trust.ParseSecret(i.Secret)
 	return s, err == nil
 }
@@ -91,7 +90,7 @@ func (n *Node) inviteSecret(id trust.KeyID) (trust.Secret, bool) {
 // redeemInvite marks the peer's invite as used by that peer's key, and returns the cluster's key file. The same peer may
 // repeat the call.
 func (n *Node) redeemInvite(ctx context.Context, from nodeport.Peer) ([]byte, error) {
-	name := inviteRecord(from.Secret)
+	name := inviteRecordName(from.Secret)
 	i, version, ok := n.readInvite(name)
 	switch {
 	case !ok:
@@ -99,9 +98,9 @@ func (n *Node) redeemInvite(ctx context.Context, from nodeport.Peer) ([]byte, er
 	case bytes.Equal(i.Key, from.KeyHash[:]):
 		return n.keys.File(), nil
 	case i.Node != "":
-		return nil, invalidInvite(fmt.Sprintf("node %q has already used it", i.Node))
+		return nil, invalidInviteError(fmt.Sprintf("node %q has already used it", i.Node))
 	case n.cfg.Now().After(i.Expires):
-		return nil, invalidInvite("it expired at " + i.Expires.UTC().Format(time.RFC3339))
+		return nil, invalidInviteError("it expired at " + i.Expires.UTC().Format(time.RFC3339))
 	}
 	i.Node, i.Key = from.NodeID, from.KeyHash[:]
 	data, err := json.Marshal(i)
@@ -115,21 +114,21 @@ func (n *Node) redeemInvite(ctx context.Context, from nodeport.Peer) ([]byte, er
 	return n.keys.File(), nil
 }
 
-func invalidInvite(reason string) error {
-	return coded(codeBadInvite, "the invite in --join is not valid: %s; `trunkline invite` prints a new one", reason)
+func invalidInviteError(reason string) error {
+	return rpcErrorf(codeBadInvite, "the invite in --join is not valid: %s; `trunkline invite` prints a new one", reason)
 }
 
 func (n *Node) cancelInvites(ctx context.Context) error {
-	if _, err := n.commit(ctx, &placement.DeleteRecords{Name: invites}); err != nil {
+	if _, err := n.commit(ctx, &placement.DeleteRecords{Name: inviteRecordPrefix}); err != nil {
 		return fmt.Errorf("cancel invites: %w", err)
 	}
 	return nil
 }
 
-// removeInvites removes invites that expired more than inviteRetention ago or cannot be read.
-func (n *Node) removeInvites(ctx context.Context, now time.Time) error {
+// removeExpiredInvites removes invites that expired more than inviteRetention ago or cannot be read.
+func (n *Node) removeExpiredInvites(ctx context.Context, now time.Time) error {
 	var errs []error
-	for _, name := range n.table.Records(invites) {
+	for _, name := range n.table.Records(inviteRecordPrefix) {
 		if i, _, ok := n.readInvite(name); !ok || now.Sub(i.Expires) > inviteRetention {
 			_, err := n.commit(ctx, &placement.DeleteRecords{Name: name})
 			errs = append(errs, err)

@@ -28,7 +28,7 @@ func invite(t *testing.T, n *clustertest.Node, ttl time.Duration) *trust.Invite 
 
 // useInvites configures the named nodes to join with an invite instead of the key file.
 func useInvites(c *clustertest.Cluster, invites map[string]*trust.Invite) {
-	c.Change = func(node string, cfg *cluster.Config) {
+	c.Configure = func(node string, cfg *cluster.Config) {
 		if i := invites[node]; i != nil {
 			cfg.Keys, cfg.Invite, cfg.Join = nil, i, i.Addrs
 		}
@@ -41,21 +41,21 @@ func TestInviteLetsOneNodeJoin(t *testing.T) {
 		i := invite(t, c.Follower(), time.Hour)
 		first, second := c.Add("n3", "eu"), c.Add("n4", "eu")
 		useInvites(c, map[string]*trust.Invite{"n3": i, "n4": i})
-		first.Start().Joined()
+		first.Start().WaitJoined()
 		file := filepath.Join(first.Dir, "node", "cluster.key")
 		if text, err := os.ReadFile(file); err != nil || string(text) != string(c.Keys.File()) {
 			t.Errorf("the node's key file differs from the cluster's, %v", err)
 		}
-		if err := second.Start().Ended(); err == nil || !strings.Contains(err.Error(), `node "n3" has already used it`) {
+		if err := second.Start().WaitExit(); err == nil || !strings.Contains(err.Error(), `node "n3" has already used it`) {
 			t.Errorf("a second node: %v", err)
 		}
-		first.Restart().Joined()
+		first.Restart().WaitJoined()
 		first.Crash()
 		if err := os.Remove(file); err != nil { // as if the join response with the key file had been lost
 			t.Fatal(err)
 		}
-		first.Start().Joined()
-		c.Until("the nodes gossip with the same keys", func() bool { return len(first.Get().Members()) == 3 })
+		first.Start().WaitJoined()
+		c.WaitUntil("the nodes gossip with the same keys", func() bool { return len(first.Get().Members()) == 3 })
 		for _, secret := range []trust.Secret{i.Secret, c.Keys.Primary()} {
 			if strings.Contains(c.Log(), secret.Reveal()) {
 				t.Error("the log has a secret")
@@ -75,12 +75,12 @@ func TestNodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
 		for _, n := range both {
 			n.Start()
 		}
-		c.Until("one of them is refused", func() bool { return both[0].Err() != nil || both[1].Err() != nil })
+		c.WaitUntil("one of them is refused", func() bool { return both[0].Err() != nil || both[1].Err() != nil })
 		if both[0].Err() != nil {
 			both[0], both[1] = both[1], both[0]
 		}
-		both[0].Joined()
-		if err := both[1].Ended(); !strings.Contains(err.Error(), "already used") {
+		both[0].WaitJoined()
+		if err := both[1].WaitExit(); !strings.Contains(err.Error(), "already used") {
 			t.Error(err)
 		}
 	})
@@ -89,15 +89,15 @@ func TestNodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
 func TestInviteExpires(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
-		i := invite(t, c.Leader(), cluster.MinInvite)
+		i := invite(t, c.Leader(), cluster.MinInviteTTL)
 		late := c.Add("n2", "eu")
 		useInvites(c, map[string]*trust.Invite{"n2": i})
-		time.Sleep(cluster.MinInvite + time.Second)
-		if err := late.Start().Ended(); err == nil || !strings.Contains(err.Error(), "it expired at ") {
+		time.Sleep(cluster.MinInviteTTL + time.Second)
+		if err := late.Start().WaitExit(); err == nil || !strings.Contains(err.Error(), "it expired at ") {
 			t.Errorf("a late node: %v", err)
 		}
-		for _, ttl := range []time.Duration{-1, 0, cluster.MinInvite - 1, cluster.MaxInvite + 1} {
-			if _, _, err := c.Leader().Get().Invite(t.Context(), ttl); !errors.Is(err, cluster.ErrInvite) {
+		for _, ttl := range []time.Duration{-1, 0, cluster.MinInviteTTL - 1, cluster.MaxInviteTTL + 1} {
+			if _, _, err := c.Leader().Get().Invite(t.Context(), ttl); !errors.Is(err, cluster.ErrInviteTTL) {
 				t.Errorf("an invite for %v: %v", ttl, err)
 			}
 		}
@@ -113,7 +113,7 @@ func TestRevokeCancelsInvites(t *testing.T) {
 		if err := c.Leader().Get().Revoke(t.Context(), revoked.Name); err != nil {
 			t.Fatal(err)
 		}
-		cannotJoin(t, c, i)
+		expectInviteRejected(t, c, i)
 	})
 }
 
@@ -132,22 +132,22 @@ func TestDroppedSecretCancelsInvites(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cannotJoin(t, c, i)
+		expectInviteRejected(t, c, i)
 		later := c.Add("later", "eu")
 		useInvites(c, map[string]*trust.Invite{"later": invite(t, c.Leader(), time.Hour)})
-		later.Start().Joined()
+		later.Start().WaitJoined()
 		if text, err := os.ReadFile(filepath.Join(later.Dir, "node", "cluster.key")); err != nil || string(text) != string(c.Keys.File()) {
 			t.Errorf("the node's key file differs from the cluster's, %v", err)
 		}
 	})
 }
 
-// cannotJoin checks that a node with invite i is rejected and receives no key file.
-func cannotJoin(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
+// expectInviteRejected checks that a node with invite i is rejected and receives no key file.
+func expectInviteRejected(t *testing.T, c *clustertest.Cluster, i *trust.Invite) {
 	t.Helper()
 	n := c.Add("uninvited", "eu")
 	useInvites(c, map[string]*trust.Invite{"uninvited": i})
-	if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "it was cancelled") {
+	if err := n.Start().WaitExit(); err == nil || !strings.Contains(err.Error(), "it was cancelled") {
 		t.Errorf("the node stopped with %v", err)
 	}
 	if _, err := os.Lstat(filepath.Join(n.Dir, "node", "cluster.key")); !errors.Is(err, fs.ErrNotExist) {
@@ -160,8 +160,8 @@ func TestNodeOfAnotherClusterDoesNotUseAnInvite(t *testing.T) {
 		c := clustertest.Form(t, 1)
 		i := invite(t, c.Leader(), time.Hour)
 		n := c.Add("alone", "eu")
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, nil }
-		own := n.Start().Joined().Table().Cluster().Name
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, nil }
+		own := n.Start().WaitJoined().Table().Cluster().Name
 		n.Crash()
 		same := *i
 		same.Cluster = own
@@ -182,7 +182,7 @@ func TestInvitedNodeFormsNoCluster(t *testing.T) {
 		i := invite(t, n, time.Hour)
 		n.Kill()
 		n.Dir = t.TempDir()
-		c.Change = func(_ string, cfg *cluster.Config) {
+		c.Configure = func(_ string, cfg *cluster.Config) {
 			cfg.Keys, cfg.Invite, cfg.Join, cfg.BootstrapExpect = nil, i, i.Addrs, 1
 		}
 		n.Start()
@@ -197,7 +197,7 @@ func TestInvitedNodeFormsNoCluster(t *testing.T) {
 func TestInvitedNodeWaitsForAQuorum(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		useInvites(c, map[string]*trust.Invite{"n4": invite(t, c.Leader(), time.Hour)})
 		for _, n := range c.All() {
 			n.Crash()
@@ -205,8 +205,8 @@ func TestInvitedNodeWaitsForAQuorum(t *testing.T) {
 		c.Node("n1").Start()
 		invited := c.Add("n4", "eu").Start()
 		time.Sleep(20 * time.Second)
-		c.Node("n2").Start().Joined()
-		invited.Joined()
+		c.Node("n2").Start().WaitJoined()
+		invited.WaitJoined()
 	})
 }
 
@@ -220,7 +220,7 @@ func TestLoneNodeRestartsWhileAnInvitedNodeWaitsAtItsJoinAddress(t *testing.T) {
 		lone.Crash()
 		invited.Start()
 		lone.Join = []string{invited.Host.Addr(clustertest.NodePort)}
-		lone.Start().Joined()
-		invited.Joined()
+		lone.Start().WaitJoined()
+		invited.WaitJoined()
 	})
 }

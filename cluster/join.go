@@ -17,42 +17,42 @@ import (
 )
 
 const (
-	minJoinBackoff    = 100 * time.Millisecond
-	maxJoinBackoff    = time.Second
-	joinTimeout       = 5 * time.Second  // timeout of one round of join calls
-	probeTimeout      = 2 * time.Second  // timeout of a round before the replica restarts, or of a membership check
-	maxJoinPeers      = 8                // maximum number of known peers that somePeers samples
-	electionGrace     = 5 * time.Second  // how long a new node waits for a leader before it warns
-	maxSurveyInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
+	minJoinBackoff   = 100 * time.Millisecond
+	maxJoinBackoff   = time.Second
+	joinTimeout      = 5 * time.Second  // timeout of one round of join calls
+	probeTimeout     = 2 * time.Second  // timeout of a round of join calls that only queries the peers
+	maxJoinPeers     = 8                // maximum number of known peers that samplePeers samples
+	electionGrace    = 5 * time.Second  // how long a new node waits for a leader before it warns
+	maxProbeInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
 
 // joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin
 // alike.
 //
-// After joining, it repeats the call as a probe whenever renewals fail. A removed or revoked node receives no more log
-// entries, so it must ask its peers whether it is still a member.
+// After the node has joined, the joiner repeats the call as a probe whenever lease renewals fail. A removed or revoked node
+// receives no more log entries, so it must ask its peers whether it is still a member.
 //
-// Only the goroutine in run changes the fields.
+// Only the goroutine that calls run may modify the joiner's fields.
 type joiner struct {
-	node  *Node
-	spawn func(func(context.Context) error) // starts a task under Node.Run
-	began time.Time
+	node      *Node
+	spawn     func(func(context.Context) error) // starts a task under Node.Run
+	startTime time.Time
 
-	started     bool // the replica has been started
-	admitted    bool // the leader has granted a lease
-	seenCluster bool // a peer already belongs to a cluster, so this node must not form one
+	replicaStarted bool // the replica has been started
+	admitted       bool // the leader has granted a lease
+	seenCluster    bool // a peer already belongs to a cluster, so this node must not form one
 
-	responded  map[string]bool // addresses that have responded at least once
-	nextSurvey time.Time       // time of the next call to unresponsive join addresses, or zero
+	responded map[string]bool // addresses that have responded at least once
+	nextProbe time.Time       // time of the next call to unresponsive join addresses, or zero
 
 	rejectedSince map[rpc.Code]time.Time
-	firstFailure  time.Time // start of electionGrace
-	lastDuplicate time.Time // time of the last rejection with codeCopy
+	firstFailure  time.Time // time of the first failed round; electionGrace counts from here
+	lastDuplicate time.Time // time of the last rejection with codeDuplicateNode
 }
 
 func newJoiner(n *Node, spawn func(func(context.Context) error)) *joiner {
 	return &joiner{
-		node: n, spawn: spawn, began: time.Now(), nextSurvey: time.Now(),
+		node: n, spawn: spawn, startTime: time.Now(), nextProbe: time.Now(),
 		responded: map[string]bool{}, rejectedSince: map[rpc.Code]time.Time{},
 	}
 }
@@ -68,16 +68,16 @@ func (r joinResult) failed() bool { return r.resp == nil }
 // run sends rounds of join calls with backoff, until ctx is done or the node must stop.
 func (j *joiner) run(ctx context.Context) error {
 	for backoff := minJoinBackoff; ; backoff = min(2*backoff, maxJoinBackoff) {
-		started, changed := j.started, j.node.leaderChanged()
-		results := j.round(ctx)
-		if err := cmp.Or(ctx.Err(), j.record(results), j.fatalError(results)); err != nil {
+		started, changed := j.replicaStarted, j.node.leaderChanged()
+		results := j.sendRound(ctx)
+		if err := cmp.Or(ctx.Err(), j.storeResponses(results), j.fatalError(results)); err != nil {
 			return err
 		}
-		if err := j.advance(ctx, results); err != nil {
+		if err := j.handleResults(ctx, results); err != nil {
 			return err
 		}
 		switch {
-		case j.started != started:
+		case j.replicaStarted != started:
 			continue
 		case !j.admitted && backoff > 2*minJoinBackoff:
 			j.logFailure(results)
@@ -90,31 +90,32 @@ func (j *joiner) run(ctx context.Context) error {
 	}
 }
 
-// round sends the calls that the node's current state requires, if any.
-func (j *joiner) round(ctx context.Context) []joinResult {
+// sendRound sends one round of join calls and returns their results. The node's state determines which peers are called. A
+// healthy member usually calls no peers.
+func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	n := j.node
 	switch {
-	case !j.started && n.state().Forming:
+	case !j.replicaStarted && n.state().Forming:
 		return nil
-	case !j.started && n.state().Server != "":
+	case !j.replicaStarted && n.state().Server != "":
 		return j.callAll(ctx, probeTimeout, n.staleGuard.Load() != nil, n.peerAddrs(), nil)
-	case !j.admitted && n.leader.leading():
+	case !j.admitted && n.leader.isLeader():
 		return []joinResult{n.joinLocally(ctx)}
 	case !j.admitted:
-		return j.callAll(ctx, joinTimeout, false, j.somePeers(), nil)
+		return j.callAll(ctx, joinTimeout, false, j.samplePeers(), nil)
 	case n.leaving.Load():
 		return nil
 	case j.renewalsOverdue():
-		return j.callAll(ctx, probeTimeout, true, j.somePeers(), nil)
-	case j.nextSurvey.IsZero() || time.Now().Before(j.nextSurvey):
+		return j.callAll(ctx, probeTimeout, true, j.samplePeers(), nil)
+	case j.nextProbe.IsZero() || time.Now().Before(j.nextProbe):
 		return nil
 	}
 	// Keep probing the join addresses that never responded. An operator may have recovered the cluster there while this node
 	// rejoined the old generation.
 	results := j.callAll(ctx, probeTimeout, true, nil, j.responded)
-	j.nextSurvey = time.Time{}
+	j.nextProbe = time.Time{}
 	if slices.ContainsFunc(results, joinResult.failed) {
-		j.nextSurvey = time.Now().Add(min(time.Since(j.began), maxSurveyInterval))
+		j.nextProbe = time.Now().Add(min(time.Since(j.startTime), maxProbeInterval))
 	}
 	return results
 }
@@ -123,19 +124,19 @@ func (j *joiner) round(ctx context.Context) []joinResult {
 func (j *joiner) renewalsOverdue() bool {
 	times := j.node.times()
 	until, _ := j.node.LeaseUntil()
-	return time.Since(j.began) > 3*times.Renew && until.Sub(j.node.cfg.Now()) <= times.Lease-3*times.Renew
+	return time.Since(j.startTime) > 3*times.Renew && until.Sub(j.node.cfg.Now()) <= times.Lease-3*times.Renew
 }
 
-// somePeers returns the addresses of the leader and of a random sample of the other nodes.
-func (j *joiner) somePeers() []string {
+// samplePeers returns the addresses of the leader and of a random sample of the other nodes.
+func (j *joiner) samplePeers() []string {
 	addrs := j.node.peerAddrs()
 	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
 	_, leader, _ := j.node.leaderAddr()
 	return append(addrs[:min(len(addrs), maxJoinPeers)], leader)
 }
 
-// callAll calls addrs and Config.Join concurrently, except for those in skip, and follows redirects to the leader.
-// It cancels the remaining calls when the leader has decided or a new leader is elected.
+// callAll sends concurrent join calls to addrs and Config.Join, omitting the addresses in skip. It follows redirects to the
+// leader. It cancels the remaining calls when a response is final or a new leader is elected.
 func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool, addrs []string, skip map[string]bool) []joinResult {
 	n := j.node
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -173,7 +174,7 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 	}
 	for _, host := range slices.Concat(addrs, n.cfg.Join) {
 		calls.Go(func() {
-			for _, addr := range resolve(ctx, host) {
+			for _, addr := range resolveJoinAddr(ctx, host) {
 				call(addr)
 			}
 		})
@@ -193,9 +194,9 @@ func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
 	}
 }
 
-// resolve returns all addresses of a host or host:port. If the lookup fails, it returns the unresolved name, because
+// resolveJoinAddr returns all addresses of a host or host:port. If the lookup fails, it returns the unresolved name, because
 // Config.Network may still be able to dial it.
-func resolve(ctx context.Context, hostPort string) (addrs []string) {
+func resolveJoinAddr(ctx context.Context, hostPort string) (addrs []string) {
 	if hostPort == "" {
 		return nil
 	}
@@ -249,13 +250,13 @@ func (n *Node) joinLocally(ctx context.Context) joinResult {
 	resp := joinResponse{Node: n.cfg.NodeID, Cluster: n.state().Cluster}
 	req, err := n.newJoinRequest(false)
 	if err == nil {
-		resp.admission, err = n.admit(ctx, n.self(), req)
+		resp.admission, err = n.admit(ctx, n.selfPeer(), req)
 	}
 	return joinResult{n.nodeAddr, &resp, err}
 }
 
-// record stores the key file and the gossip addresses from a round's responses.
-func (j *joiner) record(results []joinResult) error {
+// storeResponses stores the key file and the gossip addresses from a round's responses.
+func (j *joiner) storeResponses(results []joinResult) error {
 	n := j.node
 	var seeds []string
 	for _, r := range results {
@@ -267,7 +268,7 @@ func (j *joiner) record(results []joinResult) error {
 			seeds = append(seeds, r.resp.GossipAddr)
 		}
 		if r.resp.KeyFile != nil {
-			if err := n.keys.Accept(r.resp.KeyFile); err != nil {
+			if err := n.keys.InstallKeyFile(r.resp.KeyFile); err != nil {
 				return err
 			}
 		}
@@ -278,27 +279,27 @@ func (j *joiner) record(results []joinResult) error {
 	return nil
 }
 
-// advance acts on a round of join responses. It accepts an admission, bootstraps a cluster or starts the replica.
-func (j *joiner) advance(ctx context.Context, results []joinResult) error {
+// handleResults acts on a round of join responses. It accepts an admission, bootstraps a cluster or starts the replica.
+func (j *joiner) handleResults(ctx context.Context, results []joinResult) error {
 	n := j.node
 	granted := slices.IndexFunc(results, func(r joinResult) bool { return r.err == nil && r.resp.Lease != 0 })
 	switch {
-	case j.admitted || n.keys.Invited():
+	case j.admitted || n.keys.HasOnlyInvite():
 		return nil
 	case granted >= 0:
-		return j.accept(ctx, results[granted].resp)
+		return j.acceptAdmission(ctx, results[granted].resp)
 	case !n.state().Cluster.exists():
 		return j.bootstrap(ctx, results)
-	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateGap: // a copied replica must not vote
+	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow: // a copied replica must not vote
 		return nil
-	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.began) < probeTimeout:
+	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.startTime) < probeTimeout:
 		return nil // before leading alone, give the other nodes time to report newer data
 	}
-	return j.start(ctx) // the cluster may need this replica's vote to elect a leader
+	return j.startReplicaOnce(ctx) // the cluster may need this replica's vote to elect a leader
 }
 
-// accept saves the leader's join response in the state file and starts renewing the granted lease.
-func (j *joiner) accept(ctx context.Context, resp *joinResponse) error {
+// acceptAdmission saves the leader's join response in the state file and starts renewing the granted lease.
+func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error {
 	n := j.node
 	j.admitted = true
 	n.bootstrap.Store(nil)
@@ -308,22 +309,22 @@ func (j *joiner) accept(ctx context.Context, resp *joinResponse) error {
 		s.setPeerAddr(resp.Node, resp.NodeAddr, uint64(resp.Lease))
 	})
 	if err == nil {
-		err = j.start(ctx)
+		err = j.startReplicaOnce(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	// Renewals start at once, because catching up with the log can take longer than a lease lasts.
-	j.spawn(func(ctx context.Context) error { return n.renew(ctx, resp.Lease) })
+	j.spawn(func(ctx context.Context) error { return n.renewLoop(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
 	return nil
 }
 
-func (j *joiner) start(ctx context.Context) error {
-	if j.started {
+func (j *joiner) startReplicaOnce(ctx context.Context) error {
+	if j.replicaStarted {
 		return nil
 	}
-	j.started = true
+	j.replicaStarted = true
 	return j.node.startReplica(ctx, j.spawn)
 }
 
@@ -337,7 +338,7 @@ func (j *joiner) logFailure(results []joinResult) {
 	onlyLeaderMissing := true
 	for _, r := range results {
 		if r.err != nil && !errors.Is(r.err, context.Canceled) {
-			reasons = append(reasons, r.describe())
+			reasons = append(reasons, r.describeError())
 			onlyLeaderMissing = onlyLeaderMissing && errors.Is(r.err, ErrNoLeader)
 		}
 	}
@@ -351,9 +352,9 @@ func (j *joiner) logFailure(results []joinResult) {
 	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))
 }
 
-// describe explains r.err to an operator.
-func (r joinResult) describe() string {
-	text := unreachable(r.err)
+// describeError formats r.err for an operator, including the address that was called.
+func (r joinResult) describeError() string {
+	text := describeCallError(r.err)
 	if !strings.Contains(text, r.addr) {
 		text = r.addr + ": " + text
 	}

@@ -18,21 +18,21 @@ func TestNodeWithAnotherKeyFileIsRejected(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
 		outsider := c.Add("n2", "eu")
-		c.Change = func(node string, cfg *cluster.Config) {
+		c.Configure = func(node string, cfg *cluster.Config) {
 			if node == "n2" {
 				cfg.Keys = trust.NewKeys("test")
 			}
 		}
 		outsider.Start()
-		c.Until("it logs the rejection", func() bool { return strings.Contains(c.Log(), "have no secret in common") })
+		c.WaitUntil("it logs the rejection", func() bool { return strings.Contains(c.Log(), "have no secret in common") })
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
-		if err := outsider.Get().Joined(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		if err := outsider.Get().WaitJoined(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("joined without the secret: %v", err)
 		}
 		outsider.Crash()
-		c.Change = nil
-		outsider.Start().Joined()
+		c.Configure = nil
+		outsider.Start().WaitJoined()
 	})
 }
 
@@ -41,21 +41,21 @@ func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		second := c.Add("n3", "eu")
-		c.Change = func(node string, cfg *cluster.Config) {
+		c.Configure = func(node string, cfg *cluster.Config) {
 			if node == "n3" {
 				cfg.NodeID = "n2"
 			}
 		}
 		second.Start()
-		c.Until("it logs why it waits", func() bool { return strings.Contains(c.Log(), "choose another --node-id") })
+		c.WaitUntil("it logs why it waits", func() bool { return strings.Contains(c.Log(), "choose another --node-id") })
 		first := c.Node("n2").Get()
 		if info, _ := first.Table().NodeInfo("n2"); info.Key != first.Lease().Key {
 			t.Error("the name of a live node was taken")
 		}
 		c.Node("n2").Kill()
-		second.Joined()
+		second.WaitJoined()
 		c.Node("n2").Start()
-		if err := c.Node("n2").Ended(); !errors.Is(err, cluster.ErrBound) {
+		if err := c.Node("n2").WaitExit(); !errors.Is(err, cluster.ErrNameTaken) {
 			t.Errorf("a node whose name was taken over ended with %v", err)
 		}
 	})
@@ -66,13 +66,13 @@ func TestSecondNodeOfANameStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		second := c.Add("n3", "eu")
-		c.Change = func(node string, cfg *cluster.Config) {
+		c.Configure = func(node string, cfg *cluster.Config) {
 			if node == "n3" {
 				cfg.NodeID = "n2"
 			}
 		}
 		second.Start()
-		if err := second.Ended(); !errors.Is(err, cluster.ErrBound) {
+		if err := second.WaitExit(); !errors.Is(err, cluster.ErrNameTaken) {
 			t.Errorf("the node ended with %v", err)
 		}
 	})
@@ -82,24 +82,24 @@ func TestSecondNodeOfANameStops(t *testing.T) {
 func TestCopyOfALiveNodeIsRejected(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		n.Crash()
 		twin := c.Add("twin", "eu")
 		twin.Dir = copyData(t, n)
-		c.Change = func(node string, cfg *cluster.Config) {
+		c.Configure = func(node string, cfg *cluster.Config) {
 			if node == "twin" {
 				cfg.NodeID = n.Name
 			}
 		}
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		twin.Start()
 		want := fmt.Sprintf("node %s still runs at %s", n.Name, n.Host.Addr(clustertest.NodePort))
-		if err := twin.Ended(); err == nil || !strings.Contains(err.Error(), want) {
+		if err := twin.WaitExit(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the copy ended with %v", err)
 		}
 		register(t, c.Leader(), "a")
-		c.Same()
+		c.WaitConverged()
 	})
 }
 
@@ -116,7 +116,7 @@ func TestNodeThatHasLeftFreesItsName(t *testing.T) {
 
 func nodeThatHasLeftFreesItsName(t *testing.T, choose func(*clustertest.Cluster) *clustertest.Node) {
 	c := clustertest.Form(t, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	n := choose(c)
 	if err := n.Get().Leave(t.Context()); err != nil {
 		t.Fatal(err)
@@ -125,7 +125,7 @@ func nodeThatHasLeftFreesItsName(t *testing.T, choose func(*clustertest.Cluster)
 	n.Join = []string{c.Leader().Host.Addr(clustertest.NodePort)}
 	n.Move("10.0.9.9")
 	began := time.Now()
-	rebuild(t, n).Joined()
+	startWithEmptyDisk(t, n).WaitJoined()
 	if took := time.Since(began); took > 2*time.Second || strings.Contains(c.Log(), "another --node-id") {
 		t.Errorf("the node had to wait %v for its name", took)
 	}
@@ -143,7 +143,7 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 			"must be odd":        func(cfg *cluster.Config) { cfg.MaxVoters = 4 },
 			"needs its key file": func(cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, []string{"10.0.0.9"} },
 		} {
-			c.Change = func(_ string, cfg *cluster.Config) { change(cfg) }
+			c.Configure = func(_ string, cfg *cluster.Config) { change(cfg) }
 			if node, err := n.Open(); err == nil || !strings.Contains(err.Error(), want) {
 				if err == nil {
 					node.Close()
@@ -159,9 +159,9 @@ func TestJoinRetriesUntilANodeIsUp(t *testing.T) {
 		c := clustertest.NewCluster(t)
 		first, second := c.Add("n1", "eu"), c.Add("n2", "eu")
 		second.Start()
-		c.Until("it retries", func() bool { return strings.Contains(c.Log(), "retrying") })
-		first.Start().Joined()
-		second.Joined()
+		c.WaitUntil("it retries", func() bool { return strings.Contains(c.Log(), "retrying") })
+		first.Start().WaitJoined()
+		second.WaitJoined()
 	})
 }
 
@@ -169,7 +169,7 @@ func TestLoadReportsReachTheLeader(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		at := register(t, c.Node("n2"), "a")
-		c.Until("the leader knows", func() bool {
+		c.WaitUntil("the leader knows", func() bool {
 			c.Node("n2").Get().Report(at.Backend, 900, 12)
 			permille, leases, ok := c.Node("n1").Get().Load(at.Backend)
 			return ok && permille == 900 && leases == 12
@@ -188,7 +188,7 @@ func TestPlacementWaitsAfterARecovery(t *testing.T) {
 		if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: n.Dir, Apply: true}); err != nil {
 			t.Fatal(err)
 		}
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		register(t, n, "b")
 		place := func() error {
 			_, err := n.Get().Place(t.Context(), placement.PlaceRequest{App: app, Room: p.Room})
@@ -198,17 +198,17 @@ func TestPlacementWaitsAfterARecovery(t *testing.T) {
 			t.Errorf("a free row was placed at once: %v", err)
 		}
 		create(t, n) // only existing rooms wait after a recovery
-		c.Until("free rows are placed", func() bool { return place() == nil })
+		c.WaitUntil("free rows are placed", func() bool { return place() == nil })
 	})
 }
 
 func TestRestartedLeaderDoesNotWaitForDeadNodes(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
-		c.Voters(1)
+		c.WaitVoters(1)
 		c.Node("n2").Kill()
 		began := time.Now()
-		c.Node("n1").Restart().Joined()
+		c.Node("n1").Restart().WaitJoined()
 		if took := time.Since(began); took > 9*time.Second { // a dial to a dead node times out after 10 s
 			t.Errorf("the node took %v to join, want at most 9s", took)
 		}

@@ -21,8 +21,8 @@ const keysTimeout = 10 * time.Second
 type KeyState struct {
 	ID      trust.KeyID `json:"id"`
 	Primary []string    `json:"primary"` // nodes that encrypt with the secret
-	Has     []string    `json:"has"`     // nodes that accept it
-	Missing []string    `json:"missing"` // nodes that lack it
+	Has     []string    `json:"has"`     // nodes that have the secret
+	Missing []string    `json:"missing"` // nodes that lack the secret
 	Silent  []string    `json:"silent"`  // nodes that did not respond
 }
 
@@ -48,7 +48,8 @@ func (n *Node) handleKeys(_ context.Context, _ nodeport.Peer, req keysRequest) (
 	return n.keys.List(), err
 }
 
-// broadcastKeys sends req to all nodes with a lease, and returns their secrets by node ID. A node that fails has a nil entry.
+// broadcastKeys sends req to all nodes with a lease, and returns each node's list of secrets by node ID. The list is nil if
+// the call to that node failed.
 func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
 	if n.LeaseID() == 0 {
 		return nil, ErrNotMember
@@ -61,7 +62,7 @@ func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][
 	for i, lease := range leases {
 		calls.Go(func() {
 			if lease.Node == n.cfg.NodeID {
-				lists[i], errs[i] = n.handleKeys(ctx, n.self(), req)
+				lists[i], errs[i] = n.handleKeys(ctx, n.selfPeer(), req)
 			} else {
 				lists[i], errs[i] = methodKeys.Call(ctx, n.client, lease.NodeAddr, lease.Node, req)
 			}
@@ -106,8 +107,8 @@ func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
 	return states, nil
 }
 
-// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd reuses the secret of the previous call if
-// that call failed, and otherwise generates a secret.
+// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd generates a secret. After a failed call, a
+// nil secret retries that call's secret instead.
 func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
 	if pending := n.pendingKey.Load(); pending != nil && secret == nil {
 		if s, ok := n.keys.Secret(*pending); ok {
@@ -124,7 +125,7 @@ func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, e
 	return id, nil
 }
 
-// KeyUse selects the primary secret on all nodes. It returns ErrNotYet until all nodes have that secret.
+// KeyUse selects the primary secret on all nodes. It returns ErrRotationIncomplete until all nodes have that secret.
 func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
 	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Missing }, "do not have it")
 	if err == nil {
@@ -133,7 +134,7 @@ func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
 	return wrapf(err, "use secret %s", id)
 }
 
-// KeyDrop removes a secret from all nodes. It returns ErrNotYet while any node encrypts with that secret.
+// KeyDrop removes a secret from all nodes. It returns ErrRotationIncomplete while any node encrypts with that secret.
 // It first re-encrypts the table's records. It also cancels all invites, because a holder of the old secret may have
 // decrypted the invite records.
 func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
@@ -142,7 +143,7 @@ func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 		err = n.cancelInvites(ctx)
 	}
 	if err == nil {
-		err = n.reseal(ctx, id)
+		err = n.reencryptRecords(ctx, id)
 	}
 	if err == nil {
 		_, err = n.broadcastKeys(ctx, keysRequest{Drop: id})
@@ -150,7 +151,7 @@ func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 	return wrapf(err, "drop secret %s", id)
 }
 
-// checkKeyStep returns ErrNotYet if any node is unreachable or not ready for the next rotation step. blocking returns the
+// checkKeyStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. blocking returns the
 // nodes that are not ready, and reason describes them in the error.
 func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
 	states, err := n.KeyStatus(ctx)
@@ -159,7 +160,7 @@ func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(K
 		return cmp.Or(err, trust.ErrNoKey)
 	}
 	if nodes := slices.Concat(blocking(states[i]), states[i].Silent); len(nodes) > 0 {
-		return fmt.Errorf("%w: nodes %s %s or did not respond", ErrNotYet, strings.Join(nodes, ", "), reason)
+		return fmt.Errorf("%w: nodes %s %s or did not respond", ErrRotationIncomplete, strings.Join(nodes, ", "), reason)
 	}
 	return nil
 }

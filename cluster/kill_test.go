@@ -16,15 +16,15 @@ import (
 
 const childEnv = "TRUNKLINE_TEST_TABLE_DIR"
 
-// child runs in a subprocess. It creates rooms until it is killed, and prints the ID and epoch of each acknowledged room.
-func child(dir string) error {
+// createRoomsUntilKilled runs in a subprocess. It creates rooms until it is killed, and prints the ID and epoch of each acknowledged room.
+func createRoomsUntilKilled(dir string) error {
 	l, err := Open(Config{DataDir: dir, NodeID: "n1", SnapshotBytes: 64 << 10})
 	if err != nil {
 		return err
 	}
 	go func() { _ = l.Run(context.Background()) }()
 	ctx := context.Background()
-	if err := l.Joined(ctx); err != nil {
+	if err := l.WaitJoined(ctx); err != nil {
 		return err
 	}
 	inst, known := l.Table().Named(app, "a", false, [16]byte{})
@@ -57,7 +57,7 @@ func child(dir string) error {
 // Every acknowledged create survives five SIGKILLs during writes and snapshots, and keeps its epoch.
 func TestKilledProcessKeepsAcknowledgedRooms(t *testing.T) {
 	if dir := os.Getenv(childEnv); dir != "" {
-		t.Fatal(child(dir))
+		t.Fatal(createRoomsUntilKilled(dir))
 	}
 	dir := t.TempDir()
 	answered := map[wire.RoomID]wire.Epoch{}
@@ -88,13 +88,13 @@ func TestKilledProcessKeepsAcknowledgedRooms(t *testing.T) {
 			answered[room] = epoch
 		}
 		_ = cmd.Wait() // always fails, because the child was killed
-		l := start(t, Config{DataDir: dir})
+		l := startNode(t, Config{DataDir: dir})
 		for room, epoch := range answered {
 			if row, ok := l.Table().Lookup(app, room); !ok || row.Epoch != epoch {
 				t.Fatalf("round %d: room %s was answered with epoch %d and is %+v, %v", round, room, epoch, row, ok)
 			}
 		}
-		l.halt()
+		l.mustStop()
 	}
 	if len(answered) < 3000 {
 		t.Fatalf("only %d creates were answered: the test shows little", len(answered))

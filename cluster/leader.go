@@ -34,12 +34,12 @@ type Leader struct {
 	term     atomic.Uint64 // the last term in which catchUp succeeded
 	commits  batcher
 	announce chan uint64 // passes the number of a committed batch to tickLoop
-	granter  granter
+	granter  leaseGranter
 
 	serversLock contextMutex         // serializes changes of the Raft configuration, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
-	batchesStarted, batches, commands, commandsRefused, leasesExpired atomic.Uint64
+	batchesStarted, batches, commands, commandsRejected, leasesExpired atomic.Uint64
 }
 
 // leaderNode is the part of Node that a Leader uses.
@@ -49,7 +49,7 @@ type leaderNode interface {
 	state() *nodeState
 	preparePromotion() error
 	cancelInvites(context.Context) error
-	removeInvites(ctx context.Context, now time.Time) error
+	removeExpiredInvites(ctx context.Context, now time.Time) error
 }
 
 // run calls runTerm for each term that this node leads, until ctx ends.
@@ -86,8 +86,12 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	sweeper := &sweeper{Leader: l, term: term}
 	tasks.Go(func() { l.tickLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
-	tasks.Go(func() { l.repeat(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters) })
-	tasks.Go(func() { l.repeat(ctx, l.cfg.SweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep) })
+	tasks.Go(func() {
+		l.runPeriodically(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters)
+	})
+	tasks.Go(func() {
+		l.runPeriodically(ctx, l.cfg.SweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep)
+	})
 	for r := l.replica(); ctx.Err() == nil; {
 		changed := r.LeadershipChanged()
 		if !r.IsLeader() || r.Term() != term {
@@ -98,8 +102,8 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	}
 }
 
-// repeat runs a task periodically until ctx ends, and logs its errors.
-func (l *Leader) repeat(ctx context.Context, interval time.Duration, level slog.Level, name string, task func(context.Context) error) {
+// runPeriodically runs a task periodically until ctx ends, and logs its errors.
+func (l *Leader) runPeriodically(ctx context.Context, interval time.Duration, level slog.Level, name string, task func(context.Context) error) {
 	for tick := time.Tick(interval); ; {
 		select {
 		case <-tick:
@@ -129,7 +133,7 @@ func (l *Leader) commitInTerm(ctx context.Context, term uint64, cmds ...placemen
 
 func (l *Leader) expireLoop(ctx context.Context, term uint64) {
 	last := l.cfg.Now()
-	l.repeat(ctx, checkInterval, slog.LevelError, "expiring leases", func(ctx context.Context) error {
+	l.runPeriodically(ctx, checkInterval, slog.LevelError, "expiring leases", func(ctx context.Context) error {
 		now := l.cfg.Now()
 		if now.Sub(last) > pauseThreshold { // a paused process receives no renewals
 			l.log.Warn("this leader was paused; all leases count as renewed", "for", now.Sub(last))
@@ -142,7 +146,7 @@ func (l *Leader) expireLoop(ctx context.Context, term uint64) {
 
 // expireLeases ends all overdue leases in one entry.
 func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) error {
-	limit := l.node.times().Dead
+	limit := l.node.times().ExpireAfter
 	overdue := l.granter.markOverdue(l.table.Leases(), now, limit)
 	if len(overdue) == 0 {
 		return nil
@@ -162,13 +166,13 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	return err
 }
 
-// handleRenew grants a lease renewal once a later commit has confirmed that this node still leads. It returns the leader's
-// table index.
+// handleRenew grants a lease renewal and returns the leader's table index. It first waits for a new commit, which confirms
+// that this node is still the leader.
 func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewRequest) (index uint64, err error) {
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
-		return 0, coded(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
+		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
 	}
-	pending := l.granter.receive(req, l.cfg.Now())
+	pending := l.granter.recordRenewal(req, l.cfg.Now())
 	if pending == nil {
 		return 0, ErrNoLeader
 	}
@@ -180,7 +184,7 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	return l.waitForGrant(ctx, pending, req.Lease)
 }
 
-func (l *Leader) waitForGrant(ctx context.Context, pending renewal, lease wire.LeaseID) (index uint64, err error) {
+func (l *Leader) waitForGrant(ctx context.Context, pending pendingRenewal, lease wire.LeaseID) (index uint64, err error) {
 	select {
 	case granted := <-pending:
 		if !granted {
@@ -195,39 +199,39 @@ func (l *Leader) waitForGrant(ctx context.Context, pending renewal, lease wire.L
 	return l.table.Index(), nil
 }
 
-// granter tracks lease renewals during one term. It measures a lease from when the leader received the last renewal.
-type granter struct {
+// leaseGranter tracks lease renewals on the leader during one term. A lease's timeout starts when the leader receives a renewal.
+type leaseGranter struct {
 	mu      sync.Mutex
 	leases  map[wire.LeaseID]leaseState // nil between terms
-	pending []renewal
+	pending []pendingRenewal
 }
 
 type leaseState struct {
-	renewed time.Time
-	applied uint64 // the node's table index at its last renewal, or 0 if it has not renewed yet
-	overdue bool   // the leader is ending the lease and rejects its renewals
+	renewedAt    time.Time
+	appliedIndex uint64 // the node's table index at its last renewal, or 0 if it has not renewed yet
+	overdue      bool   // the leader is ending the lease and rejects its renewals
 }
 
-// A renewal is a pending renewal request. The channel receives true if the leader grants the request, and false otherwise.
-type renewal chan bool
+// A pendingRenewal receives the outcome of a pending renewal request: true if the leader grants the request, and false otherwise.
+type pendingRenewal chan bool
 
-func resolveRenewals(pending []renewal, granted bool) {
+func resolveRenewals(pending []pendingRenewal, granted bool) {
 	for _, r := range pending {
 		r <- granted
 	}
 }
 
 // startTerm treats every open lease as just renewed, because a new leader has no record of earlier renewals.
-func (g *granter) startTerm(open []placement.Lease, now time.Time) {
+func (g *leaseGranter) startTerm(open []placement.Lease, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.leases = map[wire.LeaseID]leaseState{}
 	for _, lease := range open {
-		g.leases[lease.ID] = leaseState{renewed: now}
+		g.leases[lease.ID] = leaseState{renewedAt: now}
 	}
 }
 
-func (g *granter) endTerm() {
+func (g *leaseGranter) endTerm() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	resolveRenewals(g.pending, false)
@@ -236,30 +240,30 @@ func (g *granter) endTerm() {
 
 // renewAll treats every lease as just renewed. Overdue leases stay overdue, because their EndLease command may already be
 // committed.
-func (g *granter) renewAll(now time.Time) {
+func (g *leaseGranter) renewAll(now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, state := range g.leases {
-		state.renewed = now
+		state.renewedAt = now
 		g.leases[id] = state
 	}
 }
 
-// receive records a renewal. It returns nil if this node is not the leader or the lease is overdue.
-func (g *granter) receive(req renewRequest, now time.Time) renewal {
+// recordRenewal records a renewal. It returns nil if this node is not the leader or the lease is overdue.
+func (g *leaseGranter) recordRenewal(req renewRequest, now time.Time) pendingRenewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.leases == nil || g.leases[req.Lease].overdue {
 		return nil
 	}
-	g.leases[req.Lease] = leaseState{renewed: now, applied: req.Applied}
-	r := make(renewal, 1)
+	g.leases[req.Lease] = leaseState{renewedAt: now, appliedIndex: req.Applied}
+	r := make(pendingRenewal, 1)
 	g.pending = append(g.pending, r)
 	return r
 }
 
 // takePending removes and returns the pending renewals. The caller grants them once it has committed another log entry.
-func (g *granter) takePending() []renewal {
+func (g *leaseGranter) takePending() []pendingRenewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pending := g.pending
@@ -268,7 +272,7 @@ func (g *granter) takePending() []renewal {
 }
 
 // markOverdue marks and returns the open leases that were not renewed within limit. It drops the state of ended leases.
-func (g *granter) markOverdue(open []placement.Lease, now time.Time, limit time.Duration) (overdue []placement.Lease) {
+func (g *leaseGranter) markOverdue(open []placement.Lease, now time.Time, limit time.Duration) (overdue []placement.Lease) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.leases == nil {
@@ -278,9 +282,9 @@ func (g *granter) markOverdue(open []placement.Lease, now time.Time, limit time.
 	for _, lease := range open {
 		state, known := g.leases[lease.ID]
 		if !known {
-			state.renewed = now
+			state.renewedAt = now
 		}
-		if state.overdue || now.Sub(state.renewed) >= limit {
+		if state.overdue || now.Sub(state.renewedAt) >= limit {
 			state.overdue = true
 			overdue = append(overdue, lease)
 		}
@@ -291,18 +295,19 @@ func (g *granter) markOverdue(open []placement.Lease, now time.Time, limit time.
 }
 
 // sinceRenewal returns the time since the last renewal of a lease. known is always false on a follower.
-func (g *granter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
+func (g *leaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	state, known := g.leases[lease]
-	return now.Sub(state.renewed), known
+	return now.Sub(state.renewedAt), known
 }
 
-// lag returns how many entries a lease's node was behind index at its last renewal, or -1 if that is unknown.
-func (g *granter) lag(lease wire.LeaseID, index uint64) int64 {
+// lag returns the number of entries by which the lease holder's table trails index, as of the holder's last renewal. It
+// returns -1 if the lag is unknown.
+func (g *leaseGranter) lag(lease wire.LeaseID, index uint64) int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	applied := g.leases[lease].applied
+	applied := g.leases[lease].appliedIndex
 	if applied == 0 {
 		return -1
 	}

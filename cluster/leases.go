@@ -18,31 +18,32 @@ import (
 
 // Times holds the lease timing of a cluster profile.
 type Times struct {
-	Renew time.Duration // interval between renewals
-	Lease time.Duration // how long a node holds its lease after sending a renewal that is granted
-	Dead  time.Duration // how long after receiving the last renewal the leader ends a lease
-	Tick  time.Duration // interval between the entries that confirm the leadership
+	Renew       time.Duration // interval between renewals
+	Lease       time.Duration // how long a node holds its lease after sending a renewal that is granted
+	ExpireAfter time.Duration // how long after receiving the last renewal the leader ends a lease
+	Tick        time.Duration // interval between the empty entries that confirm the leadership
 
 	FailOver     time.Duration // upper bound for electing a new leader
-	Reach        time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
-	BackendRenew time.Duration // reserved for backend leases
+	RoundTrip    time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
+	BackendRenew time.Duration // part of Lease that is reserved for renewing backend leases
 }
 
 // TimesOf returns the lease timing of a profile.
 func TimesOf(profile uint8) Times {
 	if profile == placement.MultiRegion {
 		return Times{
-			Renew: time.Second, Lease: 12 * time.Second, Dead: 13500 * time.Millisecond, Tick: 250 * time.Millisecond,
-			FailOver: 6500 * time.Millisecond, Reach: 700 * time.Millisecond, BackendRenew: time.Second,
+			Renew: time.Second, Lease: 12 * time.Second, ExpireAfter: 13500 * time.Millisecond, Tick: 250 * time.Millisecond,
+			FailOver: 6500 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second,
 		}
 	}
 	return Times{
-		Renew: 750 * time.Millisecond, Lease: 6 * time.Second, Dead: 7500 * time.Millisecond, Tick: 250 * time.Millisecond,
-		FailOver: 3 * time.Second, Reach: 300 * time.Millisecond, BackendRenew: 600 * time.Millisecond,
+		Renew: 750 * time.Millisecond, Lease: 6 * time.Second, ExpireAfter: 7500 * time.Millisecond, Tick: 250 * time.Millisecond,
+		FailOver: 3 * time.Second, RoundTrip: 300 * time.Millisecond, BackendRenew: 600 * time.Millisecond,
 	}
 }
 
-// Validate checks that a node gives up its lease before the leader ends it, and that leases survive a failover.
+// Validate returns an error if the timing is unsafe. A lease must expire on its node before it expires on the leader, and it
+// must survive a failover.
 func (t Times) Validate() error {
 	const (
 		driftPercent = 1                      // assumed maximum drift of each clock
@@ -50,11 +51,17 @@ func (t Times) Validate() error {
 		renewMargin  = 250 * time.Millisecond // lease time that remains in the worst case
 	)
 	switch {
-	case t.Renew <= 0 || t.Lease <= 0 || t.Dead <= 0 || t.Tick <= 0:
-		return errors.New("lease times Renew, Lease, Dead and Tick must be positive")
-	case t.Lease+t.Lease*2*driftPercent/100+stopMargin > t.Dead:
-		return fmt.Errorf("lease duration %v is too close to the leader's timeout of %v: increase Times.Dead", t.Lease, t.Dead)
-	case t.FailOver+2*t.Renew+2*t.Reach+t.BackendRenew+renewMargin > t.Lease:
+	case t.Renew <= 0:
+		return fmt.Errorf("invalid Times.Renew %v: must be positive", t.Renew)
+	case t.Lease <= 0:
+		return fmt.Errorf("invalid Times.Lease %v: must be positive", t.Lease)
+	case t.ExpireAfter <= 0:
+		return fmt.Errorf("invalid Times.ExpireAfter %v: must be positive", t.ExpireAfter)
+	case t.Tick <= 0:
+		return fmt.Errorf("invalid Times.Tick %v: must be positive", t.Tick)
+	case t.Lease+t.Lease*2*driftPercent/100+stopMargin > t.ExpireAfter:
+		return fmt.Errorf("lease duration %v is too close to the leader's timeout of %v: increase Times.ExpireAfter", t.Lease, t.ExpireAfter)
+	case t.FailOver+2*t.Renew+2*t.RoundTrip+t.BackendRenew+renewMargin > t.Lease:
 		return fmt.Errorf("lease duration %v is too short for a failover of %v: increase Times.Lease", t.Lease, t.FailOver)
 	case t.Renew > t.Lease/4:
 		return fmt.Errorf("lease duration %v is shorter than four renewal intervals of %v: decrease Times.Renew", t.Lease, t.Renew)
@@ -72,10 +79,10 @@ type renewRequest struct {
 	Server  string       `json:"server"`
 }
 
-// renew renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease.
-func (n *Node) renew(ctx context.Context, id wire.LeaseID) error {
+// renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease.
+func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(4) // renewals may overlap, so that a stuck call does not delay the next
+	g.SetLimit(4) // allow concurrent renewals, so that a stuck call cannot delay later renewals
 	for tick := time.Tick(n.times().Renew); ; {
 		g.TryGo(func() error { return n.renewOnce(ctx, id) })
 		select {
@@ -93,8 +100,8 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	sent := n.cfg.Now()
 	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server}
 	var index uint64
-	if n.leader.leading() {
-		index, err = n.leader.handleRenew(ctx, n.self(), req)
+	if n.leader.isLeader() {
+		index, err = n.leader.handleRenew(ctx, n.selfPeer(), req)
 	} else {
 		index, err = callLeaderOrPeers(ctx, n, methodRenew, req)
 	}
@@ -139,22 +146,23 @@ func (n *Node) CatchUp(ctx context.Context) error {
 	return n.table.WaitIndex(ctx, index)
 }
 
-// leaseHolder tracks the deadline of this node's lease. It measures the lease from when the node sent the last granted
-// renewal.
+// leaseHolder tracks the deadline of this node's lease. The deadline counts from the time at which the node sent the last
+// granted renewal.
 type leaseHolder struct {
 	mu       sync.Mutex
 	until    time.Time
-	sent     time.Time // send time of the newest granted renewal
-	index    uint64    // the leader's table index at that renewal
+	sentAt   time.Time // send time of the newest granted renewal
+	index    uint64    // the leader's table index at the newest granted renewal
 	extended condition
 }
 
-// extend records a granted renewal. Responses may arrive out of order.
+// extend moves the deadline forward after a granted renewal. It never shortens the lease, because responses may arrive out
+// of order.
 func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if until := sent.Add(duration); until.After(h.until) {
-		h.until, h.sent, h.index = until, sent, index
+		h.until, h.sentAt, h.index = until, sent, index
 		h.extended.broadcast()
 	}
 }
@@ -163,7 +171,7 @@ func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint6
 func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (index uint64, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for err == nil && !h.sent.After(after) {
+	for err == nil && !h.sentAt.After(after) {
 		err = h.extended.wait(ctx, &h.mu)
 	}
 	return h.index, err

@@ -23,10 +23,10 @@ func TestUnsafeTimesAreRefused(t *testing.T) {
 	good := TimesOf(placement.OneRegion)
 	for name, change := range map[string]func(*Times){
 		"nothing":                    func(t *Times) { *t = Times{} },
-		"held after its end":         func(t *Times) { t.Dead = t.Lease + time.Second },
+		"held after its end":         func(t *Times) { t.ExpireAfter = t.Lease + time.Second },
 		"fail-over ends leases":      func(t *Times) { t.FailOver = t.Lease - t.Renew },
 		"three losses end a lease":   func(t *Times) { t.Renew = t.Lease/4 + 1; t.FailOver = 0 },
-		"a slow network ends leases": func(t *Times) { t.Reach = time.Second },
+		"a slow network ends leases": func(t *Times) { t.RoundTrip = time.Second },
 	} {
 		times := good
 		change(&times)
@@ -49,11 +49,11 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 	start := time.Unix(0, 0)
 	for _, late := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second} {
 		var h leaseHolder
-		var g granter
+		var g leaseGranter
 		g.startTerm(leases(1), start)
 		sent := start.Add(10 * time.Second)
 		received := sent.Add(late)
-		r := g.receive(renewRequest{Lease: 1}, received)
+		r := g.recordRenewal(renewRequest{Lease: 1}, received)
 		if r == nil {
 			t.Fatal("the leader rejected a renewal")
 		}
@@ -66,18 +66,18 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 		if held != (late < times.Lease) {
 			t.Fatalf("%v late: held %v", late, held)
 		}
-		// The granter's clock is 1 % fast, the holder's 1 % slow.
+		// Assume the worst drift: the leader's clock runs 1% fast, and the holder's clock runs 1% slow.
 		end := sent.Add(until.Sub(sent) * 102 / 100)
-		if over := g.markOverdue(leases(1), end, times.Dead); len(over) > 0 {
+		if over := g.markOverdue(leases(1), end, times.ExpireAfter); len(over) > 0 {
 			t.Errorf("%v late: ended while the lease is held", late)
 		}
-		if over := g.markOverdue(leases(1), received.Add(times.Dead), times.Dead); len(over) != 1 {
+		if over := g.markOverdue(leases(1), received.Add(times.ExpireAfter), times.ExpireAfter); len(over) != 1 {
 			t.Errorf("%v late: a dead lease is not ended", late)
 		}
 	}
 }
 
-// Responses to renewals may arrive out of order.
+// Responses to renewals may arrive out of order. A late response must not move the deadline back.
 func TestLateResponseDoesNotShortenALease(t *testing.T) {
 	var h leaseHolder
 	start := time.Unix(0, 0)
@@ -90,13 +90,13 @@ func TestLateResponseDoesNotShortenALease(t *testing.T) {
 
 // A new leader has no record of earlier renewals, so it must treat every lease as just renewed.
 func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
-	var g granter
+	var g leaseGranter
 	start := time.Unix(0, 0)
-	if g.receive(renewRequest{Lease: 1}, start) != nil {
+	if g.recordRenewal(renewRequest{Lease: 1}, start) != nil {
 		t.Error("a renewal was accepted before leading")
 	}
 	g.startTerm(leases(1, 2), start)
-	g.receive(renewRequest{Lease: 1}, start.Add(5*time.Second))
+	g.recordRenewal(renewRequest{Lease: 1}, start.Add(5*time.Second))
 	if over := g.markOverdue(leases(1, 2), start.Add(7*time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v", over)
 	}
@@ -115,16 +115,16 @@ func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 
 // The leader rejects a renewal that arrives while it is committing the end of the lease.
 func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
-	var g granter
+	var g leaseGranter
 	start := time.Unix(0, 0)
 	g.startTerm(leases(1, 2), start)
 	now := start.Add(time.Minute)
-	g.receive(renewRequest{Lease: 2}, now)
+	g.recordRenewal(renewRequest{Lease: 2}, now)
 	if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 		t.Fatalf("ended %v, not the one that is silent", over)
 	}
 	for _, when := range []string{"once it is to be ended", "when the leader was paused"} {
-		if g.receive(renewRequest{Lease: 1}, now) != nil || g.receive(renewRequest{Lease: 2}, now) == nil {
+		if g.recordRenewal(renewRequest{Lease: 1}, now) != nil || g.recordRenewal(renewRequest{Lease: 2}, now) == nil {
 			t.Errorf("%s: a renewal was accepted for lease 1, or none for lease 2", when)
 		}
 		if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
@@ -134,14 +134,14 @@ func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 		g.renewAll(now)
 	}
 	g.startTerm(leases(1, 2), now) // by the next term the table shows whether the lease has ended
-	if g.receive(renewRequest{Lease: 1}, now) == nil {
+	if g.recordRenewal(renewRequest{Lease: 1}, now) == nil {
 		t.Error("a lease that was not ended cannot be renewed")
 	}
 }
 
 // The leader ends all overdue leases in one entry, instead of waiting for a commit per lease.
 func TestDeadLeasesEndTogether(t *testing.T) {
-	n := start(t, Config{})
+	n := startNode(t, Config{})
 	var ids []wire.LeaseID
 	for i := range 60 {
 		r, err := n.commit(t.Context(), &placement.OpenLease{NodeID: fmt.Sprint("b", i)})
@@ -153,10 +153,10 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 	before := n.leader.batches.Load()
 	n.leader.granter.mu.Lock()
 	for _, id := range ids {
-		n.leader.granter.leases[id] = leaseState{renewed: n.cfg.Now().Add(-n.times().Dead)}
+		n.leader.granter.leases[id] = leaseState{renewedAt: n.cfg.Now().Add(-n.times().ExpireAfter)}
 	}
 	n.leader.granter.mu.Unlock()
-	for open := true; open; { // the leader checks once a second
+	for open := true; open; { // the leader expires leases once per second
 		changed := n.table.Changed()
 		_, first := n.table.Lease(ids[0])
 		_, last := n.table.Lease(ids[len(ids)-1])
@@ -171,7 +171,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 
 // The timeout of a new lease starts when the leader first checks that lease.
 func TestLeaseOpenedWhileLeading(t *testing.T) {
-	var g granter
+	var g leaseGranter
 	start := time.Unix(0, 0)
 	g.startTerm(nil, start)
 	later := start.Add(time.Hour)
@@ -186,12 +186,12 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 // A tick grants only the renewals that arrived before it was proposed. Renewals that are still pending when the term ends
 // are rejected.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
-	var g granter
+	var g leaseGranter
 	start := time.Unix(0, 0)
 	g.startTerm(nil, start)
-	early := g.receive(renewRequest{Lease: 1}, start)
-	covered := g.takePending() // the leader does this when it proposes a tick
-	late := g.receive(renewRequest{Lease: 2}, start)
+	early := g.recordRenewal(renewRequest{Lease: 1}, start)
+	covered := g.takePending() // simulates the leader proposing a tick
+	late := g.recordRenewal(renewRequest{Lease: 2}, start)
 	resolveRenewals(covered, true)
 	if !<-early {
 		t.Error("the renewal was not granted")
@@ -207,15 +207,15 @@ func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	}
 }
 
-// A tick must not grant a pending renewal whose lease has ended meanwhile.
+// A tick must not grant a pending renewal if the lease has ended meanwhile.
 func TestRenewalOfAnEndedLeaseIsRejected(t *testing.T) {
-	n := start(t, Config{NodeID: "a"})
+	n := startNode(t, Config{NodeID: "a"})
 	for range 20 {
 		opened, err := n.commit(t.Context(), &placement.OpenLease{NodeID: "b"})
 		if err != nil || opened.Outcome != placement.Done {
 			t.Fatal(opened, err)
 		}
-		renewed := n.leader.granter.receive(renewRequest{Lease: opened.Node}, n.cfg.Now())
+		renewed := n.leader.granter.recordRenewal(renewRequest{Lease: opened.Node}, n.cfg.Now())
 		if _, err := n.commit(t.Context(), &placement.EndLease{Lease: opened.Node, At: 1}); err != nil {
 			t.Fatal(err)
 		}

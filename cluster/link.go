@@ -18,13 +18,13 @@ import (
 // linkHeaderTimeout limits the time to read a link's header and to find its lease in the table.
 const linkHeaderTimeout = 5 * time.Second
 
-// Call calls a method on the node with the given lease.
-func (n *Node) Call(ctx context.Context, to wire.LeaseID, verb rpc.Raw, body []byte) ([]byte, error) {
+// Call sends an RPC to the node that holds the given lease, and returns the response body.
+func (n *Node) Call(ctx context.Context, to wire.LeaseID, method rpc.Raw, body []byte) ([]byte, error) {
 	s, err := n.leaseOf(to)
 	if err != nil {
 		return nil, err
 	}
-	return verb.Call(ctx, n.client, s.NodeAddr, s.Node, body)
+	return method.Call(ctx, n.client, s.NodeAddr, s.Node, body)
 }
 
 // DialLink opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.

@@ -27,7 +27,7 @@ func callsAndLinksIdentifyTheCaller(t *testing.T) {
 		said string
 	}
 	links := make(chan linked, 1)
-	c.Change = func(_ string, cfg *cluster.Config) {
+	c.Configure = func(_ string, cfg *cluster.Config) {
 		cfg.Handlers = []rpc.Handler{
 			rpc.Raw{Name: "probe"}.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 				return append([]byte(from.NodeID+" "), body...), nil
@@ -41,12 +41,12 @@ func callsAndLinksIdentifyTheCaller(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"n1", "n2"} {
-		c.Add(name, "eu").Start().Joined()
+		c.Add(name, "eu").Start().WaitJoined()
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	a, b := c.Node("n1").Get(), c.Node("n2").Get()
-	c.Same()
+	c.WaitConverged()
 	got, err := a.Call(ctx, b.LeaseID(), rpc.Raw{Name: "probe"}, []byte("x"))
 	if err != nil || string(got) != "n1 x" {
 		t.Fatalf("%q, %v", got, err)

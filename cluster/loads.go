@@ -9,15 +9,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// loads caches the load reports of backends. Reports are only placement hints, so they are not stored in the table. Gossip
+// loadCache caches the load reports of backends. Reports are only placement hints, so they are not stored in the table. Gossip
 // sends them to every node, because any node may become the leader.
-type loads struct {
+type loadCache struct {
 	mu     sync.Mutex
-	own    map[wire.BackendID]report
-	others map[wire.BackendID]report
+	local  map[wire.BackendID]loadReport
+	remote map[wire.BackendID]loadReport
 }
 
-type report struct {
+type loadReport struct {
 	permille uint32
 	sessions uint64
 	at       time.Time
@@ -32,18 +32,18 @@ const (
 func (n *Node) Report(id wire.BackendID, permille uint32, sessions uint64) {
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
-	if n.loads.own == nil {
-		n.loads.own = map[wire.BackendID]report{}
+	if n.loads.local == nil {
+		n.loads.local = map[wire.BackendID]loadReport{}
 	}
-	n.loads.own[id] = report{permille, sessions, n.cfg.Now()}
+	n.loads.local[id] = loadReport{permille, sessions, n.cfg.Now()}
 }
 
-// Load returns the last report of a backend. ok is false if there is no report or it has expired.
+// Load returns a backend's last reported load and session count. ok is false if the report is missing or has expired.
 func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok bool) {
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
-	r, ok := n.loads.own[id]
-	if other, found := n.loads.others[id]; found && (!ok || other.at.After(r.at)) {
+	r, ok := n.loads.local[id]
+	if other, found := n.loads.remote[id]; found && (!ok || other.at.After(r.at)) {
 		r, ok = other, true
 	}
 	if !ok || n.cfg.Now().Sub(r.at) > reportTTL {
@@ -52,17 +52,17 @@ func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok boo
 	return r.permille, r.sessions, true
 }
 
-// ownLoads returns the unexpired reports of this node's backends. It also deletes all expired reports. Gossip calls it every
-// second.
-func (n *Node) ownLoads() []gossip.Load {
+// localLoads returns the unexpired load reports of this node's backends. Gossip calls localLoads every second, so this is also
+// where expired reports are deleted.
+func (n *Node) localLoads() []gossip.Load {
 	now := n.cfg.Now()
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
-	expired := func(_ wire.BackendID, r report) bool { return now.Sub(r.at) > reportTTL }
-	maps.DeleteFunc(n.loads.own, expired)
-	maps.DeleteFunc(n.loads.others, expired)
+	expired := func(_ wire.BackendID, r loadReport) bool { return now.Sub(r.at) > reportTTL }
+	maps.DeleteFunc(n.loads.local, expired)
+	maps.DeleteFunc(n.loads.remote, expired)
 	var out []gossip.Load
-	for id, r := range n.loads.own {
+	for id, r := range n.loads.local {
 		out = append(out, gossip.Load{Backend: id, Permille: r.permille, Sessions: r.sessions})
 	}
 	return out
@@ -72,12 +72,12 @@ func (n *Node) storePeerLoads(received []gossip.Load) {
 	now := n.cfg.Now()
 	n.loads.mu.Lock()
 	defer n.loads.mu.Unlock()
-	if n.loads.others == nil {
-		n.loads.others = map[wire.BackendID]report{}
+	if n.loads.remote == nil {
+		n.loads.remote = map[wire.BackendID]loadReport{}
 	}
 	for _, l := range received {
-		if _, known := n.loads.others[l.Backend]; known || len(n.loads.others) < maxReports {
-			n.loads.others[l.Backend] = report{l.Permille, l.Sessions, now}
+		if _, known := n.loads.remote[l.Backend]; known || len(n.loads.remote) < maxReports {
+			n.loads.remote[l.Backend] = loadReport{l.Permille, l.Sessions, now}
 		}
 	}
 }

@@ -32,7 +32,7 @@ type Member struct {
 	Lag       int64         // log entries that the node has yet to apply
 }
 
-// Members returns the nodes that have a lease or a replica, left recently or were revoked. It sorts them by number.
+// Members returns the cluster's nodes, sorted by node number. The list includes revoked nodes and nodes that left recently.
 func (n *Node) Members() []Member {
 	roles, leased := n.roles(), map[string]bool{}
 	var members []Member
@@ -71,7 +71,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	}
 	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
 	if tracked {
-		m.LeaseLeft, m.Lag = max(0, n.times().Dead-ago), n.leader.granter.lag(lease.ID, n.table.Index())
+		m.LeaseLeft, m.Lag = max(0, n.times().ExpireAfter-ago), n.leader.granter.lag(lease.ID, n.table.Index())
 	}
 	overdue := tracked && ago > 3*n.times().Renew // missed renewals reveal a failure sooner than gossip does
 	switch {
@@ -81,7 +81,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		m.Status = "live"
 	}
 	if lease.ID == n.LeaseID() {
-		m.Status, m.Draining = "live", n.stopping()
+		m.Status, m.Draining = "live", n.isStopping()
 	}
 	return m
 }

@@ -24,7 +24,7 @@ func statusOf(list []cluster.Member, node string) string {
 	return list[i].Status
 }
 
-func emitted(n *cluster.Node, status string) (count float64) {
+func membersMetric(n *cluster.Node, status string) (count float64) {
 	n.Collect(func(name string, value float64, labels ...string) {
 		if name == "members" && slices.Equal(labels, []string{"status", status}) {
 			count = value
@@ -40,11 +40,11 @@ func TestMembersAreListedUntilRemoved(t *testing.T) {
 
 func membersAreListedUntilRemoved(t *testing.T) {
 	c := clustertest.Form(t, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	n, leader := c.Follower(), c.Leader().Get()
 	n.Kill()
-	c.Until("its lease has expired", func() bool { return statusOf(leader.Members(), n.Name) == "gone" })
-	if got := emitted(leader, "gone"); got != 1 {
+	c.WaitUntil("its lease has expired", func() bool { return statusOf(leader.Members(), n.Name) == "gone" })
+	if got := membersMetric(leader, "gone"); got != 1 {
 		t.Errorf("%v members are gone, want 1", got)
 	}
 	if err := leader.ForceRemove(t.Context(), n.Name); err != nil {
@@ -53,7 +53,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 	if s := statusOf(leader.Members(), n.Name); s != "" {
 		t.Errorf("a removed node is listed as %s", s)
 	}
-	if got := emitted(leader, "gone"); got != 0 {
+	if got := membersMetric(leader, "gone"); got != 0 {
 		t.Errorf("%v members are gone, want none", got)
 	}
 }
@@ -62,7 +62,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n, other := c.Follower(), c.Leader().Get()
 		member := func() cluster.Member {
 			list := other.Members()
@@ -72,13 +72,13 @@ func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 		if err := n.Get().AnnounceStop(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("it is known to stop", func() bool { return member().Draining })
+		c.WaitUntil("it is known to stop", func() bool { return member().Draining })
 		if took := time.Since(begun); took > time.Second || member().Status != "live" {
 			t.Errorf("the node is %s after %s", member().Status, took)
 		}
 		begun = time.Now()
 		n.Kill()
-		c.Until("it is known to be dead", func() bool { return member().Status != "live" })
+		c.WaitUntil("it is known to be dead", func() bool { return member().Status != "live" })
 		if took := time.Since(begun); took > 10*time.Second {
 			t.Errorf("a dead node counts as live for %s", took)
 		}
@@ -93,14 +93,14 @@ func TestNodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 
 func nodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	c := clustertest.Form(t, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	n := c.Follower()
 	boot := n.Get().Lease().Boot
 	n.Crash()                            // connections to the node now fail at once, so Raft's backoff grows quickly
 	away := time.After(11 * time.Second) // the node returns just after Raft has begun its longest backoff
-	c.Until("its lease has expired", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
+	c.WaitUntil("its lease has expired", func() bool { return statusOf(c.Leader().Get().Members(), n.Name) == "gone" })
 	<-away
-	if got := n.Start().Joined().Lease().Boot; got != boot+1 {
+	if got := n.Start().WaitJoined().Lease().Boot; got != boot+1 {
 		t.Errorf("boot count is %d after the restart, was %d", got, boot)
 	}
 }
@@ -113,22 +113,22 @@ func TestNodeKeepsRunningWithAFullDisk(t *testing.T) {
 
 func nodeKeepsRunningWithAFullDisk(t *testing.T) {
 	c := clustertest.Form(t, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	n := c.Follower()
 	first := n.Get()
 	folder := filepath.Join(n.Dir, "node")
 	if err := os.Rename(folder, folder+".away"); err != nil { // causes all writes to fail
 		t.Fatal(err)
 	}
-	c.Add("n4", "eu").Start().Joined()
-	c.Until("the state file write fails", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "writing the state file failed") })
+	c.Add("n4", "eu").Start().WaitJoined()
+	c.WaitUntil("the state file write fails", func() bool { return n.Err() != nil || strings.Contains(c.Log(), "writing the state file failed") })
 	if n.Err() != nil || n.Get() != first {
 		t.Fatalf("the node ended: %v", n.Err())
 	}
 	if err := os.Rename(folder+".away", folder); err != nil {
 		t.Fatal(err)
 	}
-	c.Until("the state file has the new peer", func() bool {
+	c.WaitUntil("the state file has the new peer", func() bool {
 		text, err := os.ReadFile(filepath.Join(folder, "member"))
 		return err == nil && strings.Contains(string(text), `"n4"`)
 	})
@@ -148,7 +148,7 @@ func nodeStartsAfterACrashLoop(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 0 {
-			n.Restart().Joined()
+			n.Restart().WaitJoined()
 		}
 	}
 	for {
@@ -160,7 +160,7 @@ func nodeStartsAfterACrashLoop(t *testing.T) {
 			break
 		}
 	}
-	if err := n.Restart().Joined().PutKey(t.Context(), "n1.5000", key); err != nil {
+	if err := n.Restart().WaitJoined().PutKey(t.Context(), "n1.5000", key); err != nil {
 		t.Error(err)
 	}
 	if _, ok := n.Get().Key("n1.1"); !ok {

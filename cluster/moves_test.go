@@ -22,7 +22,7 @@ func TestNodesComeBackWithEachOthersAddresses(t *testing.T) {
 
 func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 	c := clustertest.Form(t, 3)
-	c.Voters(3)
+	c.WaitVoters(3)
 	nodes := c.All()
 	if leader := c.Leader(); moved < len(nodes) {
 		nodes = slices.DeleteFunc(nodes, func(n *clustertest.Node) bool { return n == leader })
@@ -44,30 +44,30 @@ func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 		n.Start()
 	}
 	for i, n := range nodes {
-		n.Joined()
+		n.WaitJoined()
 		if now := n.Get().OwnStatus().Server; now != servers[i] {
 			t.Errorf("node %s has replica %s, before %s", n.Name, now, servers[i])
 		}
 	}
 	t.Logf("they were members again after %v", time.Since(began))
-	c.Voters(3)
+	c.WaitVoters(3)
 }
 
 // A node that restarts at another address keeps its replica.
 func TestNodeOnAnotherAddress(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		before := n.Get().OwnStatus()
 		n.Kill()
 		n.Move("10.0.9.9")
-		n.Start().Joined()
-		c.Same()
+		n.Start().WaitJoined()
+		c.WaitConverged()
 		if now := n.Get().OwnStatus(); now.Server != before.Server {
 			t.Errorf("replica %s, was %s", now.Server, before.Server)
 		}
-		c.Until("the leader has its address", func() bool {
+		c.WaitUntil("the leader has its address", func() bool {
 			for _, p := range c.Leader().Get().Peers() {
 				if p.Node == n.Name {
 					return p.Addr == n.Host.Addr(clustertest.NodePort)
@@ -75,16 +75,17 @@ func TestNodeOnAnotherAddress(t *testing.T) {
 			}
 			return false
 		})
-		create(t, registered(t, c, n))
+		register(t, c.Leader(), "a")
+		create(t, n)
 	})
 }
 
-// Two of five voters are dead when a third restarts at another address. The remaining voters need its vote to elect a
-// leader.
+// Two of five voters are dead when a third voter restarts at another address. The remaining voters must find the moved
+// voter, because an election needs its vote.
 func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 5)
-		c.Voters(5)
+		c.WaitVoters(5)
 		for _, n := range c.All()[:2] {
 			n.Kill()
 		}
@@ -93,7 +94,7 @@ func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 		n.Kill()
 		n.Move("10.0.9.9")
 		began := time.Now()
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		if took := time.Since(began); took > 15*time.Second {
 			t.Errorf("the node was a member after %v", took)
 		}
@@ -104,10 +105,10 @@ func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 func TestAllNodesOnOtherAddresses(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		create(t, c.Leader())
-		c.Same()
+		c.WaitConverged()
 		for _, n := range c.All() {
 			n.Kill()
 		}
@@ -119,7 +120,7 @@ func TestAllNodesOnOtherAddresses(t *testing.T) {
 			n.Start()
 		}
 		for _, n := range c.All() {
-			n.Joined()
+			n.WaitJoined()
 		}
 		register(t, c.Leader(), "b")
 		create(t, c.Follower())
@@ -131,14 +132,14 @@ func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n := c.Add("n3", "eu")
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.AdvertiseNode = c.Node("n2").Host.Addr(clustertest.NodePort) }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.AdvertiseNode = c.Node("n2").Host.Addr(clustertest.NodePort) }
 		n.Start()
-		c.Until("it logs which node has its address", func() bool {
+		c.WaitUntil("it logs which node has its address", func() bool {
 			return strings.Contains(c.Log(), "10.0.0.2:7947 is already the address of node n2: give one of them another address")
 		})
 		n.Crash()
-		c.Change = nil
-		n.Start().Joined()
+		c.Configure = nil
+		n.Start().WaitJoined()
 	})
 }
 
@@ -146,7 +147,7 @@ func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		kept, moved, lost := c.Node("n1"), c.Node("n2"), c.Node("n3")
 		kept.Kill()
 		register(t, c.Leader(), "a")
@@ -155,18 +156,18 @@ func TestNodeLostInARecoveryFindsNodesThatHaveMoved(t *testing.T) {
 		}
 		moved.Crash()
 		moved.Move("10.0.9.8")
-		moved.Start().Joined()
-		c.Same()
+		moved.Start().WaitJoined()
+		c.WaitConverged()
 		lost.Crash()
 		moved.Crash()
 		if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: kept.Dir, Apply: true}); err != nil {
 			t.Fatal(err)
 		}
-		kept.Start().Joined()
+		kept.Start().WaitJoined()
 		moved.Move("10.0.9.9")
-		moved.Start().Joined()
-		lost.Start().Joined()
-		c.Until("it knows the present address", func() bool {
+		moved.Start().WaitJoined()
+		lost.Start().WaitJoined()
+		c.WaitUntil("it knows the present address", func() bool {
 			return slices.ContainsFunc(lost.Get().Peers(), func(p cluster.Peer) bool { return p.Addr == moved.Host.Addr(clustertest.NodePort) })
 		})
 	})

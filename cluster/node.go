@@ -33,17 +33,17 @@ type Node struct {
 	runID      string // random for each Open, so that the leader recognizes repeated join requests
 	limitedLog *loglimit.Logger
 
-	keys     *trust.Keys
-	identity *trust.Identity
-	port     *nodeport.Port
-	client   *rpc.Client
-	gossip   atomic.Pointer[gossip.Gossip] // replaced once if joining changes the node's profile or keys
-	raft     net.Listener                  // inbound Raft connections, which wait until the replica runs
-	nodeAddr string                        // advertised address of the node port
+	keys         *trust.Keys
+	identity     *trust.Identity
+	port         *nodeport.Port
+	client       *rpc.Client
+	gossip       atomic.Pointer[gossip.Gossip] // replaced once if joining changes the node's profile or keys
+	raftListener net.Listener                  // queues inbound Raft connections until the replica runs
+	nodeAddr     string                        // advertised address of the node port
 
 	holder leaseHolder
-	loads  loads
-	counts counts
+	loads  loadCache
+	counts nodeCounters
 
 	replica atomic.Pointer[consensus.Replica] // nil until the node has a server ID
 	lease   atomic.Pointer[placement.Lease]   // nil until the lease is open
@@ -52,16 +52,16 @@ type Node struct {
 	leaving  atomic.Bool // set by HandOver and Leave
 	left     atomic.Bool // set when Leave has succeeded
 
-	joined  chan struct{} // closed when this node's table has its lease
-	stopped chan struct{} // closed when Run has ended
-	stop    sync.Once
+	joined   chan struct{} // closed when the node holds a lease and the local table has that lease
+	stopped  chan struct{} // closed when Run has ended
+	stopOnce sync.Once
 
-	stateMu sync.Mutex // serializes updateState
-	saved   atomic.Pointer[nodeState]
+	stateMu    sync.Mutex // serializes updateState
+	savedState atomic.Pointer[nodeState]
 
 	bootstrap     atomic.Pointer[bootstrapStatus] // nil unless the node is waiting for a new cluster to form
 	staleGuard    atomic.Pointer[staleGuard]      // nil unless the node has been the only voter since it started
-	admitting     atomic.Value                    // ID of the node whose join this leader is committing, as a string
+	admittingNode atomic.Value                    // ID of the node that this leader is admitting, as a string
 	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses
 	gossipProfile uint8                           // the profile that gossip was opened with
 	admissions    map[string]admission            // latest admission of each node; guarded by Leader.serversLock
@@ -79,34 +79,34 @@ func newNode(cfg Config) *Node {
 		cfg: &n.cfg, log: n.log, node: n, table: n.table, replica: n.replica.Load, proposer: p,
 		announce: make(chan uint64, 1), serversLock: make(contextMutex, 1),
 	}
-	p.forwards = batcher{flush: p.forward, slots: maxForwards, maxBytes: maxForwardBytes}
-	l.commits = batcher{flush: l.commitBatch, slots: 1, maxBytes: maxBatchBytes}
-	n.Proposer, n.leader, p.local = p, l, l
+	p.forwards = batcher{flush: p.forward, maxFlushes: maxForwards, maxBytes: maxForwardBytes}
+	l.commits = batcher{flush: l.commitBatch, maxFlushes: 1, maxBytes: maxBatchBytes}
+	n.Proposer, n.leader, p.localLeader = p, l, l
 	return n
 }
 
 // Errors of membership operations.
 var (
 	// ErrNoNode means that the cluster has no node with the given name.
-	ErrNoNode error = coded(codeNoNode, "no such node")
-	// ErrNotHere means that a node was asked to remove or revoke itself.
-	ErrNotHere = errors.New("a node cannot remove or revoke itself")
+	ErrNoNode error = rpcErrorf(codeNoNode, "no such node")
+	// ErrSelfRemoval means that a node was asked to remove or revoke itself.
+	ErrSelfRemoval = errors.New("a node cannot remove or revoke itself")
 	// ErrOnlyVoter means that the node cannot leave, because no other node can take over its vote.
 	ErrOnlyVoter = errors.New("this node is the only voter and no other node is ready to take over: " +
 		"start another node and try again, or stop this node to shut down the cluster")
-	// ErrNotYet means that some nodes have not completed the previous step of a key rotation.
-	ErrNotYet = errors.New("previous rotation step is incomplete")
+	// ErrRotationIncomplete means that some nodes have not completed the previous step of a key rotation.
+	ErrRotationIncomplete = errors.New("previous key rotation step is incomplete")
 	// ErrNotMember means that the node has not joined yet, so its table may be stale or empty.
 	ErrNotMember = errors.New("this node has not joined its cluster yet; use another node")
 	// ErrNoLeader means that a request reached no leader and had no effect.
-	ErrNoLeader error = coded(codeNotLeader, "no cluster leader")
+	ErrNoLeader error = rpcErrorf(codeNotLeader, "no cluster leader")
 )
 
 // ErrLeaseOver is returned by Run when the cluster has ended the node's lease or removed its replica. The caller can open a
 // new Node to rejoin.
-var ErrLeaseOver error = coded(codeLeaseOver, "the cluster has ended this node's lease")
+var ErrLeaseOver error = rpcErrorf(codeLeaseOver, "the cluster has ended this node's lease")
 
-// contextMutex is a mutex whose waiters can give up when their context ends.
+// contextMutex is a mutex that stops waiting for the lock when the caller's context ends.
 type contextMutex chan struct{}
 
 func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
@@ -118,12 +118,12 @@ func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
-// Table returns the local table for reading. It may be stale or empty until Joined returns.
+// Table returns the local table for reading. It may be stale or empty until WaitJoined returns.
 func (n *Node) Table() *placement.Table { return n.table }
 
-// Joined waits until the node holds a lease and its table has applied that lease. LeaseID, Lease and MACKey are valid
+// WaitJoined waits until the node holds a lease and its table has applied that lease. LeaseID, Lease and MACKey are valid
 // afterwards.
-func (n *Node) Joined(ctx context.Context) error {
+func (n *Node) WaitJoined(ctx context.Context) error {
 	select {
 	case <-n.joined:
 		return nil
@@ -153,7 +153,7 @@ func (n *Node) Lease() placement.Lease {
 // MACKey returns the cluster's key for signing anonymous IDs.
 func (n *Node) MACKey() [32]byte { return n.table.MACKey() }
 
-// Secrets returns the secrets of the cluster.
+// Secrets returns the cluster's secrets from this node's key file.
 func (n *Node) Secrets() *trust.Keys { return n.keys }
 
 // NodeAddr returns the advertised address of the node port.
@@ -199,7 +199,7 @@ func (n *Node) leaderChanged() <-chan struct{} {
 	return nil
 }
 
-// Close releases the resources of a Node that was never run. Run releases them itself.
+// Close releases the resources of a Node that was never run. Run calls Close before it returns.
 func (n *Node) Close() error {
 	var err error
 	if r := n.replica.Load(); r != nil {
@@ -213,19 +213,19 @@ func (n *Node) Close() error {
 			err = errors.Join(err, cerr)
 		}
 	}
-	n.end()
+	n.markStopped()
 	return err
 }
 
-// end wakes all waiting callers and unlocks the data directory.
-func (n *Node) end() {
-	n.stop.Do(func() {
+// markStopped wakes all waiting callers and unlocks the data directory.
+func (n *Node) markStopped() {
+	n.stopOnce.Do(func() {
 		close(n.stopped)
 		n.dir.close()
 	})
 }
 
-type counts struct {
+type nodeCounters struct {
 	renewals, renewalsFailed atomic.Uint64
 	joins, joinsRejected     atomic.Uint64
 }
@@ -242,9 +242,9 @@ func (n *Node) Collect(emit func(name string, value float64, labels ...string)) 
 	emit("table_index", float64(n.table.Index()))
 	emit("table_batches_total", float64(n.leader.batches.Load()))
 	emit("table_commands_total", float64(n.leader.commands.Load()))
-	emit("table_commands_refused_total", float64(n.leader.commandsRefused.Load()))
+	emit("table_commands_refused_total", float64(n.leader.commandsRejected.Load()))
 	emit("table_rows_swept_total", float64(n.rowsSwept.Load()))
-	emit("table_proposals_waiting", float64(n.leader.commits.queued()+n.forwards.queued()))
+	emit("table_proposals_waiting", float64(n.leader.commits.queueLen()+n.forwards.queueLen()))
 	emit("table_batches_forwarded_total", float64(n.forwarded.Load()))
 	n.commitTime.Collect("table_commit_seconds", emit)
 	until, _ := n.LeaseUntil()

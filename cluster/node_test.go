@@ -22,11 +22,11 @@ func TestMain(m *testing.M) {
 
 var app = wire.AppIDOf("secret")
 
-// node is an alias, so that type running can embed a Node as an unexported field.
+// node is an alias, so that testNode can embed a Node as an unexported field.
 type node = Node
 
-// running is a Node that runs until the test ends or stop is called.
-type running struct {
+// testNode is a Node that runs until the test ends or stop is called.
+type testNode struct {
 	*node
 	t    testing.TB
 	stop func() error
@@ -37,7 +37,7 @@ func openIn(t testing.TB, dir string) (*Node, error) {
 	return Open(Config{DataDir: dir, NodeID: "n1", Region: "eu"})
 }
 
-func start(t testing.TB, cfg Config) *running {
+func startNode(t testing.TB, cfg Config) *testNode {
 	t.Helper()
 	if cfg.NodeID == "" {
 		cfg.NodeID = "n1"
@@ -54,7 +54,7 @@ func start(t testing.TB, cfg Config) *running {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Run(ctx) }()
-	r := &running{node: l, t: t, log: text}
+	r := &testNode{node: l, t: t, log: text}
 	r.stop = sync.OnceValue(func() error {
 		cancel()
 		return <-ended
@@ -62,7 +62,7 @@ func start(t testing.TB, cfg Config) *running {
 	t.Cleanup(func() { _ = r.stop() })
 	joined, done := context.WithTimeout(context.Background(), 20*time.Second)
 	defer done()
-	if err := l.Joined(joined); err != nil {
+	if err := l.WaitJoined(joined); err != nil {
 		t.Fatalf("%v; run: %v", err, r.stop())
 	}
 	return r
@@ -79,14 +79,14 @@ func (w *lockedWriter) Write(p []byte) (int, error) {
 	return w.w.Write(p)
 }
 
-func (r *running) halt() {
+func (r *testNode) mustStop() {
 	r.t.Helper()
 	if err := r.stop(); err != nil {
 		r.t.Fatalf("run: %v", err)
 	}
 }
 
-func (r *running) legacy(backendName string) placement.Attached {
+func (r *testNode) registerLegacy(backendName string) placement.Attached {
 	r.t.Helper()
 	at, err := r.Register(r.t.Context(), placement.RegisterRequest{App: app, BackendName: backendName, Region: "eu"})
 	if err != nil {
@@ -95,7 +95,7 @@ func (r *running) legacy(backendName string) placement.Attached {
 	return at
 }
 
-func (r *running) native(backendName string, incarnation byte, holds ...wire.Held) placement.Attached {
+func (r *testNode) registerNative(backendName string, incarnation byte, holds ...wire.Held) placement.Attached {
 	r.t.Helper()
 	at, err := r.Register(r.t.Context(), placement.RegisterRequest{
 		App: app, BackendName: backendName, Native: true, Incarnation: [16]byte{incarnation}, Region: "eu", Holds: holds,
@@ -106,7 +106,7 @@ func (r *running) native(backendName string, incarnation byte, holds ...wire.Hel
 	return at
 }
 
-func (r *running) create() placement.Placed {
+func (r *testNode) create() placement.Placed {
 	r.t.Helper()
 	p, err := r.Create(r.t.Context(), placement.CreateRequest{App: app, Region: "eu"})
 	if err != nil {
@@ -115,21 +115,21 @@ func (r *running) create() placement.Placed {
 	return p
 }
 
-func (r *running) ok(err error) {
+func (r *testNode) must(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *running) want(target, err error) {
+func (r *testNode) wantErr(target, err error) {
 	r.t.Helper()
 	if !errors.Is(err, target) {
 		r.t.Fatalf("got %v, want %v", err, target)
 	}
 }
 
-func (r *running) row(room wire.RoomID) placement.Row {
+func (r *testNode) row(room wire.RoomID) placement.Row {
 	r.t.Helper()
 	row, ok := r.Table().Lookup(app, room)
 	if !ok {
@@ -139,11 +139,11 @@ func (r *running) row(room wire.RoomID) placement.Row {
 }
 
 func TestCreatePlaceAndForget(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
 	_, err := l.Create(ctx, placement.CreateRequest{App: app})
-	l.want(placement.ErrNoBackend, err)
-	a := l.legacy("a")
+	l.wantErr(placement.ErrNoBackend, err)
+	a := l.registerLegacy("a")
 	if a.Gen != 1 || a.Again {
 		t.Fatalf("a new backend is attached as %+v", a)
 	}
@@ -154,106 +154,106 @@ func TestCreatePlaceAndForget(t *testing.T) {
 	if row := l.row(p.Room); !row.Pending || row.Epoch != p.Epoch || row.Node != l.LeaseID() || row.Gen != 1 {
 		t.Fatalf("row of a created room: %+v", row)
 	}
-	l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
-	l.ok(l.Firm(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
-	l.want(placement.ErrStale, l.Firm(ctx, app, p.Room, p.Epoch+1))
-	l.want(placement.ErrStale, l.Remove(ctx, app, p.Room, p.Epoch)) // Remove rejects a firm row
+	l.must(l.Firm(ctx, app, p.Room, p.Epoch))
+	l.must(l.Firm(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
+	l.wantErr(placement.ErrStale, l.Firm(ctx, app, p.Room, p.Epoch+1))
+	l.wantErr(placement.ErrStale, l.Remove(ctx, app, p.Room, p.Epoch)) // Remove rejects a confirmed row
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
-	l.ok(err)
+	l.must(err)
 	if row.Epoch != p.Epoch || row.Pending || row.Tentative {
 		t.Fatalf("placing a room that has an owner gave %+v", row)
 	}
-	l.ok(l.Release(ctx, app, p.Room, p.Epoch))
-	l.ok(l.Release(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
+	l.must(l.Release(ctx, app, p.Room, p.Epoch))
+	l.must(l.Release(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
 
 	row, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
-	l.ok(err)
+	l.must(err)
 	if !row.Tentative || row.Backend != a.Backend {
 		t.Fatalf("an unknown room was placed as %+v", row)
 	}
-	l.ok(l.Remove(ctx, app, 7, row.Epoch))
+	l.must(l.Remove(ctx, app, 7, row.Epoch))
 	if _, ok := l.Table().Lookup(app, 7); ok {
 		t.Fatal("a tentative row was not removed")
 	}
 }
 
 func TestGoneBackendFreesItsRows(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
-	a := l.legacy("a")
+	a := l.registerLegacy("a")
 	p := l.create()
-	l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
-	b := l.legacy("b")
-	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, a.Gen+1))
-	l.ok(l.Gone(ctx, a.Backend, a.Gen))
-	l.ok(l.Gone(ctx, a.Backend, a.Gen)) // a repeated call succeeds
+	l.must(l.Firm(ctx, app, p.Room, p.Epoch))
+	b := l.registerLegacy("b")
+	l.wantErr(placement.ErrStale, l.Gone(ctx, a.Backend, a.Gen+1))
+	l.must(l.Gone(ctx, a.Backend, a.Gen))
+	l.must(l.Gone(ctx, a.Backend, a.Gen)) // a repeated call succeeds
 	if row := l.row(p.Room); !row.Free {
 		t.Fatalf("row of a backend that is gone: %+v", row)
 	}
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
-	l.ok(err)
+	l.must(err)
 	if row.Backend != b.Backend || row.Epoch <= p.Epoch || row.Taint != "a" || row.Tentative || row.Free {
 		t.Fatalf("moved row: %+v", row)
 	}
 
 	// Backend a gets a new ID when it returns. It may hold a stale copy of the room, so the leader prefers backend c.
-	again := l.legacy("a")
+	again := l.registerLegacy("a")
 	if again.Backend == a.Backend {
 		t.Fatal("a backend that was gone came back as itself")
 	}
-	l.legacy("c")
-	l.ok(l.Gone(ctx, b.Backend, b.Gen))
+	l.registerLegacy("c")
+	l.must(l.Gone(ctx, b.Backend, b.Gen))
 	row, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
-	l.ok(err)
+	l.must(err)
 	if inst, _ := l.Table().Backend(row.Backend); inst.BackendName != "c" || row.Taint != "b" {
 		t.Fatalf("room that had left a and b is now on %q, %+v", inst.BackendName, row)
 	}
-	l.ok(l.Untaint(ctx, app, p.Room, "x"))
-	l.ok(l.Untaint(ctx, app, p.Room, "b"))
+	l.must(l.Untaint(ctx, app, p.Room, "x"))
+	l.must(l.Untaint(ctx, app, p.Room, "b"))
 	if row := l.row(p.Room); row.Taint != "" {
 		t.Fatalf("taint %q stays although its process let go", row.Taint)
 	}
 }
 
 func TestRegisterAgainKeepsRows(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
-	a := l.legacy("a")
+	a := l.registerLegacy("a")
 	p := l.create()
 
-	// A legacy backend must name the attachment that it replaces.
+	// A legacy backend that registers again must identify the registration that it replaces.
 	req := placement.RegisterRequest{App: app, BackendName: "a"}
 	_, err := l.Register(ctx, req)
-	l.want(placement.ErrHeld, err)
+	l.wantErr(placement.ErrHeld, err)
 	var held *placement.HeldError
 	if !errors.As(err, &held) || held.Backend != a.Backend || held.Gen != 1 || held.Node != l.LeaseID() {
 		t.Fatalf("held by %+v", held)
 	}
 	req.Replace, req.ReplaceGen = held.Backend, held.Gen
 	again, err := l.Register(ctx, req)
-	l.ok(err)
+	l.must(err)
 	if again != (placement.Attached{Backend: a.Backend, Gen: 2, Again: true}) {
 		t.Fatalf("attached again as %+v", again)
 	}
 	if row := l.row(p.Room); row.Gen != 2 || row.Epoch != p.Epoch || row.Free {
 		t.Fatalf("row after its backend attached again: %+v", row)
 	}
-	_, err = l.Register(ctx, req) // the attachment in req has already been replaced
-	l.want(placement.ErrHeld, err)
-	l.want(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // the backend has reattached since gen 1
+	_, err = l.Register(ctx, req) // req names a registration that has already been replaced
+	l.wantErr(placement.ErrHeld, err)
+	l.wantErr(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // the backend has reattached since gen 1
 
-	// The incarnation identifies a native backend.
-	n := l.native("a", 1)
-	if m := l.native("a", 1); m.Backend != n.Backend || m.Gen != 2 || !m.Again {
+	// A native backend keeps its ID only if it registers with the same incarnation.
+	n := l.registerNative("a", 1)
+	if m := l.registerNative("a", 1); m.Backend != n.Backend || m.Gen != 2 || !m.Again {
 		t.Fatalf("same incarnation attached as %+v, was %+v", m, n)
 	}
-	if m := l.native("a", 2); m.Backend == n.Backend || m.Again {
+	if m := l.registerNative("a", 2); m.Backend == n.Backend || m.Again {
 		t.Fatalf("another incarnation attached as %+v", m)
 	}
 }
 
 func TestRegisterRejectsInvalidRequests(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	for name, r := range map[string]placement.RegisterRequest{
 		"no name":                    {App: app},
 		"a long name":                {App: app, BackendName: strings.Repeat("x", placement.MaxBackendName+1)},
@@ -275,21 +275,21 @@ func TestRegisterRejectsInvalidRequests(t *testing.T) {
 }
 
 func TestNativeBackendReclaimsItsRooms(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
-	a := l.native("a", 1)
+	a := l.registerNative("a", 1)
 	kept, moved := l.create(), l.create()
-	l.ok(l.Firm(ctx, app, kept.Room, kept.Epoch))
-	l.ok(l.Gone(ctx, a.Backend, a.Gen))
-	b := l.native("b", 2)
+	l.must(l.Firm(ctx, app, kept.Room, kept.Epoch))
+	l.must(l.Gone(ctx, a.Backend, a.Gen))
+	b := l.registerNative("b", 2)
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: moved.Room})
-	l.ok(err)
+	l.must(err)
 	older := wire.MakeEpoch(l.Table().Generation()-1, 99)
-	again := l.native("a", 1,
+	again := l.registerNative("a", 1,
 		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // this room is free and still has the held epoch
 		wire.Held{Room: moved.Room, Epoch: moved.Epoch},      // this room has moved to backend b
 		wire.Held{Room: 70, Epoch: older},                    // this epoch is from an earlier cluster generation
-		wire.Held{Room: 71, Epoch: kept.Epoch},               // this room counts as removed in the current generation
+		wire.Held{Room: 71, Epoch: kept.Epoch},               // this room has a current epoch but no row, so it counts as removed
 		wire.Held{Room: kept.Room + 1, Epoch: older + 1<<40}, // this room never existed in the current generation
 	)
 	if row := l.row(kept.Room); row.Backend != again.Backend || row.Epoch <= kept.Epoch || row.Taint != "" {
@@ -307,28 +307,28 @@ func TestNativeBackendReclaimsItsRooms(t *testing.T) {
 }
 
 func TestCapPerApp(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	ctx := t.Context()
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 2}))
-	l.legacy("a")
+	l.must(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 2}))
+	l.registerLegacy("a")
 	l.create()
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: 9})
-	l.ok(err)
+	l.must(err)
 	_, err = l.Create(ctx, placement.CreateRequest{App: app})
-	l.want(placement.ErrTooManyRooms, err)
+	l.wantErr(placement.ErrTooManyRooms, err)
 	_, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 10})
-	l.want(placement.ErrTooManyRooms, err)
+	l.wantErr(placement.ErrTooManyRooms, err)
 	_, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: 9}) // the limit applies only to new rooms
-	l.ok(err)
-	l.ok(l.SetApp(ctx, app, func(s *placement.AppSettings) { s.MaxRooms = 3 }))
+	l.must(err)
+	l.must(l.SetApp(ctx, app, func(s *placement.AppSettings) { s.MaxRooms = 3 }))
 	l.create()
 }
 
 // The room limit counts earlier creates in the same batch.
 func TestCapHoldsInABatch(t *testing.T) {
-	l := start(t, Config{})
-	l.ok(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 10}))
-	l.legacy("a")
+	l := startNode(t, Config{})
+	l.must(l.PutApp(t.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 10}))
+	l.registerLegacy("a")
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	made := 0
@@ -352,9 +352,9 @@ func TestCapHoldsInABatch(t *testing.T) {
 
 // After 3,000 concurrent creates, each of three backends has at most 1.15 times the mean number of rooms.
 func TestBalance(t *testing.T) {
-	l := start(t, Config{})
+	l := startNode(t, Config{})
 	for _, s := range []string{"a", "b", "c"} {
-		l.legacy(s)
+		l.registerLegacy(s)
 	}
 	var wg sync.WaitGroup
 	for range 300 {
@@ -377,8 +377,8 @@ func TestBalance(t *testing.T) {
 
 func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	clock := newClock()
-	l := start(t, Config{Now: clock.now})
-	a, b := l.legacy("a"), l.legacy("b")
+	l := startNode(t, Config{Now: clock.now})
+	a, b := l.registerLegacy("a"), l.registerLegacy("b")
 	l.Report(a.Backend, 900, 12)
 	if p, s, ok := l.Load(a.Backend); !ok || p != 900 || s != 12 {
 		t.Fatalf("load %d, %d, %v", p, s, ok)
@@ -395,52 +395,52 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	if p := l.create(); p.Backend != a.Backend {
 		t.Fatal("an old report counts when choosing")
 	}
-	if l.ownLoads(); len(l.loads.own) != 0 { // gossip calls ownLoads on every node
+	if l.localLoads(); len(l.loads.local) != 0 { // localLoads deletes expired reports
 		t.Fatal("an old report is kept")
 	}
-	l.ok(l.Drain(t.Context(), a.Backend))
+	l.must(l.Drain(t.Context(), a.Backend))
 	for range 20 {
 		if p := l.create(); p.Backend != b.Backend {
 			t.Fatal("a room went to a backend that drains")
 		}
 	}
-	l.ok(l.Drain(t.Context(), b.Backend))
+	l.must(l.Drain(t.Context(), b.Backend))
 	_, err := l.Create(t.Context(), placement.CreateRequest{App: app})
-	l.want(placement.ErrNoBackend, err)
-	l.want(placement.ErrStale, l.Drain(t.Context(), 4711))
+	l.wantErr(placement.ErrNoBackend, err)
+	l.wantErr(placement.ErrStale, l.Drain(t.Context(), 4711))
 }
 
-type clock struct {
+type fakeClock struct {
 	mu sync.Mutex
 	at time.Time
 }
 
-func newClock() *clock { return &clock{at: time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)} }
+func newClock() *fakeClock { return &fakeClock{at: time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)} }
 
-func (c *clock) now() time.Time {
+func (c *fakeClock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.at
 }
 
-func (c *clock) add(d time.Duration) {
+func (c *fakeClock) add(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.at = c.at.Add(d)
 }
 
 func TestProposalsEndWithRun(t *testing.T) {
-	l := start(t, Config{})
-	l.legacy("a")
+	l := startNode(t, Config{})
+	l.registerLegacy("a")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := l.Create(ctx, placement.CreateRequest{App: app}); err != nil && !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	l.halt()
+	l.mustStop()
 	_, err := l.Create(t.Context(), placement.CreateRequest{App: app})
-	l.want(placement.ErrStopped, err)
-	l.want(placement.ErrStopped, l.Gone(t.Context(), 1, 1))
+	l.wantErr(placement.ErrStopped, err)
+	l.wantErr(placement.ErrStopped, l.Gone(t.Context(), 1, 1))
 }
 
 func BenchmarkCreate256InFlight(b *testing.B) {
@@ -450,11 +450,11 @@ func BenchmarkCreate256InFlight(b *testing.B) {
 			if mode == "fsync" {
 				dir = b.TempDir()
 			}
-			l := start(b, Config{DataDir: dir})
+			l := startNode(b, Config{DataDir: dir})
 			for _, s := range []string{"a", "b", "c"} {
-				l.legacy(s)
+				l.registerLegacy(s)
 			}
-			l.ok(l.PutApp(b.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 1 << 30}))
+			l.must(l.PutApp(b.Context(), app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{MaxRooms: 1 << 30}))
 			b.SetParallelism(128)
 			b.ResetTimer()
 			b.RunParallel(func(pb *testing.PB) {

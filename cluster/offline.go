@@ -75,8 +75,8 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	return report, nil
 }
 
-// RestoreSnapshot is like Recover, but replaces the node's table with a saved snapshot. The old table may be damaged. An invalid
-// snapshot changes nothing.
+// RestoreSnapshot is like Recover, but replaces the node's table with a saved snapshot. It works even if the old table is
+// damaged. If the snapshot is invalid, the old table is kept.
 func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 	report, err := restoreSnapshot(dataDir, src)
 	if err != nil {
@@ -123,24 +123,24 @@ func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err e
 		tableErr = o.recoverLog()
 	}
 	if unreadable(tableErr) {
-		tableErr = o.replace()
+		tableErr = o.resetTable()
 	}
 	if tableErr != nil {
 		return report, tableErr
 	}
-	return o.restore(f)
+	return o.loadSnapshot(f)
 }
 
-// offline is the data directory of a stopped node.
-type offline struct {
+// offlineNode gives Recover and RestoreSnapshot access to the data directory of a stopped node.
+type offlineNode struct {
 	dir   dataDir
 	state *nodeState
 	log   *slog.Logger
 	now   func() time.Time
 }
 
-func openOffline(root string, log *slog.Logger, now func() time.Time) (*offline, error) {
-	o := &offline{dir: dataDir{root: root}, log: cmp.Or(log, slog.New(slog.DiscardHandler)), now: now}
+func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineNode, error) {
+	o := &offlineNode{dir: dataDir{root: root}, log: cmp.Or(log, slog.New(slog.DiscardHandler)), now: now}
 	if now == nil {
 		o.now = time.Now
 	}
@@ -159,8 +159,7 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offline,
 
 var errNoTable = errors.New("the node has not fetched the table yet: recover another node, or restore a snapshot")
 
-// fetching reports whether the node has yet to receive the table from its cluster.
-func (o *offline) fetching() bool {
+func (o *offlineNode) lacksTable() bool {
 	if o.state.Server == "" {
 		return true
 	}
@@ -170,8 +169,8 @@ func (o *offline) fetching() bool {
 
 // restoreAside moves the table files that consensus.SetAside saved back into place, unless the node has since fetched a new
 // table.
-func (o *offline) restoreAside() error {
-	if !o.fetching() {
+func (o *offlineNode) restoreAside() error {
+	if !o.lacksTable() {
 		return nil
 	}
 	if s := o.state; s.Server != "" && !s.Joined && !s.Forming { // the old table must not run under the new server ID
@@ -184,26 +183,26 @@ func (o *offline) restoreAside() error {
 		return err
 	}
 	o.state.Server = serverID(o.state.Node, 1)
-	if o.fetching() {
+	if o.lacksTable() {
 		return fmt.Errorf("%s: %w", o.dir.root, errNoTable)
 	}
 	return nil
 }
 
-func (o *offline) config() consensus.Config {
+func (o *offlineNode) config() consensus.Config {
 	return consensus.Config{
 		Dir: o.dir.path(raftDir), ID: o.state.Server, Timing: consensus.OneRegion(),
 		SnapshotBytes: Default().SnapshotBytes, Log: o.log,
 	}
 }
 
-func (o *offline) report() (out RecoverReport, err error) {
+func (o *offlineNode) report() (out RecoverReport, err error) {
 	out = RecoverReport{Node: o.state.Node, Server: o.state.Server, Cluster: o.state.Cluster.Name, Generation: o.state.Cluster.Generation}
 	out.Term, out.Index, err = o.position()
 	return out, err
 }
 
-func (o *offline) position() (term, index uint64, err error) {
+func (o *offlineNode) position() (term, index uint64, err error) {
 	r, err := consensus.New(o.config(), placement.New())
 	if err != nil {
 		return 0, 0, err
@@ -213,7 +212,7 @@ func (o *offline) position() (term, index uint64, err error) {
 }
 
 // nextGeneration advances o.state to a generation above last, and returns the command that starts this generation.
-func (o *offline) nextGeneration(last uint32) placement.Recover {
+func (o *offlineNode) nextGeneration(last uint32) placement.Recover {
 	c := o.state.Cluster
 	c.Generation, c.Incarnation = max(last+1, c.Generation+1, generationAt(o.now())), randomID()
 	o.state.startGeneration(c)
@@ -221,7 +220,7 @@ func (o *offline) nextGeneration(last uint32) placement.Recover {
 	return placement.Recover{Generation: c.Generation, Incarnation: c.Incarnation, At: o.now().Unix()}
 }
 
-func (o *offline) recoverLog() error {
+func (o *offlineNode) recoverLog() error {
 	_, err := consensus.Recover(o.config(), []string{o.state.Server}, func(last placement.ClusterInfo) placement.Recover { return o.nextGeneration(last.Generation) })
 	if err == nil {
 		err = o.dir.writeState(o.state)
@@ -229,9 +228,9 @@ func (o *offline) recoverLog() error {
 	return err
 }
 
-// replace moves the files of an unreadable table out of the way and creates an empty table. The state file has no server ID
-// until restore has succeeded.
-func (o *offline) replace() error {
+// resetTable moves the files of an unreadable table aside and creates an empty table. The state file has no server ID until
+// loadSnapshot has succeeded.
+func (o *offlineNode) resetTable() error {
 	o.state.dropReplica()
 	o.state.OnlyVoterTerm = 0 // the new log begins with term 1
 	err := o.dir.writeState(o.state)
@@ -249,8 +248,8 @@ func (o *offline) replace() error {
 	return errors.Join(r.Bootstrap(o.state.Server), r.Close())
 }
 
-// restore runs the replica as a single-node cluster and loads the snapshot into it.
-func (o *offline) restore(src io.Reader) (report RestoreReport, err error) {
+// loadSnapshot runs the replica as a single-node cluster and loads the snapshot into it.
+func (o *offlineNode) loadSnapshot(src io.Reader) (report RestoreReport, err error) {
 	table := placement.New()
 	r, err := consensus.New(o.config(), table)
 	if err != nil {
@@ -262,7 +261,7 @@ func (o *offline) restore(src io.Reader) (report RestoreReport, err error) {
 	limit, done := context.WithTimeout(ctx, time.Minute)
 	defer done()
 	if err = r.WaitForLeadership(limit); err == nil {
-		report.Readmitted = revokedIn(table)
+		report.Readmitted = revokedNodes(table)
 		_, err = r.Restore(limit, src, func(saved, present placement.ClusterInfo) placement.Recover {
 			return o.nextGeneration(max(saved.Generation, present.Generation))
 		})
@@ -270,13 +269,13 @@ func (o *offline) restore(src io.Reader) (report RestoreReport, err error) {
 	if err == nil {
 		err = o.dir.writeState(o.state)
 	}
-	report.Generation, report.Revoked = o.state.Cluster.Generation, revokedIn(table)
+	report.Generation, report.Revoked = o.state.Cluster.Generation, revokedNodes(table)
 	report.Readmitted = slices.DeleteFunc(report.Readmitted, func(node string) bool { return slices.Contains(report.Revoked, node) })
 	cancel()
 	return report, errors.Join(err, <-ended)
 }
 
-func revokedIn(table *placement.Table) (nodes []string) {
+func revokedNodes(table *placement.Table) (nodes []string) {
 	for _, info := range table.NodeInfos() {
 		if info.Revoked {
 			nodes = append(nodes, info.Node)

@@ -28,7 +28,8 @@ func (p *Proposer) commitOnce(ctx context.Context, cmd placement.Command) (place
 // the table recognizes every retry.
 const windowSize = 100
 
-// requestWindow numbers the requests of commitOnce, and blocks new ones that would exceed windowSize.
+// requestWindow assigns counters to the requests of commitOnce. A new request waits if its counter would fall outside the
+// window.
 type requestWindow struct {
 	mu       sync.Mutex
 	last     uint64

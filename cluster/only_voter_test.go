@@ -13,7 +13,7 @@ import (
 func TestOnlyVoterIsNotWiped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
-		c.Voters(1)
+		c.WaitVoters(1)
 		n := c.Leader()
 		register(t, n, "a")
 		for range 20 {
@@ -35,21 +35,21 @@ func TestOnlyVoterIsNotWiped(t *testing.T) {
 	})
 }
 
-// n1 is the only voter, and crashes right after promoting two other nodes. One of them then fails too. n1 must keep its
-// replica when it restarts, because the cluster needs its vote.
+// n1 is the only voter, and crashes right after promoting n2 and n3. Then n3 fails too. n1 must keep its replica when it
+// restarts, because the cluster needs its vote.
 func TestVoterKeepsItsVoteAfterTheOthersGotTheirs(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n, lost := c.Node("n1"), c.Add("n3", "eu")
 		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
-		lost.Start().Joined()
-		c.Voters(3)
+		lost.Start().WaitJoined()
+		c.WaitVoters(3)
 		n.Crash()
 		register(t, c.Leader(), "a")
 		p := create(t, c.Leader())
 		time.Sleep(time.Second) // wait for replication
 		lost.Kill()
-		if _, ok := n.Start().Joined().Table().Lookup(app, p.Room); !ok {
+		if _, ok := n.Start().WaitJoined().Table().Lookup(app, p.Room); !ok {
 			t.Error("a room is lost")
 		}
 	})

@@ -73,7 +73,7 @@ func (n *Node) openKeys() (err error) {
 	return err
 }
 
-// openState loads the state file. A new node without join addresses creates a cluster.
+// openState loads the state file. It creates a new cluster if the node has neither a cluster nor join addresses.
 func (n *Node) openState() error {
 	s, err := n.dir.readState()
 	if err = cmp.Or(err, n.checkState(s)); err != nil {
@@ -87,9 +87,9 @@ func (n *Node) openState() error {
 	if s.Node == "" || s.Left {
 		s = &nodeState{Node: n.cfg.NodeID, Cluster: clusterInfo{Name: n.keys.Name()}, Peers: map[string]peerState{}}
 	}
-	n.saved.Store(s)
+	n.savedState.Store(s)
 	if s.Recovered {
-		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.times().Dead)
+		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.times().ExpireAfter)
 	}
 	if s.Cluster.exists() || len(n.cfg.Join) > 0 {
 		return nil
@@ -134,7 +134,7 @@ func (n *Node) openPort() (err error) {
 		Identity: n.identity, Keys: n.keys, Invite: n.inviteSecret, Claims: n.claims, Authorize: n.authorize,
 		Serve: map[nodeport.Kind]nodeport.Handler{nodeport.Control: server.Serve, nodeport.Join: server.Serve, nodeport.Link: n.serveLink},
 	})
-	n.raft = n.port.Listener(nodeport.Raft)
+	n.raftListener = n.port.Listener(nodeport.Raft)
 	n.client = rpc.NewClient(n.port)
 	return n.openGossip(n.cfg.GossipAddr)
 }
@@ -142,10 +142,10 @@ func (n *Node) openPort() (err error) {
 func (n *Node) openGossip(bind string) error {
 	n.gossipProfile = n.state().Cluster.Profile
 	g, err := gossip.New(gossip.Config{
-		Name: n.cfg.NodeID, Cluster: n.keys.Name(), Meta: n.meta(),
+		Name: n.cfg.NodeID, Cluster: n.keys.Name(), Meta: n.gossipMeta(),
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
-		Profile: gossip.Profile(n.gossipProfile), Seeds: n.seeds, Loads: n.ownLoads, OnLoad: n.storePeerLoads,
+		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.localLoads, OnLoad: n.storePeerLoads,
 		Log: n.log,
 	})
 	if err == nil {
@@ -185,7 +185,7 @@ func (n *Node) loadReplica(s *nodeState) error {
 		timing = consensus.MultiRegion()
 	}
 	r, err := consensus.New(consensus.Config{
-		ID: s.Server, Dir: n.dir.path(raftDir), Listener: n.raft, Dial: n.dialReplica,
+		ID: s.Server, Dir: n.dir.path(raftDir), Listener: n.raftListener, Dial: n.dialReplica,
 		Timing: timing, SnapshotBytes: n.cfg.SnapshotBytes, Log: n.log, Now: n.cfg.Now, Open: n.cfg.OpenFile,
 	}, n.table)
 	if err != nil {

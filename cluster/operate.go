@@ -15,7 +15,7 @@ func (n *Node) AnnounceStop(ctx context.Context) error {
 	return ignoreNotRunning(n.gossip.Load().AnnounceLeave(ctx))
 }
 
-func (n *Node) stopping() bool { return n.draining.Load() || n.leaving.Load() }
+func (n *Node) isStopping() bool { return n.draining.Load() || n.leaving.Load() }
 
 func ignoreNotRunning(err error) error {
 	if errors.Is(err, gossip.ErrNotRunning) {
@@ -69,15 +69,16 @@ func (n *Node) Left() bool { return n.left.Load() }
 // If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
-		return fmt.Errorf("%w; send the request to another node, or use `trunkline leave`", ErrNotHere)
+		return fmt.Errorf("%w; send the request to another node, or use `trunkline leave`", ErrSelfRemoval)
 	}
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeForce, Node: node}), "remove node %q by force", node)
 }
 
-// Revoke bans a node. Its leases end and all nodes close their connections to it. It can rejoin only after ForceRemove.
+// Revoke bans a node from the cluster. The node's leases end, and its peers disconnect from it. The node can rejoin only
+// after ForceRemove.
 func (n *Node) Revoke(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
-		return fmt.Errorf("%w; send the request to another node", ErrNotHere)
+		return fmt.Errorf("%w; send the request to another node", ErrSelfRemoval)
 	}
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeRevoke, Node: node}), "revoke node %q", node)
 }
@@ -87,8 +88,8 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	self := req.Mode == removeLeave
 	interrupted := n.retry(ctx, func() (done bool) {
 		switch {
-		case n.leader.leading():
-			_, err = n.leader.handleRemove(ctx, n.self(), req)
+		case n.leader.isLeader():
+			_, err = n.leader.handleRemove(ctx, n.selfPeer(), req)
 		case self:
 			_, err = callLeaderOrPeers(ctx, n, methodRemove, req)
 		default:
@@ -103,8 +104,9 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	return errors.Join(interrupted, err)
 }
 
-// preparePromotion clears OnlyVoter in the state file. The leader must call it before promoting another node. Otherwise,
-// after restarting, this node could consider its log stale and discard its replica, whose vote the cluster needs.
+// preparePromotion clears OnlyVoter in the state file. The leader must call preparePromotion before promoting another node.
+// Otherwise this node could consider its log stale after a restart and discard its replica. The cluster would then lose a
+// vote that it may need.
 func (n *Node) preparePromotion() error {
 	return n.updateState(func(s *nodeState) { s.OnlyVoter = false })
 }

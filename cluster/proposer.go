@@ -40,11 +40,11 @@ var (
 // If a method returns the context's error or placement.ErrStopped, its proposal was not committed.
 // If the outcome cannot be determined, it returns placement.ErrUnknown.
 type Proposer struct {
-	node    proposerNode
-	local   *Leader // commits the proposals while this node leads
-	table   *placement.Table
-	log     *slog.Logger
-	stopped <-chan struct{}
+	node        proposerNode
+	localLeader *Leader // commits the proposals while this node leads
+	table       *placement.Table
+	log         *slog.Logger
+	stopped     <-chan struct{}
 
 	forwards batcher
 	requests requestWindow
@@ -67,13 +67,13 @@ type proposerNode interface {
 type proposal struct {
 	Kind proposalKind
 
-	// Fields of proposeCreate and proposePlace.
+	// These fields are set for proposeCreate and proposePlace.
 	App    wire.AppID
 	Room   wire.RoomID
 	Region string
 	Avoid  wire.BackendID
 
-	// Fields of proposeCommands.
+	// These fields are set for proposeCommands.
 	Commands []byte            // encoded by placement.AppendCommand
 	Request  placement.Request // set if the commands must apply at most once
 
@@ -102,7 +102,7 @@ func newProposal(cmds ...placement.Command) *proposal {
 // A response is the leader's decision on one proposal.
 type response struct {
 	Status  responseStatus
-	Index   uint64 // table index that includes the decision
+	Index   uint64 // the leader's table index after it handled the proposal
 	Backend wire.BackendID
 	Epoch   wire.Epoch
 	Results []placement.Result // one per command
@@ -117,7 +117,7 @@ const (
 	statusNoBackend
 	statusTooManyRooms
 	statusExpired  // the request's lease has ended, or its counter is too old
-	statusRejected // a retry would fail too
+	statusRejected // the proposal is invalid and must not be retried
 )
 
 // Create commits a pending row with a random room ID, on a backend that the leader chooses.
@@ -169,10 +169,10 @@ func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement
 			return resp.Results[0], nil
 		}
 	}
-	return placement.Result{}, errors.New("too many concurrent changes: try again")
+	return placement.Result{}, fmt.Errorf("commit conflicted with concurrent changes %d times: try again", maxConflicts)
 }
 
-// outcomeError returns err if it is set, and otherwise the error for the outcome of r.
+// outcomeError converts a command's result to an error. A non-nil err takes precedence over the result.
 func outcomeError(r placement.Result, err error) error {
 	if err != nil {
 		return err
@@ -233,10 +233,10 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 	var lost error // error of an attempt that may have been committed
 	err := p.retry(ctx, func() (done bool) {
 		var err error
-		if p.local.leading() {
-			responses, err = p.local.propose(ctx, prop)
+		if p.localLeader.isLeader() {
+			responses, err = p.localLeader.propose(ctx, prop)
 		} else {
-			responses, err = p.forwards.do(ctx, prop)
+			responses, err = p.forwards.submit(ctx, prop)
 		}
 		if err != nil && !errors.Is(err, ErrNoLeader) && !errors.Is(err, errWithdrawn) {
 			lost = err
@@ -288,13 +288,16 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 		return nil, err
 	}
 	responses, ok := decodeBatch(body, codeResponse)
-	if !ok || !slices.EqualFunc(responses, batch, response.matches) {
-		return nil, errors.New("forward proposals: the leader's responses do not match the proposals")
+	if !ok {
+		return nil, errors.New("forward proposals: malformed response from the leader")
+	}
+	if !slices.EqualFunc(responses, batch, response.matches) {
+		return nil, fmt.Errorf("forward proposals: the leader's %d responses do not match the %d proposals", len(responses), len(batch))
 	}
 	return responses, nil
 }
 
-// callLeader calls a method on the leader. If it returns ErrNoLeader, the call had no effect.
+// callLeader sends an RPC to the leader. If callLeader returns ErrNoLeader, the RPC had no effect.
 func callLeader[Req, Resp any](ctx context.Context, n proposerNode, method rpc.Method[Req, Resp], req Req) (resp Resp, err error) {
 	node, addr, ok := n.remoteLeader()
 	if !ok {
@@ -312,16 +315,17 @@ func (r response) matches(p *proposal) bool {
 	return r.Status == statusRejected || r.Status >= statusDone && r.Status < statusRejected && len(r.Results) == len(p.decoded)
 }
 
-// A batcher groups concurrent proposals without a goroutine of its own. A caller that finds a free slot flushes the batch itself.
-// Other callers queue up, and the first of them flushes the next batch.
+// A batcher groups concurrent proposals into batches, using only its callers' goroutines. A caller flushes a batch itself
+// unless the limit of concurrent flushes is reached. Otherwise the caller is queued, and the first queued caller flushes the
+// next batch.
 type batcher struct {
-	flush    func([]*proposal) ([]response, error) // must return in bounded time
-	slots    int                                   // limit for concurrent flushes
-	maxBytes int
+	flush      func([]*proposal) ([]response, error) // must return in bounded time
+	maxFlushes int
+	maxBytes   int
 
-	mu       sync.Mutex
-	flushing int
-	queue    []*batchCall
+	mu            sync.Mutex
+	activeFlushes int
+	queue         []*batchCall
 }
 
 type batchCall struct {
@@ -331,8 +335,9 @@ type batchCall struct {
 	wake      chan bool // receives true if the caller must flush the next batch, or false if its result is ready
 }
 
-// do returns one response per proposal. It returns errWithdrawn if ctx ends while the proposals are still queued.
-func (b *batcher) do(ctx context.Context, proposals ...*proposal) ([]response, error) {
+// submit adds proposals to a batch, waits for the flush and returns one response per proposal. It returns errWithdrawn if ctx
+// ends while the proposals are still queued.
+func (b *batcher) submit(ctx context.Context, proposals ...*proposal) ([]response, error) {
 	call := &batchCall{proposals: proposals, wake: make(chan bool, 1)}
 	hasSlot := b.acquireOrEnqueue(call)
 	if !hasSlot {
@@ -346,7 +351,7 @@ func (b *batcher) do(ctx context.Context, proposals ...*proposal) ([]response, e
 		}
 	}
 	if hasSlot {
-		defer b.release()
+		defer b.releaseSlot()
 		b.flushFrom(call)
 	}
 	return call.responses, call.err
@@ -355,11 +360,11 @@ func (b *batcher) do(ctx context.Context, proposals ...*proposal) ([]response, e
 func (b *batcher) acquireOrEnqueue(call *batchCall) (acquired bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.flushing == b.slots {
+	if b.activeFlushes == b.maxFlushes {
 		b.queue = append(b.queue, call)
 		return false
 	}
-	b.flushing++
+	b.activeFlushes++
 	return true
 }
 
@@ -398,19 +403,19 @@ func (b *batcher) flushFrom(first *batchCall) {
 	}
 }
 
-// release lets the first queued caller flush next. If the queue is empty, it frees the flush slot.
-func (b *batcher) release() {
+// releaseSlot lets the first queued caller flush next. If the queue is empty, it frees the flush slot.
+func (b *batcher) releaseSlot() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.queue) == 0 {
-		b.flushing--
+		b.activeFlushes--
 		return
 	}
 	b.queue[0].wake <- true
 	b.queue = b.queue[1:]
 }
 
-func (b *batcher) queued() int {
+func (b *batcher) queueLen() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.queue)

@@ -64,14 +64,14 @@ func checkGolden[T any](t *testing.T, items []T, code func(*codec, *T), want str
 }
 
 // forwardTo passes a batch to the leader n, as if another node had forwarded it.
-func forwardTo(n *running, batch ...*proposal) ([]response, error) {
-	body, err := n.leader.handlePropose(n.t.Context(), other, encodeBatch(batch, codeProposal))
+func forwardTo(n *testNode, batch ...*proposal) ([]response, error) {
+	body, err := n.leader.handlePropose(n.t.Context(), hostilePeer, encodeBatch(batch, codeProposal))
 	responses, _ := decodeBatch(body, codeResponse)
 	return responses, err
 }
 
-// rejection forwards p to the leader n. It returns the reason for the rejection, or "" if n accepts p.
-func rejection(t *testing.T, n *running, p *proposal) string {
+// rejectionReason forwards p to the leader n. It returns the reason for the rejection, or "" if n accepts p.
+func rejectionReason(t *testing.T, n *testNode, p *proposal) string {
 	t.Helper()
 	responses, err := forwardTo(n, p)
 	if err != nil || (responses[0].Status == statusRejected) != (responses[0].Reason != "") {
@@ -81,21 +81,21 @@ func rejection(t *testing.T, n *running, p *proposal) string {
 }
 
 func TestLeaderRejectsInvalidProposals(t *testing.T) {
-	n := start(t, Config{})
+	n := startNode(t, Config{})
 	one := newProposal(&placement.RemoveKey{ID: "k"}).Commands
 	for name, p := range map[string]*proposal{
 		"form":                   newProposal(&placement.Form{Generation: 1}),
 		"recover":                newProposal(&placement.Recover{Generation: 1}),
 		"nested request":         newProposal(&placement.Request{Lease: 1, Counter: 1}),
 		"unknown command":        {Kind: proposeCommands, Commands: []byte{250, 0, 0, 0}},
-		"pinned key":             newProposal(&placement.BindNode{NodeID: "n3", Key: other.KeyHash}),
+		"pinned key":             newProposal(&placement.BindNode{NodeID: "n3", Key: hostilePeer.KeyHash}),
 		"no command":             newProposal(),
 		"barrier with a command": {Kind: proposeBarrier, Commands: one},
 		"unknown kind":           {Kind: 9},
 		"long region":            {Kind: proposeCreate, App: app, Region: strings.Repeat("x", placement.MaxRegion+1)},
 		"too long":               {Kind: proposeCommands, Commands: bytes.Repeat(one, maxCommandBytes/len(one)+1)},
 	} {
-		if rejection(t, n, p) == "" {
+		if rejectionReason(t, n, p) == "" {
 			t.Errorf("%s: accepted", name)
 		}
 	}
@@ -105,7 +105,7 @@ func TestLeaderRejectsInvalidProposals(t *testing.T) {
 }
 
 func TestOthersInABatchAreNotRefused(t *testing.T) {
-	n := start(t, Config{})
+	n := startNode(t, Config{})
 	unknown := &proposal{Kind: proposeCommands, Commands: []byte{200, 0, 0, 0}}
 	valid := newProposal(&placement.RemoveKey{ID: "k"})
 	got, err := forwardTo(n, valid, unknown, valid)
@@ -123,7 +123,7 @@ func FuzzProposal(f *testing.F) {
 		proposals, _ := decodeBatch(body, codeProposal)
 		l := &Leader{table: placement.New()}
 		for _, p := range proposals {
-			if l.validate(other, p) != nil || l.checkLimits(p) != nil {
+			if l.validateForwarded(hostilePeer, p) != nil || l.checkLimits(p) != nil {
 				continue
 			}
 			var b batch
@@ -133,7 +133,7 @@ func FuzzProposal(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if b.respond(results); !resp.matches(p) {
+			if b.fillResponses(results); !resp.matches(p) {
 				t.Fatalf("response %+v does not match %+v", resp, p)
 			}
 		}
@@ -161,7 +161,7 @@ func TestRequestsHaveEntriesOfTheirOwn(t *testing.T) {
 			results = append(results, placement.Result{Outcome: placement.Done, Gen: wire.Gen(cmd.Kind())})
 		}
 	}
-	b.respond(results)
+	b.fillResponses(results)
 	belongs := func(r placement.Result, cmd placement.Command) bool { return r.Gen == wire.Gen(cmd.Kind()) }
 	for i, p := range proposals {
 		if !slices.EqualFunc(responses[i].Results, p.decoded, belongs) {
@@ -175,7 +175,7 @@ func TestRequestsHaveEntriesOfTheirOwn(t *testing.T) {
 func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var flushed [][]response
-		b := &batcher{slots: 1, maxBytes: 2 * proposalOverhead, flush: func(batch []*proposal) (out []response, _ error) {
+		b := &batcher{maxFlushes: 1, maxBytes: 2 * proposalOverhead, flush: func(batch []*proposal) (out []response, _ error) {
 			time.Sleep(time.Second)
 			for _, p := range batch {
 				out = append(out, response{Index: uint64(p.Room)})
@@ -188,7 +188,7 @@ func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 			callers.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
-				got, err := b.do(ctx, &proposal{Room: wire.RoomID(i)})
+				got, err := b.submit(ctx, &proposal{Room: wire.RoomID(i)})
 				if errors.Is(err, errWithdrawn) != (i == 2) || err == nil && got[0].Index != uint64(i) {
 					t.Errorf("caller %d got %+v, %v", i, got, err)
 				}

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// MaxRecord is the maximum size of a record in bytes.
-const MaxRecord = placement.MaxRecord - trust.Sealed
+// MaxRecordSize is the maximum size of a record in bytes.
+const MaxRecordSize = placement.MaxRecord - trust.SealOverhead
 
 // PutRecord stores a named value for all nodes, encrypted with the cluster's secret.
 // It returns placement.ErrFull if the table would exceed its limit on the number or total size of records.
@@ -19,8 +19,8 @@ func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) erro
 	switch {
 	case name == "" || len(name) > placement.MaxRecordName:
 		err = fmt.Errorf("name has %d bytes, want 1 to %d", len(name), placement.MaxRecordName)
-	case len(data) > MaxRecord:
-		err = fmt.Errorf("data has %d bytes, want at most %d", len(data), MaxRecord)
+	case len(data) > MaxRecordSize:
+		err = fmt.Errorf("data has %d bytes, want at most %d", len(data), MaxRecordSize)
 	default:
 		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Data: p.node.Secrets().Seal(name, data)})
 	}
@@ -92,13 +92,12 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	return wrapf(err, "unlock %s", name)
 }
 
-// reseal finds the records encrypted with the secret id and re-encrypts them with the primary secret, so that id can be
-// dropped.
-func (p *Proposer) reseal(ctx context.Context, id trust.KeyID) error {
+// reencryptRecords re-encrypts all records that use the secret id with the primary secret, so that the old secret can be dropped.
+func (p *Proposer) reencryptRecords(ctx context.Context, id trust.KeyID) error {
 	keys := p.node.Secrets()
 	for _, name := range p.table.Records("") {
 		r, ok := p.table.Record(name)
-		if !ok || trust.SealedBy(r.Data) != id {
+		if !ok || trust.SealingKeyID(r.Data) != id {
 			continue
 		}
 		data, err := keys.Open(name, r.Data)

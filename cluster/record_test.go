@@ -39,17 +39,17 @@ func TestRecordIsReadAtEveryNodeAndNowhereElse(t *testing.T) {
 	})
 }
 
-// Spread waits for all reachable nodes, but not for a dead node.
+// WaitReplicated waits for all reachable nodes, but not for a dead node.
 func TestSpreadRecordIsAtEveryNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		dead, from := c.Follower(), c.Leader().Get()
 		for _, name := range []string{"a", "b"} {
 			if err := from.PutRecord(t.Context(), name, []byte("challenge")); err != nil {
 				t.Fatal(err)
 			}
-			if err := from.Spread(t.Context()); err != nil {
+			if err := from.WaitReplicated(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			for _, n := range c.Running() {
@@ -68,7 +68,7 @@ func TestRecordsBeyondTheLimitsAreRejected(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		n := clustertest.Form(t, 1).Leader().Get()
 		ctx := t.Context()
-		if err := n.PutRecord(ctx, "large", make([]byte, cluster.MaxRecord+1)); err == nil || !strings.Contains(err.Error(), "at most") {
+		if err := n.PutRecord(ctx, "large", make([]byte, cluster.MaxRecordSize+1)); err == nil || !strings.Contains(err.Error(), "at most") {
 			t.Errorf("a record that is too large: %v", err)
 		}
 		if err := n.PutRecord(ctx, "", nil); err == nil {
@@ -76,7 +76,7 @@ func TestRecordsBeyondTheLimitsAreRejected(t *testing.T) {
 		}
 		var err error
 		for i := 0; err == nil; i++ {
-			err = n.PutRecord(ctx, strings.Repeat("x", i+1), make([]byte, cluster.MaxRecord))
+			err = n.PutRecord(ctx, strings.Repeat("x", i+1), make([]byte, cluster.MaxRecordSize))
 		}
 		if !errors.Is(err, placement.ErrFull) {
 			t.Errorf("the table is full: %v", err)
@@ -104,7 +104,7 @@ func TestLockOfADeadNodeEndsWithItsLease(t *testing.T) {
 		if err := other.Lock(t.Context(), "issue"); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took > 2*cluster.TimesOf(placement.OneRegion).Dead {
+		if took := time.Since(began); took > 2*cluster.TimesOf(placement.OneRegion).ExpireAfter {
 			t.Errorf("the lock was free after %v", took)
 		}
 		ended, cancel := context.WithCancel(t.Context())
@@ -143,7 +143,7 @@ func TestDamagedRecordCountsAsMissingAndIsLogged(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
 		at := c.Leader().Get()
-		if err := at.PutRaw(t.Context(), "edge.key", []byte("never encrypted")); err != nil {
+		if err := at.PutUnencrypted(t.Context(), "edge.key", []byte("never encrypted")); err != nil {
 			t.Fatal(err)
 		}
 		if got, ok := at.Record("edge.key"); ok {
@@ -160,14 +160,14 @@ func TestDamagedRecordCountsAsMissingAndIsLogged(t *testing.T) {
 func TestNodeThatHasLeftDoesNotWaitForRecordsOrLocks(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		defer n.Crash()
 		gone, other, ctx := n.Get(), c.Leader().Get(), t.Context()
 		if err := errors.Join(gone.Lock(ctx, "issue"), gone.Leave(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("its lease has ended", func() bool { // by then the node has also lost its leader
+		c.WaitUntil("its lease has ended", func() bool { // by then the node has also lost its leader
 			_, held := gone.LeaseUntil()
 			return !held
 		})

@@ -16,7 +16,7 @@ import (
 func TestThreeRegions(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		c.Change = func(node string, cfg *cluster.Config) {
+		c.Configure = func(node string, cfg *cluster.Config) {
 			if node == "us1" { // the other nodes adopt us1's profile when they join
 				cfg.Profile = placement.MultiRegion
 			}
@@ -31,9 +31,9 @@ func TestThreeRegions(t *testing.T) {
 		far("us1", "ap1", 150*time.Millisecond)
 		far("eu1", "ap1", 220*time.Millisecond)
 		for _, n := range c.All() {
-			n.Start().Joined()
+			n.Start().WaitJoined()
 		}
-		c.Voters(3)
+		c.WaitVoters(3)
 		if info := c.Node("ap1").Get().Table().Cluster(); info.Profile != placement.MultiRegion || info.Region != "us" {
 			t.Errorf("cluster %+v", info)
 		}
@@ -52,7 +52,7 @@ func TestThreeRegions(t *testing.T) {
 		if _, held := other.Get().LeaseUntil(); !held {
 			t.Error("the loss of a leader ends leases")
 		}
-		leader.Start().Joined()
+		leader.Start().WaitJoined()
 		if now := len(c.Leader().Get().Table().Leases()); now < leases {
 			t.Errorf("%d leases, %d before", now, leases)
 		}
@@ -63,11 +63,11 @@ func TestThreeRegions(t *testing.T) {
 func TestFarNodeKeepsUp(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
 		near, far := c.Add("us1", "us"), c.Add("ap1", "ap")
 		c.Net.SetBoth("us1", "ap1", clustertest.Path{Delay: 100 * time.Millisecond})
-		near.Start().Joined()
-		far.Start().Joined()
+		near.Start().WaitJoined()
+		far.Start().WaitJoined()
 		register(t, near, "a")
 		first, began := near.Get().Table().Index(), time.Now()
 		for range 3000 {
@@ -92,13 +92,13 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
 		// Use the longer timeouts, because the handshakes among seven nodes are slow under the race detector.
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
 		for i := range 7 {
 			region := "eu"
 			if i == 1 || i == 2 {
 				region = "us"
 			}
-			c.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
+			c.Add(fmt.Sprintf("n%d", i+1), region).Start().WaitJoined()
 		}
 		inPreferredRegion := func(want int) func() bool {
 			return func() bool {
@@ -114,7 +114,7 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 				return voters == 5 && inRegion == want
 			}
 		}
-		c.Until("five nodes in the preferred region vote", inPreferredRegion(5))
+		c.WaitUntil("five nodes in the preferred region vote", inPreferredRegion(5))
 		var dead *clustertest.Node
 		for _, n := range c.All() {
 			if n != c.Leader() && n.Region == "eu" {
@@ -122,9 +122,9 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 			}
 		}
 		dead.Kill()
-		c.Until("one abroad votes instead", inPreferredRegion(4))
-		dead.Start().Joined()
-		c.Until("five nodes in the preferred region vote again", inPreferredRegion(5))
+		c.WaitUntil("one abroad votes instead", inPreferredRegion(4))
+		dead.Start().WaitJoined()
+		c.WaitUntil("five nodes in the preferred region vote again", inPreferredRegion(5))
 	})
 }
 
@@ -132,7 +132,7 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 func TestLossOfARegion(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
 		for _, name := range []string{"eu1", "eu2", "eu3", "us1", "us2", "ap1", "ap2"} {
 			c.Add(name, name[:2])
 		}
@@ -144,10 +144,10 @@ func TestLossOfARegion(t *testing.T) {
 			}
 		}
 		for _, n := range c.All() {
-			n.Start().Joined()
+			n.Start().WaitJoined()
 		}
 		for range 2 {
-			c.Until("all know of five voters, at most two in a region", func() bool {
+			c.WaitUntil("all know of five voters, at most two in a region", func() bool {
 				return !slices.ContainsFunc(c.Running(), func(n *clustertest.Node) bool { return !spread(c, n) })
 			})
 			lost := c.Leader().Region
@@ -168,7 +168,7 @@ func TestLossOfARegion(t *testing.T) {
 			}
 			for _, n := range c.All() {
 				if n.Region == lost {
-					n.Start().Joined()
+					n.Start().WaitJoined()
 				}
 			}
 		}

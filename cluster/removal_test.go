@@ -17,13 +17,13 @@ import (
 func TestNodeThatHasLeftStaysOut(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		firstRun := n.Get()
 		if err := firstRun.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		c.Until("its lease has ended", func() bool {
+		c.WaitUntil("its lease has ended", func() bool {
 			if n.Err() != nil || n.Get() != firstRun {
 				t.Fatalf("it did not wait to be stopped: %v", n.Err())
 			}
@@ -38,13 +38,13 @@ func TestNodeThatHasLeftStaysOut(t *testing.T) {
 func TestOneOfTwoNodesLeaves(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
-		c.Voters(1)
+		c.WaitVoters(1)
 		n := c.Leader()
 		register(t, c.Node("n2"), "a")
 		create(t, n)
-		c.Until("it may leave", func() bool { return n.Get().Leave(t.Context()) == nil })
+		c.WaitUntil("it may leave", func() bool { return n.Get().Leave(t.Context()) == nil })
 		n.Crash()
-		c.Voters(1)
+		c.WaitVoters(1)
 		create(t, c.Leader())
 		if rows := c.Leader().Get().Table().Stats().Rows; rows != 2 {
 			t.Errorf("%d rows", rows)
@@ -55,13 +55,13 @@ func TestOneOfTwoNodesLeaves(t *testing.T) {
 func TestForcedRemovalLeavesAnOddNumber(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		n.Kill()
 		if err := c.Leader().Get().ForceRemove(t.Context(), n.Name); err != nil {
 			t.Fatal(err)
 		}
-		c.Voters(1)
+		c.WaitVoters(1)
 	})
 }
 
@@ -93,17 +93,17 @@ func removalKeepsTheQuorum(
 	t *testing.T, leads bool, delay time.Duration, remove func(ctx context.Context, node, other *clustertest.Node) error,
 ) {
 	c := clustertest.NewCluster(t)
-	c.Change = func(_ string, cfg *cluster.Config) {
+	c.Configure = func(_ string, cfg *cluster.Config) {
 		if delay > 0 {
 			cfg.Profile = placement.MultiRegion
 		}
 		busy := func() { time.Sleep(time.Millisecond) } // lets the removal begin before the new leader contacts its followers
-		cfg.Log = slog.New(atLine{cfg.Log.Handler(), "raft: entering leader state", busy})
+		cfg.Log = slog.New(messageHook{cfg.Log.Handler(), "raft: entering leader state", busy})
 	}
 	for _, region := range []string{"eu", "us", "ap"} {
-		c.Add("n-"+region, region).Start().Joined()
+		c.Add("n-"+region, region).Start().WaitJoined()
 	}
-	c.Voters(3)
+	c.WaitVoters(3)
 	c.Net.SetAll(clustertest.Path{Delay: delay})
 	time.Sleep(time.Second)
 	c.Follower().Kill()
@@ -124,7 +124,7 @@ func removalKeepsTheQuorum(
 func TestTwoOfThreeNodesLeaveAtOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		var all sync.WaitGroup
@@ -166,19 +166,19 @@ func leaderIsRemovedByCommand(t *testing.T, nodes int, remove func(n *cluster.No
 	if err := remove(other.Get(), ctx, n.Name); err != nil {
 		t.Error(err)
 	}
-	c.Until("this run of the node has ended", func() bool { return n.Err() != nil || n.Now() != firstRun })
+	c.WaitUntil("this run of the node has ended", func() bool { return n.Err() != nil || n.TryGet() != firstRun })
 	register(t, other, "a")
 	create(t, other)
 }
 
-// atLine is a log handler that runs a callback when a given message is logged.
-type atLine struct {
+// messageHook is a log handler that runs a callback when a given message is logged.
+type messageHook struct {
 	slog.Handler
 	line string
 	do   func()
 }
 
-func (h atLine) Handle(ctx context.Context, r slog.Record) error {
+func (h messageHook) Handle(ctx context.Context, r slog.Record) error {
 	if r.Message == h.line {
 		h.do()
 	}
@@ -191,11 +191,11 @@ func TestLeaveSucceedsWithoutGossip(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		c := clustertest.NewCluster(t)
-		c.Change = func(_ string, cfg *cluster.Config) {
-			cfg.Log = slog.New(atLine{cfg.Log.Handler(), "this node has left the cluster", cancel})
+		c.Configure = func(_ string, cfg *cluster.Config) {
+			cfg.Log = slog.New(messageHook{cfg.Log.Handler(), "this node has left the cluster", cancel})
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
-			c.Add(name, "eu").Start().Joined()
+			c.Add(name, "eu").Start().WaitJoined()
 		}
 		n := c.Node("n3")
 		firstRun := n.Get()
@@ -213,19 +213,19 @@ func TestInterruptedRemovalLeavesNoOldTable(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		c := clustertest.NewCluster(t)
-		c.Change = func(_ string, cfg *cluster.Config) {
-			cfg.Log = slog.New(atLine{cfg.Log.Handler(), "a replica was removed", cancel})
+		c.Configure = func(_ string, cfg *cluster.Config) {
+			cfg.Log = slog.New(messageHook{cfg.Log.Handler(), "a replica was removed", cancel})
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
-			c.Add(name, "eu").Start().Joined()
+			c.Add(name, "eu").Start().WaitJoined()
 		}
-		c.Voters(3)
+		c.WaitVoters(3)
 		n := c.Follower()
 		firstRun := n.Get()
 		if err := c.Leader().Get().Revoke(ctx, n.Name); err == nil {
 			t.Error("it was not interrupted")
 		}
-		c.Until("this run of the node has ended", func() bool { return n.Get() != firstRun })
-		n.Joined()
+		c.WaitUntil("this run of the node has ended", func() bool { return n.Get() != firstRun })
+		n.WaitJoined()
 	})
 }

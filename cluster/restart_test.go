@@ -24,18 +24,18 @@ import (
 // new lease.
 func TestRestartKeepsTheTable(t *testing.T) {
 	dir := t.TempDir()
-	l := start(t, Config{DataDir: dir})
+	l := startNode(t, Config{DataDir: dir})
 	ctx := t.Context()
 	public := ed25519.PublicKey(bytes.Repeat([]byte{7}, 32))
-	l.ok(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{Name: "game", Greeting: true}))
-	l.ok(l.PutKey(ctx, "n1.1", public))
-	a := l.legacy("a")
+	l.must(l.PutApp(ctx, app, placement.Secret{Hash: [32]byte{1}}, placement.AppSettings{Name: "game", Greeting: true}))
+	l.must(l.PutKey(ctx, "n1.1", public))
+	a := l.registerLegacy("a")
 	p := l.create()
-	l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
+	l.must(l.Firm(ctx, app, p.Room, p.Epoch))
 	first, mac, sum := l.Lease(), l.MACKey(), l.Table().Snapshot().Sum()
-	l.halt()
+	l.mustStop()
 
-	l = start(t, Config{DataDir: dir})
+	l = startNode(t, Config{DataDir: dir})
 	if l.MACKey() != mac || mac == [32]byte{} {
 		t.Error("another MAC key")
 	}
@@ -57,7 +57,7 @@ func TestRestartKeepsTheTable(t *testing.T) {
 		t.Fatalf("backend %+v", inst)
 	}
 	at, err := l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: inst.ID, ReplaceGen: inst.Gen})
-	l.ok(err)
+	l.must(err)
 	if at != (placement.Attached{Backend: a.Backend, Gen: 2, Again: true}) {
 		t.Errorf("attached again as %+v", at)
 	}
@@ -72,7 +72,7 @@ func TestRestartKeepsTheTable(t *testing.T) {
 // TestRestartWithoutANameServer checks that unresolvable join addresses do not block a restart.
 func TestRestartWithoutANameServer(t *testing.T) {
 	cfg := Config{DataDir: t.TempDir(), Keys: trust.NewKeys("test")}
-	start(t, cfg).halt()
+	startNode(t, cfg).mustStop()
 	over := make(chan struct{})
 	defer close(over) // unblocks the DNS lookups that the node has abandoned
 	defer func(before *net.Resolver) { net.DefaultResolver = before }(net.DefaultResolver)
@@ -85,19 +85,19 @@ func TestRestartWithoutANameServer(t *testing.T) {
 	}}
 	cfg.Join = []string{"a.example", "b.example", "c.example"}
 	began := time.Now()
-	l := start(t, cfg)
+	l := startNode(t, cfg)
 	if took := time.Since(began); took > 8*time.Second {
 		t.Errorf("it was back after %v", took)
 	}
-	l.halt()
+	l.mustStop()
 }
 
 func TestMemoryOnlyForgets(t *testing.T) {
-	l := start(t, Config{})
-	l.legacy("a")
+	l := startNode(t, Config{})
+	l.registerLegacy("a")
 	generation := l.Table().Generation()
-	l.halt()
-	l = start(t, Config{Now: func() time.Time { return time.Now().Add(2 * time.Minute) }})
+	l.mustStop()
+	l = startNode(t, Config{Now: func() time.Time { return time.Now().Add(2 * time.Minute) }})
 	if n := l.Table().Stats().Backends; n != 0 {
 		t.Errorf("%d backends in a new table", n)
 	}
@@ -109,9 +109,9 @@ func TestMemoryOnlyForgets(t *testing.T) {
 // TestSnapshotsShortenTheLog checks that frequent snapshots lose no rows.
 func TestSnapshotsShortenTheLog(t *testing.T) {
 	dir := t.TempDir()
-	l := start(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
-	l.legacy("a")
-	l.legacy("b")
+	l := startNode(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
+	l.registerLegacy("a")
+	l.registerLegacy("b")
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {
@@ -128,11 +128,11 @@ func TestSnapshotsShortenTheLog(t *testing.T) {
 	}
 	wg.Wait()
 	rows := rowsOf(l.Table())
-	l.halt()
+	l.mustStop()
 	if list, err := filepath.Glob(filepath.Join(dir, raftDir, "snapshots", "*", "state.bin")); err != nil || len(list) == 0 {
 		t.Fatalf("no snapshot was written: %v", err)
 	}
-	l = start(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
+	l = startNode(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
 	if got := rowsOf(l.Table()); !maps.Equal(got, rows) {
 		t.Fatalf("%d rows after the restart, %d before", len(got), len(rows))
 	}
@@ -147,16 +147,16 @@ func rowsOf(table *placement.Table) map[wire.RoomID]placement.Row {
 	return rows
 }
 
-// kept runs and stops a node to populate a data directory. It returns the directory and the path of the Raft log file.
-func kept(t *testing.T) (dir, path string) {
+// populateDataDir runs and stops a node to populate a data directory. It returns the directory and the path of the Raft log file.
+func populateDataDir(t *testing.T) (dir, path string) {
 	t.Helper()
 	dir = t.TempDir()
-	l := start(t, Config{DataDir: dir})
-	l.legacy("a")
+	l := startNode(t, Config{DataDir: dir})
+	l.registerLegacy("a")
 	for range 5 {
 		l.create()
 	}
-	l.halt()
+	l.mustStop()
 	files, err := filepath.Glob(filepath.Join(dir, raftDir, "log-*"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("log files %v, %v", files, err)
@@ -165,7 +165,7 @@ func kept(t *testing.T) (dir, path string) {
 }
 
 func TestFlippedBitIsRefused(t *testing.T) {
-	dir, path := kept(t)
+	dir, path := populateDataDir(t)
 	whole, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -186,12 +186,12 @@ func TestFlippedBitIsRefused(t *testing.T) {
 	if err := os.WriteFile(path, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	start(t, Config{DataDir: dir})
+	startNode(t, Config{DataDir: dir})
 }
 
 func TestDirectoryInUseIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	start(t, Config{DataDir: dir})
+	startNode(t, Config{DataDir: dir})
 	if _, err := openIn(t, dir); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Fatalf("got %v", err)
 	}
@@ -226,7 +226,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 }
 
 func TestSecretsOthersMayReadAreRefused(t *testing.T) {
-	dir, path := kept(t)
+	dir, path := populateDataDir(t)
 	refused := func(what string) {
 		t.Helper()
 		l, err := openIn(t, dir)

@@ -27,7 +27,7 @@ func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placeme
 }
 
 // Remove deletes a pending, tentative or free row, if it exists. It returns placement.ErrStale if the row has another epoch,
-// or is firm and still has its backend.
+// or if the row is confirmed and still has its backend.
 func (p *Proposer) Remove(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	return wrapf(outcomeError(p.commit(ctx, &placement.Remove{App: app, Room: room, Epoch: epoch})), "remove room %s", room)
 }

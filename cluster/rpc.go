@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// The calls between nodes that this package serves.
+// RPC methods that this package serves.
 var (
 	methodJoin    = rpc.Method[joinRequest, joinResponse]{Name: "join", Join: true}
 	methodKeys    = rpc.Method[keysRequest, []trust.KeyInfo]{Name: "keys"}
@@ -20,20 +20,20 @@ var (
 
 // Error codes that this package's RPC handlers return.
 const (
-	codeNotLeader    rpc.Code = "not-leader"     // the call had no effect, because another node leads
-	codeDenied       rpc.Code = "denied"         // the caller lacks permission
-	codeLeaseOver    rpc.Code = "lease-expired"  // the caller's node lease has ended
-	codeUnable       rpc.Code = "unable"         // this node cannot serve the request
-	codeNoNode       rpc.Code = "unknown-node"   // no node has that name
-	codeRevoked      rpc.Code = "revoked"        // the caller was revoked
-	codeCopy         rpc.Code = "duplicate-node" // the caller uses a copy of a running node's data directory
-	codeNameTaken    rpc.Code = "name-taken"     // a live node with another key has the caller's ID
-	codeRemoved      rpc.Code = "removed"        // the caller's replica was removed
-	codeBadInvite    rpc.Code = "invalid-invite" // the caller's invite is used or expired
-	codeOtherCluster rpc.Code = "other-cluster"  // the caller belongs to another cluster
+	codeNotLeader     rpc.Code = "not-leader"     // the call had no effect, because another node leads
+	codeDenied        rpc.Code = "denied"         // the caller lacks permission
+	codeLeaseOver     rpc.Code = "lease-expired"  // the caller's node lease has ended
+	codeUnavailable   rpc.Code = "unable"         // this node cannot serve the request
+	codeNoNode        rpc.Code = "unknown-node"   // the request names an unknown node
+	codeRevoked       rpc.Code = "revoked"        // the caller was revoked
+	codeDuplicateNode rpc.Code = "duplicate-node" // the caller uses a copy of a running node's data directory
+	codeNameTaken     rpc.Code = "name-taken"     // a live node with another key has the caller's ID
+	codeRemoved       rpc.Code = "removed"        // the caller's replica was removed
+	codeBadInvite     rpc.Code = "invalid-invite" // the caller's invite is used or expired
+	codeOtherCluster  rpc.Code = "other-cluster"  // the caller belongs to another cluster
 )
 
-func coded(code rpc.Code, format string, args ...any) *rpc.Error {
+func rpcErrorf(code rpc.Code, format string, args ...any) *rpc.Error {
 	return &rpc.Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 

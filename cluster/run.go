@@ -43,21 +43,22 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 			return err
 		}
 	}
-	if err := n.gossip.Load().UpdateMeta(n.meta()); err != nil {
+	if err := n.gossip.Load().UpdateMeta(n.gossipMeta()); err != nil {
 		return err
 	}
 	n.port.Reauthorize()
 	spawn(n.gossip.Load().Run)
 	spawn(n.replica.Load().Run)
 	spawn(n.leader.run)
-	spawn(n.watch)
+	spawn(n.watchMembership)
 	if n.state().Forming {
 		return wrapf(n.formTable(ctx), "form the cluster")
 	}
 	return nil
 }
 
-// becomeMember waits until the local table has the lease and its first renewal is granted. Then it unblocks Joined.
+// becomeMember waits until the local table has the lease and the first renewal is granted. It then unblocks the callers of
+// WaitJoined.
 func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if err := n.table.WaitIndex(ctx, uint64(id)); err != nil {
 		return err
@@ -72,12 +73,12 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	}
 	err := n.updateState(func(s *nodeState) {
 		s.Joined, s.Recovered = true, false
-		n.copyFromTable(s)
+		n.syncStateFromTable(s)
 	})
 	if err == nil && n.cfg.DataDir != "" {
 		err = consensus.DropAside(n.dir.path(raftDir))
 	}
-	if err = cmp.Or(err, n.gossip.Load().UpdateMeta(n.meta())); err != nil {
+	if err = cmp.Or(err, n.gossip.Load().UpdateMeta(n.gossipMeta())); err != nil {
 		return err
 	}
 	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
@@ -87,8 +88,8 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	return nil
 }
 
-// watch applies changes of the membership to the state file, the node port and gossip. It returns when the node's lease ends.
-func (n *Node) watch(ctx context.Context) error {
+// watchMembership applies changes of the membership to the state file, the node port and gossip. It returns when the node's lease ends.
+func (n *Node) watchMembership(ctx context.Context) error {
 	var (
 		seen      uint64
 		published gossip.Meta
@@ -105,7 +106,7 @@ func (n *Node) watch(ctx context.Context) error {
 				return err
 			}
 			n.port.Reauthorize()
-			err = n.updateState(n.copyFromTable)
+			err = n.updateState(n.syncStateFromTable)
 		}
 		if only := n.replica.Load().IsOnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
 			n.staleGuard.Store(nil) // other nodes may lead from now on
@@ -116,7 +117,7 @@ func (n *Node) watch(ctx context.Context) error {
 		if err != nil {
 			n.limitedLog.Error("writing the state file failed; retrying", "err", err)
 		}
-		if meta := n.meta(); meta != published && n.gossip.Load().UpdateMeta(meta) == nil {
+		if meta := n.gossipMeta(); meta != published && n.gossip.Load().UpdateMeta(meta) == nil {
 			published = meta
 		}
 		seen, due = index, false
@@ -131,9 +132,9 @@ func (n *Node) watch(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// copyFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
-func (n *Node) copyFromTable(s *nodeState) {
-	admitting := n.admitting.Load() // read first, so that a finished admission appears in the leases
+// syncStateFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
+func (n *Node) syncStateFromTable(s *nodeState) {
+	admitting := n.admittingNode.Load() // read first, so that a finished admission appears in the leases
 	current, members := n.LeaseID() != 0, map[string]bool{}
 	for _, lease := range n.table.Leases() {
 		s.setPeerAddr(lease.Node, lease.NodeAddr, uint64(lease.ID))
@@ -161,10 +162,10 @@ func (n *Node) copyFromTable(s *nodeState) {
 	s.Cluster.Incarnation, s.Cluster.Generation = n.table.Incarnation(), n.table.Generation()
 }
 
-func (n *Node) meta() gossip.Meta {
+func (n *Node) gossipMeta() gossip.Meta {
 	m := gossip.Meta{
 		Incarnation: n.state().Cluster.Incarnation, Lease: n.Lease().ID,
-		NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.stopping(),
+		NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.isStopping(),
 		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6,
 	}
 	m.Version = m.Version[:min(len(m.Version), 32)]
@@ -174,9 +175,9 @@ func (n *Node) meta() gossip.Meta {
 	return m
 }
 
-// seeds returns the gossip addresses of other nodes. It includes the addresses from join responses, because every address in
+// gossipSeeds returns the gossip addresses of other nodes. It includes the addresses from join responses, because every address in
 // the table is stale if all nodes have moved.
-func (n *Node) seeds() (addrs []string) {
+func (n *Node) gossipSeeds() (addrs []string) {
 	if seeds := n.joinSeeds.Load(); seeds != nil {
 		addrs = slices.Clone(*seeds)
 	}

@@ -15,12 +15,12 @@ import (
 func TestNodeIsWatchedWhileItJoins(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		c.Change = func(node string, cfg *cluster.Config) {
+		c.Configure = func(node string, cfg *cluster.Config) {
 			if node == "n1" {
 				cfg.Profile = placement.MultiRegion
 			}
 		}
-		c.Add("n1", "us").Start().Joined()
+		c.Add("n1", "us").Start().WaitJoined()
 		n := c.Add("n2", "us").Start()
 		node := n.Get()
 		var wg sync.WaitGroup
@@ -35,18 +35,18 @@ func TestNodeIsWatchedWhileItJoins(t *testing.T) {
 				}
 			}
 		})
-		n.Joined()
+		n.WaitJoined()
 		close(joined)
 		wg.Wait()
 	})
 }
 
-// A node holds its lease as soon as Joined returns.
+// A node holds its lease as soon as WaitJoined returns.
 func TestMemberHoldsItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
 		for _, name := range []string{"n1", "n2"} {
-			if _, held := c.Add(name, "eu").Start().Joined().LeaseUntil(); !held {
+			if _, held := c.Add(name, "eu").Start().WaitJoined().LeaseUntil(); !held {
 				t.Errorf("%s has joined without a lease", name)
 			}
 		}
@@ -56,13 +56,13 @@ func TestMemberHoldsItsLease(t *testing.T) {
 func TestJoiningNodeAdoptsTheGossipProfile(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
-		c.Add("n1", "us").Start().Joined()
-		second := c.Add("n2", "eu").Start().Joined()
-		c.Until("n1 is live", func() bool { return second.Members()[0].Status == "live" })
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
+		c.Add("n1", "us").Start().WaitJoined()
+		second := c.Add("n2", "eu").Start().WaitJoined()
+		c.WaitUntil("n1 is live", func() bool { return second.Members()[0].Status == "live" })
 		began := time.Now()
 		c.Node("n1").Crash()
-		c.Until("n1 is not live", func() bool { return second.Members()[0].Status != "live" })
+		c.WaitUntil("n1 is not live", func() bool { return second.Members()[0].Status != "live" })
 		times := gossip.MultiRegion.Timing()
 		if took, least := time.Since(began), time.Duration(times.Suspicion)*times.Probe; took < least {
 			t.Errorf("gossip gave up n1 after %s, want at least %s", took, least)

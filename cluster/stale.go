@@ -12,9 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// This file detects a stale data directory.
+// The code in this file detects that a node's data directory is older than the cluster's data.
 
-var errOtherCluster = errors.New("the node belongs to another cluster")
+var errOtherCluster = errors.New("peer belongs to another cluster")
 
 // recoveredError means that the cluster has started a new generation without this node.
 type recoveredError struct{ cluster clusterInfo }
@@ -45,7 +45,7 @@ func (n *Node) compareCluster(addr string, other clusterInfo) error {
 			"and start the other with an empty data directory and --join", "address", addr, "generation", own.Generation)
 		return errors.New("the peer and this node were recovered separately: start one of them with an empty data directory and --join")
 	}
-	return fmt.Errorf("the peer is still in generation %d, from before the cluster was recovered", other.Generation)
+	return fmt.Errorf("peer is in the outdated generation %d: it has not rejoined since the cluster was recovered", other.Generation)
 }
 
 // logPosition identifies the last entry of a Raft log.
@@ -63,11 +63,11 @@ func (n *Node) logPosition() (p logPosition, err error) {
 
 // staleGuard keeps a node that starts as the only voter from replicating stale data.
 //
-// Such a node can elect itself. If its data comes from a backup, it would overwrite newer entries on other nodes. So it
-// checks that its log contains a peer's last entry before it replicates to that peer.
+// Such a node can elect itself. If its data comes from a backup, the node would overwrite newer entries on other nodes.
+// Before replicating to a peer, the node therefore checks that its own log contains the peer's last entry.
 type staleGuard struct {
 	start    logPosition // end of this node's log at Open
-	compared sync.Map    // IDs of the nodes whose logs have been compared
+	compared sync.Map    // set of node IDs that have passed compareLog
 }
 
 func (g *staleGuard) needsComparison(node string) bool {

@@ -26,11 +26,11 @@ func TestDataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T) {
 func dataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T, join bool) {
 	c := clustertest.Form(t, 1)
 	n := c.Node("n1")
-	old := dataOfOnlyVoter(t, n)
+	old := backUpOnlyVoter(t, n)
 	for _, name := range []string{"n2", "n3"} {
-		c.Add(name, "eu").Start().Joined()
+		c.Add(name, "eu").Start().WaitJoined()
 	}
-	c.Voters(3)
+	c.WaitVoters(3)
 	n.Crash()
 	register(t, c.Leader(), "a")
 	create(t, c.Leader())
@@ -38,29 +38,29 @@ func dataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T, join bool) {
 	others := []string{c.Node("n2").Host.Addr(clustertest.NodePort)}
 	if !join {
 		n.Start()
-		c.Until("it does not use its data", func() bool { return strings.Contains(c.Log(), "start it with --join\" node=n1") })
+		c.WaitUntil("it does not use its data", func() bool { return strings.Contains(c.Log(), "start it with --join\" node=n1") })
 		n.Crash()
 	}
 	n.Join = others
-	n.Start().Joined()
+	n.Start().WaitJoined()
 	register(t, c.Node("n2"), "b")
-	c.Same()
+	c.WaitConverged()
 }
 
 // A node starts from a backup made while it was the only voter. The other nodes must keep all entries committed since the
 // backup.
 func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 	for name, story := range map[string]struct {
-		nodes  int // nodes in the backup; the others join later
+		nodes  int // cluster size at the time of the backup
 		before func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node)
 		start  func(c *clustertest.Cluster, n *clustertest.Node)
 	}{
 		"all start together":                                          {nodes: 1, start: startTogether},
 		"all start together, one known without a vote":                {nodes: 2, start: startTogether},
-		"the others start later":                                      {nodes: 2, start: startFirst},
-		"the others start later, and are not known yet":               {nodes: 1, start: startFirst},
-		"it has restarted before the others":                          {nodes: 2, start: restartFirst},
-		"it has restarted before the others, which are not known yet": {nodes: 1, start: restartFirst},
+		"the others start later":                                      {nodes: 2, start: startBeforePeers},
+		"the others start later, and are not known yet":               {nodes: 1, start: startBeforePeers},
+		"it has restarted before the others":                          {nodes: 2, start: restartBeforePeers},
+		"it has restarted before the others, which are not known yet": {nodes: 1, start: restartBeforePeers},
 		"it was cut off":                                              {nodes: 2, start: startCutOff},
 		"it was removed":                                              {nodes: 1, before: removeNode, start: startAlone},
 		"it was rebuilt":                                              {nodes: 1, before: rebuildNode, start: startAlone},
@@ -69,11 +69,11 @@ func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 			clustertest.Bubble(t, func(t *testing.T) {
 				c := clustertest.Form(t, story.nodes)
 				n := c.Node("n1")
-				old := dataOfOnlyVoter(t, n)
+				old := backUpOnlyVoter(t, n)
 				for i := story.nodes; i < 3; i++ {
-					c.Add(fmt.Sprintf("n%d", i+1), "eu").Start().Joined()
+					c.Add(fmt.Sprintf("n%d", i+1), "eu").Start().WaitJoined()
 				}
-				c.Voters(3)
+				c.WaitVoters(3)
 				n.Crash()
 				n.Join = []string{c.Node("n2").Host.Addr(clustertest.NodePort)}
 				if story.before != nil {
@@ -84,7 +84,7 @@ func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 				time.Sleep(time.Second) // wait for replication
 				n.Dir = old
 				story.start(c, n)
-				hasRoom(t, c, p)
+				expectRoomOnAllNodes(t, c, p)
 			})
 		})
 	}
@@ -102,8 +102,8 @@ func removeNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 // node.
 func rebuildNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	n.Dir = t.TempDir()
-	n.Start().Joined()
-	c.Voters(3)
+	n.Start().WaitJoined()
+	c.WaitVoters(3)
 	n.Crash()
 	time.Sleep(3 * time.Minute)
 }
@@ -119,27 +119,26 @@ func startTogether(c *clustertest.Cluster, _ *clustertest.Node) {
 	}
 }
 
-// startFirst starts n while the other nodes are down, so that n elects itself before it can reach them.
-func startFirst(c *clustertest.Cluster, n *clustertest.Node) {
+// startBeforePeers starts n while the other nodes are down, so that n elects itself before it can reach them.
+func startBeforePeers(c *clustertest.Cluster, n *clustertest.Node) {
 	others := c.Running()
 	for _, other := range others {
 		other.Crash()
 	}
-	n.Start().Joined()
+	n.Start().WaitJoined()
 	for _, other := range others {
 		other.Start()
 	}
 }
 
-// restartFirst restarts the node several times while the others are down, so that its log ends in a later term than their
-// logs.
-func restartFirst(c *clustertest.Cluster, n *clustertest.Node) {
+// restartBeforePeers restarts n several times while the other nodes are down, so that n's log has the highest term.
+func restartBeforePeers(c *clustertest.Cluster, n *clustertest.Node) {
 	others := c.Running()
 	for _, other := range others {
 		other.Crash()
 	}
 	for range 5 {
-		n.Restart().Joined()
+		n.Restart().WaitJoined()
 	}
 	for _, other := range others {
 		other.Start()
@@ -148,7 +147,7 @@ func restartFirst(c *clustertest.Cluster, n *clustertest.Node) {
 
 func startCutOff(c *clustertest.Cluster, n *clustertest.Node) {
 	c.Partition([]string{"n1"}, []string{"n2", "n3"})
-	n.Start().Joined()
+	n.Start().WaitJoined()
 	c.Heal()
 }
 
@@ -159,24 +158,24 @@ func TestOldDataFromAfterARestore(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n, other := c.Node("n1"), c.Node("n2")
 		for range 5 {
-			n.Restart().Joined() // each restart starts a new term
+			n.Restart().WaitJoined() // each restart starts a new term
 		}
-		c.Until("the other one is the only voter", func() bool { return n.Get().Leave(t.Context()) == nil })
+		c.WaitUntil("the other one is the only voter", func() bool { return n.Get().Leave(t.Context()) == nil })
 		n.Crash()
 		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 		restoreDamaged(t, other)
-		old := dataOfOnlyVoter(t, other)
+		old := backUpOnlyVoter(t, other)
 		n.Join = []string{other.Host.Addr(clustertest.NodePort)}
-		n.Start().Joined()
-		c.Add("n3", "eu").Start().Joined()
-		c.Voters(3)
+		n.Start().WaitJoined()
+		c.Add("n3", "eu").Start().WaitJoined()
+		c.WaitVoters(3)
 		other.Crash()
 		register(t, c.Leader(), "a")
 		p := create(t, c.Leader())
 		time.Sleep(time.Second) // wait for replication
 		other.Dir, other.Join = old, []string{n.Host.Addr(clustertest.NodePort)}
-		restartFirst(c, other)
-		hasRoom(t, c, p)
+		restartBeforePeers(c, other)
+		expectRoomOnAllNodes(t, c, p)
 	})
 }
 
@@ -191,29 +190,29 @@ func restoreDamaged(t *testing.T, n *clustertest.Node) {
 	if _, err := cluster.RestoreSnapshot(n.Dir, &saved); err != nil {
 		t.Fatal(err)
 	}
-	n.Start().Joined()
+	n.Start().WaitJoined()
 }
 
 // If the only voter has stale data, an operator can recover the cluster from a non-voter with newer data.
 func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
-		c.Voters(1)
+		c.WaitVoters(1)
 		n, other := c.Node("n1"), c.Node("n2")
-		old := dataOfOnlyVoter(t, n)
+		old := backUpOnlyVoter(t, n)
 		register(t, n, "a")
 		p := create(t, n)
-		c.Same()
+		c.WaitConverged()
 		n.Crash()
 		n.Dir = old
 		n.Start()
-		c.Until("it does not use its data", func() bool { return strings.Contains(c.Log(), "node n2 has newer data") })
+		c.WaitUntil("it does not use its data", func() bool { return strings.Contains(c.Log(), "node n2 has newer data") })
 		other.Crash()
 		if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: other.Dir, Apply: true}); err != nil {
 			t.Fatal(err)
 		}
 		other.Start()
-		hasRoom(t, c, p)
+		expectRoomOnAllNodes(t, c, p)
 	})
 }
 
@@ -221,19 +220,19 @@ func TestOldDataOfTheOnlyVoter(t *testing.T) {
 func TestOnlyVoterStartsWithoutTheOthers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
-		c.Voters(1)
+		c.WaitVoters(1)
 		time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 		c.Node("n2").Crash()
-		restartsWithin(t, c.Node("n1"), 7*time.Second)
-		c.Node("n2").Start().Joined()
-		restartsWithin(t, c.Node("n1"), 3*time.Second) // n2 responds now, so n1 does not wait for a timeout
+		expectRestartWithin(t, c.Node("n1"), 7*time.Second)
+		c.Node("n2").Start().WaitJoined()
+		expectRestartWithin(t, c.Node("n1"), 3*time.Second) // n2 responds now, so n1 does not wait for a timeout
 	})
 }
 
-func restartsWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
+func expectRestartWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
 	t.Helper()
 	began := time.Now()
-	n.Restart().Joined()
+	n.Restart().WaitJoined()
 	t.Logf("it was back after %v", time.Since(began))
 	if took := time.Since(began); took > limit {
 		t.Errorf("it was back after %v, want %v", took, limit)
@@ -245,19 +244,19 @@ func restartsWithin(t *testing.T, n *clustertest.Node, limit time.Duration) {
 func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
-		c.Voters(1)
+		c.WaitVoters(1)
 		n, other := c.Node("n1"), c.Node("n2")
-		old := dataOfOnlyVoter(t, n)
-		c.Until("it may leave", func() bool { return n.Get().Leave(t.Context()) == nil })
+		old := backUpOnlyVoter(t, n)
+		c.WaitUntil("it may leave", func() bool { return n.Get().Leave(t.Context()) == nil })
 		n.Crash()
 		register(t, other, "a")
 		p := create(t, other)
 		time.Sleep(5 * time.Second) // lets the node record its voter status on disk
 		other.Crash()
 		n.Dir = old
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		other.Start()
-		hasRoom(t, c, p)
+		expectRoomOnAllNodes(t, c, p)
 	})
 }
 
@@ -282,44 +281,44 @@ func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Bubble(t, func(t *testing.T) {
 				c := clustertest.Form(t, 3)
-				c.Voters(3)
+				c.WaitVoters(3)
 				former := c.Leader()
 				c.Partition([]string{former.Name})
 				time.Sleep(2 * time.Second)
 				former.Kill()
 				c.Heal()
 				shrink(t, c, former.Name)
-				c.Voters(1)
+				c.WaitVoters(1)
 				time.Sleep(2 * time.Second) // lets the node record its voter status on disk
 				n := c.Leader()
-				n.Restart().Joined()
+				n.Restart().WaitJoined()
 				former.Join = []string{n.Host.Addr(clustertest.NodePort)}
-				former.Start().Joined()
+				former.Start().WaitJoined()
 			})
 		})
 	}
 }
 
-// dataOfOnlyVoter copies the data of a node that has recorded that it is the only voter.
-func dataOfOnlyVoter(t *testing.T, n *clustertest.Node) string {
+// backUpOnlyVoter copies the data of a node that has recorded that it is the only voter.
+func backUpOnlyVoter(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	time.Sleep(5 * time.Second)
 	n.Crash()
 	old := copyData(t, n)
-	n.Start().Joined()
+	n.Start().WaitJoined()
 	return old
 }
 
-// hasRoom waits until all nodes are members, and checks that every table has the room of p.
-func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
+// expectRoomOnAllNodes waits until all nodes are members, and checks that every table has the room of p.
+func expectRoomOnAllNodes(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	t.Helper()
 	time.Sleep(30 * time.Second)
 	for _, n := range c.All() {
-		if _, ok := n.Joined().Table().Lookup(app, p.Room); !ok {
+		if _, ok := n.WaitJoined().Table().Lookup(app, p.Room); !ok {
 			t.Errorf("%s has lost the room", n.Name)
 		}
 	}
-	c.Same()
+	c.WaitConverged()
 }
 
 // Two nodes that were recovered separately both keep their tables, because only an operator can decide which table to
@@ -327,12 +326,12 @@ func hasRoom(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		register(t, c.Leader(), "a")
 		for range 5 {
 			create(t, c.Leader())
 		}
-		c.Same()
+		c.WaitConverged()
 		for _, n := range c.All() {
 			n.Kill()
 		}
@@ -350,9 +349,9 @@ func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 			n.Start()
 		}
 		for _, n := range apart {
-			first[n.Name] = n.Joined()
+			first[n.Name] = n.WaitJoined()
 		}
-		c.Until("they have met", func() bool { return strings.Contains(c.Log(), "recovered separately") })
+		c.WaitUntil("they have met", func() bool { return strings.Contains(c.Log(), "recovered separately") })
 		for _, n := range apart {
 			if n.Err() != nil || n.Get() != first[n.Name] || n.Get().Table().Stats().Rows != 5 {
 				t.Errorf("%s: %v, %d rows", n.Name, n.Err(), n.Get().Table().Stats().Rows)
@@ -369,24 +368,25 @@ func TestBackupWithADroppedSecretFormsNoSecondCluster(t *testing.T) {
 		c := clustertest.Form(t, 1)
 		n := c.Node("n1")
 		backup := copyData(t, n)
-		c.Add("n2", "eu").Start().Joined()
+		c.Add("n2", "eu").Start().WaitJoined()
 		n.Crash()
 
 		n.Dir, n.Join = backup, []string{c.Node("n2").Host.Addr(clustertest.NodePort)}
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
-		if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "current key file") {
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		if err := n.Start().WaitExit(); err == nil || !strings.Contains(err.Error(), "current key file") {
 			t.Errorf("Run returned %v, want a request for the current key file", err)
 		}
 	})
 }
 
-// A restarted member without a leader rejects an unknown secret with ErrInvitesUnavailable.
+// A restarted peer without a leader rejects an unknown secret with ErrInvitesUnavailable. That error must also stop a node
+// that starts from an old backup.
 func TestBackupWithADroppedSecretStopsWhileItsPeerRestarts(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
 		n, peer := c.Node("n1"), c.Add("n2", "eu")
 		backup := copyData(t, n)
-		peer.Start().Joined()
+		peer.Start().WaitJoined()
 		n.Crash()
 		peer.Crash()
 		peer.Start()
@@ -397,8 +397,8 @@ func TestBackupWithADroppedSecretStopsWhileItsPeerRestarts(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Dir, n.Join = backup, []string{peer.Host.Addr(clustertest.NodePort)}
-		c.Change = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
-		if err := n.Start().Ended(); err == nil || !strings.Contains(err.Error(), "current key file") {
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = trust.NewKeys(c.Keys.Name()) }
+		if err := n.Start().WaitExit(); err == nil || !strings.Contains(err.Error(), "current key file") {
 			t.Errorf("Run returned %v, want a request for the current key file", err)
 		}
 	})

@@ -15,7 +15,7 @@ type nodeState struct {
 	Node     string      `json:"node"`
 	Cluster  clusterInfo `json:"cluster"`
 	Server   string      `json:"server"`    // Raft ID of the replica; empty if the node needs a new replica
-	PinnedAt uint64      `json:"pinned_at"` // see nodeport.Claims
+	PinnedAt uint64      `json:"pinned_at"` // log index by which the table has pinned this node's key
 
 	Forming   bool `json:"forming,omitempty"`   // the node forms the cluster, and the first entry is not committed yet
 	Joined    bool `json:"joined,omitempty"`    // the node has been a member with this replica
@@ -66,8 +66,8 @@ func (s *nodeState) startGeneration(c clusterInfo) {
 	}
 }
 
-// state returns the current state. The caller must not modify it.
-func (n *Node) state() *nodeState { return n.saved.Load() }
+// state returns the current content of the state file. The caller must not modify the result.
+func (n *Node) state() *nodeState { return n.savedState.Load() }
 
 // updateState applies change to a copy of the state, writes the copy to disk and then publishes it.
 func (n *Node) updateState(change func(*nodeState)) error {
@@ -82,7 +82,7 @@ func (n *Node) updateState(change func(*nodeState)) error {
 	if err := n.dir.writeState(&next); err != nil {
 		return err
 	}
-	n.saved.Store(&next)
+	n.savedState.Store(&next)
 	return nil
 }
 
@@ -96,7 +96,7 @@ func (n *Node) peerAddrs() (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-// serverID returns the Raft ID of a replica that is added at a log index.
+// serverID returns the Raft server ID for a replica of node. index is the log index at which the replica is added.
 func serverID(node string, index uint64) string { return fmt.Sprintf("%s.%d", node, index) }
 
 // nodeOf returns the node ID in a server ID.

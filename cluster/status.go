@@ -37,7 +37,7 @@ type NodeStatus struct {
 	Role   string `json:"role,omitempty"`
 	Leader string `json:"leader,omitempty"` // empty if the node knows no leader
 	Term   uint64 `json:"term,omitempty"`
-	// LastIndex and CommitIndex refer to the Raft log, and AppliedIndex to the table.
+	// LastIndex and CommitIndex are positions in the Raft log. AppliedIndex is the last entry applied to the table.
 	LastIndex    uint64 `json:"last_index,omitempty"`
 	CommitIndex  uint64 `json:"commit_index,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
@@ -47,7 +47,7 @@ type NodeStatus struct {
 	LeaseLeft   int64 `json:"lease_left_ms"`
 
 	Keys []trust.KeyInfo `json:"keys,omitempty"`
-	// Extra is the result of Config.Extra.
+	// Extra holds the data that Config.ExtraStatus returned.
 	Extra json.RawMessage `json:"extra,omitempty"`
 }
 
@@ -56,7 +56,7 @@ func (n *Node) OwnStatus() NodeStatus {
 	now := n.cfg.Now()
 	until, _ := n.LeaseUntil()
 	st := NodeStatus{
-		Node: n.cfg.NodeID, Lease: n.LeaseID(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.stopping(),
+		Node: n.cfg.NodeID, Lease: n.LeaseID(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.isStopping(),
 		Server: n.state().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
 	}
@@ -70,8 +70,8 @@ func (n *Node) OwnStatus() NodeStatus {
 			st.LastContact = now.Sub(at).Milliseconds()
 		}
 	}
-	if n.cfg.Extra != nil {
-		st.Extra = n.cfg.Extra()
+	if n.cfg.ExtraStatus != nil {
+		st.Extra = n.cfg.ExtraStatus()
 	}
 	return st
 }
@@ -104,17 +104,17 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	}
 	st, err := methodStatus.Call(ctx, n.client, lease.NodeAddr, lease.Node, struct{}{})
 	if err == nil && st.Lease != lease.ID {
-		err = errors.New("the node has just restarted: try again")
+		err = errors.New("node restarted during the status request: try again")
 	}
 	if err != nil {
-		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: unreachable(err)}
+		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: describeCallError(err)}
 	}
 	st.Node = lease.Node // use the authenticated name instead of trusting the response
 	return st
 }
 
-// Spread waits until every reachable node has applied the entries in the local table.
-func (n *Node) Spread(ctx context.Context) error {
+// WaitReplicated waits until every reachable node has applied the entries in the local table.
+func (n *Node) WaitReplicated(ctx context.Context) error {
 	index := n.table.Index()
 	behind := func(st NodeStatus) bool { return st.Error == "" && st.AppliedIndex < index }
 	for slices.ContainsFunc(n.Status(ctx), behind) {
@@ -125,8 +125,7 @@ func (n *Node) Spread(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// unreachable returns a short description of a failed call.
-func unreachable(err error) string {
+func describeCallError(err error) string {
 	var errno syscall.Errno
 	switch {
 	case errors.As(err, &errno):

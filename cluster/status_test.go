@@ -10,15 +10,15 @@ import (
 func TestRestartedNodeNamesTheMissingVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
-		c.Voters(3)
+		c.WaitVoters(3)
 		for _, n := range c.All() {
 			n.Crash()
 		}
 		n := c.Node("n2").Start()
 		const want = "waiting for 1 more of n1, n3; nothing is lost"
-		c.Until("it names the missing voters", func() bool { return n.Get().WaitingFor() == want && strings.Contains(c.Log(), want) })
+		c.WaitUntil("it names the missing voters", func() bool { return n.Get().WaitingFor() == want && strings.Contains(c.Log(), want) })
 		c.Node("n3").Start()
-		if waits := n.Joined().WaitingFor(); waits != "" {
+		if waits := n.WaitJoined().WaitingFor(); waits != "" {
 			t.Errorf("a member waits: %s", waits)
 		}
 	})
@@ -28,7 +28,7 @@ func TestStatusExplainsAnUnreachableNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		c.Node("n2").Crash()
-		c.Until("it is unreachable", func() bool {
+		c.WaitUntil("it is unreachable", func() bool {
 			for _, st := range c.Node("n1").Get().Status(t.Context()) {
 				if st.Node == "n2" {
 					return st.Error == "unreachable (connection refused)"

@@ -13,30 +13,30 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 )
 
-// This file decides when a node stops, and how its next run starts.
+// The code in this file decides which errors stop a node, and prepares the state file for the next run.
 
 var (
 	// ErrRevoked is returned by Run after an operator has revoked the node.
-	ErrRevoked error = coded(codeRevoked, "was revoked and cannot rejoin its cluster: keep it stopped, and see docs/operations/security.md")
-	// ErrBound is returned by Run if a live node with another key has the same ID.
-	ErrBound error = coded(codeNameTaken, "is the name of another node that is running: choose another --node-id, "+
+	ErrRevoked error = rpcErrorf(codeRevoked, "was revoked and cannot rejoin its cluster: keep it stopped, and see docs/operations/security.md")
+	// ErrNameTaken is returned by Run if a live node with another key has the same ID.
+	ErrNameTaken error = rpcErrorf(codeNameTaken, "is the name of another node that is running: choose another --node-id, "+
 		"or wait a few seconds if the other node has just stopped")
 
-	errRemoved error = coded(codeRemoved, "this node's replica was removed from the cluster")
+	errRemoved error = rpcErrorf(codeRemoved, "this node's replica was removed from the cluster")
 )
 
-// nodeError prefixes ErrRevoked or ErrBound with the node's name to form a sentence.
+// nodeError prefixes ErrRevoked or ErrNameTaken with the node's name to form a sentence.
 func nodeError(node string, err error) error { return fmt.Errorf("node %q %w", node, err) }
 
 const (
-	// nameTimeout is how long a new node retries while another node has its name. It is long enough for a dead node's lease
-	// to end, even if the cluster must first elect a new leader.
-	nameTimeout = 40 * time.Second
+	// nameConflictTimeout is how long a new node retries joining while another node has the same name. The timeout lets a dead
+	// node's lease end, even if the cluster must first elect a new leader.
+	nameConflictTimeout = 40 * time.Second
 	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
 	// have the invite's record yet.
 	inviteTimeout = 15 * time.Second
-	// duplicateGap is how long a node treats itself as a possible copy of another node after a codeCopy rejection.
-	duplicateGap = 5 * time.Second
+	// duplicateWindow is how long a node treats itself as a possible copy of another node after a codeDuplicateNode rejection.
+	duplicateWindow = 5 * time.Second
 )
 
 // fatalError returns an error if a join response requires the node to stop. The joiner retries after all other errors.
@@ -45,13 +45,13 @@ func (j *joiner) fatalError(results []joinResult) error {
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
 		delete(j.rejectedSince, codeBadInvite)
 	}
-	aboutToLeadAlone := !j.started && n.staleGuard.Load() != nil && len(s.Peers) == 0
+	aboutToLeadAlone := !j.replicaStarted && n.staleGuard.Load() != nil && len(s.Peers) == 0
 	for _, r := range results {
 		switch {
 		case isStale(r.err) || j.isFatalRejection(codeOf(r.err)):
 			return r.err
-		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.Invited() && j.rejectedFor(codeBadInvite, inviteTimeout):
-			return invalidInvite("it was cancelled, expired long ago, or belongs to another cluster")
+		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.HasOnlyInvite() && j.rejectionPersists(codeBadInvite, inviteTimeout):
+			return invalidInviteError("it was cancelled, expired long ago, or belongs to another cluster")
 		case (errors.Is(r.err, nodeport.ErrNoSharedSecret) || errors.Is(r.err, nodeport.ErrInvitesUnavailable)) && aboutToLeadAlone:
 			// The data may be a backup from before the other nodes joined and the secret was rotated.
 			return fmt.Errorf("the node at %s uses a different cluster secret: start with the current key file, or without --join to run alone", r.addr)
@@ -70,23 +70,23 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeRevoked, codeDenied, codeBadInvite:
 		return true
 	case codeRemoved:
-		return !n.leader.leading() && n.staleGuard.Load() == nil // a node that can lead ignores this rejection and relies on compareLog
+		return !n.leader.isLeader() && n.staleGuard.Load() == nil // a node that can lead ignores this rejection and relies on compareLog
 	case codeNameTaken:
-		return n.state().Cluster.exists() || j.rejectedFor(code, nameTimeout) // a node with a fresh disk retries until its old lease has ended
-	case codeCopy:
-		// A node that has moved looks like a copy too, until its previous run has missed two renewals.
-		if time.Since(j.lastDuplicate) > duplicateGap {
+		return n.state().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // a node with a fresh disk retries until its old lease has ended
+	case codeDuplicateNode:
+		// A node that restarts at a new address is also rejected as a copy, until its previous run has missed two renewals.
+		if time.Since(j.lastDuplicate) > duplicateWindow {
 			delete(j.rejectedSince, code)
 		}
 		j.lastDuplicate = time.Now()
-		return !j.admitted && j.rejectedFor(code, n.times().Dead)
+		return !j.admitted && j.rejectionPersists(code, n.times().ExpireAfter)
 	}
 	return false
 }
 
-// rejectedFor records a rejection with the given code. It reports whether the node has been rejected with that code for at
+// rejectionPersists records a rejection with the given code. It reports whether the node has been rejected with that code for at
 // least limit.
-func (j *joiner) rejectedFor(code rpc.Code, limit time.Duration) bool {
+func (j *joiner) rejectionPersists(code rpc.Code, limit time.Duration) bool {
 	j.rejectedSince[code] = cmp.Or(j.rejectedSince[code], time.Now())
 	return time.Since(j.rejectedSince[code]) >= limit
 }
@@ -103,14 +103,15 @@ func (n *Node) checkLease() error {
 	return ErrLeaseOver
 }
 
-// stopIfStale stops the replica, and with it the node, if err shows that this node's data is stale.
+// stopIfStale shuts the node down if err shows that the node's data is stale.
 func (n *Node) stopIfStale(err error) {
 	if isStale(err) {
 		n.replica.Load().Fail(err)
 	}
 }
 
-// ignoreWhileLeaving drops the errors that a leaving node expects, so that it keeps serving clients until Run is canceled.
+// ignoreWhileLeaving returns nil for the errors that a leaving node expects, and err otherwise. The node can then keep
+// serving clients until Run is canceled.
 func (n *Node) ignoreWhileLeaving(err error) error {
 	if n.leaving.Load() && (errors.Is(err, ErrLeaseOver) || errors.Is(err, errRemoved)) {
 		return nil
@@ -132,7 +133,7 @@ func (n *Node) prepareNextRun(cause error) error {
 		n.log.Error("this node's data is older than the cluster's; if it finds no other node, start it with --join", "err", cause)
 	case errors.Is(cause, errRemoved):
 		n.log.Warn("this node's replica was removed from the cluster; rejoining with a new one", "server", n.state().Server)
-	case codeOf(cause) == codeCopy:
+	case codeOf(cause) == codeDuplicateNode:
 		return errors.Join(cause, n.updateState(func(s *nodeState) { s.Copy = true }))
 	case errors.Is(cause, context.Canceled), errors.Is(cause, context.DeadlineExceeded):
 		return nil

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// minAbsentSweeps is the number of sweeps for which a leader must see a node without a lease before removing the node.
-	// The delay gives nodes time to rejoin after the whole cluster was stopped.
+	// minAbsentSweeps is the number of sweeps that a node must go without a lease before the leader removes the node. The
+	// delay gives nodes time to rejoin after the whole cluster was stopped.
 	minAbsentSweeps = 5
 	// minLiveVoters is the number of voters that must be live before the leader removes a dead voter.
 	minLiveVoters = 3
@@ -35,7 +35,7 @@ type sweeper struct {
 
 func (s *sweeper) sweep(ctx context.Context) error {
 	now := s.cfg.Now()
-	for _, step := range []func(context.Context, time.Time) error{s.sweepRows, s.node.removeInvites, s.sweepKeys, s.raiseLevel, s.forgetNodes} {
+	for _, step := range []func(context.Context, time.Time) error{s.sweepRows, s.node.removeExpiredInvites, s.sweepKeys, s.raiseLevel, s.forgetNodes} {
 		if err := step(ctx, now); err != nil {
 			return err
 		}
@@ -43,13 +43,13 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	return nil
 }
 
-// sweepRows removes the rows that have been free for Config.FreeRows, and the rows of deleted apps.
+// sweepRows removes the rows that have been free for Config.FreeRowTTL, and the rows of deleted apps.
 // It also removes orphans, which are pending or tentative rows older than every open lease.
 func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	goneSince, expired := map[wire.BackendID]time.Time{}, map[wire.BackendID]bool{}
 	for _, b := range s.table.GoneBackends() {
 		goneSince[b.ID] = cmp.Or(s.goneSince[b.ID], now)
-		if now.Sub(goneSince[b.ID]) >= s.cfg.FreeRows {
+		if now.Sub(goneSince[b.ID]) >= s.cfg.FreeRowTTL {
 			expired[b.ID] = true
 		}
 	}
@@ -78,7 +78,7 @@ func (s *sweeper) orphansDue(now time.Time) bool {
 	if open[0].ID != s.oldestLease {
 		s.oldestLease, s.oldestSince, s.orphansSwept = open[0].ID, now, false
 	}
-	return !s.orphansSwept && now.Sub(s.oldestSince) >= s.cfg.FreeRows
+	return !s.orphansSwept && now.Sub(s.oldestSince) >= s.cfg.FreeRowTTL
 }
 
 // sweepKeys removes the token keys that have been retired for Config.KeyRetention. All tokens signed with them have expired
@@ -95,7 +95,7 @@ func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// raiseLevel raises the feature level once every node has supported a higher one for Config.RaiseAfter.
+// raiseLevel raises the feature level once every node has supported a higher level for Config.RaiseLevelAfter.
 func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	unlock, err := s.serversLock.lock(ctx) // keeps nodes from joining between the check and the commit
 	if err != nil {
@@ -112,7 +112,7 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	if level != s.level {
 		s.level, s.levelSince = level, now
 	}
-	if level <= s.table.Level() || now.Sub(s.levelSince) < s.cfg.RaiseAfter {
+	if level <= s.table.Level() || now.Sub(s.levelSince) < s.cfg.RaiseLevelAfter {
 		return nil
 	}
 	if _, err := s.commitInTerm(ctx, s.term, &placement.RaiseLevel{Level: level}); err != nil {
@@ -146,7 +146,7 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 		}
 		s.log.Warn("removing a node that has had no lease for too long",
 			"peer", node, "for", now.Sub(ended).Round(time.Second), "limit", s.cfg.ForgetAfter)
-		if err := s.remove(ctx, removeRequest{Mode: removeForce, Node: node}); err != nil {
+		if err := s.removeNode(ctx, removeRequest{Mode: removeForce, Node: node}); err != nil {
 			return err
 		}
 	}

@@ -13,27 +13,27 @@ import (
 // The sweep keeps a row that has been free for less than ten minutes, or that has been placed again.
 func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	clock := newClock()
-	l := start(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.now})
 	ctx, s := t.Context(), &sweeper{Leader: l.leader}
-	a := l.legacy("a")
+	a := l.registerLegacy("a")
 	var placed []placement.Placed
 	for range 10 {
 		p := l.create()
-		l.ok(l.Firm(ctx, app, p.Room, p.Epoch))
+		l.must(l.Firm(ctx, app, p.Room, p.Epoch))
 		placed = append(placed, p)
 	}
-	l.legacy("b")
-	l.ok(l.Gone(ctx, a.Backend, a.Gen))
-	l.ok(s.sweep(ctx))
+	l.registerLegacy("b")
+	l.must(l.Gone(ctx, a.Backend, a.Gen))
+	l.must(s.sweep(ctx))
 	clock.add(9 * time.Minute)
-	l.ok(s.sweep(ctx))
+	l.must(s.sweep(ctx))
 	if n := l.Table().Stats().Rows; n != 10 {
 		t.Fatalf("%d rows after nine minutes", n)
 	}
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: placed[0].Room})
-	l.ok(err)
+	l.must(err)
 	clock.add(3 * time.Minute)
-	l.ok(s.sweep(ctx))
+	l.must(s.sweep(ctx))
 	if st := l.Table().Stats(); st.Rows != 1 || st.Gone != 0 {
 		t.Fatalf("after twelve minutes: %+v", st)
 	}
@@ -46,34 +46,34 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 // with that key have expired.
 func TestSweepAfterRestart(t *testing.T) {
 	dir, clock := t.TempDir(), newClock()
-	l := start(t, Config{DataDir: dir, Now: clock.now})
+	l := startNode(t, Config{DataDir: dir, Now: clock.now})
 	ctx := t.Context()
-	l.ok(l.PutKey(ctx, "old", bytes.Repeat([]byte{1}, 32)))
-	a := l.legacy("a")
+	l.must(l.PutKey(ctx, "old", bytes.Repeat([]byte{1}, 32)))
+	a := l.registerLegacy("a")
 	pending, firm := l.create(), l.create()
-	l.ok(l.Firm(ctx, app, firm.Room, firm.Epoch))
+	l.must(l.Firm(ctx, app, firm.Room, firm.Epoch))
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
-	l.ok(err)
+	l.must(err)
 	first := l.LeaseID()
-	l.halt()
+	l.mustStop()
 
-	l = start(t, Config{DataDir: dir, Now: clock.now})
+	l = startNode(t, Config{DataDir: dir, Now: clock.now})
 	s := &sweeper{Leader: l.leader}
-	l.ok(l.PutKey(ctx, "new", bytes.Repeat([]byte{2}, 32)))
+	l.must(l.PutKey(ctx, "new", bytes.Repeat([]byte{2}, 32)))
 	if n := len(l.Table().Leases()); n != 2 {
 		t.Fatalf("%d leases, although the older one has not ended yet", n)
 	}
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: a.Backend, ReplaceGen: a.Gen})
-	l.ok(err)
+	l.must(err)
 	mine := l.create() // this pending row belongs to the open lease and must survive
 	_, err = l.commit(ctx, &placement.EndLease{Lease: first, At: clock.now().Unix()})
-	l.ok(err)
-	l.ok(s.sweep(ctx))
+	l.must(err)
+	l.must(s.sweep(ctx))
 	clock.add(9 * time.Minute)
-	l.ok(s.sweep(ctx))
+	l.must(s.sweep(ctx))
 	l.row(pending.Room)
 	clock.add(2 * time.Minute)
-	l.ok(s.sweep(ctx))
+	l.must(s.sweep(ctx))
 	for room, stays := range map[wire.RoomID]bool{pending.Room: false, 7: false, firm.Room: true, mine.Room: true} {
 		if _, ok := l.Table().Lookup(app, room); ok != stays {
 			t.Errorf("room %s is there: %v", room, ok)
@@ -83,7 +83,7 @@ func TestSweepAfterRestart(t *testing.T) {
 		t.Error("the key of a lease that has just ended is gone")
 	}
 	clock.add(49 * time.Hour)
-	l.ok(s.sweep(ctx))
+	l.must(s.sweep(ctx))
 	if _, ok := l.Key("old"); ok {
 		t.Error("the key of a lease that ended long ago remains")
 	}
@@ -92,22 +92,22 @@ func TestSweepAfterRestart(t *testing.T) {
 	}
 }
 
-// The sweep removes more rows than fit in one proposal.
+// The sweep must remove all expired rows, even if that takes several proposals.
 func TestSweepManyRows(t *testing.T) {
 	clock := newClock()
-	l := start(t, Config{Now: clock.now})
-	a := l.legacy("a")
+	l := startNode(t, Config{Now: clock.now})
+	a := l.registerLegacy("a")
 	var cmds []placement.Command
 	for i := range 2*bulkSize + 17 {
 		cmds = append(cmds, &placement.Create{App: app, Room: wire.RoomID(i), Backend: a.Backend})
 	}
 	_, err := l.submit(t.Context(), newProposal(cmds...))
-	l.ok(err)
-	l.ok(l.Gone(t.Context(), a.Backend, a.Gen))
+	l.must(err)
+	l.must(l.Gone(t.Context(), a.Backend, a.Gen))
 	s := &sweeper{Leader: l.leader}
-	l.ok(s.sweep(t.Context()))
+	l.must(s.sweep(t.Context()))
 	clock.add(10 * time.Minute)
-	l.ok(s.sweep(t.Context()))
+	l.must(s.sweep(t.Context()))
 	if st := l.Table().Stats(); st.Rows != 0 || st.Gone != 0 || st.Apps != 0 {
 		t.Fatalf("left: %+v", st)
 	}
@@ -119,23 +119,23 @@ func TestSweepManyRows(t *testing.T) {
 // The table keeps expired invites so that a late node gets a precise error. The test also checks the MaxInvites limit.
 func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	clock := newClock()
-	l := start(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.now})
 	ctx, s := t.Context(), &sweeper{Leader: l.leader}
 	for range MaxInvites {
 		_, _, err := l.Invite(ctx, time.Hour)
-		l.ok(err)
+		l.must(err)
 	}
 	if _, _, err := l.Invite(ctx, time.Hour); !errors.Is(err, placement.ErrFull) {
 		t.Errorf("one invite too many: %v", err)
 	}
 	clock.add(24 * time.Hour)
-	l.ok(s.sweep(ctx))
-	if n := len(l.Records(invites)); n != MaxInvites {
+	l.must(s.sweep(ctx))
+	if n := len(l.Records(inviteRecordPrefix)); n != MaxInvites {
 		t.Errorf("%d invites are left after 24 hours", n)
 	}
 	clock.add(2 * time.Hour)
-	l.ok(s.sweep(ctx))
-	if n := len(l.Records(invites)); n != 0 {
+	l.must(s.sweep(ctx))
+	if n := len(l.Records(inviteRecordPrefix)); n != 0 {
 		t.Errorf("%d invites are left after 26 hours", n)
 	}
 }

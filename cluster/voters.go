@@ -35,7 +35,8 @@ func (l *Leader) reconcileVoters(ctx context.Context) error {
 	return l.adjustVoters(ctx, "")
 }
 
-// adjustVoters applies the plan of consensus.PlanVoters. If leaving is set, that node loses its vote.
+// adjustVoters promotes and demotes replicas according to consensus.PlanVoters. leaving optionally names a node that must
+// lose its vote.
 func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 	unlock, err := l.serversLock.lock(ctx)
 	if err != nil {
@@ -63,7 +64,7 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 
 // observePeers returns the health of all replicas and updates stableSince.
 func (l *Leader) observePeers(leaving string) []consensus.Peer {
-	r, now, timeout := l.replica(), l.cfg.Now(), l.node.times().Dead
+	r, now, timeout := l.replica(), l.cfg.Now(), l.node.times().ExpireAfter
 	if leaving != "" { // the remaining voters must be reachable right now
 		timeout = contactTimeout
 	}
@@ -112,7 +113,7 @@ func (l *Leader) probeVoters(ctx context.Context) error {
 
 // transferLeadership hands the leadership to another voter, if this node leads and another voter exists.
 func (l *Leader) transferLeadership(ctx context.Context) error {
-	if !l.leading() || len(l.otherVoters()) == 0 {
+	if !l.isLeader() || len(l.otherVoters()) == 0 {
 		return nil
 	}
 	if err := l.probeVoters(ctx); err != nil {
@@ -123,7 +124,7 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 
 // promoteSuccessor promotes another node if this leader is the only voter.
 func (l *Leader) promoteSuccessor(ctx context.Context) error {
-	if !l.leading() || len(l.otherVoters()) > 0 {
+	if !l.isLeader() || len(l.otherVoters()) > 0 {
 		return nil
 	}
 	return l.adjustVoters(ctx, l.cfg.NodeID)
@@ -150,11 +151,11 @@ func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req remov
 	case req.Node == "" || req.Mode < removeLeave || req.Mode > removeRevoke:
 		err = rpc.ErrBadRequest
 	case req.Mode == removeLeave && req.Node != from.NodeID:
-		err = coded(codeDenied, "node %s cannot leave on behalf of node %s", from.NodeID, req.Node)
-	case !l.leading():
+		err = rpcErrorf(codeDenied, "node %s cannot leave on behalf of node %s", from.NodeID, req.Node)
+	case !l.isLeader():
 		err = ErrNoLeader
 	default:
-		err = l.remove(ctx, req)
+		err = l.removeNode(ctx, req)
 	}
 	if errors.Is(err, consensus.ErrNotLeader) || errors.Is(err, consensus.ErrUnknown) {
 		err = fmt.Errorf("%w: %w", ErrNoLeader, err)
@@ -162,14 +163,14 @@ func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req remov
 	return struct{}{}, err
 }
 
-func (l *Leader) remove(ctx context.Context, req removeRequest) error {
+func (l *Leader) removeNode(ctx context.Context, req removeRequest) error {
 	if req.Node == l.cfg.NodeID { // transfer the leadership, so that the next leader performs the removal
 		if err := l.promoteSuccessor(ctx); err != nil {
 			return err
 		}
 		return cmp.Or(l.transferLeadership(ctx), ErrNoLeader)
 	}
-	// Remove the replica first, while the node is still connected. The configuration change may need its vote.
+	// Remove the replica before ending the lease, because the configuration change may need the departing node's vote.
 	if err := l.removeReplicas(ctx, req.Node); err != nil {
 		return err
 	}
@@ -192,8 +193,8 @@ func (l *Leader) remove(ctx context.Context, req removeRequest) error {
 	return nil
 }
 
-// removeReplicas removes a node's replicas. It adjusts the voters first, so that the remaining voters are odd in number and
-// a majority of them is live.
+// removeReplicas removes a node's replicas. It adjusts the voters first, so that the cluster keeps an odd number of voters
+// and a live quorum.
 func (l *Leader) removeReplicas(ctx context.Context, node string) error {
 	servers := slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return nodeOf(s.ID) != node })
 	if len(servers) == 0 {

@@ -175,7 +175,7 @@ func apiError(err error) error {
 		return admin.NotFound.Errorf("%v; see `trunkline members`", err)
 	case is(trust.ErrNoKey):
 		return admin.NotFound.Errorf("%v; see `trunkline key status`", err)
-	case is(cluster.ErrNotYet):
+	case is(cluster.ErrRotationIncomplete):
 		return admin.NotYet.Errorf("%v; see `trunkline key status`", err)
 	case slices.ContainsFunc(temporaryErrors, is):
 		return admin.Unavailable.Errorf("%v; check `trunkline status`, and see docs/operations/lost-quorum.md if there is no leader", err)

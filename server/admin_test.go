@@ -109,8 +109,8 @@ func TestTableIsUnavailableBeforeJoin(t *testing.T) {
 func TestClusterErrorsMapToCodes(t *testing.T) {
 	for want, list := range map[admin.Code][]error{
 		admin.NotFound:    {cluster.ErrNoNode, trust.ErrNoKey, placement.ErrNoApp},
-		admin.Refused:     {cluster.ErrNotHere, errors.New("too many secrets")},
-		admin.NotYet:      {cluster.ErrNotYet},
+		admin.Refused:     {cluster.ErrSelfRemoval, errors.New("too many secrets")},
+		admin.NotYet:      {cluster.ErrRotationIncomplete},
 		admin.Unavailable: {cluster.ErrNoLeader, cluster.ErrNotMember, placement.ErrUnknown, rpc.ErrNotSent, context.DeadlineExceeded},
 	} {
 		for _, err := range list {

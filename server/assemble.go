@@ -110,7 +110,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		own := net.ParseIP(s.BindAddr[0])
 		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
 	}
-	cfg.Handlers, cfg.Link, cfg.Extra = n.handlers(), n.serveLink, n.extraStatus
+	cfg.Handlers, cfg.Link, cfg.ExtraStatus = n.handlers(), n.serveLink, n.extraStatus
 	if n.cluster, err = cluster.Open(cfg); err != nil {
 		return fmt.Errorf("open cluster state: %w", err)
 	}

@@ -104,7 +104,7 @@ func (n *node) start(ctx context.Context) error {
 	run.start(ctx, "admin", n.admin.Run)
 	stopJoiningServer := n.serveWhileJoining(ctx)
 	defer stopJoiningServer()
-	if err := n.cluster.Joined(ctx); err != nil {
+	if err := n.cluster.WaitJoined(ctx); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
 	if err := n.initAfterJoin(); err != nil {

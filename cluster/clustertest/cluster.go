@@ -31,15 +31,15 @@ const LogVariable = "TRUNKLINE_TEST_LOG"
 type Cluster struct {
 	// Net connects the nodes. Each host has the name of its node.
 	Net *Network
-	// Seed is the seed of Net and Rand.
+	// Seed initializes the random number generators of Net and Rand.
 	Seed uint64
 	Rand *rand.Rand
 	// Keys holds the secrets that all nodes share.
 	Keys *trust.Keys
-	// OwnKeys gives each node its own copy of the key file.
-	OwnKeys bool
-	// Change, if set, adjusts a node's configuration before each start.
-	Change func(node string, c *cluster.Config)
+	// SeparateKeyFiles gives each node its own copy of the key file.
+	SeparateKeyFiles bool
+	// Configure, if set, adjusts a node's configuration before each start.
+	Configure func(node string, c *cluster.Config)
 
 	t     testing.TB
 	log   *logBuffer
@@ -63,8 +63,8 @@ func NewCluster(t testing.TB) *Cluster {
 		t.Cleanup(func() { f.Close() })
 		c.log.file = f
 	}
-	t.TempDir() // the first call registers TempDir's cleanup, which must run after c.end
-	t.Cleanup(c.end)
+	t.TempDir() // the first call registers TempDir's cleanup, which must run after c.cleanup
+	t.Cleanup(c.cleanup)
 	return c
 }
 
@@ -74,15 +74,16 @@ func Form(t testing.TB, nodes int) *Cluster {
 	c := NewCluster(t)
 	for i := range nodes {
 		c.Add(fmt.Sprintf("n%d", i+1), "eu").Start()
-		c.nodes["n1"].Joined()
+		c.nodes["n1"].WaitJoined()
 	}
 	for _, n := range c.All() {
-		n.Joined()
+		n.WaitJoined()
 	}
 	return c
 }
 
-// Add adds a node without starting it. The first node forms the cluster, and later ones join it.
+// Add adds a node without starting it. The first node is configured to form the cluster, and later nodes to join the first
+// node.
 func (c *Cluster) Add(name, region string) *Node {
 	n := &Node{
 		Name: name, Region: region, Dir: c.t.TempDir(), Disk: &Disk{}, c: c,
@@ -110,19 +111,19 @@ func (c *Cluster) All() []*Node {
 
 // Running returns the nodes that have been started and have not stopped.
 func (c *Cluster) Running() []*Node {
-	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.current() == nil })
+	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.runningProcess() == nil })
 }
 
 // Leader waits until the running nodes agree on a running leader, and returns it.
 func (c *Cluster) Leader() *Node {
 	c.t.Helper()
 	var leader *Node
-	c.Until("there is a leader", func() bool {
+	c.WaitUntil("there is a leader", func() bool {
 		leader = nil
 		for _, n := range c.Running() {
 			name, ok := n.Get().Leader()
 			l := c.nodes[name]
-			if !ok || l == nil || l.current() == nil || leader != nil && leader != l {
+			if !ok || l == nil || l.runningProcess() == nil || leader != nil && leader != l {
 				return false
 			}
 			leader = l
@@ -145,11 +146,11 @@ func (c *Cluster) Follower() *Node {
 	return nil
 }
 
-// Voters waits until every running node sees the given number of voters. Checking only the leader would not be enough,
+// WaitVoters waits until every running node sees the given number of voters. Checking only the leader would not be enough,
 // because followers learn of a change later.
-func (c *Cluster) Voters(want int) {
+func (c *Cluster) WaitVoters(want int) {
 	c.t.Helper()
-	c.Until(fmt.Sprintf("there are %d voters", want), func() bool {
+	c.WaitUntil(fmt.Sprintf("there are %d voters", want), func() bool {
 		c.Leader()
 		for _, n := range c.Running() {
 			voters := 0
@@ -168,8 +169,8 @@ func (c *Cluster) Voters(want int) {
 
 const waitTimeout = 2 * time.Minute
 
-// Until polls a condition and fails the test on timeout.
-func (c *Cluster) Until(what string, done func() bool) {
+// WaitUntil polls a condition and fails the test on timeout.
+func (c *Cluster) WaitUntil(what string, done func() bool) {
 	c.t.Helper()
 	for end := time.Now().Add(waitTimeout); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -184,11 +185,11 @@ func (c *Cluster) Partition(groups ...[]string) { c.Net.Partition(groups...) }
 // Heal restores all network paths that were cut.
 func (c *Cluster) Heal() { c.Net.Heal() }
 
-// Same waits until the running nodes reach the same index, and fails the test if their tables differ.
-func (c *Cluster) Same() {
+// WaitConverged waits until the running nodes reach the same index, and fails the test if their tables differ.
+func (c *Cluster) WaitConverged() {
 	c.t.Helper()
 	var tables map[string]*placement.Snapshot
-	c.Until("all nodes have the same table", func() bool {
+	c.WaitUntil("all nodes have the same table", func() bool {
 		tables = map[string]*placement.Snapshot{}
 		var index uint64
 		for _, n := range c.Running() {
@@ -219,14 +220,14 @@ func (c *Cluster) Tables() map[string]*placement.Table {
 	return out
 }
 
-func (c *Cluster) end() {
+func (c *Cluster) cleanup() {
 	if !c.t.Failed() {
 		c.Net.Heal()
-		c.Same()
+		c.WaitConverged()
 	}
 	var all sync.WaitGroup
 	for _, n := range c.nodes {
-		all.Go(n.halt)
+		all.Go(n.stopProcess)
 	}
 	all.Wait()
 	if c.t.Failed() {

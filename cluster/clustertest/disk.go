@@ -11,20 +11,20 @@ import (
 
 // Disk injects faults into a node's Raft log. Faults persist across restarts of the node.
 type Disk struct {
-	mu      sync.Mutex
-	slow    time.Duration
-	syncErr error
-	full    bool
-	stuck   chan struct{} // blocks syncs until it is closed; may be nil
-	syncs   int
-	refused int // files rejected because the disk was full
+	mu            sync.Mutex
+	syncDelay     time.Duration
+	syncErr       error
+	full          bool
+	stuck         chan struct{} // if non-nil, syncs block until this channel is closed
+	syncs         int
+	rejectedFiles int // files rejected because the disk was full
 }
 
-// Slow adds a delay to every sync.
-func (d *Disk) Slow(by time.Duration) {
+// SetSyncDelay adds a delay to every sync.
+func (d *Disk) SetSyncDelay(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.slow = by
+	d.syncDelay = by
 }
 
 // FailSync sets the error that all syncs return. Writes still succeed.
@@ -34,18 +34,18 @@ func (d *Disk) FailSync(err error) {
 	d.syncErr = err
 }
 
-// Full sets whether creating a file fails with ENOSPC.
-func (d *Disk) Full(full bool) {
+// SetFull sets whether creating a file fails with ENOSPC.
+func (d *Disk) SetFull(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = full
 }
 
-// Refused returns the number of files that were rejected because the disk was full.
-func (d *Disk) Refused() int {
+// RejectedFiles returns the number of files that were rejected because the disk was full.
+func (d *Disk) RejectedFiles() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.refused
+	return d.rejectedFiles
 }
 
 // Hang blocks all syncs until Heal is called.
@@ -61,7 +61,7 @@ func (d *Disk) Hang() {
 func (d *Disk) Heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.slow, d.syncErr, d.full = 0, nil, false
+	d.syncDelay, d.syncErr, d.full = 0, nil, false
 	if d.stuck != nil {
 		close(d.stuck)
 		d.stuck = nil
@@ -100,7 +100,7 @@ func (d *Disk) openError(path string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.full && missing != nil {
-		d.refused++
+		d.rejectedFiles++
 		return &os.PathError{Op: "open", Path: path, Err: syscall.ENOSPC}
 	}
 	return nil
@@ -113,7 +113,7 @@ type faultyFile struct {
 
 func (f faultyFile) Sync() error {
 	f.disk.mu.Lock()
-	err, slow, stuck := f.disk.syncErr, f.disk.slow, f.disk.stuck
+	err, slow, stuck := f.disk.syncErr, f.disk.syncDelay, f.disk.stuck
 	f.disk.syncs++
 	f.disk.mu.Unlock()
 	if stuck != nil {

@@ -7,7 +7,7 @@
 // ends. [Bubble] runs such a test in fake time, which advances only while the test's workload is blocked.
 //
 //	c := clustertest.Form(t, 3) // n1 forms the cluster, n2 and n3 join
-//	c.Voters(3)
+//	c.WaitVoters(3)
 //	c.Leader().Kill()
 //	c.Leader().Get().Create(...)
 //

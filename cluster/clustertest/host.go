@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	firstPort = 32768 // the first ephemeral port
-	backlog   = 128   // maximum number of connections waiting for Accept
-	// dialRetry is the interval between unanswered connection attempts.
-	dialRetry = time.Second
+	firstEphemeralPort = 32768
+	backlog            = 128 // maximum number of connections waiting for Accept
+	// dialRetryInterval is the interval between unanswered connection attempts.
+	dialRetryInterval = time.Second
 )
 
 var (
-	errDown    = errors.New("the host is down")
-	errRefused = os.NewSyscallError("connect", syscall.ECONNREFUSED)
-	errReset   = error(syscall.ECONNRESET)
-	errTimeout = error(syscall.ETIMEDOUT)
-	errTaken   = os.NewSyscallError("bind", syscall.EADDRINUSE)
-	errForeign = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
+	errDown             = errors.New("host is down")
+	errRefused          = os.NewSyscallError("connect", syscall.ECONNREFUSED)
+	errReset            = error(syscall.ECONNRESET)
+	errTimeout          = error(syscall.ETIMEDOUT)
+	errAddrInUse        = os.NewSyscallError("bind", syscall.EADDRINUSE)
+	errAddrNotAvailable = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
 )
 
 // Host is one machine of a Network.
@@ -34,9 +34,9 @@ type Host struct {
 	name string
 	ip   netip.Addr
 
-	// Guarded by the network's lock.
+	// The network's lock guards the following fields.
 	up        bool
-	next      uint16
+	nextPort  uint16
 	listeners map[uint16]*listener
 	packets   map[uint16]*packetConn
 }
@@ -92,22 +92,22 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 			return netip.AddrPort{}, err
 		}
 		if ip = ip.Unmap(); ip != h.ip && !ip.IsUnspecified() && !ip.IsLoopback() {
-			return netip.AddrPort{}, errForeign
+			return netip.AddrPort{}, errAddrNotAvailable
 		}
 	}
 	if port == 0 {
 		port = uint64(h.freePort(taken))
 	}
 	if taken(uint16(port)) {
-		return netip.AddrPort{}, errTaken
+		return netip.AddrPort{}, errAddrInUse
 	}
 	return netip.AddrPortFrom(h.ip, uint16(port)), nil
 }
 
 func (h *Host) freePort(taken func(port uint16) bool) uint16 {
 	for {
-		port := h.next
-		h.next = max(h.next+1, firstPort)
+		port := h.nextPort
+		h.nextPort = max(h.nextPort+1, firstEphemeralPort)
 		if !taken(port) {
 			return port
 		}
@@ -163,38 +163,37 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 		if err == nil && !h.up {
 			err = errDown
 		}
-		var there time.Time
+		var arrival time.Time
 		if err == nil && to != nil {
 			if p := h.net.path(h.name, to.name); !p.ShouldDrop(h.net.rand) {
-				there = p.ArrivalTime(h.net.rand)
+				arrival = p.ArrivalTime(h.net.rand)
 			}
 		}
 		h.net.mu.Unlock()
 		if err != nil {
 			return nil, err
 		}
-		if !there.IsZero() {
-			if err := sleep(ctx, there); err != nil {
+		if !arrival.IsZero() {
+			if err := sleepUntil(ctx, arrival); err != nil {
 				return nil, err
 			}
-			c, back, err := h.handshake(to, at)
+			c, replyAt, err := h.handshake(to, at)
 			if c != nil || err != nil {
-				return awaitReply(ctx, c, back, err)
+				return awaitReply(ctx, c, replyAt, err)
 			}
 		}
-		if err := sleep(ctx, time.Now().Add(dialRetry)); err != nil {
+		if err := sleepUntil(ctx, time.Now().Add(dialRetryInterval)); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// awaitReply sleeps until back, the arrival time of the peer's reply, and then returns c or err.
-func awaitReply(ctx context.Context, c *conn, back time.Time, err error) (net.Conn, error) {
-	if late := sleep(ctx, back); late != nil {
+func awaitReply(ctx context.Context, c *conn, arrival time.Time, err error) (net.Conn, error) {
+	if sleepErr := sleepUntil(ctx, arrival); sleepErr != nil {
 		if c != nil {
 			_ = c.Close()
 		}
-		return nil, late
+		return nil, sleepErr
 	}
 	if err != nil {
 		return nil, err
@@ -208,14 +207,14 @@ func (h *Host) handshake(to *Host, at netip.AddrPort) (*conn, time.Time, error) 
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.reaches(h, to) || !n.reaches(to, h) {
+	if !n.canReach(h, to) || !n.canReach(to, h) {
 		return nil, time.Time{}, nil
 	}
 	p := n.path(to.name, h.name)
-	back := p.ArrivalTime(n.rand)
+	replyAt := p.ArrivalTime(n.rand)
 	l := to.listeners[at.Port()]
 	if l == nil {
-		return nil, back, errRefused
+		return nil, replyAt, errRefused
 	}
 	if len(l.waiting) >= backlog || p.ShouldDrop(n.rand) {
 		return nil, time.Time{}, nil
@@ -223,29 +222,29 @@ func (h *Host) handshake(to *Host, at netip.AddrPort) (*conn, time.Time, error) 
 	from := netip.AddrPortFrom(h.ip, h.freePort(func(uint16) bool { return false }))
 	s := newStream(n, h, to, net.TCPAddrFromAddrPort(from), l.addr)
 	l.waiting = append(l.waiting, s.ends[1])
-	l.changed.fire()
-	return s.ends[0], back, nil
+	l.changed.broadcast()
+	return s.ends[0], replyAt, nil
 }
 
 // Kill powers the host off. Its sockets disappear, and its peers are not notified.
-func (h *Host) Kill() { h.end(false) }
+func (h *Host) Kill() { h.closeSockets(false) }
 
 // Crash kills the host's processes. Its sockets are closed, and its peers receive resets.
-func (h *Host) Crash() { h.end(true) }
+func (h *Host) Crash() { h.closeSockets(true) }
 
-func (h *Host) end(kernel bool) {
+func (h *Host) closeSockets(hostStaysUp bool) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h.up = kernel
+	h.up = hostStaysUp
 	for s := range n.conns {
-		s.closeHost(h, kernel)
+		s.closeHost(h, hostStaysUp)
 	}
 	for _, l := range h.listeners {
-		l.end(errDown)
+		l.closeWithError(errDown)
 	}
 	for _, c := range h.packets {
-		c.end(errDown)
+		c.closeWithError(errDown)
 	}
 }
 
@@ -254,10 +253,10 @@ func (h *Host) Start() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.up = true
-	h.net.release()
+	h.net.resumeStreams()
 }
 
-func sleep(ctx context.Context, until time.Time) error {
+func sleepUntil(ctx context.Context, until time.Time) error {
 	d := time.Until(until)
 	if d <= 0 {
 		return context.Cause(ctx)

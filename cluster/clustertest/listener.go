@@ -31,7 +31,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		changed := l.changed.wait()
 		n.mu.Unlock()
-		await(changed, time.Time{})
+		waitForChange(changed, time.Time{})
 	}
 }
 
@@ -45,16 +45,16 @@ func (l *listener) Close() error {
 	for _, c := range l.waiting {
 		c.stream.reset(errReset)
 		c.closed = true
-		c.stream.forget()
+		c.stream.removeIfClosed()
 	}
-	l.end(net.ErrClosed)
+	l.closeWithError(net.ErrClosed)
 	return nil
 }
 
-func (l *listener) end(err error) {
+func (l *listener) closeWithError(err error) {
 	l.err, l.waiting = err, nil
 	delete(l.host.listeners, uint16(l.addr.Port))
-	l.changed.fire()
+	l.changed.broadcast()
 }
 
 func (l *listener) Addr() net.Addr { return l.addr }

@@ -22,8 +22,8 @@ type Traffic struct {
 
 // Network simulates the delay, loss and partitions between in-memory hosts.
 type Network struct {
-	// Timeout is how long a stream's data may remain undeliverable before the stream breaks. Zero means forever. Set it
-	// before use.
+	// Timeout is how long a stream's data may remain undeliverable before the stream breaks. Zero disables the timeout. Set
+	// Timeout before opening any stream.
 	Timeout time.Duration
 
 	mu          sync.Mutex
@@ -43,8 +43,8 @@ type path struct {
 
 const (
 	defaultTimeout = 30 * time.Second
-	// retransmit is the extra delay of a lost stream segment, in addition to one round trip.
-	retransmit = 200 * time.Millisecond
+	// retransmitDelay is the extra delay of a lost stream segment, in addition to one round trip.
+	retransmitDelay = 200 * time.Millisecond
 )
 
 // New returns a network without hosts, delay or loss.
@@ -68,7 +68,7 @@ func (n *Network) Host(name, addr string) *Host {
 		panic(fmt.Sprintf("clustertest: host %s or address %s already exists", name, addr))
 	}
 	h := &Host{
-		net: n, name: name, ip: ip, up: true, next: firstPort,
+		net: n, name: name, ip: ip, up: true, nextPort: firstEphemeralPort,
 		listeners: make(map[uint16]*listener), packets: make(map[uint16]*packetConn),
 	}
 	n.hosts[name], n.addrs[ip] = h, h
@@ -130,7 +130,7 @@ func (n *Network) Heal() {
 	for _, p := range n.paths {
 		p.cut = false
 	}
-	n.release()
+	n.resumeStreams()
 }
 
 // HealPath removes the cut in one direction.
@@ -138,7 +138,7 @@ func (n *Network) HealPath(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.path(from, to).cut = false
-	n.release()
+	n.resumeStreams()
 }
 
 // Break resets all streams between two hosts and returns how many it reset.
@@ -179,18 +179,18 @@ func (n *Network) path(from, to string) *path {
 func (n *Network) cut(from, to string) {
 	n.path(from, to).cut = true
 	for s := range n.conns {
-		s.hold(from, to)
+		s.blockInFlight(from, to)
 	}
 }
 
-// release resumes the streams that are no longer blocked.
-func (n *Network) release() {
+// resumeStreams resumes the streams that are no longer blocked.
+func (n *Network) resumeStreams() {
 	for s := range n.conns {
-		s.release()
+		s.resume()
 	}
 }
 
-// reaches reports whether traffic can pass from one host to another.
-func (n *Network) reaches(from, to *Host) bool {
+// canReach reports whether traffic can pass from one host to another.
+func (n *Network) canReach(from, to *Host) bool {
 	return from.up && to.up && !n.path(from.name, to.name).cut
 }

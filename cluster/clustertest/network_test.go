@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// pair returns a network with hosts a and b, and both ends of a stream from a to b.
-func pair(t *testing.T, p Path) (n *Network, dialed, accepted net.Conn) {
+// newStreamPair returns a network with hosts a and b, and both ends of a stream from a to b.
+func newStreamPair(t *testing.T, p Path) (n *Network, dialed, accepted net.Conn) {
 	t.Helper()
 	n = New(1)
 	a, b := n.Host("a", "10.0.0.1"), n.Host("b", "10.0.0.2")
@@ -47,7 +47,7 @@ func wantError(t *testing.T, err, target error) {
 func TestStreamsTakeThePathsDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		_, a, b := pair(t, Path{Delay: 40 * time.Millisecond})
+		_, a, b := newStreamPair(t, Path{Delay: 40 * time.Millisecond})
 		if took := time.Since(start); took != 80*time.Millisecond {
 			t.Fatalf("Dial took %v, want one round trip", took)
 		}
@@ -70,7 +70,7 @@ func TestStreamsTakeThePathsDelay(t *testing.T) {
 
 func TestStreamsKeepOrderThroughLossJitterAndCuts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := pair(t, Path{Delay: 5 * time.Millisecond, Jitter: 50 * time.Millisecond, Loss: 0.2})
+		n, a, b := newStreamPair(t, Path{Delay: 5 * time.Millisecond, Jitter: 50 * time.Millisecond, Loss: 0.2})
 		const count = 5000
 		go func() {
 			for i := range uint64(count) {
@@ -99,17 +99,17 @@ func TestStreamsKeepOrderThroughLossJitterAndCuts(t *testing.T) {
 
 func TestWriterWaitsForItsReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, a, b := pair(t, Path{})
+		_, a, b := newStreamPair(t, Path{})
 		a.SetWriteDeadline(time.Now().Add(time.Second))
-		k, err := a.Write(make([]byte, window+1))
-		if k != window {
-			t.Fatalf("%d bytes fit into a window of %d", k, window)
+		k, err := a.Write(make([]byte, windowSize+1))
+		if k != windowSize {
+			t.Fatalf("%d bytes fit into a window of %d", k, windowSize)
 		}
 		wantError(t, err, os.ErrDeadlineExceeded)
 		a.SetWriteDeadline(time.Time{})
 		go func() { a.Write([]byte("x")); a.Close() }()
 		synctest.Wait()
-		if all := must(io.ReadAll(b))(t); len(all) != window+1 {
+		if all := must(io.ReadAll(b))(t); len(all) != windowSize+1 {
 			t.Fatalf("read %d bytes", len(all))
 		}
 	})
@@ -117,7 +117,7 @@ func TestWriterWaitsForItsReader(t *testing.T) {
 
 func TestOneWayCutStallsOneDirection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := pair(t, Path{Delay: time.Millisecond})
+		n, a, b := newStreamPair(t, Path{Delay: time.Millisecond})
 		n.Cut("a", "b")
 		a.Write([]byte("late"))
 		b.Write([]byte("now"))
@@ -142,7 +142,7 @@ func TestOneWayCutStallsOneDirection(t *testing.T) {
 
 func TestBlockedStreamTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := pair(t, Path{})
+		n, a, b := newStreamPair(t, Path{})
 		n.Partition([]string{"a"}, []string{"b"})
 		a.Write([]byte("x"))
 		start := time.Now()
@@ -160,7 +160,7 @@ func TestBlockedStreamTimesOut(t *testing.T) {
 
 func TestKilledHostIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := pair(t, Path{})
+		n, a, b := newStreamPair(t, Path{})
 		n.hosts["b"].Kill()
 		a.SetReadDeadline(time.Now().Add(10 * time.Second))
 		_, err := a.Read(make([]byte, 1))
@@ -186,7 +186,7 @@ func TestKilledHostIsSilent(t *testing.T) {
 
 func TestCrashedProcessIsResetByItsKernel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, _ := pair(t, Path{})
+		n, a, _ := newStreamPair(t, Path{})
 		n.hosts["b"].Crash()
 		_, err := a.Read(make([]byte, 1))
 		wantError(t, err, syscall.ECONNRESET)
@@ -199,7 +199,7 @@ func TestCrashedProcessIsResetByItsKernel(t *testing.T) {
 
 func TestBreakResetsBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := pair(t, Path{})
+		n, a, b := newStreamPair(t, Path{})
 		if broken := n.Break("b", "a"); broken != 1 {
 			t.Fatalf("%d streams broke", broken)
 		}

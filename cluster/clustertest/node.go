@@ -36,9 +36,9 @@ type nodeProcess struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
 
-	mu  sync.Mutex
-	now *cluster.Node
-	err error
+	mu   sync.Mutex
+	node *cluster.Node
+	err  error
 }
 
 // Start starts the node. As in the real program, the node restarts automatically if its lease expires.
@@ -50,7 +50,7 @@ func (n *Node) Start() *Node {
 		n.c.t.Fatalf("start %s: %v", n.Name, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &nodeProcess{cancel: cancel, ended: make(chan struct{}), now: first}
+	l := &nodeProcess{cancel: cancel, ended: make(chan struct{}), node: first}
 	n.mu.Lock()
 	n.proc = l
 	n.mu.Unlock()
@@ -63,17 +63,17 @@ func (n *Node) Open() (*cluster.Node, error) { return n.open() }
 
 // Keys returns the node's secrets.
 func (n *Node) Keys() *trust.Keys {
-	if !n.c.OwnKeys {
+	if !n.c.SeparateKeyFiles {
 		return n.c.Keys
 	}
 	if n.keys == nil {
-		n.keys = n.ownKeys()
+		n.keys = n.copyKeyFile()
 	}
 	return n.keys
 }
 
-// ownKeys copies the cluster's primary secret into a new key file.
-func (n *Node) ownKeys() *trust.Keys {
+// copyKeyFile copies the cluster's primary secret into a new key file.
+func (n *Node) copyKeyFile() *trust.Keys {
 	path := filepath.Join(n.c.t.TempDir(), "cluster.key")
 	text := fmt.Sprintf("trunkline-key 1 %s\n%s primary\n", n.c.Keys.Name(), n.c.Keys.Primary().Reveal())
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -92,8 +92,8 @@ func (n *Node) Move(addr string) {
 	n.Host = n.c.Net.Host(fmt.Sprintf("%s-%d", n.Name, n.moves), addr)
 }
 
-// Has reports whether a file in the node's Raft directory matches the pattern.
-func (n *Node) Has(pattern string) bool {
+// HasRaftFile reports whether a file in the node's Raft directory matches the pattern.
+func (n *Node) HasRaftFile(pattern string) bool {
 	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))
 	return err == nil && len(files) > 0
 }
@@ -106,7 +106,7 @@ func (n *Node) FlipBit(pattern string, at int64) {
 	if err != nil || len(files) == 0 {
 		n.c.t.Fatalf("no file %s of %s: %v", pattern, n.Name, err)
 	}
-	f, err := os.OpenFile(newest(files), os.O_RDWR, 0)
+	f, err := os.OpenFile(newestFile(files), os.O_RDWR, 0)
 	if err != nil {
 		n.c.t.Fatal(err)
 	}
@@ -122,11 +122,11 @@ func (n *Node) FlipBit(pattern string, at int64) {
 	}
 }
 
-func newest(files []string) string {
-	return slices.MaxFunc(files, func(a, b string) int { return modified(a).Compare(modified(b)) })
+func newestFile(files []string) string {
+	return slices.MaxFunc(files, func(a, b string) int { return modTime(a).Compare(modTime(b)) })
 }
 
-func modified(path string) time.Time {
+func modTime(path string) time.Time {
 	st, err := os.Lstat(path)
 	if err != nil {
 		return time.Time{}
@@ -140,8 +140,8 @@ func (n *Node) open() (*cluster.Node, error) {
 	cfg.Network, cfg.NodeAddr, cfg.GossipAddr = n.Host, n.Host.Addr(NodePort), n.Host.Addr(GossipPort)
 	cfg.OpenFile, cfg.Version = n.Disk.open, "test"
 	cfg.Log = slog.New(slog.NewTextHandler(n.c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.Name)
-	if n.c.Change != nil {
-		n.c.Change(n.Name, &cfg)
+	if n.c.Configure != nil {
+		n.c.Configure(n.Name, &cfg)
 	}
 	return cluster.Open(cfg)
 }
@@ -153,7 +153,7 @@ func (n *Node) run(ctx context.Context, l *nodeProcess, node *cluster.Node) {
 		if errors.Is(err, cluster.ErrLeaseOver) && ctx.Err() == nil {
 			if node, err = n.open(); err == nil {
 				l.mu.Lock()
-				l.now = node
+				l.node = node
 				l.mu.Unlock()
 				continue
 			}
@@ -165,7 +165,7 @@ func (n *Node) run(ctx context.Context, l *nodeProcess, node *cluster.Node) {
 	}
 }
 
-func (n *Node) current() *nodeProcess {
+func (n *Node) runningProcess() *nodeProcess {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.proc == nil {
@@ -179,25 +179,26 @@ func (n *Node) current() *nodeProcess {
 	}
 }
 
-// Get returns the current cluster.Node, which changes when its lease expires. It fails the test if the node is stopped.
+// Get returns the running cluster.Node, which is replaced whenever the node lease expires. Get fails the test if the node is
+// stopped.
 func (n *Node) Get() *cluster.Node {
 	n.c.t.Helper()
-	node := n.Now()
+	node := n.TryGet()
 	if node == nil {
 		n.c.t.Fatalf("node %s is not running: %v", n.Name, n.Err())
 	}
 	return node
 }
 
-// Now is like Get, but returns nil if the node is stopped. Any goroutine may call it.
-func (n *Node) Now() *cluster.Node {
-	l := n.current()
+// TryGet is like Get, but returns nil if the node is stopped. It is safe to call from any goroutine.
+func (n *Node) TryGet() *cluster.Node {
+	l := n.runningProcess()
 	if l == nil {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.now
+	return l.node
 }
 
 // Err returns the error with which the node exited, or nil.
@@ -213,22 +214,22 @@ func (n *Node) Err() error {
 	return l.err
 }
 
-// Ended waits until the node exits, and returns its error.
-func (n *Node) Ended() error {
+// WaitExit waits until the node exits, and returns its error.
+func (n *Node) WaitExit() error {
 	n.c.t.Helper()
-	n.c.Until("node "+n.Name+" has ended", func() bool { return n.current() == nil })
+	n.c.WaitUntil("node "+n.Name+" has ended", func() bool { return n.runningProcess() == nil })
 	return n.Err()
 }
 
-// Joined waits until the node is a member, and returns it.
-func (n *Node) Joined() *cluster.Node {
+// WaitJoined waits until the node is a member, and returns the running cluster.Node.
+func (n *Node) WaitJoined() *cluster.Node {
 	n.c.t.Helper()
 	var node *cluster.Node
-	n.c.Until("node "+n.Name+" is a member", func() bool {
+	n.c.WaitUntil("node "+n.Name+" is a member", func() bool {
 		node = n.Get()
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		defer cancel()
-		return node.Joined(ctx) == nil
+		return node.WaitJoined(ctx) == nil
 	})
 	return node
 }
@@ -236,16 +237,16 @@ func (n *Node) Joined() *cluster.Node {
 // Kill powers the node's host off without notifying its peers. The data directory remains.
 func (n *Node) Kill() {
 	n.Host.Kill()
-	n.halt()
+	n.stopProcess()
 }
 
 // Crash kills the node's process, which resets its connections.
 func (n *Node) Crash() {
 	n.Host.Crash()
-	n.halt()
+	n.stopProcess()
 }
 
-func (n *Node) halt() {
+func (n *Node) stopProcess() {
 	n.mu.Lock()
 	l := n.proc
 	n.proc = nil
@@ -259,7 +260,7 @@ func (n *Node) halt() {
 // Restart crashes the node if it is running, and starts it again.
 func (n *Node) Restart() *Node {
 	n.c.t.Helper()
-	if n.current() != nil {
+	if n.runningProcess() != nil {
 		n.Crash()
 	}
 	return n.Start()

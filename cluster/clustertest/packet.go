@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxPacket  = 65507
-	maxWaiting = 1024 // packets per socket, in flight or unread
+	maxPacket        = 65507
+	maxQueuedPackets = 1024 // maximum number of in-flight or unread packets per socket
 )
 
 type packet struct {
@@ -21,12 +21,12 @@ type packet struct {
 
 // packetConn implements net.PacketConn. The network's lock guards its mutable fields.
 type packetConn struct {
-	host    *Host
-	addr    *net.UDPAddr
-	in      []packet // sorted by arrival time
-	err     error
-	changed signal
-	read    time.Time
+	host         *Host
+	addr         *net.UDPAddr
+	in           []packet // sorted by arrival time
+	err          error
+	changed      signal
+	readDeadline time.Time
 }
 
 // ReadFrom waits for a packet and truncates it to len(b).
@@ -36,14 +36,14 @@ func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 		n.mu.Lock()
 		now := time.Now()
 		err := c.err
-		if err == nil && !c.read.IsZero() && !now.Before(c.read) {
+		if err == nil && !c.readDeadline.IsZero() && !now.Before(c.readDeadline) {
 			err = os.ErrDeadlineExceeded
 		}
 		if err != nil {
 			n.mu.Unlock()
 			return 0, nil, &net.OpError{Op: "read", Net: "udp", Source: c.addr, Err: err}
 		}
-		until := c.read
+		until := c.readDeadline
 		if len(c.in) > 0 {
 			p := c.in[0]
 			if !p.at.After(now) {
@@ -55,7 +55,7 @@ func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 		}
 		changed := c.changed.wait()
 		n.mu.Unlock()
-		await(changed, until)
+		waitForChange(changed, until)
 	}
 }
 
@@ -79,17 +79,17 @@ func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	}
 	way := n.path(c.host.name, to.name)
 	there := to.packets[at.Port()]
-	if there == nil || len(there.in) >= maxWaiting || !n.reaches(c.host, to) || way.ShouldDrop(n.rand) {
+	if there == nil || len(there.in) >= maxQueuedPackets || !n.canReach(c.host, to) || way.ShouldDrop(n.rand) {
 		way.traffic.Lost++
 		return len(b), nil
 	}
 	way.traffic.Packets++
-	there.put(packet{append([]byte(nil), b...), c.addr, way.ArrivalTime(n.rand)})
+	there.enqueue(packet{append([]byte(nil), b...), c.addr, way.ArrivalTime(n.rand)})
 	return len(b), nil
 }
 
-// put inserts p into c.in, keeping the queue sorted by arrival time.
-func (c *packetConn) put(p packet) {
+// enqueue inserts p into c.in, keeping the queue sorted by arrival time.
+func (c *packetConn) enqueue(p packet) {
 	i, _ := slices.BinarySearchFunc(c.in, p, func(a, b packet) int {
 		if a.at.After(b.at) {
 			return 1
@@ -97,24 +97,24 @@ func (c *packetConn) put(p packet) {
 		return -1
 	})
 	c.in = slices.Insert(c.in, i, p)
-	c.changed.fire()
+	c.changed.broadcast()
 }
 
-// Close closes the socket. Packets that are already in flight from it are still delivered.
+// Close closes the socket. Packets that were already sent are still delivered.
 func (c *packetConn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.err != nil {
 		return net.ErrClosed
 	}
-	c.end(net.ErrClosed)
+	c.closeWithError(net.ErrClosed)
 	return nil
 }
 
-func (c *packetConn) end(err error) {
+func (c *packetConn) closeWithError(err error) {
 	c.err, c.in = err, nil
 	delete(c.host.packets, uint16(c.addr.Port))
-	c.changed.fire()
+	c.changed.broadcast()
 }
 
 func (c *packetConn) LocalAddr() net.Addr { return c.addr }
@@ -128,8 +128,8 @@ func (c *packetConn) SetReadDeadline(t time.Time) error {
 	if c.err != nil {
 		return net.ErrClosed
 	}
-	c.read = t
-	c.changed.fire()
+	c.readDeadline = t
+	c.changed.broadcast()
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-func sockets(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn) {
+func newPacketPair(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn) {
 	t.Helper()
 	n = New(seed)
 	n.Host("a", "10.0.0.1")
@@ -46,7 +46,7 @@ func drain(t *testing.T, b net.PacketConn) (got []byte) {
 func TestSeedDeterminesLossAndReordering(t *testing.T) {
 	run := func(seed uint64) (got []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			n, a, b := sockets(t, seed, Path{Delay: 10 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.25})
+			n, a, b := newPacketPair(t, seed, Path{Delay: 10 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.25})
 			for i := range 200 {
 				must(a.WriteTo([]byte{byte(i)}, b.LocalAddr()))(t)
 			}
@@ -80,7 +80,7 @@ func TestSeedDeterminesLossAndReordering(t *testing.T) {
 
 func TestPacketsStopAtCutsAndDeadHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := sockets(t, 1, Path{})
+		n, a, b := newPacketPair(t, 1, Path{})
 		send := func(what string) { must(a.WriteTo([]byte(what), b.LocalAddr()))(t) }
 		send("1")
 		n.Cut("a", "b")
@@ -107,11 +107,11 @@ func TestPacketsStopAtCutsAndDeadHosts(t *testing.T) {
 
 func TestSlowReaderLosesPackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b := sockets(t, 1, Path{})
-		for range maxWaiting + 10 {
+		n, a, b := newPacketPair(t, 1, Path{})
+		for range maxQueuedPackets + 10 {
 			must(a.WriteTo([]byte{1}, b.LocalAddr()))(t)
 		}
-		if got := len(drain(t, b)); got != maxWaiting {
+		if got := len(drain(t, b)); got != maxQueuedPackets {
 			t.Fatalf("received %d packets", got)
 		}
 		if lost := n.Traffic("a", "b").Lost; lost != 10 {
@@ -131,7 +131,7 @@ func TestTLSRunsOnTop(t *testing.T) {
 	pool := x509.NewCertPool()
 	pool.AddCert(must(x509.ParseCertificate(cert))(t))
 	synctest.Test(t, func(t *testing.T) {
-		_, a, b := pair(t, Path{Delay: 20 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.1})
+		_, a, b := newStreamPair(t, Path{Delay: 20 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.1})
 		server := tls.Server(b, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}})
 		client := tls.Client(a, &tls.Config{RootCAs: pool, ServerName: "b"})
 		go func() {

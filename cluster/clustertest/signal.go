@@ -13,15 +13,15 @@ func (s *signal) wait() <-chan struct{} {
 	return s.changed
 }
 
-func (s *signal) fire() {
+func (s *signal) broadcast() {
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
 	}
 }
 
-// await waits for a change or a deadline. A zero time means no deadline.
-func await(changed <-chan struct{}, until time.Time) {
+// waitForChange waits for a change or a deadline. A zero time means no deadline.
+func waitForChange(changed <-chan struct{}, until time.Time) {
 	if until.IsZero() {
 		<-changed
 		return

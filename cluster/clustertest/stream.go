@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	window  = 256 << 10 // limit of unread bytes per direction
-	segment = 64 << 10  // largest chunk that is delivered at once, in bytes
+	windowSize     = 256 << 10 // limit of unread bytes per direction
+	maxSegmentSize = 64 << 10  // largest chunk that is delivered at once, in bytes
 )
 
 // stream is a connection between two hosts.
@@ -23,10 +23,10 @@ type stream struct {
 
 // chunk is stream data in flight, or the end-of-stream marker.
 type chunk struct {
-	data []byte
-	fin  bool
-	at   time.Time
-	held bool // blocked by a cut, so the arrival time is unknown
+	data    []byte
+	fin     bool
+	at      time.Time
+	blocked bool // blocked by a cut, so the arrival time is unknown
 }
 
 // conn is one end of a stream. The network's lock guards its fields.
@@ -36,16 +36,16 @@ type conn struct {
 	peer           *conn
 	local, remote  *net.TCPAddr
 
-	in      []chunk // incoming data, in order
-	size    int     // total bytes of incoming data
-	last    time.Time
-	held    time.Time // when a cut first blocked incoming data, or zero
-	closed  bool
-	fin     bool // this end has finished writing
-	err     error
-	changed signal
-	read    time.Time
-	write   time.Time
+	in            []chunk // incoming data, in order
+	size          int     // total bytes of incoming data
+	lastArrival   time.Time
+	blockedSince  time.Time // when a cut first blocked incoming data, or zero
+	closed        bool
+	fin           bool // this end has finished writing
+	err           error
+	changed       signal
+	readDeadline  time.Time
+	writeDeadline time.Time
 }
 
 func newStream(n *Network, from, to *Host, local, remote *net.TCPAddr) *stream {
@@ -58,8 +58,8 @@ func newStream(n *Network, from, to *Host, local, remote *net.TCPAddr) *stream {
 	return s
 }
 
-// hold blocks the data in flight in a direction that was just cut.
-func (s *stream) hold(from, to string) {
+// blockInFlight blocks the data in flight in a direction that was just cut.
+func (s *stream) blockInFlight(from, to string) {
 	for _, c := range s.ends {
 		if c.peerHost.name != from || c.host.name != to {
 			continue
@@ -67,53 +67,53 @@ func (s *stream) hold(from, to string) {
 		now := time.Now()
 		for i := range c.in {
 			if c.in[i].at.After(now) {
-				c.in[i].held = true
-				c.stall(now)
+				c.in[i].blocked = true
+				c.markBlocked(now)
 			}
 		}
 	}
 }
 
-// stall records that incoming data is blocked, which starts the sender's timeout.
-func (c *conn) stall(now time.Time) {
-	if c.held.IsZero() {
-		c.held = now
-		c.peer.changed.fire()
+// markBlocked records that incoming data is blocked, which starts the sender's timeout.
+func (c *conn) markBlocked(now time.Time) {
+	if c.blockedSince.IsZero() {
+		c.blockedSince = now
+		c.peer.changed.broadcast()
 	}
 }
 
 // dropBlocked drops the blocked data after its sender has timed out.
 func (c *conn) dropBlocked() {
-	c.held = time.Time{}
-	c.in = slices.DeleteFunc(c.in, func(p chunk) bool { return p.held })
+	c.blockedSince = time.Time{}
+	c.in = slices.DeleteFunc(c.in, func(p chunk) bool { return p.blocked })
 	c.size = 0
 	for _, p := range c.in {
 		c.size += len(p.data)
 	}
 }
 
-// release delivers blocked data whose path is open again. If the receiving end has closed meanwhile, the sender gets a
+// resume delivers blocked data if the path is open again. If the receiving end has closed meanwhile, the sender gets a
 // reset.
-func (s *stream) release() {
+func (s *stream) resume() {
 	for _, c := range s.ends {
-		if c.held.IsZero() || !s.net.reaches(c.peerHost, c.host) {
+		if c.blockedSince.IsZero() || !s.net.canReach(c.peerHost, c.host) {
 			continue
 		}
-		c.held = time.Time{}
-		if c.gone() {
-			if s.net.reaches(c.host, c.peerHost) {
+		c.blockedSince = time.Time{}
+		if c.isClosedOrFailed() {
+			if s.net.canReach(c.host, c.peerHost) {
 				c.peer.fail(errReset)
 			}
 			continue
 		}
 		at := s.net.path(c.peerHost.name, c.host.name).ArrivalTime(s.net.rand)
 		for i := range c.in {
-			if c.in[i].held {
-				c.in[i].held, c.in[i].at = false, at
+			if c.in[i].blocked {
+				c.in[i].blocked, c.in[i].at = false, at
 			}
 		}
-		c.last = at
-		c.changed.fire()
+		c.lastArrival = at
+		c.changed.broadcast()
 	}
 }
 
@@ -123,64 +123,65 @@ func (s *stream) reset(err error) {
 	}
 }
 
-// closeHost closes h's end of the stream. If kernel is true, only the process died, so a reachable peer receives a reset.
-func (s *stream) closeHost(h *Host, kernel bool) {
+// closeHost closes h's end of the stream. If hostStaysUp is true, only the process died, so a reachable peer receives a
+// reset.
+func (s *stream) closeHost(h *Host, hostStaysUp bool) {
 	for _, c := range s.ends {
 		if c.host != h || c.closed {
 			continue
 		}
 		c.closed, c.in, c.size = true, nil, 0
 		c.fail(errDown)
-		if kernel && s.net.reaches(c.host, c.peerHost) {
+		if hostStaysUp && s.net.canReach(c.host, c.peerHost) {
 			c.peer.fail(errReset)
 		}
 	}
-	s.forget()
+	s.removeIfClosed()
 }
 
-// forget removes the stream from the network once both ends are closed.
-func (s *stream) forget() {
+// removeIfClosed removes the stream from the network once both ends are closed.
+func (s *stream) removeIfClosed() {
 	if s.ends[0].closed && s.ends[1].closed {
 		delete(s.net.conns, s)
 	}
 }
 
-func (c *conn) gone() bool { return c.closed || c.err != nil }
+func (c *conn) isClosedOrFailed() bool { return c.closed || c.err != nil }
 
 func (c *conn) fail(err error) {
 	if c.err == nil {
 		c.err = err
 	}
-	c.changed.fire()
+	c.changed.broadcast()
 }
 
-// send queues a chunk for delivery to this end. The caller holds the lock.
-func (c *conn) send(p chunk) {
+// enqueue queues a chunk for delivery to this end. The caller holds the lock.
+func (c *conn) enqueue(p chunk) {
 	n := c.stream.net
 	way := n.path(c.peerHost.name, c.host.name)
 	p.at = way.ArrivalTime(n.rand)
 	if way.ShouldDrop(n.rand) {
-		p.at = p.at.Add(retransmit + 2*way.Delay)
+		p.at = p.at.Add(retransmitDelay + 2*way.Delay)
 	}
-	if p.at.Before(c.last) {
-		p.at = c.last
+	if p.at.Before(c.lastArrival) {
+		p.at = c.lastArrival
 	}
-	c.last = p.at
-	if p.held = !n.reaches(c.peerHost, c.host); p.held {
-		c.stall(time.Now())
+	c.lastArrival = p.at
+	if p.blocked = !n.canReach(c.peerHost, c.host); p.blocked {
+		c.markBlocked(time.Now())
 	}
 	c.in = append(c.in, p)
 	c.size += len(p.data)
-	c.changed.fire()
+	c.changed.broadcast()
 }
 
-// timedOut returns the time at which the stream breaks because this end's outgoing data is blocked. It also reports whether
+// sendTimeout returns the time at which the stream breaks because this end's outgoing data is blocked. It also reports whether
 // that time has passed.
-func (c *conn) timedOut(now time.Time) (time.Time, bool) {
-	if c.peer.held.IsZero() || c.stream.net.Timeout <= 0 {
+func (c *conn) sendTimeout(now time.Time) (time.Time, bool) {
+	if c.peer.blockedSince.IsZero() || c.stream.net.Timeout <= 0 {
 		return time.Time{}, false
 	}
-	until := c.peer.held.Add(c.stream.net.Timeout)
+	until := c.peer.blockedSince.Add(c.stream.net.Timeout)
 	return until, !now.Before(until)
 }
 
@@ -188,7 +189,7 @@ func (c *conn) timedOut(now time.Time) (time.Time, bool) {
 // caller holds the network's lock.
 func (c *conn) checkState(deadline time.Time) (until time.Time, err error) {
 	now := time.Now()
-	until, spent := c.timedOut(now)
+	until, spent := c.sendTimeout(now)
 	switch {
 	case c.closed && (c.err == nil || c.err == errReset):
 		return until, net.ErrClosed
@@ -208,17 +209,17 @@ func (c *conn) Read(b []byte) (int, error) {
 	n := c.stream.net
 	for {
 		n.mu.Lock()
-		if !c.closed && len(c.in) > 0 && c.in[0].arrived() && (c.read.IsZero() || time.Now().Before(c.read)) {
-			got, err := c.take(b)
+		if !c.closed && len(c.in) > 0 && c.in[0].arrived() && (c.readDeadline.IsZero() || time.Now().Before(c.readDeadline)) {
+			got, err := c.readArrived(b)
 			n.mu.Unlock()
 			return got, err
 		}
-		until, err := c.checkState(c.read)
+		until, err := c.checkState(c.readDeadline)
 		if err == nil && len(b) == 0 {
 			n.mu.Unlock()
 			return 0, nil
 		}
-		if len(c.in) > 0 && !c.in[0].held {
+		if len(c.in) > 0 && !c.in[0].blocked {
 			until = earliest(until, c.in[0].at)
 		}
 		changed := c.changed.wait()
@@ -226,14 +227,14 @@ func (c *conn) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, &net.OpError{Op: "read", Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 		}
-		await(changed, until)
+		waitForChange(changed, until)
 	}
 }
 
-func (p chunk) arrived() bool { return !p.held && !p.at.After(time.Now()) }
+func (p chunk) arrived() bool { return !p.blocked && !p.at.After(time.Now()) }
 
-// take copies delivered data into b. The caller holds the lock and has checked that the first chunk has arrived.
-func (c *conn) take(b []byte) (int, error) {
+// readArrived copies delivered data into b. The caller holds the lock and has checked that the first chunk has arrived.
+func (c *conn) readArrived(b []byte) (int, error) {
 	got := 0
 	for got < len(b) && len(c.in) > 0 && c.in[0].arrived() {
 		p := &c.in[0]
@@ -249,7 +250,7 @@ func (c *conn) take(b []byte) (int, error) {
 	if got == 0 && len(b) > 0 {
 		return 0, io.EOF
 	}
-	c.peer.changed.fire()
+	c.peer.changed.broadcast()
 	return got, nil
 }
 
@@ -259,13 +260,13 @@ func (c *conn) Write(b []byte) (int, error) {
 	written := 0
 	for {
 		n.mu.Lock()
-		until, err := c.checkState(c.write)
+		until, err := c.checkState(c.writeDeadline)
 		if err == nil && c.fin {
 			err = syscall.EPIPE
 		}
-		for err == nil && written < len(b) && c.peer.size < window {
-			k := min(len(b)-written, segment, window-c.peer.size)
-			c.push(b[written : written+k])
+		for err == nil && written < len(b) && c.peer.size < windowSize {
+			k := min(len(b)-written, maxSegmentSize, windowSize-c.peer.size)
+			c.sendSegment(b[written : written+k])
 			written += k
 		}
 		changed := c.changed.wait()
@@ -276,24 +277,24 @@ func (c *conn) Write(b []byte) (int, error) {
 		if written == len(b) {
 			return written, nil
 		}
-		await(changed, until)
+		waitForChange(changed, until)
 	}
 }
 
-// push sends one segment. A closed but reachable peer responds with a reset.
-func (c *conn) push(b []byte) {
+// sendSegment sends one segment. A closed but reachable peer responds with a reset.
+func (c *conn) sendSegment(b []byte) {
 	n := c.stream.net
-	if !c.peer.gone() {
-		c.peer.send(chunk{data: append([]byte(nil), b...)})
+	if !c.peer.isClosedOrFailed() {
+		c.peer.enqueue(chunk{data: append([]byte(nil), b...)})
 		return
 	}
-	if n.reaches(c.host, c.peerHost) {
-		if n.reaches(c.peerHost, c.host) {
+	if n.canReach(c.host, c.peerHost) {
+		if n.canReach(c.peerHost, c.host) {
 			c.fail(errReset)
 		}
 		return
 	}
-	c.peer.stall(time.Now())
+	c.peer.markBlocked(time.Now())
 }
 
 // CloseWrite shuts down the writing side of the connection.
@@ -303,17 +304,17 @@ func (c *conn) CloseWrite() error {
 	if c.closed {
 		return net.ErrClosed
 	}
-	c.finish()
+	c.sendFIN()
 	return nil
 }
 
-func (c *conn) finish() {
+func (c *conn) sendFIN() {
 	if c.fin || c.err != nil {
 		return
 	}
 	c.fin = true
-	if !c.peer.gone() {
-		c.peer.send(chunk{fin: true})
+	if !c.peer.isClosedOrFailed() {
+		c.peer.enqueue(chunk{fin: true})
 	}
 }
 
@@ -324,33 +325,33 @@ func (c *conn) Close() error {
 	if c.closed {
 		return net.ErrClosed
 	}
-	c.finish()
+	c.sendFIN()
 	c.closed, c.in, c.size = true, nil, 0
-	c.changed.fire()
-	c.peer.changed.fire()
-	c.stream.forget()
+	c.changed.broadcast()
+	c.peer.changed.broadcast()
+	c.stream.removeIfClosed()
 	return nil
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
-func (c *conn) SetDeadline(t time.Time) error      { return c.deadlines(t, true, true) }
-func (c *conn) SetReadDeadline(t time.Time) error  { return c.deadlines(t, true, false) }
-func (c *conn) SetWriteDeadline(t time.Time) error { return c.deadlines(t, false, true) }
+func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadlines(t, true, true) }
+func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadlines(t, true, false) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, false, true) }
 
-func (c *conn) deadlines(t time.Time, read, write bool) error {
+func (c *conn) setDeadlines(t time.Time, read, write bool) error {
 	c.stream.net.mu.Lock()
 	defer c.stream.net.mu.Unlock()
 	if c.closed {
 		return net.ErrClosed
 	}
 	if read {
-		c.read = t
+		c.readDeadline = t
 	}
 	if write {
-		c.write = t
+		c.writeDeadline = t
 	}
-	c.changed.fire()
+	c.changed.broadcast()
 	return nil
 }

@@ -22,17 +22,17 @@ type Logger struct {
 	interval time.Duration
 
 	mu    sync.Mutex
-	kinds map[string]history
+	kinds map[string]kindState
 }
 
-type history struct {
+type kindState struct {
 	next       time.Time
 	suppressed int
 }
 
 // New returns a Logger that writes to log.
 func New(log *slog.Logger, interval time.Duration) *Logger {
-	return &Logger{log: log, interval: interval, kinds: make(map[string]history)}
+	return &Logger{log: log, interval: interval, kinds: make(map[string]kindState)}
 }
 
 // Warn logs a warning, at most once per interval for each msg.
@@ -66,6 +66,6 @@ func (l *Logger) allow(kind string) (suppressed int, ok bool) {
 	if len(l.kinds) >= maxKinds {
 		clear(l.kinds)
 	}
-	l.kinds[kind] = history{next: now.Add(l.interval)}
+	l.kinds[kind] = kindState{next: now.Add(l.interval)}
 	return h.suppressed, true
 }

@@ -39,5 +39,5 @@ func fixedSecret(n byte) Secret {
 
 // fixedKeys returns in-memory keys with secrets[0] as the primary secret.
 func fixedKeys(name string, secrets ...Secret) *Keys {
-	return makeKeys("", &ring{name: name, secrets: secrets})
+	return makeKeys("", &keyring{name: name, secrets: secrets})
 }

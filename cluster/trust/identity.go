@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// Identity is a node's Ed25519 key pair. It includes a self-signed certificate, because TLS needs one to carry the public
-// key.
+// Identity is a node's Ed25519 key pair. It includes a self-signed certificate, because TLS needs a certificate to carry the
+// public key.
 type Identity struct{ cert tls.Certificate }
 
 // OpenIdentity reads the private key at path, and creates the file if it is missing. If path is empty, it generates a key
@@ -39,7 +39,7 @@ func OpenIdentity(path string) (*Identity, error) {
 }
 
 func readKey(path string) (ed25519.PrivateKey, error) {
-	text, err := osfile.ReadPrivate(path, maxKeyFile)
+	text, err := osfile.ReadPrivate(path, maxKeyFileSize)
 	if err != nil {
 		return nil, err
 	}
@@ -80,8 +80,11 @@ func (i *Identity) TLS() *tls.Config {
 		InsecureSkipVerify:     true,
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if len(s.PeerCertificates) != 1 || s.PeerCertificates[0].PublicKeyAlgorithm != x509.Ed25519 {
-				return errors.New("peer must present exactly one Ed25519 certificate")
+			if n := len(s.PeerCertificates); n != 1 {
+				return fmt.Errorf("peer presented %d certificates, want 1", n)
+			}
+			if algorithm := s.PeerCertificates[0].PublicKeyAlgorithm; algorithm != x509.Ed25519 {
+				return fmt.Errorf("peer certificate has key algorithm %v, want Ed25519", algorithm)
 			}
 			return nil
 		},

@@ -16,11 +16,11 @@ import (
 const MaxInviteAddrs = 8
 
 const (
-	invitePrefix   = "trunkline-invite-"
-	inviteVersion  = 2
-	inviteHeader   = 1 + 16 + secretSize
-	inviteChecksum = 4 // bytes
-	maxInvite      = 4 << 10
+	invitePrefix       = "trunkline-invite-"
+	inviteVersion      = 2
+	inviteHeaderSize   = 1 + 16 + secretSize
+	inviteChecksumSize = 4 // bytes
+	maxInviteSize      = 4 << 10
 )
 
 var errDamagedInvite = errors.New("the invite is incomplete or corrupt: copy the whole output of `trunkline invite`, without quotes or spaces")
@@ -30,7 +30,7 @@ type Invite struct {
 	Cluster   string
 	ClusterID [16]byte // distinguishes clusters with the same name
 	Secret    Secret
-	Addrs     []string // host:port of node ports
+	Addrs     []string // addresses of cluster members, as host:port
 }
 
 // IsInvite reports whether text contains the prefix of an invite. ParseInvite validates the rest.
@@ -44,54 +44,54 @@ func (i *Invite) Reveal() string {
 	names := i.Cluster + " " + strings.Join(i.Addrs, " ")
 	b := slices.Concat([]byte{inviteVersion}, i.ClusterID[:], i.Secret.bytes[:], []byte(names))
 	sum := sha256.Sum256(b)
-	return invitePrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:inviteChecksum]...))
+	return invitePrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:inviteChecksumSize]...))
 }
 
 // ParseInvite decodes the result of Reveal. Its errors never quote the input.
 func ParseInvite(word string) (*Invite, error) {
 	text, ok := strings.CutPrefix(word, invitePrefix)
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if !ok || err != nil || len(b) < inviteHeader+inviteChecksum || len(word) > maxInvite {
+	if !ok || err != nil || len(b) < inviteHeaderSize+inviteChecksumSize || len(word) > maxInviteSize {
 		return nil, errDamagedInvite
 	}
-	b, sum := b[:len(b)-inviteChecksum], b[len(b)-inviteChecksum:]
-	if want := sha256.Sum256(b); !bytes.Equal(sum, want[:inviteChecksum]) {
+	b, sum := b[:len(b)-inviteChecksumSize], b[len(b)-inviteChecksumSize:]
+	if want := sha256.Sum256(b); !bytes.Equal(sum, want[:inviteChecksumSize]) {
 		return nil, errDamagedInvite
 	}
 	if b[0] != inviteVersion {
 		return nil, fmt.Errorf("unsupported invite version %d: run the same Trunkline version as the cluster", b[0])
 	}
-	names := strings.Fields(string(b[inviteHeader:]))
+	names := strings.Fields(string(b[inviteHeaderSize:]))
 	if len(names) < 2 || len(names) > 1+MaxInviteAddrs || CheckName(names[0]) != nil {
 		return nil, errDamagedInvite
 	}
 	return &Invite{Cluster: names[0], ClusterID: [16]byte(b[1:]), Secret: Secret{[secretSize]byte(b[17:])}, Addrs: names[1:]}, nil
 }
 
-// Keys returns a key set that contains only the invite's secret. Keys.Accept later writes the cluster's key file to path,
+// Keys returns a key set that contains only the invite's secret. Keys.InstallKeyFile later writes the cluster's key file to path,
 // unless path is empty.
 func (i *Invite) Keys(path string) *Keys {
-	return makeKeys(path, &ring{name: i.Cluster, secrets: []Secret{i.Secret}, invite: true})
+	return makeKeys(path, &keyring{name: i.Cluster, secrets: []Secret{i.Secret}, invite: true})
 }
 
-// Accept replaces the invite's secret with the cluster's key file. It does nothing if k already has the cluster's secrets.
-func (k *Keys) Accept(file []byte) error {
-	if !k.Invited() {
+// InstallKeyFile replaces the invite's secret with the cluster's key file. It does nothing if k already has the cluster's secrets.
+func (k *Keys) InstallKeyFile(file []byte) error {
+	if !k.HasOnlyInvite() {
 		return nil
 	}
-	next, err := parseRing(file)
+	next, err := parseKeyring(file)
 	if err == nil && k.path != "" {
 		err = osfile.WritePrivate(k.path, file)
 	}
 	if err != nil {
 		return fmt.Errorf("store the cluster's key file: %w", err)
 	}
-	k.set(next)
+	k.setKeyring(next)
 	return nil
 }
 
-// Invited reports whether k still holds an invite's secret instead of the cluster's secrets.
-func (k *Keys) Invited() bool { return k.current().invite }
+// HasOnlyInvite reports whether k still holds an invite's secret instead of the cluster's secrets.
+func (k *Keys) HasOnlyInvite() bool { return k.currentKeyring().invite }
 
 // File returns the content of the key file.
-func (k *Keys) File() []byte { return k.current().text() }
+func (k *Keys) File() []byte { return k.currentKeyring().encode() }

@@ -52,7 +52,7 @@ func TestKeyFileIsAcceptedOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cluster.key")
 	keys := fixedInvite().Keys(path)
 	for _, file := range [][]byte{cluster.File(), NewKeys("other").File()} {
-		if err := keys.Accept(file); err != nil || keys.Invited() || keys.Primary() != cluster.Primary() {
+		if err := keys.InstallKeyFile(file); err != nil || keys.HasOnlyInvite() || keys.Primary() != cluster.Primary() {
 			t.Errorf("accepted %v, %v", keys.List(), err)
 		}
 		if text, err := os.ReadFile(path); err != nil || !bytes.Equal(text, cluster.File()) {

@@ -11,7 +11,7 @@ const (
 	keyFileMagic   = "trunkline-key"
 	keyFileVersion = "1"
 	primaryMark    = "primary"
-	maxKeyFile     = 4 << 10 // bytes
+	maxKeyFileSize = 4 << 10 // bytes
 )
 
 // Limits of a key file.
@@ -20,8 +20,8 @@ const (
 	MaxSecrets = 8
 )
 
-// ring is the immutable content of a key file.
-type ring struct {
+// keyring is the immutable content of a key file.
+type keyring struct {
 	name    string
 	secrets []Secret // unique, in file order
 	primary int      // index into secrets
@@ -33,7 +33,7 @@ func Generate(name string) ([]byte, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	return newRing(name).text(), nil
+	return newKeyring(name).encode(), nil
 }
 
 // CheckName returns an error unless name consists of 1 to MaxName letters, digits, '-', '_' or '.'.
@@ -50,10 +50,10 @@ func CheckName(name string) error {
 	return nil
 }
 
-func newRing(name string) *ring { return &ring{name: name, secrets: []Secret{NewSecret()}} }
+func newKeyring(name string) *keyring { return &keyring{name: name, secrets: []Secret{NewSecret()}} }
 
-// text encodes r as a key file. Equal rings have equal encodings.
-func (r *ring) text() []byte {
+// encode returns r in the key file format. The encoding is deterministic, so callers can compare the results.
+func (r *keyring) encode() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s %s %s\n", keyFileMagic, keyFileVersion, r.name)
 	for i, s := range r.secrets {
@@ -66,10 +66,10 @@ func (r *ring) text() []byte {
 	return b.Bytes()
 }
 
-// parseRing parses a key file. Its errors never quote a line that may hold a secret.
-func parseRing(text []byte) (*ring, error) {
-	if len(text) > maxKeyFile {
-		return nil, fmt.Errorf("file has more than %d bytes: check that it is a key file from `trunkline keygen`", maxKeyFile)
+// parseKeyring parses a key file. Its errors never quote a line that may hold a secret.
+func parseKeyring(text []byte) (*keyring, error) {
+	if len(text) > maxKeyFileSize {
+		return nil, fmt.Errorf("file has more than %d bytes: check that it is a key file from `trunkline keygen`", maxKeyFileSize)
 	}
 	lines := strings.Split(string(text), "\n")
 	head := strings.Fields(lines[0])
@@ -84,7 +84,7 @@ func parseRing(text []byte) (*ring, error) {
 	if err := CheckName(head[2]); err != nil {
 		return nil, err
 	}
-	r := &ring{name: head[2], primary: -1}
+	r := &keyring{name: head[2], primary: -1}
 	for i, line := range lines[1:] {
 		if err := r.parseLine(line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+2, err)
@@ -99,20 +99,20 @@ func parseRing(text []byte) (*ring, error) {
 	return r, nil
 }
 
-// ParseOneKey parses a key file with exactly one secret, or the single line `SECRET primary`. It rejects a secret without
-// the word "primary", because that could be an app's secret pasted by mistake.
+// ParseOneKey parses a key file with exactly one secret, or the single line `SECRET primary`. It requires the word
+// "primary", because a bare secret could be an app's secret pasted by mistake.
 func ParseOneKey(text string) (Secret, error) {
 	if !strings.HasPrefix(text, keyFileMagic) {
 		text = keyFileMagic + " " + keyFileVersion + " any\n" + text
 	}
-	r, err := parseRing([]byte(text))
+	r, err := parseKeyring([]byte(text))
 	if err != nil || len(r.secrets) != 1 {
 		return Secret{}, errors.New("key file must contain exactly one secret, marked primary; create one with `trunkline keygen -o FILE`")
 	}
 	return r.secrets[0], nil
 }
 
-func (r *ring) parseLine(line string) error {
+func (r *keyring) parseLine(line string) error {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return nil
@@ -139,7 +139,7 @@ func (r *ring) parseLine(line string) error {
 }
 
 // index returns the position of a secret, or -1.
-func (r *ring) index(id KeyID) int {
+func (r *keyring) index(id KeyID) int {
 	for i, s := range r.secrets {
 		if s.ID() == id {
 			return i

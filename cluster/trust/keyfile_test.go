@@ -11,8 +11,8 @@ import (
 )
 
 func TestKeyFileGolden(t *testing.T) {
-	r := &ring{name: "games", secrets: []Secret{fixedSecret(1), fixedSecret(101)}, primary: 1}
-	golden(t, "keyfile", string(r.text()))
+	r := &keyring{name: "games", secrets: []Secret{fixedSecret(1), fixedSecret(101)}, primary: 1}
+	golden(t, "keyfile", string(r.encode()))
 }
 
 func TestDerivedKeysGolden(t *testing.T) {
@@ -26,7 +26,7 @@ func TestGeneratedKeyFileIsReadBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := parseRing(text)
+	r, err := parseKeyring(text)
 	if err != nil || r.name != "games-eu.1" || len(r.secrets) != 1 || r.primary != 0 {
 		t.Fatalf("%s: %+v, %v", text, r, err)
 	}
@@ -69,15 +69,15 @@ func TestKeyFilesThatAreRefused(t *testing.T) {
 		"trunkline-key 1 games\n" + a:       "primary",
 		"trunkline-key 1 games\nabc\n":      "line 2",
 		"trunkline-key 1 games\n" + a + "=": "line 2",
-		"trunkline-key 1 games\n" + a + " primary\n# old\n":             "line 3",
-		"trunkline-key 1 games\n" + a + " old\n":                        "line 2",
-		"trunkline-key 1 games\n" + a + " primary now\n":                "line 2",
-		"trunkline-key 1 games\n" + a + " primary\n" + a + "\n":         "twice",
-		"trunkline-key 1 games\n" + a + " primary\n" + b + " primary\n": "two secrets",
-		"trunkline-key 1 games\n" + strings.Repeat("\n", maxKeyFile):    "more than",
+		"trunkline-key 1 games\n" + a + " primary\n# old\n":              "line 3",
+		"trunkline-key 1 games\n" + a + " old\n":                         "line 2",
+		"trunkline-key 1 games\n" + a + " primary now\n":                 "line 2",
+		"trunkline-key 1 games\n" + a + " primary\n" + a + "\n":          "twice",
+		"trunkline-key 1 games\n" + a + " primary\n" + b + " primary\n":  "two secrets",
+		"trunkline-key 1 games\n" + strings.Repeat("\n", maxKeyFileSize): "more than",
 		many: "more than 8",
 	} {
-		_, err := parseRing([]byte(text))
+		_, err := parseKeyring([]byte(text))
 		if err == nil {
 			t.Errorf("%q is read", text)
 			continue
@@ -92,7 +92,7 @@ func TestKeyFilesThatAreRefused(t *testing.T) {
 }
 
 func TestHandEditedKeyFileIsParsed(t *testing.T) {
-	r, err := parseRing([]byte("trunkline-key 1 games\r\n\r\n  " + fixedSecret(1).Reveal() + "\tprimary\r\n\n"))
+	r, err := parseKeyring([]byte("trunkline-key 1 games\r\n\r\n  " + fixedSecret(1).Reveal() + "\tprimary\r\n\n"))
 	if err != nil || r.secrets[0] != fixedSecret(1) {
 		t.Fatalf("%v", err)
 	}
@@ -130,16 +130,16 @@ func FuzzKeyFile(f *testing.F) {
 	f.Add([]byte("trunkline-key 1 games\n"))
 	f.Add([]byte("trunkline-key 2 \xff\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		r, err := parseRing(text)
+		r, err := parseKeyring(text)
 		if err != nil {
 			return
 		}
-		again, err := parseRing(r.text())
+		again, err := parseKeyring(r.encode())
 		if err != nil {
-			t.Fatalf("%q is read, %q is not: %v", text, r.text(), err)
+			t.Fatalf("%q is read, %q is not: %v", text, r.encode(), err)
 		}
-		if !bytes.Equal(again.text(), r.text()) || len(r.secrets) > MaxSecrets {
-			t.Fatalf("%q becomes %q", r.text(), again.text())
+		if !bytes.Equal(again.encode(), r.encode()) || len(r.secrets) > MaxSecrets {
+			t.Fatalf("%q becomes %q", r.encode(), again.encode())
 		}
 	})
 }

@@ -13,7 +13,7 @@ var (
 	// ErrNoKey means that no secret has the given ID.
 	ErrNoKey = errors.New("no such secret")
 	// ErrPrimaryKey is returned for an attempt to drop the primary secret.
-	ErrPrimaryKey = errors.New("secret is primary")
+	ErrPrimaryKey = errors.New("the primary secret cannot be dropped")
 	// ErrTooManyKeys means that the key file already has MaxSecrets secrets.
 	ErrTooManyKeys = errors.New("too many secrets")
 )
@@ -26,54 +26,54 @@ type KeyInfo struct {
 
 // Keys holds the cluster's name and secrets, and keeps the key file up to date. It is safe for concurrent use.
 type Keys struct {
-	path    string     // "" for keys in memory
-	writing sync.Mutex // serializes changes
+	path     string     // path of the key file, or "" for in-memory keys
+	updateMu sync.Mutex // serializes calls of update
 
 	mu      sync.Mutex
-	ring    *ring
+	ring    *keyring
 	changed chan struct{}
 }
 
-func makeKeys(path string, r *ring) *Keys {
+func makeKeys(path string, r *keyring) *Keys {
 	return &Keys{path: path, ring: r, changed: make(chan struct{})}
 }
 
 // NewKeys returns in-memory keys with one random secret. The name must pass CheckName.
-func NewKeys(name string) *Keys { return makeKeys("", newRing(name)) }
+func NewKeys(name string) *Keys { return makeKeys("", newKeyring(name)) }
 
 // LoadKeys reads a key file.
 func LoadKeys(path string) (*Keys, error) {
-	r, err := loadRing(path)
+	r, err := loadKeyring(path)
 	if err != nil {
 		return nil, err
 	}
 	return makeKeys(path, r), nil
 }
 
-func loadRing(path string) (*ring, error) {
-	text, err := osfile.ReadPrivate(path, maxKeyFile)
+func loadKeyring(path string) (*keyring, error) {
+	text, err := osfile.ReadPrivate(path, maxKeyFileSize)
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
-	r, err := parseRing(text)
+	r, err := parseKeyring(text)
 	if err != nil {
 		return nil, fmt.Errorf("invalid key file %s: %w", path, err)
 	}
 	return r, nil
 }
 
-func (k *Keys) current() *ring {
+func (k *Keys) currentKeyring() *keyring {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.ring
 }
 
 // Name returns the cluster's name.
-func (k *Keys) Name() string { return k.current().name }
+func (k *Keys) Name() string { return k.currentKeyring().name }
 
 // List describes all secrets in file order.
 func (k *Keys) List() []KeyInfo {
-	r := k.current()
+	r := k.currentKeyring()
 	list := make([]KeyInfo, len(r.secrets))
 	for i, s := range r.secrets {
 		list[i] = KeyInfo{ID: s.ID(), Primary: i == r.primary}
@@ -83,7 +83,7 @@ func (k *Keys) List() []KeyInfo {
 
 // Secret returns the secret with the given ID.
 func (k *Keys) Secret(id KeyID) (Secret, bool) {
-	r := k.current()
+	r := k.currentKeyring()
 	if i := r.index(id); i >= 0 {
 		return r.secrets[i], true
 	}
@@ -92,7 +92,7 @@ func (k *Keys) Secret(id KeyID) (Secret, bool) {
 
 // Primary returns the secret used for encryption.
 func (k *Keys) Primary() Secret {
-	r := k.current()
+	r := k.currentKeyring()
 	return r.secrets[r.primary]
 }
 
@@ -125,7 +125,7 @@ func (k *Keys) QUICKeys() (token, reset [32]byte) {
 
 // derive returns one 32-byte key per secret, starting with the primary secret.
 func (k *Keys) derive(label string) [][]byte {
-	r := k.current()
+	r := k.currentKeyring()
 	all := [][]byte{r.secrets[r.primary].derive(label, 32)}
 	for i, s := range r.secrets {
 		if i != r.primary {
@@ -138,20 +138,20 @@ func (k *Keys) derive(label string) [][]byte {
 // Add adds a secret and returns its ID. Adding a known secret has no effect.
 func (k *Keys) Add(s Secret) (KeyID, error) {
 	id := s.ID()
-	return id, k.change(func(r *ring) (*ring, error) {
+	return id, k.update(func(r *keyring) (*keyring, error) {
 		switch {
 		case r.index(id) >= 0:
 			return r, nil
 		case len(r.secrets) == MaxSecrets:
 			return nil, fmt.Errorf("add secret %s: %w (limit %d); remove one with `trunkline key drop`", id, ErrTooManyKeys, MaxSecrets)
 		}
-		return &ring{name: r.name, secrets: append(slices.Clone(r.secrets), s), primary: r.primary}, nil
+		return &keyring{name: r.name, secrets: append(slices.Clone(r.secrets), s), primary: r.primary}, nil
 	})
 }
 
-// Use selects the primary secret.
+// Use makes the secret with the given ID the primary secret.
 func (k *Keys) Use(id KeyID) error {
-	return k.change(func(r *ring) (*ring, error) {
+	return k.update(func(r *keyring) (*keyring, error) {
 		i := r.index(id)
 		switch {
 		case i < 0:
@@ -159,13 +159,13 @@ func (k *Keys) Use(id KeyID) error {
 		case i == r.primary:
 			return r, nil
 		}
-		return &ring{name: r.name, secrets: r.secrets, primary: i}, nil
+		return &keyring{name: r.name, secrets: r.secrets, primary: i}, nil
 	})
 }
 
 // Drop removes a secret other than the primary one. Dropping an unknown secret has no effect.
 func (k *Keys) Drop(id KeyID) error {
-	return k.change(func(r *ring) (*ring, error) {
+	return k.update(func(r *keyring) (*keyring, error) {
 		i := r.index(id)
 		switch {
 		case i < 0:
@@ -173,7 +173,7 @@ func (k *Keys) Drop(id KeyID) error {
 		case i == r.primary:
 			return nil, fmt.Errorf("drop secret %s: %w; select another secret with `trunkline key use` first", id, ErrPrimaryKey)
 		}
-		next := &ring{name: r.name, secrets: slices.Delete(slices.Clone(r.secrets), i, i+1), primary: r.primary}
+		next := &keyring{name: r.name, secrets: slices.Delete(slices.Clone(r.secrets), i, i+1), primary: r.primary}
 		if i < r.primary {
 			next.primary--
 		}
@@ -181,26 +181,26 @@ func (k *Keys) Drop(id KeyID) error {
 	})
 }
 
-// change computes new secrets with step. It writes them to the key file before updating k.
-func (k *Keys) change(step func(*ring) (*ring, error)) error {
-	k.writing.Lock()
-	defer k.writing.Unlock()
-	old := k.current()
+// update replaces the keyring with the result of step. It writes the key file first, so that k never uses an unsaved secret.
+func (k *Keys) update(step func(*keyring) (*keyring, error)) error {
+	k.updateMu.Lock()
+	defer k.updateMu.Unlock()
+	old := k.currentKeyring()
 	next, err := step(old)
 	if err != nil {
 		return err
 	}
-	if err := k.write(old, next); err != nil {
+	if err := k.writeFile(old, next); err != nil {
 		return err
 	}
 	if next == old {
 		return nil
 	}
-	k.set(next)
+	k.setKeyring(next)
 	return nil
 }
 
-func (k *Keys) set(next *ring) {
+func (k *Keys) setKeyring(next *keyring) {
 	k.mu.Lock()
 	k.ring = next
 	changed := k.changed
@@ -209,17 +209,17 @@ func (k *Keys) set(next *ring) {
 	close(changed)
 }
 
-// write stores next in the key file. Nodes on one machine may share the file, so the file may be up to date already. If the
-// file has an unknown secret, write assumes a manual edit and returns an error instead of overwriting it.
-func (k *Keys) write(old, next *ring) error {
+// writeFile stores next in the key file. Nodes on one machine may share the file, so the file may be up to date already. An
+// unknown secret in the file indicates a manual edit. In that case writeFile returns an error and leaves the file unchanged.
+func (k *Keys) writeFile(old, next *keyring) error {
 	if k.path == "" {
 		return nil
 	}
-	onDisk, err := loadRing(k.path)
+	onDisk, err := loadKeyring(k.path)
 	if err != nil {
 		return err
 	}
-	text := next.text()
+	text := next.encode()
 	if onDisk.name != next.name {
 		return fmt.Errorf("key file %s now belongs to cluster %s instead of %s: restore the original file", k.path, onDisk.name, next.name)
 	}
@@ -228,7 +228,7 @@ func (k *Keys) write(old, next *ring) error {
 			return fmt.Errorf("key file %s was changed by hand and has the unknown secret %s: restart the node to load it", k.path, s.ID())
 		}
 	}
-	if string(onDisk.text()) == string(text) {
+	if string(onDisk.encode()) == string(text) {
 		return nil
 	}
 	return osfile.WritePrivate(k.path, text)

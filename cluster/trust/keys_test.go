@@ -18,8 +18,8 @@ import (
 func keyFile(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cluster.key")
-	r := &ring{name: "games", secrets: []Secret{fixedSecret(1)}}
-	if err := osfile.WritePrivate(path, r.text()); err != nil {
+	r := &keyring{name: "games", secrets: []Secret{fixedSecret(1)}}
+	if err := osfile.WritePrivate(path, r.encode()); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -67,7 +67,7 @@ func TestKeyFileMustBeARegularFile(t *testing.T) {
 	if _, err := LoadKeys(path + "x"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}
-	if err := os.WriteFile(path, make([]byte, maxKeyFile+1), 0o600); err != nil {
+	if err := os.WriteFile(path, make([]byte, maxKeyFileSize+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := LoadKeys(path); err == nil || !strings.Contains(err.Error(), "larger than") {
@@ -209,8 +209,8 @@ func TestNodesThatShareAKeyFileRotateOneAfterTheOther(t *testing.T) {
 func TestKeyFileChangedByHandIsKept(t *testing.T) {
 	path := keyFile(t)
 	k := load(t, path)
-	byHand := &ring{name: "games", secrets: []Secret{fixedSecret(50)}}
-	if err := osfile.WritePrivate(path, byHand.text()); err != nil {
+	byHand := &keyring{name: "games", secrets: []Secret{fixedSecret(50)}}
+	if err := osfile.WritePrivate(path, byHand.encode()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := k.Add(fixedSecret(101)); err == nil || !strings.Contains(err.Error(), "by hand") {

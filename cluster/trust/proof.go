@@ -21,7 +21,7 @@ func (s Secret) Prove(challenge []byte) Proof {
 
 // Prove returns one proof per secret, because during a rotation the peer may know only some of the secrets.
 func (k *Keys) Prove(challenge []byte) (proofs []Proof) {
-	for _, s := range k.current().secrets {
+	for _, s := range k.currentKeyring().secrets {
 		proofs = append(proofs, s.Prove(challenge))
 	}
 	return proofs

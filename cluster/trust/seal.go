@@ -8,41 +8,41 @@ import (
 	"fmt"
 )
 
-// ErrSealed is returned for data that is damaged, or was encrypted with a secret that the cluster has dropped.
-var ErrSealed = errors.New("data cannot be decrypted with any of the cluster's secrets")
+// ErrDecrypt is returned for data that is damaged, or was encrypted with a secret that the cluster has dropped.
+var ErrDecrypt = errors.New("data cannot be decrypted with any of the cluster's secrets")
 
-// sealedID is the length of the secret's ID at the start of sealed data.
-const sealedID = 8
+// keyIDSize is the length of the secret's ID at the start of sealed data.
+const keyIDSize = 8
 
-// Sealed is the number of bytes that Seal adds: the secret's ID, a nonce and a tag.
-const Sealed = sealedID + 12 + 16
+// SealOverhead is the number of bytes that Seal adds: the secret's ID, a nonce and a tag.
+const SealOverhead = keyIDSize + 12 + 16
 
 // Seal encrypts data under the primary secret with AES-256-GCM. Open must be called with the same name.
 func (k *Keys) Seal(name string, data []byte) []byte {
 	s := k.Primary()
 	id, _ := hex.DecodeString(string(s.ID()))
-	return s.sealer().Seal(id, nil, data, []byte(name))
+	return s.newAEAD().Seal(id, nil, data, []byte(name))
 }
 
-// Open decrypts the result of Seal. It returns ErrSealed if the data is damaged or its secret was dropped.
+// Open decrypts the result of Seal. It returns ErrDecrypt if the data is damaged or its secret was dropped.
 func (k *Keys) Open(name string, sealed []byte) ([]byte, error) {
-	s, ok := k.Secret(SealedBy(sealed))
+	s, ok := k.Secret(SealingKeyID(sealed))
 	if !ok {
-		return nil, ErrSealed
+		return nil, ErrDecrypt
 	}
-	data, err := s.sealer().Open(nil, nil, sealed[sealedID:], []byte(name))
+	data, err := s.newAEAD().Open(nil, nil, sealed[keyIDSize:], []byte(name))
 	if err != nil {
-		return nil, ErrSealed
+		return nil, ErrDecrypt
 	}
 	return data, nil
 }
 
-// SealedBy returns the ID of the secret that encrypted the data.
-func SealedBy(sealed []byte) KeyID {
-	return KeyID(hex.EncodeToString(sealed[:min(sealedID, len(sealed))]))
+// SealingKeyID returns the ID of the secret that encrypted the data.
+func SealingKeyID(sealed []byte) KeyID {
+	return KeyID(hex.EncodeToString(sealed[:min(keyIDSize, len(sealed))]))
 }
 
-func (s Secret) sealer() cipher.AEAD {
+func (s Secret) newAEAD() cipher.AEAD {
 	block, err := aes.NewCipher(s.derive(labelSeal, 32))
 	if err == nil {
 		var aead cipher.AEAD

@@ -10,7 +10,7 @@ func TestSealedBytesOpenUnderTheirNameWhileTheSecretIsKnown(t *testing.T) {
 	k := fixedKeys("games", fixedSecret(1))
 	data := []byte("a private key")
 	sealed := k.Seal("edge.key", data)
-	if bytes.Contains(sealed, data) || len(sealed) != len(data)+Sealed {
+	if bytes.Contains(sealed, data) || len(sealed) != len(data)+SealOverhead {
 		t.Fatalf("sealed as %q", sealed)
 	}
 	if bytes.Equal(sealed, k.Seal("edge.key", data)) {
@@ -19,16 +19,16 @@ func TestSealedBytesOpenUnderTheirNameWhileTheSecretIsKnown(t *testing.T) {
 	if got, err := k.Open("edge.key", sealed); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("opened as %q, %v", got, err)
 	}
-	if _, err := k.Open("other.key", sealed); !errors.Is(err, ErrSealed) {
+	if _, err := k.Open("other.key", sealed); !errors.Is(err, ErrDecrypt) {
 		t.Errorf("under another name: %v", err)
 	}
 	for i := range sealed {
 		damaged := bytes.Clone(sealed)
 		damaged[i] ^= 1
-		if _, err := k.Open("edge.key", damaged); !errors.Is(err, ErrSealed) {
+		if _, err := k.Open("edge.key", damaged); !errors.Is(err, ErrDecrypt) {
 			t.Fatalf("with a damaged byte %d: %v", i, err)
 		}
-		if _, err := k.Open("edge.key", sealed[:i]); !errors.Is(err, ErrSealed) {
+		if _, err := k.Open("edge.key", sealed[:i]); !errors.Is(err, ErrDecrypt) {
 			t.Fatalf("cut at %d: %v", i, err)
 		}
 	}
@@ -43,10 +43,10 @@ func TestSealedBytesOpenUnderTheirNameWhileTheSecretIsKnown(t *testing.T) {
 	if _, err := k.Open("edge.key", sealed); err != nil {
 		t.Errorf("with a new primary secret: %v", err)
 	}
-	if err := k.Drop(SealedBy(sealed)); err != nil {
+	if err := k.Drop(SealingKeyID(sealed)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := k.Open("edge.key", sealed); !errors.Is(err, ErrSealed) {
+	if _, err := k.Open("edge.key", sealed); !errors.Is(err, ErrDecrypt) {
 		t.Errorf("after its secret was dropped: %v", err)
 	}
 }

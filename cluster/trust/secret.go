@@ -62,17 +62,17 @@ func (s Secret) derive(label string, size int) []byte {
 	return key
 }
 
-// String returns "***".
+// String implements fmt.Stringer. It redacts the secret.
 func (Secret) String() string { return "***" }
 
-// GoString returns "***", for %#v.
+// GoString implements fmt.GoStringer. It redacts the secret.
 func (Secret) GoString() string { return "***" }
 
-// LogValue returns "***", for slog.
+// LogValue implements slog.LogValuer. It redacts the secret.
 func (Secret) LogValue() slog.Value { return slog.StringValue("***") }
 
-// MarshalText returns "***", for JSON and other text encodings.
+// MarshalText implements encoding.TextMarshaler. It redacts the secret.
 func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
-// Format writes "***" for every verb, including %x and %q.
+// Format implements fmt.Formatter. It redacts the secret for every verb, including %x and %q.
 func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("***")) }

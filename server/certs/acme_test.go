@@ -64,7 +64,7 @@ func (m *memoryTable) DeleteRecords(_ context.Context, root string) error {
 }
 
 func (*memoryTable) CatchUp(context.Context) error        { return nil }
-func (*memoryTable) Spread(context.Context) error         { return nil }
+func (*memoryTable) WaitReplicated(context.Context) error { return nil }
 func (*memoryTable) Lock(context.Context, string) error   { return nil }
 func (*memoryTable) Unlock(context.Context, string) error { return nil }
 

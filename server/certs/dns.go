@@ -53,7 +53,7 @@ func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
 }
 
 // Wait blocks until all reachable nodes have the challenge record.
-func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.Spread(ctx) }
+func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.WaitReplicated(ctx) }
 
 // CleanUp deletes the challenge record that Present stored.
 func (s dnsSolver) CleanUp(ctx context.Context, c acme.Challenge) error {

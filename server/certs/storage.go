@@ -22,8 +22,8 @@ type Table interface {
 	DeleteRecords(ctx context.Context, root string) error
 	// CatchUp blocks until this node has every record that was committed before the call.
 	CatchUp(ctx context.Context) error
-	// Spread blocks until all reachable nodes have this node's records.
-	Spread(ctx context.Context) error
+	// WaitReplicated blocks until all reachable nodes have this node's records.
+	WaitReplicated(ctx context.Context) error
 	Lock(ctx context.Context, name string) error
 	Unlock(ctx context.Context, name string) error
 }

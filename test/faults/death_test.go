@@ -14,7 +14,7 @@ func TestLeaderKilledAgainAndAgain(t *testing.T) {
 			w.kill(leader)
 			w.waitForLeader(w.nodesExcept(leader)...)
 			w.waitAcks(20)
-			leader.Start().Joined()
+			leader.Start().WaitJoined()
 		}
 	})
 }
@@ -26,7 +26,7 @@ func TestFollowerKilledAndRestarted(t *testing.T) {
 			before, leader, n := w.leases(), w.Leader(), w.Follower()
 			w.kill(n)
 			w.waitAcks(50)
-			n.Start().Joined()
+			n.Start().WaitJoined()
 			w.waitAcks(20)
 			w.checkLeasesKept(before, w.nodesExcept(n)...)
 			if now := w.Leader(); now != leader {
@@ -48,7 +48,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 				n.Start()
 			}
 			for _, n := range w.All() {
-				n.Joined()
+				n.WaitJoined()
 			}
 			w.waitAcks(50)
 			if again := w.history.highestEpoch(); again <= newest {
@@ -67,7 +67,7 @@ func TestNodeComesBackAtAnotherAddress(t *testing.T) {
 			w.kill(n)
 			w.waitAcks(20)
 			n.Move([]string{"10.8.0.1", "10.8.0.2"}[i])
-			n.Start().Joined()
+			n.Start().WaitJoined()
 			w.waitAcks(20)
 			if now := n.Get().OwnStatus().Server; now != before {
 				w.t.Errorf("the server ID of %s changed from %s to %s", n.Name, before, now)

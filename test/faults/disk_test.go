@@ -16,7 +16,7 @@ import (
 func TestSlowDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
-		leader.Disk.Slow(300 * time.Millisecond)
+		leader.Disk.SetSyncDelay(300 * time.Millisecond)
 		syncs := leader.Disk.Syncs()
 		time.Sleep(testenv.Scale(4*time.Second, 30*time.Second))
 		w.waitAcks(5)
@@ -43,10 +43,10 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 		}
 		w.waitAcks(20)
 		leader.Disk.Heal() // unlike a real process, an in-process node cannot exit while goroutines are blocked on the disk
-		if err := leader.Ended(); err == nil {
+		if err := leader.WaitExit(); err == nil {
 			w.t.Error("the node exited without an error")
 		}
-		leader.Start().Joined()
+		leader.Start().WaitJoined()
 		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 	})
 }
@@ -56,13 +56,13 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
 		leader.Disk.FailSync(syscall.EIO)
-		if err := leader.Ended(); err == nil || !strings.Contains(err.Error(), syscall.EIO.Error()) {
+		if err := leader.WaitExit(); err == nil || !strings.Contains(err.Error(), syscall.EIO.Error()) {
 			w.t.Errorf("the node exited with %v, want EIO", err)
 		}
 		w.waitForLeader(w.nodesExcept(leader)...)
 		w.waitAcks(20)
 		leader.Disk.Heal()
-		leader.Start().Joined()
+		leader.Start().WaitJoined()
 		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 	})
 }
@@ -72,21 +72,21 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 func TestFullDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
-		leader.Disk.Full(true)
-		w.Until("the disk is full", func() bool {
+		leader.Disk.SetFull(true)
+		w.WaitUntil("the disk is full", func() bool {
 			if at := findLeader(w.All()...); at != nil {
 				_, _, _ = w.impostor.propose(at, noOpBatch())
 			}
-			return leader.Disk.Refused() > 0
+			return leader.Disk.RejectedFiles() > 0
 		})
 		w.waitForLeader(w.nodesExcept(leader)...)
 		w.waitAcks(20)
 		leader.Disk.Heal()
-		if leader.Now() == nil {
+		if leader.TryGet() == nil {
 			w.t.Logf("the node ended: %v", leader.Err())
 			leader.Start()
 		}
-		leader.Joined()
+		leader.WaitJoined()
 		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 	})
 }
@@ -105,10 +105,10 @@ func noOpBatch() []placement.Command {
 func TestFlippedBits(t *testing.T) {
 	t.Parallel()
 	w := newScenario(t, clustertest.NewCluster(t))
-	w.Change = func(_ string, c *cluster.Config) { c.SnapshotBytes = 16 << 10 }
+	w.Configure = func(_ string, c *cluster.Config) { c.SnapshotBytes = 16 << 10 }
 	for _, name := range []string{"n1", "n2", "n3"} {
 		w.Add(name, "eu").Start()
-		w.Node("n1").Joined()
+		w.Node("n1").WaitJoined()
 	}
 	w.waitJoined(3)
 	w.startWorkload()
@@ -116,10 +116,10 @@ func TestFlippedBits(t *testing.T) {
 	for _, file := range []string{"log-*", "snapshots/*/state.bin"} {
 		n := w.Follower()
 		before := n.Get().OwnStatus().Server
-		w.Until("the file exists", func() bool { return n.Has(file) })
+		w.WaitUntil("the file exists", func() bool { return n.HasRaftFile(file) })
 		w.kill(n)
 		n.FlipBit(file, 64+w.Rand.Int64N(900))
-		n.Start().Joined()
+		n.Start().WaitJoined()
 		if now := n.Get().OwnStatus().Server; now == before {
 			t.Errorf("%s: the node kept its server ID %s", file, now)
 		}
@@ -127,7 +127,7 @@ func TestFlippedBits(t *testing.T) {
 			t.Errorf("%s: the corruption was not logged", file)
 		}
 		w.waitAcks(20)
-		w.Voters(3)
+		w.WaitVoters(3)
 	}
 	w.verify()
 }

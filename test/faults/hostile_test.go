@@ -34,7 +34,7 @@ func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.stopWorkload()
 		extra := w.Add("n4", "eu").Start() // the fourth node is a non-voter
-		extra.Joined()
+		extra.WaitJoined()
 		w.workload = newWorkload(w)
 		before := w.leases()
 		h := newImpostor(w.t, w.Cluster, "n4")

@@ -23,17 +23,17 @@ func TestLeaderChangeEndsNoLease(t *testing.T) {
 			_, open := rest[0].Get().Table().Lease(before[leader.Name])
 			return !open
 		}
-		w.checkHoldsFor(times.Dead, "the lease of the dead leader is open, and the others hold theirs", func() bool {
+		w.checkHoldsFor(times.ExpireAfter, "the lease of the dead leader is open, and the others hold theirs", func() bool {
 			return !over() && w.allHoldLeases(rest...)
 		})
-		w.Until("the dead leader's lease expires", over)
+		w.WaitUntil("the dead leader's lease expires", over)
 		took := time.Since(began)
 		w.t.Logf("the lease expired after %v", took)
-		if took > times.Dead+2*times.FailOver+4*time.Second { // allows for a second election
+		if took > times.ExpireAfter+2*times.FailOver+4*time.Second { // allows for a second election
 			w.t.Errorf("the lease expired after %v", took)
 		}
 		w.checkLeasesKept(before, rest...)
-		leader.Start().Joined()
+		leader.Start().WaitJoined()
 	})
 }
 
@@ -53,7 +53,7 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 		w.cutOff(n)
 		began := time.Now()
 		var heldUntil time.Duration
-		w.Until("the lease expires", func() bool {
+		w.WaitUntil("the lease expires", func() bool {
 			_, open := leader.Get().Table().Lease(before[n.Name])
 			if _, held := n.Get().LeaseUntil(); held && n.Get().LeaseID() == before[n.Name] {
 				heldUntil = time.Since(began)
@@ -63,18 +63,18 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 		took := time.Since(began)
 		w.t.Logf("the node held its lease for %v, which ended after %v", heldUntil, took)
 		// The last renewal may have arrived one interval and one tick before the cut.
-		if soonest := times.Dead - times.Renew - times.Tick - 100*time.Millisecond; took < soonest {
+		if soonest := times.ExpireAfter - times.Renew - times.Tick - 100*time.Millisecond; took < soonest {
 			w.t.Errorf("the lease expired after %v, want at least %v", took, soonest)
 		}
-		if latest := times.Dead + 3*time.Second; took > latest {
+		if latest := times.ExpireAfter + 3*time.Second; took > latest {
 			w.t.Errorf("the lease expired after %v, want at most %v", took, latest)
 		}
-		if heldUntil+times.Dead-times.Lease-times.Renew > took {
+		if heldUntil+times.ExpireAfter-times.Lease-times.Renew > took {
 			w.t.Errorf("the node held its lease for %v, which ended after %v", heldUntil, took)
 		}
 		w.checkLeasesKept(before, w.nodesExcept(n)...)
 		w.Heal()
-		w.Until("the node has another lease", func() bool { s := n.Joined().LeaseID(); return s != before[n.Name] && s != 0 })
+		w.WaitUntil("the node has another lease", func() bool { s := n.WaitJoined().LeaseID(); return s != before[n.Name] && s != 0 })
 	})
 }
 
@@ -94,13 +94,13 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 				latest := map[string]time.Duration{}
 				look := func(nodes ...*clustertest.Node) {
 					for _, n := range nodes {
-						if l := n.Now(); l != nil {
+						if l := n.TryGet(); l != nil {
 							until, _ := l.LeaseUntil()
 							latest[n.Name] = until.Sub(began)
 						}
 					}
 				}
-				w.Until("there is a new leader", func() bool {
+				w.WaitUntil("there is a new leader", func() bool {
 					seen := latest
 					latest = map[string]time.Duration{}
 					look(w.All()...)
@@ -124,10 +124,10 @@ func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
 				leader.Disk.Heal()
 				w.Heal()
 				if name == "disk" {
-					_ = leader.Ended()
+					_ = leader.WaitExit()
 					leader.Start()
 				}
-				leader.Joined()
+				leader.WaitJoined()
 			})
 		})
 	}
@@ -146,11 +146,11 @@ func TestRevokedNodeIsOut(t *testing.T) {
 		if err := w.Node("n2").Get().Revoke(w.t.Context(), n.Name); err != nil {
 			w.t.Fatal(err)
 		}
-		if err := n.Ended(); err == nil {
+		if err := n.WaitExit(); err == nil {
 			w.t.Error("the node exited without an error")
 		}
 		rest := w.nodesExcept(n)
-		w.Until("its replica and its lease are gone", func() bool {
+		w.WaitUntil("its replica and its lease are gone", func() bool {
 			_, open := rest[0].Get().Table().Lease(before[n.Name])
 			return !open && len(rest[0].Get().Peers()) == 2
 		})

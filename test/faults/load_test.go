@@ -89,7 +89,7 @@ func (a *actor) run(ctx context.Context, act func(*actor)) {
 func (a *actor) pickNode() (*cluster.Node, func()) {
 	all := a.All()
 	node := all[a.rand.IntN(len(all))]
-	n, busy := node.Now(), a.busy[node.Name]
+	n, busy := node.TryGet(), a.busy[node.Name]
 	if n == nil || n.LeaseID() == 0 {
 		return nil, nil
 	}

@@ -31,12 +31,12 @@ func TestManyRooms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w.Same()
+	w.WaitConverged()
 	before := liveHeapBytes()
 	began := time.Now()
 	rooms := w.createRooms(ctx, count)
 	took := time.Since(began)
-	w.Same()
+	w.WaitConverged()
 	perRow := float64(liveHeapBytes()-before) / 3 / float64(count) // the heap holds the tables of all three nodes
 	t.Logf("%d rooms in %v, %.0f/s; %.0f bytes of memory each", count, took, float64(count)/took.Seconds(), perRow)
 	if perRow > 100+3e6/float64(count) { // each node has a fixed overhead of a few megabytes
@@ -51,7 +51,7 @@ func TestManyRooms(t *testing.T) {
 	f := w.Follower()
 	f.Restart()
 	began = time.Now()
-	f.Joined()
+	f.WaitJoined()
 	t.Logf("a node was a member %v after its restart", time.Since(began))
 	if took := time.Since(began); took > 15*time.Second+time.Duration(count)*5*time.Microsecond {
 		t.Errorf("rejoining after a restart took %v", took)

@@ -17,7 +17,7 @@ func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.waitAcks(100)
 		w.stopWorkload()
-		w.Same()
+		w.WaitConverged()
 		kept := w.Follower()
 		lost := w.nodesExcept(kept)
 		w.kill(kept)
@@ -38,7 +38,7 @@ func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 		if err != nil || report.NewGeneration <= report.Generation {
 			w.t.Fatalf("%+v, %v", report, err)
 		}
-		kept.Start().Joined()
+		kept.Start().WaitJoined()
 		w.workload = newWorkload(w)
 		w.waitAcks(20)
 		if now := w.history.highestEpoch(); now <= newest {
@@ -48,10 +48,10 @@ func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 			n.Start()
 		}
 		for _, n := range lost {
-			w.Until(n.Name+" follows", func() bool { return n.Joined().Table().Generation() == report.NewGeneration })
+			w.WaitUntil(n.Name+" follows", func() bool { return n.WaitJoined().Table().Generation() == report.NewGeneration })
 		}
 		w.waitAcks(20)
-		w.Voters(3)
+		w.WaitVoters(3)
 		for _, n := range w.All() {
 			for s := range n.Get().Table().All() {
 				if only[s.Room] {
@@ -68,10 +68,10 @@ func TestTwoClustersStayApart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.NewCluster(t)
 	a1, a2, b := c.Add("a1", "eu"), c.Add("a2", "eu"), c.Add("b1", "eu")
-	a1.Start().Joined()
-	a2.Start().Joined()
+	a1.Start().WaitJoined()
+	a2.Start().WaitJoined()
 	b.Join = nil
-	b.Start().Joined()
+	b.Start().WaitJoined()
 	ours, theirs := a1.Get().Table().Incarnation(), b.Get().Table().Incarnation()
 	if ours == theirs {
 		t.Fatal("both clusters have the same incarnation")
@@ -82,12 +82,12 @@ func TestTwoClustersStayApart(t *testing.T) {
 		a2.Kill()
 		b.Crash()
 		b.Host = a2.Host
-		b.Start().Joined()
+		b.Start().WaitJoined()
 		if poll(10*time.Second, func() bool { return bothLoggedConflict(c) }) {
 			break
 		}
 		b.Crash()
-		a2.Start().Joined()
+		a2.Start().WaitJoined()
 	}
 	if !bothLoggedConflict(c) {
 		t.Error("a1 or b1 did not log the conflict and how to join")
@@ -102,7 +102,7 @@ func TestTwoClustersStayApart(t *testing.T) {
 			t.Errorf("b1 lists %+v", m)
 		}
 	}
-	a1.Restart().Joined() // succeeds although a2's address now belongs to another cluster
+	a1.Restart().WaitJoined() // succeeds although a2's address now belongs to another cluster
 	if b.Get().Table().Incarnation() != theirs || a1.Get().Table().Incarnation() != ours {
 		t.Error("a node adopted the table of the other cluster")
 	}
@@ -110,7 +110,7 @@ func TestTwoClustersStayApart(t *testing.T) {
 	b.Crash()
 	b.Join = []string{a1.Host.Addr(clustertest.NodePort)}
 	b.Start()
-	err := b.Ended()
+	err := b.WaitExit()
 	if err == nil || !strings.Contains(err.Error(), "--join") || !strings.Contains(err.Error(), "empty data directory") {
 		t.Errorf("the node exited with %v", err)
 	}

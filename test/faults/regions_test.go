@@ -19,7 +19,7 @@ func TestThreeRegionsWithLoss(t *testing.T) {
 
 func threeRegionsWithLoss(t *testing.T) {
 	w := newScenario(t, clustertest.NewCluster(t))
-	w.Change = func(_ string, c *cluster.Config) { c.Profile = placement.MultiRegion }
+	w.Configure = func(_ string, c *cluster.Config) { c.Profile = placement.MultiRegion }
 	for i, region := range []string{"eu", "us", "ap"} {
 		w.Add([]string{"n1", "n2", "n3"}[i], region)
 	}
@@ -30,7 +30,7 @@ func threeRegionsWithLoss(t *testing.T) {
 		w.Net.SetBoth(p.a, p.b, clustertest.Path{Delay: p.rtt * time.Millisecond / 2, Jitter: 15 * time.Millisecond, Loss: 0.05})
 	}
 	for _, n := range w.All() {
-		n.Start().Joined()
+		n.Start().WaitJoined()
 	}
 	w.waitJoined(3)
 	before := w.leases()
@@ -38,7 +38,7 @@ func threeRegionsWithLoss(t *testing.T) {
 	time.Sleep(testenv.Scale(8*time.Second, 2*time.Minute))
 	w.waitAcks(20)
 	w.checkLeasesKept(before, w.All()...)
-	w.Until("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
+	w.WaitUntil("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
 
 	// Check the median duration of three elections, because a split vote occasionally makes an election slow. The test's
 	// seed does not control Raft's election timers.
@@ -69,9 +69,9 @@ func TestRegionsDieInTurn(t *testing.T) {
 
 func regionsDieInTurn(t *testing.T) {
 	w := newScenario(t, clustertest.NewCluster(t))
-	w.Change = func(_ string, c *cluster.Config) { c.Profile = placement.MultiRegion }
+	w.Configure = func(_ string, c *cluster.Config) { c.Profile = placement.MultiRegion }
 	for i, region := range []string{"eu", "eu", "us", "us", "ap"} {
-		w.Add(fmt.Sprintf("n%d", i+1), region).Start().Joined()
+		w.Add(fmt.Sprintf("n%d", i+1), region).Start().WaitJoined()
 	}
 	w.waitJoined(5)
 	w.startWorkload()

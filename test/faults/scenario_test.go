@@ -26,7 +26,7 @@ type scenario struct {
 func startScenario(t *testing.T, nodes int) *scenario {
 	t.Helper()
 	w := newScenario(t, clustertest.Form(t, nodes))
-	w.Voters(nodes)
+	w.WaitVoters(nodes)
 	return w
 }
 
@@ -38,9 +38,9 @@ func newScenario(t *testing.T, c *clustertest.Cluster) *scenario {
 func (w *scenario) waitJoined(voters int) {
 	w.t.Helper()
 	for _, n := range w.All() {
-		n.Joined()
+		n.WaitJoined()
 	}
-	w.Voters(voters)
+	w.WaitVoters(voters)
 }
 
 // startWorkload starts the workload and waits for its first results.
@@ -55,7 +55,7 @@ func (w *scenario) startWorkload() {
 func (w *scenario) waitAcks(n int) {
 	w.t.Helper()
 	want := w.history.ackCount() + n
-	w.Until("the workload progresses", func() bool { return w.history.ackCount() >= want })
+	w.WaitUntil("the workload progresses", func() bool { return w.history.ackCount() >= want })
 }
 
 // verify heals the network, stops the workload and checks the history.
@@ -63,13 +63,13 @@ func (w *scenario) verify() {
 	w.t.Helper()
 	w.Heal()
 	for _, n := range w.Running() {
-		n.Joined()
+		n.WaitJoined()
 	}
 	w.stopWorkload()
 	if w.registrations.Load() == 0 {
 		w.t.Error("no backend was attached")
 	}
-	w.Same()
+	w.WaitConverged()
 	seen := map[wire.RoomID]wire.Epoch{}
 	for s := range w.Running()[0].Get().Table().All() {
 		seen[s.Room] = s.Epoch
@@ -114,7 +114,7 @@ func (w *scenario) checkLeasesKept(before map[string]wire.LeaseID, nodes ...*clu
 // findLeader returns the first node that considers itself the leader, or nil.
 func findLeader(nodes ...*clustertest.Node) *clustertest.Node {
 	for _, n := range nodes {
-		if l := n.Now(); l != nil {
+		if l := n.TryGet(); l != nil {
 			if name, ok := l.Leader(); ok && name == n.Name {
 				return n
 			}
@@ -125,7 +125,7 @@ func findLeader(nodes ...*clustertest.Node) *clustertest.Node {
 
 func (w *scenario) waitForLeader(nodes ...*clustertest.Node) (leader *clustertest.Node) {
 	w.t.Helper()
-	w.Until("there is a new leader", func() bool { leader = findLeader(nodes...); return leader != nil })
+	w.WaitUntil("there is a new leader", func() bool { leader = findLeader(nodes...); return leader != nil })
 	return leader
 }
 

@@ -12,7 +12,7 @@ import (
 func (w *scenario) waitGossip(nodes ...*clustertest.Node) time.Duration {
 	w.t.Helper()
 	began := time.Now()
-	w.Until("gossip converges", func() bool {
+	w.WaitUntil("gossip converges", func() bool {
 		for _, n := range nodes {
 			list := n.Get().Members()
 			for _, m := range list {
@@ -39,7 +39,7 @@ func TestSplitHealsByItself(t *testing.T) {
 		w.cutOff(alone)
 		w.waitForLeader(rest...)
 		w.waitAcks(20)
-		time.Sleep(testenv.Scale(times.Dead+3*time.Second, 90*time.Second))
+		time.Sleep(testenv.Scale(times.ExpireAfter+3*time.Second, 90*time.Second))
 		w.waitAcks(20)
 		if _, held := alone.Get().LeaseUntil(); held {
 			w.t.Error("an isolated node holds a lease")
@@ -49,7 +49,7 @@ func TestSplitHealsByItself(t *testing.T) {
 		if took := w.waitGossip(w.All()...); took > 30*time.Second {
 			w.t.Errorf("gossip converged after %v, want at most 30s", took)
 		}
-		w.Until("the node has another lease", func() bool { s := alone.Joined().LeaseID(); return s != before[alone.Name] && s != 0 })
+		w.WaitUntil("the node has another lease", func() bool { s := alone.WaitJoined().LeaseID(); return s != before[alone.Name] && s != 0 })
 	})
 }
 
@@ -68,7 +68,7 @@ func TestEveryNodeAlone(t *testing.T) {
 			w.t.Errorf("gossip converged after %v, want at most 30s", took)
 		}
 		for _, n := range w.All() {
-			n.Joined()
+			n.WaitJoined()
 		}
 		w.waitAcks(50)
 	})
@@ -99,7 +99,7 @@ func (w *scenario) cutOneWay(towards bool) bool {
 	}
 	time.Sleep(testenv.Scale(0, 20*time.Second))
 	led := true
-	w.Until("the lease expires", func() bool {
+	w.WaitUntil("the lease expires", func() bool {
 		led = findLeader(leader) != nil && findLeader(w.nodesExcept(leader)...) == nil
 		_, open := leader.Get().Table().Lease(before[n.Name])
 		return !open || !led
@@ -108,15 +108,15 @@ func (w *scenario) cutOneWay(towards bool) bool {
 	if led {
 		w.t.Logf("cut towards the leader %v: the lease expired after %v", towards, took)
 		// If only responses are blocked, renewals still reach the leader until the connection times out.
-		if took > testenv.Scale(times.Dead+8*time.Second, 21*time.Second) {
+		if took > testenv.Scale(times.ExpireAfter+8*time.Second, 21*time.Second) {
 			w.t.Errorf("the lease expired after %v", took)
 		}
 		w.waitAcks(20)
 		w.checkLeasesKept(before, w.nodesExcept(n)...)
 	}
 	w.Heal()
-	w.Until("the node has another lease", func() bool {
-		s := n.Joined().LeaseID()
+	w.WaitUntil("the node has another lease", func() bool {
+		s := n.WaitJoined().LeaseID()
 		return s != 0 && (s != before[n.Name] || !led)
 	})
 	return led
@@ -129,7 +129,7 @@ func TestPairThatCannotReachEachOther(t *testing.T) {
 		pair := w.nodesExcept(w.Leader())
 		w.Net.Cut(pair[0].Host.Name(), pair[1].Host.Name())
 		w.Net.Cut(pair[1].Host.Name(), pair[0].Host.Name())
-		time.Sleep(testenv.Scale(times.Dead+2*time.Second, 40*time.Second))
+		time.Sleep(testenv.Scale(times.ExpireAfter+2*time.Second, 40*time.Second))
 		for i, n := range pair {
 			for _, st := range n.Get().Status(w.t.Context()) {
 				if other := pair[1-i].Name; (st.Error != "") != (st.Node == other) {
@@ -157,11 +157,11 @@ func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 		w.waitAcks(50)
 		term := leader.Get().OwnStatus().Term
 		w.Heal()
-		w.Until("the node has a new server ID", func() bool {
-			st := n.Joined().OwnStatus()
+		w.WaitUntil("the node has a new server ID", func() bool {
+			st := n.WaitJoined().OwnStatus()
 			return st.Server != server && st.Lease != before[n.Name] && st.Lease != 0
 		})
-		w.Voters(3)
+		w.WaitVoters(3)
 		w.checkLeasesKept(before, w.nodesExcept(n)...)
 		if now := leader.Get().OwnStatus().Term; now > term+1 { // allows for one unrelated election
 			w.t.Errorf("term %d became %d", term, now)
