@@ -7,11 +7,11 @@ import (
 )
 
 // ErrMemory means that the connection was closed to free memory, because its Budget was exhausted.
-var ErrMemory = errors.New("pipe: out of buffer memory, connection closed")
+var ErrMemory = errors.New("pipe: connection closed because the memory budget is exhausted")
 
 // Budget limits the total buffer memory of many connections and requests. Small buffers are not counted.
 //
-// Usage is tracked per owner, an ID that the caller chooses, for example one for each app. When the limit is reached, the
+// Usage is tracked per owner. An owner is an ID that the caller chooses, such as the hash of an app ID. At the limit, the
 // Budget finds the owner that uses the most memory and closes that owner's largest connection.
 //
 // All methods are safe for concurrent use. A nil Budget has no limit.
@@ -32,8 +32,9 @@ func NewBudget(max int64) *Budget {
 	return &Budget{max: max, byOwner: make(map[uint64]int64), conns: make(map[*Conn]struct{})}
 }
 
-// Reserve reserves n bytes for an owner and reports whether it succeeded. It may close connections of owners that use more
-// memory. Reservations cannot be evicted, so they are limited to a quarter of the Budget per owner and half in total.
+// Reserve reserves n bytes for an owner and reports whether it succeeded. To make space, it may close connections of owners
+// that use more memory than this owner. Reservations cannot be evicted, so they are limited to a quarter of the Budget per
+// owner and half in total.
 func (b *Budget) Reserve(owner uint64, n int) bool {
 	if b == nil {
 		return true
@@ -41,7 +42,7 @@ func (b *Budget) Reserve(owner uint64, n int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	usage := b.byOwner[owner] + int64(n)
-	if b.reserved+int64(n) > b.max/2 || usage > b.max/4 || !b.free(int64(n), usage) {
+	if b.reserved+int64(n) > b.max/2 || usage > b.max/4 || !b.evictToFit(int64(n), usage) {
 		return false
 	}
 	b.reserved += int64(n)
@@ -61,7 +62,7 @@ func (b *Budget) Unreserve(owner uint64, n int) {
 }
 
 // Used returns the number of bytes in use and the number of connections that the Budget has closed.
-func (b *Budget) Used() (bytes int64, cuts uint64) {
+func (b *Budget) Used() (bytes int64, evictions uint64) {
 	if b == nil {
 		return 0, 0
 	}
@@ -77,14 +78,14 @@ func (b *Budget) add(owner uint64, n int64) {
 	}
 }
 
-// free closes connections until n bytes are available, and reports whether it succeeded. It spares owners that use at most
-// threshold bytes.
+// evictToFit closes connections until n bytes are available, and reports whether it succeeded. It spares owners that use at
+// most threshold bytes.
 //
 // Closing a connection may free less than expected, because other connections can refer to the same shared messages. A later
 // call then closes more connections.
-func (b *Budget) free(n, threshold int64) bool {
+func (b *Budget) evictToFit(n, threshold int64) bool {
 	for b.used-b.freeing+n > b.max {
-		c := b.largest()
+		c := b.pickVictim()
 		if c == nil || b.byOwner[c.owner] <= threshold {
 			return false
 		}
@@ -103,16 +104,15 @@ func (b *Budget) free(n, threshold int64) bool {
 	return true
 }
 
-// largest returns the connection to evict. It picks the owner that uses the most memory, and then that owner's connection
-// with the most buffered bytes.
-func (b *Budget) largest() (victim *Conn) {
+// pickVictim returns the largest connection of the owner that uses the most memory, or nil if no connection is charged.
+func (b *Budget) pickVictim() (victim *Conn) {
 	for c := range b.conns {
 		if victim == nil {
 			victim = c
 			continue
 		}
 		usage, victimUsage := b.byOwner[c.owner], b.byOwner[victim.owner]
-		if usage > victimUsage || usage == victimUsage && c.weight() > victim.weight() {
+		if usage > victimUsage || usage == victimUsage && c.reclaimableBytes() > victim.reclaimableBytes() {
 			victim = c
 		}
 	}
@@ -133,8 +133,8 @@ const (
 	budgetReleased
 )
 
-// weight returns an upper bound for the bytes that closing the connection frees.
-func (c *Conn) weight() int64 { return c.charged + c.backlogged.Load() }
+// reclaimableBytes returns an upper bound for the bytes that closing the connection frees.
+func (c *Conn) reclaimableBytes() int64 { return c.charged + c.backlogged.Load() }
 
 // Charge counts n more bytes against the connection's Budget. A negative n releases bytes. If the charge exhausts the
 // Budget, this connection or another may be closed.
@@ -155,7 +155,7 @@ func (c *Conn) Charge(n int) {
 	}
 	b.add(c.owner, int64(n))
 	if n > 0 {
-		b.free(0, 0)
+		b.evictToFit(0, 0)
 	}
 }
 
@@ -205,18 +205,18 @@ var sharedPool = sync.Pool{New: func() any { return new(Shared) }}
 
 // Share copies p into a message for [Writer.Append]. The caller holds one reference and must call Release.
 func (b *Budget) Share(owner uint64, p []byte) *Shared {
-	return b.adopt(owner, append(TakeBuffer(len(p)), p...))
+	return b.shareNoCopy(owner, append(TakeBuffer(len(p)), p...))
 }
 
-// adopt is like Share but takes ownership of buf instead of copying it. buf must come from TakeBuffer.
-func (b *Budget) adopt(owner uint64, buf []byte) *Shared {
+// shareNoCopy is like Share but takes ownership of buf, which must come from TakeBuffer.
+func (b *Budget) shareNoCopy(owner uint64, buf []byte) *Shared {
 	s := sharedPool.Get().(*Shared)
 	s.b, s.budget, s.owner = buf, b, owner
 	s.refs.Store(1)
 	if b != nil {
 		b.mu.Lock()
 		b.add(owner, int64(cap(s.b)))
-		b.free(0, 0)
+		b.evictToFit(0, 0)
 		b.mu.Unlock()
 	}
 	return s

@@ -11,7 +11,6 @@ import (
 	"time"
 )
 
-// memoryConn returns a Conn over net.Pipe, and the peer's end.
 func memoryConn(opt Options) (*Conn, net.Conn) {
 	a, b := net.Pipe()
 	opt.MaxPending = 1 << 30
@@ -192,7 +191,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	}
 }
 
-// A peer that never finishes its message is disconnected when its read buffer exhausts the budget.
+// A peer that never finishes its message is disconnected once the Reader's buffer exhausts the budget.
 func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 	budget := NewBudget(1 << 20)
 	a, peer := net.Pipe()

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrSlow means that the peer read too slowly and exceeded a limit in [Options].
-var ErrSlow = errors.New("pipe: peer is too slow to read its pending data")
+var ErrSlow = errors.New("pipe: peer is reading too slowly")
 
 // Options limits the data that a Conn buffers for a slow peer.
 type Options struct {
@@ -21,8 +21,8 @@ type Options struct {
 	MaxPending int
 	// Stall is how long the Conn waits for a peer that has stopped reading, before disconnecting the peer.
 	Stall time.Duration
-	// MaxDelay, if positive, makes a Writer keep its unsent bytes until the Conn has drained. A peer that does not read that
-	// backlog within MaxDelay is disconnected. Large messages get more time.
+	// MaxDelay, if positive, is how long a peer may take to read a Writer's backlog before being disconnected. Large
+	// messages extend the limit. With MaxDelay set, a Writer holds back new bytes until the Conn has drained.
 	MaxDelay time.Duration
 	// Budget limits the memory of all connections that share it. Nil means unlimited.
 	Budget *Budget
@@ -33,7 +33,7 @@ const (
 	defaultStall      = 10 * time.Second
 )
 
-// Conn is a net.Conn whose Write never blocks. It is safe for concurrent use, and concurrent writes are never interleaved.
+// Conn is a net.Conn with a non-blocking Write. It is safe for concurrent use, and concurrent writes are never interleaved.
 type Conn struct {
 	net.Conn
 	raw       syscall.RawConn // nil if the underlying connection has no file descriptor
@@ -67,9 +67,9 @@ type Conn struct {
 	peeked    int16 // the byte that PeekByte consumed, or -1
 	shortRead bool  // the last non-blocking read emptied the socket
 
-	outWaits bool // whether writeSocket waits until the socket is writable; only the writing goroutine uses this field
-	writing  bool // a goroutine is writing to the socket
-	closing  bool // CloseAfterFlush was called
+	waitWritable bool // whether writeSocket waits until the socket is writable; only the writing goroutine uses this field
+	writing      bool // a goroutine is writing to the socket
+	closing      bool // CloseAfterFlush was called
 }
 
 // NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
@@ -111,7 +111,7 @@ func Base(c net.Conn) *Conn {
 	}
 }
 
-const tlsRecord = 16 << 10
+const maxTLSRecord = 16 << 10
 
 // enqueueAndUnlock queues p, starts the drain goroutine if needed, and unlocks c.mu. On success it returns total.
 func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
@@ -283,7 +283,7 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 		return
 	}
 	c.closing = true
-	c.lingerLocked(linger, math.MaxInt, 0)
+	c.startLingerTimerLocked(linger, math.MaxInt, 0)
 	busy := c.writing
 	c.mu.Unlock()
 	if !busy {
@@ -291,20 +291,20 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	}
 }
 
-// lingerLocked closes the Conn after linger, unless the peer is still reading. before is the number of undelivered bytes at
-// the last check, and idle is the time without progress.
-func (c *Conn) lingerLocked(linger time.Duration, before int, idle time.Duration) {
+// startLingerTimerLocked closes the Conn after linger, unless the peer is still reading. lastUndelivered is the number of
+// undelivered bytes at the previous check, and idle is the time without progress.
+func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int, idle time.Duration) {
 	c.linger = time.AfterFunc(linger, func() {
-		left := c.Pending() + c.unacked()
+		left := c.Pending() + c.unackedBytes()
 		if c.raw == nil {
 			left++ // delivery cannot be confirmed without a socket
 		}
-		if idle += linger; left < before {
+		if idle += linger; left < lastUndelivered {
 			idle = 0
 		}
 		c.mu.Lock()
 		if c.err == nil && left > 0 && idle < time.Duration(c.stall)*time.Millisecond {
-			c.lingerLocked(linger, left, idle)
+			c.startLingerTimerLocked(linger, left, idle)
 			c.mu.Unlock()
 			return
 		}

@@ -1,7 +1,7 @@
 // Package pipe does the socket I/O of clients, tunnels and links. It batches system calls, keeps no buffer for an idle
 // connection, and never blocks a writer.
 //
-//   - [Conn] is a net.Conn whose Write never blocks, even under TLS. It disconnects a peer that reads too slowly.
+//   - [Conn] is a net.Conn with a non-blocking Write, even under TLS. It disconnects a peer that reads too slowly.
 //   - [Writer] combines the writes of many goroutines into one batch.
 //   - [Reader] waits for input without a buffer.
 //   - [Shared] is a message that many Writers send from a single copy.

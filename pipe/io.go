@@ -178,8 +178,8 @@ func (w *Writer) Acquire() []byte {
 	return w.buf
 }
 
-// Release makes b the current batch and unlocks the Writer. b is the result of Acquire plus any appended bytes. It is
-// discarded if the connection has failed.
+// Release makes b the current batch and unlocks the Writer. b must be the result of Acquire plus any appended bytes. If the
+// connection has failed, Release discards b.
 func (w *Writer) Release(b []byte) {
 	if w.err != nil || len(b) == 0 {
 		ReturnBuffer(b)
@@ -192,7 +192,7 @@ func (w *Writer) Release(b []byte) {
 // Flush writes the batch, unless another goroutine is already flushing. It returns the connection's first error.
 func (w *Writer) Flush() error {
 	w.mu.Lock()
-	if w.flushing || w.empty() || w.full() {
+	if w.flushing || w.isEmptyLocked() || w.destinationFull() {
 		return w.skipAndUnlock()
 	}
 	w.flushing = true
@@ -203,7 +203,7 @@ func (w *Writer) Flush() error {
 // system call then carries many messages. If the batch did not grow, later calls skip Gosched with exponential backoff.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
-	if w.flushing || w.empty() {
+	if w.flushing || w.isEmptyLocked() {
 		return w.skipAndUnlock()
 	}
 	w.flushing = true
@@ -219,16 +219,16 @@ func (w *Writer) FlushShared() error {
 	} else if w.yieldSkips > 0 {
 		w.yieldSkips--
 	}
-	if w.full() {
+	if w.destinationFull() {
 		w.flushing = false
 		return w.skipAndUnlock()
 	}
 	return w.writeAndUnlock()
 }
 
-// full reports whether the destination has a Full method that returns true. The Writer then keeps its batch, and the
-// destination's owner must call Flush once there is space.
-func (w *Writer) full() bool {
+// destinationFull reports whether the destination signals backpressure through an optional Full method. The Writer then
+// keeps its batch, and the destination's owner must call Flush once there is space.
+func (w *Writer) destinationFull() bool {
 	if w.base != nil {
 		return false
 	}
@@ -236,9 +236,8 @@ func (w *Writer) full() bool {
 	return ok && c.Full()
 }
 
-// empty reports whether there is nothing to write. The caller holds the lock.
-func (w *Writer) empty() bool {
-	return len(w.buf) == 0 && (w.backlog == nil || w.backlog.left == 0 && len(w.backlog.gathered) == 0)
+func (w *Writer) isEmptyLocked() bool {
+	return len(w.buf) == 0 && (w.backlog == nil || w.backlog.remaining == 0 && len(w.backlog.nextInserts) == 0)
 }
 
 // skipAndUnlock ends a flush without writing and returns the Writer's error. If the Writer is paused, skipAndUnlock also
@@ -255,7 +254,7 @@ func (w *Writer) skipAndUnlock() error {
 // writeAndUnlock writes until the batch is empty, a write fails, or the Writer has to pause. The caller must hold w.mu and
 // have set w.flushing.
 func (w *Writer) writeAndUnlock() error {
-	for calls := 0; w.err == nil && !w.empty(); calls++ {
+	for calls := 0; w.err == nil && !w.isEmptyLocked(); calls++ {
 		if calls == maxWritesPerFlush {
 			w.mu.Unlock()
 			go func() {
@@ -264,10 +263,10 @@ func (w *Writer) writeAndUnlock() error {
 			}()
 			return nil
 		}
-		if w.base != nil && w.base.resumeLater(w) {
+		if w.base != nil && w.base.pauseIfPending(w) {
 			return w.pauseAndUnlock()
 		}
-		out, pooled := w.next()
+		out, pooled := w.takeNextWrite()
 		w.inFlight = len(out)
 		w.mu.Unlock()
 		err := w.send(out)
@@ -297,8 +296,9 @@ func (w *Writer) writeAndUnlock() error {
 	return err
 }
 
-// next returns the bytes for the next write. If pooled is true, the caller must pass out to ReturnBuffer after writing.
-func (w *Writer) next() (out []byte, pooled bool) {
+// takeNextWrite returns the bytes for the next write. If pooled is true, the caller must pass out to ReturnBuffer after
+// writing.
+func (w *Writer) takeNextWrite() (out []byte, pooled bool) {
 	if w.backlog == nil && (len(w.buf) <= pieceSize || w.base == nil || w.base.maxDelay == 0) {
 		out, w.buf = w.buf, nil
 		return out, true
@@ -339,7 +339,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 // WriteLayered writes p to upper, a layer over c such as *tls.Conn. It collects the resulting TLS records and passes them to
 // the kernel together, which saves system calls. The records must fit in MaxPending bytes.
 func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
-	if len(p) <= tlsRecord {
+	if len(p) <= maxTLSRecord {
 		return upper.Write(p)
 	}
 	c.mu.Lock()
@@ -383,7 +383,7 @@ func (c *Conn) writeNow(p []byte) (int, error) {
 
 // tryWrite writes to the socket once and returns the unwritten bytes. If wait is set, it waits until the socket is writable.
 func (c *Conn) tryWrite(p []byte, wait bool) ([]byte, error) {
-	c.out, c.outErr, c.outWaits = p, 0, wait
+	c.out, c.outErr, c.waitWritable = p, 0, wait
 	err := c.raw.Write(c.writeFunc)
 	rest := c.out
 	c.out = nil
@@ -407,10 +407,10 @@ func (c *Conn) writeSocket(fd uintptr) bool {
 			}
 		case err == syscall.EINTR:
 		case err == syscall.EAGAIN:
-			return progress || !c.outWaits
+			return progress || !c.waitWritable
 		default:
 			c.outErr = syscall.EIO
-			if errno, ok := err.(syscall.Errno); ok { //nolint:errorlint // it is never wrapped
+			if errno, ok := err.(syscall.Errno); ok { //nolint:errorlint // writeFD returns an unwrapped Errno
 				c.outErr = errno
 			}
 			return true
@@ -419,9 +419,9 @@ func (c *Conn) writeSocket(fd uintptr) bool {
 	return true
 }
 
-// resumeLater reports whether w has to pause because the Conn still has pending bytes. If so, the Conn calls w.resume after
+// pauseIfPending reports whether w has to pause because the Conn still has pending bytes. If so, the Conn calls w.resume after
 // writing those bytes. Without MaxDelay a Writer never pauses.
-func (c *Conn) resumeLater(w *Writer) bool {
+func (c *Conn) pauseIfPending(w *Writer) bool {
 	if c.maxDelay == 0 || c.queued.Load() == 0 {
 		return false
 	}

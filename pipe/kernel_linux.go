@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// unacked returns how many bytes in the kernel's buffer the peer has not acknowledged.
-func (c *Conn) unacked() int {
+// unackedBytes returns how many bytes in the kernel's buffer the peer has not acknowledged.
+func (c *Conn) unackedBytes() int {
 	var n int32
 	if c.raw != nil {
 		_ = c.raw.Control(func(fd uintptr) {

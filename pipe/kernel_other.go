@@ -2,7 +2,7 @@
 
 package pipe
 
-// unacked returns 0, because counting unacknowledged bytes is implemented only on Linux.
-func (c *Conn) unacked() int { return 0 }
+// unackedBytes returns 0, because counting unacknowledged bytes is implemented only on Linux.
+func (c *Conn) unackedBytes() int { return 0 }
 
 func (c *Conn) limitUnsent() {}

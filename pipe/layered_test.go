@@ -39,16 +39,16 @@ func TestRecordsOfOneWriteTakeOneCall(t *testing.T) {
 	}
 }
 
-type wrapped struct{ net.Conn }
+type wrappedConn struct{ net.Conn }
 
-func (w wrapped) NetConn() net.Conn { return w.Conn }
+func (w wrappedConn) NetConn() net.Conn { return w.Conn }
 
 func TestBaseLooksBelowEveryLayer(t *testing.T) {
 	secure, client := readerPair(t, true)
-	if got := Base(wrapped{wrapped{secure}}); got == nil || got != Base(secure) {
+	if got := Base(wrappedConn{wrappedConn{secure}}); got == nil || got != Base(secure) {
 		t.Errorf("found %v", got)
 	}
-	if got := Base(wrapped{client}); got != nil {
+	if got := Base(wrappedConn{client}); got != nil {
 		t.Errorf("found %v below a connection that has no Conn", got)
 	}
 }

@@ -35,7 +35,7 @@ func tcpPair(t testing.TB) (a, b net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
-	// Small kernel buffers force the Conn to queue bytes. If they were much smaller, loopback TCP would take seconds to
+	// Small kernel buffers force the Conn to queue bytes. With much smaller buffers, loopback TCP would take seconds to
 	// reopen a closed window.
 	_, _ = a.(*net.TCPConn).SetWriteBuffer(256<<10), b.(*net.TCPConn).SetReadBuffer(256<<10)
 	_ = b.SetDeadline(time.Now().Add(testTimeout))

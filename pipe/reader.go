@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// Reader reads a connection into a pooled buffer, which it holds only while there are unread bytes. It is not safe for
-// concurrent use.
+// Reader reads from a connection into a pooled buffer, and returns the buffer to the pool once all bytes are consumed. A
+// Reader is not safe for concurrent use.
 //
 // Waiting without a buffer requires a [Conn] over a socket, or over a connection with an Await() error method. On other
 // connections the Reader keeps its buffer while it waits.
@@ -78,8 +78,8 @@ func (rd *Reader) fillError(err error) ([]byte, error) {
 	return rd.Buffered(), err
 }
 
-// PeekByte waits for the first byte and returns it without consuming it. Call it from the reading goroutine, before using a
-// Reader.
+// PeekByte waits for the connection's first byte, and returns the byte without consuming it. Call PeekByte from the reading
+// goroutine, before using a Reader.
 func (c *Conn) PeekByte() (byte, error) {
 	if c.peeked >= 0 {
 		return byte(c.peeked), nil

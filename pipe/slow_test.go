@@ -13,21 +13,22 @@ import (
 	"time"
 )
 
-// socket is one end of a socket pair. Blocked writes poll with time.Sleep, so that deadlines follow synctest's fake clock.
-type socket struct {
+// pollingSocket is one end of a socket pair. Blocked writes poll with time.Sleep, so that deadlines follow synctest's fake
+// clock.
+type pollingSocket struct {
 	net.Conn // only used for Close
 	fd       int
 	deadline time.Time
 }
 
-func (s *socket) SetWriteDeadline(t time.Time) error {
+func (s *pollingSocket) SetWriteDeadline(t time.Time) error {
 	s.deadline = t
 	return nil
 }
 
-func (s *socket) SyscallConn() (syscall.RawConn, error) { return rawSocket{s}, nil }
+func (s *pollingSocket) SyscallConn() (syscall.RawConn, error) { return rawSocket{s}, nil }
 
-type rawSocket struct{ s *socket }
+type rawSocket struct{ s *pollingSocket }
 
 func (r rawSocket) Control(f func(fd uintptr)) error {
 	return r.Write(func(fd uintptr) bool { f(fd); return true })
@@ -44,7 +45,7 @@ func (r rawSocket) Write(f func(fd uintptr) bool) error {
 	return nil
 }
 
-// socketPair returns a socket and a function that reads from its peer.
+// socketPair returns one end of a Unix socket pair, and a function that reads from the other end.
 func socketPair(t *testing.T) (net.Conn, func(p []byte) (int, error)) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -57,7 +58,7 @@ func socketPair(t *testing.T) (net.Conn, func(p []byte) (int, error)) {
 		}
 	}
 	closed, _ := net.Pipe()
-	return &socket{Conn: closed, fd: fds[0]}, func(p []byte) (int, error) { return syscall.Read(fds[1], p) }
+	return &pollingSocket{Conn: closed, fd: fds[0]}, func(p []byte) (int, error) { return syscall.Read(fds[1], p) }
 }
 
 func TestSlowPeerThatMakesProgressIsNotCut(t *testing.T) {

@@ -46,26 +46,26 @@ func (w *Writer) Append(b, p []byte, m *Shared) []byte {
 	}
 	l := w.ensureBacklog()
 	m.refs.Add(1)
-	l.gathered = append(l.gathered, insert{len(b), p, m})
+	l.nextInserts = append(l.nextInserts, insert{len(b), p, m})
 	w.addBacklogged(len(p))
 	return b
 }
 
 func (w *Writer) ensureBacklog() *backlog {
 	if w.backlog == nil {
-		w.backlog = backlogs.Get().(*backlog)
+		w.backlog = backlogPool.Get().(*backlog)
 	}
 	return w.backlog
 }
 
 func (w *Writer) nextFromBacklog() (out []byte, pooled bool) {
 	l := w.ensureBacklog()
-	if l.left == 0 {
-		l.begin(w.buf)
+	if l.remaining == 0 {
+		l.startBatch(w.buf)
 		w.addBacklogged(len(w.buf))
 		w.buf = nil
 	}
-	out, pooled = l.piece()
+	out, pooled = l.takePiece()
 	w.addBacklogged(-len(out))
 	return out, pooled
 }
@@ -81,13 +81,13 @@ func (w *Writer) pauseAndUnlock() error {
 	w.paused = true
 	l := w.ensureBacklog()
 	if n := len(w.buf); n >= pieceSize/2 {
-		l.seal(w.base.budget.adopt(w.base.currentOwner(), w.buf))
+		l.seal(w.base.budget.shareNoCopy(w.base.currentOwner(), w.buf))
 		w.buf = nil
 		w.addBacklogged(n)
 	}
 	pending := len(w.buf) + int(w.base.backlogged.Load())
-	// Even an empty backlog is charged, because the Budget can evict only connections with a nonzero charge.
-	if held := backlogSize + cap(w.buf) + cap(l.own); held != l.charged {
+	// Charge even an empty backlog, because the Budget can evict only connections with a nonzero charge.
+	if held := backlogOverhead + cap(w.buf) + cap(l.buf); held != l.charged {
 		w.base.Charge(held - l.charged)
 		l.charged = held
 	}
@@ -96,7 +96,7 @@ func (w *Writer) pauseAndUnlock() error {
 	case before != nil:
 	case w.base.evicted.Load():
 		w.err = ErrMemory
-	case pending > int(w.base.maxPending) || l.overdue(pending, time.Duration(w.base.maxDelay)*time.Millisecond):
+	case pending > int(w.base.maxPending) || l.checkOverdue(pending, time.Duration(w.base.maxDelay)*time.Millisecond):
 		w.err = ErrSlow
 	}
 	err := w.err
@@ -121,17 +121,17 @@ func (w *Writer) resume() {
 func (w *Writer) releaseBacklog() {
 	l := w.backlog
 	w.backlog = nil
-	w.addBacklogged(-l.left)
-	for i := range l.gathered {
-		w.addBacklogged(-len(l.gathered[i].p))
+	w.addBacklogged(-l.remaining)
+	for i := range l.nextInserts {
+		w.addBacklogged(-len(l.nextInserts[i].p))
 	}
-	release(l.gathered)
-	l.finish()
+	releaseInserts(l.nextInserts)
+	l.releaseBatch()
 	if l.charged > 0 {
 		w.base.Charge(-l.charged)
 	}
-	*l = backlog{ins: l.ins, gathered: l.gathered[:0]}
-	backlogs.Put(l)
+	*l = backlog{inserts: l.inserts, nextInserts: l.nextInserts[:0]}
+	backlogPool.Put(l)
 }
 
 const (

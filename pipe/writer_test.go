@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// busyConn appends another message during each Write, until stop is set.
+// busyConn simulates concurrent senders. Each Write appends another message to the Writer, until stop is set.
 type busyConn struct {
 	w      *Writer
 	writes atomic.Int32
@@ -45,38 +45,38 @@ func TestFlushReturnsWhileOthersWrite(t *testing.T) {
 	}
 }
 
-// stepConn blocks each write until pass is closed.
-type stepConn struct {
+// gatedConn blocks each Write until the test closes the unblock channel.
+type gatedConn struct {
 	net.Conn
-	begun, pass chan struct{}
-	events      chan string
+	started, unblock chan struct{}
+	events           chan string
 }
 
-func (c *stepConn) Write(p []byte) (int, error) {
-	c.begun <- struct{}{}
-	<-c.pass
+func (c *gatedConn) Write(p []byte) (int, error) {
+	c.started <- struct{}{}
+	<-c.unblock
 	c.events <- string(p)
 	return len(p), nil
 }
 
-func (c *stepConn) Close() error {
+func (c *gatedConn) Close() error {
 	c.events <- "closed"
 	return nil
 }
 
 // CloseAfterFlush writes the whole batch, even during another goroutine's write.
 func TestCloseAfterFlushWaitsForAConcurrentWrite(t *testing.T) {
-	c := &stepConn{begun: make(chan struct{}, 4), pass: make(chan struct{}), events: make(chan string, 4)}
+	c := &gatedConn{started: make(chan struct{}, 4), unblock: make(chan struct{}), events: make(chan string, 4)}
 	w := NewWriter(c)
 	w.Release(append(w.Acquire(), "first"...))
 	flushed := make(chan error)
 	go func() { flushed <- w.Flush() }()
-	<-c.begun
+	<-c.started
 	w.Release(append(w.Acquire(), "goodbye"...))
 	closed := make(chan struct{})
 	go func() { w.CloseAfterFlush(time.Second); close(closed) }()
 	<-closed
-	close(c.pass)
+	close(c.unblock)
 	if err := <-flushed; err != nil {
 		t.Error(err)
 	}
@@ -128,7 +128,7 @@ func (c *countingConn) Write(p []byte) (int, error) {
 }
 
 func TestFlushSharedBatchesRunnableGoroutines(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that goroutines interleave only when they yield
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // makes goroutines interleave only when they yield
 	c := &countingConn{}
 	w := NewWriter(c)
 	var all sync.WaitGroup

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Yield lets other goroutines run, including those whose network input has just arrived.
+// Yield lets other goroutines run, including goroutines that have just received network input.
 //
 // runtime.Gosched is insufficient, because a busy runtime polls the network only every 10 ms. Yield writes a byte to an OS
 // pipe and waits until the network poller reports the pipe as readable.

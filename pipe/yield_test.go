@@ -35,7 +35,7 @@ func TestYieldLetsReadersRun(t *testing.T) {
 		if Yield(); read.Load() <= i {
 			late++
 		}
-		<-received // the OS may suspend the reader's thread, and that must count as only one late byte
+		<-received // wait for the reader, so that one OS scheduling delay counts only once
 	}
 	if late > 10 { // the kernel may deliver a byte a moment later
 		t.Errorf("%d of 100 bytes had not been read after Yield", late)

@@ -28,10 +28,10 @@ func (n *node) initQUIC() (err error) {
 	})
 	n.quic, err = quicport.New(cfg, quicport.Deps{
 		TLS: n.quicTLS,
-		Native: func(ctx context.Context, s *quicport.Stream) {
+		ServeNative: func(ctx context.Context, s *quicport.Stream) {
 			n.serveStream(ctx, s, client.StreamInfo{Transport: "quic", Send: s.SendDatagram})
 		},
-		Others: map[string]quicport.Handler{webtransport.ALPN: browsers.Serve},
+		Handlers: map[string]quicport.Handler{webtransport.ALPN: browsers.Serve},
 	})
 	return err
 }
@@ -55,7 +55,7 @@ func (n *node) initUDP() (err error) {
 	if len(n.sockets.udp["udp"]) == 0 {
 		return nil
 	}
-	cfg, deps := udpport.Default(), udpport.Deps{Native: n.serveUDP}
+	cfg, deps := udpport.Default(), udpport.Deps{ServeNative: n.serveUDP}
 	if cfg.Plain = n.cfg.InsecureUDP; cfg.Plain {
 		n.log.Warn("UDP traffic is not encrypted because --insecure-udp is set", "addresses", n.sockets.addresses()["udp"])
 	} else {

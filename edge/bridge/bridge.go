@@ -89,7 +89,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, 
 		return b.Accept(from, backend, gen, flow)
 	}
 	var err error
-	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, Notified: b.HandleNotice, Log: e.Log})
+	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: b.HandleNotice, Log: e.Log})
 	return b, err
 }
 

@@ -22,10 +22,10 @@ func (b *countingSession) Datagram([]byte)   {}
 func (b *countingSession) Flush()            {}
 func (b *countingSession) Leave()            {}
 
-var kinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
+var transportKinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 
-// pair returns a joined client without a reader goroutine, its session, and the remote socket.
-func pair(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
+// newJoinedClient returns a joined client without a reader goroutine, its session, and the remote socket.
+func newJoinedClient(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -51,18 +51,18 @@ func pair(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
 	}
 	hs := &handshake{srv: srv, pc: pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, MaxDelay: cfg.MaxDelay})}
 	hs.nc = hs.pc
-	hs.rd = pipe.NewReader(hs.nc, headBuffer)
-	cl := hs.newClient(kind, sessionBuffer)
+	hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
+	cl := hs.newClient(kind, sessionBufferSize)
 	session := &countingSession{}
 	cl.session, cl.maxMessage, cl.hs = session, 1<<20, nil
 	switch kind {
 	case "ws":
 		cl.transport = &legacyWS{webSocket: webSocket{c: cl}}
 	case "tcp":
-		cl.transport = &legacyTCP{c: cl, phase: firstDone}
+		cl.transport = &legacyTCP{c: cl, phase: phaseFramed}
 	default:
 		n := newNative(cl)
-		n.expect, n.helloSent = 1, true
+		n.expectedSeq, n.helloSent = 1, true
 		if kind == "ws_native" {
 			n.ws = &webSocket{c: cl}
 		}
@@ -72,8 +72,8 @@ func pair(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
 	return cl, session, c
 }
 
-// batch encodes eight client messages of 64 bytes.
-func batch(kind string, seq uint64) []byte {
+// encodeClientBatch encodes eight client messages of 64 bytes.
+func encodeClientBatch(kind string, seq uint64) []byte {
 	var b []byte
 	payload := make([]byte, 64)
 	for i := range uint64(8) {
@@ -96,16 +96,17 @@ func batch(kind string, seq uint64) []byte {
 // resetSequence rewinds a native client's expected sequence number, so that the same batch can be sent again.
 func resetSequence(c *client) {
 	if n, ok := c.transport.(*native); ok {
-		n.expect = 1
+		n.expectedSeq = 1
 	}
 }
 
-// BenchmarkDown passes eight messages from the socket to the Session. It must not allocate.
+// BenchmarkDown measures the path from the socket to the Session, with eight messages per iteration. It should report zero
+// allocations.
 func BenchmarkDown(b *testing.B) {
-	for _, kind := range kinds {
+	for _, kind := range transportKinds {
 		b.Run(kind, func(b *testing.B) {
-			cl, session, c := pair(b, kind)
-			in := batch(kind, 1)
+			cl, session, c := newJoinedClient(b, kind)
+			in := encodeClientBatch(kind, 1)
 			b.ReportAllocs()
 			for range b.N {
 				resetSequence(cl)
@@ -116,7 +117,7 @@ func BenchmarkDown(b *testing.B) {
 					if _, err := cl.rd.Fill(1); err != nil {
 						b.Fatal(err)
 					}
-					if _, ok := cl.consume(); !ok {
+					if _, ok := cl.handleBuffered(); !ok {
 						b.Fatal("session ended")
 					}
 				}
@@ -125,13 +126,14 @@ func BenchmarkDown(b *testing.B) {
 	}
 }
 
-// BenchmarkUp passes eight messages from Deliver to the socket. It must not allocate.
+// BenchmarkUp measures the path from Deliver to the socket, with eight messages per iteration. It should report zero
+// allocations.
 func BenchmarkUp(b *testing.B) {
-	for _, kind := range kinds {
+	for _, kind := range transportKinds {
 		b.Run(kind, func(b *testing.B) {
-			cl, _, c := pair(b, kind)
+			cl, _, c := newJoinedClient(b, kind)
 			payload, in := make([]byte, 64), make([]byte, 64<<10)
-			size := len(upBatch(cl, payload))
+			size := len(encodeServerBatch(cl, payload))
 			b.ReportAllocs()
 			for range b.N {
 				for range 8 {
@@ -146,7 +148,7 @@ func BenchmarkUp(b *testing.B) {
 	}
 }
 
-func upBatch(c *client, payload []byte) []byte {
+func encodeServerBatch(c *client, payload []byte) []byte {
 	for range 8 {
 		c.Deliver(payload, false)
 	}
@@ -156,10 +158,10 @@ func upBatch(c *client, payload []byte) []byte {
 }
 
 func TestFramesDoNotAllocate(t *testing.T) {
-	for _, kind := range kinds {
-		cl, session, c := pair(t, kind)
-		in, payload, echo := batch(kind, 1), make([]byte, 64), make([]byte, 64<<10)
-		size := len(upBatch(cl, payload))
+	for _, kind := range transportKinds {
+		cl, session, c := newJoinedClient(t, kind)
+		in, payload, echo := encodeClientBatch(kind, 1), make([]byte, 64), make([]byte, 64<<10)
+		size := len(encodeServerBatch(cl, payload))
 		once := func() {
 			resetSequence(cl)
 			_, _ = c.Write(in)
@@ -167,7 +169,7 @@ func TestFramesDoNotAllocate(t *testing.T) {
 				if _, err := cl.rd.Fill(1); err != nil {
 					t.Fatal(err)
 				}
-				cl.consume()
+				cl.handleBuffered()
 			}
 			for range 8 {
 				cl.Deliver(payload, false)
@@ -185,7 +187,7 @@ func TestFramesDoNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkBroadcast delivers one message to 100 clients and then flushes each, as the router does.
+// BenchmarkBroadcast delivers one message to 100 clients and then flushes each client, as a room does.
 func BenchmarkBroadcast(b *testing.B) {
 	for _, size := range []int{64, 16 << 10, 1 << 20} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
@@ -195,7 +197,7 @@ func BenchmarkBroadcast(b *testing.B) {
 			var sessions []*client
 			read := make(chan struct{}, clients)
 			for range clients {
-				cl, _, c := pair(b, "ws")
+				cl, _, c := newJoinedClient(b, "ws")
 				sessions = append(sessions, cl)
 				go func() {
 					one := &io.LimitedReader{R: c}

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -19,12 +19,12 @@ type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
 	Down(payload []byte) error
-	// Flush writes the messages passed to Down. It is called when no more input is buffered.
+	// Flush writes the messages passed to Down. The server calls Flush once it has handled all buffered input.
 	Flush()
-	// Datagram forwards an unreliable message or drops it. It must not block or retain payload. Any goroutine may call it,
-	// even during Down or after Leave.
+	// Datagram forwards an unreliable message on a best-effort basis. It must not block or retain payload. Any goroutine may
+	// call Datagram, even during Down or after Leave.
 	Datagram(payload []byte)
-	// Leave is called exactly once, when the connection has ended.
+	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended.
 	Leave()
 }
 
@@ -47,8 +47,8 @@ type Out interface {
 	Gap()
 	// Repeat asks a native client to resend its messages, starting at next.
 	Repeat(next uint64)
-	// Repeats reports whether Repeat was called after the message now in Session.Down was read. If so, the client will send
-	// that message again.
+	// Repeats reports whether a Repeat request is pending. If so, Session.Down may drop its current message, because the
+	// client will resend that message.
 	Repeats() bool
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out.
@@ -125,8 +125,8 @@ func (v *Verified) allowsRoom(room wire.RoomID) bool {
 	return err == nil && only == room
 }
 
-// Authenticator verifies tokens. It must be safe for concurrent use. If Verify returns an error, the server rejects the
-// client.
+// Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
+// server rejects the client.
 type Authenticator interface {
 	Verify(token []byte) (Verified, error)
 }
@@ -164,8 +164,8 @@ type Config struct {
 	PlainFrom []netip.Prefix
 	// ProxyFrom lists the networks of load balancers and HTTP proxies that are trusted to report client addresses.
 	ProxyFrom []netip.Prefix
-	// ProxyHTTP and ProxyTCP require connections from ProxyFrom to start with a PROXY header, on the HTTP port and the TCP
-	// port respectively.
+	// ProxyHTTP and ProxyTCP enable the PROXY protocol on the HTTP port and the TCP port, respectively. Connections from
+	// ProxyFrom must then start with a PROXY header.
 	ProxyHTTP, ProxyTCP bool
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
@@ -193,8 +193,8 @@ type Config struct {
 	MaxDelay time.Duration
 	// Linger is how long the server waits for the client to close the connection after a close frame.
 	Linger time.Duration
-	// FirstWait is how long the server waits for a first message to send to a legacy TCP client. After FirstWait, it
-	// confirms the join with a single zero byte instead.
+	// FirstWait is how long the server waits for the backend's first message to a legacy TCP client. If no message arrives,
+	// the server confirms the join with a single zero byte.
 	FirstWait time.Duration
 	// FirstPause is the delay after the first write to a legacy TCP client. Hathora's SDK needs to read that unframed write
 	// separately from the frames that follow.
@@ -225,12 +225,32 @@ func Default() Config {
 // Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case min(c.Handshake, c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.FirstPause) <= 0:
-		return errors.New("invalid client config: Handshake, Ping, Stall, MaxDelay, Linger, FirstWait and FirstPause must be positive")
-	case c.MinRate <= 0 || c.MaxHalfOpen <= 0:
-		return errors.New("invalid client config: MinRate and MaxHalfOpen must be positive")
-	case min(c.ConnsPerIP, c.ConnsPerApp, c.MessagesPerSecond, c.BytesPerSecond) < 0:
-		return errors.New("invalid client config: ConnsPerIP, ConnsPerApp, MessagesPerSecond and BytesPerSecond must not be negative")
+	case c.Handshake <= 0:
+		return fmt.Errorf("client: Config.Handshake must be positive, got %v", c.Handshake)
+	case c.Ping <= 0:
+		return fmt.Errorf("client: Config.Ping must be positive, got %v", c.Ping)
+	case c.Stall <= 0:
+		return fmt.Errorf("client: Config.Stall must be positive, got %v", c.Stall)
+	case c.MaxDelay <= 0:
+		return fmt.Errorf("client: Config.MaxDelay must be positive, got %v", c.MaxDelay)
+	case c.Linger <= 0:
+		return fmt.Errorf("client: Config.Linger must be positive, got %v", c.Linger)
+	case c.FirstWait <= 0:
+		return fmt.Errorf("client: Config.FirstWait must be positive, got %v", c.FirstWait)
+	case c.FirstPause <= 0:
+		return fmt.Errorf("client: Config.FirstPause must be positive, got %v", c.FirstPause)
+	case c.MinRate <= 0:
+		return fmt.Errorf("client: Config.MinRate must be positive, got %v", c.MinRate)
+	case c.MaxHalfOpen <= 0:
+		return fmt.Errorf("client: Config.MaxHalfOpen must be positive, got %v", c.MaxHalfOpen)
+	case c.ConnsPerIP < 0:
+		return fmt.Errorf("client: Config.ConnsPerIP must not be negative, got %d", c.ConnsPerIP)
+	case c.ConnsPerApp < 0:
+		return fmt.Errorf("client: Config.ConnsPerApp must not be negative, got %d", c.ConnsPerApp)
+	case c.MessagesPerSecond < 0:
+		return fmt.Errorf("client: Config.MessagesPerSecond must not be negative, got %d", c.MessagesPerSecond)
+	case c.BytesPerSecond < 0:
+		return fmt.Errorf("client: Config.BytesPerSecond must not be negative, got %d", c.BytesPerSecond)
 	}
 	return nil
 }

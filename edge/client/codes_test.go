@@ -17,8 +17,8 @@ type closeInfo struct {
 	reason string
 }
 
-// transports maps each transport to a function that joins the room "abc". The returned function waits until the session
-// closes.
+// transports maps each transport name to a function that joins the room "abc". That function returns another function, which
+// waits for the close code and reason.
 var transports = map[string]func(w *fixture, token string) func() closeInfo{
 	"websocket": func(w *fixture, token string) func() closeInfo {
 		c := w.dial("/connect/" + testApp.String())
@@ -37,7 +37,7 @@ var transports = map[string]func(w *fixture, token string) func() closeInfo{
 		}
 	},
 	"tcp": func(w *fixture, token string) func() closeInfo {
-		return w.connectStream(w.raw(w.tcp), token)
+		return w.connectStream(w.dialRaw(w.tcp), token)
 	},
 	"stream": func(w *fixture, token string) func() closeInfo {
 		near, far := net.Pipe()
@@ -67,9 +67,9 @@ func (w *fixture) connectStream(nc net.Conn, token string) func() closeInfo {
 
 func (n *nativeClient) readClose() closeInfo {
 	n.t.Helper()
-	n.hello()
+	n.readHello()
 	for {
-		if f := n.frame(); f.Type == wire.Close {
+		if f := n.readFrame(); f.Type == wire.Close {
 			return closeInfo{f.Code, string(f.Payload)}
 		}
 	}
@@ -78,7 +78,7 @@ func (n *nativeClient) readClose() closeInfo {
 func (c *wsConn) readClose() closeInfo {
 	c.t.Helper()
 	for {
-		if first, p := c.frame(); first == 0x88 {
+		if first, p := c.readFrame(); first == 0x88 {
 			return closeInfo{wire.Code(p[0])<<8 | wire.Code(p[1]), p[2:]}
 		}
 	}
@@ -92,7 +92,7 @@ func (w *fixture) awaitJoined() {
 
 func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 	byBackend := func(code wire.Code, reason string) func(*fixture) {
-		return func(w *fixture) { w.session().out.Close(code, reason) }
+		return func(w *fixture) { w.awaitSession().out.Close(code, reason) }
 	}
 	for name, c := range map[string]struct {
 		token string // defaults to goodToken
@@ -103,7 +103,7 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 		"bad token":  {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
 		"other room": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
 		"no backend": {
-			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.refuse = &Refusal{Code: wire.CodeNoBackend} },
+			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.refusal = &Refusal{Code: wire.CodeNoBackend} },
 			want: closeInfo{wire.CodeNoBackend, "No backend of this app is connected"},
 		},
 		"app is not served": {

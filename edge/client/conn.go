@@ -29,29 +29,29 @@ type client struct {
 	rd            *pipe.Reader
 	w             *pipe.Writer
 	session       Session
-	transportName string // the name of the transport, such as "websocket"
+	transportName string // for example "websocket"
 	addr          netip.Addr
-	app           wire.AppID   // the app whose Config.ConnsPerApp limit the session counts against
+	app           wire.AppID   // the session counts against this app's Config.ConnsPerApp limit
 	expiry        *tokenExpiry // nil if the session may outlast the token
 	throttle      throttle     // owned by the reader
 	maxMessage    int32        // in bytes
-	charged       int32        // bytes charged to the memory budget; owned by the reader
-	slot          int32        // position in the server's timing wheel, or -1
+	chargedBytes  int32        // bytes charged to the memory budget; owned by the reader
+	wheelIndex    int32        // position in the server's timing wheel, or -1
 
-	throttled     bool // the rate limit applies
+	rateLimited   bool // the rate limit applies
 	keepAliveOnly bool // use TCP keepalive instead of pings
 	missedPings   uint8
 
 	// Owned by the reader.
-	restarting bool // a new goroutine will replace the reader
-	forwarded  bool // messages to the backend are waiting for Session.Flush
-	replied    bool // replies to the client are waiting for Flush
+	restarting        bool // a new goroutine will replace the reader
+	sessionNeedsFlush bool // messages to the backend are waiting for Session.Flush
+	repliesNeedFlush  bool // replies to the client are waiting for Flush
 
 	readState   atomic.Uint32
 	stackGrown  atomic.Bool   // the reader has forwarded a message, so its stack may have grown
 	wantRestart atomic.Bool   // the sweep has requested a new reader goroutine
 	midMessage  atomic.Bool   // part of an unfinished message arrived since the last sweep
-	closed      atomic.Uint32 // the code of the first Close, 0 while open
+	closeCode   atomic.Uint32 // the code of the first Close, 0 while open
 	closeLabel  atomic.Pointer[string]
 }
 
@@ -76,16 +76,16 @@ func (c *client) Close(code wire.Code, reason string) {
 	if !code.Known() {
 		label = labelCustom // keeps the number of metric labels small
 	}
-	c.end(code, strings.ToValidUTF8(reason, "\ufffd"), label)
+	c.closeWithLabel(code, strings.ToValidUTF8(reason, "\ufffd"), label)
 }
 
-// end is like Close, with an explicit metric label.
-func (c *client) end(code wire.Code, reason, label string) {
+// closeWithLabel is like Close, but lets the caller choose the reason label of the close metric.
+func (c *client) closeWithLabel(code wire.Code, reason, label string) {
 	if reason == "" {
 		reason = code.Reason()
 	}
 	b := c.w.Acquire()
-	if !c.closed.CompareAndSwap(0, uint32(code)) {
+	if !c.closeCode.CompareAndSwap(0, uint32(code)) {
 		c.w.Release(b)
 		return
 	}
@@ -99,8 +99,8 @@ func (c *client) end(code wire.Code, reason, label string) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// prepareRestart sets c.restarting if err means that the sweep interrupted an idle client's read. exitReader then moves the
-// reader to a new goroutine, which frees the old goroutine's grown stack.
+// prepareRestart sets c.restarting if err shows that the sweep interrupted the read. The sweep interrupts idle clients so
+// that exitReader can replace their goroutines, which frees any stack that has grown.
 func (c *client) prepareRestart(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) && c.wantRestart.Swap(false) {
 		c.restarting = true
@@ -114,7 +114,7 @@ func (c *client) prepareRestart(err error) {
 func (c *client) exitReader() {
 	if r := recover(); r != nil {
 		c.srv.logPanic(r)
-		c.end(wire.CodeInternal, "", labelPanic)
+		c.closeWithLabel(wire.CodeInternal, "", labelPanic)
 	}
 	if c.restarting {
 		c.restarting = false
@@ -139,7 +139,7 @@ func (c *client) leaveSession() {
 // teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
 // client to close its end.
 func (c *client) teardown() {
-	for c.closed.Load() != 0 {
+	for c.closeCode.Load() != 0 {
 		c.Flush() // disconnects a client that reads too slowly
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
 		err := discardInput(c.rd)
@@ -147,14 +147,14 @@ func (c *client) teardown() {
 			break // the connection has ended, or the server cannot wait any longer
 		}
 	}
-	label := c.reason()
+	label := c.closeReasonLabel()
 	_ = c.pc.Close()
 	c.rd.Close()
 	c.transport.release()
 	if c.session != nil {
-		c.srv.count.closed.Add(label, 1)
+		c.srv.counters.closed.Add(label, 1)
 		c.srv.perApp.Release(c.app)
-		c.srv.count.sessions.Add(c.transportName, -1)
+		c.srv.counters.sessions.Add(c.transportName, -1)
 	}
 	c.srv.connClosed(c.addr)
 }
@@ -169,8 +169,8 @@ func discardInput(rd *pipe.Reader) error {
 	}
 }
 
-// reason returns the metric label that describes why the connection ended.
-func (c *client) reason() string {
+// closeReasonLabel returns the metric label that describes why the connection ended.
+func (c *client) closeReasonLabel() string {
 	switch err := c.pc.Err(); {
 	case errors.Is(err, pipe.ErrSlow):
 		return labelSlow
@@ -208,8 +208,8 @@ type transport interface {
 	// appendClose appends a close frame.
 	appendClose(b []byte, code wire.Code, reason string) []byte
 
-	// repeats implements Out.Repeats.
-	repeats() bool
+	// repeatPending implements Out.Repeats.
+	repeatPending() bool
 	// release stops timers and recycles buffers after the connection has closed.
 	release()
 }
@@ -219,4 +219,4 @@ type legacy struct{}
 
 func (legacy) sendDatagram([]byte) bool                    { return false }
 func (legacy) appendControl(b []byte, _ wire.Frame) []byte { return b }
-func (legacy) repeats() bool                               { return false }
+func (legacy) repeatPending() bool                         { return false }

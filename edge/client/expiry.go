@@ -9,10 +9,10 @@ import (
 
 // tokenExpiry tracks when the token of a native session expires. The client can extend the session by sending a new token.
 type tokenExpiry struct {
-	user    string
-	room    wire.RoomID
-	expires atomic.Int64 // Unix milliseconds, 0 for never
-	warned  int64        // the expiry that the client was last warned about; owned by the sweep
+	user         string
+	room         wire.RoomID
+	expires      atomic.Int64 // Unix milliseconds, 0 for never
+	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
 }
 
 func newTokenExpiry(claims Verified, room wire.RoomID) *tokenExpiry {
@@ -21,8 +21,8 @@ func newTokenExpiry(claims Verified, room wire.RoomID) *tokenExpiry {
 	return t
 }
 
-// refreshToken extends the session until the new token expires. It closes the connection and returns false unless the token
-// is valid for the same app, user and room.
+// refreshToken extends the session until the new token expires. The token must be valid for the session's app, user and
+// room. Otherwise refreshToken closes the connection and returns false.
 func (c *client) refreshToken(token []byte) bool {
 	claims, err := c.srv.deps.Auth.Verify(token)
 	if err != nil || claims.App != c.app || claims.User != c.expiry.user || !claims.allowsRoom(c.expiry.room) {
@@ -54,9 +54,9 @@ func (c *client) checkExpiry(now time.Time) {
 	case expires == 0: // the token never expires
 	case left <= 0:
 		c.Close(wire.CodeTokenExpired, "")
-	case left < time.Minute.Milliseconds() && c.expiry.warned != expires:
-		c.expiry.warned = expires
-		c.control(wire.Frame{Type: wire.Token, Size: uint32((left + 999) / 1000)})
+	case left < time.Minute.Milliseconds() && c.expiry.warnedExpiry != expires:
+		c.expiry.warnedExpiry = expires
+		c.queueControl(wire.Frame{Type: wire.Token, Size: uint32((left + 999) / 1000)})
 		c.Flush()
 	}
 }

@@ -62,7 +62,7 @@ type fakeSession struct {
 }
 
 func (s *fakeSession) Down(payload []byte) error {
-	if f := s.rt.down; f != nil {
+	if f := s.rt.onDown; f != nil {
 		return f(s, payload)
 	}
 	s.got <- string(payload)
@@ -81,11 +81,11 @@ func (s *fakeSession) Leave() {
 	}
 }
 
-// fakeRouter accepts all clients unless refuse is set. Tests may set its hooks before the first client connects.
+// fakeRouter accepts all clients unless refusal is set. Tests must set the hooks before the first client connects.
 type fakeRouter struct {
 	sessions chan *fakeSession
-	refuse   *Refusal
-	down     func(*fakeSession, []byte) error
+	refusal  *Refusal
+	onDown   func(*fakeSession, []byte) error
 	onJoin   func(JoinRequest)
 	created  chan CreateRequest
 	flushes  atomic.Int32
@@ -99,8 +99,8 @@ func (f *fakeRouter) Join(_ context.Context, r JoinRequest) (Session, *Refusal) 
 	if f.onJoin != nil {
 		f.onJoin(r)
 	}
-	if f.refuse != nil {
-		return nil, f.refuse
+	if f.refusal != nil {
+		return nil, f.refusal
 	}
 	s := &fakeSession{r: r, out: r.Out, rt: f, got: make(chan string, 10_000), gone: make(chan struct{})}
 	r.Out.Registered()
@@ -219,11 +219,12 @@ func newFixture(t *testing.T, options ...option) *fixture {
 // newMemoryFixture starts a Server without sockets, so that its timeouts follow the fake clock of synctest.
 func newMemoryFixture(t *testing.T, options ...option) *fixture {
 	t.Helper()
-	return startServer(t, func() net.Listener { return memoryListener{newHandoff()} }, options)
+	return startServer(t, func() net.Listener { return memoryListener{newHandoffListener()} }, options)
 }
 
-// memoryListener accepts net.Pipe connections. It serves as its own address.
-type memoryListener struct{ *handoff }
+// memoryListener accepts net.Pipe connections. It also implements net.Addr, so that dialAddr can reach the listener through
+// its address.
+type memoryListener struct{ *handoffListener }
 
 func (l memoryListener) Addr() net.Addr { return l }
 func (memoryListener) Network() string  { return "memory" }
@@ -239,7 +240,7 @@ func dialAddr(addr net.Addr) (net.Conn, error) {
 		return net.Dial("tcp", addr.String())
 	}
 	server, client := net.Pipe()
-	ln.give(fromLoopback{server})
+	ln.enqueue(fromLoopback{server})
 	return client, nil
 }
 
@@ -272,12 +273,11 @@ func startServer(t *testing.T, listen func() net.Listener, options []option) *fi
 	go func() { w.stopped <- w.srv.Run(ctx) }()
 	go func() { w.stopped <- w.srv.ServeHTTP(ctx, lnHTTP) }()
 	go func() { w.stopped <- w.srv.ServeTCP(ctx, lnTCP) }()
-	t.Cleanup(w.end)
+	t.Cleanup(w.stopAndCheckLeaks)
 	return w
 }
 
-// end stops the server and checks for leaks.
-func (w *fixture) end() {
+func (w *fixture) stopAndCheckLeaks() {
 	w.stop()
 	for range 3 {
 		select {
@@ -292,9 +292,9 @@ func (w *fixture) end() {
 	}
 	w.srv.mu.Lock()
 	defer w.srv.mu.Unlock()
-	if w.srv.open != 0 || w.srv.halfOpen.Len() != 0 || len(w.srv.handshakes) != 0 || w.srv.wheel.len() != 0 {
+	if w.srv.openConns != 0 || w.srv.halfOpen.Len() != 0 || len(w.srv.handshakes) != 0 || w.srv.wheel.len() != 0 {
 		w.t.Errorf("left behind: %d open, %d half-open, %d handshakes, %d sessions",
-			w.srv.open, w.srv.halfOpen.Len(), len(w.srv.handshakes), w.srv.wheel.len())
+			w.srv.openConns, w.srv.halfOpen.Len(), len(w.srv.handshakes), w.srv.wheel.len())
 	}
 	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 {
 		w.t.Errorf("limits left behind: %v %v", w.srv.perHost.Len(), w.srv.perApp.Len())
@@ -306,7 +306,7 @@ func (w *fixture) end() {
 	}
 }
 
-func (w *fixture) session() *fakeSession {
+func (w *fixture) awaitSession() *fakeSession {
 	w.t.Helper()
 	select {
 	case s := <-w.router.sessions:
@@ -336,7 +336,7 @@ func eventually(t *testing.T, what string, f func() bool) {
 	}
 }
 
-func (s *fakeSession) next(t *testing.T) string {
+func (s *fakeSession) nextMessage(t *testing.T) string {
 	t.Helper()
 	select {
 	case m := <-s.got:
@@ -347,7 +347,7 @@ func (s *fakeSession) next(t *testing.T) string {
 	}
 }
 
-func (s *fakeSession) left(t *testing.T) {
+func (s *fakeSession) awaitLeave(t *testing.T) {
 	t.Helper()
 	select {
 	case <-s.gone:
@@ -363,7 +363,7 @@ type wsConn struct {
 	br *bufio.Reader
 }
 
-func (w *fixture) raw(addr net.Addr) net.Conn {
+func (w *fixture) dialRaw(addr net.Addr) net.Conn {
 	w.t.Helper()
 	c, err := dialAddr(addr)
 	if err != nil {
@@ -374,16 +374,16 @@ func (w *fixture) raw(addr net.Addr) net.Conn {
 	return c
 }
 
-// request sends a WebSocket upgrade request and returns the response's status line and headers.
-func (w *fixture) request(c net.Conn, path string, headers ...string) (*wsConn, string) {
+// requestUpgrade sends a WebSocket upgrade request and returns the response's status line and headers.
+func (w *fixture) requestUpgrade(c net.Conn, path string, headers ...string) (*wsConn, string) {
 	w.t.Helper()
 	ws := &wsConn{w.t, c, bufio.NewReader(c)}
 	_, _ = fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n%s\r\n", path, strings.Join(headers, ""))
-	return ws, ws.head()
+	return ws, ws.readResponseHead()
 }
 
-func (c *wsConn) head() string {
+func (c *wsConn) readResponseHead() string {
 	c.t.Helper()
 	var lines []string
 	for {
@@ -400,7 +400,7 @@ func (c *wsConn) head() string {
 
 func (w *fixture) dial(path string, headers ...string) *wsConn {
 	w.t.Helper()
-	c, status := w.request(w.raw(w.http), path, headers...)
+	c, status := w.requestUpgrade(w.dialRaw(w.http), path, headers...)
 	if !strings.HasPrefix(status, "HTTP/1.1 101") {
 		w.t.Fatalf("%s: %s", path, status)
 	}
@@ -433,16 +433,16 @@ func (c *wsConn) send(first byte, payload string) {
 	}
 }
 
-func (c *wsConn) frame() (first byte, payload string) {
+func (c *wsConn) readFrame() (first byte, payload string) {
 	c.t.Helper()
-	first, payload, err := c.tryFrame()
+	first, payload, err := c.tryReadFrame()
 	if err != nil {
 		c.t.Fatalf("read frame: %v", err)
 	}
 	return first, payload
 }
 
-func (c *wsConn) tryFrame() (first byte, payload string, err error) {
+func (c *wsConn) tryReadFrame() (first byte, payload string, err error) {
 	var h [2]byte
 	if _, err = io.ReadFull(c.br, h[:]); err != nil {
 		return 0, "", err
@@ -468,7 +468,7 @@ func (c *wsConn) tryFrame() (first byte, payload string, err error) {
 
 func (c *wsConn) expect(first byte, payload string) {
 	c.t.Helper()
-	f, p := c.frame()
+	f, p := c.readFrame()
 	if f != first || p != payload {
 		c.t.Fatalf("got frame %#x %q, want %#x %q", f, p, first, payload)
 	}
@@ -477,27 +477,27 @@ func (c *wsConn) expect(first byte, payload string) {
 // expectClose expects a close frame with the given code, followed by EOF. It returns the close reason.
 func (c *wsConn) expectClose(code wire.Code) (reason string) {
 	c.t.Helper()
-	first, p := c.frame()
+	first, p := c.readFrame()
 	if first != 0x88 || len(p) < 3 {
 		c.t.Fatalf("got frame %#x %q, want a close with a reason", first, p)
 	}
 	if got := wire.Code(binary.BigEndian.Uint16([]byte(p))); got != code {
 		c.t.Fatalf("closed with %d %q, want %d", got, p[2:], code)
 	}
-	if _, _, err := c.tryFrame(); !errors.Is(err, io.EOF) {
+	if _, _, err := c.tryReadFrame(); !errors.Is(err, io.EOF) {
 		c.t.Fatalf("after the close frame came %v, want the end of the stream", err)
 	}
 	_ = c.Close()
 	return p[2:]
 }
 
-// joinD joins the room "abc" with revision D.
+// joinD connects a WebSocket client to the room "abc", using Hathora protocol revision D.
 func (w *fixture) joinD(headers ...string) (*wsConn, *fakeSession) {
 	w.t.Helper()
 	c := w.dial("/connect/"+testApp.String(), headers...)
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	c.expect(0x82, "")
-	return c, w.session()
+	return c, w.awaitSession()
 }
 
 func withTLS(cert tls.Certificate) option {

@@ -89,7 +89,7 @@ func FuzzHead(f *testing.F) {
 		if n == 0 {
 			return
 		}
-		var h head
+		var h requestHead
 		if status := h.parse(b[:n]); status != http.StatusOK {
 			return
 		}
@@ -97,6 +97,6 @@ func FuzzHead(f *testing.F) {
 			t.Fatalf("accepted: %q %q", h.method, h.path)
 		}
 		findRoute(h.path)
-		urlToken(h.query)
+		tokenFromQuery(h.query)
 	})
 }

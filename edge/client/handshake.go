@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"errors"
+	"fmt"
 	"math"
 	"net"
 	"net/netip"
@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	headBuffer    = 4 << 10  // read buffer size during the handshake
-	sessionBuffer = 16 << 10 // read buffer size during the session
+	handshakeBufferSize = 4 << 10  // read buffer size during the handshake
+	sessionBufferSize   = 16 << 10 // read buffer size during the session
 )
 
 // handshake holds a connection's state until the client joins a room. The session then continues in a new goroutine, which
@@ -27,15 +27,15 @@ type handshake struct {
 	pc         *pipe.Conn
 	nc         net.Conn // pc, or a *tls.Conn that wraps pc
 	rd         *pipe.Reader
-	from       netip.Addr // address of the client or of an HTTP proxy
+	sourceAddr netip.Addr // address of the client, or of the HTTP proxy in front of the client
 	addr       netip.Addr // address of the client; set by admitAddr
 	handedOver bool       // the session or the HTTP server is now responsible for calling connClosed
 	isHTTP     bool       // the HTTP server owns the connection
 
-	c        *client
-	first    func(text bool, payload []byte) bool // handles a legacy WebSocket client's messages until it joins
-	request  JoinRequest                          // Out is nil until the client has sent its request
-	revision string                               // protocol revision, used as a metric label
+	c         *client
+	onMessage func(text bool, payload []byte) bool // handles a legacy WebSocket client's messages until it joins
+	request   JoinRequest                          // request.Out is nil until the client has asked to join
+	revision  string                               // protocol revision, used as a metric label
 }
 
 func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
@@ -48,9 +48,9 @@ func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Con
 func (hs *handshake) finish() {
 	if r := recover(); r != nil {
 		hs.srv.logPanic(r)
-		hs.fail(labelPanic)
+		hs.countFailure(labelPanic)
 	}
-	hs.markComplete()
+	hs.releaseHalfOpenSlot()
 	if hs.rd != nil {
 		hs.rd.Close()
 	}
@@ -63,43 +63,43 @@ func (hs *handshake) finish() {
 	}
 }
 
-// unregister removes the connection from the set that shutdown closes.
+// unregister removes hs from Server.handshakes, so that Server.shutdown no longer closes the socket directly.
 func (hs *handshake) unregister() {
 	hs.srv.mu.Lock()
 	defer hs.srv.mu.Unlock()
 	delete(hs.srv.handshakes, hs)
 }
 
-// markComplete stops counting the connection against Config.MaxHalfOpen.
-func (hs *handshake) markComplete() {
+// releaseHalfOpenSlot stops counting the connection against Config.MaxHalfOpen.
+func (hs *handshake) releaseHalfOpenSlot() {
 	hs.srv.halfOpen.Remove(hs)
 }
 
-func (hs *handshake) fail(reason string) { hs.srv.count.failed.Add(reason, 1) }
+func (hs *handshake) countFailure(reason string) { hs.srv.counters.failed.Add(reason, 1) }
 
-func (hs *handshake) peer() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
+func (hs *handshake) peerAddr() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
 
 // reportRTT passes the connection's round-trip time to Deps.OnRTT, unless the peer is a proxy.
 func (hs *handshake) reportRTT(rtt time.Duration) {
-	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.from == hs.peer() && !hs.srv.isProxy(hs.from) {
-		f(hs.from, rtt)
+	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.sourceAddr == hs.peerAddr() && !hs.srv.isProxy(hs.sourceAddr) {
+		f(hs.sourceAddr, rtt)
 	}
 }
 
-// resolveAddr sets hs.from, and must run before any other read. If header is true and the peer is a trusted proxy, the
-// address comes from the PROXY header. resolveAddr returns false if that header is missing or malformed.
-func (hs *handshake) resolveAddr(header bool) bool {
-	hs.from = hs.peer()
-	if !header || !hs.srv.isProxy(hs.from) {
+// resolveAddr sets hs.sourceAddr, and must run before any other read. If expectProxyHeader is true, a trusted proxy must
+// send the address in a PROXY header. resolveAddr returns false if that header is missing or malformed.
+func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
+	hs.sourceAddr = hs.peerAddr()
+	if !expectProxyHeader || !hs.srv.isProxy(hs.sourceAddr) {
 		return true
 	}
 	client, err := readProxyHeader(hs.pc)
 	if err != nil {
-		hs.fail("no_proxy_header")
+		hs.countFailure("no_proxy_header")
 		return false
 	}
 	if client.IsValid() {
-		hs.from = client
+		hs.sourceAddr = client
 	}
 	return true
 }
@@ -108,62 +108,64 @@ func (hs *handshake) resolveAddr(header bool) bool {
 func (hs *handshake) admitAddr(addr netip.Addr) bool {
 	exempt := !addr.IsValid() || hs.srv.cfg.LiftLoopback && addr.IsLoopback()
 	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
-		hs.srv.count.refused.Add("per_ip", 1)
+		hs.srv.counters.refused.Add("per_ip", 1)
 		return false
 	}
 	hs.addr = addr
 	return true
 }
 
-// negotiateTLS performs a TLS handshake if the client starts one. It accepts a client without TLS only if plain is true.
-func (hs *handshake) negotiateTLS(cfg *tls.Config, plain bool) (ok bool) {
+// negotiateTLS performs a TLS handshake if the client's first byte starts a TLS record. Other clients are accepted only if
+// allowPlain is true.
+func (hs *handshake) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
+	ok = allowPlain
 	if cfg != nil {
 		first, err := hs.pc.PeekByte()
 		if err != nil {
-			hs.fail("silent")
+			hs.countFailure("silent")
 			return false
 		}
 		if pipe.IsTLS(first) {
 			tc := tls.Server(hs.pc, cfg)
 			if err := tc.Handshake(); err != nil {
-				hs.fail("tls")
+				hs.countFailure("tls")
 				return false
 			}
 			hs.nc = tc
-			plain = true
+			ok = true
 		}
 	}
-	hs.rd = pipe.NewReader(hs.nc, headBuffer)
-	if !plain {
-		hs.fail("plain")
+	hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
+	if !ok {
+		hs.countFailure("plain")
 	}
-	return plain
+	return ok
 }
 
 // closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
 func (hs *handshake) closeGracefully() {
-	hs.markComplete()
+	hs.releaseHalfOpenSlot()
 	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
 	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Linger))
 	_ = discardInput(hs.rd)
 }
 
-// tcp serves one connection on the TCP port.
-func (hs *handshake) tcp(ctx context.Context) {
-	if !hs.resolveAddr(hs.srv.cfg.ProxyTCP) || !hs.admitAddr(hs.from) || !hs.negotiateTLS(hs.srv.tcpTLS, ratelimit.Contains(hs.srv.cfg.PlainFrom, hs.peer())) {
+// serveTCP detects whether a client on the TCP port is native or legacy, and then adds the client to its room.
+func (hs *handshake) serveTCP(ctx context.Context) {
+	if !hs.resolveAddr(hs.srv.cfg.ProxyTCP) || !hs.admitAddr(hs.sourceAddr) || !hs.negotiateTLS(hs.srv.tcpTLS, ratelimit.Contains(hs.srv.cfg.PlainFrom, hs.peerAddr())) {
 		return
 	}
 	b, err := hs.rd.Fill(len(wire.Magic))
 	if err != nil {
-		hs.fail("silent")
+		hs.countFailure("silent")
 		return
 	}
 	if beginsWithProxyHeader(b) {
-		hs.fail("proxy_header")
+		hs.countFailure("proxy_header")
 		return
 	}
 	isNative := string(b[:len(wire.Magic)]) == wire.Magic
-	c := hs.newClient("tcp", sessionBuffer)
+	c := hs.newClient("tcp", sessionBufferSize)
 	if isNative {
 		c.transport = newNative(c)
 	} else {
@@ -175,17 +177,15 @@ func (hs *handshake) tcp(ctx context.Context) {
 // isProxy reports whether addr belongs to a trusted load balancer or HTTP proxy.
 func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }
 
-var errBadToken = errors.New("verify token: the token or its user ID, name or data is too long")
-
 // newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
 // transport and stop using hs.rd.
 func (hs *handshake) newClient(transportName string, buffer int) *client {
-	c := &client{srv: hs.srv, hs: hs, pc: hs.pc, addr: hs.addr, transportName: transportName, slot: -1}
+	c := &client{srv: hs.srv, hs: hs, pc: hs.pc, addr: hs.addr, transportName: transportName, wheelIndex: -1}
 	c.rd = pipe.NewReader(hs.nc, buffer)
 	c.rd.Unread(hs.rd.Buffered())
 	hs.rd.Close()
 	c.w = pipe.NewWriter(hs.nc)
-	c.throttled = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.LiftLoopback && hs.addr.IsLoopback())
+	c.rateLimited = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.LiftLoopback && hs.addr.IsLoopback())
 	c.readState.Store(readerBusy)
 	hs.c = c
 	return c
@@ -196,22 +196,22 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c, need, ok := hs.c, 1, true
 	for ok && hs.request.Out == nil {
 		if _, err := c.rd.Fill(need); err != nil {
-			c.end(wire.CodePolicy, "No first message in time", "silent")
+			c.closeWithLabel(wire.CodePolicy, "No first message in time", "silent")
 			break
 		}
-		need, ok = c.consume()
+		need, ok = c.handleBuffered()
 	}
-	hs.markComplete()
-	if c.closed.Load() == 0 && hs.startSession(ctx) {
+	hs.releaseHalfOpenSlot()
+	if c.closeCode.Load() == 0 && hs.startSession(ctx) {
 		return true
 	}
-	hs.fail(c.reason())
+	hs.countFailure(c.closeReasonLabel())
 	hs.handedOver = true
 	c.teardown()
 	return false
 }
 
-// startSession adds the client to its room and starts its reader.
+// startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
 func (hs *handshake) startSession(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
 	if !s.perApp.Acquire(c.app, s.cfg.ConnsPerApp) {
@@ -234,8 +234,8 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	if c.keepAliveOnly {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
-	s.count.joined.Add(hs.revision, 1)
-	s.count.sessions.Add(c.transportName, 1)
+	s.counters.joined.Add(hs.revision, 1)
+	s.counters.sessions.Add(c.transportName, 1)
 	hs.handedOver = true
 	hs.reportRTT(hs.request.RTT)
 	s.wheel.add(c)
@@ -244,13 +244,13 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 }
 
 func (hs *handshake) rejectAppFull() {
-	hs.srv.count.refused.Add("per_app", 1)
+	hs.srv.counters.refused.Add("per_app", 1)
 	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
 }
 
-// identify verifies the client's token and applies the app's policy. On failure it closes the client.
-func (hs *handshake) identify(token []byte) (claims Verified, ok bool) {
-	claims, err := hs.srv.verify(token)
+// authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
+func (hs *handshake) authenticate(token []byte) (claims Verified, ok bool) {
+	claims, err := hs.srv.verifyToken(token)
 	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {
 		hs.c.Close(wire.CodeBadToken, "")
 		return claims, false
@@ -269,16 +269,23 @@ func (hs *handshake) applyPolicy(claims Verified) bool {
 	return true
 }
 
-// verify verifies a token and checks that its fields fit in an Open frame.
-func (s *Server) verify(token []byte) (Verified, error) {
+// verifyToken returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
+func (s *Server) verifyToken(token []byte) (Verified, error) {
 	if len(token) > hathora.MaxToken {
-		return Verified{}, errBadToken
+		return Verified{}, fmt.Errorf("token is %d bytes, exceeding the limit of %d", len(token), hathora.MaxToken)
 	}
 	claims, err := s.deps.Auth.Verify(token)
-	if err == nil && (len(claims.User) > wire.MaxUser || len(claims.Name) > wire.MaxName || len(claims.Data) > wire.MaxJoinData) {
-		err = errBadToken
+	switch {
+	case err != nil:
+		return claims, err
+	case len(claims.User) > wire.MaxUser:
+		return claims, fmt.Errorf("user ID in token is %d bytes, exceeding the limit of %d", len(claims.User), wire.MaxUser)
+	case len(claims.Name) > wire.MaxName:
+		return claims, fmt.Errorf("display name in token is %d bytes, exceeding the limit of %d", len(claims.Name), wire.MaxName)
+	case len(claims.Data) > wire.MaxJoinData:
+		return claims, fmt.Errorf("application data in token is %d bytes, exceeding the limit of %d", len(claims.Data), wire.MaxJoinData)
 	}
-	return claims, err
+	return claims, nil
 }
 
 const reasonWrongRoom = "The token is for another room"

@@ -5,26 +5,27 @@ import (
 	"net/http"
 )
 
-// Limits of a request head.
+// These limits apply to the head of an HTTP request, which is the request line plus the headers.
 const (
 	maxHead    = 16 << 10 // bytes
 	maxHeaders = 100      // header lines
 )
 
-// head holds the parts of an HTTP request line and headers that select the handler. Its slices alias the parsed bytes.
-type head struct {
-	method  []byte
-	path    []byte
-	query   []byte // after the first '?'
-	upgrade bool   // the Upgrade header lists "websocket"
-	body    bool   // the request declares a body
-	origin  bool   // the request has an Origin header, as browser requests do
+// requestHead holds the parts of an HTTP request that the server needs to choose a handler. Its slices point into the parsed
+// buffer.
+type requestHead struct {
+	method    []byte
+	path      []byte
+	query     []byte // after the first '?'
+	isUpgrade bool   // the Upgrade header lists "websocket"
+	hasBody   bool
+	hasOrigin bool // the request has an Origin header, as browser requests do
 
-	xForwardedFor, forwarded []string // the values of these headers, line by line
+	xForwardedFor, forwarded []string // one element per header line
 }
 
-// headEnd returns the offset after the empty line that ends the head, or 0 if the head is incomplete. from is the number of
-// bytes that earlier calls have already searched.
+// headEnd returns the offset after the empty line that ends an HTTP request head, or 0 if the head is incomplete. It resumes
+// the search near offset from, where the previous call stopped.
 func headEnd(b []byte, from int) int {
 	for i := max(0, from-3); ; {
 		k := bytes.IndexByte(b[i:], '\n')
@@ -41,8 +42,8 @@ func headEnd(b []byte, from int) int {
 	}
 }
 
-// parse parses a complete head. It returns 200 or an error status.
-func (h *head) parse(b []byte) (status int) {
+// parse fills in h from a complete request head. It returns http.StatusOK, or the status with which to reject the request.
+func (h *requestHead) parse(b []byte) (status int) {
 	line, b := nextLine(b)
 	if status := h.parseRequestLine(line); status != http.StatusOK {
 		return status
@@ -59,11 +60,11 @@ func (h *head) parse(b []byte) (status int) {
 		if !ok || !isToken(key) || bytes.ContainsAny(value, "\r\x00") {
 			return http.StatusBadRequest
 		}
-		h.header(key, bytes.TrimSpace(value))
+		h.parseHeader(key, bytes.TrimSpace(value))
 	}
 }
 
-func (h *head) parseRequestLine(line []byte) (status int) {
+func (h *requestHead) parseRequestLine(line []byte) (status int) {
 	method, rest, ok := bytes.Cut(line, []byte(" "))
 	target, version, ok2 := bytes.Cut(rest, []byte(" "))
 	if !ok || !ok2 || !isToken(method) || len(target) == 0 {
@@ -88,16 +89,16 @@ func (h *head) parseRequestLine(line []byte) (status int) {
 	return http.StatusOK
 }
 
-func (h *head) header(key, value []byte) {
+func (h *requestHead) parseHeader(key, value []byte) {
 	switch {
 	case bytes.EqualFold(key, []byte("Upgrade")):
-		h.upgrade = h.upgrade || hasToken(value, "websocket")
+		h.isUpgrade = h.isUpgrade || hasToken(value, "websocket")
 	case bytes.EqualFold(key, []byte("Content-Length")):
-		h.body = h.body || !bytes.Equal(value, []byte("0"))
+		h.hasBody = h.hasBody || !bytes.Equal(value, []byte("0"))
 	case bytes.EqualFold(key, []byte("Transfer-Encoding")):
-		h.body = true
+		h.hasBody = true
 	case bytes.EqualFold(key, []byte("Origin")):
-		h.origin = true
+		h.hasOrigin = true
 	case bytes.EqualFold(key, []byte("X-Forwarded-For")):
 		h.xForwardedFor = append(h.xForwardedFor, string(value))
 	case bytes.EqualFold(key, []byte("Forwarded")):

@@ -21,7 +21,7 @@ func TestCookiesDoNotAuthenticate(t *testing.T) {
 		c := w.dial("/connect/"+testApp.String(), headers...)
 		c.send(0x82, `{"stateId":"abc"}`)
 		c.expectClose(wire.CodeBadToken)
-		if _, status := w.request(w.raw(w.http), "/abc", headers...); !strings.Contains(status, "401") {
+		if _, status := w.requestUpgrade(w.dialRaw(w.http), "/abc", headers...); !strings.Contains(status, "401") {
 			t.Errorf("Origin %s, revision E: %s", origin, status)
 		}
 		w.joinD(headers[0])
@@ -32,7 +32,7 @@ func TestCookiesDoNotAuthenticate(t *testing.T) {
 func TestCompressionIsNotNegotiated(t *testing.T) {
 	w := newFixture(t)
 	for _, offer := range []string{"permessage-deflate", "permessage-deflate; client_max_window_bits, x-webkit-deflate-frame"} {
-		c, answer := w.request(w.raw(w.http), "/connect/"+testApp.String(), "Sec-WebSocket-Extensions: "+offer+"\r\n")
+		c, answer := w.requestUpgrade(w.dialRaw(w.http), "/connect/"+testApp.String(), "Sec-WebSocket-Extensions: "+offer+"\r\n")
 		if !strings.Contains(answer, "101") || strings.Contains(strings.ToLower(answer), "extensions") {
 			t.Errorf("offered %s: %s", offer, answer)
 		}
@@ -50,7 +50,7 @@ func TestForgedAddressesAreNotCounted(t *testing.T) {
 			t.Errorf("unexpected session address %v", s.r.Addr)
 		}
 	}
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 203.0.113.9\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
 		t.Errorf("the third connection received %q", b)
@@ -77,18 +77,18 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 		"*":                            "404",
 		"/connect/" + app + "#a":       "404",
 	} {
-		if _, status := w.request(w.raw(w.http), path); !strings.HasPrefix(status, "HTTP/1.1 "+want) {
+		if _, status := w.requestUpgrade(w.dialRaw(w.http), path); !strings.HasPrefix(status, "HTTP/1.1 "+want) {
 			t.Errorf("%s: %s, want %s", path, status, want)
 		}
 	}
 	w.dial("/connect%2f" + app + "?token=" + goodToken).expectClose(wire.CodeBadRoomID)
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	ws, status := w.request(c, "/connect/"+app)
+	ws, status := w.requestUpgrade(c, "/connect/"+app)
 	if !strings.Contains(status, "418") {
 		t.Errorf("the first request: %s", status)
 	}
-	if status := ws.head(); !strings.Contains(status, "418") {
+	if status := ws.readResponseHead(); !strings.Contains(status, "418") {
 		t.Errorf("an upgrade on a connection of the HTTP server: %s", status)
 	}
 }
@@ -128,17 +128,17 @@ func TestTokensAreCheckedAsTheyWereSent(t *testing.T) {
 		"D":      func() { w.dial("/connect/"+app).send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`) },
 		"E":      func() { w.dial("/abc?token=" + goodToken) },
 		"native": func() { w.dial("/connect/"+app, "Sec-WebSocket-Protocol: trunkline.v1\r\n").send(0x82, native) },
-		"TCP":    func() { _, _ = io.WriteString(w.raw(w.tcp), native) },
+		"TCP":    func() { _, _ = io.WriteString(w.dialRaw(w.tcp), native) },
 		"old TCP": func() {
 			h := hathora.TCPHandshake{Token: []byte(goodToken), App: []byte(app), State: 7}
-			_, _ = w.raw(w.tcp).Write(h.Append(nil))
+			_, _ = w.dialRaw(w.tcp).Write(h.Append(nil))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w.t = t
 			for range 4 {
 				connect()
-				if s := w.session(); s.r.User != "alice" || s.r.App != testApp {
+				if s := w.awaitSession(); s.r.User != "alice" || s.r.App != testApp {
 					t.Fatalf("joined as %q of %v", s.r.User, s.r.App)
 				}
 			}

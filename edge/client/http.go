@@ -21,18 +21,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// idleHTTP is how long a kept-alive HTTP connection may wait for its next request.
-const idleHTTP = time.Minute
+// httpIdleTimeout is how long a kept-alive HTTP connection may wait for its next request.
+const httpIdleTimeout = time.Minute
 
-// http serves one connection on the HTTP port. Depending on the first request, it upgrades the connection or passes it to
-// the HTTP server.
-func (hs *handshake) http(ctx context.Context) {
+// serveHTTP reads the first request of a connection on the HTTP port. It handles WebSocket upgrades itself, and passes all
+// other connections to the HTTP server.
+func (hs *handshake) serveHTTP(ctx context.Context) {
 	if !hs.resolveAddr(hs.srv.cfg.ProxyHTTP) {
 		return
 	}
 	// An HTTP proxy serves many clients, so it is exempt from ConnsPerIP. Its WebSocket clients are counted below, by their
 	// forwarded addresses.
-	if !hs.srv.isProxy(hs.from) && !hs.admitAddr(hs.from) {
+	if !hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(hs.sourceAddr) {
 		if hs.srv.cfg.PlainHTTP {
 			_, _ = hs.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
 		}
@@ -40,30 +40,30 @@ func (hs *handshake) http(ctx context.Context) {
 	}
 	if !hs.negotiateTLS(hs.srv.httpTLS, hs.srv.cfg.PlainHTTP) {
 		if hs.rd != nil {
-			hs.reject(http.StatusBadRequest, "tls_required", "This port requires TLS.")
+			hs.rejectHTTP(http.StatusBadRequest, "tls_required", "This port requires TLS.")
 		}
 		return
 	}
 	n, status := hs.readHead()
 	if n == 0 {
 		if status != 0 {
-			hs.reject(status, "bad_request", "")
+			hs.rejectHTTP(status, "bad_request", "")
 		}
 		return
 	}
 	raw := hs.rd.Buffered()[:n]
-	var h head
+	var h requestHead
 	switch status := h.parse(raw); {
 	case status != http.StatusOK:
-		hs.fail("bad_request")
-		hs.reject(status, "bad_request", "")
-	case !h.upgrade:
-		hs.handOver()
-	case h.body:
-		hs.fail("bad_request")
-		hs.reject(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
-	case hs.srv.isProxy(hs.from) && !hs.admitAddr(forwarded(hs.from, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
-		hs.reject(http.StatusTooManyRequests, "too_many_connections", "Too many connections from your address.")
+		hs.countFailure("bad_request")
+		hs.rejectHTTP(status, "bad_request", "")
+	case !h.isUpgrade:
+		hs.passToHTTPServer()
+	case h.hasBody:
+		hs.countFailure("bad_request")
+		hs.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
+	case hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(forwardedClientAddr(hs.sourceAddr, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
+		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", "Too many connections from your address.")
 	default:
 		hs.upgrade(ctx, &h, raw)
 	}
@@ -74,7 +74,7 @@ func (hs *handshake) readHead() (n, status int) {
 	for seen := 0; ; {
 		b, err := hs.rd.Fill(seen + 1)
 		if beginsWithProxyHeader(b) {
-			hs.fail("proxy_header")
+			hs.countFailure("proxy_header")
 			return 0, http.StatusBadRequest
 		}
 		if len(b) > seen {
@@ -85,23 +85,23 @@ func (hs *handshake) readHead() (n, status int) {
 		}
 		switch {
 		case bytes.HasPrefix(b, []byte(wire.Magic)): // fail fast if a backend dialed the wrong port
-			hs.fail("bad_request")
+			hs.countFailure("bad_request")
 			return 0, http.StatusBadRequest
 		case seen >= maxHead:
-			hs.fail("head_too_big")
+			hs.countFailure("head_too_big")
 			return 0, http.StatusRequestHeaderFieldsTooLarge
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			hs.fail("slow")
+			hs.countFailure("slow")
 			return 0, http.StatusRequestTimeout
 		case err != nil:
-			hs.fail("silent")
+			hs.countFailure("silent")
 			return 0, 0
 		}
 	}
 }
 
-// reject sends an error response in the API's format and closes the connection.
-func (hs *handshake) reject(status int, code, message string) {
+// rejectHTTP sends an error response in the API's format and closes the connection.
+func (hs *handshake) rejectHTTP(status int, code, message string) {
 	if message == "" {
 		message = http.StatusText(status) + "."
 	}
@@ -111,11 +111,11 @@ func (hs *handshake) reject(status int, code, message string) {
 	hs.closeGracefully()
 }
 
-// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts the native subprotocol only if offer
-// is true. native reports whether that subprotocol was negotiated.
-func (hs *handshake) switchProtocols(raw []byte, offer bool) (native, ok bool) {
+// switchProtocols completes or rejects the WebSocket upgrade request in raw. The result native reports whether the native
+// subprotocol was negotiated, which requires allowNative.
+func (hs *handshake) switchProtocols(raw []byte, allowNative bool) (native, ok bool) {
 	up := ws.Upgrader{}
-	if offer {
+	if allowNative {
 		up.Protocol = func(p []byte) bool { return string(p) == subprotocol }
 	}
 	result, err := up.Upgrade(struct {
@@ -123,20 +123,20 @@ func (hs *handshake) switchProtocols(raw []byte, offer bool) (native, ok bool) {
 		io.Writer
 	}{bytes.NewReader(raw), hs.nc})
 	if err != nil {
-		hs.fail("bad_upgrade")
+		hs.countFailure("bad_upgrade")
 		hs.closeGracefully()
 		return false, false
 	}
 	return result.Protocol == subprotocol, true
 }
 
-// handOver passes the connection and its buffered bytes to the HTTP server.
-func (hs *handshake) handOver() {
+// passToHTTPServer transfers ownership of the connection, including the bytes already read, to the HTTP server.
+func (hs *handshake) passToHTTPServer() {
 	c := &httpConn{Conn: hs.nc, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered())}
-	hs.markComplete()
+	hs.releaseHalfOpenSlot()
 	hs.reportRTT(hs.pc.RTT())
 	hs.handedOver, hs.isHTTP = true, true
-	if !hs.srv.handoff.give(c) {
+	if !hs.srv.handoff.enqueue(c) {
 		_ = c.Close()
 	}
 }
@@ -161,7 +161,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 
 // RemoteAddr returns the address from the PROXY header, or else the peer's address.
 func (c *httpConn) RemoteAddr() net.Addr {
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.handshake.from, 0))
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.handshake.sourceAddr, 0))
 }
 
 // Close closes the connection after sending the pending bytes.
@@ -178,18 +178,18 @@ func (c *httpConn) Close() error {
 	return nil
 }
 
-// handoff is a net.Listener that passes already accepted connections to the HTTP server.
-type handoff struct {
+// handoffListener is a net.Listener that passes already accepted connections to the HTTP server.
+type handoffListener struct {
 	conns chan net.Conn
 	done  chan struct{}
 	once  sync.Once
 }
 
-func newHandoff() *handoff {
-	return &handoff{conns: make(chan net.Conn), done: make(chan struct{})}
+func newHandoffListener() *handoffListener {
+	return &handoffListener{conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-func (h *handoff) give(c net.Conn) bool {
+func (h *handoffListener) enqueue(c net.Conn) bool {
 	select {
 	case h.conns <- c:
 		return true
@@ -198,7 +198,7 @@ func (h *handoff) give(c net.Conn) bool {
 	}
 }
 
-func (h *handoff) Accept() (net.Conn, error) {
+func (h *handoffListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-h.conns:
 		return c, nil
@@ -207,12 +207,12 @@ func (h *handoff) Accept() (net.Conn, error) {
 	}
 }
 
-func (h *handoff) Close() error {
+func (h *handoffListener) Close() error {
 	h.once.Do(func() { close(h.done) })
 	return nil
 }
 
-func (h *handoff) Addr() net.Addr { return &net.TCPAddr{} }
+func (h *handoffListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // tlsKey is the context key of a request's TLS state.
 type tlsKey struct{}
@@ -221,7 +221,7 @@ func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           http.HandlerFunc(s.serveRequest),
 		ReadHeaderTimeout: s.cfg.Handshake,
-		IdleTimeout:       idleHTTP,
+		IdleTimeout:       httpIdleTimeout,
 		MaxHeaderBytes:    maxHead - 4<<10, // net/http adds 4 KiB of its own
 		ErrorLog:          slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -241,9 +241,9 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 		r.TLS = state
 	}
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && s.isProxy(from.Addr()) {
-		client := forwarded(from.Addr(), s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
+		client := forwardedClientAddr(from.Addr(), s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		w.Header().Set("Connection", "close") // the proxy must not reuse this connection, which can no longer be upgraded
+		w.Header().Set("Connection", "close") // prevent reuse by the proxy, because only a first request can be a WebSocket upgrade
 	}
 	lines := 0
 	for _, values := range r.Header {
@@ -262,7 +262,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(allowed))
 	defer func() {
 		if p := recover(); p != nil {
-			if p != http.ErrAbortHandler { //nolint:errorlint // that is how net/http compares it
+			if p != http.ErrAbortHandler { //nolint:errorlint // net/http also compares this sentinel directly
 				s.logPanic(p)
 			}
 			panic(http.ErrAbortHandler)

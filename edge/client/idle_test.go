@@ -31,7 +31,7 @@ func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) 
 
 func (*idleRouter) Create(context.Context, CreateRequest) (wire.RoomID, *Refusal) { return 1, nil }
 
-func memory() uint64 {
+func memoryInUse() uint64 {
 	for range 4 {
 		runtime.GC()
 	}
@@ -73,12 +73,12 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	for range 50 {
 		join()
 	}
-	before := memory()
+	before := memoryInUse()
 	for range n {
 		join()
 	}
 	eventually(t, "handshakes end", func() bool { return w.metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
-	per := float64(memory()-before) / n
+	per := float64(memoryInUse()-before) / n
 	t.Logf("%.0f bytes per idle connection", per)
 	if per > limit {
 		t.Errorf("%.0f bytes per idle connection, want at most %d", per, limit)

@@ -46,7 +46,7 @@ func TestBadFrames(t *testing.T) {
 			ws.t = t
 			_, _ = ws.Write(c.frame)
 			ws.expectClose(c.code)
-			s.left(t)
+			s.awaitLeave(t)
 		})
 	}
 }
@@ -58,18 +58,18 @@ func TestGoodFrames(t *testing.T) {
 	c.send(0x89, "are you there")
 	c.expect(0x8a, "are you there")
 	c.send(0x80, "\xac")
-	if m := s.next(t); m != "€" {
+	if m := s.nextMessage(t); m != "€" {
 		t.Errorf("fragments came as %q", m)
 	}
 	_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, []byte("x")), 1022)...))
 	c.send(0x80, "y")
-	if m := s.next(t); m != strings.Repeat("x", 1022)+"y" {
+	if m := s.nextMessage(t); m != strings.Repeat("x", 1022)+"y" {
 		t.Errorf("1024 fragments came as %d bytes", len(m))
 	}
 	for _, n := range []int{0, 1, 125, 126, 127, 65_535, 65_536, 1 << 20} {
 		want := strings.Repeat("z", n)
 		c.send(0x82, want)
-		if m := s.next(t); m != want {
+		if m := s.nextMessage(t); m != want {
 			t.Errorf("sent %d bytes, received %d", n, len(m))
 		}
 		s.out.Deliver([]byte(want), false)
@@ -78,7 +78,7 @@ func TestGoodFrames(t *testing.T) {
 	}
 	c.send(0x8a, "") // the server must ignore an unsolicited pong
 	c.send(0x82, "still here")
-	if m := s.next(t); m != "still here" {
+	if m := s.nextMessage(t); m != "still here" {
 		t.Errorf("session received %q", m)
 	}
 }
@@ -88,7 +88,7 @@ func TestOneReadCausesOneFlush(t *testing.T) {
 	c, s := w.joinD()
 	_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0x82, []byte("x")), 8))
 	for range 8 {
-		s.next(t)
+		s.nextMessage(t)
 	}
 	eventually(t, "the session is flushed", func() bool { return w.router.flushes.Load() > 0 })
 	if n := w.router.flushes.Load(); n > 3 {
@@ -128,7 +128,7 @@ func TestBadHeads(t *testing.T) {
 		"no Connection":      {room + strings.Replace(upgrade, "Connection: Upgrade\r\n", "", 1) + "\r\n", "400"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conn := w.raw(w.http)
+			conn := w.dialRaw(w.http)
 			_, _ = io.WriteString(conn, c.head)
 			answer, err := io.ReadAll(conn)
 			line, _, _ := strings.Cut(string(answer), "\r\n")
@@ -141,7 +141,7 @@ func TestBadHeads(t *testing.T) {
 
 func TestHeaderLinesOfLaterRequestsAreCounted(t *testing.T) {
 	w := newFixture(t)
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n"+strings.Repeat("A: b\r\n", 101)+"\r\n")
 	b, _ := io.ReadAll(c)
 	if !strings.Contains(string(b), "HTTP/1.1 431") {
@@ -163,7 +163,7 @@ func TestSlowHandshakesEnd(t *testing.T) {
 			"half a hello":   {w.tcp, "TRK1", "TRK1"},
 			"half a connect": {w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte("b")})[:30]), "TRK1"},
 		} {
-			conn := w.raw(c.addr)
+			conn := w.dialRaw(c.addr)
 			_, _ = io.WriteString(conn, c.bytes)
 			if b, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(b), c.want) {
 				t.Errorf("%s: got %q, %v", name, b, err)
@@ -177,7 +177,7 @@ func TestHalfOpenConnectionsAreBounded(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxHalfOpen = 3 })
 	var silent []net.Conn
 	for range 3 {
-		silent = append(silent, w.raw(w.http))
+		silent = append(silent, w.dialRaw(w.http))
 	}
 	eventually(t, "three are half-open", func() bool { return w.metric("client_half_open") == 3 })
 	w.joinD() // evicts one silent connection
@@ -196,7 +196,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
 	w.joinD()
 	w.joinD()
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
 		t.Errorf("the third connection received %q", b)
 	}
@@ -204,7 +204,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 	if oc, err := other.Dial("tcp", w.http.String()); err != nil {
 		t.Error(err)
 	} else {
-		_, status := w.request(oc, "/connect/"+testApp.String())
+		_, status := w.requestUpgrade(oc, "/connect/"+testApp.String())
 		if !strings.Contains(status, "101") {
 			t.Errorf("another address: %s", status)
 		}
@@ -220,7 +220,7 @@ func TestConnectionsPerApp(t *testing.T) {
 	_, s := w.joinD()
 	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // the server rejects the client before its first message
 	s.out.Close(wire.CodeNormal, "")
-	s.left(t)
+	s.awaitLeave(t)
 	eventually(t, "the app is below its session limit", func() bool { return !w.srv.appFull(testApp) })
 	w.joinD()
 }
@@ -235,7 +235,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 		slow.out.Deliver(chunk, false)
 		slow.out.Flush()
 	}
-	slow.left(t)
+	slow.awaitLeave(t)
 	if n := slow.out.Queued(); n > 2<<20 {
 		t.Errorf("%d bytes are queued for the client that was disconnected", n)
 	}
@@ -253,14 +253,14 @@ func TestStalledClientIsCut(t *testing.T) {
 		s.out.Deliver(make([]byte, 256<<10), false)
 	}
 	s.out.Flush()
-	s.left(t)
+	s.awaitLeave(t)
 }
 
 func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
 	w := newFixture(t)
 	c, s := w.joinD()
 	n := 0
-	for ; s.out.Queued() < 2*unreliableMark; n++ {
+	for ; s.out.Queued() < 2*unreliableDropThreshold; n++ {
 		s.out.Deliver(make([]byte, 64<<10), false)
 		s.out.Flush()
 	}
@@ -268,7 +268,7 @@ func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
 	s.out.Deliver([]byte("firm"), false)
 	s.out.Flush()
 	for range n {
-		if _, p := c.frame(); len(p) != 64<<10 {
+		if _, p := c.readFrame(); len(p) != 64<<10 {
 			t.Fatalf("got %q", p)
 		}
 	}
@@ -280,7 +280,7 @@ func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
 
 func TestPanicEndsOneConnectionOnly(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.down = func(s *fakeSession, payload []byte) error {
+		r.onDown = func(s *fakeSession, payload []byte) error {
 			if string(payload) == "boom" {
 				panic("boom")
 			}
@@ -297,14 +297,14 @@ func TestPanicEndsOneConnectionOnly(t *testing.T) {
 	good, g := w.joinD()
 	bad.send(0x82, "boom")
 	bad.expectClose(wire.CodeInternal)
-	s.left(t)
+	s.awaitLeave(t)
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"good.bomb.x"}`)
-	if _, _, err := c.tryFrame(); err == nil {
+	if _, _, err := c.tryReadFrame(); err == nil {
 		t.Error("a panic in Join was answered")
 	}
 	good.send(0x82, "fine")
-	if m := g.next(t); m != "fine" {
+	if m := g.nextMessage(t); m != "fine" {
 		t.Errorf("session received %q", m)
 	}
 	if n := w.metric("client_panics_total"); n != 2 {
@@ -321,7 +321,7 @@ func TestPanicOfTheHandlerIsCounted(t *testing.T) {
 		})
 	})
 	for path, want := range map[string]string{"/boom": "", "/fine": "HTTP/1.1 200"} {
-		c := w.raw(w.http)
+		c := w.dialRaw(w.http)
 		_, _ = io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 		b, _ := io.ReadAll(c)
 		if !strings.HasPrefix(string(b), want) || want == "" && len(b) > 0 {
@@ -342,7 +342,7 @@ func TestSlowBodyIsCut(t *testing.T) {
 				failed <- err
 			})
 		})
-		c := w.raw(w.http)
+		c := w.dialRaw(w.http)
 		_, _ = io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nabc")
 		select {
 		case err := <-failed:
@@ -357,10 +357,10 @@ func TestSlowBodyIsCut(t *testing.T) {
 
 func TestSessionErrorClosesTheConnection(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.down = func(*fakeSession, []byte) error { return fmt.Errorf("no") }
+		r.onDown = func(*fakeSession, []byte) error { return fmt.Errorf("no") }
 	})
 	c, s := w.joinD()
 	c.send(0x82, "x")
 	c.expectClose(wire.CodeGoingAway)
-	s.left(t)
+	s.awaitLeave(t)
 }

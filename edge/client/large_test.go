@@ -9,21 +9,21 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// largest is the size of the largest message that a backend can send.
-const largest = 16<<20 - 2<<10
+// maxBackendMessage is the size of the largest message that a backend can send.
+const maxBackendMessage = 16<<20 - 2<<10
 
 // A client that keeps reading receives a message of the maximum size, even with a small TCP receive window.
 func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
 	w := newFixture(t)
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
-	want := bytes.Repeat([]byte("0123456789abcdef"), largest/16)
+	want := bytes.Repeat([]byte("0123456789abcdef"), maxBackendMessage/16)
 	s.out.Deliver(want, false)
 	s.out.Flush()
 	s.out.Deliver([]byte("next"), false)
 	s.out.Flush()
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
-	if first, got := c.frame(); first != 0x82 || got != string(want) {
+	if first, got := c.readFrame(); first != 0x82 || got != string(want) {
 		t.Fatalf("got %d bytes in a frame %#x", len(got), first)
 	}
 	c.expect(0x82, "next")
@@ -54,13 +54,13 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock))
 	c, s := w.joinD(origin)
-	s.out.Deliver(make([]byte, largest), false)
+	s.out.Deliver(make([]byte, maxBackendMessage), false)
 	s.out.Flush()
 	for range 6 {
 		w.sweepAll(clock)
 	}
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
-	if _, got := c.frame(); len(got) != largest {
+	if _, got := c.readFrame(); len(got) != maxBackendMessage {
 		t.Fatalf("got %d bytes", len(got))
 	}
 	s.out.Deliver([]byte("next"), false)
@@ -84,7 +84,7 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	})
 }
 
-// The deadline for slow clients still applies after Close.
+// Config.MaxDelay still disconnects a slow client after the backend has closed the session.
 func TestClosedClientIsCutWhenItIsSlow(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay, c.Linger = time.Millisecond, 100*time.Millisecond })
 	c, s := w.joinD()

@@ -19,22 +19,22 @@ type legacyTCP struct {
 	c *client
 
 	// Guarded by the client's Writer, between Acquire and Release.
-	phase     firstPhase
+	phase     writePhase
 	delayed   []byte // pooled buffer of frames to send after Config.FirstPause
 	stopTimer func() bool
 }
 
-type firstPhase uint8
+type writePhase uint8
 
 const (
-	firstAwait firstPhase = iota // nothing has been written
-	firstPause                   // the first chunk was sent
-	firstDone
+	phaseAwaitingFirstChunk writePhase = iota // nothing has been written
+	phasePaused                               // the first chunk was sent
+	phaseFramed
 )
 
 func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	if t.c.hs != nil {
-		return t.hello(b)
+		return t.readHandshake(b)
 	}
 	for {
 		body, n, err := hathora.SplitFrame(b[used:], int(t.c.maxMessage)+5)
@@ -59,12 +59,12 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	}
 }
 
-// hello parses the handshake, which holds the token, the app ID and the room ID.
-func (t *legacyTCP) hello(b []byte) (used, need int, ok bool) {
+// readHandshake authenticates the client and records its join request. The results are those of transport.read.
+func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	h, n, err := hathora.ParseTCPHandshake(b)
 	switch {
 	case err != nil || n > 0 && len(h.Token) < hathora.MinToken || n == 0 && len(b) > hathora.MaxTCPHandshake:
-		t.c.end(wire.CodeProtocol, "", "bad_request")
+		t.c.closeWithLabel(wire.CodeProtocol, "", "bad_request")
 		return 0, 0, false
 	case n == 0:
 		return 0, len(b) + 1, true
@@ -73,19 +73,19 @@ func (t *legacyTCP) hello(b []byte) (used, need int, ok bool) {
 		t.c.Close(wire.CodeBadToken, "")
 		return n, 0, false
 	}
-	claims, ok := t.c.hs.identify(h.Token)
+	claims, ok := t.c.hs.authenticate(h.Token)
 	return n, 0, ok && t.c.hs.requestRoom(claims, h.State, "tcp")
 }
 
 func (t *legacyTCP) appendJoined(b []byte) []byte {
-	t.after(t.c.srv.cfg.FirstWait, func() {
-		t.c.queue(func(b []byte) []byte { b, _ = t.open(b, nil); return b })
+	t.startTimer(t.c.srv.cfg.FirstWait, func() {
+		t.c.queue(func(b []byte) []byte { b, _ = t.appendFirstChunk(b, nil); return b })
 	})
 	return b
 }
 
-// after starts a timer that calls f and then flushes the connection.
-func (t *legacyTCP) after(wait time.Duration, f func()) {
+// startTimer schedules a call of f, followed by a flush of the connection.
+func (t *legacyTCP) startTimer(wait time.Duration, f func()) {
 	t.stopTimer = t.c.srv.deps.Clock.AfterFunc(wait, func() {
 		defer t.c.closeOnPanic()
 		f()
@@ -93,17 +93,17 @@ func (t *legacyTCP) after(wait time.Duration, f func()) {
 	})
 }
 
-// open appends the unframed first chunk if none has been sent yet. sent reports whether the chunk contains message. If not,
-// the caller must send message in a frame.
-func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
-	if t.phase != firstAwait {
+// appendFirstChunk appends the unframed first chunk, unless that chunk was already sent. If the result sent is false, the
+// caller must still send message in a frame.
+func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
+	if t.phase != phaseAwaitingFirstChunk {
 		return b, false
 	}
-	t.phase = firstPause
+	t.phase = phasePaused
 	if t.stopTimer != nil {
 		t.stopTimer()
 	}
-	t.after(t.c.srv.cfg.FirstPause, t.endPause)
+	t.startTimer(t.c.srv.cfg.FirstPause, t.endPause)
 	chunk, sent := hathora.FirstChunk(message)
 	return append(pipe.Grow(b, len(chunk)), chunk...), sent
 }
@@ -111,8 +111,8 @@ func (t *legacyTCP) open(b, message []byte) (_ []byte, sent bool) {
 // endPause queues the delayed frames. If Close was waiting for these frames, endPause also closes the connection.
 func (t *legacyTCP) endPause() {
 	b := t.c.w.Acquire()
-	closing := t.c.closed.Load() != 0 && len(t.delayed) > 0
-	t.phase = firstDone
+	closing := t.c.closeCode.Load() != 0 && len(t.delayed) > 0
+	t.phase = phaseFramed
 	b = append(pipe.Grow(b, len(t.delayed)), t.delayed...)
 	t.releaseDelayed()
 	t.c.w.Release(b)
@@ -128,11 +128,11 @@ func (t *legacyTCP) releaseDelayed() {
 }
 
 func (t *legacyTCP) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
-	if t.phase == firstDone {
+	if t.phase == phaseFramed {
 		b = binary.BigEndian.AppendUint32(pipe.Grow(b, 4), uint32(len(payload)))
 		return t.c.w.Append(b, payload, m)
 	}
-	b, sent := t.open(b, payload)
+	b, sent := t.appendFirstChunk(b, payload)
 	if !sent {
 		before := cap(t.delayed)
 		t.delayed = hathora.AppendServerFrame(pipe.Grow(t.delayed, 4+len(payload)), payload)

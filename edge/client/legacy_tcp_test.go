@@ -22,10 +22,10 @@ func TestLegacyTCP(t *testing.T) {
 		return string(b)
 	}
 	t.Run("first message raw", func(t *testing.T) {
-		c := w.raw(w.tcp)
+		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hathora.AppendClientData(hello.Append(nil), []byte("early")))
-		s := w.session()
-		if m := s.next(t); m != "early" || s.r.Room != 7 {
+		s := w.awaitSession()
+		if m := s.nextMessage(t); m != "early" || s.r.Room != 7 {
 			t.Errorf("%q to %v", m, s.r.Room)
 		}
 		s.out.Deliver([]byte("\x00snapshot"), false)
@@ -42,19 +42,19 @@ func TestLegacyTCP(t *testing.T) {
 		}
 		_, _ = c.Write(hathora.AppendClientPong(nil))
 		_, _ = c.Write(hathora.AppendClientData(nil, nil))
-		if m := s.next(t); m != "" {
+		if m := s.nextMessage(t); m != "" {
 			t.Errorf("empty message came as %q", m)
 		}
 		s.out.Close(wire.CodeRoomNotFound, "")
 		if b, err := io.ReadAll(c); err != nil || len(b) != 0 {
 			t.Errorf("at the end %q %v", b, err)
 		}
-		s.left(t)
+		s.awaitLeave(t)
 	})
 	t.Run("first message framed", func(t *testing.T) {
-		c := w.raw(w.tcp)
+		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
-		s := w.session()
+		s := w.awaitSession()
 		s.out.Deliver([]byte("{}"), false)
 		s.out.Flush()
 		chunk := make([]byte, 100)
@@ -67,9 +67,9 @@ func TestLegacyTCP(t *testing.T) {
 		}
 	})
 	t.Run("close during the pause", func(t *testing.T) {
-		c := w.raw(w.tcp)
+		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
-		s := w.session()
+		s := w.awaitSession()
 		s.out.Deliver([]byte("{}"), false)
 		s.out.Close(wire.CodeNormal, "")
 		chunk := make([]byte, 100)
@@ -83,9 +83,9 @@ func TestLegacyTCP(t *testing.T) {
 	})
 	t.Run("backend silent", func(t *testing.T) {
 		w := newFixture(t)
-		c := w.raw(w.tcp)
+		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
-		s := w.session()
+		s := w.awaitSession()
 		if got := read(c, 1); got != "\x00" {
 			t.Errorf("first chunk %q", got)
 		}
@@ -104,7 +104,7 @@ func TestLegacyTCP(t *testing.T) {
 		"empty frame": append(hello.Append(nil), 0, 0, 0, 0),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := w.raw(w.tcp)
+			c := w.dialRaw(w.tcp)
 			_, _ = c.Write(b)
 			if b, err := io.ReadAll(c); err != nil || len(b) > 0 && string(b) != "\x00" {
 				t.Errorf("got %q %v", b, err)

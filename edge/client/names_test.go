@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// connectTo encodes a Connect frame without validating the room name.
-func connectTo(room string) []byte {
+// uncheckedConnectFrame encodes a Connect frame without validating the room name.
+func uncheckedConnectFrame(room string) []byte {
 	b := append(wire.AppendHello(nil, wire.OurHello()), 0, 0, 0, 0, byte(wire.Connect), 0)
 	b = append(append(b, testApp[:]...), make([]byte, 32)...)
 	for _, field := range []string{room, goodToken, "1.4"} {
@@ -23,17 +23,17 @@ func connectTo(room string) []byte {
 func TestNativeClientsCallRoomsByName(t *testing.T) {
 	w := newFixture(t)
 	for name, known := range map[string]string{"Café №7": "Café №7", "ABC": "ABC", "abc": ""} {
-		nc := w.raw(w.tcp)
-		if _, err := nc.Write(connectTo(name)); err != nil {
+		nc := w.dialRaw(w.tcp)
+		if _, err := nc.Write(uncheckedConnectFrame(name)); err != nil {
 			t.Fatal(err)
 		}
 		n := &nativeClient{t: t, r: nc}
-		n.hello()
+		n.readHello()
 		var connected wire.ConnectedBody
-		if err := connected.Decode(n.frame().Payload); err != nil {
+		if err := connected.Decode(n.readFrame().Payload); err != nil {
 			t.Fatal(err)
 		}
-		r := w.session().r
+		r := w.awaitSession().r
 		if id, _ := wire.RoomOf(testApp, name); r.Room != id || connected.Room != id || r.RoomName != known {
 			t.Errorf("%q is room %v, called %q; the client received %v", name, r.Room, r.RoomName, connected.Room)
 		}
@@ -42,13 +42,13 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", strings.Repeat("a", 65), "\xff"} {
-		nc := w.raw(w.tcp)
-		if _, err := nc.Write(connectTo(bad)); err != nil {
+		nc := w.dialRaw(w.tcp)
+		if _, err := nc.Write(uncheckedConnectFrame(bad)); err != nil {
 			t.Fatal(err)
 		}
 		n := &nativeClient{t: t, r: nc}
-		n.hello()
-		if f := n.frame(); f.Code != wire.CodeBadRoomID || string(f.Payload) != wire.ErrRoomName.Error() {
+		n.readHello()
+		if f := n.readFrame(); f.Code != wire.CodeBadRoomID || string(f.Payload) != wire.ErrRoomName.Error() {
 			t.Errorf("%q was answered with %v %d %q", bad, f.Type, f.Code, f.Payload)
 		}
 	}
@@ -57,21 +57,21 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 // Neither a native nor a legacy client can join a room with a token that is bound to another room.
 func TestTokenForOneRoomOpensNoOther(t *testing.T) {
 	w := newFixture(t)
-	nc := w.raw(w.tcp)
+	nc := w.dialRaw(w.tcp)
 	bound := strings.Replace(goodToken, "good", "bound", 1) // this token is valid only for room abc
 	if _, err := nc.Write(connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte(bound)})); err != nil {
 		t.Fatal(err)
 	}
-	if s := w.session(); s.r.Name != "Alice" || string(s.r.Data) != "data" {
+	if s := w.awaitSession(); s.r.Name != "Alice" || string(s.r.Data) != "data" {
 		t.Errorf("joined %+v", s.r)
 	}
-	nc = w.raw(w.tcp)
+	nc = w.dialRaw(w.tcp)
 	if _, err := nc.Write(connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abd"), Token: []byte(bound)})); err != nil {
 		t.Fatal(err)
 	}
 	n := &nativeClient{t: t, r: nc}
-	n.hello()
-	if f := n.frame(); f.Code != wire.CodeBadToken || string(f.Payload) != "The token is for another room" {
+	n.readHello()
+	if f := n.readFrame(); f.Code != wire.CodeBadToken || string(f.Payload) != "The token is for another room" {
 		t.Errorf("got %v %d %q", f.Type, f.Code, f.Payload)
 	}
 	c := w.dial("/connect/" + testApp.String())

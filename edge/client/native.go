@@ -17,30 +17,30 @@ type native struct {
 	writeDatagram func(datagram []byte) // StreamInfo.Send; may be nil
 	hello         wire.Hello
 	resumed       bool
-	early         []byte // frames that followed Connect in the same WebSocket message
+	earlyFrames   []byte // frames that followed Connect in the same WebSocket message
 
 	// Owned by the reader.
-	expect     uint64 // sequence number of the client's next message
-	repeatSent bool   // the client was already asked to resend from expect
-	size       uint32 // size of the message under reassembly, or 0
-	part       []byte // pooled reassembly buffer
+	expectedSeq uint64 // sequence number of the client's next message
+	repeatSent  bool   // a Repeat frame for expectedSeq was already sent
+	messageSize uint32 // size of the message under reassembly, or 0
+	part        []byte // pooled reassembly buffer
 
 	// Guarded by the client's Writer, between Acquire and Release.
 	helloSent      bool
 	sent           uint64 // sequence number of the last reliable message sent
 	sentUnreliable uint64 // sequence number of the last unreliable message sent
 
-	datagramThrottle throttle      // owned by the caller of receiveDatagram
-	gotUnreliable    atomic.Uint64 // sequence number of the newest unreliable message received
+	datagramThrottle   throttle      // owned by the caller of receiveDatagram
+	receivedUnreliable atomic.Uint64 // sequence number of the newest unreliable message received
 
 	acked      atomic.Uint64 // last sequence number acknowledged to the client
-	repeatFrom atomic.Uint64 // if not 0, Repeat was called and the reader must rewind expect to this value
+	repeatFrom atomic.Uint64 // if nonzero, Repeat was called and the reader must rewind expectedSeq to this value
 }
 
 func newNative(c *client) *native { return &native{c: c, hello: wire.OurHello()} }
 
-// connect parses the hello and the Connect frame, and records the join request.
-func (n *native) connect(b []byte) (used, need int, ok bool) {
+// readConnect parses the hello and the Connect frame, and records the join request.
+func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	var f wire.Frame
 	var body wire.ConnectBody
 	hello, used, err := wire.ParseHello(b)
@@ -70,13 +70,13 @@ func (n *native) connect(b []byte) (used, need int, ok bool) {
 		n.c.Close(wire.CodeProtocol, err.Error())
 	default:
 		n.hello = answer
-		n.join(&body, f.Flags&wire.Resumed != 0)
+		n.handleConnect(&body, f.Flags&wire.Resumed != 0)
 	}
 	return used, 0, false
 }
 
-// join verifies a Connect frame and builds the join request.
-func (n *native) join(body *wire.ConnectBody, resumed bool) {
+// handleConnect verifies a Connect frame and builds the join request.
+func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	c, hs := n.c, n.c.hs
 	if !body.App.IsZero() {
 		if !c.app.IsZero() && c.app != body.App {
@@ -85,11 +85,11 @@ func (n *native) join(body *wire.ConnectBody, resumed bool) {
 		}
 		c.app = body.App
 	}
-	claims, ok := hs.identify(body.Token)
+	claims, ok := hs.authenticate(body.Token)
 	if !ok {
 		return
 	}
-	n.resumed, n.expect = resumed, max(body.Next, 1)
+	n.resumed, n.expectedSeq = resumed, max(body.Next, 1)
 	if resumed {
 		n.sent = body.Seen
 	}
@@ -98,7 +98,7 @@ func (n *native) join(body *wire.ConnectBody, resumed bool) {
 	c.expiry = newTokenExpiry(claims, room)
 	hs.requestRoom(claims, room, "native")
 	r := &hs.request
-	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expect, resumed, string(body.Version)
+	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
 	if name != room.String() {
 		r.RoomName = name
 	}
@@ -106,18 +106,20 @@ func (n *native) join(body *wire.ConnectBody, resumed bool) {
 
 func (n *native) appendJoined(b []byte) []byte {
 	var space [64]byte
-	body := wire.ConnectedBody{Room: n.c.expiry.room, Next: n.expect, Down: n.sent + 1}
-	b = n.append(b, &wire.Frame{Type: wire.Connected, Payload: body.Append(space[:0])})
+	body := wire.ConnectedBody{Room: n.c.expiry.room, Next: n.expectedSeq, Down: n.sent + 1}
+	b = n.appendFrame(b, &wire.Frame{Type: wire.Connected, Payload: body.Append(space[:0])})
 	if n.resumed {
 		b = n.appendControl(b, wire.Frame{Type: wire.Gap}) // messages to the previous session may be lost, and this node cannot resend them
 	}
 	return b
 }
 
-func (n *native) appendPing(b []byte) []byte { return n.append(b, &wire.Frame{Type: wire.Heartbeat}) }
+func (n *native) appendPing(b []byte) []byte {
+	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat})
+}
 
 func (n *native) appendClose(b []byte, code wire.Code, reason string) []byte {
-	b = n.append(b, &wire.Frame{Type: wire.Close, Seq: n.sent + 1, Code: code, Payload: []byte(reason)})
+	b = n.appendFrame(b, &wire.Frame{Type: wire.Close, Seq: n.sent + 1, Code: code, Payload: []byte(reason)})
 	if n.ws != nil {
 		b = appendClose(b, code, reason)
 	}

@@ -14,19 +14,19 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// behindBalancers trusts loopback as a load balancer and requires PROXY headers.
-func behindBalancers(c *Config, _ *Deps, _ *fakeRouter) {
+// withLoadBalancer trusts loopback as a load balancer and requires PROXY headers.
+func withLoadBalancer(c *Config, _ *Deps, _ *fakeRouter) {
 	c.ProxyFrom, c.ProxyHTTP, c.ProxyTCP = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, true, true
 }
 
-// echoAddress installs a handler that responds with the client's address.
-func echoAddress(_ *Config, d *Deps, _ *fakeRouter) {
+// withAddressEcho installs a handler that responds with the client's address.
+func withAddressEcho(_ *Config, d *Deps, _ *fakeRouter) {
 	d.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RemoteAddr) })
 }
 
-// proxied opens a connection and sends a PROXY header with the given client address.
-func (w *fixture) proxied(to net.Addr, client string) net.Conn {
-	c := w.raw(to)
+// dialViaProxy opens a connection and sends a PROXY header with the given client address.
+func (w *fixture) dialViaProxy(to net.Addr, client string) net.Conn {
+	c := w.dialRaw(to)
 	_, _ = fmt.Fprintf(c, "PROXY TCP4 %s 10.0.0.1 4096 443\r\n", client)
 	return c
 }
@@ -34,32 +34,32 @@ func (w *fixture) proxied(to net.Addr, client string) net.Conn {
 const plainRequest = "GET /status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n%s\r\n"
 
 func TestClientBehindALoadBalancer(t *testing.T) {
-	w := newFixture(t, behindBalancers, echoAddress, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
+	w := newFixture(t, withLoadBalancer, withAddressEcho, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
 	join := connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)})
-	c := w.raw(w.tcp)
-	_, _ = io.WriteString(c, overIPv4[:20]) // splits the header across two writes
-	_, _ = io.WriteString(c, overIPv4[20:]+string(join))
-	if s := w.session(); s.r.Addr.String() != "192.0.2.1" {
+	c := w.dialRaw(w.tcp)
+	_, _ = io.WriteString(c, proxyHeaderIPv4[:20]) // splits the header across two writes
+	_, _ = io.WriteString(c, proxyHeaderIPv4[20:]+string(join))
+	if s := w.awaitSession(); s.r.Addr.String() != "192.0.2.1" {
 		t.Errorf("unexpected session address %v", s.r.Addr)
 	}
 
-	again := w.proxied(w.tcp, "192.0.2.1")
+	again := w.dialViaProxy(w.tcp, "192.0.2.1")
 	_, _ = again.Write(join)
 	if b, _ := io.ReadAll(again); len(b) != 0 {
 		t.Errorf("the second connection of the address got %q", b)
 	}
 
-	ws, status := w.request(w.proxied(w.http, "192.0.2.2"), "/connect/"+testApp.String())
+	ws, status := w.requestUpgrade(w.dialViaProxy(w.http, "192.0.2.2"), "/connect/"+testApp.String())
 	if !strings.HasPrefix(status, "HTTP/1.1 101") {
 		t.Fatal(status)
 	}
 	ws.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
-	if s := w.session(); s.r.Addr.String() != "192.0.2.2" {
+	if s := w.awaitSession(); s.r.Addr.String() != "192.0.2.2" {
 		t.Errorf("unexpected session address %v", s.r.Addr)
 	}
 
 	// The load balancer only adds the PROXY header, so X-Forwarded-For comes from the client and is untrusted.
-	web := w.proxied(w.http, "192.0.2.3")
+	web := w.dialViaProxy(w.http, "192.0.2.3")
 	_, _ = fmt.Fprintf(web, plainRequest, "X-Forwarded-For: 198.51.100.7\r\n")
 	if b, _ := io.ReadAll(web); !strings.HasSuffix(string(b), "192.0.2.3:0") {
 		t.Errorf("the HTTP server answered %q", b)
@@ -68,9 +68,9 @@ func TestClientBehindALoadBalancer(t *testing.T) {
 
 func TestTLSBehindALoadBalancer(t *testing.T) {
 	cert, roots := testCertificate(t)
-	w := newFixture(t, behindBalancers, withTLS(cert))
+	w := newFixture(t, withLoadBalancer, withTLS(cert))
 	for name, port := range map[string]net.Addr{"192.0.2.1": w.tcp, "192.0.2.2": w.http} {
-		c := tls.Client(w.proxied(port, name), &tls.Config{RootCAs: roots, ServerName: "example.com"})
+		c := tls.Client(w.dialViaProxy(port, name), &tls.Config{RootCAs: roots, ServerName: "example.com"})
 		if err := c.Handshake(); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -79,7 +79,7 @@ func TestTLSBehindALoadBalancer(t *testing.T) {
 
 func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, behindBalancers)
+		w := newMemoryFixture(t, withLoadBalancer)
 		for i, c := range []struct {
 			to   net.Addr
 			sent string
@@ -89,7 +89,7 @@ func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
 			{w.http, "PROXY TCP4 192.0.2.1"}, // the header is incomplete, so the handshake times out
 			{w.tcp, "PROXY TCP4 garbage garbage 1 2\r\n"},
 		} {
-			conn := w.raw(c.to)
+			conn := w.dialRaw(c.to)
 			_, _ = io.WriteString(conn, c.sent)
 			if b, _ := io.ReadAll(conn); len(b) != 0 {
 				t.Errorf("%q was answered with %q", c.sent, b)
@@ -102,12 +102,12 @@ func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
 }
 
 func TestUntrustedProxyHeaderIsRejected(t *testing.T) {
-	w := newFixture(t, behindBalancers, func(c *Config, _ *Deps, _ *fakeRouter) {
+	w := newFixture(t, withLoadBalancer, func(c *Config, _ *Deps, _ *fakeRouter) {
 		c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	})
-	for i, header := range []string{"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", overIPv4} {
+	for i, header := range []string{"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", proxyHeaderIPv4} {
 		for port, want := range map[net.Addr]string{w.tcp: "", w.http: "HTTP/1.1 400 "} {
-			c := w.raw(port)
+			c := w.dialRaw(port)
 			_, _ = io.WriteString(c, header)
 			if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), want) || want == "" && len(b) > 0 {
 				t.Errorf("%q was answered with %q", header, b)
@@ -120,18 +120,18 @@ func TestUntrustedProxyHeaderIsRejected(t *testing.T) {
 }
 
 func TestClientBehindAnHTTPProxy(t *testing.T) {
-	w := newFixture(t, behindBalancers, echoAddress, func(c *Config, _ *Deps, _ *fakeRouter) { c.ProxyHTTP, c.ConnsPerIP = false, 1 })
+	w := newFixture(t, withLoadBalancer, withAddressEcho, func(c *Config, _ *Deps, _ *fakeRouter) { c.ProxyHTTP, c.ConnsPerIP = false, 1 })
 	for _, client := range []string{"192.0.2.1", "192.0.2.2"} {
 		if _, s := w.joinD("X-Forwarded-For: 198.51.100.7, " + client + "\r\n"); s.r.Addr.String() != client {
 			t.Errorf("a session of %v, want %s", s.r.Addr, client)
 		}
 	}
-	if _, status := w.request(w.raw(w.http), "/connect/"+testApp.String(), "Forwarded: for=192.0.2.1\r\n"); !strings.HasPrefix(status, "HTTP/1.1 429") {
+	if _, status := w.requestUpgrade(w.dialRaw(w.http), "/connect/"+testApp.String(), "Forwarded: for=192.0.2.1\r\n"); !strings.HasPrefix(status, "HTTP/1.1 429") {
 		t.Errorf("the second connection of a client: %s", status)
 	}
 
 	// The server closes the connection after an ordinary request, so that the proxy cannot reuse it for an upgrade.
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET /status HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.Contains(string(b), "Connection: close") || !strings.HasSuffix(string(b), "192.0.2.1:0") {
 		t.Errorf("the HTTP server answered %q", b)

@@ -11,7 +11,7 @@ import (
 const (
 	proxySignature1 = "PROXY "
 	proxySignature2 = "\r\n\r\n\x00\r\nQUIT\n"
-	maxProxyLine    = 107 // longest version 1 header
+	maxProxyLine    = 107 // maximum length of a version 1 header, in bytes
 )
 
 var errNoProxyHeader = errors.New("missing or malformed PROXY header")
@@ -25,7 +25,7 @@ func readProxyHeader(r io.Reader) (netip.Addr, error) {
 		return netip.Addr{}, err
 	}
 	if string(b) == proxySignature2 {
-		return readProxyHeader2(r)
+		return readProxyHeaderV2(r)
 	}
 	if !strings.HasPrefix(string(b), proxySignature1) {
 		return netip.Addr{}, errNoProxyHeader
@@ -59,10 +59,10 @@ func beginsWithProxyHeader(b []byte) bool {
 	return len(b) >= 4 && (string(b[:4]) == proxySignature1[:4] || string(b[:4]) == proxySignature2[:4])
 }
 
-// readProxyHeader2 reads a version 2 header after its signature:
+// readProxyHeaderV2 reads a version 2 header after its signature:
 //
 //	u4 version | u4 command | u4 family | u4 protocol | u16 length | source address | ...
-func readProxyHeader2(r io.Reader) (addr netip.Addr, err error) {
+func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {
 	var b [4 + 16]byte
 	if _, err := io.ReadFull(r, b[:4]); err != nil {
 		return addr, err
@@ -90,9 +90,9 @@ func readProxyHeader2(r io.Reader) (addr netip.Addr, err error) {
 	return addr.Unmap(), nil
 }
 
-// forwarded returns the client's address from X-Forwarded-For, or else from Forwarded (RFC 7239). Each proxy appends its
-// peer's address, so the last untrusted address is the client. Earlier entries may be forged.
-func forwarded(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forwarded []string) netip.Addr {
+// forwardedClientAddr returns the client's address from X-Forwarded-For, or else from Forwarded (RFC 7239). Each proxy
+// appends its peer's address, so the last untrusted address is the client. Earlier entries may be forged.
+func forwardedClientAddr(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forwarded []string) netip.Addr {
 	lines, split, element := xForwardedFor, strings.Split, strings.TrimSpace
 	if len(lines) == 0 {
 		lines, split, element = forwarded, splitUnquoted, forwardedFor
@@ -103,7 +103,7 @@ func forwarded(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forw
 			if !proxy(from) {
 				return from
 			}
-			next, ok := parseNode(element(list[k]))
+			next, ok := parseForwardedAddr(element(list[k]))
 			if !ok {
 				return from
 			}
@@ -123,8 +123,8 @@ func forwardedFor(element string) string {
 	return ""
 }
 
-// parseNode parses an address with an optional port.
-func parseNode(text string) (netip.Addr, bool) {
+// parseForwardedAddr parses an IP address with an optional port, and discards the port.
+func parseForwardedAddr(text string) (netip.Addr, bool) {
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at.Addr().Unmap().WithZone(""), true
 	}
@@ -132,8 +132,8 @@ func parseNode(text string) (netip.Addr, bool) {
 	return addr.Unmap().WithZone(""), err == nil
 }
 
-// splitUnquoted splits text at separators outside quotes. A client may control quoted values, so splitting inside them would
-// let it forge an address.
+// splitUnquoted splits text at separators outside quotes. Clients may control quoted values, so splitting inside quotes
+// would let a client forge its address.
 func splitUnquoted(text, separator string) (parts []string) {
 	quoted, start := false, 0
 	for i := 0; i < len(text); i++ {

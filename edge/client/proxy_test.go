@@ -9,15 +9,15 @@ import (
 	"testing"
 )
 
-func version2(command, family byte, body string) string {
+func proxyHeaderV2(command, family byte, body string) string {
 	return proxySignature2 + string([]byte{command, family, byte(len(body) >> 8), byte(len(body))}) + body
 }
 
 var (
-	ports       = "\x10\x00\x01\xbb"
-	overIPv4    = version2(0x21, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports)
-	overIPv6    = version2(0x21, 0x21, "\x20\x01\x0d\xb8"+strings.Repeat("\x00", 11)+"\x01"+strings.Repeat("\x00", 16)+ports)
-	withDetails = version2(0x21, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports+"\xea\x00\x01x"+strings.Repeat("\x04\x00\x00", 1000))
+	ports               = "\x10\x00\x01\xbb"
+	proxyHeaderIPv4     = proxyHeaderV2(0x21, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports)
+	proxyHeaderIPv6     = proxyHeaderV2(0x21, 0x21, "\x20\x01\x0d\xb8"+strings.Repeat("\x00", 11)+"\x01"+strings.Repeat("\x00", 16)+ports)
+	proxyHeaderWithTLVs = proxyHeaderV2(0x21, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports+"\xea\x00\x01x"+strings.Repeat("\x04\x00\x00", 1000))
 )
 
 func TestProxyHeader(t *testing.T) {
@@ -27,11 +27,11 @@ func TestProxyHeader(t *testing.T) {
 		"version 1, IPv4 as nginx does":  {"PROXY TCP6 192.0.2.1 2001:db8::2 4096 443\r\n", "192.0.2.1"},
 		"version 1, no address":          {"PROXY UNKNOWN\r\n", ""},
 		"version 1, ignored address":     {"PROXY UNKNOWN ffff::1 ffff::2 1 2\r\n", ""},
-		"version 2":                      {overIPv4, "192.0.2.1"},
-		"version 2, IPv6":                {overIPv6, "2001:db8::1"},
-		"version 2, more than addresses": {withDetails, "192.0.2.1"},
-		"version 2, health check":        {version2(0x20, 0, ""), ""},
-		"version 2, a Unix socket":       {version2(0x21, 0x31, strings.Repeat("x", 216)), ""},
+		"version 2":                      {proxyHeaderIPv4, "192.0.2.1"},
+		"version 2, IPv6":                {proxyHeaderIPv6, "2001:db8::1"},
+		"version 2, more than addresses": {proxyHeaderWithTLVs, "192.0.2.1"},
+		"version 2, health check":        {proxyHeaderV2(0x20, 0, ""), ""},
+		"version 2, a Unix socket":       {proxyHeaderV2(0x21, 0x31, strings.Repeat("x", 216)), ""},
 	} {
 		r := strings.NewReader(c.header + "what follows")
 		addr, err := readProxyHeader(r)
@@ -54,15 +54,15 @@ func TestInvalidProxyHeader(t *testing.T) {
 		"no address":                "PROXY TCP4 localhost 10.0.0.1 4096 443\r\n",
 		"an end without CR":         "PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\n",
 		"a line without end":        "PROXY TCP4 " + strings.Repeat("1", 200),
-		"version 3":                 version2(0x31, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports),
-		"an unknown command":        version2(0x22, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports),
-		"too short for its address": version2(0x21, 0x11, "\xc0\x00\x02\x01"),
+		"version 3":                 proxyHeaderV2(0x31, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports),
+		"an unknown command":        proxyHeaderV2(0x22, 0x11, "\xc0\x00\x02\x01\x0a\x00\x00\x01"+ports),
+		"too short for its address": proxyHeaderV2(0x21, 0x11, "\xc0\x00\x02\x01"),
 	} {
 		if addr, err := readProxyHeader(strings.NewReader(header)); !errors.Is(err, errNoProxyHeader) {
 			t.Errorf("%s: %v, %v", name, addr, err)
 		}
 	}
-	for _, whole := range []string{"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", overIPv6} {
+	for _, whole := range []string{"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", proxyHeaderIPv6} {
 		for n := range len(whole) {
 			if addr, err := readProxyHeader(strings.NewReader(whole[:n])); err == nil {
 				t.Errorf("%d bytes of %q: %v", n, whole, addr)
@@ -95,7 +95,7 @@ func TestForwardedClient(t *testing.T) {
 		"everything is a proxy":     {"10.0.0.1", []string{"10.0.0.3, 10.0.0.2"}, nil, "10.0.0.3"},
 		"an empty header":           {"10.0.0.1", []string{""}, nil, "10.0.0.1"},
 	} {
-		if got := forwarded(netip.MustParseAddr(c.from), proxies.Contains, c.x, c.header); got.String() != c.want {
+		if got := forwardedClientAddr(netip.MustParseAddr(c.from), proxies.Contains, c.x, c.header); got.String() != c.want {
 			t.Errorf("%s: %v, want %s", name, got, c.want)
 		}
 	}
@@ -103,7 +103,7 @@ func TestForwardedClient(t *testing.T) {
 
 func FuzzProxyHeader(f *testing.F) {
 	for _, header := range []string{
-		"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", "PROXY UNKNOWN\r\n", overIPv4, overIPv6, withDetails, version2(0x20, 0, ""),
+		"PROXY TCP4 192.0.2.1 10.0.0.1 4096 443\r\n", "PROXY UNKNOWN\r\n", proxyHeaderIPv4, proxyHeaderIPv6, proxyHeaderWithTLVs, proxyHeaderV2(0x20, 0, ""),
 	} {
 		f.Add([]byte(header))
 	}
@@ -122,17 +122,17 @@ func FuzzProxyHeader(f *testing.F) {
 	})
 }
 
-// A client cannot forge its address, because the proxy appends the real one.
+// A client cannot forge its address, because the proxy appends the real address to the header.
 func FuzzForwarded(f *testing.F) {
 	f.Add("198.51.100.7, 10.0.0.2")
 	f.Add(`for="[2001:db8::1]:4096";host="a\",b"`)
 	proxy := netip.MustParseAddr("10.0.0.1")
 	isProxy := func(a netip.Addr) bool { return a == proxy }
 	f.Fuzz(func(t *testing.T, sent string) {
-		if got := forwarded(proxy, isProxy, []string{sent + ", 192.0.2.1"}, []string{sent}); got.String() != "192.0.2.1" {
+		if got := forwardedClientAddr(proxy, isProxy, []string{sent + ", 192.0.2.1"}, []string{sent}); got.String() != "192.0.2.1" {
 			t.Fatalf("X-Forwarded-For %q: %v", sent, got)
 		}
-		if got := forwarded(proxy, isProxy, nil, []string{sent, "for=192.0.2.1"}); got.String() != "192.0.2.1" {
+		if got := forwardedClientAddr(proxy, isProxy, nil, []string{sent, "for=192.0.2.1"}); got.String() != "192.0.2.1" {
 			t.Fatalf("Forwarded %q: %v", sent, got)
 		}
 	})

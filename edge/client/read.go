@@ -19,7 +19,7 @@ import (
 func (c *client) readLoop() {
 	defer c.exitReader()
 	for {
-		need, ok := c.consume()
+		need, ok := c.handleBuffered()
 		if !ok {
 			return
 		}
@@ -32,30 +32,30 @@ func (c *client) readLoop() {
 	}
 }
 
-// consume handles all complete messages in the buffer and returns the number of bytes needed to continue. If ok is false,
-// the caller must stop reading.
-func (c *client) consume() (need int, ok bool) {
-	if c.closed.Load() != 0 {
+// handleBuffered handles all complete messages in the buffer and returns the number of bytes needed to continue. If ok is
+// false, the caller must stop reading.
+func (c *client) handleBuffered() (need int, ok bool) {
+	if c.closeCode.Load() != 0 {
 		return 0, false
 	}
 	used, need, ok := c.transport.read(c.rd.Buffered())
 	c.rd.Discard(used)
 	c.chargePartial()
 	c.flushAfterRead()
-	if c.throttled && used > 0 {
-		if wait := c.throttle.check(&c.srv.cfg, c.srv.deps.Clock.Now(), used); wait > 0 {
-			c.pause(wait)
+	if c.rateLimited && used > 0 {
+		if wait := c.throttle.charge(&c.srv.cfg, c.srv.deps.Clock.Now(), used); wait > 0 {
+			c.pauseReading(wait)
 		}
 	}
-	return need, ok && c.closed.Load() == 0
+	return need, ok && c.closeCode.Load() == 0
 }
 
 func (n *native) read(b []byte) (used, need int, ok bool) {
 	if n.ws == nil {
 		return n.readFrames(b)
 	}
-	if early := n.early; early != nil {
-		if n.early = nil; !n.handleMessage(false, early) {
+	if early := n.earlyFrames; early != nil {
+		if n.earlyFrames = nil; !n.handleMessage(false, early) {
 			return 0, 0, false
 		}
 	}
@@ -79,7 +79,7 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		case ws.OpPing:
 			s.c.throttle.frames++
 			s.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, in.payload) })
-			s.c.replied = true
+			s.c.repliesNeedFlush = true
 		case ws.OpClose:
 			s.handleClose(in.payload)
 			return used, 0, false
@@ -123,7 +123,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 		}
 		size = int(long)
 	}
-	if !op.IsControl() && (len(f.part)+size > limit || f.count == maxFragments) {
+	if !op.IsControl() && (len(f.part)+size > limit || f.fragments == maxFragments) {
 		return in, 0, 0, wire.CodeTooBig
 	}
 	n = headSize + size
@@ -140,9 +140,9 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
 	switch op {
 	case ws.OpText, ws.OpBinary:
-		return f.count == 0
+		return f.fragments == 0
 	case ws.OpContinuation:
-		return f.count > 0
+		return f.fragments > 0
 	case ws.OpPing, ws.OpPong, ws.OpClose:
 		return fin && size <= maxControl
 	}
@@ -155,16 +155,16 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 	case op.IsControl():
 		return wsMessage{op, payload}, 0
 	case !fin || op == ws.OpContinuation:
-		if f.count == 0 {
+		if f.fragments == 0 {
 			f.op = op
 			f.part = pipe.TakeBuffer(len(payload))
 		}
-		f.count++
+		f.fragments++
 		f.part = append(pipe.Grow(f.part, len(payload)), payload...)
 		if !fin {
 			return wsMessage{op: opIncomplete}, 0
 		}
-		f.count, op, payload = 0, f.op, f.part
+		f.fragments, op, payload = 0, f.op, f.part
 	}
 	if op == ws.OpText && !utf8.Valid(payload) {
 		return wsMessage{}, wire.CodeBadData
@@ -174,7 +174,7 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 
 // releaseIfDone recycles the reassembly buffer after its message was handled.
 func (f *wsDecoder) releaseIfDone() {
-	if f.count == 0 && f.part != nil {
+	if f.fragments == 0 && f.part != nil {
 		f.release()
 	}
 }
@@ -192,7 +192,7 @@ func (n *native) handleMessage(text bool, payload []byte) bool {
 		n.c.Close(wire.CodeProtocol, "Truncated frame")
 		return false
 	case joins && len(rest) > 0:
-		n.early = append(n.early, rest...)
+		n.earlyFrames = append(n.earlyFrames, rest...)
 	}
 	return ok
 }
@@ -200,7 +200,7 @@ func (n *native) handleMessage(text bool, payload []byte) bool {
 // readFrames handles the complete frames in b.
 func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	if n.c.hs != nil {
-		return n.connect(b)
+		return n.readConnect(b)
 	}
 	var f wire.Frame
 	for {
@@ -235,14 +235,14 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Data:
 		return n.handleData(f)
 	case wire.Heartbeat:
-		n.reply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 	case wire.HeartbeatAck, wire.Ack, wire.Repeat, wire.GoAway:
 		// These frames need no action. Reading them has marked the client as active, and the node keeps no messages to
 		// resend.
 	case wire.Token:
 		return c.refreshToken(f.Payload)
 	case wire.Close:
-		c.end(wire.CodeNormal, "", labelClient)
+		c.closeWithLabel(wire.CodeNormal, "", labelClient)
 		return false
 	default:
 		c.Close(wire.CodeProtocol, "Unexpected frame type "+f.Type.String())
@@ -259,23 +259,23 @@ func (n *native) handleData(f *wire.Frame) bool {
 			n.c.Close(wire.CodeTooBig, "")
 			return false
 		}
-		if n.newest(f.Seq) {
+		if n.acceptUnreliableSeq(f.Seq) {
 			n.c.session.Datagram(f.Payload)
 		}
 		return true
 	}
 	if next := n.repeatFrom.Swap(0); next != 0 {
-		n.expect, n.size, n.repeatSent = next, 0, true
+		n.expectedSeq, n.messageSize, n.repeatSent = next, 0, true
 		n.releasePart()
 	}
 	switch {
-	case f.Seq < n.expect:
-		n.reply(wire.Frame{Type: wire.Ack, Seq: n.acked.Load()})
+	case f.Seq < n.expectedSeq:
+		n.queueReply(wire.Frame{Type: wire.Ack, Seq: n.acked.Load()})
 		return true
-	case f.Seq > n.expect:
+	case f.Seq > n.expectedSeq:
 		if !n.repeatSent { // one Repeat covers all frames that are still in flight
 			n.repeatSent = true
-			n.reply(wire.Frame{Type: wire.Repeat, Seq: n.expect})
+			n.queueReply(wire.Frame{Type: wire.Repeat, Seq: n.expectedSeq})
 		}
 		return true
 	}
@@ -291,16 +291,17 @@ func (n *native) handleData(f *wire.Frame) bool {
 	if payload == nil {
 		return true
 	}
-	n.expect++
+	n.expectedSeq++
 	ok := n.c.forward(payload)
 	n.releasePart()
 	return ok
 }
 
-// assemble returns the message that f completes, or nil. It rejects a message larger than max before allocating a buffer.
+// assemble adds fragment f to the current message. It returns the message once complete, and nil until then. A message
+// larger than max is rejected before any buffer is allocated.
 func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 	first, last := f.Flags&wire.Cont == 0, f.Flags&wire.More == 0
-	if first != (n.size == 0) {
+	if first != (n.messageSize == 0) {
 		return nil, wire.CodeProtocol
 	}
 	if first {
@@ -310,18 +311,18 @@ func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 		if last {
 			return f.Payload, 0
 		}
-		n.size = f.Size
+		n.messageSize = f.Size
 		n.part = pipe.TakeBuffer(len(f.Payload))
 	}
 	whole := len(n.part) + len(f.Payload)
-	if whole > int(n.size) || last != (whole == int(n.size)) || len(f.Payload) == 0 {
+	if whole > int(n.messageSize) || last != (whole == int(n.messageSize)) || len(f.Payload) == 0 {
 		return nil, wire.CodeProtocol
 	}
 	n.part = append(pipe.Grow(n.part, len(f.Payload)), f.Payload...)
 	if !last {
 		return nil, 0
 	}
-	n.size = 0
+	n.messageSize = 0
 	return n.part, 0
 }
 
@@ -339,7 +340,7 @@ func (n *native) partialSize() int {
 
 // forward passes one message to the session. It returns false if the session has ended.
 func (c *client) forward(payload []byte) bool {
-	c.forwarded = true
+	c.sessionNeedsFlush = true
 	if !c.stackGrown.Load() {
 		c.stackGrown.Store(true)
 	}
@@ -352,25 +353,25 @@ func (c *client) forward(payload []byte) bool {
 
 // flushAfterRead flushes the messages and replies that the last read produced.
 func (c *client) flushAfterRead() {
-	if c.forwarded {
-		c.forwarded = false
+	if c.sessionNeedsFlush {
+		c.sessionNeedsFlush = false
 		c.session.Flush()
 	}
-	if c.replied {
-		c.replied = false
+	if c.repliesNeedFlush {
+		c.repliesNeedFlush = false
 		c.Flush()
 	}
 }
 
-// chargePartial counts the reassembly buffers against the memory budget, once they exceed sessionBuffer bytes.
+// chargePartial counts the reassembly buffers against the memory budget, once they exceed sessionBufferSize.
 func (c *client) chargePartial() {
 	n := int32(c.transport.partialSize())
-	if n <= sessionBuffer {
+	if n <= sessionBufferSize {
 		n = 0
 	}
-	if n != c.charged {
-		c.pc.Charge(int(n - c.charged))
-		c.charged = n
+	if n != c.chargedBytes {
+		c.pc.Charge(int(n - c.chargedBytes))
+		c.chargedBytes = n
 	}
 }
 
@@ -378,12 +379,12 @@ func (c *client) chargePartial() {
 // of tokens. To save memory, a bucket is stored as the time at which its balance is zero. A time in the future means that
 // the client has exceeded its rate.
 type throttle struct {
-	frames         int   // messages read since the last check
+	frames         int   // messages read since the last call of charge
 	messages, size int64 // the two buckets, in Unix nanoseconds
 }
 
-// check consumes tokens for the latest input and returns how long the reader must pause.
-func (p *throttle) check(cfg *Config, now time.Time, bytes int) time.Duration {
+// charge consumes tokens for the input just read, and returns how long the reader must pause.
+func (p *throttle) charge(cfg *Config, now time.Time, bytes int) time.Duration {
 	wait := max(
 		takeTokens(&p.messages, now.UnixNano(), p.frames, cfg.MessagesPerSecond),
 		takeTokens(&p.size, now.UnixNano(), bytes, cfg.BytesPerSecond),
@@ -400,20 +401,20 @@ func takeTokens(empty *int64, now int64, n, perSecond int) time.Duration {
 	return time.Duration(*empty - now)
 }
 
-// allow reports whether the client is within its rate. If so, it consumes the tokens for one datagram.
-func (p *throttle) allow(cfg *Config, now time.Time, bytes int) bool {
+// allowDatagram reports whether the client is within its rate. If so, it consumes the tokens for one datagram.
+func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 	if max(p.messages, p.size) > now.UnixNano() {
 		return false
 	}
 	p.frames = 1
-	p.check(cfg, now, bytes)
+	p.charge(cfg, now, bytes)
 	return true
 }
 
-// pause suspends reading from a client that exceeds its rate. TCP flow control then slows the client down.
-func (c *client) pause(wait time.Duration) {
-	c.srv.count.paced.Add(1)
-	for ; wait > 0 && c.closed.Load() == 0; wait -= time.Second {
+// pauseReading suspends reading from a client that exceeds its rate. TCP flow control then slows the client down.
+func (c *client) pauseReading(wait time.Duration) {
+	c.srv.counters.throttled.Add(1)
+	for ; wait > 0 && c.closeCode.Load() == 0; wait -= time.Second {
 		c.srv.sleep(context.Background(), min(wait, time.Second))
 		c.Heartbeat()
 	}

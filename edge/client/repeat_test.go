@@ -11,7 +11,7 @@ import (
 func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	w := newFixture(t)
 	held := make(chan struct{})
-	w.router.down = func(s *fakeSession, payload []byte) error {
+	w.router.onDown = func(s *fakeSession, payload []byte) error {
 		if string(payload) == "3" {
 			s.got <- "held 3"
 			<-held
@@ -23,7 +23,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 		s.got <- string(payload)
 		return nil
 	}
-	nc := w.raw(w.tcp)
+	nc := w.dialRaw(w.tcp)
 	n := &nativeClient{t: t, r: nc}
 	send := func(from uint64, payloads ...string) {
 		var b []byte
@@ -36,7 +36,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	}
 	expect := func(typ wire.Type, seq uint64) {
 		t.Helper()
-		if f := n.frame(); f.Type != typ || f.Seq != seq {
+		if f := n.readFrame(); f.Type != typ || f.Seq != seq {
 			t.Fatalf("got %v %d, want %v %d", f.Type, f.Seq, typ, seq)
 		}
 	}
@@ -44,12 +44,12 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	if _, err := nc.Write(connectFrame(0, body)); err != nil {
 		t.Fatal(err)
 	}
-	n.hello()
+	n.readHello()
 	expect(wire.Connected, 0)
-	s := w.session()
+	s := w.awaitSession()
 	send(1, "1", "2", "3", "4", "5")
 	for _, want := range []string{"1", "2", "held 3"} {
-		if got := s.next(t); got != want {
+		if got := s.nextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
@@ -61,7 +61,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	expect(wire.Repeat, 2)
 	send(2, "2 again", "3 again", "4 again")
 	for _, want := range []string{"2 again", "3 again", "4 again"} {
-		if got := s.next(t); got != want {
+		if got := s.nextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	send(6, "a hole", "and more")
 	expect(wire.Repeat, 5)
 	send(5, "5")
-	if got := s.next(t); got != "5" {
+	if got := s.nextMessage(t); got != "5" {
 		t.Fatalf("session received %q", got)
 	}
 	s.out.Acked(5)
@@ -83,7 +83,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 // unreliable messages that arrive out of order.
 func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	w := newFixture(t)
-	nc := w.raw(w.tcp)
+	nc := w.dialRaw(w.tcp)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
 	for _, f := range []wire.Frame{
@@ -100,11 +100,11 @@ func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	if _, err := nc.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	n.hello()
-	n.frame()
-	s := w.session()
+	n.readHello()
+	n.readFrame()
+	s := w.awaitSession()
 	for _, want := range []string{"datagram loose 7", "datagram loose 9", "firm", "last"} {
-		if got := s.next(t); got != want {
+		if got := s.nextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
@@ -115,7 +115,7 @@ func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	s.out.Deliver([]byte("firm"), false)
 	s.out.Flush()
 	for _, flags := range []wire.Flags{wire.Unreliable, 0} {
-		if f := n.frame(); f.Flags != flags || f.Seq != 1 {
+		if f := n.readFrame(); f.Flags != flags || f.Seq != 1 {
 			t.Errorf("%q came with flags %v and number %d", f.Payload, f.Flags, f.Seq)
 		}
 	}

@@ -13,33 +13,33 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// joinedD is the empty binary message that confirms a join in revision D.
-var joinedD = appendFrameHead(nil, ws.OpBinary, 0)
+// revisionDJoinAck is the empty binary message that confirms a join in revision D.
+var revisionDJoinAck = appendFrameHead(nil, ws.OpBinary, 0)
 
 // upgrade selects the protocol from the URL, upgrades the connection to a WebSocket, and adds the client to its room.
-func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
+func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	r, app, room := findRoute(h.path)
 	echo := r == routeRoom && room == "ws" && len(h.query) == 0
 	var claims Verified
 	switch {
 	case r == routeNone:
-		hs.fail("not_found")
-		hs.reject(http.StatusNotFound, "not_found", "")
+		hs.countFailure("not_found")
+		hs.rejectHTTP(http.StatusNotFound, "not_found", "")
 		return
 	case r == routeRoom && !echo:
 		var ok bool
-		if claims, ok = hs.urlToken(h.query); !ok {
+		if claims, ok = hs.verifyURLToken(h.query); !ok {
 			return
 		}
 		app = claims.App
 	}
-	origin := h.origin
+	origin := h.hasOrigin
 	isNative, ok := hs.switchProtocols(raw, r == routeConnect)
 	if !ok {
 		return
 	}
 	hs.rd.Discard(len(raw))
-	c := hs.newClient("websocket", sessionBuffer)
+	c := hs.newClient("websocket", sessionBufferSize)
 	c.app, c.maxMessage = app, hathora.MaxConnect
 	t := &legacyWS{webSocket: webSocket{c: c}}
 	c.transport = t
@@ -54,31 +54,32 @@ func (hs *handshake) upgrade(ctx context.Context, h *head, raw []byte) {
 	case isNative:
 	case echo: // Hathora clients measure latency at /ws
 		hs.reportRTT(hs.pc.RTT())
-		hs.first = hs.echo
+		hs.onMessage = hs.echo
 	case r == routeConnect:
 		// The WebSocket libraries of old game engines pass pings to the application, so only browsers are pinged.
-		c.keepAliveOnly, t.ack = !origin, joinedD
-		hs.first = hs.firstD
+		c.keepAliveOnly, t.joinAck = !origin, revisionDJoinAck
+		hs.onMessage = hs.handleRevisionD
 	case r == routeApp:
-		hs.first = func(text bool, payload []byte) bool { return hs.firstABC(ctx, t, text, payload) }
+		hs.onMessage = func(text bool, payload []byte) bool { return hs.handleRevisionABC(ctx, t, text, payload) }
 	case hs.applyPolicy(claims):
 		hs.requestRoomText(claims, room, "e") // the URL has both the token and the room
 	}
 	hs.join(ctx)
 }
 
-// urlToken verifies the token of revision E. It runs before the upgrade, as in Hathora's server-sdk 1.1.0.
-func (hs *handshake) urlToken(query []byte) (claims Verified, ok bool) {
-	token, ok := urlToken(query)
+// verifyURLToken verifies the token in the URL of a revision E client. It rejects an invalid token before the WebSocket
+// upgrade, as Hathora's server-sdk 1.1.0 does.
+func (hs *handshake) verifyURLToken(query []byte) (claims Verified, ok bool) {
+	token, ok := tokenFromQuery(query)
 	if !ok || !hs.srv.cfg.URLTokens {
-		hs.fail("bad_token")
-		hs.reject(http.StatusUnauthorized, "invalid_token", "The URL has no token, or URL tokens are disabled.")
+		hs.countFailure("bad_token")
+		hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", "The URL has no token, or URL tokens are disabled.")
 		return claims, false
 	}
-	claims, err := hs.srv.verify([]byte(token))
+	claims, err := hs.srv.verifyToken([]byte(token))
 	if err != nil {
-		hs.fail("bad_token")
-		hs.reject(http.StatusUnauthorized, "invalid_token", "The token is not valid.")
+		hs.countFailure("bad_token")
+		hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", "The token is not valid.")
 		return claims, false
 	}
 	return claims, true
@@ -92,22 +93,22 @@ func (hs *handshake) echo(text bool, payload []byte) bool {
 		op = ws.OpText
 	}
 	hs.c.queue(func(b []byte) []byte { return appendMessage(b, op, payload) })
-	hs.c.replied = true
+	hs.c.repliesNeedFlush = true
 	return true
 }
 
-// firstD handles the first message of revision D, a JSON object with a room ID and a token.
-func (hs *handshake) firstD(_ bool, payload []byte) bool {
+// handleRevisionD handles the first message of revision D, a JSON object with a room ID and a token.
+func (hs *handshake) handleRevisionD(_ bool, payload []byte) bool {
 	first, err := hathora.ParseConnect(payload)
 	if err != nil {
 		return hs.rejectMalformed(err)
 	}
-	claims, ok := hs.identify([]byte(first.Token))
+	claims, ok := hs.authenticate([]byte(first.Token))
 	return ok && hs.requestRoomText(claims, first.State, "d")
 }
 
-// firstABC handles the first message of revisions A, B and C, which share the path /{appID}.
-func (hs *handshake) firstABC(ctx context.Context, t *legacyWS, text bool, payload []byte) bool {
+// handleRevisionABC handles the first message of revisions A, B and C, which share the path /{appID}.
+func (hs *handshake) handleRevisionABC(ctx context.Context, t *legacyWS, text bool, payload []byte) bool {
 	f, err := hathora.ParseFirst(text, payload)
 	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
@@ -117,26 +118,26 @@ func (hs *handshake) firstABC(ctx context.Context, t *legacyWS, text bool, paylo
 	if err != nil {
 		return hs.rejectMalformed(err)
 	}
-	claims, ok := hs.identify(f.Token)
+	claims, ok := hs.authenticate(f.Token)
 	switch {
 	case !ok:
 		return false
 	case f.Revision == 'A': // the second message is a room ID, or the data for a new room
-		hs.first = func(text bool, payload []byte) bool {
+		hs.onMessage = func(text bool, payload []byte) bool {
 			if text {
 				return hs.requestRoomText(claims, string(payload), "a")
 			}
-			return hs.create(ctx, t, claims, payload, "a")
+			return hs.createRoom(ctx, t, claims, payload, "a")
 		}
 		return true
 	case f.Create:
-		return hs.create(ctx, t, claims, nil, "b")
+		return hs.createRoom(ctx, t, claims, nil, "b")
 	}
 	return hs.requestRoom(claims, f.State, strings.ToLower(string(f.Revision)))
 }
 
-// rejectMalformed closes a client whose first message is invalid. ErrTooBig always means an oversized token, so it maps to
-// CodeBadToken.
+// rejectMalformed closes the connection after an invalid first message. It reports hathora.ErrTooBig as CodeBadToken,
+// because only an oversized token causes that error.
 func (hs *handshake) rejectMalformed(err error) bool {
 	if errors.Is(err, hathora.ErrTooBig) {
 		hs.c.Close(wire.CodeBadToken, "")
@@ -146,19 +147,19 @@ func (hs *handshake) rejectMalformed(err error) bool {
 	return false
 }
 
-// create creates a room and records the request to join it, for revisions A and B.
-func (hs *handshake) create(ctx context.Context, t *legacyWS, claims Verified, data []byte, revision string) bool {
+// createRoom creates a room for a client of revision A or B, and records a request to join the new room.
+func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Verified, data []byte, revision string) bool {
 	if claims.Room != "" {
 		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false
 	}
-	hs.markComplete()
+	hs.releaseHalfOpenSlot()
 	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: claims.App, User: claims.User, Data: data, Addr: hs.addr})
 	if refusal != nil {
 		hs.c.Close(refusal.Code, refusal.Reason)
 		return false
 	}
-	t.ack = appendMessage(nil, ws.OpText, room.String())
+	t.joinAck = appendMessage(nil, ws.OpText, room.String())
 	return hs.requestRoom(claims, room, revision)
 }
 
@@ -198,9 +199,9 @@ func findRoute(path []byte) (r route, app wire.AppID, room string) {
 	return routeRoom, app, string(segment)
 }
 
-// urlToken extracts the token from a query as Hathora's server-sdk 1.1.0 does. The query must contain "token=" exactly once,
-// and the rest of the query is the token.
-func urlToken(query []byte) (token string, ok bool) {
+// tokenFromQuery extracts the token from a query as Hathora's server-sdk 1.1.0 does. The query must contain "token=" exactly
+// once, and the rest of the query is the token.
+func tokenFromQuery(query []byte) (token string, ok bool) {
 	q := string(query)
 	if strings.Count(q, "token=") != 1 {
 		return "", false

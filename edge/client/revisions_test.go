@@ -20,7 +20,7 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 		c := w.dial("/connect/"+testApp.String(), origin)
 		c.send(first, `{ "token": "`+goodToken+`", "stateId": "00ABC" }`)
 		c.expect(0x82, "")
-		s := w.session()
+		s := w.awaitSession()
 		if s.r.App != testApp || s.r.Room.String() != "abc" || s.r.User != "alice" || s.r.Native || s.r.Next != 1 || !s.r.Addr.IsLoopback() {
 			t.Errorf("joined as %+v", s.r)
 		}
@@ -29,10 +29,10 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 		c.expect(0x82, "hello")
 		c.send(0x81, "text becomes bytes")
 		c.send(0x82, "")
-		if m := s.next(t); m != "text becomes bytes" {
+		if m := s.nextMessage(t); m != "text becomes bytes" {
 			t.Errorf("session received %q", m)
 		}
-		if m := s.next(t); m != "" {
+		if m := s.nextMessage(t); m != "" {
 			t.Errorf("session received %q, want the empty message", m)
 		}
 	}
@@ -41,7 +41,7 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	hold := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.onJoin = func(JoinRequest) { <-hold } })
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	b := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
 	b = appendMasked(b, 0x82, []byte(`{"stateId":"abc","token":"`+goodToken+`"}`))
@@ -51,8 +51,8 @@ func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(hold)
-	s := w.session()
-	if a, b := s.next(t), s.next(t); a != "one" || b != "two" {
+	s := w.awaitSession()
+	if a, b := s.nextMessage(t), s.nextMessage(t); a != "one" || b != "two" {
 		t.Errorf("session received %q and %q", a, b)
 	}
 }
@@ -62,7 +62,7 @@ func TestRevisionA(t *testing.T) {
 	c := w.dial("/" + testApp.String())
 	c.send(0x81, goodToken)
 	c.send(0x81, "ABC")
-	s := w.session()
+	s := w.awaitSession()
 	s.out.Deliver([]byte("first"), false)
 	s.out.Flush()
 	c.expect(0x82, "first") // revision A does not confirm a join
@@ -74,7 +74,7 @@ func TestRevisionA(t *testing.T) {
 	if r := <-w.router.created; string(r.Data) != "init" || r.User != "alice" || r.App != testApp {
 		t.Errorf("created with %+v", r)
 	}
-	if s := w.session(); s.r.Room.String() != "zzz" {
+	if s := w.awaitSession(); s.r.Room.String() != "zzz" {
 		t.Errorf("joined %v", s.r.Room)
 	}
 }
@@ -87,7 +87,7 @@ func TestRevisionsBAndC(t *testing.T) {
 	} {
 		c := w.dial("/" + testApp.String())
 		c.send(0x82, string(f.Append(nil)))
-		s := w.session()
+		s := w.awaitSession()
 		if s.r.Room != 7 {
 			t.Errorf("%c joined %v", f.Revision, s.r.Room)
 		}
@@ -99,13 +99,13 @@ func TestRevisionsBAndC(t *testing.T) {
 	create := hathora.First{Revision: 'B', Token: []byte(goodToken), Create: true}
 	c.send(0x82, string(create.Append(nil)))
 	c.expect(0x81, "zzz")
-	w.session()
+	w.awaitSession()
 }
 
 func TestRevisionE(t *testing.T) {
 	w := newFixture(t)
 	c := w.dial("/AbC?token=" + goodToken)
-	s := w.session()
+	s := w.awaitSession()
 	if s.r.App != testApp || s.r.Room.String() != "abc" {
 		t.Errorf("joined %+v", s.r)
 	}
@@ -121,14 +121,14 @@ func TestRevisionE(t *testing.T) {
 		"/connect/nonsense":               "404",
 		"/connect/" + strings.ToUpper(testApp.String()): "404",
 	} {
-		if _, status := w.request(w.raw(w.http), path); !strings.Contains(status, want) {
+		if _, status := w.requestUpgrade(w.dialRaw(w.http), path); !strings.Contains(status, want) {
 			t.Errorf("%s: %s, want %s", path, status, want)
 		}
 	}
 	w.dial("/not-base-36?token=" + goodToken).expectClose(wire.CodeBadRoomID)
 
 	closed := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.URLTokens = false })
-	if _, status := closed.request(closed.raw(closed.http), "/abc?token="+goodToken); !strings.Contains(status, "401") {
+	if _, status := closed.requestUpgrade(closed.dialRaw(closed.http), "/abc?token="+goodToken); !strings.Contains(status, "401") {
 		t.Errorf("url tokens are off, but: %s", status)
 	}
 }
@@ -186,7 +186,7 @@ func TestFindMatchIsRefusedWithAReason(t *testing.T) {
 }
 
 func TestRefusalOfTheRouterReachesTheClient(t *testing.T) {
-	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.refuse = &Refusal{Code: wire.CodeNoBackend} })
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.refusal = &Refusal{Code: wire.CodeNoBackend} })
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	if reason := c.expectClose(4001); reason != "No backend of this app is connected" {
@@ -203,7 +203,7 @@ func TestCloseByTheBackend(t *testing.T) {
 	if reason := c.expectClose(4000); reason != "Room not found" {
 		t.Errorf("reason %q", reason)
 	}
-	s.left(t)
+	s.awaitLeave(t)
 	_ = c.Close()
 	eventually(t, "the session ends", func() bool { return w.metric("client_closed_total", "reason", "room_not_found") == 1 })
 	s.out.Deliver([]byte("too late"), false) // ignored after Close
@@ -233,9 +233,9 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 		if received := ws.expectClose(c.want); received != c.received {
 			t.Errorf("%d %q: the client received %q", c.code, c.reason, received)
 		}
-		s.left(t)
+		s.awaitLeave(t)
 	}
-	// All custom codes share one metric label, so they cannot displace other labels.
+	// All custom close codes share one metric label, so they cannot use up ratelimit.MaxLabels.
 	for code := range 2 * ratelimit.MaxLabels {
 		ws, s := w.joinD()
 		s.out.Close(wire.Code(4600+code), "")
@@ -264,11 +264,11 @@ func TestCloseByTheClient(t *testing.T) {
 		c, s := w.joinD()
 		c.send(0x88, payload)
 		c.expectClose(want)
-		s.left(t)
+		s.awaitLeave(t)
 	}
 	c, s := w.joinD()
 	_ = c.Close()
-	s.left(t)
+	s.awaitLeave(t)
 	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "gone") == 1 })
 }
 
@@ -293,7 +293,7 @@ type nativeClient struct {
 	r io.Reader
 }
 
-func (n *nativeClient) hello() wire.Hello {
+func (n *nativeClient) readHello() wire.Hello {
 	n.t.Helper()
 	b := make([]byte, wire.HelloSize)
 	if _, err := io.ReadFull(n.r, b); err != nil {
@@ -306,7 +306,7 @@ func (n *nativeClient) hello() wire.Hello {
 	return h
 }
 
-func (n *nativeClient) frame() wire.Frame {
+func (n *nativeClient) readFrame() wire.Frame {
 	n.t.Helper()
 	var size [4]byte
 	if _, err := io.ReadFull(n.r, size[:]); err != nil {
@@ -331,7 +331,7 @@ type wsStream struct {
 
 func (s *wsStream) Read(p []byte) (int, error) {
 	for s.b == "" {
-		first, payload, err := s.c.tryFrame()
+		first, payload, err := s.c.tryReadFrame()
 		if err != nil {
 			return 0, err
 		}
@@ -363,7 +363,7 @@ func TestNative(t *testing.T) {
 	}
 	open := map[string]func(*testing.T, []byte) conn{
 		"tcp": func(t *testing.T, hello []byte) conn {
-			c := w.raw(w.tcp)
+			c := w.dialRaw(w.tcp)
 			send := func(b []byte) { _, _ = c.Write(b) }
 			send(hello)
 			return conn{&nativeClient{t: t, r: c}, send}
@@ -378,10 +378,10 @@ func TestNative(t *testing.T) {
 	for name, open := range open {
 		t.Run(name, func(t *testing.T) {
 			c := open(t, append(connectFrame(0, body), data(1, "early")...))
-			if h := c.n.hello(); h.Min != 1 || h.Max != 1 {
+			if h := c.n.readHello(); h.Min != 1 || h.Max != 1 {
 				t.Errorf("got %+v", h)
 			}
-			f := c.n.frame()
+			f := c.n.readFrame()
 			var connected wire.ConnectedBody
 			if err := connected.Decode(f.Payload); f.Type != wire.Connected || err != nil {
 				t.Fatalf("answered %v %v", f.Type, err)
@@ -389,35 +389,35 @@ func TestNative(t *testing.T) {
 			if connected.Room.String() != "abc" || connected.Next != 1 || connected.Down != 1 {
 				t.Errorf("connected %+v", connected)
 			}
-			s := w.session()
+			s := w.awaitSession()
 			if !s.r.Native || s.r.Client != body.Client || s.r.Next != 1 {
 				t.Errorf("joined %+v", s.r)
 			}
-			if m := s.next(t); m != "early" {
+			if m := s.nextMessage(t); m != "early" {
 				t.Errorf("unexpected first message %q", m)
 			}
 
 			c.send(data(1, "again")) // the server drops this duplicate
-			if f := c.n.frame(); f.Type != wire.Ack {
+			if f := c.n.readFrame(); f.Type != wire.Ack {
 				t.Errorf("got %v", f.Type)
 			}
 			c.send(data(3, "gap"))
-			if f := c.n.frame(); f.Type != wire.Repeat || f.Seq != 2 {
+			if f := c.n.readFrame(); f.Type != wire.Repeat || f.Seq != 2 {
 				t.Errorf("got %v %d", f.Type, f.Seq)
 			}
 			long := strings.Repeat("x", wire.MaxFragment) + strings.Repeat("y", 100)
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 2, Size: uint32(len(long)), Payload: []byte(long[:wire.MaxFragment])}))
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.Cont, Seq: 2, Payload: []byte(long[wire.MaxFragment:])}))
-			if m := s.next(t); m != long {
+			if m := s.nextMessage(t); m != long {
 				t.Errorf("the long message came as %d bytes", len(m))
 			}
 			s.out.Acked(2)
 			s.out.Flush()
-			if f := c.n.frame(); f.Type != wire.Ack || f.Seq != 2 {
+			if f := c.n.readFrame(); f.Type != wire.Ack || f.Seq != 2 {
 				t.Errorf("got %v %d", f.Type, f.Seq)
 			}
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Heartbeat, Seq: 9}))
-			if f := c.n.frame(); f.Type != wire.HeartbeatAck || f.Seq != 9 {
+			if f := c.n.readFrame(); f.Type != wire.HeartbeatAck || f.Seq != 9 {
 				t.Errorf("got %v %d", f.Type, f.Seq)
 			}
 
@@ -425,39 +425,39 @@ func TestNative(t *testing.T) {
 			s.out.Deliver([]byte(long), false)
 			s.out.Deliver([]byte("loose"), true)
 			s.out.Flush()
-			if f := c.n.frame(); f.Type != wire.Data || f.Seq != 1 || string(f.Payload) != "up" {
+			if f := c.n.readFrame(); f.Type != wire.Data || f.Seq != 1 || string(f.Payload) != "up" {
 				t.Errorf("got %v %d %q", f.Type, f.Seq, f.Payload)
 			}
-			f = c.n.frame()
-			g := c.n.frame()
+			f = c.n.readFrame()
+			g := c.n.readFrame()
 			if f.Flags != wire.More || f.Size != uint32(len(long)) || g.Flags != wire.Cont || g.Seq != 2 || string(f.Payload)+string(g.Payload) != long {
 				t.Errorf("fragments %+v %+v", f.Flags, g.Flags)
 			}
-			if f := c.n.frame(); f.Flags != wire.Unreliable || f.Seq != 1 {
+			if f := c.n.readFrame(); f.Flags != wire.Unreliable || f.Seq != 1 {
 				t.Errorf("got %v %d", f.Flags, f.Seq)
 			}
 			s.out.Close(wire.CodeRoomNotFound, "gone")
-			if f := c.n.frame(); f.Type != wire.Close || f.Seq != 3 || f.Code != 4000 || string(f.Payload) != "gone" {
+			if f := c.n.readFrame(); f.Type != wire.Close || f.Seq != 3 || f.Code != 4000 || string(f.Payload) != "gone" {
 				t.Errorf("got %v %d %d %q", f.Type, f.Seq, f.Code, f.Payload)
 			}
-			s.left(t)
+			s.awaitLeave(t)
 
 			resumed := body
 			resumed.Next, resumed.Seen = 10, 5
 			c = open(t, connectFrame(wire.Resumed, resumed))
-			c.n.hello()
-			f = c.n.frame()
+			c.n.readHello()
+			f = c.n.readFrame()
 			if err := connected.Decode(f.Payload); err != nil || connected.Next != 10 || connected.Down != 6 {
 				t.Errorf("resumed as %+v %v", connected, err)
 			}
-			if f := c.n.frame(); f.Type != wire.Gap || f.Seq != 6 || f.Index != 6 {
+			if f := c.n.readFrame(); f.Type != wire.Gap || f.Seq != 6 || f.Index != 6 {
 				t.Errorf("got %v %d %d", f.Type, f.Seq, f.Index)
 			}
-			if s := w.session(); !s.r.Resumed || s.r.Next != 10 {
+			if s := w.awaitSession(); !s.r.Resumed || s.r.Next != 10 {
 				t.Errorf("joined %+v", s.r)
 			}
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Seq: 10, Code: wire.CodeNormal}))
-			if f := c.n.frame(); f.Type != wire.Close || f.Code != wire.CodeNormal {
+			if f := c.n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeNormal {
 				t.Errorf("got %v %d", f.Type, f.Code)
 			}
 
@@ -467,14 +467,14 @@ func TestNative(t *testing.T) {
 			}{
 				"version":  {append(wire.AppendHello(nil, wire.Hello{Min: 9, Max: 9}), connectFrame(0, body)[wire.HelloSize:]...), wire.CodeVersion},
 				"token":    {connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte("bad")}), 4002},
-				"room":     {connectTo(strings.Repeat("a", 65)), 4003},
+				"room":     {uncheckedConnectFrame(strings.Repeat("a", 65)), 4003},
 				"app":      {connectFrame(0, wire.ConnectBody{App: otherApp, Room: []byte("abc"), Token: []byte(goodToken)}), 4002},
 				"type":     {append(wire.AppendHello(nil, wire.OurHello()), data(1, "x")...), wire.CodeProtocol},
 				"no frame": {append(wire.AppendHello(nil, wire.OurHello()), 0, 0, 0, 0), wire.CodeProtocol},
 			} {
 				c := open(t, bad.bytes)
-				c.n.hello()
-				if f := c.n.frame(); f.Type != wire.Close || f.Code != bad.code || len(f.Payload) == 0 {
+				c.n.readHello()
+				if f := c.n.readFrame(); f.Type != wire.Close || f.Code != bad.code || len(f.Payload) == 0 {
 					t.Errorf("%s: got %v %d %q", name, f.Type, f.Code, f.Payload)
 				}
 			}
@@ -490,14 +490,14 @@ func TestNative(t *testing.T) {
 				"length":   {[]byte{0xff, 0xff, 0xff, 0xff}, wire.CodeProtocol},
 			} {
 				c := open(t, connectFrame(0, body))
-				c.n.hello()
-				c.n.frame()
-				s := w.session()
+				c.n.readHello()
+				c.n.readFrame()
+				s := w.awaitSession()
 				c.send(bad.bytes)
-				if f := c.n.frame(); f.Type != wire.Close || f.Code != bad.code {
+				if f := c.n.readFrame(); f.Type != wire.Close || f.Code != bad.code {
 					t.Errorf("%s: got %v %d", name, f.Type, f.Code)
 				}
-				s.left(t)
+				s.awaitLeave(t)
 			}
 		})
 	}

@@ -22,12 +22,12 @@ func recordRTTs(clients chan netip.Addr) option {
 	}
 }
 
-// connectTwice opens a session, sends an HTTP request, and waits until the server has handled both.
-func (w *fixture) connectTwice(dial func(net.Addr) net.Conn) {
+// connectToBothPorts opens a session, sends an HTTP request, and waits until the server has handled both.
+func (w *fixture) connectToBothPorts(dial func(net.Addr) net.Conn) {
 	c := dial(w.tcp)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("hello")}))
-	w.session().next(w.t)
+	w.awaitSession().nextMessage(w.t)
 	web := dial(w.http)
 	_, _ = fmt.Fprintf(web, plainRequest, "")
 	_, _ = io.ReadAll(web)
@@ -36,7 +36,7 @@ func (w *fixture) connectTwice(dial func(net.Addr) net.Conn) {
 func TestRTTIsReportedPerConnection(t *testing.T) {
 	clients := make(chan netip.Addr, 10)
 	w := newFixture(t, recordRTTs(clients))
-	w.connectTwice(w.raw)
+	w.connectToBothPorts(w.dialRaw)
 	if len(clients) != 2 || !(<-clients).IsLoopback() {
 		t.Errorf("%d more round trips were reported, want that of the session and that of the request", len(clients))
 	}
@@ -44,8 +44,8 @@ func TestRTTIsReportedPerConnection(t *testing.T) {
 
 func TestTheRoundTripToAProxyIsNotThatOfAClient(t *testing.T) {
 	clients := make(chan netip.Addr, 10)
-	w := newFixture(t, recordRTTs(clients), behindBalancers)
-	w.connectTwice(func(to net.Addr) net.Conn { return w.proxied(to, "192.0.2.1") })
+	w := newFixture(t, recordRTTs(clients), withLoadBalancer)
+	w.connectToBothPorts(func(to net.Addr) net.Conn { return w.dialViaProxy(to, "192.0.2.1") })
 	if len(clients) > 0 {
 		t.Errorf("a round trip to %v was reported", <-clients)
 	}

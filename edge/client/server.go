@@ -25,16 +25,16 @@ type Server struct {
 	httpTLS    *tls.Config // nil if TLS is disabled
 	tcpTLS     *tls.Config
 	httpServer *http.Server
-	handoff    *handoff
-	wheel      wheel
+	handoff    *handoffListener
+	wheel      timingWheel
 	perHost    ratelimit.Quota[netip.Prefix]
 	perApp     ratelimit.Quota[wire.AppID]
 	halfOpen   ratelimit.HalfOpen[*handshake]
-	count      counters
+	counters   counters
 
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
-	open       int                     // number of open connections
+	openConns  int
 	stopping   bool
 	stopped    chan struct{} // closed when shutdown has closed the last connection
 
@@ -47,10 +47,18 @@ func New(cfg Config, d Deps) (*Server, error) {
 		return nil, err
 	}
 	switch {
-	case d.Router == nil || d.Auth == nil || d.Policy == nil || d.Handler == nil || d.Log == nil:
-		return nil, errors.New("create client server: Deps.Router, Auth, Policy, Handler and Log are required")
+	case d.Router == nil:
+		return nil, errors.New("client: Deps.Router is required")
+	case d.Auth == nil:
+		return nil, errors.New("client: Deps.Auth is required")
+	case d.Policy == nil:
+		return nil, errors.New("client: Deps.Policy is required")
+	case d.Handler == nil:
+		return nil, errors.New("client: Deps.Handler is required")
+	case d.Log == nil:
+		return nil, errors.New("client: Deps.Log is required")
 	case d.TLS == nil && !cfg.PlainHTTP:
-		return nil, errors.New("create client server: Deps.TLS is required unless Config.PlainHTTP is set")
+		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
 	if d.Clock == nil {
 		d.Clock = systemClock{}
@@ -63,7 +71,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 		s.httpTLS = s.tcpTLS.Clone()
 		s.httpTLS.NextProtos = []string{"http/1.1"}
 	}
-	s.handoff = newHandoff()
+	s.handoff = newHandoffListener()
 	s.httpServer = s.newHTTPServer()
 	return s, nil
 }
@@ -73,7 +81,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 func (s *Server) Run(ctx context.Context) error {
 	served := make(chan error, 1)
 	go func() { served <- s.httpServer.Serve(s.handoff) }()
-	err := s.sweep(ctx, served)
+	err := s.sweepLoop(ctx, served)
 	s.shutdown()
 	_ = s.httpServer.Close()
 	<-s.stopped
@@ -84,9 +92,9 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// sweep calls checkClient for every client once per ping interval, one slot of the timing wheel at a time. It returns when
+// sweepLoop calls checkClient for every client once per ping interval, one slot of the timing wheel at a time. It returns when
 // ctx ends or the HTTP server fails.
-func (s *Server) sweep(ctx context.Context, served <-chan error) error {
+func (s *Server) sweepLoop(ctx context.Context, served <-chan error) error {
 	tick := make(chan struct{}, 1)
 	for {
 		stop := s.deps.Clock.AfterFunc(s.cfg.Ping/wheelSlots, func() { tick <- struct{}{} })
@@ -108,7 +116,7 @@ func (s *Server) sweep(ctx context.Context, served <-chan error) error {
 func (s *Server) shutdown() {
 	s.mu.Lock()
 	s.stopping = true
-	if s.open == 0 {
+	if s.openConns == 0 {
 		close(s.stopped)
 	}
 	for hs := range s.handshakes {
@@ -132,7 +140,7 @@ func (s *Server) isStopping() bool {
 func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	all := s.wheel.all()
 	for _, c := range all {
-		c.control(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
+		c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
 		c.Flush()
 	}
 	const steps = 20
@@ -158,15 +166,15 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 // ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and then closes ln. Accepted connections stay open
 // until Run's context ends.
 func (s *Server) ServeHTTP(ctx context.Context, ln net.Listener) error {
-	return s.accept(ctx, ln, (*handshake).http)
+	return s.acceptLoop(ctx, ln, (*handshake).serveHTTP)
 }
 
 // ServeTCP accepts legacy and native TCP clients from ln until ctx ends, and then closes ln.
 func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
-	return s.accept(ctx, ln, (*handshake).tcp)
+	return s.acceptLoop(ctx, ln, (*handshake).serveTCP)
 }
 
-func (s *Server) accept(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
+func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
 	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
 	defer stop()
 	defer func() { _ = ln.Close() }()
@@ -222,12 +230,12 @@ func (s *Server) admit(nc net.Conn) *handshake {
 		return nil
 	}
 	s.running.Add(1)
-	s.open++
+	s.openConns++
 	s.handshakes[hs] = struct{}{}
 	s.mu.Unlock()
 	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
-		s.count.refused.Add("half_open", 1)
+		s.counters.refused.Add("half_open", 1)
 	}
 	return hs
 }
@@ -241,14 +249,14 @@ func (s *Server) connClosed(addr netip.Addr) {
 	s.perHost.Release(ratelimit.Host(addr))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open--
-	if s.stopping && s.open == 0 {
+	s.openConns--
+	if s.stopping && s.openConns == 0 {
 		close(s.stopped)
 	}
 }
 
 func (s *Server) logPanic(r any) {
-	s.count.panics.Add(1)
+	s.counters.panics.Add(1)
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 

@@ -31,11 +31,11 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 		return nil
 	}
 	hs.run(ctx, func(hs *handshake, ctx context.Context) {
-		if !hs.resolveAddr(false) || !hs.admitAddr(hs.from) {
+		if !hs.resolveAddr(false) || !hs.admitAddr(hs.sourceAddr) {
 			return
 		}
-		hs.rd = pipe.NewReader(hs.nc, headBuffer)
-		c := hs.newClient(info.Transport, headBuffer) // use the smaller buffer, because an idle WebTransport client keeps its buffer
+		hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
+		c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller buffer, because an idle WebTransport client keeps its buffer
 		c.app = info.App
 		n := newNative(c)
 		n.writeDatagram, c.transport = info.Send, n
@@ -70,27 +70,27 @@ func (n *native) receiveDatagram(datagram []byte) {
 	if size, err := f.DecodeFirst(datagram); err != nil || size == 0 || size != len(datagram) {
 		return
 	}
-	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != 0 || !n.newest(f.Seq) {
+	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closeCode.Load() != 0 || !n.acceptUnreliableSeq(f.Seq) {
 		return
 	}
 	c.readState.CompareAndSwap(readerSilent, readerActive)
-	if c.throttled && !n.datagramThrottle.allow(&c.srv.cfg, c.srv.deps.Clock.Now(), len(datagram)) {
-		c.srv.count.paced.Add(1)
+	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, c.srv.deps.Clock.Now(), len(datagram)) {
+		c.srv.counters.throttled.Add(1)
 		return
 	}
 	c.session.Datagram(f.Payload)
 }
 
-// newest reports whether seq is the highest unreliable sequence number so far, and records it if so. Unreliable messages
+// acceptUnreliableSeq records seq and returns true, unless the message is a duplicate or out of order. Unreliable messages
 // share one sequence, whether they arrive as datagrams or on the stream.
-func (n *native) newest(seq uint64) bool {
+func (n *native) acceptUnreliableSeq(seq uint64) bool {
 	for {
-		last := n.gotUnreliable.Load()
+		last := n.receivedUnreliable.Load()
 		if seq <= last {
-			n.c.srv.count.late.Add(1)
+			n.c.srv.counters.droppedLate.Add(1)
 			return false
 		}
-		if n.gotUnreliable.CompareAndSwap(last, seq) {
+		if n.receivedUnreliable.CompareAndSwap(last, seq) {
 			return true
 		}
 	}

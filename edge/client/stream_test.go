@@ -34,14 +34,14 @@ func (w *fixture) serveStream(body wire.ConnectBody) *datagramConn {
 	if _, err := far.Write(connectFrame(0, body)); err != nil {
 		w.t.Fatal(err)
 	}
-	c.hello()
-	if f := c.nativeClient.frame(); f.Type == wire.Connected {
+	c.readHello()
+	if f := c.nativeClient.readFrame(); f.Type == wire.Connected {
 		<-served
 	}
 	return c
 }
 
-func (c *datagramConn) next() (f wire.Frame) {
+func (c *datagramConn) nextDatagram() (f wire.Frame) {
 	c.t.Helper()
 	select {
 	case b := <-c.down:
@@ -58,14 +58,14 @@ func (c *datagramConn) next() (f wire.Frame) {
 func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	held := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.down = func(s *fakeSession, payload []byte) error {
+		r.onDown = func(s *fakeSession, payload []byte) error {
 			s.got <- string(payload)
 			<-held
 			return nil
 		}
 	})
 	c := w.serveStream(wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)})
-	s := w.session()
+	s := w.awaitSession()
 	if s.r.Transport != "quic" || !s.r.Native || s.r.App != testApp {
 		t.Errorf("joined %+v", s.r)
 	}
@@ -76,7 +76,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	if _, err := c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("firm")})); err != nil {
 		t.Fatal(err)
 	}
-	if m := s.next(t); m != "firm" {
+	if m := s.nextMessage(t); m != "firm" {
 		t.Errorf("first session received %q", m)
 	}
 	for _, d := range []struct {
@@ -88,7 +88,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	c.receive([]byte("nonsense"))
 	c.receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 5, Payload: []byte("reliable")}))
 	for _, want := range []string{"datagram one", "datagram three", "datagram four"} {
-		if m := s.next(t); m != want {
+		if m := s.nextMessage(t); m != want {
 			t.Errorf("session received %q, want %q", m, want)
 		}
 	}
@@ -98,18 +98,18 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	s.out.Deliver([]byte("firm"), false)
 	s.out.Deliver(make([]byte, wire.MaxDatagram), true) // too large for a datagram once the header is added
 	s.out.Flush()
-	if f := c.next(); f.Type != wire.Data || f.Flags != wire.Unreliable || f.Seq != 1 || string(f.Payload) != "loose" {
+	if f := c.nextDatagram(); f.Type != wire.Data || f.Flags != wire.Unreliable || f.Seq != 1 || string(f.Payload) != "loose" {
 		t.Errorf("the datagram was %v %v %d %q", f.Type, f.Flags, f.Seq, f.Payload)
 	}
-	if f := c.nativeClient.frame(); f.Seq != 1 || string(f.Payload) != "firm" {
+	if f := c.nativeClient.readFrame(); f.Seq != 1 || string(f.Payload) != "firm" {
 		t.Errorf("on the stream came %d %q", f.Seq, f.Payload)
 	}
-	if f := c.nativeClient.frame(); f.Flags != wire.Unreliable || len(f.Payload) != wire.MaxDatagram {
+	if f := c.nativeClient.readFrame(); f.Flags != wire.Unreliable || len(f.Payload) != wire.MaxDatagram {
 		t.Errorf("then %v with %d bytes", f.Flags, len(f.Payload))
 	}
 
 	_ = c.Close()
-	s.left(t)
+	s.awaitLeave(t)
 	c.receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: 9, Payload: []byte("after the end")}))
 }
 

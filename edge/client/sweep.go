@@ -11,8 +11,9 @@ import (
 // wheelSlots is the number of sweep steps per ping interval.
 const wheelSlots = 16
 
-// wheel is a timing wheel of all joined clients. One goroutine checks them slot by slot, so clients need no timers.
-type wheel struct {
+// timingWheel spreads the joined clients over slots. One goroutine checks one slot per tick, which avoids a timer per
+// client.
+type timingWheel struct {
 	mu     sync.Mutex
 	slots  [wheelSlots][]*client
 	next   int // the slot for the next client
@@ -20,47 +21,47 @@ type wheel struct {
 	count  int
 }
 
-func (w *wheel) add(c *client) {
+func (w *timingWheel) add(c *client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	slot := w.next
 	w.next = (w.next + 1) % wheelSlots
-	c.slot = int32(len(w.slots[slot])*wheelSlots + slot)
+	c.wheelIndex = int32(len(w.slots[slot])*wheelSlots + slot)
 	w.slots[slot] = append(w.slots[slot], c)
 	w.count++
 }
 
-func (w *wheel) remove(c *client) {
+func (w *timingWheel) remove(c *client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c.slot < 0 {
+	if c.wheelIndex < 0 {
 		return
 	}
-	slot, i := int(c.slot)%wheelSlots, int(c.slot)/wheelSlots
+	slot, i := int(c.wheelIndex)%wheelSlots, int(c.wheelIndex)/wheelSlots
 	list := w.slots[slot]
 	last := len(list) - 1
 	list[i] = list[last]
-	list[i].slot = c.slot
+	list[i].wheelIndex = c.wheelIndex
 	list[last] = nil
 	w.slots[slot] = list[:last]
-	c.slot = -1
+	c.wheelIndex = -1
 	w.count--
 }
 
-func (w *wheel) len() int {
+func (w *timingWheel) len() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.count
 }
 
-func (w *wheel) all() []*client {
+func (w *timingWheel) all() []*client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Concat(w.slots[:]...)
 }
 
 // advance calls f for each client in the next slot.
-func (w *wheel) advance(f func(*client)) {
+func (w *timingWheel) advance(f func(*client)) {
 	w.mu.Lock()
 	list := append([]*client(nil), w.slots[w.cursor]...)
 	w.cursor = (w.cursor + 1) % wheelSlots
@@ -101,10 +102,10 @@ func (s *Server) handleSilence(c *client) {
 		return
 	}
 	if c.missedPings++; c.missedPings > 2 {
-		c.end(wire.CodeGoingAway, "No answer to pings", labelIdle)
+		c.closeWithLabel(wire.CodeGoingAway, "No answer to pings", labelIdle)
 		return
 	}
-	s.count.pings.Add(1)
+	s.counters.pings.Add(1)
 	c.queue(c.transport.appendPing)
 	c.Flush()
 }

@@ -22,13 +22,13 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range early {
-			if m := s.next(t); m != strconv.Itoa(i) {
+			if m := s.nextMessage(t); m != strconv.Itoa(i) {
 				t.Fatalf("message %d is %q", i, m)
 			}
 		}
 		eventually(t, "the pause is counted", func() bool { return w.metric("client_paced_total") > 0 })
 		c.send(0x82, "late")
-		if m := s.next(t); m != "late" {
+		if m := s.nextMessage(t); m != "late" {
 			t.Errorf("got %q", m)
 		}
 		if took := time.Since(start); took < 500*time.Millisecond {
@@ -37,13 +37,13 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 	})
 }
 
-// A game that sends eight messages 128 times a second stays below the default limits.
+// A client that sends eight messages per tick at 128 ticks per second stays within the default rate limits.
 func TestFastGameIsNotPaced(t *testing.T) {
 	cfg, now, p := Default(), time.Unix(1_700_000_000, 0), throttle{}
 	for range 60 * 128 {
 		now = now.Add(time.Second / 128)
 		p.frames = 8
-		if wait := p.check(&cfg, now, 8*1200); wait > 0 {
+		if wait := p.charge(&cfg, now, 8*1200); wait > 0 {
 			t.Fatalf("the client has to wait %v", wait)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// withClock lets the test drive the sweep.
+// withClock installs a manual clock, so that the test decides when the server checks its clients.
 func withClock(clock *manualClock) option {
 	return func(c *Config, d *Deps, _ *fakeRouter) {
 		d.Clock = clock
@@ -30,7 +30,7 @@ func (w *fixture) sweepAll(clock *manualClock) {
 	w.t.Helper()
 	for range wheelSlots {
 		hand := w.cursor()
-		// The sweep arms its timer after it has examined a slot.
+		// The sweep rearms its timer only after checking a slot, so wait for the timer before advancing the clock.
 		eventually(w.t, "the sweep has set its timer", func() bool {
 			clock.advance(0)
 			clock.mu.Lock()
@@ -71,7 +71,7 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 	c.expect(0x89, "")
 	w.sweepAll(clock)
 	c.expectClose(wire.CodeGoingAway)
-	s.left(t)
+	s.awaitLeave(t)
 	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
 }
 
@@ -91,7 +91,7 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 	clock := newManualClock()
 	hold := make(chan struct{})
 	w := newFixture(t, withClock(clock), func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.down = func(s *fakeSession, p []byte) error {
+		r.onDown = func(s *fakeSession, p []byte) error {
 			s.got <- string(p)
 			<-hold
 			return nil
@@ -99,7 +99,7 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 	})
 	c, s := w.joinD(origin)
 	c.send(0x82, "x")
-	s.next(t)
+	s.nextMessage(t)
 	for range 6 {
 		w.sweepAll(clock)
 	}
@@ -116,14 +116,14 @@ func TestSilentSessionGetsAFreshStack(t *testing.T) {
 	c, s := w.joinD()
 	for range 3 {
 		c.send(0x82, "x")
-		s.next(t)
+		s.nextMessage(t)
 		eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
 		w.sweepAll(clock)
 		w.sweepAll(clock)
 		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
 	}
 	c.send(0x82, "y")
-	if m := s.next(t); m != "y" {
+	if m := s.nextMessage(t); m != "y" {
 		t.Errorf("session received %q", m)
 	}
 }
@@ -136,18 +136,18 @@ func TestNativeTokenExpires(t *testing.T) {
 		d.Auth = auth
 	})
 	join := func() (*nativeClient, net.Conn, *fakeSession) {
-		c := w.raw(w.tcp)
+		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 		n := &nativeClient{t: t, r: c}
-		n.hello()
-		n.frame()
-		return n, c, w.session()
+		n.readHello()
+		n.readFrame()
+		return n, c, w.awaitSession()
 	}
 	n, c, s := join()
 	w.awaitJoined()
 	next := func() wire.Frame {
 		for {
-			f := n.frame()
+			f := n.readFrame()
 			if f.Type != wire.Heartbeat {
 				return f
 			}
@@ -176,34 +176,34 @@ func TestNativeTokenExpires(t *testing.T) {
 		}
 		break
 	}
-	s.left(t)
+	s.awaitLeave(t)
 
 	n, c, s = join()
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte("good.mallory.x")}))
 	if f := next(); f.Type != wire.Close || f.Code != wire.CodeBadToken {
 		t.Errorf("a token of another user: %v %d", f.Type, f.Code)
 	}
-	s.left(t)
+	s.awaitLeave(t)
 }
 
 func TestDrain(t *testing.T) {
 	w := newFixture(t)
 	c, s := w.joinD()
-	tcp := w.raw(w.tcp)
+	tcp := w.dialRaw(w.tcp)
 	_, _ = tcp.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	n := &nativeClient{t: t, r: tcp}
-	n.hello()
-	n.frame()
-	ns := w.session()
+	n.readHello()
+	n.readFrame()
+	ns := w.awaitSession()
 	eventually(t, "both have joined", func() bool { return w.srv.wheel.len() == 2 })
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- w.srv.Drain(ctx, 20*time.Millisecond) }()
-	if f := n.frame(); f.Type != wire.GoAway {
+	if f := n.readFrame(); f.Type != wire.GoAway {
 		t.Errorf("first came %v", f.Type)
 	}
-	if f := n.frame(); f.Type != wire.Close || f.Code != wire.CodeGoingAway {
+	if f := n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeGoingAway {
 		t.Errorf("then %v %d", f.Type, f.Code)
 	}
 	c.expectClose(wire.CodeGoingAway)
@@ -211,8 +211,8 @@ func TestDrain(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	s.left(t)
-	ns.left(t)
+	s.awaitLeave(t)
+	ns.awaitLeave(t)
 }
 
 func TestStopEndsEveryKindOfConnection(t *testing.T) {
@@ -221,9 +221,9 @@ func TestStopEndsEveryKindOfConnection(t *testing.T) {
 		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { close(hold); <-r.Context().Done() })
 	})
 	w.joinD()
-	w.raw(w.http)
-	w.raw(w.tcp)
-	c := w.raw(w.http)
+	w.dialRaw(w.http)
+	w.dialRaw(w.tcp)
+	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	<-hold
 	// The fixture's cleanup stops the server and checks for leaks.
@@ -234,7 +234,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	w := newFixture(t, withTLS(cert))
 	client := &tls.Config{RootCAs: pool, ServerName: "example.com", NextProtos: []string{"h2", "http/1.1"}}
 	dial := func(addr net.Addr) *tls.Conn {
-		tc := tls.Client(w.raw(addr), client)
+		tc := tls.Client(w.dialRaw(addr), client)
 		if err := tc.Handshake(); err != nil {
 			t.Fatal(err)
 		}
@@ -244,17 +244,17 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	if p := tc.ConnectionState().NegotiatedProtocol; p != "http/1.1" {
 		t.Errorf("protocol %q", p)
 	}
-	c, status := w.request(tc, "/connect/"+testApp.String())
+	c, status := w.requestUpgrade(tc, "/connect/"+testApp.String())
 	if !strings.Contains(status, "101") {
 		t.Fatal(status)
 	}
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	c.expect(0x82, "")
-	s := w.session()
+	s := w.awaitSession()
 	for _, n := range []int{0, 5, 100_000} {
 		want := strings.Repeat("m", n)
 		c.send(0x82, want)
-		if m := s.next(t); m != want {
+		if m := s.nextMessage(t); m != want {
 			t.Errorf("sent %d bytes, received %d", n, len(m))
 		}
 		s.out.Deliver([]byte(want), false)
@@ -263,7 +263,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	}
 	s.out.Close(wire.CodeRoomNotFound, "")
 	c.expectClose(4000)
-	s.left(t)
+	s.awaitLeave(t)
 
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: client}}
 	resp, err := web.Post("https://127.0.0.1:"+strings.Split(w.http.String(), ":")[1], "text/plain", strings.NewReader("x"))
@@ -278,27 +278,27 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	tn := dial(w.tcp)
 	_, _ = tn.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	n := &nativeClient{t: t, r: tn}
-	n.hello()
-	if f := n.frame(); f.Type != wire.Connected {
+	n.readHello()
+	if f := n.readFrame(); f.Type != wire.Connected {
 		t.Errorf("native in TLS: %v", f.Type)
 	}
-	w.session()
+	w.awaitSession()
 }
 
 func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
 	cert, _ := testCertificate(t)
 	w := newFixture(t, withTLS(cert), func(c *Config, _ *Deps, _ *fakeRouter) { c.PlainHTTP, c.PlainFrom = false, nil })
-	c := w.raw(w.http)
+	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 400") || !strings.Contains(string(b), "TLS") {
 		t.Errorf("got %q", b)
 	}
-	c = w.raw(w.tcp)
+	c = w.dialRaw(w.tcp)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	if b, _ := io.ReadAll(c); len(b) != 0 {
 		t.Errorf("got %q", b)
 	}
-	c = w.raw(w.http)
+	c = w.dialRaw(w.http)
 	_, _ = c.Write([]byte{0x16, 3, 1, 0, 4, 99, 0, 0, 0})
 	_, _ = io.ReadAll(c)
 	eventually(t, "bad TLS is counted", func() bool { return w.metric("client_handshake_failed_total", "reason", "tls") == 1 })
@@ -349,7 +349,7 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock))
-	nc := w.raw(w.tcp)
+	nc := w.dialRaw(w.tcp)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
 	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 1, Size: 2 * wire.MaxFragment, Payload: make([]byte, wire.MaxFragment)})
@@ -357,12 +357,12 @@ func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	if _, err := nc.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	n.hello()
-	for n.frame().Type != wire.HeartbeatAck {
+	n.readHello()
+	for n.readFrame().Type != wire.HeartbeatAck {
 	}
 	w.sweepAll(clock)
-	w.session().out.Close(wire.CodeNormal, "")
-	if f := n.frame(); f.Type != wire.Heartbeat {
+	w.awaitSession().out.Close(wire.CodeNormal, "")
+	if f := n.readFrame(); f.Type != wire.Heartbeat {
 		t.Errorf("got %v, want a heartbeat", f.Type)
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomTokens accepts two tokens of one user, each bound to a different room.
-type roomTokens struct{}
+// roomTokenAuth accepts two tokens of one user, each bound to a different room.
+type roomTokenAuth struct{}
 
-func (roomTokens) Verify(token []byte) (Verified, error) {
+func (roomTokenAuth) Verify(token []byte) (Verified, error) {
 	switch string(token) {
 	case "for abc":
 		return Verified{App: testApp, User: "ann", Room: "abc"}, nil
@@ -24,12 +24,12 @@ func (roomTokens) Verify(token []byte) (Verified, error) {
 func TestTokenForOneRoom(t *testing.T) {
 	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-		d.Auth = roomTokens{}
+		d.Auth = roomTokenAuth{}
 	})
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"for abc"}`)
 	c.expect(0x82, "")
-	if s := w.session(); s.r.Room.String() != "abc" {
+	if s := w.awaitSession(); s.r.Room.String() != "abc" {
 		t.Errorf("joined %v", s.r.Room)
 	}
 
@@ -51,17 +51,17 @@ func TestTokenForOneRoom(t *testing.T) {
 func TestNewTokenForAnotherRoom(t *testing.T) {
 	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-		d.Auth = roomTokens{}
+		d.Auth = roomTokenAuth{}
 	})
-	c := w.raw(w.tcp)
+	c := w.dialRaw(w.tcp)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte("for abc")}))
 	n := &nativeClient{t: t, r: c}
-	n.hello()
-	n.frame()
-	s := w.session()
+	n.readHello()
+	n.readFrame()
+	s := w.awaitSession()
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte("for def")}))
-	if f := n.frame(); f.Type != wire.Close || f.Code != wire.CodeBadToken {
+	if f := n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeBadToken {
 		t.Errorf("got %v %d", f.Type, f.Code)
 	}
-	s.left(t)
+	s.awaitLeave(t)
 }

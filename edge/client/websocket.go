@@ -18,9 +18,9 @@ const (
 
 // wsDecoder validates incoming WebSocket frames and reassembles messages. The zero value is ready to use.
 type wsDecoder struct {
-	op    ws.OpCode // opcode of the message under reassembly
-	count uint16    // number of fragments received, or 0
-	part  []byte    // pooled reassembly buffer
+	op        ws.OpCode // opcode of the message under reassembly
+	fragments uint16    // number of fragments received, or 0
+	part      []byte    // pooled reassembly buffer
 }
 
 // wsMessage is a complete message or a control frame. Its payload is valid until wsDecoder.next is called again.
@@ -34,12 +34,12 @@ const opIncomplete = ws.OpContinuation
 
 func (f *wsDecoder) release() {
 	pipe.ReturnBuffer(f.part)
-	f.part, f.count = nil, 0
+	f.part, f.fragments = nil, 0
 }
 
-// parseClose returns the code to send in reply to a close frame, normally the client's own code. It returns 1000 for an
+// closeReplyCode returns the code to send in reply to a close frame, normally the client's own code. It returns 1000 for an
 // empty frame, and an error code for a malformed frame.
-func parseClose(payload []byte) wire.Code {
+func closeReplyCode(payload []byte) wire.Code {
 	switch {
 	case len(payload) == 0:
 		return wire.CodeNormal
@@ -91,19 +91,19 @@ type webSocket struct {
 
 // handleClose replies to a client's close frame.
 func (s *webSocket) handleClose(payload []byte) {
-	code := parseClose(payload)
+	code := closeReplyCode(payload)
 	if len(payload) > 0 && (code == wire.CodeProtocol || code == wire.CodeBadData) {
 		s.c.Close(code, "")
 		return
 	}
-	s.c.end(code, "", labelClient)
+	s.c.closeWithLabel(code, "", labelClient)
 }
 
 // legacyWS is the transport of Hathora revisions A to E. Each WebSocket message carries one application message.
 type legacyWS struct {
 	legacy
 	webSocket
-	ack []byte // the frame that confirms the join, if any
+	joinAck []byte // the frame that confirms the join, if any
 }
 
 func (t *legacyWS) read(b []byte) (used, need int, ok bool) {
@@ -113,14 +113,14 @@ func (t *legacyWS) read(b []byte) (used, need int, ok bool) {
 func (t *legacyWS) handleMessage(text bool, payload []byte) bool {
 	t.c.throttle.frames++
 	if hs := t.c.hs; hs != nil {
-		return hs.first(text, payload)
+		return hs.onMessage(text, payload)
 	}
 	return t.c.forward(payload)
 }
 
 func (t *legacyWS) partialSize() int             { return cap(t.decoder.part) }
 func (t *legacyWS) release()                     { t.decoder.release() }
-func (t *legacyWS) appendJoined(b []byte) []byte { return append(b, t.ack...) }
+func (t *legacyWS) appendJoined(b []byte) []byte { return append(b, t.joinAck...) }
 func (t *legacyWS) appendPing(b []byte) []byte   { return appendFrameHead(b, ws.OpPing, 0) }
 
 func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {

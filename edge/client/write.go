@@ -11,12 +11,12 @@ import (
 
 // This file holds the functions that carry messages and control frames from Out to the socket.
 
-// minSharedSize is the smallest message that Deliver wraps in a pipe.Shared, even though it has a single recipient. Package
-// pipe then avoids further copies and gives the client more time to read the message.
+// minSharedSize is the size from which Deliver wraps a message in a pipe.Shared, even for a single recipient. Package pipe
+// then avoids further copies and gives the client more time to read the message.
 const minSharedSize = 64<<10 + 1
 
-// unreliableMark is the number of unsent bytes above which the server drops unreliable messages for a client.
-const unreliableMark = 64 << 10
+// unreliableDropThreshold is the number of unsent bytes above which the server drops unreliable messages for a client.
+const unreliableDropThreshold = 64 << 10
 
 func (c *client) Deliver(payload []byte, unreliable bool) {
 	if len(payload) < minSharedSize {
@@ -34,10 +34,10 @@ func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.By
 func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	b := c.w.Acquire()
 	switch {
-	case c.closed.Load() != 0:
+	case c.closeCode.Load() != 0:
 	case unreliable && c.transport.sendDatagram(payload):
-	case unreliable && len(b)+c.pc.Pending() > unreliableMark:
-		c.srv.count.unreliable.Add(1)
+	case unreliable && len(b)+c.pc.Pending() > unreliableDropThreshold:
+		c.srv.counters.droppedFull.Add(1)
 	default:
 		b = c.transport.appendMessage(b, payload, m, unreliable)
 	}
@@ -57,9 +57,9 @@ func (n *native) appendMessage(b, payload []byte, m *pipe.Shared, unreliable boo
 		}
 		if m == nil {
 			f.Payload = part
-			b = n.append(b, &f)
+			b = n.appendFrame(b, &f)
 		} else {
-			b = n.c.w.Append(n.appendHead(b, &f, len(part)), part, m)
+			b = n.c.w.Append(n.appendFramePrefix(b, &f, len(part)), part, m)
 		}
 		if len(payload) == 0 {
 			return b
@@ -78,12 +78,12 @@ func (n *native) nextDataFrame(unreliable bool) wire.Frame {
 	return wire.Frame{Type: wire.Data, Seq: n.sent}
 }
 
-// append appends one frame, wrapped in a WebSocket message if necessary. The server's hello precedes the first frame.
-func (n *native) append(b []byte, f *wire.Frame) []byte { return n.appendHead(b, f, 0) }
+// appendFrame appends one frame, wrapped in a WebSocket message if necessary. The server's hello precedes the first frame.
+func (n *native) appendFrame(b []byte, f *wire.Frame) []byte { return n.appendFramePrefix(b, f, 0) }
 
-// appendHead is like append, but reserves extra payload in the frame's length fields. The caller must then append the number
-// of payload bytes given by the parameter more.
-func (n *native) appendHead(b []byte, f *wire.Frame, more int) []byte {
+// appendFramePrefix is like appendFrame, but adds extra to the frame's length fields. The caller must then append that many
+// payload bytes.
+func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 	b = pipe.Grow(b, 128+len(f.Payload))
 	start := len(b)
 	if n.ws != nil {
@@ -95,12 +95,12 @@ func (n *native) appendHead(b []byte, f *wire.Frame, more int) []byte {
 	}
 	at := len(b)
 	b = wire.AppendFrame(b, f)
-	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4+more))
+	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4+extra))
 	if n.ws == nil {
 		return b
 	}
 	// The WebSocket header has two or four bytes, depending on the final size.
-	size := len(b) - start - 4 + more
+	size := len(b) - start - 4 + extra
 	b[start] = 0x80 | byte(ws.OpBinary)
 	if size < 126 {
 		b[start+1] = byte(size)
@@ -112,41 +112,42 @@ func (n *native) appendHead(b []byte, f *wire.Frame, more int) []byte {
 	return b
 }
 
-// Flush writes the batch. It ignores errors, because the reader also detects a failed connection.
+// Flush writes the queued frames. It ignores errors, because the reader also detects a failed connection.
 func (c *client) Flush() { _ = c.w.Flush() }
 
 func (c *client) Queued() int { return c.w.Queued() }
 
 func (c *client) Registered() { c.queue(c.transport.appendJoined) }
 
-func (c *client) Acked(seq uint64) { c.control(wire.Frame{Type: wire.Ack, Seq: seq}) }
+func (c *client) Acked(seq uint64) { c.queueControl(wire.Frame{Type: wire.Ack, Seq: seq}) }
 
 func (c *client) Lost(from, to uint64) {
-	c.control(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
+	c.queueControl(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
 }
 
-func (c *client) Gap() { c.control(wire.Frame{Type: wire.Gap}) }
+func (c *client) Gap() { c.queueControl(wire.Frame{Type: wire.Gap}) }
 
-func (c *client) Repeat(next uint64) { c.control(wire.Frame{Type: wire.Repeat, Seq: next}) }
+func (c *client) Repeat(next uint64) { c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next}) }
 
-func (c *client) Repeats() bool { return c.transport.repeats() }
+func (c *client) Repeats() bool { return c.transport.repeatPending() }
 
-func (n *native) repeats() bool { return n.repeatFrom.Load() != 0 }
+func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
 
 func (c *client) Heartbeat() {
-	c.control(wire.Frame{Type: wire.Heartbeat})
+	c.queueControl(wire.Frame{Type: wire.Heartbeat})
 	c.Flush()
 }
 
-// control queues a control frame for a native client. It does nothing for legacy clients.
-func (c *client) control(f wire.Frame) {
+// queueControl does nothing for legacy clients, because only the native protocol has control frames.
+func (c *client) queueControl(f wire.Frame) {
 	c.queue(func(b []byte) []byte { return c.transport.appendControl(b, f) })
 }
 
-// queue calls add to append to the client's batch, unless the client is closed. add must not block.
+// queue lets add append frames to the client's write buffer, unless the client is closed. add runs under the Writer's lock
+// and must not block.
 func (c *client) queue(add func(b []byte) []byte) {
 	b := c.w.Acquire()
-	if c.closed.Load() == 0 {
+	if c.closeCode.Load() == 0 {
 		b = add(b)
 	}
 	c.w.Release(b)
@@ -163,11 +164,11 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 	case wire.Gap: // any message sent so far may be lost
 		f.Seq, f.Index = n.sent+1, n.sent+1
 	}
-	return n.append(b, &f)
+	return n.appendFrame(b, &f)
 }
 
-// reply queues a frame that the reader flushes after the current read.
-func (n *native) reply(f wire.Frame) {
-	n.c.queue(func(b []byte) []byte { return n.append(b, &f) })
-	n.c.replied = true
+// queueReply queues a frame that the reader flushes after the current read.
+func (n *native) queueReply(f wire.Frame) {
+	n.c.queue(func(b []byte) []byte { return n.appendFrame(b, &f) })
+	n.c.repliesNeedFlush = true
 }

@@ -17,9 +17,9 @@ import (
 func (s *stream) dialLoop(ctx context.Context) {
 	backoff := s.links.cfg.Redial
 	for {
-		if c := s.current(); c != nil {
+		if c := s.currentConn(); c != nil {
 			select {
-			case <-c.dead:
+			case <-c.dropped:
 			case <-s.done:
 				return
 			case <-ctx.Done():
@@ -43,13 +43,13 @@ func (s *stream) dialLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		backoff = min(2*backoff, s.links.cfg.MaxRedial)
-		if ctx.Err() != nil || s.ended() != nil {
+		if ctx.Err() != nil || s.endError() != nil {
 			return
 		}
 	}
 }
 
-// connect dials the peer and performs the handshake.
+// connect makes one attempt to give the stream a new connection, within Config.Handshake.
 func (s *stream) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.Handshake)
 	defer cancel()
@@ -67,7 +67,7 @@ func (s *stream) connect(ctx context.Context) error {
 	return nil
 }
 
-// handshake sends the hello. If the peer replies with statusOK, handshake attaches the connection.
+// handshake sends the hello on nc. If the peer accepts the hello, nc becomes the stream's connection.
 func (s *stream) handshake(nc net.Conn) error {
 	if err := nc.SetDeadline(time.Now().Add(s.links.cfg.Handshake)); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	ever := s.everConnected
 	s.mu.Unlock()
 	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.self, to: s.peer, received: s.received.Load()}
-	if _, err := nc.Write(h.bytes()); err != nil {
+	if _, err := nc.Write(h.encode()); err != nil {
 		return err
 	}
 	status, peerReceived, err := readAnswer(nc)
@@ -88,7 +88,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	case status == statusWrongLease:
 		return ErrWrongLease
 	case status != statusOK:
-		return errProtocol
+		return fmt.Errorf("unknown handshake status %d: %w", status, errProtocol)
 	}
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		return err
@@ -119,16 +119,16 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	case err != nil:
 		return err
 	case h.from != from:
-		return fmt.Errorf("hello claims node lease %d, which is not the peer's authenticated lease", uint64(h.from))
+		return fmt.Errorf("node lease mismatch: hello has lease %d, but peer authenticated as lease %d", uint64(h.from), uint64(from))
 	case int(h.link) >= l.cfg.Links:
-		return fmt.Errorf("link number %d is out of range for %d links", h.link, l.cfg.Links)
+		return fmt.Errorf("invalid link number %d in hello: must be less than %d", h.link, l.cfg.Links)
 	case h.to != l.self:
-		_, err := nc.Write(answer(statusWrongLease, 0))
+		_, err := nc.Write(encodeAnswer(statusWrongLease, 0))
 		return errors.Join(ErrWrongLease, err)
 	}
-	s, fresh := l.streamOf(&h)
+	s, fresh := l.findOrCreateStream(&h)
 	if s == nil {
-		_, err := nc.Write(answer(statusUnknown, 0))
+		_, err := nc.Write(encodeAnswer(statusUnknown, 0))
 		return errors.Join(ErrLost, err)
 	}
 	if err := s.accept(ctx, nc, &h); err != nil {
@@ -140,11 +140,11 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	return nil
 }
 
-// streamOf returns the stream that a hello names, or nil if the hello tries to resume an unknown stream. For a fresh hello
-// it creates a stream, which replaces the link's previous stream.
+// findOrCreateStream returns the stream with the ID in h. On the dialer's first connection it creates that stream, replacing
+// the link's previous stream. It returns nil if h tries to resume an unknown stream.
 //
-// It starts the new stream's reader immediately, because the first handshake may fail and a retry reuses the stream.
-func (l *Links) streamOf(h *hello) (s *stream, fresh bool) {
+// A new stream's reader starts immediately, because the first handshake may fail and a retry reuses the stream.
+func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	key := streamKey{h.from, int(h.link)}
 	l.mu.Lock()
 	old := l.accepted[key]
@@ -181,7 +181,7 @@ func (s *stream) accept(ctx context.Context, nc net.Conn, h *hello) error {
 	if err := s.detach(ctx); err != nil {
 		return err
 	}
-	if _, err := nc.Write(answer(statusOK, s.received.Load())); err != nil {
+	if _, err := nc.Write(encodeAnswer(statusOK, s.received.Load())); err != nil {
 		return err
 	}
 	if err := nc.SetDeadline(time.Time{}); err != nil {

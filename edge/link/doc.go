@@ -1,7 +1,7 @@
 // Package link carries frames between two nodes, in order and without loss, even if a connection breaks.
 //
-// A link is a bidirectional byte stream between two node leases. The client's node opens it to the owner node. Each end
-// keeps unacknowledged bytes in a ring buffer and resends them after reconnecting. A link ends if a lease expires, the peer
+// A link is a bidirectional byte stream between two node leases. The client's node dials the owner node. Each end keeps
+// unacknowledged bytes in a ring buffer and resends them after reconnecting. A link ends if a lease expires, the peer
 // restarts, or the ring overflows.
 //
 // A [Flow] carries the frames of one backend on a link. All flows and notices for a backend use the same link, which keeps
@@ -30,10 +30,11 @@
 //
 // # Errors
 //
-// A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Receive ends only
-// its flow. The package neither authenticates peers nor interprets frames.
+// A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Receive ends
+// only its flow. The package neither authenticates peers nor interprets frames.
 //
 // # Goroutines
 //
-// Each link has a reader, a writer and, at the node that opened it, a dialer. [Links.Run] waits for all of them.
+// Each link has a reader goroutine and a writer goroutine. The dialing node runs a third goroutine, which reconnects.
+// [Links.Run] waits for all of them.
 package link

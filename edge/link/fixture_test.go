@@ -20,13 +20,13 @@ import (
 
 // network connects nodes over sockets that a test can break.
 type network struct {
-	t     testing.TB
-	mu    sync.Mutex
-	ports map[wire.LeaseID]string
-	conns []net.Conn // the dialing ends
-	cut   bool
+	t           testing.TB
+	mu          sync.Mutex
+	ports       map[wire.LeaseID]string
+	conns       []net.Conn // the dialing ends
+	partitioned bool
 
-	secure *tls.Config // if set, the nodes use TLS over a pipe.Conn
+	tlsConfig *tls.Config // if set, the nodes use TLS over a pipe.Conn
 }
 
 type node struct {
@@ -39,8 +39,9 @@ func newNetwork(t testing.TB) *network {
 	return &network{t: t, ports: make(map[wire.LeaseID]string)}
 }
 
-// node starts a node whose streams the test reads directly. Reusing a lease simulates a restart.
-func (w *network) node(self wire.LeaseID, change func(*Config)) *node {
+// startStreamNode starts a node without reader goroutines, so that the test can read the streams directly. Reusing a lease
+// simulates a restart.
+func (w *network) startStreamNode(self wire.LeaseID, change func(*Config)) *node {
 	w.t.Helper()
 	n := w.newNode(self, change, Deps{Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }})
 	n.startReader = func(s *stream) bool {
@@ -99,10 +100,10 @@ func (w *network) start(self wire.LeaseID, n *node) {
 	w.t.Cleanup(n.stop)
 }
 
-// dial connects and sends the dialer's lease, which stands in for a certificate.
+// dial connects to a node and sends the dialer's lease ID. In production, the peer's identity comes from TLS.
 func (w *network) dial(ctx context.Context, self, to wire.LeaseID) (net.Conn, error) {
 	w.mu.Lock()
-	port, cut := w.ports[to], w.cut
+	port, cut := w.ports[to], w.partitioned
 	w.mu.Unlock()
 	if cut {
 		return nil, errors.New("cut")
@@ -119,8 +120,8 @@ func (w *network) dial(ctx context.Context, self, to wire.LeaseID) (net.Conn, er
 	w.mu.Lock()
 	w.conns = append(w.conns, nc)
 	w.mu.Unlock()
-	if w.secure != nil {
-		return tls.Client(pipe.NewConn(nc, pipe.Options{}), w.secure), nil
+	if w.tlsConfig != nil {
+		return tls.Client(pipe.NewConn(nc, pipe.Options{}), w.tlsConfig), nil
 	}
 	return nc, nil
 }
@@ -131,16 +132,16 @@ func (w *network) serve(ctx context.Context, n *node, nc net.Conn) {
 		nc.Close()
 		return
 	}
-	if w.secure != nil {
-		nc = tls.Server(pipe.NewConn(nc, pipe.Options{}), w.secure)
+	if w.tlsConfig != nil {
+		nc = tls.Server(pipe.NewConn(nc, pipe.Options{}), w.tlsConfig)
 	}
 	_ = n.Serve(ctx, nc, wire.LeaseID(binary.BigEndian.Uint64(lease[:]))) // Serve counts and closes rejected connections
 }
 
-func (w *network) encrypt() {
+func (w *network) enableTLS() {
 	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
-	w.secure = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
+	w.tlsConfig = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
 }
 
 func (w *network) breakAll() {
@@ -157,13 +158,13 @@ func (w *network) breakAll() {
 
 func (w *network) partition(cut bool) {
 	w.mu.Lock()
-	w.cut = cut
+	w.partitioned = cut
 	w.mu.Unlock()
 	w.breakAll()
 }
 
-// breakOften resets all connections at random intervals until the given node has lost n of them.
-func (w *network) breakOften(of *node, n uint64, rng *rand.Rand) {
+// breakRepeatedly resets all connections at random intervals, until the given node has counted n broken connections.
+func (w *network) breakRepeatedly(of *node, n uint64, rng *rand.Rand) {
 	for !w.t.Failed() {
 		switch p := of.Peers()[0]; {
 		case p.Breaks >= n:

@@ -17,7 +17,7 @@ var (
 	// ErrRefused means that the peer's Deps.Accept rejected the flow, or that the link has too many flows.
 	ErrRefused = errors.New("link: peer refused the flow")
 	// ErrFault means that the peer failed to handle the flow's frames.
-	ErrFault = errors.New("link: peer received invalid frames")
+	ErrFault = errors.New("link: peer failed to handle the flow's frames")
 )
 
 // MaxNotice is the size limit of a notice, in bytes.
@@ -25,7 +25,7 @@ const MaxNotice = 1 << 10
 
 // Receiver handles the events of a flow. All flows of a link share one reader goroutine, so the methods must not block.
 type Receiver interface {
-	// Receive handles a batch of complete frames and must not retain it. An error closes the flow.
+	// Receive handles a batch of complete frames. It must not retain the slice. Returning an error closes the flow.
 	Receive(batch []byte) error
 	// Flush writes any output that Receive has queued. It is called when no more input is buffered, even if the flow has
 	// ended.
@@ -35,7 +35,8 @@ type Receiver interface {
 	Writable()
 	// Resumed is called when the link has reconnected. It may run concurrently with the other methods.
 	Resumed()
-	// Ended is called once when the flow ends, unless this end closed it. Only Flush, Writable or Resumed may follow.
+	// Ended is called once when the flow ends, except after a local Flow.Close. Flush, Writable and Resumed may still be
+	// called afterwards.
 	Ended(err error)
 }
 
@@ -47,7 +48,7 @@ type Flow struct {
 
 	receiver Receiver // guarded by link.mu
 	toFlush  Receiver // the receiver that needs a flush, or nil; owned by the reader
-	paused   bool     // the flow is in stream.waiting; guarded by the stream's lock
+	paused   bool     // the flow is in stream.pausedFlows; guarded by stream.mu
 	closed   atomic.Bool
 }
 
@@ -55,8 +56,8 @@ type Flow struct {
 // Receiver.Ended, the caller may open a new flow, with backoff.
 func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
 	for {
-		s := l.open(to, l.linkOf(backend))
-		f := s.link.open(backend, gen, receiver)
+		s := l.outgoingStream(to, l.linkIndex(backend))
+		f := s.link.openFlow(backend, gen, receiver)
 		if f != nil {
 			return f
 		}
@@ -71,9 +72,9 @@ func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, rece
 	}
 }
 
-// linkOf returns the index of the link that carries a backend's flows. It hashes the ID, because IDs are log indexes and
+// linkIndex returns the index of the link that carries a backend's flows. It hashes the ID, because IDs are log indexes and
 // often follow a pattern.
-func (l *Links) linkOf(backend wire.BackendID) int {
+func (l *Links) linkIndex(backend wire.BackendID) int {
 	h := uint64(backend)
 	for range 2 {
 		h = (h ^ h>>32) * 0xd6e8feb86659fd93
@@ -81,12 +82,12 @@ func (l *Links) linkOf(backend wire.BackendID) int {
 	return int((h ^ h>>32) % uint64(l.cfg.Links))
 }
 
-// Notify sends a notice on the link of a backend. The notice arrives in order with the frames of that backend's flows.
+// Notify sends body to the peer's Deps.OnNotice. The notice arrives in order with the frames of the given backend's flows.
 func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) error {
 	if len(body) > MaxNotice {
 		return fmt.Errorf("link: notice of %d bytes exceeds the limit of %d", len(body), MaxNotice)
 	}
-	return l.open(to, l.linkOf(backend)).link.sendItem(itemNotice, 0, body)
+	return l.outgoingStream(to, l.linkIndex(backend)).link.sendItem(itemNotice, 0, body)
 }
 
 // Close ends the flow. Frames that are already queued are still sent. A Receive call that is in progress completes, and is
@@ -115,43 +116,43 @@ const (
 )
 
 const (
-	itemHead  = 8
-	openSize  = 12
-	maxFrames = 48 << 10 // largest payload of an itemFrames
-	linkBuf   = 64 << 10 // read buffer size; fits the largest item
-	maxFlows  = 1 << 16  // open flows per link
-	pauseMark = 64 << 10 // backlog at which flows pause
+	itemHeaderSize = 8
+	openSize       = 12
+	maxBatchSize   = 48 << 10 // largest payload of an itemFrames
+	itemBufferSize = 64 << 10 // read buffer size; fits the largest item
+	maxFlows       = 1 << 16  // open flows per link
+	pauseThreshold = 64 << 10 // backlog at which flows pause
 )
 
-// link multiplexes flows on a stream. The end that opened the stream opens the flows.
+// link multiplexes flows on a stream. Only the node that dialed the stream may open flows.
 type link struct {
 	s *stream
 
-	mu    sync.Mutex
-	flows map[uint32]*Flow
-	last  uint32 // number of the last flow that this end opened
-	ended bool
+	mu         sync.Mutex
+	flows      map[uint32]*Flow
+	lastFlowID uint32 // number of the last flow that this end opened
+	ended      bool
 
 	unflushed []*Flow // flows that need a flush; owned by the reader
 }
 
 func newLink(s *stream) *link { return &link{s: s, flows: make(map[uint32]*Flow)} }
 
-func (l *link) size() int {
+func (l *link) flowCount() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.flows)
 }
 
-// open adds a flow and notifies the peer. It returns nil if the link has ended.
-func (l *link) open(backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
+// openFlow registers a new flow and announces it to the peer. The result is nil if the link has ended.
+func (l *link) openFlow(backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
 	l.mu.Lock()
 	if l.ended {
 		l.mu.Unlock()
 		return nil
 	}
-	l.last++
-	f := &Flow{link: l, id: l.last, receiver: receiver}
+	l.lastFlowID++
+	f := &Flow{link: l, id: l.lastFlowID, receiver: receiver}
 	l.flows[f.id] = f
 	l.mu.Unlock()
 	body := binary.BigEndian.AppendUint64(make([]byte, 0, openSize), uint64(backend))
@@ -172,9 +173,9 @@ func (l *link) remove(f *Flow) bool {
 }
 
 func (l *link) sendItem(kind byte, flow uint32, body []byte) error {
-	var head [itemHead]byte
-	putHead(&head, kind, len(body), flow)
-	return l.s.put(head[:], body)
+	var head [itemHeaderSize]byte
+	putItemHeader(&head, kind, len(body), flow)
+	return l.s.queueAndWakeWriter(head[:], body)
 }
 
 func (l *link) sendClosed(id uint32, reason byte) {
@@ -209,7 +210,7 @@ func (l *link) logPanic(where string, p any) error {
 
 func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error {
 	if l.s.outgoing {
-		return fmt.Errorf("peer opened a flow on a link that it did not dial: %w", errProtocol)
+		return fmt.Errorf("peer opened flow %d, but only the dialing node may open flows: %w", id, errProtocol)
 	}
 	f := &Flow{link: l, id: id}
 	l.mu.Lock()
@@ -238,14 +239,14 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 		f.receiver = receiver
 	}
 	l.mu.Unlock()
-	if f.Pending() < pauseMark {
-		receiver.Writable() // the receiver may have paused before it was registered
+	if f.Pending() < pauseThreshold {
+		receiver.Writable() // the flow may have paused during Accept and missed its wakeup
 	}
 	return nil
 }
 
 func (l *link) handleClosed(id uint32, reason byte) {
-	f, receiver := l.find(id)
+	f, receiver := l.findFlow(id)
 	if f == nil || !l.remove(f) {
 		return // both ends closed the flow concurrently
 	}
@@ -263,8 +264,8 @@ func (l *link) handleClosed(id uint32, reason byte) {
 	}
 }
 
-// end notifies all flows that the link has ended.
-func (l *link) end(err error) {
+// endFlows closes all flows of the link and passes err to their receivers.
+func (l *link) endFlows(err error) {
 	l.flushReceivers()
 	l.mu.Lock()
 	l.ended = true

@@ -12,11 +12,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// unstartedLink returns a link without goroutines, so its bytes stay in the ring.
+// unstartedLink returns a link without goroutines. Sent bytes stay in the ring buffer, where the test can inspect them.
 func unstartedLink(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver, notified func(wire.LeaseID, []byte)) (*Links, *link) {
 	l, err := New(Default(), Deps{
 		Self: 1, Dial: func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed },
-		Accept: accept, Notified: notified,
+		Accept: accept, OnNotice: notified,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -39,9 +39,9 @@ const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + 
 func TestLinkWritesGoldenBytes(t *testing.T) {
 	l, link := unstartedLink(t, refuseAll, nil)
 	link.s.outgoing = true
-	l.opened[streamKey{2, l.linkOf(7)}] = link.s
-	f := link.open(7, 3, newInbox("e"))
-	mustSend(t, f, append(frame("hi"), frame("you")...))
+	l.opened[streamKey{2, l.linkIndex(7)}] = link.s
+	f := link.openFlow(7, 3, newInbox("e"))
+	mustSend(t, f, append(dataFrame("hi"), dataFrame("you")...))
 	if err := l.Notify(2, 7, []byte("be")); err != nil {
 		t.Fatal(err)
 	}
@@ -74,9 +74,9 @@ func TestLinkParsesSplitInput(t *testing.T) {
 			}
 			have = have[used:]
 		}
-		want(t, in.messages, "hi", "you")
-		if opened != "2 7 3" || notices != "2be" || len(in.ended) != 1 || link.size() != 0 || len(have) != 0 {
-			t.Errorf("in steps of %d: opened %q, notices %q, %d ends, %d flows", step, opened, notices, len(in.ended), link.size())
+		checkMessages(t, in.messages, "hi", "you")
+		if opened != "2 7 3" || notices != "2be" || len(in.ended) != 1 || link.flowCount() != 0 || len(have) != 0 {
+			t.Errorf("in steps of %d: opened %q, notices %q, %d ends, %d flows", step, opened, notices, len(in.ended), link.flowCount())
 		}
 	}
 }
@@ -106,7 +106,7 @@ func TestItemsThatEndTheLink(t *testing.T) {
 	}
 }
 
-// FuzzLink feeds arbitrary bytes to a link.
+// FuzzLink checks that arbitrary input never makes a link panic or buffer more than one item.
 func FuzzLink(f *testing.F) {
 	b, err := hex.DecodeString(golden)
 	if err != nil {
@@ -126,31 +126,32 @@ func FuzzLink(f *testing.F) {
 		if err != nil && !errors.Is(err, errProtocol) {
 			t.Fatal(err) // the input caused a panic, which the link recovered from
 		}
-		if used > len(data) || err == nil && len(data)-used > itemHead+maxFrames {
+		if used > len(data) || err == nil && len(data)-used > itemHeaderSize+maxBatchSize {
 			t.Fatalf("%d of %d bytes are used", used, len(data))
 		}
 		link.flushReceivers()
-		if n := link.size(); n > len(data)/(itemHead+openSize) {
+		if n := link.flowCount(); n > len(data)/(itemHeaderSize+openSize) {
 			t.Fatalf("%d flows of %d bytes", n, len(data))
 		}
 	})
 }
 
-// FuzzHandshake parses arbitrary bytes as a hello and as a record header.
+// FuzzHandshake checks that every accepted hello survives a round trip, and that accepted record lengths stay within
+// maxRecord.
 func FuzzHandshake(f *testing.F) {
 	h := hello{fresh: true, link: 1, from: 1, to: 2, received: 3}
-	f.Add(h.bytes())
+	f.Add(h.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if len(data) >= recordHead {
-			if _, n, err := recordLength(data); err == nil && n > maxRecord {
+		if len(data) >= recordHeaderSize {
+			if _, n, err := parseRecordHeader(data); err == nil && n > maxRecord {
 				t.Fatal(n)
 			}
 		}
 		if len(data) != helloSize {
 			return
 		}
-		if got, err := readHello(bytes.NewReader(data)); err == nil && string(got.bytes()) != string(data) {
-			t.Fatalf("%x became %x", data, got.bytes())
+		if got, err := readHello(bytes.NewReader(data)); err == nil && string(got.encode()) != string(data) {
+			t.Fatalf("%x became %x", data, got.encode())
 		}
 	})
 }

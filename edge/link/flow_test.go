@@ -80,8 +80,8 @@ func (i *inbox) Resumed() {
 
 func (i *inbox) Ended(err error) { i.ended <- err }
 
-// await waits for count messages and returns them.
-func (i *inbox) await(t testing.TB, count int) []string {
+// awaitMessages waits until at least count messages have arrived, and returns all messages so far.
+func (i *inbox) awaitMessages(t testing.TB, count int) []string {
 	t.Helper()
 	deadline := time.After(testTimeout)
 	for {
@@ -99,7 +99,7 @@ func (i *inbox) await(t testing.TB, count int) []string {
 	}
 }
 
-func (i *inbox) end(t testing.TB) error {
+func (i *inbox) awaitEnd(t testing.TB) error {
 	t.Helper()
 	select {
 	case err := <-i.ended:
@@ -110,26 +110,26 @@ func (i *inbox) end(t testing.TB) error {
 	}
 }
 
-func frame(text string) []byte {
+func dataFrame(text string) []byte {
 	return wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Channel: 1, Seq: 1, Payload: []byte(text)})
 }
 
-type accepted struct {
+type acceptedFlow struct {
 	*inbox
 	flow *Flow
 	from wire.LeaseID
 }
 
-// router is a node that accepts flows to backends with IDs below 100.
-type router struct {
+// flowNode is a node that accepts flows to backends with IDs below 100.
+type flowNode struct {
 	*node
-	flows     chan accepted
+	flows     chan acceptedFlow
 	notices   *inbox
-	customize func(*inbox, *Flow) // customizes the receiver of each accepted flow
+	customize func(*inbox, *Flow) // if set, called for each accepted flow
 }
 
-func (w *network) router(self wire.LeaseID, change func(*Config)) *router {
-	r := &router{flows: make(chan accepted, 1000), notices: newInbox("notices")}
+func (w *network) startFlowNode(self wire.LeaseID, change func(*Config)) *flowNode {
+	r := &flowNode{flows: make(chan acceptedFlow, 1000), notices: newInbox("notices")}
 	r.node = w.newNode(self, change, Deps{
 		Accept: func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, f *Flow) Receiver {
 			if backend >= 100 {
@@ -140,10 +140,10 @@ func (w *network) router(self wire.LeaseID, change func(*Config)) *router {
 			if r.customize != nil {
 				r.customize(in, f)
 			}
-			r.flows <- accepted{in, f, from}
+			r.flows <- acceptedFlow{in, f, from}
 			return in
 		},
-		Notified: func(from wire.LeaseID, body []byte) { r.notices.record(fmt.Sprintf("%d: %s", from, body)) },
+		OnNotice: func(from wire.LeaseID, body []byte) { r.notices.record(fmt.Sprintf("%d: %s", from, body)) },
 	})
 	w.start(self, r.node)
 	return r
@@ -156,7 +156,7 @@ func mustSend(t testing.TB, f *Flow, batch []byte) {
 	}
 }
 
-func want(t testing.TB, got []string, want ...string) {
+func checkMessages(t testing.TB, got []string, want ...string) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -166,37 +166,37 @@ func want(t testing.TB, got []string, want ...string) {
 func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
 	w := newNetwork(t)
 	one := func(c *Config) { c.Links = 1 }
-	e, o := w.router(1, one), w.router(2, one)
+	e, o := w.startFlowNode(1, one), w.startFlowNode(2, one)
 	in := newInbox("e")
 	f := e.Flow(2, 7, 3, in)
-	mustSend(t, f, append(frame("one"), frame("two")...))
+	mustSend(t, f, append(dataFrame("one"), dataFrame("two")...))
 	far := <-o.flows
-	want(t, far.await(t, 2), "one", "two")
+	checkMessages(t, far.awaitMessages(t, 2), "one", "two")
 	if far.name != "backend 7 gen 3" || far.from != 1 {
 		t.Errorf("%s from session %d", far.name, far.from)
 	}
-	mustSend(t, far.flow, frame("back"))
-	want(t, in.await(t, 1), "back")
+	mustSend(t, far.flow, dataFrame("back"))
+	checkMessages(t, in.awaitMessages(t, 1), "back")
 	other := newInbox("other")
 	second := e.Flow(2, 9, 1, other) // both flows share one link
-	mustSend(t, second, frame("x"))
+	mustSend(t, second, dataFrame("x"))
 	farSecond := <-o.flows
-	mustSend(t, f, frame("last"))
+	mustSend(t, f, dataFrame("last"))
 	f.Close()
-	if err := f.Send(frame("late")); !errors.Is(err, net.ErrClosed) {
+	if err := f.Send(dataFrame("late")); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("sent on a closed flow: %v", err)
 	}
-	if err := far.end(t); err != io.EOF {
+	if err := far.awaitEnd(t); err != io.EOF {
 		t.Errorf("the other end closed it: %v", err)
 	}
-	want(t, far.await(t, 3), "one", "two", "last")
-	if err := far.flow.Send(frame("late")); !errors.Is(err, net.ErrClosed) {
+	checkMessages(t, far.awaitMessages(t, 3), "one", "two", "last")
+	if err := far.flow.Send(dataFrame("late")); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("sent on a flow that the other end has closed: %v", err)
 	}
-	mustSend(t, farSecond.flow, frame("still here"))
-	want(t, other.await(t, 1), "still here")
+	mustSend(t, farSecond.flow, dataFrame("still here"))
+	checkMessages(t, other.awaitMessages(t, 1), "still here")
 	farSecond.flow.Close()
-	if err := other.end(t); err != io.EOF {
+	if err := other.awaitEnd(t); err != io.EOF {
 		t.Errorf("closed at the far end: %v", err)
 	}
 	if len(in.ended)+len(far.ended)+len(other.ended)+len(farSecond.ended) > 0 {
@@ -209,25 +209,25 @@ func TestFlowCarriesBothWaysAndEndsOnce(t *testing.T) {
 
 func TestFlowThatIsRefused(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, nil), w.router(2, nil)
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	in := newInbox("e")
 	f := e.Flow(2, 100, 1, in)
-	mustSend(t, f, frame("unroutable"))
-	if err := in.end(t); !errors.Is(err, ErrRefused) {
+	mustSend(t, f, dataFrame("unroutable"))
+	if err := in.awaitEnd(t); !errors.Is(err, ErrRefused) {
 		t.Fatal(err)
 	}
-	if err := f.Send(frame("late")); !errors.Is(err, net.ErrClosed) {
+	if err := f.Send(dataFrame("late")); !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}
 	f.Close()
 	next := e.Flow(2, 8, 1, newInbox("next"))
-	mustSend(t, next, frame("fine"))
-	want(t, (<-o.flows).await(t, 1), "fine")
+	mustSend(t, next, dataFrame("fine"))
+	checkMessages(t, (<-o.flows).awaitMessages(t, 1), "fine")
 }
 
 func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, nil), w.router(2, nil)
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	o.customize = func(in *inbox, f *Flow) {
 		switch in.backend {
 		case 2:
@@ -240,16 +240,16 @@ func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 	fine := e.Flow(2, 6, 1, good)
 	for _, backend := range []wire.BackendID{2, 4} {
 		in := newInbox(fmt.Sprint(backend))
-		mustSend(t, e.Flow(2, backend, 1, in), frame("x"))
-		if err := in.end(t); !errors.Is(err, ErrFault) {
+		mustSend(t, e.Flow(2, backend, 1, in), dataFrame("x"))
+		if err := in.awaitEnd(t); !errors.Is(err, ErrFault) {
 			t.Errorf("backend %d: %v", backend, err)
 		}
 	}
-	mustSend(t, fine, frame("fine"))
+	mustSend(t, fine, dataFrame("fine"))
 	for range 3 {
 		if far := <-o.flows; far.backend == 6 {
-			want(t, far.await(t, 1), "fine")
-		} else if err := far.end(t); err == nil || errors.Is(err, io.EOF) {
+			checkMessages(t, far.awaitMessages(t, 1), "fine")
+		} else if err := far.awaitEnd(t); err == nil || errors.Is(err, io.EOF) {
 			t.Errorf("the receiver that failed got %v", err)
 		}
 	}
@@ -257,15 +257,15 @@ func TestReceiverThatFailsEndsItsFlowOnly(t *testing.T) {
 
 func TestFlowsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, nil), w.router(2, nil)
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	in := newInbox("e")
-	mustSend(t, e.Flow(2, 7, 1, in), frame("x"))
+	mustSend(t, e.Flow(2, 7, 1, in), dataFrame("x"))
 	far := <-o.flows
-	far.await(t, 1)
+	far.awaitMessages(t, 1)
 	e.End(2)
 	o.End(1)
 	for _, i := range []*inbox{in, far.inbox} {
-		if err := i.end(t); !errors.Is(err, ErrLeaseEnded) && !errors.Is(err, io.EOF) {
+		if err := i.awaitEnd(t); !errors.Is(err, ErrLeaseEnded) && !errors.Is(err, io.EOF) {
 			t.Errorf("%s: %v", i.name, err)
 		}
 	}
@@ -278,30 +278,30 @@ func TestFlowsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 
 func TestFlowsToANodeThatHasRestarted(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, nil), w.router(2, nil)
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	in := newInbox("e")
-	mustSend(t, e.Flow(2, 7, 1, in), frame("x"))
+	mustSend(t, e.Flow(2, 7, 1, in), dataFrame("x"))
 	far := <-o.flows
-	far.await(t, 1)
+	far.awaitMessages(t, 1)
 	o.stop()
-	if err := far.end(t); !errors.Is(err, net.ErrClosed) {
+	if err := far.awaitEnd(t); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("receivers of stopped links got %v", err)
 	}
-	again := w.router(2, nil)
+	again := w.startFlowNode(2, nil)
 	w.breakAll()
-	if err := in.end(t); !errors.Is(err, ErrLost) && !errors.Is(err, io.EOF) {
+	if err := in.awaitEnd(t); !errors.Is(err, ErrLost) && !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
-	mustSend(t, e.Flow(2, 7, 1, newInbox("again")), frame("y"))
-	want(t, (<-again.flows).await(t, 1), "y")
+	mustSend(t, e.Flow(2, 7, 1, newInbox("again")), dataFrame("y"))
+	checkMessages(t, (<-again.flows).awaitMessages(t, 1), "y")
 }
 
 func TestFlowOfLinksThatHaveStopped(t *testing.T) {
 	w := newNetwork(t)
-	e := w.router(1, nil)
+	e := w.startFlowNode(1, nil)
 	e.stop()
 	f := e.Flow(2, 7, 1, newInbox("e"))
-	if err := f.Send(frame("x")); !errors.Is(err, net.ErrClosed) {
+	if err := f.Send(dataFrame("x")); !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}
 	f.Close()
@@ -310,17 +310,17 @@ func TestFlowOfLinksThatHaveStopped(t *testing.T) {
 	}
 }
 
-// An overflow ends the link's flows. New flows still work afterwards.
+// A ring buffer overflow ends all flows of the link. Flows opened afterwards work normally.
 func TestOverflowEndsTheFlowsOfTheLink(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, func(c *Config) { c.Ring = maxRecord }), w.router(2, nil)
+	e, o := w.startFlowNode(1, func(c *Config) { c.Ring = maxRecord }), w.startFlowNode(2, nil)
 	in, other := newInbox("e"), newInbox("other")
 	f := e.Flow(2, 6, 1, in)
-	mustSend(t, f, frame("x"))
-	(<-o.flows).await(t, 1)
+	mustSend(t, f, dataFrame("x"))
+	(<-o.flows).awaitMessages(t, 1)
 	w.partition(true)
 	var err error
-	batch := bytes.Repeat(frame(string(make([]byte, 1024))), 16)
+	batch := bytes.Repeat(dataFrame(string(make([]byte, 1024))), 16)
 	for range 1000 {
 		if err = f.Send(batch); err != nil {
 			break
@@ -329,25 +329,25 @@ func TestOverflowEndsTheFlowsOfTheLink(t *testing.T) {
 	if !errors.Is(err, ErrOverflow) {
 		t.Fatalf("16 MiB to a node that cannot be reached: %v", err)
 	}
-	if err := in.end(t); !errors.Is(err, ErrOverflow) {
+	if err := in.awaitEnd(t); !errors.Is(err, ErrOverflow) {
 		t.Error(err)
 	}
 	w.partition(false)
-	mustSend(t, e.Flow(2, 7, 1, other), frame("y"))
-	want(t, (<-o.flows).await(t, 1), "y")
+	mustSend(t, e.Flow(2, 7, 1, other), dataFrame("y"))
+	checkMessages(t, (<-o.flows).awaitMessages(t, 1), "y")
 }
 
 func TestAllWaitingFlowsBecomeWritable(t *testing.T) {
 	w := newNetwork(t)
 	one := func(c *Config) { c.Links = 1 }
-	e, _ := w.router(1, one), w.router(2, one)
+	e, _ := w.startFlowNode(1, one), w.startFlowNode(2, one)
 	w.partition(true)
 	flows, ins := make([]*Flow, 8), make([]*inbox, 8)
 	for i := range flows {
 		ins[i] = newInbox(fmt.Sprint(i))
 		flows[i] = e.Flow(2, wire.BackendID(2*i), 1, ins[i])
 	}
-	mustSend(t, flows[0], bytes.Repeat(frame(string(make([]byte, 1024))), 200))
+	mustSend(t, flows[0], bytes.Repeat(dataFrame(string(make([]byte, 1024))), 200))
 	for i, f := range flows {
 		if n := f.Pending(); n < 200<<10 {
 			t.Errorf("flow %d: %d bytes are pending", i, n)
@@ -365,7 +365,7 @@ func TestAllWaitingFlowsBecomeWritable(t *testing.T) {
 
 func TestFlowsAreNotifiedOfReconnects(t *testing.T) {
 	w := newNetwork(t)
-	e, _ := w.router(1, nil), w.router(2, nil)
+	e, _ := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	w.partition(true) // open the flow while the link is down, so that connecting calls Resumed
 	in := newInbox("e")
 	f := e.Flow(2, 7, 1, in)
@@ -389,7 +389,7 @@ func TestFlowsAreNotifiedOfReconnects(t *testing.T) {
 // Notices stay in order with the frames for the same backend.
 func TestNoticesKeepTheirPlace(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, nil), w.router(2, nil)
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	o.customize = func(in *inbox, _ *Flow) {
 		in.handle = func(batch []byte) error { o.notices.record(string(batch[4+2+4+8:])); return nil }
 	}
@@ -403,7 +403,7 @@ func TestNoticesKeepTheirPlace(t *testing.T) {
 			}
 			all = append(all, "1: "+text)
 		} else {
-			mustSend(t, f, frame(text))
+			mustSend(t, f, dataFrame(text))
 			all = append(all, text)
 		}
 		if i == 150 {
@@ -416,43 +416,43 @@ func TestNoticesKeepTheirPlace(t *testing.T) {
 	if err := e.Notify(2, 7, nil); err != nil {
 		t.Error(err)
 	}
-	want(t, o.notices.await(t, len(all)+1), append(all, "1: ")...)
+	checkMessages(t, o.notices.awaitMessages(t, len(all)+1), append(all, "1: ")...)
 }
 
 func TestBatchOfAnySizeIsCutBetweenFrames(t *testing.T) {
 	w := newNetwork(t)
-	e, o := w.router(1, nil), w.router(2, nil)
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	rng := rand.New(rand.NewPCG(1, 2))
 	var batch []byte
 	var texts []string
 	for len(batch) < 1<<20 {
 		text := fmt.Sprint(len(batch), string(make([]byte, rng.IntN(30_000))))
-		batch, texts = append(batch, frame(text)...), append(texts, text)
+		batch, texts = append(batch, dataFrame(text)...), append(texts, text)
 	}
 	f := e.Flow(2, 7, 1, newInbox("e"))
 	mustSend(t, f, batch)
-	got := (<-o.flows).await(t, len(texts))
+	got := (<-o.flows).awaitMessages(t, len(texts))
 	for i := range texts {
 		if got[i] != texts[i] {
 			t.Fatalf("message %d is damaged", i)
 		}
 	}
-	for name, bad := range map[string][]byte{"half a length": {0, 0}, "a frame that is cut": frame("abc")[:9], "4 GiB": {255, 255, 255, 255, 0, 0}} {
+	for name, bad := range map[string][]byte{"half a length": {0, 0}, "a frame that is cut": dataFrame("abc")[:9], "4 GiB": {255, 255, 255, 255, 0, 0}} {
 		if f.Send(bad) == nil {
 			t.Errorf("%s was sent", name)
 		}
 	}
 }
 
-// sendNumbered sends numbered frames in random batches until the given channel is closed, and marks the last frame. It sends
-// at least minCount frames.
-func sendNumbered(f *Flow, in *inbox, rng *rand.Rand, minCount int, enough <-chan struct{}) error {
+// sendNumbered sends numbered frames in batches of random size. Once stop is closed and minCount frames are sent, it sends a
+// frame marked as final and returns.
+func sendNumbered(f *Flow, in *inbox, rng *rand.Rand, minCount int, stop <-chan struct{}) error {
 	var batch []byte
 	for i := 0; ; i++ {
 		body := make([]byte, 9+rng.IntN(1500))
 		binary.BigEndian.PutUint64(body, uint64(i))
 		select {
-		case <-enough:
+		case <-stop:
 			if i >= minCount {
 				body[8] = 1
 			}
@@ -503,13 +503,13 @@ func checkNumbered(t *testing.T, name string, done chan struct{}) func([]byte) e
 	}
 }
 
-// Six flows on two links carry load in both directions while all connections break 100 times. Everything arrives once and in
-// order.
+// Six flows on two links send frames in both directions while the connections break 100 times. Every frame must arrive
+// exactly once and in order.
 func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	const breaks, minCount, seed = 100, 2000, 1
 	w := newNetwork(t)
-	w.encrypt()
-	e, o := w.router(1, nil), w.router(2, nil)
+	w.enableTLS()
+	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	var senders sync.WaitGroup
 	broken := make(chan struct{})
 	var dones []chan struct{}
@@ -540,7 +540,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 		far := <-o.flows
 		send(far.name, far.flow, far.inbox, uint64(2*far.backend+1))
 	}
-	w.breakOften(e.node, breaks, rand.New(rand.NewPCG(seed, 99)))
+	w.breakRepeatedly(e.node, breaks, rand.New(rand.NewPCG(seed, 99)))
 	close(broken)
 	senders.Wait()
 	for i, done := range dones {
@@ -560,7 +560,7 @@ func TestPatternedBackendIDsSpreadOverLinks(t *testing.T) {
 		const backends = 400
 		first := 0
 		for i := range backends {
-			if l.linkOf(wire.BackendID(1+i*step)) == 0 {
+			if l.linkIndex(wire.BackendID(1+i*step)) == 0 {
 				first++
 			}
 		}

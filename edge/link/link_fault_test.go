@@ -20,8 +20,9 @@ type rawDialer struct {
 	id streamID
 }
 
-// sendHello opens a connection and sends a hello on it.
-func (k rawDialer) sendHello(fresh bool) (nc net.Conn, served <-chan error) {
+// startHandshake passes a new in-memory connection to Links.Serve and sends a hello, without reading the reply. The returned
+// channel receives the result of Serve.
+func (k rawDialer) startHandshake(fresh bool) (nc net.Conn, served <-chan error) {
 	k.t.Helper()
 	near, far := net.Pipe()
 	k.t.Cleanup(func() { near.Close() })
@@ -29,7 +30,7 @@ func (k rawDialer) sendHello(fresh bool) (nc net.Conn, served <-chan error) {
 	done := make(chan error, 1)
 	go func() { done <- k.l.Serve(context.Background(), far, 9) }()
 	h := hello{fresh: fresh, id: k.id, from: 9, to: k.l.self}
-	if _, err := near.Write(h.bytes()); err != nil {
+	if _, err := near.Write(h.encode()); err != nil {
 		k.t.Fatal(err)
 	}
 	return near, done
@@ -37,7 +38,7 @@ func (k rawDialer) sendHello(fresh bool) (nc net.Conn, served <-chan error) {
 
 func (k rawDialer) connect(fresh bool) net.Conn {
 	k.t.Helper()
-	nc, _ := k.sendHello(fresh)
+	nc, _ := k.startHandshake(fresh)
 	var b [answerSize]byte
 	if _, err := io.ReadFull(nc, b[:]); err != nil || b[0] != statusOK {
 		k.t.Fatalf("status %d, %v", b[0], err)
@@ -48,9 +49,9 @@ func (k rawDialer) connect(fresh bool) net.Conn {
 
 func writeItem(t *testing.T, nc net.Conn, kind byte, flow uint32, body []byte) {
 	t.Helper()
-	var head [itemHead]byte
-	putHead(&head, kind, len(body), flow)
-	b := append(appendHead(nil, kindData, itemHead+len(body)), head[:]...)
+	var head [itemHeaderSize]byte
+	putItemHeader(&head, kind, len(body), flow)
+	b := append(appendRecordHeader(nil, kindData, itemHeaderSize+len(body)), head[:]...)
 	if _, err := nc.Write(append(b, body...)); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +61,7 @@ func openBody(backend wire.BackendID) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(backend)), 1)
 }
 
-// startLinks returns Links that run until the test ends.
+// startLinks runs a Links with node lease 1 until the test ends. All outgoing dials fail.
 func startLinks(t *testing.T, deps Deps) *Links {
 	t.Helper()
 	deps.Self = 1
@@ -98,9 +99,9 @@ func await[T any](t *testing.T, c <-chan T) T {
 
 func TestLinkWhoseFirstConnectionBrokeIsRead(t *testing.T) {
 	notices := make(chan string, 1)
-	l := startLinks(t, Deps{Notified: func(_ wire.LeaseID, body []byte) { notices <- string(body) }})
+	l := startLinks(t, Deps{OnNotice: func(_ wire.LeaseID, body []byte) { notices <- string(body) }})
 	k := rawDialer{t: t, l: l, id: streamID{1}}
-	nc, served := k.sendHello(true)
+	nc, served := k.startHandshake(true)
 	nc.Close() // the dialer disconnects before reading the handshake reply
 	if err := await(t, served); err == nil {
 		t.Fatal("Serve succeeded on a closed connection")
@@ -128,7 +129,7 @@ func TestOnlyOwnLinksMakeANodeUnreachable(t *testing.T) {
 
 func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 	for name, deps := range map[string]Deps{
-		"Notified": {Notified: func(wire.LeaseID, []byte) { panic("a bug") }},
+		"OnNotice": {OnNotice: func(wire.LeaseID, []byte) { panic("a bug") }},
 		"Accept":   {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { panic("a bug") }},
 		"Flush": {Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver {
 			return panicOnFlush{newInbox("bug")}
@@ -138,12 +139,12 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 		k := rawDialer{t: t, l: l, id: streamID{3}}
 		nc := k.connect(true)
 		switch name {
-		case "Notified":
+		case "OnNotice":
 			writeItem(t, nc, itemNotice, 0, nil)
 		default:
 			writeItem(t, nc, itemOpen, 1, openBody(7))
 			if name == "Flush" {
-				writeItem(t, nc, itemFrames, 1, frame("x"))
+				writeItem(t, nc, itemFrames, 1, dataFrame("x"))
 			}
 		}
 		for deadline := time.Now().Add(testTimeout); len(l.streams()) > 0; {
@@ -170,7 +171,7 @@ func TestDialerBacksOffIfThePeerClosesAtOnce(t *testing.T) {
 			near, far := net.Pipe()
 			go func() {
 				_, _ = readHello(far)
-				_, _ = far.Write(answer(statusOK, 0))
+				_, _ = far.Write(encodeAnswer(statusOK, 0))
 				far.Close()
 			}()
 			return near, nil
@@ -180,7 +181,7 @@ func TestDialerBacksOffIfThePeerClosesAtOnce(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		l.open(2, 0)
+		l.outgoingStream(2, 0)
 		_ = l.Run(ctx)
 		if n := dials.Load(); n < 3 || n > 20 {
 			t.Errorf("it was dialled %d times within 5 s", n)

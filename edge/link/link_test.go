@@ -17,20 +17,20 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// last is the number that marks the final record.
-const last = 1<<64 - 1
+// finalRecord is the record number with which sendRecords marks the end of its output.
+const finalRecord = 1<<64 - 1
 
-// send writes numbered records of random length until enough is closed, and then writes a final record. It writes at least
-// minCount records. The capacity of window limits the records in transit.
-func send(s *stream, rng *rand.Rand, minCount int, enough <-chan struct{}, window chan<- struct{}) error {
+// sendRecords writes numbered records of random length. Once stop is closed and minCount records are written, it writes a
+// final record and returns. The capacity of window limits the records in transit.
+func sendRecords(s *stream, rng *rand.Rand, minCount int, stop <-chan struct{}, window chan<- struct{}) error {
 	for i := uint64(0); ; i++ {
 		window <- struct{}{}
 		b := make([]byte, 12+rng.IntN(2000))
 		number := i
 		select {
-		case <-enough:
+		case <-stop:
 			if i >= uint64(minCount) {
-				b, number = b[:12], last
+				b, number = b[:12], finalRecord
 			}
 		default:
 		}
@@ -39,17 +39,17 @@ func send(s *stream, rng *rand.Rand, minCount int, enough <-chan struct{}, windo
 		for k := 12; k < len(b); k++ {
 			b[k] = byte(int(i) + k)
 		}
-		if err := s.put(nil, b); err != nil {
+		if err := s.queueAndWakeWriter(nil, b); err != nil {
 			return fmt.Errorf("write %d: %w", i, err)
 		}
-		if number == last {
+		if number == finalRecord {
 			return nil
 		}
 	}
 }
 
-// receive reads the output of send up to the final record, and verifies every byte.
-func receive(s *stream, window <-chan struct{}) (n uint64, err error) {
+// verifyRecords reads the output of sendRecords up to the final record, and checks every byte.
+func verifyRecords(s *stream, window <-chan struct{}) (n uint64, err error) {
 	var head [12]byte
 	for ; ; n++ {
 		if _, err := io.ReadFull(s, head[:]); err != nil {
@@ -57,7 +57,7 @@ func receive(s *stream, window <-chan struct{}) (n uint64, err error) {
 		}
 		<-window
 		size, number := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint64(head[4:])
-		if number == last {
+		if number == finalRecord {
 			return n, nil
 		}
 		if number != n || size < 12 || size > 3000 {
@@ -75,24 +75,25 @@ func receive(s *stream, window <-chan struct{}) (n uint64, err error) {
 	}
 }
 
-// Two links carry load in both directions while their connections break 100 times. Everything arrives once and in order.
+// Two links send records in both directions while their connections break 100 times. Every record must arrive exactly once
+// and in order.
 func TestBrokenConnectionsLoseNothing(t *testing.T) {
 	const breaks, minCount, seed = 100, 3000, 1
 	w := newNetwork(t)
-	w.encrypt()
-	a, b := w.node(1, nil), w.node(2, nil)
+	w.enableTLS()
+	a, b := w.startStreamNode(1, nil), w.startStreamNode(2, nil)
 	var all sync.WaitGroup
 	broken := make(chan struct{})
 	run := func(name string, from, to *stream, n uint64) {
 		window := make(chan struct{}, 500)
 		all.Go(func() {
 			defer close(window)
-			if err := send(from, rand.New(rand.NewPCG(seed, n)), minCount, broken, window); err != nil {
+			if err := sendRecords(from, rand.New(rand.NewPCG(seed, n)), minCount, broken, window); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
 		all.Go(func() {
-			records, err := receive(to, window)
+			records, err := verifyRecords(to, window)
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 				from.fail(err)
@@ -103,22 +104,22 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 		})
 	}
 	for link := range 2 {
-		out := a.open(2, link)
+		out := a.outgoingStream(2, link)
 		in := <-b.incoming
 		run(fmt.Sprintf("link %d there", link), out, in, uint64(2*link))
 		run(fmt.Sprintf("link %d back", link), in, out, uint64(2*link+1))
 	}
-	w.breakOften(a, breaks, rand.New(rand.NewPCG(seed, 99)))
+	w.breakRepeatedly(a, breaks, rand.New(rand.NewPCG(seed, 99)))
 	close(broken)
 	all.Wait()
 	t.Logf("%d connections broke, %d times a stream went on", a.Peers()[0].Breaks+b.Peers()[0].Breaks, b.Peers()[0].Resumed)
 }
 
-// pair returns both ends of a link between two nodes, once the link has a connection.
-func pair(t testing.TB, w *network, change func(*Config)) (a, b *node, out, in *stream) {
+// connectedPair starts two nodes and waits until a link connects them. It returns the nodes and both ends of the link.
+func connectedPair(t testing.TB, w *network, change func(*Config)) (a, b *node, out, in *stream) {
 	t.Helper()
-	a, b = w.node(1, change), w.node(2, change)
-	out = a.open(2, 0)
+	a, b = w.startStreamNode(1, change), w.startStreamNode(2, change)
+	out = a.outgoingStream(2, 0)
 	in = <-b.incoming // the stream exists before its first connection is attached
 	c, err := in.beginRead()
 	if err != nil {
@@ -130,7 +131,7 @@ func pair(t testing.TB, w *network, change func(*Config)) (a, b *node, out, in *
 
 func mustWrite(t *testing.T, s *stream, text string) {
 	t.Helper()
-	if err := s.put(nil, []byte(text)); err != nil {
+	if err := s.queueAndWakeWriter(nil, []byte(text)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -145,28 +146,28 @@ func mustRead(t *testing.T, s *stream, want string) {
 
 // A stopping node sends its queued bytes and then the end of the stream.
 func TestShutdownSendsQueuedBytes(t *testing.T) {
-	_, b, out, in := pair(t, newNetwork(t), nil)
+	_, b, out, in := connectedPair(t, newNetwork(t), nil)
 	mustWrite(t, out, "hello")
 	mustRead(t, in, "hello")
 	mustWrite(t, in, "good")
 	mustWrite(t, in, "bye")
 	b.stop()
-	if err := in.put(nil, []byte("x")); !errors.Is(err, net.ErrClosed) {
+	if err := in.queueAndWakeWriter(nil, []byte("x")); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("put after the end: %v", err)
 	}
 	mustRead(t, out, "goodbye")
 	if _, err := out.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("unexpected error after shutdown: %v", err)
 	}
-	if <-out.done; out.ended() != io.EOF {
-		t.Errorf("it ended with %v", out.ended())
+	if <-out.done; out.endError() != io.EOF {
+		t.Errorf("it ended with %v", out.endError())
 	}
 }
 
 // Queued bytes and blocked readers survive a period without a connection.
 func TestQueuedBytesWaitForAConnection(t *testing.T) {
 	w := newNetwork(t)
-	a, _, out, in := pair(t, w, nil)
+	a, _, out, in := connectedPair(t, w, nil)
 	mustWrite(t, out, "1")
 	mustRead(t, in, "1")
 	w.partition(true)
@@ -176,10 +177,10 @@ func TestQueuedBytesWaitForAConnection(t *testing.T) {
 		_, err := io.ReadFull(in, b)
 		got <- fmt.Sprint(string(b), err)
 	}()
-	c := out.current()
+	c := out.currentConn()
 	go func() { _, _ = out.Read(make([]byte, 1)) }() // only a reader can detect the broken connection
 	if c != nil {
-		<-c.dead
+		<-c.dropped
 	}
 	if n := a.Unreachable(0); len(n) != 1 || n[0] != 2 {
 		t.Errorf("not reached are %v, want session 2", n)
@@ -197,35 +198,35 @@ func TestQueuedBytesWaitForAConnection(t *testing.T) {
 // A restarted peer has lost its streams, even if it kept its lease. The dialer must open a new stream.
 func TestLostStreamEndsAndANewOneBegins(t *testing.T) {
 	w := newNetwork(t)
-	a, b, out, in := pair(t, w, nil)
+	a, b, out, in := connectedPair(t, w, nil)
 	mustWrite(t, out, "1")
 	mustRead(t, in, "1")
 	b.stop()
-	again := w.node(2, nil)
+	again := w.startStreamNode(2, nil)
 	w.breakAll()
 	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrLost) && err != io.EOF { // the handshake reports ErrLost, unless the end record arrives first
 		t.Fatalf("a stream that the other node has lost: %v", err)
 	}
-	out = a.open(2, 0)
+	out = a.outgoingStream(2, 0)
 	mustWrite(t, out, "2")
 	mustRead(t, <-again.incoming, "2")
 }
 
 func TestAnotherLeaseEndsTheStream(t *testing.T) {
 	w := newNetwork(t)
-	a := w.node(1, nil)
-	w.node(3, nil)
+	a := w.startStreamNode(1, nil)
+	w.startStreamNode(3, nil)
 	w.mu.Lock()
 	w.ports[2] = w.ports[3]
 	w.mu.Unlock()
-	out := a.open(2, 0)
+	out := a.outgoingStream(2, 0)
 	if _, err := out.Read(make([]byte, 1)); !errors.Is(err, ErrWrongLease) {
 		t.Errorf("dialing a node with the wrong lease: got %v", err)
 	}
 }
 
 func TestStreamsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
-	a, b, out, in := pair(t, newNetwork(t), nil)
+	a, b, out, in := connectedPair(t, newNetwork(t), nil)
 	a.End(2)
 	b.End(1)
 	for name, s := range map[string]*stream{"out": out, "in": in} {
@@ -235,20 +236,20 @@ func TestStreamsEndWithTheLeaseOfTheOtherNode(t *testing.T) {
 	}
 }
 
-// An overflow ends only the affected stream.
+// A ring buffer overflow ends one stream. Other streams to the same peer keep working.
 func TestMoreThanTheRingEndsTheStream(t *testing.T) {
 	w := newNetwork(t)
-	a, b, out, _ := pair(t, w, func(c *Config) { c.Ring = maxRecord })
+	a, b, out, _ := connectedPair(t, w, func(c *Config) { c.Ring = maxRecord })
 	var err error
 	for range 10_000 {
-		if err = out.put(nil, make([]byte, 4<<10)); err != nil {
+		if err = out.queueAndWakeWriter(nil, make([]byte, 4<<10)); err != nil {
 			break
 		}
 	}
 	if !errors.Is(err, ErrOverflow) || a.overflows.Load() != 1 {
 		t.Fatalf("after 40 MB of unread data: %v, %d overflows counted", err, a.overflows.Load())
 	}
-	other := a.open(2, 1)
+	other := a.outgoingStream(2, 1)
 	mustWrite(t, other, "fine")
 	mustRead(t, <-b.incoming, "fine")
 }
@@ -256,7 +257,7 @@ func TestMoreThanTheRingEndsTheStream(t *testing.T) {
 // The dialer replaces a silent connection, even without a socket error.
 func TestSilentConnectionIsReplaced(t *testing.T) {
 	w := newNetwork(t)
-	a := w.node(1, func(c *Config) { c.Heartbeat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
+	a := w.startStreamNode(1, func(c *Config) { c.Heartbeat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
 	// Node 2 completes the handshake and then stays silent.
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -266,7 +267,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 	w.mu.Lock()
 	w.ports[2] = ln.Addr().String()
 	w.mu.Unlock()
-	out := a.open(2, 0)
+	out := a.outgoingStream(2, 0)
 	go func() { _, _ = out.Read(make([]byte, 1)) }()
 	for i := range 2 {
 		nc, err := ln.Accept()
@@ -281,29 +282,29 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 		if err != nil || h.fresh != (i == 0) || h.from != 1 || h.to != 2 || h.received != 0 {
 			t.Fatalf("hello %d: %+v, %v", i, h, err)
 		}
-		if _, err := nc.Write(answer(statusOK, 0)); err != nil {
+		if _, err := nc.Write(encodeAnswer(statusOK, 0)); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// A malformed record closes the connection, and the stream continues on a new one.
+// A malformed record closes the connection. The stream then resumes on a new connection.
 func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 	w := newNetwork(t)
-	a, _, out, in := pair(t, w, nil)
+	a, _, out, in := connectedPair(t, w, nil)
 	go func() { _, _ = io.Copy(io.Discard, out) }()
 	for name, bad := range map[string][]byte{
 		"unknown kind": {9, 0, 0, 0}, "16 MiB of data": {kindData, 255, 255, 255}, "data of no length": {kindData, 0, 0, 0},
 		"a long ack": {kindAck, 0, 0, 9}, "an ack of unsent bytes": appendAck(nil, 1<<40),
 	} {
 		before := a.refused.Load()
-		c := in.current()
+		c := in.currentConn()
 		if c == nil {
 			t.Fatalf("%s: no connection", name)
 		}
 		_, _ = c.nc.Write(bad) // fails if the other end closes the connection before Write returns
 		select {
-		case <-readUntilDead(in, c):
+		case <-discardUntilClosed(in, c):
 		case <-time.After(10 * time.Second):
 			t.Fatalf("%s: the connection is still open", name)
 		}
@@ -315,33 +316,34 @@ func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 	}
 }
 
-// readUntilDead discards input until the peer closes the connection.
-func readUntilDead(s *stream, c *connection) <-chan struct{} {
+// discardUntilClosed discards the input of c in the background. The returned channel is closed once the stream has dropped
+// c.
+func discardUntilClosed(s *stream, c *connection) <-chan struct{} {
 	go func() {
 		_ = c.nc.SetReadDeadline(time.Now().Add(10 * time.Second))
 		for {
 			b, err := c.r.Fill(1)
 			if err != nil {
-				s.drop(c, err)
+				s.dropConn(c, err)
 				return
 			}
 			c.r.Discard(len(b))
 		}
 	}()
-	return c.dead
+	return c.dropped
 }
 
 func TestBadHellosAreRefused(t *testing.T) {
 	w := newNetwork(t)
-	b := w.node(2, nil)
+	b := w.startStreamNode(2, nil)
 	good := hello{fresh: true, from: 1, to: 2}
 	change := func(f func(h *hello)) []byte {
 		h := good
 		f(&h)
-		return h.bytes()
+		return h.encode()
 	}
 	bytesOf := func(at int, v byte) []byte {
-		raw := good.bytes()
+		raw := good.encode()
 		raw[at] = v
 		return raw
 	}
@@ -349,7 +351,7 @@ func TestBadHellosAreRefused(t *testing.T) {
 		"another magic": bytesOf(0, 'X'), "version 9": bytesOf(4, 9), "unknown flags": bytesOf(5, 0x80), "a reserved byte": bytesOf(7, 1),
 		"link 200": change(func(h *hello) { h.link = 200 }), "another's session": change(func(h *hello) { h.from = 7 }),
 		"for another node lease": change(func(h *hello) { h.to = 9 }), "an unknown stream": change(func(h *hello) { h.fresh = false }),
-		"cut off": good.bytes()[:20],
+		"cut off": good.encode()[:20],
 	} {
 		ours, theirs := net.Pipe()
 		go func() {
@@ -372,25 +374,25 @@ func TestBadHellosAreRefused(t *testing.T) {
 // An accepted stream expires if its dialer never reconnects.
 func TestOrphanedStreamsEnd(t *testing.T) {
 	w := newNetwork(t)
-	_, _, _, in := pair(t, w, func(c *Config) {
+	_, _, _, in := connectedPair(t, w, func(c *Config) {
 		c.Heartbeat, c.Silence, c.Orphan = 5*time.Millisecond, time.Second, 20*time.Millisecond
 	})
 	w.mu.Lock()
-	w.cut = true
+	w.partitioned = true
 	w.mu.Unlock()
-	c := in.current()
-	in.drop(c, io.EOF)
+	c := in.currentConn()
+	in.dropConn(c, io.EOF)
 	if _, err := in.Read(make([]byte, 1)); !errors.Is(err, ErrLost) {
 		t.Errorf("it ended with %v", err)
 	}
 }
 
-// BenchmarkStream moves messages in batches of 16, as a tunnel does under load.
+// BenchmarkStream sends messages in batches of 16, as a busy tunnel does.
 func BenchmarkStream(b *testing.B) {
 	for _, size := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
 			w := newNetwork(b)
-			_, _, out, in := pair(b, w, nil)
+			_, _, out, in := connectedPair(b, w, nil)
 			go func() { _, _ = io.Copy(io.Discard, out) }() // processes acknowledgements until the stream ends
 			const batch = 16
 			msgs := make([]byte, batch*size)
@@ -420,7 +422,7 @@ func BenchmarkStream(b *testing.B) {
 				for out.pending.Load() > 1<<20 {
 					runtime.Gosched()
 				}
-				if err := out.put(nil, msgs); err != nil {
+				if err := out.queueAndWakeWriter(nil, msgs); err != nil {
 					b.Fatal(err)
 				}
 			}

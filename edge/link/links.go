@@ -21,7 +21,7 @@ import (
 type Config struct {
 	// Links is how many links this node opens to each other node.
 	Links int
-	// Ring limits the unacknowledged bytes of a link. Above the limit, the link ends.
+	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow.
 	Ring int
 	// A link sends a standalone acknowledgement once AckBytes of input are unacknowledged, or once AckDelay has passed.
 	AckBytes int
@@ -48,13 +48,25 @@ func Default() Config {
 func (c *Config) Validate() error {
 	switch {
 	case c.Links < 1 || c.Links > 255:
-		return fmt.Errorf("link: Links must be between 1 and 255, got %d", c.Links)
-	case c.Ring < maxRecord || c.AckBytes < 1 || c.AckBytes > c.Ring/2:
-		return errors.New("link: Ring must be at least 256 KiB, and AckBytes between 1 and half of Ring")
-	case c.AckDelay <= 0 || c.Heartbeat <= 0 || c.Redial <= 0 || c.MaxRedial < c.Redial || c.Handshake <= 0 || c.Orphan <= 0:
-		return errors.New("link: AckDelay, Heartbeat, Redial, Handshake and Orphan must be positive, and Redial must not exceed MaxRedial")
+		return fmt.Errorf("link: Config.Links must be between 1 and 255, got %d", c.Links)
+	case c.Ring < maxRecord:
+		return fmt.Errorf("link: Config.Ring must be at least %d bytes, got %d", maxRecord, c.Ring)
+	case c.AckBytes < 1 || c.AckBytes > c.Ring/2:
+		return fmt.Errorf("link: Config.AckBytes must be between 1 and %d (half of Ring), got %d", c.Ring/2, c.AckBytes)
+	case c.AckDelay <= 0:
+		return fmt.Errorf("link: Config.AckDelay must be positive, got %v", c.AckDelay)
+	case c.Heartbeat <= 0:
+		return fmt.Errorf("link: Config.Heartbeat must be positive, got %v", c.Heartbeat)
+	case c.Redial <= 0:
+		return fmt.Errorf("link: Config.Redial must be positive, got %v", c.Redial)
+	case c.Handshake <= 0:
+		return fmt.Errorf("link: Config.Handshake must be positive, got %v", c.Handshake)
+	case c.Orphan <= 0:
+		return fmt.Errorf("link: Config.Orphan must be positive, got %v", c.Orphan)
+	case c.MaxRedial < c.Redial:
+		return fmt.Errorf("link: Config.MaxRedial must be at least Redial (%v), got %v", c.Redial, c.MaxRedial)
 	case c.Silence < 2*c.Heartbeat:
-		return errors.New("link: Silence must be at least twice Heartbeat")
+		return fmt.Errorf("link: Config.Silence must be at least %v (twice Heartbeat), got %v", 2*c.Heartbeat, c.Silence)
 	}
 	return nil
 }
@@ -63,15 +75,15 @@ func (c *Config) Validate() error {
 type Deps struct {
 	// Self is this node's lease.
 	Self wire.LeaseID
-	// Dial connects to the link port of another node and verifies the node's identity. If the connection has layers, such as
-	// TLS, the lowest one should be a pipe.Conn.
+	// Dial connects to the link port of another node and verifies the node's identity. A layered connection, such as a
+	// *tls.Conn, should wrap a pipe.Conn.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// Accept returns the Receiver for a peer's new flow, or nil to reject the flow. It runs on the link's reader and must
 	// not block.
 	Accept func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow *Flow) Receiver
-	// Notified, if set, handles a notice from a peer. The link's reader calls it in order with the frames. It must not
-	// retain body.
-	Notified func(from wire.LeaseID, body []byte)
+	// OnNotice, if set, handles a notice that a peer sent with Links.Notify. It runs on the link's reader goroutine, in
+	// order with the frames, and must not retain body.
+	OnNotice func(from wire.LeaseID, body []byte)
 	// Log, if set, records errors and broken connections.
 	Log *slog.Logger
 	// Now returns the current time. The default is time.Now.
@@ -86,10 +98,10 @@ type Links struct {
 	log  *slog.Logger
 	now  func() time.Time
 
-	refused, overflows, dialFailed, late, faults atomic.Uint64
-	forwardTime                                  histogram.Histogram
+	refused, overflows, dialFailed, lateBatches, faults atomic.Uint64
+	forwardTime                                         histogram.Histogram
 
-	// startReader starts the reader of a stream. Tests replace it.
+	// startReader starts the goroutine that reads a stream. It is a field so that tests can read streams directly.
 	startReader func(s *stream) bool
 
 	ctx  context.Context // canceled when Run shuts down
@@ -100,8 +112,8 @@ type Links struct {
 	closed      bool
 	opened      map[streamKey]*stream
 	accepted    map[streamKey]*stream
-	counts      map[wire.LeaseID]*counts
-	endedTotals Peer // totals of peers whose lease has ended
+	counts      map[wire.LeaseID]*peerCounters
+	endedTotals Peer // accumulated traffic of the peers that End has removed
 }
 
 // streamKey identifies a stream by the node at its other end and the number of the link.
@@ -115,13 +127,18 @@ func New(cfg Config, deps Deps) (*Links, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if deps.Self == 0 || deps.Dial == nil || deps.Accept == nil {
-		return nil, errors.New("link: Deps.Self, Deps.Dial and Deps.Accept are required")
+	switch {
+	case deps.Self == 0:
+		return nil, errors.New("link: Deps.Self is required")
+	case deps.Dial == nil:
+		return nil, errors.New("link: Deps.Dial is required")
+	case deps.Accept == nil:
+		return nil, errors.New("link: Deps.Accept is required")
 	}
 	l := &Links{
 		cfg: cfg, deps: deps, self: deps.Self, log: deps.Log, now: deps.Now,
 		opened: make(map[streamKey]*stream), accepted: make(map[streamKey]*stream),
-		counts: make(map[wire.LeaseID]*counts),
+		counts: make(map[wire.LeaseID]*peerCounters),
 	}
 	l.startReader = func(s *stream) bool { return l.spawn(s.link.readLoop) }
 	if l.log == nil {
@@ -156,8 +173,9 @@ func (l *Links) spawn(f func(ctx context.Context)) bool {
 	return true
 }
 
-// open returns the stream of a link to a peer, creating it if necessary.
-func (l *Links) open(to wire.LeaseID, link int) *stream {
+// outgoingStream returns the stream with the given link number to a peer. If there is no such stream, it creates one and
+// starts dialing.
+func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	key := streamKey{to, link}
 	l.mu.Lock()
 	s := l.opened[key]
@@ -177,7 +195,8 @@ func (l *Links) open(to wire.LeaseID, link int) *stream {
 	return s
 }
 
-// End closes all links to and from a peer whose lease has ended, and removes the peer from the result of Peers.
+// End closes all links to and from a peer, and removes the peer from the result of Peers. Call End when the peer's lease has
+// ended.
 func (l *Links) End(peer wire.LeaseID) {
 	for _, s := range l.streams() {
 		if s.peer == peer {
@@ -186,7 +205,7 @@ func (l *Links) End(peer wire.LeaseID) {
 	}
 	l.mu.Lock()
 	if c := l.counts[peer]; c != nil {
-		l.endedTotals.add(c.peer(peer))
+		l.endedTotals.add(c.snapshot(peer))
 		delete(l.counts, peer)
 	}
 	l.mu.Unlock()

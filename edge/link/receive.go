@@ -16,11 +16,11 @@ import (
 
 // readLoop dispatches items to flows until the stream ends, and then ends the flows.
 func (l *link) readLoop(context.Context) {
-	buf, n := make([]byte, linkBuf), 0
+	buf, n := make([]byte, itemBufferSize), 0
 	for {
 		got, err := l.s.Read(buf[n:])
 		if err != nil {
-			l.end(err)
+			l.endFlows(err)
 			return
 		}
 		n += got
@@ -29,14 +29,14 @@ func (l *link) readLoop(context.Context) {
 			l.s.links.faults.Add(1)
 			l.s.links.log.Warn("closing link after malformed data", "peer", uint64(l.s.peer), "link", l.s.number, "err", err)
 			l.s.fail(err)
-			l.end(err)
+			l.endFlows(err)
 			return
 		}
 		n = copy(buf, buf[used:n])
 	}
 }
 
-// Read reads from the current connection of the stream, and waits if there is none.
+// Read reads the peer's data. While the stream is disconnected, Read waits for a new connection.
 func (s *stream) Read(p []byte) (int, error) {
 	for {
 		c, err := s.beginRead()
@@ -52,11 +52,11 @@ func (s *stream) Read(p []byte) (int, error) {
 		case n > 0:
 			return n, nil
 		case err == nil:
-		case errors.Is(err, errEnd):
+		case errors.Is(err, errPeerClosed):
 			s.fail(io.EOF)
 			return 0, io.EOF
 		default:
-			s.drop(c, err)
+			s.dropConn(c, err)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (s *stream) Read(p []byte) (int, error) {
 func (s *stream) beginRead() (*connection, error) {
 	for {
 		s.mu.Lock()
-		c, changed, err := s.conn, s.changed, s.err
+		c, changed, err := s.conn, s.connChanged, s.err
 		if err == nil && c != nil {
 			s.reading = c
 		}
@@ -102,22 +102,22 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	for c.left == 0 {
-		head, err := s.fill(c, recordHead)
+	for c.dataRemaining == 0 {
+		head, err := s.fill(c, recordHeaderSize)
 		if err != nil {
 			return 0, err
 		}
-		kind, n, err := recordLength(head)
+		kind, n, err := parseRecordHeader(head)
 		if err != nil {
 			s.links.refused.Add(1)
 			return 0, err
 		}
-		c.r.Discard(recordHead)
+		c.r.Discard(recordHeaderSize)
 		c.gotRecord.Store(true)
-		s.counts.bytesIn.Add(recordHead)
+		s.counts.bytesIn.Add(recordHeaderSize)
 		switch kind {
 		case kindData:
-			c.left = n
+			c.dataRemaining = n
 		case kindAck:
 			b, err := s.fill(c, 8)
 			if err != nil {
@@ -134,22 +134,22 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 				s.wakeWriter() // sends an acknowledgement at once
 			}
 		case kindEnd:
-			return 0, errEnd
+			return 0, errPeerClosed
 		}
 	}
 	b, err := s.fill(c, 1)
 	if err != nil {
 		return 0, err
 	}
-	n := copy(p[:min(len(p), c.left)], b)
+	n := copy(p[:min(len(p), c.dataRemaining)], b)
 	c.r.Discard(n)
-	c.left -= n
+	c.dataRemaining -= n
 	s.counts.bytesIn.Add(uint64(n))
 	return n, nil
 }
 
-// recordLength validates a record header and returns its kind and payload length.
-func recordLength(b []byte) (kind byte, n int, err error) {
+// parseRecordHeader validates a record header and returns its kind and payload length.
+func parseRecordHeader(b []byte) (kind byte, n int, err error) {
 	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
 	switch {
 	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
@@ -194,7 +194,7 @@ func (s *stream) recordReceived(n int) {
 func (s *stream) handleAck(to uint64) error {
 	s.mu.Lock()
 	if to < s.out.acked || to > s.sent {
-		s.mu.Unlock()
+		defer s.mu.Unlock()
 		return fmt.Errorf("acknowledged position %d is outside [%d, %d]: %w", to, s.out.acked, s.sent, errProtocol)
 	}
 	s.out.ack(to)
@@ -213,28 +213,28 @@ func (l *link) handleItems(b []byte) (used int, err error) {
 	}()
 	for {
 		rest := b[used:]
-		if len(rest) < itemHead {
+		if len(rest) < itemHeaderSize {
 			return used, nil
 		}
-		kind, n, err := itemLength(rest)
+		kind, n, err := parseItemHeader(rest)
 		if err != nil {
 			return used, err
 		}
-		if len(rest) < itemHead+n {
+		if len(rest) < itemHeaderSize+n {
 			return used, nil
 		}
-		if err := l.handleItem(kind, binary.BigEndian.Uint32(rest[4:]), rest[itemHead:itemHead+n]); err != nil {
+		if err := l.handleItem(kind, binary.BigEndian.Uint32(rest[4:]), rest[itemHeaderSize:itemHeaderSize+n]); err != nil {
 			return used, err
 		}
-		used += itemHead + n
+		used += itemHeaderSize + n
 	}
 }
 
-// itemLength validates an item header and returns its kind and payload length.
-func itemLength(b []byte) (kind byte, n int, err error) {
+// parseItemHeader validates an item header and returns its kind and payload length.
+func parseItemHeader(b []byte) (kind byte, n int, err error) {
 	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
 	switch {
-	case kind == itemOpen && n == openSize, kind == itemFrames && n > 0 && n <= maxFrames,
+	case kind == itemOpen && n == openSize, kind == itemFrames && n > 0 && n <= maxBatchSize,
 		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice:
 		return kind, n, nil
 	}
@@ -250,7 +250,7 @@ func (l *link) handleItem(kind byte, id uint32, body []byte) error {
 	case itemClosed:
 		l.handleClosed(id, body[0])
 	case itemNotice:
-		if notified := l.s.links.deps.Notified; notified != nil {
+		if notified := l.s.links.deps.OnNotice; notified != nil {
 			notified(l.s.peer, body)
 		}
 	}
@@ -258,12 +258,12 @@ func (l *link) handleItem(kind byte, id uint32, body []byte) error {
 }
 
 func (l *link) handleFrames(id uint32, batch []byte) {
-	f, receiver := l.find(id)
+	f, receiver := l.findFlow(id)
 	if receiver == nil {
-		l.s.links.late.Add(1)
+		l.s.links.lateBatches.Add(1)
 		return
 	}
-	n, frames := cutBatch(batch)
+	n, frames := measureLeadingFrames(batch)
 	l.s.counts.framesIn.Add(uint64(frames))
 	if f.toFlush == nil {
 		f.toFlush = receiver
@@ -282,7 +282,7 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 	receiver.Ended(fmt.Errorf("handle frames from node lease %d: %w", uint64(l.s.peer), err))
 }
 
-func (l *link) find(id uint32) (*Flow, Receiver) {
+func (l *link) findFlow(id uint32) (*Flow, Receiver) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.flows[id]

@@ -18,12 +18,12 @@ const (
 )
 
 const (
-	version    = 1
-	helloSize  = 48
-	answerSize = 9
-	recordHead = 4
-	maxRecord  = 256 << 10 // largest payload of a data record
-	flagFresh  = 1         // hello flag for a stream that has never connected
+	version          = 1
+	helloSize        = 48
+	answerSize       = 9
+	recordHeaderSize = 4
+	maxRecord        = 256 << 10 // largest payload of a data record
+	flagFresh        = 1         // hello flag for a stream that has never connected
 )
 
 // Status codes in the reply to a hello.
@@ -47,7 +47,7 @@ type hello struct {
 	received uint64
 }
 
-func (h *hello) bytes() []byte {
+func (h *hello) encode() []byte {
 	b := append(make([]byte, 0, helloSize), "TRKL"...)
 	flags := byte(0)
 	if h.fresh {
@@ -65,8 +65,15 @@ func readHello(r io.Reader) (h hello, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return h, err
 	}
-	if string(b[:4]) != "TRKL" || b[4] != version || b[5]&^flagFresh != 0 || b[7] != 0 {
-		return h, fmt.Errorf("invalid hello: %w", errProtocol)
+	switch {
+	case string(b[:4]) != "TRKL":
+		return h, fmt.Errorf("read hello: invalid magic %q: %w", b[:4], errProtocol)
+	case b[4] != version:
+		return h, fmt.Errorf("read hello: unsupported version %d, want %d: %w", b[4], version, errProtocol)
+	case b[5]&^flagFresh != 0:
+		return h, fmt.Errorf("read hello: unknown flags %#x: %w", b[5], errProtocol)
+	case b[7] != 0:
+		return h, fmt.Errorf("read hello: reserved byte is %#x, want 0: %w", b[7], errProtocol)
 	}
 	h.fresh, h.link = b[5] == flagFresh, b[6]
 	copy(h.id[:], b[8:])
@@ -84,6 +91,6 @@ func readAnswer(r io.Reader) (status byte, received uint64, err error) {
 	return b[0], binary.BigEndian.Uint64(b[1:]), nil
 }
 
-func answer(status byte, received uint64) []byte {
+func encodeAnswer(status byte, received uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{status}, received)
 }

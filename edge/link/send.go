@@ -35,12 +35,12 @@ func (f *Flow) queue(batch []byte) error {
 		if f.closed.Load() {
 			return net.ErrClosed
 		}
-		n, frames := cutBatch(batch)
+		n, frames := measureLeadingFrames(batch)
 		if frames == 0 {
-			return fmt.Errorf("link: batch of %d bytes ends with a truncated frame", len(batch))
+			return fmt.Errorf("link: batch of %d bytes contains a truncated or oversized frame", len(batch))
 		}
-		var head [itemHead]byte
-		putHead(&head, itemFrames, n, f.id)
+		var head [itemHeaderSize]byte
+		putItemHeader(&head, itemFrames, n, f.id)
 		if err := f.link.s.queue(head[:], batch[:n]); err != nil {
 			return err
 		}
@@ -50,18 +50,19 @@ func (f *Flow) queue(batch []byte) error {
 	return nil
 }
 
-// cutBatch returns the size and number of the leading frames that fit in one item. It returns zeros for a malformed batch.
-func cutBatch(batch []byte) (n, frames int) {
+// measureLeadingFrames returns the size and number of the leading frames that fit in one item. It returns zeros for a
+// malformed batch.
+func measureLeadingFrames(batch []byte) (n, frames int) {
 	for n < len(batch) {
 		rest := batch[n:]
 		if len(rest) < 4 {
 			return 0, 0
 		}
 		size := 4 + uint64(binary.BigEndian.Uint32(rest))
-		if size > uint64(min(len(rest), maxFrames)) {
+		if size > uint64(min(len(rest), maxBatchSize)) {
 			return 0, 0
 		}
-		if n+int(size) > maxFrames {
+		if n+int(size) > maxBatchSize {
 			break
 		}
 		n += int(size)
@@ -70,7 +71,7 @@ func cutBatch(batch []byte) (n, frames int) {
 	return n, frames
 }
 
-func putHead(b *[itemHead]byte, kind byte, n int, flow uint32) {
+func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
 	binary.BigEndian.PutUint32(b[:], uint32(kind)<<24|uint32(n))
 	binary.BigEndian.PutUint32(b[4:], flow)
 }
@@ -81,31 +82,30 @@ func (f *Flow) Pending() int {
 		return 0
 	}
 	s := f.link.s
-	if n := int(s.pending.Load() + s.reserved.Load()); n < pauseMark {
+	if n := int(s.pending.Load() + s.reserved.Load()); n < pauseThreshold {
 		return n
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.pendingLocked() + int(s.reserved.Load())
-	if n >= pauseMark && !f.paused && !f.closed.Load() && s.err == nil {
+	if n >= pauseThreshold && !f.paused && !f.closed.Load() && s.err == nil {
 		f.paused = true
-		s.waiting = append(s.waiting, f)
+		s.pausedFlows = append(s.pausedFlows, f)
 	}
 	return n
 }
 
 // Connected reports whether the link has a connection. Frames sent while the link is disconnected are lost if the peer's
 // lease expires before the link reconnects.
-func (f *Flow) Connected() bool { return f.link != nil && f.link.s.up.Load() }
+func (f *Flow) Connected() bool { return f.link != nil && f.link.s.hasConn.Load() }
 
-// put queues a header and its payload, and wakes writeLoop to flush them.
-func (s *stream) put(head, p []byte) error {
+func (s *stream) queueAndWakeWriter(head, p []byte) error {
 	err := s.queue(head, p)
 	s.wakeWriter()
 	return err
 }
 
-// queue copies a header and its payload to the ring. The caller must flush.
+// queue copies a header and its payload to the ring. The caller must then call flush or wakeWriter.
 func (s *stream) queue(head, p []byte) error {
 	s.mu.Lock()
 	if err := s.err; err != nil {
@@ -172,33 +172,34 @@ func (s *stream) flush(ping bool) {
 	s.writing = true
 	wrote := 0
 	for ; wrote < maxWritesPerFlush; wrote++ {
-		c, b := s.batch(ping)
+		c, b := s.nextRecordsLocked(ping)
 		if len(b) == 0 {
 			break
 		}
-		ping, s.silent = false, false
+		ping, s.idle = false, false
 		s.mu.Unlock()
-		s.send(c, b)
+		s.writeRecords(c, b)
 		pipe.ReturnBuffer(b)
 		s.mu.Lock()
 	}
 	s.writing = false
-	more := wrote == maxWritesPerFlush || s.ending && wrote > 0 || len(s.waiting) > 0 && s.pendingLocked() < pauseMark
+	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || len(s.pausedFlows) > 0 && s.pendingLocked() < pauseThreshold
 	s.mu.Unlock()
 	if more { // continue in writeLoop, because the caller may hold locks
 		s.wakeWriter()
 	}
 }
 
-// batch returns the records for the next write. It returns nil while the connection is congested. The caller holds the lock.
-func (s *stream) batch(ping bool) (*connection, []byte) {
+// nextRecordsLocked encodes the records for the next write. It returns nil if there is nothing to send, or if the connection
+// is down or congested.
+func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 	c := s.conn
 	if c == nil || s.err != nil || c.endSent || c.base.Pending() >= maxBacklog {
 		return nil, nil
 	}
 	received := s.received.Load()
 	ackDue, n := received != s.ackSent.Load(), int(min(s.out.end-s.sent, maxWrite))
-	if n == 0 && !ackDue && !ping && !s.ending {
+	if n == 0 && !ackDue && !ping && !s.shuttingDown {
 		return nil, nil
 	}
 	b := pipe.TakeBuffer(n + 64)
@@ -207,38 +208,38 @@ func (s *stream) batch(ping bool) (*connection, []byte) {
 		b = appendAck(b, received)
 	}
 	if n > 0 {
-		b = appendHead(b, kindData, n)
+		b = appendRecordHeader(b, kindData, n)
 		at := len(b)
 		b = b[:at+n]
 		s.out.read(b[at:], s.sent)
 		s.sent += uint64(n)
 		s.pending.Store(int64(s.pendingLocked()))
 		if s.out.needsPing(s.sent) {
-			b = appendHead(b, kindPing, 0)
+			b = appendRecordHeader(b, kindPing, 0)
 		}
 	}
-	if s.ending && s.sent == s.out.end {
-		b = appendHead(b, kindEnd, 0)
+	if s.shuttingDown && s.sent == s.out.end {
+		b = appendRecordHeader(b, kindEnd, 0)
 		c.endSent = true
 	}
 	if len(b) == 0 {
-		b = appendHead(b, kindPing, 0)
+		b = appendRecordHeader(b, kindPing, 0)
 	}
 	return c, b
 }
 
-func appendHead(b []byte, kind byte, n int) []byte {
+func appendRecordHeader(b []byte, kind byte, n int) []byte {
 	return append(b, kind, byte(n>>16), byte(n>>8), byte(n))
 }
 
 func appendAck(b []byte, received uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendHead(b, kindAck, 8), received)
+	return binary.BigEndian.AppendUint64(appendRecordHeader(b, kindAck, 8), received)
 }
 
-// send writes records to a connection, and drops the connection if that fails.
-func (s *stream) send(c *connection, b []byte) {
+// writeRecords writes records to a connection, and drops the connection if that fails.
+func (s *stream) writeRecords(c *connection, b []byte) {
 	if _, err := c.base.WriteLayered(c.nc, b); err != nil {
-		s.drop(c, err)
+		s.dropConn(c, err)
 		return
 	}
 	s.counts.bytesOut.Add(uint64(len(b)))
@@ -246,14 +247,14 @@ func (s *stream) send(c *connection, b []byte) {
 
 // wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space.
 func (s *stream) wakeFlows() {
-	for s.pending.Load()+s.reserved.Load() < pauseMark { // must match Pending, or the flow would pause again immediately
+	for s.pending.Load()+s.reserved.Load() < pauseThreshold { // must match Pending, or the flow would pause again immediately
 		s.mu.Lock()
-		if len(s.waiting) == 0 {
+		if len(s.pausedFlows) == 0 {
 			s.mu.Unlock()
 			return
 		}
-		f := s.waiting[0]
-		s.waiting = slices.Delete(s.waiting, 0, 1)
+		f := s.pausedFlows[0]
+		s.pausedFlows = slices.Delete(s.pausedFlows, 0, 1)
 		f.paused = false
 		s.mu.Unlock()
 		if to := s.link.receiverOf(f); to != nil {
@@ -270,11 +271,11 @@ type ring struct {
 	end   uint64 // position after the newest byte
 
 	// These fields sample the latency from a write to its acknowledgement.
-	times   *histogram.Histogram
-	writes  uint64
-	sampled time.Time // start of the current sample; zero if there is none
-	until   uint64    // the acknowledgement of this position ends the sample
-	pinged  bool      // an immediate acknowledgement was requested
+	latency     *histogram.Histogram
+	writes      uint64
+	sampleStart time.Time // start of the current sample; zero if there is none
+	sampleEnd   uint64    // the sample ends when the peer acknowledges this position
+	pinged      bool      // an immediate acknowledgement was requested
 }
 
 // sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.
@@ -296,15 +297,15 @@ func (r *ring) write(p []byte) {
 	n := copy(r.buf[at:], p)
 	copy(r.buf, p[n:])
 	r.end += uint64(len(p))
-	if r.writes++; r.writes%sampleEvery == 1 && r.times != nil && r.sampled.IsZero() {
-		r.sampled, r.until, r.pinged = time.Now(), r.end, false
+	if r.writes++; r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() {
+		r.sampleStart, r.sampleEnd, r.pinged = time.Now(), r.end, false
 	}
 }
 
 // needsPing reports whether the sampled write has just been sent. The caller then sends a ping, which makes the peer
 // acknowledge immediately. This keeps AckDelay out of the measured latency.
 func (r *ring) needsPing(sent uint64) bool {
-	if r.sampled.IsZero() || r.pinged || sent < r.until {
+	if r.sampleStart.IsZero() || r.pinged || sent < r.sampleEnd {
 		return false
 	}
 	r.pinged = true
@@ -335,9 +336,9 @@ func (r *ring) read(p []byte, from uint64) {
 func (r *ring) ack(to uint64) {
 	n := int(to - r.acked)
 	r.acked = to
-	if to >= r.until && !r.sampled.IsZero() {
-		r.times.Observe(time.Since(r.sampled))
-		r.sampled = time.Time{}
+	if to >= r.sampleEnd && !r.sampleStart.IsZero() {
+		r.latency.Observe(time.Since(r.sampleStart))
+		r.sampleStart = time.Time{}
 	}
 	if r.len() == 0 {
 		r.head = 0

@@ -22,7 +22,7 @@ func (c busyConn) NetConn() net.Conn { return c.Conn }
 
 func (c busyConn) Write(p []byte) (int, error) {
 	if f := c.flow.Load(); f != nil {
-		if err := f.Send(frame("more")); err != nil {
+		if err := f.Send(dataFrame("more")); err != nil {
 			return 0, err
 		}
 	}
@@ -31,7 +31,7 @@ func (c busyConn) Write(p []byte) (int, error) {
 
 func TestSendReturnsWhileOthersSend(t *testing.T) {
 	w := newNetwork(t)
-	b := w.router(2, nil)
+	b := w.startFlowNode(2, nil)
 	busy := new(atomic.Pointer[Flow])
 	a := w.newNode(1, nil, Deps{Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }})
 	dial := a.deps.Dial
@@ -46,57 +46,57 @@ func TestSendReturnsWhileOthersSend(t *testing.T) {
 	f := a.Flow(2, 5, 1, newInbox("sender"))
 	got := <-b.flows
 	busy.Store(f)
-	if err := f.Send(frame("first")); err != nil {
+	if err := f.Send(dataFrame("first")); err != nil {
 		t.Fatal(err)
 	}
 	busy.Store(nil)
-	if err := f.Send(frame("last")); err != nil {
+	if err := f.Send(dataFrame("last")); err != nil {
 		t.Fatal(err)
 	}
 	for n := 1; ; n++ {
-		if data := got.await(t, n); data[n-1] == "last" {
+		if data := got.awaitMessages(t, n); data[n-1] == "last" {
 			return
 		}
 	}
 }
 
-// eagerSender checks Pending on every call of Writable.
+// eagerSender is a Receiver that calls Flow.Pending from Writable, which pauses the flow again if the link is still full.
 type eagerSender struct {
 	*inbox
-	flow  atomic.Pointer[Flow]
-	calls atomic.Int64
-	many  chan struct{} // closed when Writable has been called 100 times
+	flow     atomic.Pointer[Flow]
+	calls    atomic.Int64
+	spinning chan struct{} // closed when Writable has been called 100 times
 }
 
 func (e *eagerSender) Writable() {
 	if e.calls.Add(1) == 100 {
-		close(e.many)
+		close(e.spinning)
 	}
-	if f := e.flow.Load(); f != nil && f.Pending() < pauseMark {
+	if f := e.flow.Load(); f != nil && f.Pending() < pauseThreshold {
 		e.inbox.Writable()
 	}
 }
 
-// A flow that pauses for another flow's reserved bytes must not be woken in a busy loop.
+// A flow may pause because another flow is in the middle of Send. The link must not wake the paused flow in a busy loop.
 func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
 	w := newNetwork(t)
-	w.router(2, nil)
-	a := w.router(1, nil)
-	e := &eagerSender{inbox: newInbox("eager"), many: make(chan struct{})}
+	w.startFlowNode(2, nil)
+	a := w.startFlowNode(1, nil)
+	e := &eagerSender{inbox: newInbox("eager"), spinning: make(chan struct{})}
 	f := a.Flow(2, 5, 1, e)
 	e.flow.Store(f)
 	s := f.link.s
-	s.reserved.Add(pauseMark) // simulates another flow in the middle of Send
-	if f.Pending() < pauseMark {
+	s.reserved.Add(pauseThreshold) // simulates another flow in the middle of Send
+	if f.Pending() < pauseThreshold {
 		t.Error("the flow does not wait")
 	}
 	s.wakeWriter()
 	select {
-	case <-e.many:
+	case <-e.spinning:
 		t.Error("Writable is called in a busy loop")
 	case <-time.After(50 * time.Millisecond):
 	}
-	s.reserved.Add(-pauseMark)
+	s.reserved.Add(-pauseThreshold)
 	s.flush(false)
 	select {
 	case <-e.writable:
@@ -105,12 +105,12 @@ func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
 	}
 }
 
-// The forwarding time is measured without the peer's AckDelay.
+// The forwarding latency metric must exclude the peer's AckDelay.
 func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 	w := newNetwork(t)
-	_, _, out, in := pair(t, w, func(c *Config) { c.AckDelay = time.Hour })
+	_, _, out, in := connectedPair(t, w, func(c *Config) { c.AckDelay = time.Hour })
 	go func() { _, _ = out.Read(make([]byte, 1)) }() // processes the acknowledgement
-	if err := out.put(nil, []byte("hello")); err != nil {
+	if err := out.queueAndWakeWriter(nil, []byte("hello")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := in.Read(make([]byte, 16)); err != nil {
@@ -119,7 +119,7 @@ func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 	go func() { _, _ = in.Read(make([]byte, 16)) }() // reads the ping, which triggers the acknowledgement
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 		counted := 0.0
-		out.out.times.Collect("x", func(name string, value float64, labels ...string) {
+		out.out.latency.Collect("x", func(name string, value float64, labels ...string) {
 			if len(labels) == 2 && labels[1] == "+Inf" {
 				counted = value
 			}
@@ -133,11 +133,11 @@ func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 	}
 }
 
-// BenchmarkRingWrite compares writes with and without sampling.
+// BenchmarkRingWrite measures the overhead of latency sampling on ring buffer writes.
 func BenchmarkRingWrite(b *testing.B) {
 	for name, times := range map[string]*histogram.Histogram{"plain": nil, "timed": {}} {
 		b.Run(name, func(b *testing.B) {
-			r, msg := ring{times: times}, make([]byte, 64)
+			r, msg := ring{latency: times}, make([]byte, 64)
 			b.ReportAllocs()
 			for range b.N {
 				r.write(msg)

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// counts holds the traffic counters of one peer.
-type counts struct {
+// peerCounters holds the traffic counters of one peer.
+type peerCounters struct {
 	bytesOut, bytesIn, framesOut, framesIn, breaks, resumed atomic.Uint64
 }
 
@@ -30,34 +30,34 @@ type Peer struct {
 	Breaks, Resumed uint64
 }
 
-func (c *counts) peer(lease wire.LeaseID) *Peer {
+func (c *peerCounters) snapshot(lease wire.LeaseID) *Peer {
 	return &Peer{
 		Lease: lease, BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), FramesOut: c.framesOut.Load(),
 		FramesIn: c.framesIn.Load(), Breaks: c.breaks.Load(), Resumed: c.resumed.Load(),
 	}
 }
 
-// countsOf returns the counters of a peer, creating them if necessary. The caller holds the lock.
-func (l *Links) countsOf(peer wire.LeaseID) *counts {
+// peerCountersLocked returns the counters of a peer, creating them if necessary.
+func (l *Links) peerCountersLocked(peer wire.LeaseID) *peerCounters {
 	c := l.counts[peer]
 	if c == nil {
-		c = new(counts)
+		c = new(peerCounters)
 		l.counts[peer] = c
 	}
 	return c
 }
 
-// Peers returns the statistics of all peers whose lease has not ended, in no particular order.
+// Peers returns the statistics of all current peers, in no particular order.
 func (l *Links) Peers() []Peer {
 	l.mu.Lock()
 	found := make(map[wire.LeaseID]*Peer, len(l.counts))
 	for lease, c := range l.counts {
-		found[lease] = c.peer(lease)
+		found[lease] = c.snapshot(lease)
 	}
 	l.mu.Unlock()
 	for _, s := range l.streams() {
 		if p := found[s.peer]; p != nil {
-			s.describe(p)
+			s.addStatsTo(p)
 		}
 	}
 	out := make([]Peer, 0, len(found))
@@ -67,10 +67,9 @@ func (l *Links) Peers() []Peer {
 	return out
 }
 
-// describe adds the stream's statistics to p.
-func (s *stream) describe(p *Peer) {
+func (s *stream) addStatsTo(p *Peer) {
 	p.Links++
-	p.Flows += s.link.size()
+	p.Flows += s.link.flowCount()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.Pending += int(s.out.end - max(s.sent, s.out.acked))
@@ -78,8 +77,8 @@ func (s *stream) describe(p *Peer) {
 	switch {
 	case s.conn != nil:
 		p.Connected++
-	case p.Since.IsZero() || s.since.Before(p.Since):
-		p.Since = s.since
+	case p.Since.IsZero() || s.disconnectedAt.Before(p.Since):
+		p.Since = s.disconnectedAt
 	}
 }
 
@@ -88,7 +87,7 @@ func (s *stream) describe(p *Peer) {
 func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 	var out []wire.LeaseID
 	for _, s := range l.streams() {
-		if connected, since := s.connected(); s.outgoing && !connected && l.now().Sub(since) >= d && !slices.Contains(out, s.peer) {
+		if connected, since := s.connState(); s.outgoing && !connected && l.now().Sub(since) >= d && !slices.Contains(out, s.peer) {
 			out = append(out, s.peer)
 		}
 	}
@@ -116,7 +115,7 @@ func (l *Links) Collect(emit func(name string, value float64, labels ...string))
 	emit("link_connections_refused_total", float64(l.refused.Load()))
 	emit("link_dials_failed_total", float64(l.dialFailed.Load()))
 	emit("link_overflows_total", float64(l.overflows.Load()))
-	emit("link_late_batches_total", float64(l.late.Load()))
+	emit("link_late_batches_total", float64(l.lateBatches.Load()))
 	emit("link_faults_total", float64(l.faults.Load()))
 	l.forwardTime.Collect("link_forward_seconds", emit)
 }

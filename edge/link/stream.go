@@ -18,14 +18,14 @@ var (
 	// ErrOverflow means that the unacknowledged bytes exceeded Config.Ring.
 	ErrOverflow = errors.New("link: too many unacknowledged bytes")
 	// ErrLost means that the peer no longer has the stream. Unacknowledged bytes may not have arrived.
-	ErrLost = errors.New("link: peer lost the stream")
+	ErrLost = errors.New("link: stream cannot be resumed")
 	// ErrWrongLease means that the dialed node holds a different lease.
 	ErrWrongLease = errors.New("dial link: node lease mismatch")
 	// ErrLeaseEnded means that the peer's lease has ended.
 	ErrLeaseEnded = errors.New("link: peer's lease has ended")
 )
 
-var errEnd = errors.New("peer closed the stream")
+var errPeerClosed = errors.New("peer closed the stream")
 
 // stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep
 // calling Read, which also processes acknowledgements.
@@ -44,45 +44,45 @@ type stream struct {
 	ackSent  atomic.Uint64 // received bytes acknowledged to the peer
 	pending  atomic.Int64  // cached result of pendingLocked
 	reserved atomic.Int64  // bytes that Flow.Send is about to queue
-	up       atomic.Bool   // there is a connection
-	counts   *counts
+	hasConn  atomic.Bool   // mirrors conn != nil, for use without mu
+	counts   *peerCounters
 	ackTimer *time.Timer
 
-	mu            sync.Mutex
-	out           ring
-	sent          uint64 // position of the next byte to send
-	writing       bool   // a goroutine is in flush
-	silent        bool   // nothing was written since the last heartbeat tick
-	ending        bool   // the node is shutting down, so kindEnd follows the queued bytes
-	conn          *connection
-	changed       chan struct{} // closed when conn changes
-	reading       *connection   // the connection that Read is using, or nil
-	readDone      chan struct{} // if not nil, endRead closes it
-	err           error
-	waiting       []*Flow   // paused flows, oldest first
-	since         time.Time // start of the current disconnection
-	everConnected bool
+	mu             sync.Mutex
+	out            ring
+	sent           uint64 // position of the next byte to send
+	writing        bool   // a goroutine is in flush
+	idle           bool   // nothing was written since the last heartbeat tick
+	shuttingDown   bool   // the node is shutting down, so kindEnd follows the queued bytes
+	conn           *connection
+	connChanged    chan struct{} // closed when conn changes
+	reading        *connection   // the connection that Read is using, or nil
+	readDone       chan struct{} // created by detach and closed by endRead
+	err            error
+	pausedFlows    []*Flow // oldest first
+	disconnectedAt time.Time
+	everConnected  bool
 }
 
 // connection holds the state of a stream's current network connection.
 type connection struct {
-	nc          net.Conn
-	base        *pipe.Conn // the pipe.Conn underneath nc
-	r           *pipe.Reader
-	endSent     bool          // the end of the stream was written; guarded by the stream's lock
-	left        int           // unread bytes of the current data record; owned by the reader
-	deadlineSet time.Time     // when the read deadline was last set; owned by the reader
-	gotRecord   atomic.Bool   // at least one record has arrived
-	dead        chan struct{} // closed when the stream drops the connection
+	nc            net.Conn
+	base          *pipe.Conn // the pipe.Conn underneath nc
+	r             *pipe.Reader
+	endSent       bool          // the end of the stream was written; guarded by the stream's lock
+	dataRemaining int           // unread bytes of the current data record; owned by the reader
+	deadlineSet   time.Time     // when the read deadline was last set; owned by the reader
+	gotRecord     atomic.Bool   // at least one record has arrived
+	dropped       chan struct{} // closed when the stream drops the connection
 }
 
 func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	s := &stream{
-		links: l, id: id, number: number, peer: peer, counts: l.countsOf(peer),
+		links: l, id: id, number: number, peer: peer, counts: l.peerCountersLocked(peer),
 		wake: make(chan struct{}, 1), attachSem: make(chan struct{}, 1), done: make(chan struct{}),
-		changed: make(chan struct{}), since: l.now(), silent: true,
+		connChanged: make(chan struct{}), disconnectedAt: l.now(), idle: true,
 	}
-	s.out.times = &l.forwardTime
+	s.out.latency = &l.forwardTime
 	s.link = newLink(s)
 	s.ackTimer = time.AfterFunc(time.Hour, s.wakeWriter)
 	s.ackTimer.Stop()
@@ -99,22 +99,22 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	base.OnDrained(s.wakeWriter)
 	s.mu.Lock()
 	if s.err != nil {
-		s.mu.Unlock()
+		defer s.mu.Unlock()
 		return s.err
 	}
 	if peerReceived < s.out.acked || peerReceived > s.out.end {
-		s.mu.Unlock()
+		defer s.mu.Unlock()
 		return fmt.Errorf("resume stream: peer position %d is outside [%d, %d]: %w", peerReceived, s.out.acked, s.out.end, ErrLost)
 	}
 	s.out.ack(peerReceived)
 	s.sent = peerReceived
 	s.pending.Store(int64(s.pendingLocked()))
-	s.conn = &connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dead: make(chan struct{})}
+	s.conn = &connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})}
 	s.everConnected = true
-	s.up.Store(true)
+	s.hasConn.Store(true)
 	s.ackSent.Store(s.received.Load()) // the handshake carried this count
-	changed := s.changed
-	s.changed = make(chan struct{})
+	changed := s.connChanged
+	s.connChanged = make(chan struct{})
 	s.mu.Unlock()
 	close(changed)
 	s.wakeWriter()
@@ -122,16 +122,16 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	return nil
 }
 
-// drop closes c. The stream stays open and waits for a new connection.
-func (s *stream) drop(c *connection, cause error) {
+// dropConn closes c. The stream stays open and waits for a new connection.
+func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Lock()
 	current := s.conn == c
 	if current {
-		s.conn, s.since = nil, s.links.now()
-		s.up.Store(false)
-		close(c.dead)
-		close(s.changed)
-		s.changed = make(chan struct{})
+		s.conn, s.disconnectedAt = nil, s.links.now()
+		s.hasConn.Store(false)
+		close(c.dropped)
+		close(s.connChanged)
+		s.connChanged = make(chan struct{})
 	}
 	s.mu.Unlock()
 	c.nc.Close()
@@ -144,8 +144,8 @@ func (s *stream) drop(c *connection, cause error) {
 
 // detach drops the current connection and waits until Read stops using it. After that, s.received is stable.
 func (s *stream) detach(ctx context.Context) error {
-	if c := s.current(); c != nil {
-		s.drop(c, errors.New("link connection was replaced by a newer one"))
+	if c := s.currentConn(); c != nil {
+		s.dropConn(c, errors.New("replaced by a new connection"))
 	}
 	for {
 		s.mu.Lock()
@@ -181,19 +181,19 @@ func (s *stream) fail(err error) {
 	close(s.done)
 	s.ackTimer.Stop()
 	if c != nil {
-		s.drop(c, err)
+		s.dropConn(c, err)
 	}
 }
 
-// connected reports whether the stream has a connection, and returns the time of the last disconnection.
-func (s *stream) connected() (connected bool, since time.Time) {
+// connState reports whether the stream has a connection, and returns the time of the last disconnection.
+func (s *stream) connState() (connected bool, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.conn != nil, s.since
+	return s.conn != nil, s.disconnectedAt
 }
 
-// ended returns the error that ended the stream, or nil.
-func (s *stream) ended() error {
+// endError returns the error that ended the stream, or nil while the stream is open.
+func (s *stream) endError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
@@ -208,7 +208,7 @@ const (
 	maxBacklog = 256 << 10
 )
 
-func (s *stream) current() *connection {
+func (s *stream) currentConn() *connection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.conn
@@ -218,8 +218,8 @@ func (s *stream) current() *connection {
 // buffer.
 func (s *stream) heartbeat() {
 	s.mu.Lock()
-	idle := s.silent
-	s.silent = true
+	idle := s.idle
+	s.idle = true
 	if idle {
 		s.out.shrink()
 	}
@@ -227,10 +227,10 @@ func (s *stream) heartbeat() {
 	s.flush(idle)
 }
 
-// shutdown sends the queued bytes and the end of the stream, if there is a connection.
+// shutdown closes the stream. If the stream is connected, shutdown first sends the queued bytes and an end record.
 func (s *stream) shutdown() {
 	s.mu.Lock()
-	s.ending = true
+	s.shuttingDown = true
 	s.mu.Unlock()
 	timeout := time.NewTimer(s.links.cfg.Silence)
 	defer timeout.Stop()
@@ -256,7 +256,7 @@ func (s *stream) finishedSending() bool {
 
 // expireOrphan ends an accepted stream that has been disconnected for Config.Orphan.
 func (s *stream) expireOrphan() {
-	connected, since := s.connected()
+	connected, since := s.connState()
 	if !s.outgoing && !connected && s.links.now().Sub(since) > s.links.cfg.Orphan {
 		s.fail(ErrLost)
 	}

@@ -14,13 +14,13 @@ import (
 // droppingSocket is a client socket that can drop incoming packets.
 type droppingSocket struct {
 	net.PacketConn
-	now atomic.Bool
+	dropping atomic.Bool
 }
 
 func (d *droppingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := d.PacketConn.ReadFrom(b)
-		if err != nil || !d.now.Load() {
+		if err != nil || !d.dropping.Load() {
 			return n, from, err
 		}
 	}
@@ -31,10 +31,10 @@ func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	const size, linger = 10_000, 20 * time.Millisecond
 	socket := &droppingSocket{PacketConn: udpSocket(t)}
 	closed := make(chan struct{})
-	n := serve(t, func(_ *Config, d *Deps) {
-		d.Native = func(_ context.Context, s *Stream) {
+	n := startNode(t, func(_ *Config, d *Deps) {
+		d.ServeNative = func(_ context.Context, s *Stream) {
 			_, _ = io.ReadFull(s, make([]byte, 1))
-			socket.now.Store(true)
+			socket.dropping.Store(true)
 			c := pipe.NewConn(s, pipe.Options{Stall: 10 * time.Second})
 			_, _ = c.Write(make([]byte, size))
 			c.CloseAfterFlush(linger)
@@ -58,7 +58,7 @@ func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	}
 	<-closed
 	time.Sleep(10 * linger)
-	socket.now.Store(false)
+	socket.dropping.Store(false)
 	_ = stream.SetReadDeadline(time.Now().Add(20 * time.Second))
 	if got, err := io.ReadFull(stream, make([]byte, size)); err != nil {
 		t.Errorf("%d bytes arrived: %v", got, err)

@@ -1,5 +1,6 @@
-// Package quicport accepts QUIC connections from clients, and selects a handler by ALPN. For trunkline/1, Deps.Native gets
-// the client's first stream. For other protocols, Deps.Others gets the connection.
+// Package quicport accepts QUIC connections from clients, and selects a handler by ALPN. For trunkline/1, the port passes
+// the client's first stream to Deps.ServeNative. For other protocols, it passes the connection to a handler in
+// Deps.Handlers.
 //
 // The port rejects unknown protocols, slow handshakes and handshakes above Config.MaxHalfOpen. A handshake counts as
 // unfinished until the client opens its first stream. Under load, the port validates client addresses with Retry packets.

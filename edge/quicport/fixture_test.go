@@ -22,7 +22,7 @@ type node struct {
 	streams chan *Stream
 }
 
-func serve(t *testing.T, change func(*Config, *Deps)) *node {
+func startNode(t *testing.T, change func(*Config, *Deps)) *node {
 	t.Helper()
 	n := &node{streams: make(chan *Stream, 10)}
 	cfg := Default()
@@ -31,7 +31,7 @@ func serve(t *testing.T, change func(*Config, *Deps)) *node {
 	https.Close()
 	secure := &tls.Config{Certificates: https.TLS.Certificates}
 	secure.SetSessionTicketKeys([][32]byte{{3}})
-	d := Deps{TLS: secure, Native: n.echo}
+	d := Deps{TLS: secure, ServeNative: n.echo}
 	if change != nil {
 		change(&cfg, &d)
 	}
@@ -132,9 +132,8 @@ func (c *client) echo(stream *quic.Stream, message string) {
 	}
 }
 
-// greet sends the first packets of a handshake and then abandons the handshake. It returns the socket and the number of
-// bytes sent.
-func greet(t *testing.T, n *node) (*net.UDPConn, int) {
+// sendInitialPackets starts a handshake that never completes. It returns the client's socket and the number of bytes sent.
+func sendInitialPackets(t *testing.T, n *node) (*net.UDPConn, int) {
 	t.Helper()
 	trap, out := udpSocket(t), udpSocket(t)
 	ctx, cancel := context.WithCancel(context.Background())

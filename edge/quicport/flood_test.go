@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// The flood includes oversized packets and packets that resemble stateless resets.
+// Random packets must not affect existing or new connections, even if the packets are oversized or resemble stateless
+// resets.
 func TestRandomPacketsDisturbNothing(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	_, stream := c.connect(n)
 	random := rand.NewChaCha8([32]byte{})
 	for i := range 1_000 {
@@ -28,7 +29,7 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 }
 
 func TestStreamsThatAreResetKeepTheirPlaces(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	conn, first := c.connect(n)
 	opened := 0
 	for range 50 {

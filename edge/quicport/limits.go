@@ -14,74 +14,74 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-var errFull = errors.New("accept QUIC connection: too many unfinished handshakes")
+var errTooManyHandshakes = errors.New("accept QUIC connection: too many unfinished handshakes")
 
-// halfOpen counts unfinished handshakes.
-type halfOpen struct {
-	mu   sync.Mutex
-	all  int
-	from map[netip.Prefix]int // handshakes per client address and per enclosing network
+// handshakeLimiter counts unfinished handshakes.
+type handshakeLimiter struct {
+	mu       sync.Mutex
+	total    int
+	byPrefix map[netip.Prefix]int // handshakes per client address and per enclosing network
 }
 
-// unvalidated is the address under which handshakes from unvalidated addresses are counted. An attacker could otherwise
-// forge a client's address and exhaust that client's limit.
-var unvalidated = netip.IPv4Unspecified()
+// unvalidatedAddr is a placeholder that stands for all unvalidated addresses in the handshake counts. Without it, an
+// attacker could forge a client's address and exhaust that client's limit.
+var unvalidatedAddr = netip.IPv4Unspecified()
 
-// networks returns the prefix that identifies one host, and a wider prefix that contains the host. The port limits
+// limitPrefixes returns the prefix that identifies one host, and a wider prefix that contains the host. The port limits
 // handshakes for both, because a single IPv6 subscriber often controls 256 /64 networks.
-func networks(a netip.Addr) (narrow, wide netip.Prefix) {
+func limitPrefixes(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
 
-// full reports whether an address has used its share of the handshake slots. The share shrinks with the number of free
+// atLimit reports whether an address has used its share of the handshake slots. The share shrinks with the number of free
 // slots, so one address or network can never use them all.
-func (h *halfOpen) full(from netip.Addr, most int) bool {
-	narrow, wide := networks(from)
+func (h *handshakeLimiter) atLimit(from netip.Addr, limit int) bool {
+	narrow, wide := limitPrefixes(from)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.from[narrow]+h.from[wide] >= most-h.all
+	return h.byPrefix[narrow]+h.byPrefix[wide] >= limit-h.total
 }
 
-// enter counts a new handshake, or returns false if the address has no slots left. Concurrent calls may exceed the limit
+// tryAcquire counts a new handshake, or returns false if the address has no slots left. Concurrent calls may exceed the limit
 // slightly.
-func (h *halfOpen) enter(from netip.Addr, most int) bool {
-	if h.full(from, most) {
+func (h *handshakeLimiter) tryAcquire(from netip.Addr, limit int) bool {
+	if h.atLimit(from, limit) {
 		return false
 	}
 	h.add(from, 1)
 	return true
 }
 
-func (h *halfOpen) leave(from netip.Addr) { h.add(from, -1) }
+func (h *handshakeLimiter) release(from netip.Addr) { h.add(from, -1) }
 
-func (h *halfOpen) add(from netip.Addr, n int) {
-	narrow, wide := networks(from)
+func (h *handshakeLimiter) add(from netip.Addr, n int) {
+	narrow, wide := limitPrefixes(from)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.all += n
+	h.total += n
 	for _, network := range [...]netip.Prefix{narrow, wide} {
-		if h.from[network] += n; h.from[network] == 0 {
-			delete(h.from, network)
+		if h.byPrefix[network] += n; h.byPrefix[network] == 0 {
+			delete(h.byPrefix, network)
 		}
 	}
 }
 
-func (h *halfOpen) count() int {
+func (h *handshakeLimiter) count() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.all
+	return h.total
 }
 
 type counters struct {
-	retries atomic.Uint64 // Retry packets sent
-	refused atomic.Uint64 // connections refused because of MaxHalfOpen
-	silent  atomic.Uint64 // connections that opened no stream in time
-	dropped atomic.Uint64 // outgoing datagrams dropped from a full queue
+	retries        atomic.Uint64 // Retry packets sent
+	refused        atomic.Uint64 // connections refused because of MaxHalfOpen
+	streamTimeouts atomic.Uint64 // connections that opened no stream in time
+	dropped        atomic.Uint64 // outgoing datagrams dropped from a full queue
 }
 
 // needsRetry reports whether a client must validate its address with a Retry packet.
 func (p *Port) needsRetry(net.Addr) bool {
-	if !p.half.full(unvalidated, p.cfg.MaxHalfOpen) && p.rate.Allow() {
+	if !p.handshakes.atLimit(unvalidatedAddr, p.cfg.MaxHalfOpen) && p.rate.Allow() {
 		return false
 	}
 	p.count.retries.Add(1)
@@ -101,17 +101,18 @@ func pendingConnOf(conn *quic.Conn) *pendingConn {
 	return conn.Context().Value(pendingConnKey{}).(*pendingConn)
 }
 
-// admit counts an unfinished handshake, or refuses the connection if there are too many. ctx ends with the connection.
+// admit reserves a handshake slot for a new connection, or returns an error if no slot is free. quic-go cancels ctx when the
+// connection ends, which frees the slot.
 func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
-	from := unvalidated
+	from := unvalidatedAddr
 	if info.AddrVerified {
 		from = ratelimit.Addr(info.RemoteAddr)
 	}
-	if !p.half.enter(from, p.cfg.MaxHalfOpen) {
+	if !p.handshakes.tryAcquire(from, p.cfg.MaxHalfOpen) {
 		p.count.refused.Add(1)
-		return nil, errFull
+		return nil, errTooManyHandshakes
 	}
-	done := func() { p.half.leave(from) }
+	done := func() { p.handshakes.release(from) }
 	failed := context.AfterFunc(ctx, done)
 	return context.WithValue(ctx, pendingConnKey{}, &pendingConn{count: &p.count, release: func() {
 		if failed() {
@@ -120,17 +121,17 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 	}}), nil
 }
 
-// await starts a timer that closes the connection unless Opened is called within Config.Handshake.
-func (p *Port) await(conn *quic.Conn) {
+// startStreamTimeout closes the connection unless the client opens a stream within Config.Handshake.
+func (p *Port) startStreamTimeout(conn *quic.Conn) {
 	pendingConnOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
-		p.count.silent.Add(1)
-		_ = conn.CloseWithError(codeSilent, "no stream was opened")
+		p.count.streamTimeouts.Add(1)
+		_ = conn.CloseWithError(codeStreamTimeout, "no stream was opened")
 	})
 }
 
-// Opened records that the client has opened its first stream, which completes the handshake. It returns false if the
-// handshake has timed out or Opened was already called.
-func Opened(conn *quic.Conn) bool {
+// CompleteHandshake records that the client has opened its first stream. It returns false if the handshake has timed out or
+// was already complete.
+func CompleteHandshake(conn *quic.Conn) bool {
 	a := pendingConnOf(conn)
 	a.release()
 	return a.timeout.Stop()
@@ -138,9 +139,9 @@ func Opened(conn *quic.Conn) bool {
 
 // Collect emits the port's counters.
 func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("quic_half_open", float64(p.half.count()))
+	emit("quic_half_open", float64(p.handshakes.count()))
 	emit("quic_retries_total", float64(p.count.retries.Load()))
 	emit("quic_refused_total", float64(p.count.refused.Load()), "reason", "half_open")
-	emit("quic_refused_total", float64(p.count.silent.Load()), "reason", "silent")
+	emit("quic_refused_total", float64(p.count.streamTimeouts.Load()), "reason", "silent")
 	emit("quic_datagrams_dropped_total", float64(p.count.dropped.Load()))
 }

@@ -22,8 +22,8 @@ const Native = "trunkline/1"
 
 // Application error codes with which the node closes a QUIC connection.
 const (
-	codeDone   = 0 // the session has ended; a Close frame carries the reason, if any
-	codeSilent = 1 // the client did not open a stream in time
+	codeDone          = 0 // the session has ended; a Close frame carries the reason, if any
+	codeStreamTimeout = 1 // the client did not open a stream in time
 )
 
 // Config holds the keys and limits of a Port.
@@ -31,7 +31,8 @@ type Config struct {
 	// TokenKey protects address tokens, and must be the same on every node. ResetKey protects stateless resets, and must
 	// stay the same across restarts.
 	TokenKey, ResetKey [32]byte
-	// Node is the name of this node. It makes the stateless resets of each node distinct.
+	// Node is the name of this node. It is mixed into the stateless reset key, so that nodes cannot reset each other's
+	// connections.
 	Node string
 	// Handshake is the timeout for the TLS handshake. The client then has the same amount of time to open its first stream.
 	Handshake time.Duration
@@ -39,8 +40,8 @@ type Config struct {
 	Idle time.Duration
 	// MaxHalfOpen limits the unfinished handshakes. One address may use a third of the limit, and one network may use half.
 	MaxHalfOpen int
-	// Unverified is the number of clients per second that may connect without address validation.
-	Unverified int
+	// UnvalidatedPerSecond is the number of clients per second that may connect without address validation.
+	UnvalidatedPerSecond int
 	// Window is the receive window per client, in bytes.
 	Window int
 }
@@ -48,53 +49,63 @@ type Config struct {
 // Default returns the default configuration, without keys.
 func Default() Config {
 	return Config{
-		Handshake:   10 * time.Second,
-		Idle:        45 * time.Second,
-		MaxHalfOpen: 2_000,
-		Unverified:  100,
-		Window:      512 << 10,
+		Handshake:            10 * time.Second,
+		Idle:                 45 * time.Second,
+		MaxHalfOpen:          2_000,
+		UnvalidatedPerSecond: 100,
+		Window:               512 << 10,
 	}
 }
 
 // Deps holds the dependencies of a Port.
 type Deps struct {
-	// TLS is the server's TLS configuration. The port clones it and sets its own ALPN protocols.
+	// TLS is the server's TLS configuration. The port uses a copy with NextProtos replaced.
 	TLS *tls.Config
-	// Native serves a native client until its session ends. It must close the stream.
-	Native func(ctx context.Context, s *Stream)
-	// Others maps additional ALPN protocols to their handlers.
-	Others map[string]Handler
+	// ServeNative serves a native client until its session ends. It must close the stream.
+	ServeNative func(ctx context.Context, s *Stream)
+	// Handlers maps additional ALPN protocols to their handlers.
+	Handlers map[string]Handler
 }
 
-// Handler serves a connection of a non-native protocol until the connection ends. It must call [Opened] once the client has
-// opened its stream.
+// Handler serves a connection of a non-native protocol until the connection ends. It must call [CompleteHandshake] once the
+// client has opened a stream.
 type Handler = func(ctx context.Context, c *quic.Conn)
 
 // Port accepts QUIC connections from UDP sockets.
 type Port struct {
-	cfg   Config
-	d     Deps
-	tls   *tls.Config
-	quic  *quic.Config
-	rate  *rate.Limiter
-	half  halfOpen
-	count counters
+	cfg        Config
+	deps       Deps
+	tls        *tls.Config
+	quic       *quic.Config
+	rate       *rate.Limiter
+	handshakes handshakeLimiter
+	count      counters
 }
 
 // New validates cfg and d, and returns a Port.
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
-	case d.TLS == nil || d.Native == nil:
-		return nil, errors.New("create QUIC port: Deps.TLS and Deps.Native are required")
-	case cfg.Handshake <= 0 || cfg.Idle <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Unverified < 0 || cfg.Window <= 0:
-		return nil, errors.New("create QUIC port: Handshake, Idle, MaxHalfOpen and Window must be positive, and Unverified must not be negative")
+	case d.TLS == nil:
+		return nil, errors.New("quicport: Deps.TLS is required")
+	case d.ServeNative == nil:
+		return nil, errors.New("quicport: Deps.ServeNative is required")
+	case cfg.Handshake <= 0:
+		return nil, fmt.Errorf("quicport: Config.Handshake must be positive, got %v", cfg.Handshake)
+	case cfg.Idle <= 0:
+		return nil, fmt.Errorf("quicport: Config.Idle must be positive, got %v", cfg.Idle)
+	case cfg.MaxHalfOpen <= 0:
+		return nil, fmt.Errorf("quicport: Config.MaxHalfOpen must be positive, got %v", cfg.MaxHalfOpen)
+	case cfg.Window <= 0:
+		return nil, fmt.Errorf("quicport: Config.Window must be positive, got %v", cfg.Window)
+	case cfg.UnvalidatedPerSecond < 0:
+		return nil, fmt.Errorf("quicport: Config.UnvalidatedPerSecond must not be negative, got %d", cfg.UnvalidatedPerSecond)
 	}
-	// Double the rate, because the limiter counts packets and a post-quantum ClientHello needs two.
-	p := &Port{cfg: cfg, d: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.Unverified), 2*cfg.Unverified)}
-	p.half.from = make(map[netip.Prefix]int)
+	// Double the rate, because the limiter counts packets and a post-quantum ClientHello spans two packets.
+	p := &Port{cfg: cfg, deps: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.UnvalidatedPerSecond), 2*cfg.UnvalidatedPerSecond)}
+	p.handshakes.byPrefix = make(map[netip.Prefix]int)
 	p.tls.MinVersion = tls.VersionTLS13
 	p.tls.NextProtos = []string{Native}
-	for name := range d.Others {
+	for name := range d.Handlers {
 		p.tls.NextProtos = append(p.tls.NextProtos, name)
 	}
 	slices.Sort(p.tls.NextProtos[1:])
@@ -140,7 +151,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 		if err != nil {
 			return fmt.Errorf("accept QUIC clients: %w", err)
 		}
-		handlers.Go(func() { p.serve(ctx, conn) })
+		handlers.Go(func() { p.serveConn(ctx, conn) })
 	}
 }
 
@@ -153,15 +164,15 @@ func (p *Port) resetKey(socket net.Addr) quic.StatelessResetKey {
 	return quic.StatelessResetKey(mac.Sum(nil))
 }
 
-// serve passes a connection to the handler of its protocol.
-func (p *Port) serve(ctx context.Context, conn *quic.Conn) {
-	p.await(conn)
-	defer Opened(conn)
-	if other := p.d.Others[conn.ConnectionState().TLS.NegotiatedProtocol]; other != nil {
+// serveConn passes a connection to the handler of its protocol.
+func (p *Port) serveConn(ctx context.Context, conn *quic.Conn) {
+	p.startStreamTimeout(conn)
+	defer CompleteHandshake(conn)
+	if other := p.deps.Handlers[conn.ConnectionState().TLS.NegotiatedProtocol]; other != nil {
 		other(ctx, conn)
 		return
 	}
-	if stream, err := conn.AcceptStream(ctx); err == nil && Opened(conn) {
-		p.d.Native(ctx, NewStream(conn, stream, conn))
+	if stream, err := conn.AcceptStream(ctx); err == nil && CompleteHandshake(conn) {
+		p.deps.ServeNative(ctx, NewStream(conn, stream, conn))
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	c.tls.NextProtos = []string{"chess/3"}
 	_, err := c.dial(n)
 	const noApplicationProtocol = 0x100 + 120 // QUIC reports TLS alert 120 with an offset of 0x100
@@ -27,8 +27,8 @@ func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
 
 func TestProtocolDecidesAboutTheHandler(t *testing.T) {
 	got := make(chan struct{})
-	n := serve(t, func(_ *Config, d *Deps) {
-		d.Others = map[string]Handler{"h3": func(_ context.Context, c *quic.Conn) {
+	n := startNode(t, func(_ *Config, d *Deps) {
+		d.Handlers = map[string]Handler{"h3": func(_ context.Context, c *quic.Conn) {
 			close(got)
 			_ = c.CloseWithError(0, "")
 		}}
@@ -43,26 +43,26 @@ func TestProtocolDecidesAboutTheHandler(t *testing.T) {
 }
 
 func TestClientWithoutAStreamIsClosed(t *testing.T) {
-	n := serve(t, func(cfg *Config, _ *Deps) { cfg.Handshake = 2 * time.Second })
+	n := startNode(t, func(cfg *Config, _ *Deps) { cfg.Handshake = 2 * time.Second })
 	conn, err := newClient(t).dial(n)
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-conn.Context().Done()
 	var closed *quic.ApplicationError
-	if err := context.Cause(conn.Context()); !errors.As(err, &closed) || closed.ErrorCode != codeSilent {
+	if err := context.Cause(conn.Context()); !errors.As(err, &closed) || closed.ErrorCode != codeStreamTimeout {
 		t.Errorf("the client got %v", err)
 	}
-	if n.count.silent.Load() != 1 {
+	if n.count.streamTimeouts.Load() != 1 {
 		t.Error("the end was not counted")
 	}
-	for n.half.count() > 0 { // the node may complete the handshake later than the client
+	for n.handshakes.count() > 0 { // the node may complete the handshake later than the client
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
 func TestFurtherStreamsAreFewAndDisturbNothing(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	conn, first := c.connect(n)
 	for range 3 {
 		s, err := conn.OpenStream()
@@ -79,12 +79,12 @@ func TestFurtherStreamsAreFewAndDisturbNothing(t *testing.T) {
 	c.echo(first, "still here")
 }
 
-// A node must not send an unvalidated address more than three times the bytes that it received (RFC 9000 §8.1).
+// A node may send an unvalidated address at most three times as many bytes as it received from that address (RFC 9000 §8.1).
 func TestAmplificationIsAtMostThreefold(t *testing.T) {
 	for name, unverified := range map[string]int{"handshake": 1000, "retry": 0} {
 		t.Run(name, func(t *testing.T) {
-			n := serve(t, func(cfg *Config, _ *Deps) { cfg.Unverified, cfg.Handshake = unverified, time.Second })
-			out, sent := greet(t, n)
+			n := startNode(t, func(cfg *Config, _ *Deps) { cfg.UnvalidatedPerSecond, cfg.Handshake = unverified, time.Second })
+			out, sent := sendInitialPackets(t, n)
 			got, b := 0, make([]byte, 2000)
 			for {
 				// The node retransmits until the handshake times out.
@@ -107,8 +107,8 @@ func TestAmplificationIsAtMostThreefold(t *testing.T) {
 }
 
 func TestUnfinishedHandshakesAreLimited(t *testing.T) {
-	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 1, time.Second })
-	out, _ := greet(t, n)
+	n := startNode(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 1, time.Second })
+	out, _ := sendInitialPackets(t, n)
 	if _, err := out.Read(make([]byte, 2000)); err != nil { // the node has begun the handshake
 		t.Fatal(err)
 	}
@@ -118,17 +118,17 @@ func TestUnfinishedHandshakesAreLimited(t *testing.T) {
 	if !errors.As(err, &refused) || refused.ErrorCode != quic.ConnectionRefused {
 		t.Fatalf("the second client got %v", err)
 	}
-	for n.half.count() > 0 { // wait for the handshakes to time out
+	for n.handshakes.count() > 0 { // wait for the handshakes to time out
 		time.Sleep(10 * time.Millisecond)
 	}
 	c.connect(n)
 }
 
-// An attacker who forges a player's source address must not be able to lock that player out.
+// An attacker who forges a client's source address must not be able to lock that client out.
 func TestUnfinishedHandshakesKeepNoClientWithTheSameAddressOut(t *testing.T) {
-	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 4, time.Minute })
+	n := startNode(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Handshake = 4, time.Minute })
 	for range 4 {
-		out, _ := greet(t, n)
+		out, _ := sendInitialPackets(t, n)
 		if _, err := out.Read(make([]byte, 2000)); err != nil { // the node has started the handshake or sent a Retry
 			t.Fatal(err)
 		}
@@ -137,7 +137,9 @@ func TestUnfinishedHandshakesKeepNoClientWithTheSameAddressOut(t *testing.T) {
 }
 
 func TestUnfinishedHandshakesOfOneAddressKeepNoOtherOut(t *testing.T) {
-	n := serve(t, func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen, cfg.Unverified, cfg.Handshake = 3, 0, time.Minute })
+	n := startNode(t, func(cfg *Config, _ *Deps) {
+		cfg.MaxHalfOpen, cfg.UnvalidatedPerSecond, cfg.Handshake = 3, 0, time.Minute
+	})
 	if _, err := newClient(t).dial(n); err != nil { // the client opens no stream, so its handshake stays unfinished
 		t.Fatal(err)
 	}
@@ -155,14 +157,14 @@ func TestUnfinishedHandshakesOfOneAddressKeepNoOtherOut(t *testing.T) {
 }
 
 func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
-	h, subscriber := halfOpen{from: make(map[netip.Prefix]int)}, netip.MustParseAddr("2001:db8::1").As16()
+	h, subscriber := handshakeLimiter{byPrefix: make(map[netip.Prefix]int)}, netip.MustParseAddr("2001:db8::1").As16()
 	for i := range 256 {
 		subscriber[7] = byte(i)
-		for h.enter(netip.AddrFrom16(subscriber), 2_000) {
+		for h.tryAcquire(netip.AddrFrom16(subscriber), 2_000) {
 		}
 	}
 	for _, other := range []string{"2001:db8:1::1", "192.0.2.1"} {
-		if h.full(netip.MustParseAddr(other), 2_000) {
+		if h.atLimit(netip.MustParseAddr(other), 2_000) {
 			t.Errorf("no handshake slot for %s", other)
 		}
 	}
@@ -170,8 +172,8 @@ func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
 
 // The clients of a failed node all reconnect at once, so other nodes must accept their address tokens and session tickets.
 func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
-	careful := func(cfg *Config, _ *Deps) { cfg.Unverified = 0 }
-	first, second := serve(t, careful), serve(t, careful)
+	careful := func(cfg *Config, _ *Deps) { cfg.UnvalidatedPerSecond = 0 }
+	first, second := startNode(t, careful), startNode(t, careful)
 	c := newClient(t)
 	conn, _ := c.connect(first)
 	if first.count.retries.Load() == 0 || conn.ConnectionState().TLS.DidResume {
@@ -188,7 +190,7 @@ func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 
 // 0-RTT must stay disabled, because an attacker could replay early data.
 func TestNodeAcceptsNoEarlyData(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	c.connect(n) // the first connection obtains a session ticket
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -203,7 +205,7 @@ func TestNodeAcceptsNoEarlyData(t *testing.T) {
 }
 
 func TestClientKeepsItsConnectionOnAnotherNetwork(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	conn, stream := c.connect(n)
 	served := <-n.streams
 	other := udpSocket(t)
@@ -225,7 +227,7 @@ func TestClientKeepsItsConnectionOnAnotherNetwork(t *testing.T) {
 }
 
 func TestDatagramsGoBothWays(t *testing.T) {
-	n, c := serve(t, nil), newClient(t)
+	n, c := startNode(t, nil), newClient(t)
 	conn, _ := c.connect(n)
 	sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
 	if err := conn.SendDatagram(sent); err != nil {
@@ -240,15 +242,15 @@ func TestDatagramsGoBothWays(t *testing.T) {
 
 func TestDatagramsToASlowClientAreDropped(t *testing.T) {
 	var dropped atomic.Uint64
-	s := &Stream{sending: true, dropped: &dropped} // simulates a sender blocked in quic-go
-	for i := range byte(maxWaiting + 3) {
+	s := &Stream{sending: true, droppedDatagrams: &dropped} // simulates a sender blocked in quic-go
+	for i := range byte(sendQueueSize + 3) {
 		s.SendDatagram([]byte{i})
 	}
-	if oldest := s.waiting[0][0]; oldest != 3 {
+	if oldest := s.sendQueue[0][0]; oldest != 3 {
 		t.Errorf("datagram %d waits instead of a newer one", oldest)
 	}
-	if len(s.waiting) != maxWaiting || dropped.Load() != 3 {
-		t.Errorf("%d wait, %d were dropped", len(s.waiting), dropped.Load())
+	if len(s.sendQueue) != sendQueueSize || dropped.Load() != 3 {
+		t.Errorf("%d wait, %d were dropped", len(s.sendQueue), dropped.Load())
 	}
 }
 
@@ -256,11 +258,11 @@ func TestSettingsWithoutALimitAreRefused(t *testing.T) {
 	native := func(context.Context, *Stream) {}
 	for _, change := range []func(*Config, *Deps){
 		func(_ *Config, d *Deps) { d.TLS = nil },
-		func(_ *Config, d *Deps) { d.Native = nil },
+		func(_ *Config, d *Deps) { d.ServeNative = nil },
 		func(cfg *Config, _ *Deps) { cfg.MaxHalfOpen = 0 },
 		func(cfg *Config, _ *Deps) { cfg.Window = 0 },
 	} {
-		cfg, d := Default(), Deps{TLS: new(tls.Config), Native: native}
+		cfg, d := Default(), Deps{TLS: new(tls.Config), ServeNative: native}
 		change(&cfg, &d)
 		if _, err := New(cfg, d); err == nil {
 			t.Errorf("New accepts %+v", cfg)

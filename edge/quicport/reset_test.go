@@ -8,30 +8,30 @@ import (
 	"time"
 )
 
-// watched is a client socket that records outgoing packets, as an eavesdropper would.
-type watched struct {
+// recordingSocket is a client socket that records outgoing packets, as an eavesdropper would.
+type recordingSocket struct {
 	*net.UDPConn
-	seen atomic.Pointer[[]byte] // the client's last packet with a short header
+	lastPacket atomic.Pointer[[]byte] // the client's last packet with a short header
 }
 
-func (w *watched) WriteTo(b []byte, to net.Addr) (int, error) {
+func (w *recordingSocket) WriteTo(b []byte, to net.Addr) (int, error) {
 	if b[0]&0x80 == 0 { // only packets with a short header can trigger a stateless reset
-		w.seen.Store(new(bytes.Clone(b)))
+		w.lastPacket.Store(new(bytes.Clone(b)))
 	}
 	return w.UDPConn.WriteTo(b, to)
 }
 
 // A node resets unknown connections. Replaying a packet to another node must not yield a valid reset for a live connection.
 func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
-	first := serve(t, func(cfg *Config, _ *Deps) { cfg.Node = "first" })
-	second := serve(t, func(cfg *Config, _ *Deps) { cfg.Node = "second" })
-	socket, c := &watched{UDPConn: udpSocket(t)}, newClient(t)
+	first := startNode(t, func(cfg *Config, _ *Deps) { cfg.Node = "first" })
+	second := startNode(t, func(cfg *Config, _ *Deps) { cfg.Node = "second" })
+	socket, c := &recordingSocket{UDPConn: udpSocket(t)}, newClient(t)
 	c.transport = clientTransport(t, struct{ net.PacketConn }{socket})
 	_, stream := c.connect(first)
-	for socket.seen.Load() == nil {
+	for socket.lastPacket.Load() == nil {
 		c.echo(stream, "hello")
 	}
-	packet := append(*socket.seen.Load(), make([]byte, 100)...) // pad the packet, because the node sends no reset for small packets
+	packet := append(*socket.lastPacket.Load(), make([]byte, 100)...) // pad the packet, because the node sends no reset for small packets
 	observer, b := udpSocket(t), make([]byte, 2000)
 	if _, err := observer.WriteTo(packet, second.addr); err != nil {
 		t.Fatal(err)

@@ -17,13 +17,13 @@ import (
 // Stream is a native client's connection. It implements net.Conn over one stream, and also carries datagrams.
 type Stream struct {
 	byteStream
-	conn      *quic.Conn
-	datagrams datagrams
-	dropped   *atomic.Uint64 // counts dropped datagrams
+	conn             *quic.Conn
+	datagrams        datagramConn
+	droppedDatagrams *atomic.Uint64
 
-	mu      sync.Mutex
-	waiting [][]byte // unsent datagrams, oldest first
-	sending bool     // the send goroutine is running
+	mu        sync.Mutex
+	sendQueue [][]byte // unsent datagrams, oldest first
+	sending   bool     // a goroutine is running drainSendQueue
 }
 
 // byteStream is a bidirectional QUIC or WebTransport stream. Its Close method closes only the sending side.
@@ -34,19 +34,19 @@ type byteStream interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-// datagrams sends and receives the datagrams of a QUIC connection or a WebTransport session.
-type datagrams interface {
+// datagramConn sends and receives the datagrams of a QUIC connection or a WebTransport session.
+type datagramConn interface {
 	SendDatagram(b []byte) error
 	ReceiveDatagram(ctx context.Context) ([]byte, error)
 }
 
 // NewStream combines a byte stream and datagrams into a Stream. conn must have been accepted by a Port.
-func NewStream(conn *quic.Conn, s byteStream, d datagrams) *Stream {
-	return &Stream{byteStream: s, conn: conn, datagrams: d, dropped: &pendingConnOf(conn).count.dropped}
+func NewStream(conn *quic.Conn, s byteStream, d datagramConn) *Stream {
+	return &Stream{byteStream: s, conn: conn, datagrams: d, droppedDatagrams: &pendingConnOf(conn).count.dropped}
 }
 
-// maxWaiting is the capacity of a client's datagram send queue.
-const maxWaiting = 64
+// sendQueueSize is the capacity of a client's datagram send queue.
+const sendQueueSize = 64
 
 // LocalAddr returns the node's address.
 func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
@@ -83,28 +83,28 @@ func (s *Stream) ReceiveDatagram(ctx context.Context) ([]byte, error) {
 func (s *Stream) SendDatagram(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.waiting) == maxWaiting {
-		s.dropped.Add(1)
-		pipe.ReturnBuffer(s.waiting[0])
-		s.waiting = slices.Delete(s.waiting, 0, 1)
+	if len(s.sendQueue) == sendQueueSize {
+		s.droppedDatagrams.Add(1)
+		pipe.ReturnBuffer(s.sendQueue[0])
+		s.sendQueue = slices.Delete(s.sendQueue, 0, 1)
 	}
-	s.waiting = append(s.waiting, append(pipe.TakeBuffer(len(b)), b...))
+	s.sendQueue = append(s.sendQueue, append(pipe.TakeBuffer(len(b)), b...))
 	if !s.sending {
 		s.sending = true
-		go s.send()
+		go s.drainSendQueue()
 	}
 }
 
-// send drains the datagram queue. It blocks while the client's path is congested.
-func (s *Stream) send() {
+// drainSendQueue runs in its own goroutine, because quic-go blocks while the client's path is congested.
+func (s *Stream) drainSendQueue() {
 	for {
 		s.mu.Lock()
-		if s.sending = len(s.waiting) > 0; !s.sending {
+		if s.sending = len(s.sendQueue) > 0; !s.sending {
 			s.mu.Unlock()
 			return
 		}
-		b := s.waiting[0]
-		s.waiting = slices.Delete(s.waiting, 0, 1)
+		b := s.sendQueue[0]
+		s.sendQueue = slices.Delete(s.sendQueue, 0, 1)
 		s.mu.Unlock()
 		_ = s.datagrams.SendDatagram(b) // fails only on a closed connection or a path below QUIC's minimum MTU
 		pipe.ReturnBuffer(b)

@@ -28,7 +28,7 @@
 //
 // With Config.Plain, nothing is encrypted, and each datagram is prefixed with an 8-byte connection ID. A client requests an
 // ID by sending 8 zero bytes. The node replies without storing any state. The ID is valid only for the client's address, so
-// a client whose address changes must reconnect.
+// the client must reconnect after an address change.
 //
 // # Limits
 //

@@ -11,38 +11,38 @@ import (
 )
 
 const (
-	// recordHead is the size of a DTLS record header: type u8, version u16, epoch u16, number u48, size u16. It excludes the
-	// optional connection ID, which precedes the size field.
-	recordHead = 13
+	// recordHeaderSize is the size of a DTLS record header: type u8, version u16, epoch u16, number u48, size u16. It
+	// excludes the optional connection ID, which precedes the size field.
+	recordHeaderSize = 13
 	// typeHandshake and typeWithID are the content types of handshake records and of records with a connection ID. In a
 	// record with an ID, the real content type is encrypted.
 	typeHandshake, typeWithID = 22, 25
-	// maxHandshake limits the numbers of handshake records. The port drops handshake records with this number or higher as
-	// late. A real handshake needs about ten records, plus retransmissions.
-	maxHandshake = 64
+	// maxHandshakeRecords bounds the sequence numbers of handshake records. A record at or above this number counts as late
+	// and is dropped. A real handshake needs about ten records, plus retransmissions.
+	maxHandshakeRecords = 64
 )
 
-// filteredSocket drops datagrams that contain late handshake records (see maxHandshake). The DTLS library would otherwise
-// buffer up to 2 MB of forged records per connection.
+// filteredSocket drops datagrams that contain handshake records numbered maxHandshakeRecords or higher. The DTLS library
+// would otherwise buffer up to 2 MB of forged records per connection.
 type filteredSocket struct{ net.PacketConn }
 
 func (s filteredSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := s.PacketConn.ReadFrom(b)
-		if err != nil || !lateHandshake(b[:n]) {
+		if err != nil || !hasLateHandshakeRecord(b[:n]) {
 			return n, from, err
 		}
 	}
 }
 
-// lateHandshake reports whether a datagram contains a handshake record numbered maxHandshake or higher. The DTLS library
-// accepts each record number only once, so limiting the numbers also limits its memory.
-func lateHandshake(b []byte) bool {
-	for len(b) >= recordHead {
-		if b[0] == typeHandshake && late(binary.BigEndian.Uint64(b[3:])) {
+// hasLateHandshakeRecord reports whether a datagram contains a handshake record numbered maxHandshakeRecords or higher. The
+// DTLS library accepts each record number only once, so dropping such records bounds the library's memory use.
+func hasLateHandshakeRecord(b []byte) bool {
+	for len(b) >= recordHeaderSize {
+		if b[0] == typeHandshake && isLateRecordNumber(binary.BigEndian.Uint64(b[3:])) {
 			return true
 		}
-		head := recordHead
+		head := recordHeaderSize
 		if b[0] == typeWithID {
 			head += idSize
 		}
@@ -54,26 +54,28 @@ func lateHandshake(b []byte) bool {
 	return false
 }
 
-// late reports whether a record number is too high for a handshake. It ignores the first 16 bits, which are the epoch.
-func late(number uint64) bool { return number<<16>>16 >= maxHandshake }
+// isLateRecordNumber reports whether a record number is too high for a handshake. It ignores the first 16 bits, which are
+// the epoch.
+func isLateRecordNumber(number uint64) bool { return number<<16>>16 >= maxHandshakeRecords }
 
-// offered lists the cipher suites that clients may use.
-var offered = []ciphersuite.ID{
+// offeredSuites lists the cipher suites that clients may use.
+var offeredSuites = []ciphersuite.ID{
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, ciphersuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// suites is the DTLS library's internal table of cipher suites. It is accessed by linkname because the library has no option
-// to replace a built-in suite.
+// builtinSuites is the DTLS library's internal table of cipher suites. It is accessed by linkname because the library has no
+// option to replace a built-in suite.
 //
-//go:linkname suites github.com/pion/dtls/v4/internal/ciphersuite.builtinCipherSuites
-var suites map[ciphersuite.ID]ciphersuite.Suite
+//go:linkname builtinSuites github.com/pion/dtls/v4/internal/ciphersuite.builtinCipherSuites
+var builtinSuites map[ciphersuite.ID]ciphersuite.Suite
 
-// filterSuites wraps each offered suite in a filteredSuite. It panics if a library update has moved the table.
-var filterSuites = sync.OnceFunc(func() {
-	for _, id := range offered {
-		suites[id] = filteredSuite{suites[id].(ciphersuite.ConnectionSuite)}
+// installSuiteFilters wraps each offered cipher suite in a filteredSuite. It panics if an update of the DTLS library has
+// moved builtinCipherSuites.
+var installSuiteFilters = sync.OnceFunc(func() {
+	for _, id := range offeredSuites {
+		builtinSuites[id] = filteredSuite{builtinSuites[id].(ciphersuite.ConnectionSuite)}
 	}
 })
 
@@ -91,15 +93,15 @@ type filteredRecords struct{ ciphersuite.Protection }
 // Open decrypts a record. It returns an error for a late handshake record, which makes the DTLS library drop the record.
 func (s filteredRecords) Open(r ciphersuite.Record, sealed []byte) ([]byte, error) {
 	b, err := s.Protection.Open(r, sealed)
-	if err == nil && late(r.RecordNumber()) && hidesHandshake(r, b) {
+	if err == nil && isLateRecordNumber(r.RecordNumber()) && isHandshakeWithID(r, b) {
 		return nil, ciphersuite.ErrAuthenticationFailed
 	}
 	return b, err
 }
 
-// hidesHandshake reports whether r is a handshake record with a connection ID. The real content type of such a record is the
-// last nonzero byte of its plaintext b.
-func hidesHandshake(r ciphersuite.Record, b []byte) bool {
+// isHandshakeWithID reports whether r is a handshake record with a connection ID. The real content type of such a record is
+// the last nonzero byte of its plaintext b.
+func isHandshakeWithID(r ciphersuite.Record, b []byte) bool {
 	if !bytes.HasSuffix(bytes.TrimRight(b, "\x00"), []byte{typeHandshake}) {
 		return false
 	}

@@ -28,7 +28,7 @@ func handshakeRecord(number uint64, message []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(message))), message...)
 }
 
-func heap() int {
+func heapInUse() int {
 	runtime.GC()
 	runtime.GC() // sync.Pool frees its buffers only in the second cycle
 	var m runtime.MemStats
@@ -51,66 +51,67 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sealCertificatesAsHandshake(t)
-			n, socket := serve(t, nil), udpSocket(t)
+			n, socket := startNode(t, nil), udpSocket(t)
 			conn, err := dial(t, socket, n.addr)
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := started(t, conn)
-			echo(t, s, "before")
-			before := heap()
+			s := startTestStream(t, conn)
+			mustEcho(t, s, "before")
+			before := heapInUse()
 			for i := range 2_000 {
 				if err := write(conn, socket, n.addr, i); err != nil {
 					t.Fatal(err)
 				}
 				if i%50 == 0 {
-					echo(t, s, "between") // the echo proves that the node has read the earlier records
+					mustEcho(t, s, "between") // the echo proves that the node has read the earlier records
 				}
 			}
-			if took := heap() - before; took > 500<<10 {
+			if took := heapInUse() - before; took > 500<<10 {
 				t.Errorf("the node keeps %d KiB for one client", took>>10)
 			}
-			echo(t, s, "after"+string(rune(typeHandshake))) // the last byte mimics a handshake record
+			mustEcho(t, s, "after"+string(rune(typeHandshake))) // the last byte mimics a handshake record
 		})
 	}
 }
 
 func TestLateHandshakeRecordIsFoundBehindOthers(t *testing.T) {
-	late := handshakeRecord(maxHandshake, handshakeMessage(100))
+	late := handshakeRecord(maxHandshakeRecords, handshakeMessage(100))
 	withID := append([]byte{typeWithID, 0xfe, 0xfd, 0, 1, 0, 0, 0, 0, 1, 0}, make([]byte, idSize)...)
 	withID = append(withID, 0, 3, 1, 2, 3)
 	for name, first := range map[string][]byte{"handshake": handshakeRecord(0, handshakeMessage(0)), "with a connection id": withID} {
-		if lateHandshake(first) {
+		if hasLateHandshakeRecord(first) {
 			t.Errorf("%s: dropped alone", name)
 		}
-		if !lateHandshake(append(first, late...)) {
+		if !hasLateHandshakeRecord(append(first, late...)) {
 			t.Errorf("%s: the late record behind it was not found", name)
 		}
 	}
 }
 
-// sealCertificatesAsHandshake makes clients encrypt datagrams that begin with typeCertificate as handshake records.
+// sealCertificatesAsHandshake lets a test client forge encrypted handshake records. Any datagram that begins with
+// typeCertificate is then sent with the handshake content type.
 func sealCertificatesAsHandshake(t *testing.T) {
-	filterSuites()
-	id := offered[0]
-	suite := suites[id].(ciphersuite.ConnectionSuite)
-	suites[id] = lyingSuite{suite}
-	t.Cleanup(func() { suites[id] = suite })
+	installSuiteFilters()
+	id := offeredSuites[0]
+	suite := builtinSuites[id].(ciphersuite.ConnectionSuite)
+	builtinSuites[id] = forgingSuite{suite}
+	t.Cleanup(func() { builtinSuites[id] = suite })
 }
 
-type lyingSuite struct{ ciphersuite.ConnectionSuite }
+type forgingSuite struct{ ciphersuite.ConnectionSuite }
 
-func (s lyingSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ciphersuite.Protection, error) {
+func (s forgingSuite) NewConnectionProtection(keys ciphersuite.KeyMaterial) (ciphersuite.Protection, error) {
 	p, err := s.ConnectionSuite.NewConnectionProtection(keys)
 	if keys.Role() == ciphersuite.EndpointRoleClient {
-		p = lyingRecords{p}
+		p = forgingProtection{p}
 	}
 	return p, err
 }
 
-type lyingRecords struct{ ciphersuite.Protection }
+type forgingProtection struct{ ciphersuite.Protection }
 
-func (l lyingRecords) Seal(r ciphersuite.Record, b []byte) ([]byte, error) {
+func (l forgingProtection) Seal(r ciphersuite.Record, b []byte) ([]byte, error) {
 	if b[0] == typeCertificate {
 		b = bytes.Clone(b)
 		b[len(b)-1] = typeHandshake // with a connection ID, the type follows the content

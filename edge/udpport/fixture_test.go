@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -25,7 +25,7 @@ type node struct {
 	streams chan *Stream
 }
 
-func serve(t *testing.T, change func(*Config)) *node {
+func startNode(t *testing.T, change func(*Config)) *node {
 	t.Helper()
 	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
@@ -34,7 +34,7 @@ func serve(t *testing.T, change func(*Config)) *node {
 		change(&cfg)
 	}
 	var err error
-	n.Port, err = New(cfg, Deps{Native: n.echo, Certificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	n.Port, err = New(cfg, Deps{ServeNative: n.echo, Certificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		pair := &https.TLS.Certificates[0]
 		return pair, hello.SupportsCertificate(pair) // a node with several certificates runs the same check
 	}})
@@ -72,14 +72,14 @@ func udpSocket(t *testing.T) *net.UDPConn {
 	return socket
 }
 
-// connect performs a DTLS handshake with the node at addr.
+// connect performs a DTLS handshake with the node at addr, and returns the client's Stream.
 func connect(t *testing.T, addr net.Addr, more ...dtls.ClientOption) (*Stream, error) {
 	t.Helper()
 	conn, err := dial(t, udpSocket(t), addr, more...)
 	if err != nil {
 		return nil, err
 	}
-	return started(t, conn), nil
+	return startTestStream(t, conn), nil
 }
 
 // dial is like connect, but returns the raw datagram connection.
@@ -93,7 +93,7 @@ func dial(t *testing.T, socket net.PacketConn, addr net.Addr, more ...dtls.Clien
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
@@ -102,15 +102,15 @@ func dial(t *testing.T, socket net.PacketConn, addr net.Addr, more ...dtls.Clien
 	return conn, nil
 }
 
-func started(t *testing.T, conn net.Conn) *Stream {
-	s := client(conn)
+func startTestStream(t *testing.T, conn net.Conn) *Stream {
+	s := startClientStream(conn)
 	t.Cleanup(func() { _ = s.Close() })
-	_ = s.SetDeadline(time.Now().Add(patience))
+	_ = s.SetDeadline(time.Now().Add(testTimeout))
 	return s
 }
 
-// echo sends a message on the stream and waits for it to come back.
-func echo(t *testing.T, s *Stream, message string) {
+// mustEcho sends a message on the stream, and fails the test unless the node echoes the message.
+func mustEcho(t *testing.T, s *Stream, message string) {
 	t.Helper()
 	wrote := make(chan error, 1)
 	go func() {
@@ -135,7 +135,7 @@ func plainDial(t *testing.T, n *node) *plainClient {
 	}
 	c := &plainClient{Conn: nc}
 	b := make([]byte, idSize+1)
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(testTimeout))
 	_, _ = nc.Write(make([]byte, idSize))
 	if size, err := nc.Read(b); err != nil || size != idSize {
 		t.Fatalf("the node sent %d bytes for an id: %v", size, err)
@@ -155,7 +155,7 @@ func (c *plainClient) Write(p []byte) (int, error) {
 }
 
 func (c *plainClient) Read(p []byte) (int, error) {
-	b := make([]byte, maxRead)
+	b := make([]byte, readBufferSize)
 	n, err := c.Conn.Read(b)
 	if err != nil {
 		return 0, err

@@ -22,29 +22,29 @@ type packet struct {
 	at time.Time
 }
 
-// end is one end of an in-memory network path. It drops, delays and reorders datagrams pseudo-randomly.
-type end struct {
-	net.Conn // nil, so unexpected calls panic
-	mu       sync.Mutex
-	random   *rand.Rand
-	in, out  chan packet
-	closed   chan struct{}
-	delay    time.Duration
-	jitter   time.Duration
-	lossy    float64
-	takes    func(datagram []byte) []byte
+// lossyConn is one end of an in-memory network path. It drops, delays and reorders datagrams pseudo-randomly.
+type lossyConn struct {
+	net.Conn   // nil, so unexpected calls panic
+	mu         sync.Mutex
+	random     *rand.Rand
+	in, out    chan packet
+	closed     chan struct{}
+	delay      time.Duration
+	jitter     time.Duration
+	lossRate   float64
+	readFilter func(datagram []byte) []byte
 }
 
-// path returns the two ends of an in-memory network path with a one-way latency of 20 ms.
-func path(seed uint64) (a, b *end) {
+// newLossyPath returns the two ends of an in-memory network path with a one-way latency of 20 ms.
+func newLossyPath(seed uint64) (a, b *lossyConn) {
 	there, back := make(chan packet, 10_000), make(chan packet, 10_000)
 	random := rand.New(rand.NewPCG(seed, 0))
-	a = &end{random: random, in: back, out: there, closed: make(chan struct{}), delay: 20 * time.Millisecond}
-	b = &end{random: rand.New(rand.NewPCG(seed, 1)), in: there, out: back, closed: make(chan struct{}), delay: a.delay}
+	a = &lossyConn{random: random, in: back, out: there, closed: make(chan struct{}), delay: 20 * time.Millisecond}
+	b = &lossyConn{random: rand.New(rand.NewPCG(seed, 1)), in: there, out: back, closed: make(chan struct{}), delay: a.delay}
 	return a, b
 }
 
-func (e *end) Read(p []byte) (int, error) {
+func (e *lossyConn) Read(p []byte) (int, error) {
 	select {
 	case d := <-e.in:
 		select {
@@ -53,8 +53,8 @@ func (e *end) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 		b := d.b
-		if e.takes != nil {
-			b = e.takes(b)
+		if e.readFilter != nil {
+			b = e.readFilter(b)
 		}
 		return copy(p, b), nil
 	case <-e.closed:
@@ -69,17 +69,18 @@ func inFakeTime(t *testing.T, f func(t *testing.T)) {
 	synctest.Test(t, f)
 }
 
-// dropOutOfOrder makes a receiver drop out-of-order bytes and acknowledge them as duplicates.
+// dropOutOfOrder returns a filter that simulates a client without a reordering buffer. The filter replaces out-of-order
+// segments with duplicates, so that the client still sends an acknowledgement.
 func dropOutOfOrder() func([]byte) []byte {
 	next := uint64(0)
 	return func(b []byte) []byte {
-		offset, size := binary.BigEndian.Uint64(b[9:]), uint64(len(b)-headSize)
+		offset, size := binary.BigEndian.Uint64(b[9:]), uint64(len(b)-segmentHeaderSize)
 		if size > 0 && offset > next {
 			if next == 0 {
 				return nil
 			}
 			binary.BigEndian.PutUint64(b[9:], next-1)
-			return b[:headSize+1]
+			return b[:segmentHeaderSize+1]
 		}
 		if offset <= next {
 			next = max(next, offset+size)
@@ -88,10 +89,10 @@ func dropOutOfOrder() func([]byte) []byte {
 	}
 }
 
-func (e *end) Write(p []byte) (int, error) {
+func (e *lossyConn) Write(p []byte) (int, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.random.Float64() < e.lossy {
+	if e.random.Float64() < e.lossRate {
 		return len(p), nil
 	}
 	d := packet{bytes.Clone(p), time.Now().Add(e.delay)}
@@ -103,7 +104,7 @@ func (e *end) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (e *end) Close() error {
+func (e *lossyConn) Close() error {
 	select {
 	case <-e.closed:
 	default:
@@ -112,17 +113,17 @@ func (e *end) Close() error {
 	return nil
 }
 
-func run(conn net.Conn) *Stream {
+func startNodeStream(conn net.Conn) *Stream {
 	s := newStream(conn, 10*time.Second, new(atomic.Uint64))
-	go s.run()
+	go s.readLoop()
 	return s
 }
 
-// client starts a Stream on conn with the 64 KiB send window that clients use.
-func client(conn net.Conn) *Stream {
+// startClientStream starts a Stream on conn with the 64 KiB send window that clients use.
+func startClientStream(conn net.Conn) *Stream {
 	s := newStream(conn, 10*time.Second, new(atomic.Uint64))
-	s.out.most = 64 << 10
-	go s.run()
+	s.out.windowLimit = 64 << 10
+	go s.readLoop()
 	return s
 }
 
@@ -156,9 +157,9 @@ func exchange(t *testing.T, a, b *Stream, size int) {
 
 func TestLossDelaysNoLaterUnreliableMessage(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		near, far := path(1)
-		near.lossy, far.lossy = .05, .05
-		a, b := run(near), client(far)
+		near, far := newLossyPath(1)
+		near.lossRate, far.lossRate = .05, .05
+		a, b := startNodeStream(near), startClientStream(far)
 		defer a.Close()
 		defer b.Close()
 		sent := make([]time.Time, 1_000)
@@ -204,12 +205,12 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(5) {
 				inFakeTime(t, func(t *testing.T) {
-					near, far := path(seed)
-					near.lossy, far.lossy, near.jitter, far.jitter = c.lossy, c.lossy, c.jitter, c.jitter
+					near, far := newLossyPath(seed)
+					near.lossRate, far.lossRate, near.jitter, far.jitter = c.lossy, c.lossy, c.jitter, c.jitter
 					if c.forgets {
-						far.takes = dropOutOfOrder()
+						far.readFilter = dropOutOfOrder()
 					}
-					a, b := run(near), client(far)
+					a, b := startNodeStream(near), startClientStream(far)
 					began := time.Now()
 					exchange(t, a, b, 1<<20)
 					took := time.Since(began)
@@ -227,8 +228,8 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 
 func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		near, far := path(1)
-		s := run(near)
+		near, far := newLossyPath(1)
+		s := startNodeStream(near)
 		go func() { // the peer sends datagrams but never acknowledges the stream
 			for {
 				if _, err := far.Write([]byte{kindUnreliable, 1}); err != nil || s.Await() != nil {
@@ -248,8 +249,8 @@ func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
 
 func TestWriterWaitsForASlowReader(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		near, far := path(1)
-		a, b := run(near), client(far)
+		near, far := newLossyPath(1)
+		a, b := startNodeStream(near), startClientStream(far)
 		defer a.Close()
 		defer b.Close()
 		_ = a.SetWriteDeadline(time.Now().Add(5 * time.Second))
@@ -268,9 +269,9 @@ func TestWriterWaitsForASlowReader(t *testing.T) {
 
 func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		near, far := path(3)
-		near.lossy = .3
-		a, b := run(near), client(far)
+		near, far := newLossyPath(3)
+		near.lossRate = .3
+		a, b := startNodeStream(near), startClientStream(far)
 		defer b.Close()
 		if _, err := a.Write(make([]byte, 10_000)); err != nil {
 			t.Fatal(err)
@@ -288,19 +289,19 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 // pipe.Conn.CloseAfterFlush must keep the stream open until the peer has received all bytes.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		near, far := path(1)
-		a, b := run(near), client(far)
+		near, far := newLossyPath(1)
+		a, b := startNodeStream(near), startClientStream(far)
 		defer b.Close()
 		c := pipe.NewConn(a, pipe.Options{Stall: 10 * time.Second})
 		defer c.Close()
-		near.lossy = 1
+		near.lossRate = 1
 		if _, err := c.Write(make([]byte, 10_000)); err != nil {
 			t.Fatal(err)
 		}
 		c.CloseAfterFlush(time.Second)
 		time.Sleep(5 * time.Second)
 		near.mu.Lock()
-		near.lossy = 0
+		near.lossRate = 0
 		near.mu.Unlock()
 		_ = b.SetReadDeadline(time.Now().Add(time.Minute))
 		if n, err := io.ReadFull(b, make([]byte, 10_000)); err != nil {

@@ -31,7 +31,7 @@ type plainListener struct {
 func listenPlain(socket net.PacketConn) *plainListener {
 	l := &plainListener{PacketConn: socket, accept: make(chan *plainConn), done: make(chan struct{}), conns: make(map[uint64]*plainConn)}
 	_, _ = rand.Read(l.key[:])
-	go l.read()
+	go l.readLoop()
 	return l
 }
 
@@ -52,9 +52,9 @@ func (l *plainListener) Close() error {
 
 func (l *plainListener) Addr() net.Addr { return l.LocalAddr() }
 
-func (l *plainListener) read() {
+func (l *plainListener) readLoop() {
 	defer func() { _ = l.Close() }()
-	b := make([]byte, maxRead)
+	b := make([]byte, readBufferSize)
 	for {
 		n, from, err := l.ReadFrom(b)
 		if err != nil {
@@ -67,10 +67,10 @@ func (l *plainListener) read() {
 		if id == 0 {
 			var nonce [4]byte
 			_, _ = rand.Read(nonce[:])
-			_, _ = l.WriteTo(binary.BigEndian.AppendUint64(nil, l.idFor(from, binary.BigEndian.Uint32(nonce[:]))), from)
+			_, _ = l.WriteTo(binary.BigEndian.AppendUint64(nil, l.connectionID(from, binary.BigEndian.Uint32(nonce[:]))), from)
 			continue
 		}
-		if c := l.find(id, from, b[idSize:n]); c != nil {
+		if c := l.findOrCreateConn(id, from, b[idSize:n]); c != nil {
 			select {
 			case c.in <- append(pipe.TakeBuffer(n), b[idSize:n]...):
 			default: // drop the datagram if the queue is full
@@ -79,27 +79,28 @@ func (l *plainListener) read() {
 	}
 }
 
-// idFor returns a connection ID that is valid only for addr. The ID holds the nonce and a MAC, so the listener can verify it
-// without storing state.
-func (l *plainListener) idFor(addr net.Addr, nonce uint32) uint64 {
+// connectionID returns an ID that is valid only for addr. The ID holds the nonce and a MAC, so verification needs no
+// per-client state.
+func (l *plainListener) connectionID(addr net.Addr, nonce uint32) uint64 {
 	mac := hmac.New(sha256.New, l.key[:])
 	_ = binary.Write(mac, binary.BigEndian, nonce)
 	_, _ = io.WriteString(mac, addr.String())
 	return uint64(nonce)<<32 | uint64(binary.BigEndian.Uint32(mac.Sum(nil))) | 1
 }
 
-// find returns the connection that a datagram belongs to, or nil. It creates the connection if the datagram starts a stream.
-func (l *plainListener) find(id uint64, from net.Addr, datagram []byte) *plainConn {
+// findOrCreateConn returns the connection that a datagram belongs to, or nil. It creates the connection if the datagram
+// starts a stream.
+func (l *plainListener) findOrCreateConn(id uint64, from net.Addr, datagram []byte) *plainConn {
 	l.mu.Lock()
 	c := l.conns[id]
 	l.mu.Unlock()
 	if c != nil && c.addr.String() == from.String() {
 		return c
 	}
-	if c != nil || l.idFor(from, uint32(id>>32)) != id || !startsStream(datagram) {
+	if c != nil || l.connectionID(from, uint32(id>>32)) != id || !startsStream(datagram) {
 		return nil
 	}
-	c = &plainConn{l: l, id: id, addr: from, in: make(chan []byte, maxWaiting), done: make(chan struct{})}
+	c = &plainConn{l: l, id: id, addr: from, in: make(chan []byte, receiveQueueSize), done: make(chan struct{})}
 	l.mu.Lock()
 	l.conns[id] = c
 	l.mu.Unlock()
@@ -112,7 +113,7 @@ func (l *plainListener) find(id uint64, from net.Addr, datagram []byte) *plainCo
 
 // startsStream reports whether a datagram has the first bytes of a stream.
 func startsStream(b []byte) bool {
-	return len(b) > headSize && b[0] == kindStream && binary.BigEndian.Uint64(b[9:]) == 0
+	return len(b) > segmentHeaderSize && b[0] == kindStream && binary.BigEndian.Uint64(b[9:]) == 0
 }
 
 type plainConn struct {

@@ -44,38 +44,45 @@ func Default() Config {
 type Deps struct {
 	// Certificate returns the certificate to present to a client. It may be nil if Config.Plain is set.
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// Native serves a client. It may return before the connection ends.
-	Native func(ctx context.Context, s *Stream)
+	// ServeNative is called in a new goroutine for each client. It may return before the connection ends.
+	ServeNative func(ctx context.Context, s *Stream)
 }
 
 // Port accepts clients from UDP sockets.
 type Port struct {
 	cfg   Config
-	d     Deps
+	deps  Deps
 	count struct {
-		evicted, failed, again atomic.Uint64
+		evicted, failed, retransmits atomic.Uint64
 	}
-	half ratelimit.HalfOpen[*context.CancelFunc]
+	halfOpen ratelimit.HalfOpen[*context.CancelFunc]
 }
 
 // New validates cfg and d, and returns a Port.
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
-	case d.Native == nil || d.Certificate == nil && !cfg.Plain:
-		return nil, errors.New("create UDP port: Deps.Native is required, and so is Deps.Certificate unless Config.Plain is set")
-	case cfg.Handshake <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Stall <= 0:
-		return nil, errors.New("create UDP port: Handshake, MaxHalfOpen and Stall must be positive")
+	case d.ServeNative == nil:
+		return nil, errors.New("udpport: Deps.ServeNative is required")
+	case d.Certificate == nil && !cfg.Plain:
+		return nil, errors.New("udpport: Deps.Certificate is required unless Config.Plain is set")
+	case cfg.Handshake <= 0:
+		return nil, fmt.Errorf("udpport: Config.Handshake must be positive, got %v", cfg.Handshake)
+	case cfg.MaxHalfOpen <= 0:
+		return nil, fmt.Errorf("udpport: Config.MaxHalfOpen must be positive, got %v", cfg.MaxHalfOpen)
+	case cfg.Stall <= 0:
+		return nil, fmt.Errorf("udpport: Config.Stall must be positive, got %v", cfg.Stall)
 	}
-	boundQueues()
-	filterSuites()
-	return &Port{cfg: cfg, d: d}, nil
+	limitPacketQueues()
+	installSuiteFilters()
+	return &Port{cfg: cfg, deps: d}, nil
 }
 
-// boundQueues limits each connection's packet queue. The DTLS library has no option for this, and its default is unbounded.
-var boundQueues = sync.OnceFunc(func() { dtlsnet.PacketBufferRingbufferSize = maxWaiting })
+// limitPacketQueues caps the DTLS library's per-connection packet queues, which are unbounded by default. The library
+// exposes this limit only as a global variable.
+var limitPacketQueues = sync.OnceFunc(func() { dtlsnet.PacketBufferRingbufferSize = receiveQueueSize })
 
-// maxWaiting is the capacity of a client's receive queue, in datagrams.
-const maxWaiting = 128
+// receiveQueueSize is the capacity of a client's receive queue, in datagrams.
+const receiveQueueSize = 128
 
 // Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
@@ -98,7 +105,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 			}
 			return fmt.Errorf("accept UDP clients: %w", err)
 		}
-		clients.Go(func() { p.serve(ctx, conn) })
+		clients.Go(func() { p.serveConn(ctx, conn) })
 	}
 }
 
@@ -109,27 +116,27 @@ func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 	return dtls.Listen(
 		filteredSocket{socket},
 		dtls.WithGetCertificate(func(hello *dtls.ClientHelloInfo) (*tls.Certificate, error) {
-			return p.d.Certificate(asTLS(hello, socket))
+			return p.deps.Certificate(toTLSClientHello(hello, socket))
 		}),
-		// DTLS 1.3 could deadlock. With that version, the library's Write may wait for the reading goroutine, which itself
-		// writes acknowledgements.
+		// Stay on DTLS 1.2 to avoid a deadlock. With DTLS 1.3, the library's Write may wait for the reading goroutine, which
+		// itself calls Write to send acknowledgements.
 		dtls.WithMaxVersion(protocol.Version1_2),
-		dtls.WithCipherSuites(offered...),
+		dtls.WithCipherSuites(offeredSuites...),
 		dtls.WithSupportedProtocols(Native),
 		dtls.WithConnectionID(dtls.RandomCIDGenerator(idSize), dtls.CIDPathMigrationRRC),
-		dtls.WithReceiveBufferSize(maxRead),
+		dtls.WithReceiveBufferSize(readBufferSize),
 		dtls.WithLoggerFactory(&logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}),
 	)
 }
 
-// asTLS converts a DTLS ClientHello, so that crypto/tls can select a certificate. The DTLS library does not expose the
-// client's signature schemes and curves, so asTLS assumes common values. The library checks the real values itself.
-func asTLS(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloInfo {
+// toTLSClientHello converts a DTLS ClientHello, so that crypto/tls can select a certificate. The DTLS library hides the
+// client's signature schemes and curves, so the result lists common values. The library checks the real values itself.
+func toTLSClientHello(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloInfo {
 	info := &tls.ClientHelloInfo{
 		ServerName: hello.ServerName, SupportedVersions: []uint16{tls.VersionTLS12}, SupportedPoints: []uint8{0},
 		SupportedCurves:  []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384},
 		SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256, tls.ECDSAWithP384AndSHA384, tls.PSSWithSHA256, tls.PKCS1WithSHA256},
-		Conn:             addressOnly{addr: socket.LocalAddr()},
+		Conn:             addrOnlyConn{addr: socket.LocalAddr()},
 	}
 	for _, suite := range hello.CipherSuites {
 		info.CipherSuites = append(info.CipherSuites, uint16(suite))
@@ -137,16 +144,16 @@ func asTLS(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloI
 	return info
 }
 
-// addressOnly is a stub for tls.ClientHelloInfo.Conn. All methods except LocalAddr and RemoteAddr panic.
-type addressOnly struct {
+// addrOnlyConn is a stub for tls.ClientHelloInfo.Conn. All methods except LocalAddr and RemoteAddr panic.
+type addrOnlyConn struct {
 	net.Conn
 	addr net.Addr
 }
 
-func (a addressOnly) LocalAddr() net.Addr  { return a.addr }
-func (a addressOnly) RemoteAddr() net.Addr { return a.addr }
+func (a addrOnlyConn) LocalAddr() net.Addr  { return a.addr }
+func (a addrOnlyConn) RemoteAddr() net.Addr { return a.addr }
 
-func (p *Port) serve(ctx context.Context, conn net.Conn) {
+func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	var rtt time.Duration
 	if secure, ok := conn.(*dtls.Conn); ok {
@@ -160,11 +167,11 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 			rtt = took / 2 // the handshake takes two round trips: the cookie exchange and the key exchange
 		}
 	}
-	s := newStream(conn, p.cfg.Stall, &p.count.again)
+	s := newStream(conn, p.cfg.Stall, &p.count.retransmits)
 	s.rtt = rtt
 	var handler sync.WaitGroup
-	handler.Go(func() { p.d.Native(ctx, s) })
-	s.run()
+	handler.Go(func() { p.deps.ServeNative(ctx, s) })
+	s.readLoop()
 	handler.Wait()
 }
 
@@ -172,18 +179,18 @@ func (p *Port) serve(ctx context.Context, conn net.Conn) {
 func (p *Port) handshake(ctx context.Context, conn *dtls.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Handshake)
 	defer cancel()
-	if evicted, ok := p.half.Add(&cancel, p.cfg.MaxHalfOpen); ok {
+	if evicted, ok := p.halfOpen.Add(&cancel, p.cfg.MaxHalfOpen); ok {
 		(*evicted)()
 		p.count.evicted.Add(1)
 	}
-	defer p.half.Remove(&cancel)
+	defer p.halfOpen.Remove(&cancel)
 	return conn.HandshakeContext(ctx)
 }
 
 // Collect emits the port's counters.
 func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("udp_half_open", float64(p.half.Len()))
+	emit("udp_half_open", float64(p.halfOpen.Len()))
 	emit("udp_handshakes_failed_total", float64(p.count.failed.Load()))
 	emit("udp_handshakes_evicted_total", float64(p.count.evicted.Load()))
-	emit("udp_datagrams_repeated_total", float64(p.count.again.Load()))
+	emit("udp_datagrams_repeated_total", float64(p.count.retransmits.Load()))
 }

@@ -16,14 +16,14 @@ import (
 )
 
 func TestStreamAndDatagramsGoBothWays(t *testing.T) {
-	n := serve(t, nil)
+	n := startNode(t, nil)
 	for _, version := range []protocol.Version{protocol.Version1_2, protocol.Version1_3} {
 		s, err := connect(t, n.addr, dtls.WithMinVersion(protocol.Version1_2), dtls.WithMaxVersion(version))
 		if err != nil {
 			t.Fatal(err)
 		}
-		echo(t, s, "hello")
-		echo(t, s, strings.Repeat("long ", 100_000))
+		mustEcho(t, s, "hello")
+		mustEcho(t, s, strings.Repeat("long ", 100_000))
 		got := make(chan []byte, 1)
 		s.OnDatagram(func(b []byte) { got <- bytes.Clone(b) })
 		sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
@@ -33,7 +33,7 @@ func TestStreamAndDatagramsGoBothWays(t *testing.T) {
 			if !bytes.Equal(b, sent) {
 				t.Errorf("%d bytes came back", len(b))
 			}
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Error("no datagram came back")
 		}
 
@@ -41,13 +41,13 @@ func TestStreamAndDatagramsGoBothWays(t *testing.T) {
 }
 
 func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
-	n := serve(t, nil)
+	n := startNode(t, nil)
 	if _, err := connect(t, n.addr, dtls.WithSupportedProtocols("coap")); err == nil {
 		t.Error("it connected")
 	}
 }
 
-func hello(t *testing.T) []byte {
+func captureClientHello(t *testing.T) []byte {
 	t.Helper()
 	trap := udpSocket(t)
 	conn, err := dtls.Client(udpSocket(t), trap.LocalAddr(), dtls.WithInsecureSkipVerify(true), dtls.WithSupportedProtocols(Native))
@@ -59,7 +59,7 @@ func hello(t *testing.T) []byte {
 		defer close(done)
 		_ = conn.Handshake()
 	}()
-	b := make([]byte, maxRead)
+	b := make([]byte, readBufferSize)
 	size, _, err := trap.ReadFrom(b)
 	if err != nil {
 		t.Fatal(err)
@@ -71,19 +71,19 @@ func hello(t *testing.T) []byte {
 
 func TestAmplificationIsAtMostThreefold(t *testing.T) {
 	const handshake = 3 * time.Second // long enough to include any retransmissions
-	first := hello(t)
+	first := captureClientHello(t)
 	for name, c := range map[string]struct {
 		plain bool
 		send  []byte
 	}{"DTLS": {false, first}, "plain": {true, make([]byte, idSize)}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, func(cfg *Config) { cfg.Plain, cfg.Handshake = c.plain, handshake })
+			n := startNode(t, func(cfg *Config) { cfg.Plain, cfg.Handshake = c.plain, handshake })
 			out := udpSocket(t)
 			if _, err := out.WriteTo(c.send, n.addr); err != nil {
 				t.Fatal(err)
 			}
-			got, b := 0, make([]byte, maxRead)
+			got, b := 0, make([]byte, readBufferSize)
 			_ = out.SetReadDeadline(time.Now().Add(handshake + time.Second))
 			for {
 				size, err := out.Read(b)
@@ -102,17 +102,17 @@ func TestAmplificationIsAtMostThreefold(t *testing.T) {
 
 func TestUnfinishedHandshakesAreLimitedAndKeepNoClientOut(t *testing.T) {
 	const most = 20
-	n := serve(t, func(cfg *Config) { cfg.MaxHalfOpen, cfg.Handshake = most, time.Minute })
-	first := hello(t)
+	n := startNode(t, func(cfg *Config) { cfg.MaxHalfOpen, cfg.Handshake = most, time.Minute })
+	first := captureClientHello(t)
 	for range 3 * most {
 		out := udpSocket(t)
 		if _, err := out.WriteTo(first, n.addr); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := out.Read(make([]byte, maxRead)); err != nil { // the node has begun the handshake
+		if _, err := out.Read(make([]byte, readBufferSize)); err != nil { // the node has begun the handshake
 			t.Fatal(err)
 		}
-		if half := n.half.Len(); half > most {
+		if half := n.halfOpen.Len(); half > most {
 			t.Fatalf("%d handshakes are unfinished", half)
 		}
 	}
@@ -123,12 +123,12 @@ func TestUnfinishedHandshakesAreLimitedAndKeepNoClientOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	echo(t, s, "hello")
+	mustEcho(t, s, "hello")
 }
 
 func TestUnfinishedHandshakeEndsInTime(t *testing.T) {
-	n := serve(t, func(cfg *Config) { cfg.Handshake = 50 * time.Millisecond })
-	if _, err := udpSocket(t).WriteTo(hello(t), n.addr); err != nil {
+	n := startNode(t, func(cfg *Config) { cfg.Handshake = 50 * time.Millisecond })
+	if _, err := udpSocket(t).WriteTo(captureClientHello(t), n.addr); err != nil {
 		t.Fatal(err)
 	}
 	for n.count.failed.Load() == 0 {
@@ -139,18 +139,18 @@ func TestUnfinishedHandshakeEndsInTime(t *testing.T) {
 func TestRandomPacketsDisturbNothing(t *testing.T) {
 	for name, plain := range map[string]bool{"DTLS": false, "plain": true} {
 		t.Run(name, func(t *testing.T) {
-			n := serve(t, func(cfg *Config) { cfg.Plain = plain })
+			n := startNode(t, func(cfg *Config) { cfg.Plain = plain })
 			var s *Stream
 			if plain {
-				s = started(t, plainDial(t, n))
+				s = startTestStream(t, plainDial(t, n))
 			} else {
 				var err error
 				if s, err = connect(t, n.addr); err != nil {
 					t.Fatal(err)
 				}
 			}
-			echo(t, s, "before")
-			random, outsider, first := rand.New(rand.NewPCG(1, 2)), udpSocket(t), hello(t)
+			mustEcho(t, s, "before")
+			random, outsider, first := rand.New(rand.NewPCG(1, 2)), udpSocket(t), captureClientHello(t)
 			for i := range 3_000 {
 				b := make([]byte, random.IntN(1400))
 				for i := range b {
@@ -163,35 +163,35 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 				_, _ = out.WriteTo(b, n.addr)
 				_, _ = s.conn.Write(b) // also send the garbage over an established connection
 				if i%100 == 0 {
-					echo(t, s, "between")
+					mustEcho(t, s, "between")
 				}
 			}
-			_, _ = s.conn.Write(make([]byte, 2*maxRead)) // this datagram exceeds the node's read buffer
-			echo(t, s, "after")
+			_, _ = s.conn.Write(make([]byte, 2*readBufferSize)) // this datagram exceeds the node's read buffer
+			mustEcho(t, s, "after")
 		})
 	}
 }
 
 func TestConnectionSurvivesANewAddress(t *testing.T) {
-	n := serve(t, nil)
+	n := startNode(t, nil)
 	r := startRelay(t, n.addr)
 	s, err := connect(t, r.in.LocalAddr())
 	if err != nil {
 		t.Fatal(err)
 	}
-	echo(t, s, "before")
+	mustEcho(t, s, "before")
 	served := <-n.streams
 	for range 3 {
 		before := served.RemoteAddr().String()
 		r.rebind()
 		for served.RemoteAddr().String() == before {
-			echo(t, s, "from elsewhere")
+			mustEcho(t, s, "from elsewhere")
 		}
 	}
 }
 
-// relay is a NAT between one client and a node.
-type relay struct {
+// natRelay forwards datagrams between one client and a node, and rewrites the source address like a NAT.
+type natRelay struct {
 	t      *testing.T
 	in     *net.UDPConn
 	target *net.UDPAddr
@@ -202,11 +202,11 @@ type relay struct {
 	client net.Addr
 }
 
-func startRelay(t *testing.T, target *net.UDPAddr) *relay {
-	r := &relay{t: t, in: udpSocket(t), target: target}
+func startRelay(t *testing.T, target *net.UDPAddr) *natRelay {
+	r := &natRelay{t: t, in: udpSocket(t), target: target}
 	r.rebind()
 	r.wg.Go(func() {
-		b := make([]byte, maxRead)
+		b := make([]byte, readBufferSize)
 		for {
 			n, from, err := r.in.ReadFrom(b)
 			if err != nil {
@@ -227,7 +227,7 @@ func startRelay(t *testing.T, target *net.UDPAddr) *relay {
 }
 
 // rebind changes the client's source address.
-func (r *relay) rebind() {
+func (r *natRelay) rebind() {
 	out := udpSocket(r.t)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -236,7 +236,7 @@ func (r *relay) rebind() {
 	}
 	r.out = out
 	r.wg.Go(func() {
-		b := make([]byte, maxRead)
+		b := make([]byte, readBufferSize)
 		for {
 			n, err := out.Read(b)
 			if err != nil {
@@ -251,15 +251,15 @@ func (r *relay) rebind() {
 }
 
 func TestPlainClients(t *testing.T) {
-	n := serve(t, func(cfg *Config) { cfg.Plain = true })
+	n := startNode(t, func(cfg *Config) { cfg.Plain = true })
 	c := plainDial(t, n)
-	s := started(t, c)
-	echo(t, s, strings.Repeat("long ", 10_000))
+	s := startTestStream(t, c)
+	mustEcho(t, s, strings.Repeat("long ", 10_000))
 
 	other := plainDial(t, n) // an ID is valid for one address only
 	other.id = c.id
-	_, _ = other.Write(append([]byte{kindStream}, make([]byte, headSize)...))
-	echo(t, started(t, plainDial(t, n)), "hello")
+	_, _ = other.Write(append([]byte{kindStream}, make([]byte, segmentHeaderSize)...))
+	mustEcho(t, startTestStream(t, plainDial(t, n)), "hello")
 	if len(n.streams) != 2 {
 		t.Errorf("%d clients have connected", len(n.streams))
 	}
@@ -276,13 +276,13 @@ func TestSettingsWithoutALimitAreRefused(t *testing.T) {
 		cfg := Default()
 		cfg.Plain = true
 		change(&cfg)
-		if _, err := New(cfg, Deps{Native: new(node).echo}); err == nil {
+		if _, err := New(cfg, Deps{ServeNative: new(node).echo}); err == nil {
 			t.Errorf("New accepts %+v", cfg)
 		}
 	}
 }
 
-// One datagram must not cause a large allocation.
+// A single byte at a distant stream offset must not make the receiver allocate a large buffer.
 func TestByteFarAheadIsDropped(t *testing.T) {
 	var r receiver
 	r.store(maxAhead, []byte("x"))
@@ -290,7 +290,7 @@ func TestByteFarAheadIsDropped(t *testing.T) {
 		t.Errorf("one byte allocated a buffer of %d bytes", cap(r.buf))
 	}
 	r.store(maxAhead-1, []byte("x"))
-	if cap(r.buf) > maxAhead || len(r.later) != 1 {
+	if cap(r.buf) > maxAhead || len(r.outOfOrder) != 1 {
 		t.Errorf("one byte allocated a buffer of %d bytes", cap(r.buf))
 	}
 }
@@ -298,20 +298,20 @@ func TestByteFarAheadIsDropped(t *testing.T) {
 // FuzzDatagrams checks that a Stream's buffers stay bounded and its offsets stay consistent for any input.
 func FuzzDatagrams(f *testing.F) {
 	part := func(ack, offset byte, data string) []byte {
-		b := make([]byte, headSize)
+		b := make([]byte, segmentHeaderSize)
 		b[0], b[8], b[16] = kindStream, ack, offset
 		return append(b, data...)
 	}
 	f.Add(part(0, 0, "hello"), part(0, 7, "later"), part(0, 5, "!!"))
 	f.Add(part(200, 0, ""), []byte{kindUnreliable, 1, 2}, []byte{9})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
-		near, _ := path(1)
-		s := newStream(near, time.Second, &new(Port).count.again)
+		near, _ := newLossyPath(1)
+		s := newStream(near, time.Second, &new(Port).count.retransmits)
 		defer s.Close()
 		_, _ = s.Write(make([]byte, 100))
 		for _, d := range [][]byte{a, b, c, a, c, b} {
-			s.handle(d)
-			if len(s.in.buf) > maxUnread || len(s.in.later) > maxSpans || s.in.next < s.in.read || s.out.acked > s.out.sent {
+			s.handleDatagram(d)
+			if len(s.in.buf) > maxUnread || len(s.in.outOfOrder) > maxSpans || s.in.next < s.in.read || s.out.acked > s.out.sent {
 				t.Fatalf("after %x: %+v", d, s.in)
 			}
 			s.in.unread()
@@ -320,12 +320,12 @@ func FuzzDatagrams(f *testing.F) {
 }
 
 func TestRoundTripIsKnownAfterTheHandshake(t *testing.T) {
-	n := serve(t, nil)
+	n := startNode(t, nil)
 	began := time.Now()
 	if _, err := connect(t, n.addr); err != nil {
 		t.Fatal(err)
 	}
-	c := pipe.NewConn(<-n.streams, pipe.Options{Stall: patience})
+	c := pipe.NewConn(<-n.streams, pipe.Options{Stall: testTimeout})
 	defer c.Close()
 	if rtt, took := c.RTT(), time.Since(began); rtt > took || rtt == 0 && took < time.Second {
 		t.Errorf("the round trip is %v after a handshake of %v", rtt, took)

@@ -20,10 +20,10 @@ type span struct{ from, to uint64 }
 
 // receiver reassembles the peer's stream.
 type receiver struct {
-	read  uint64 // offset of the first unread byte
-	next  uint64 // offset of the first missing byte
-	buf   []byte // pooled buffer that starts at offset read
-	later []span // received ranges after next, sorted and disjoint
+	read       uint64 // offset of the first unread byte
+	next       uint64 // offset of the first missing byte
+	buf        []byte // pooled buffer that starts at offset read
+	outOfOrder []span // received ranges after next, sorted and disjoint
 }
 
 // store buffers b at the given stream offset. It returns false if b is a duplicate, is out of order, fills a gap, or does
@@ -37,16 +37,16 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 		b, offset = b[r.next-offset:], r.next
 	}
 	s := span{offset, end}
-	first := slices.IndexFunc(r.later, func(l span) bool { return l.to >= s.from })
+	first := slices.IndexFunc(r.outOfOrder, func(l span) bool { return l.to >= s.from })
 	if first < 0 {
-		first = len(r.later)
+		first = len(r.outOfOrder)
 	}
 	last := first
-	for ; last < len(r.later) && r.later[last].from <= s.to; last++ {
-		s = span{min(s.from, r.later[last].from), max(s.to, r.later[last].to)}
+	for ; last < len(r.outOfOrder) && r.outOfOrder[last].from <= s.to; last++ {
+		s = span{min(s.from, r.outOfOrder[last].from), max(s.to, r.outOfOrder[last].to)}
 	}
-	ordered = offset == r.next && len(r.later) == 0
-	if last == first && offset > r.next && len(r.later) == maxSpans {
+	ordered = offset == r.next && len(r.outOfOrder) == 0
+	if last == first && offset > r.next && len(r.outOfOrder) == maxSpans {
 		return false
 	}
 	if size := int(end - r.read); size > len(r.buf) {
@@ -54,10 +54,10 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	}
 	copy(r.buf[offset-r.read:], b)
 	if s.from > r.next {
-		r.later = slices.Replace(r.later, first, last, s)
+		r.outOfOrder = slices.Replace(r.outOfOrder, first, last, s)
 		return false
 	}
-	r.next, r.later = s.to, slices.Delete(r.later, first, last)
+	r.next, r.outOfOrder = s.to, slices.Delete(r.outOfOrder, first, last)
 	return ordered
 }
 

@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// maxPart is the maximum number of stream bytes in one datagram.
-	maxPart = 1150
-	// firstWindow and maxWindow are the initial and maximum congestion windows, in bytes.
-	firstWindow = 10 * maxPart
-	maxWindow   = 128 << 10
-	// duplicateAcks is the number of duplicate acknowledgements after which a datagram counts as lost.
-	duplicateAcks = 3
+	// maxSegmentSize is the maximum number of stream bytes in one datagram.
+	maxSegmentSize = 1150
+	// initialWindow and maxWindow are the initial and maximum congestion windows, in bytes.
+	initialWindow = 10 * maxSegmentSize
+	maxWindow     = 128 << 10
+	// duplicateAckThreshold is the number of duplicate acknowledgements after which a datagram counts as lost.
+	duplicateAckThreshold = 3
 
-	firstTimeout = 300 * time.Millisecond
-	leastTimeout = 50 * time.Millisecond
-	mostTimeout  = time.Second
+	initialRTO = 300 * time.Millisecond
+	minRTO     = 50 * time.Millisecond
+	maxRTO     = time.Second
 )
 
 // sender buffers outgoing bytes until they are acknowledged, and schedules retransmissions.
@@ -27,29 +27,31 @@ type sender struct {
 	sent  uint64 // highest offset sent
 	buf   []byte // pooled buffer that starts at offset acked
 
-	window, most int
-	threshold    int    // slow start threshold
-	recoveryEnd  uint64 // offset that ends loss recovery; 0 outside recovery
-	duplicates   int    // consecutive duplicate acknowledgements
+	window, windowLimit int
+	threshold           int    // slow start threshold
+	recoveryEnd         uint64 // offset that ends loss recovery; 0 outside recovery
+	duplicateAckCount   int    // counts consecutive duplicates only
 
-	timed          uint64 // offset whose acknowledgement completes the RTT sample
-	timedAt        time.Time
-	trip, variance time.Duration
-	timeouts       int       // consecutive retransmission timeouts
-	due            time.Time // time of the next retransmission
-	since          time.Time // start of the current wait for an acknowledgement
+	sampleEnd                uint64 // the RTT sample ends when the peer acknowledges this offset
+	sampleStart              time.Time
+	smoothedRTT, rttVariance time.Duration
+	timeouts                 int // consecutive retransmission timeouts
+	retransmitAt             time.Time
+	waitingSince             time.Time // start of the current wait for an acknowledgement
 }
 
-func newSender() sender { return sender{window: firstWindow, threshold: maxWindow, most: maxWindow} }
+func newSender() sender {
+	return sender{window: initialWindow, threshold: maxWindow, windowLimit: maxWindow}
+}
 
-// add buffers as much of p as the window allows.
-func (s *sender) add(p []byte, now time.Time) int {
+// enqueue buffers as much of p as the window allows.
+func (s *sender) enqueue(p []byte, now time.Time) int {
 	n := min(len(p), s.window-len(s.buf))
 	if n <= 0 {
 		return 0
 	}
 	if len(s.buf) == 0 {
-		s.since, s.due = now, now.Add(s.timeout())
+		s.waitingSince, s.retransmitAt = now, now.Add(s.retransmitTimeout())
 	}
 	s.buf = append(pipe.Grow(s.buf, n), p[:n]...)
 	return n
@@ -61,80 +63,81 @@ func (s *sender) nextSegment(now time.Time) (offset uint64, b []byte) {
 	if ahead >= s.window {
 		return s.next, nil
 	}
-	offset, b = s.next, s.buf[ahead:min(len(s.buf), ahead+maxPart)]
+	offset, b = s.next, s.buf[ahead:min(len(s.buf), ahead+maxSegmentSize)]
 	s.next += uint64(len(b))
 	if s.next > s.sent {
-		if s.sent = s.next; s.timedAt.IsZero() {
-			s.timed, s.timedAt = s.next, now
+		if s.sent = s.next; s.sampleStart.IsZero() {
+			s.sampleEnd, s.sampleStart = s.next, now
 		}
 	}
 	return offset, b
 }
 
-// ack handles an acknowledgement and reports whether it covers new bytes. bare is true if its datagram carried no data.
-func (s *sender) ack(n uint64, bare bool, now time.Time) bool {
+// handleAck processes an acknowledgement up to offset n, and reports whether any bytes were newly acknowledged. ackOnly is
+// true if the datagram carried no data.
+func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	if n > s.sent || n < s.acked {
 		return false
 	}
 	if n == s.acked {
-		if bare && len(s.buf) > 0 && s.recoveryEnd == 0 {
-			if s.duplicates++; s.duplicates == duplicateAcks {
-				s.lost(now)
+		if ackOnly && len(s.buf) > 0 && s.recoveryEnd == 0 {
+			if s.duplicateAckCount++; s.duplicateAckCount == duplicateAckThreshold {
+				s.onPacketLoss(now)
 			}
 		}
 		return false
 	}
-	if !s.timedAt.IsZero() && n >= s.timed {
-		s.measure(now.Sub(s.timedAt))
+	if !s.sampleStart.IsZero() && n >= s.sampleEnd {
+		s.updateRTT(now.Sub(s.sampleStart))
 	}
-	got, full := int(n-s.acked), len(s.buf) > s.window-maxPart
+	got, full := int(n-s.acked), len(s.buf) > s.window-maxSegmentSize
 	s.buf = s.buf[:copy(s.buf, s.buf[got:])]
 	if len(s.buf) == 0 {
 		pipe.ReturnBuffer(s.buf)
 		s.buf = nil
 	}
 	s.acked, s.next = n, max(s.next, n)
-	s.duplicates, s.timeouts, s.since, s.due = 0, 0, now, now.Add(s.timeout())
+	s.duplicateAckCount, s.timeouts, s.waitingSince, s.retransmitAt = 0, 0, now, now.Add(s.retransmitTimeout())
 	switch {
 	case s.recoveryEnd > 0 && n >= s.recoveryEnd:
 		s.recoveryEnd, s.window = 0, s.threshold
 	case s.window < s.threshold && (full || s.recoveryEnd > 0):
-		s.window = min(s.window+got, s.threshold, s.most)
+		s.window = min(s.window+got, s.threshold, s.windowLimit)
 	case full:
-		s.window = min(s.window+maxPart*maxPart/s.window+1, s.most)
+		s.window = min(s.window+maxSegmentSize*maxSegmentSize/s.window+1, s.windowLimit)
 	}
 	return true
 }
 
-// lost handles packet loss. It rewinds to the first unacknowledged byte and shrinks the window to one datagram.
-func (s *sender) lost(now time.Time) {
+// onPacketLoss rewinds to the first unacknowledged byte and shrinks the window to one datagram.
+func (s *sender) onPacketLoss(now time.Time) {
 	if s.recoveryEnd == 0 {
-		s.threshold = max(s.window/2, 2*maxPart)
+		s.threshold = max(s.window/2, 2*maxSegmentSize)
 	}
-	s.recoveryEnd, s.window = s.sent, maxPart
-	s.next, s.duplicates, s.timedAt = s.acked, 0, time.Time{} // retransmissions give no RTT sample
-	s.due = now.Add(s.timeout())
+	s.recoveryEnd, s.window = s.sent, maxSegmentSize
+	s.next, s.duplicateAckCount, s.sampleStart = s.acked, 0, time.Time{} // retransmissions give no RTT sample
+	s.retransmitAt = now.Add(s.retransmitTimeout())
 }
 
 func (s *sender) onTimeout(now time.Time) {
 	s.timeouts++
-	s.lost(now)
+	s.onPacketLoss(now)
 }
 
-func (s *sender) measure(d time.Duration) {
-	s.timedAt = time.Time{}
-	if s.trip == 0 {
-		s.trip, s.variance = d, d/2
+func (s *sender) updateRTT(d time.Duration) {
+	s.sampleStart = time.Time{}
+	if s.smoothedRTT == 0 {
+		s.smoothedRTT, s.rttVariance = d, d/2
 		return
 	}
-	s.variance += ((s.trip - d).Abs() - s.variance) / 4
-	s.trip += (d - s.trip) / 8
+	s.rttVariance += ((s.smoothedRTT - d).Abs() - s.rttVariance) / 4
+	s.smoothedRTT += (d - s.smoothedRTT) / 8
 }
 
-func (s *sender) timeout() time.Duration {
-	d := firstTimeout
-	if s.trip > 0 {
-		d = max(s.trip+4*s.variance, leastTimeout)
+func (s *sender) retransmitTimeout() time.Duration {
+	d := initialRTO
+	if s.smoothedRTT > 0 {
+		d = max(s.smoothedRTT+4*s.rttVariance, minRTO)
 	}
-	return min(d<<min(s.timeouts, 10), max(mostTimeout, s.trip+4*s.variance))
+	return min(d<<min(s.timeouts, 10), max(maxRTO, s.smoothedRTT+4*s.rttVariance))
 }

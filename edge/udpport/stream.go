@@ -20,10 +20,10 @@ const (
 )
 
 const (
-	headSize = 1 + 8 + 8
-	// maxRead is the size of a read buffer. It exceeds the size of any valid datagram.
-	maxRead = 2048
-	// ackDelay is how long an acknowledgement is delayed in case outgoing data can carry it.
+	segmentHeaderSize = 1 + 8 + 8
+	// readBufferSize is the size of a read buffer. It exceeds the size of any valid datagram.
+	readBufferSize = 2048
+	// ackDelay is how long an acknowledgement may wait to be piggybacked on outgoing data.
 	ackDelay = 20 * time.Millisecond
 )
 
@@ -35,7 +35,7 @@ type Stream struct {
 	conn        net.Conn // each Read or Write transfers one datagram
 	stall       time.Duration
 	rtt         time.Duration
-	retransmits *atomic.Uint64 // counts retransmitted datagrams
+	retransmits *atomic.Uint64
 	receive     atomic.Pointer[func(datagram []byte)]
 
 	mu              sync.Mutex
@@ -46,40 +46,40 @@ type Stream struct {
 	err             error
 	closing         bool // the connection will close once all sent bytes are acknowledged
 
-	readBy, writeBy deadline
-	resend, ack     *time.Timer // nil until needed
-	resendAt        time.Time   // zero while the resend timer is stopped
-	acking          bool        // the ack timer is running
+	readDeadline, writeDeadline deadline
+	resendTimer, ackTimer       *time.Timer // nil until needed
+	resendAt                    time.Time   // zero while the resend timer is stopped
+	ackTimerArmed               bool
 }
 
-func newStream(conn net.Conn, stall time.Duration, again *atomic.Uint64) *Stream {
-	s := &Stream{conn: conn, stall: stall, retransmits: again, out: newSender()}
+func newStream(conn net.Conn, stall time.Duration, retransmits *atomic.Uint64) *Stream {
+	s := &Stream{conn: conn, stall: stall, retransmits: retransmits, out: newSender()}
 	s.changed.L = &s.mu
 	return s
 }
 
-// run handles the client's datagrams until the connection ends.
-func (s *Stream) run() {
-	b := make([]byte, maxRead)
+// readLoop handles the client's datagrams until the connection ends.
+func (s *Stream) readLoop() {
+	b := make([]byte, readBufferSize)
 	for {
 		n, err := s.conn.Read(b)
 		if err != nil {
-			s.end(io.EOF)
+			s.closeWithError(io.EOF)
 			return
 		}
-		s.handle(b[:n])
+		s.handleDatagram(b[:n])
 	}
 }
 
-// handle processes one datagram, and drops it if it is malformed.
-func (s *Stream) handle(b []byte) {
+// handleDatagram dispatches a datagram by its kind. Malformed datagrams are dropped.
+func (s *Stream) handleDatagram(b []byte) {
 	switch {
 	case len(b) > 1 && b[0] == kindUnreliable:
 		if receive := s.receive.Load(); receive != nil {
 			(*receive)(b[1:])
 		}
-	case len(b) >= headSize && len(b) <= headSize+maxPart && b[0] == kindStream:
-		s.handleSegment(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[headSize:])
+	case len(b) >= segmentHeaderSize && len(b) <= segmentHeaderSize+maxSegmentSize && b[0] == kindStream:
+		s.handleSegment(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[segmentHeaderSize:])
 	}
 }
 
@@ -90,38 +90,38 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) {
 		s.mu.Unlock()
 		return
 	}
-	news := s.out.ack(ack, len(b) == 0, now)
+	changed := s.out.handleAck(ack, len(b) == 0, now)
 	if len(b) > 0 {
 		s.unackedSegments++
-		news = true
+		changed = true
 		if !s.in.store(offset, b) || s.unackedSegments > 1 {
-			s.send(s.out.next, nil)
-		} else if !s.acking {
-			s.acking = true
-			s.ack = after(s.ack, ackDelay, s.sendDelayedAck)
+			s.sendSegmentLocked(s.out.next, nil)
+		} else if !s.ackTimerArmed {
+			s.ackTimerArmed = true
+			s.ackTimer = armTimer(s.ackTimer, ackDelay, s.sendDelayedAck)
 		}
 	}
-	s.flush(now)
-	if news {
+	s.flushLocked(now)
+	if changed {
 		s.changed.Broadcast()
 	}
-	over := s.closing && len(s.out.buf) == 0
+	drained := s.closing && len(s.out.buf) == 0
 	s.mu.Unlock()
-	if over {
-		s.end(net.ErrClosed)
+	if drained {
+		s.closeWithError(net.ErrClosed)
 	}
 }
 
 func (s *Stream) sendDelayedAck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.acking = false; s.unackedSegments > 0 && s.err == nil {
-		s.send(s.out.next, nil)
+	if s.ackTimerArmed = false; s.unackedSegments > 0 && s.err == nil {
+		s.sendSegmentLocked(s.out.next, nil)
 	}
 }
 
-// flush sends as many bytes as the window allows. The caller holds the lock.
-func (s *Stream) flush(now time.Time) {
+// flushLocked sends as many bytes as the window allows, and arms the retransmission timer.
+func (s *Stream) flushLocked(now time.Time) {
 	for {
 		before := s.out.sent
 		offset, b := s.out.nextSegment(now)
@@ -131,17 +131,17 @@ func (s *Stream) flush(now time.Time) {
 		if s.out.sent == before {
 			s.retransmits.Add(1)
 		}
-		s.send(offset, b)
+		s.sendSegmentLocked(offset, b)
 	}
-	if len(s.out.buf) > 0 && (s.resendAt.IsZero() || s.out.due.Before(s.resendAt)) {
-		s.resendAt = s.out.due
-		s.resend = after(s.resend, s.resendAt.Sub(now), s.onResendTimer)
+	if len(s.out.buf) > 0 && (s.resendAt.IsZero() || s.out.retransmitAt.Before(s.resendAt)) {
+		s.resendAt = s.out.retransmitAt
+		s.resendTimer = armTimer(s.resendTimer, s.resendAt.Sub(now), s.onResendTimer)
 	}
 }
 
-// send sends one segment, and treats an error as packet loss. The caller holds the lock.
-func (s *Stream) send(offset uint64, b []byte) {
-	d := append(pipe.TakeBuffer(headSize+len(b)), kindStream)
+// sendSegmentLocked sends b together with an acknowledgement. A write error is treated as packet loss.
+func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
+	d := append(pipe.TakeBuffer(segmentHeaderSize+len(b)), kindStream)
 	d = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(d, s.in.next), offset)
 	d = append(d, b...)
 	_, _ = s.conn.Write(d)
@@ -157,25 +157,25 @@ func (s *Stream) onResendTimer() {
 		s.mu.Unlock()
 		return
 	}
-	stalled := now.Sub(s.out.since) >= s.stall
-	if !stalled && !now.Before(s.out.due) {
+	stalled := now.Sub(s.out.waitingSince) >= s.stall
+	if !stalled && !now.Before(s.out.retransmitAt) {
 		s.out.onTimeout(now)
 	}
 	if !stalled {
-		s.flush(now)
+		s.flushLocked(now)
 	}
 	s.mu.Unlock()
 	if stalled {
-		s.end(errStalled)
+		s.closeWithError(errStalled)
 	}
 }
 
-// end closes the connection. Later writes return err, and so do reads once the buffered bytes are consumed.
-func (s *Stream) end(err error) {
+// closeWithError closes the connection. Later writes return err, and so do reads once the buffered bytes are consumed.
+func (s *Stream) closeWithError(err error) {
 	s.mu.Lock()
 	if s.err == nil {
 		s.err = err
-		for _, t := range []*time.Timer{s.resend, s.ack, s.readBy.timer, s.writeBy.timer} {
+		for _, t := range []*time.Timer{s.resendTimer, s.ackTimer, s.readDeadline.timer, s.writeDeadline.timer} {
 			if t != nil {
 				t.Stop()
 			}
@@ -188,11 +188,11 @@ func (s *Stream) end(err error) {
 	_ = s.conn.Close()
 }
 
-// Read reads from the client's stream.
+// Read reads from the reliable stream. Unreliable messages go to the OnDatagram handler instead.
 func (s *Stream) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.await(); err != nil {
+	if err := s.awaitReadableLocked(); err != nil {
 		return 0, err
 	}
 	n := copy(p, s.in.unread())
@@ -204,13 +204,13 @@ func (s *Stream) Read(p []byte) (int, error) {
 func (s *Stream) Await() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.await()
+	return s.awaitReadableLocked()
 }
 
-func (s *Stream) await() error {
+func (s *Stream) awaitReadableLocked() error {
 	for {
 		switch {
-		case s.readBy.passed():
+		case s.readDeadline.expired():
 			return os.ErrDeadlineExceeded
 		case len(s.in.unread()) > 0:
 			return nil
@@ -232,11 +232,11 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 			return n, s.err
 		case s.closing:
 			return n, net.ErrClosed
-		case s.writeBy.passed():
+		case s.writeDeadline.expired():
 			return n, os.ErrDeadlineExceeded
 		}
-		n += s.out.add(p[n:], now)
-		s.flush(now)
+		n += s.out.enqueue(p[n:], now)
+		s.flushLocked(now)
 		if n == len(p) {
 			return n, nil
 		}
@@ -244,7 +244,7 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 	}
 }
 
-// SendDatagram sends b unreliably.
+// SendDatagram sends b in a single datagram, which is never retransmitted.
 func (s *Stream) SendDatagram(b []byte) {
 	d := append(append(pipe.TakeBuffer(1+len(b)), kindUnreliable), b...)
 	_, _ = s.conn.Write(d) // an error counts as packet loss
@@ -259,17 +259,17 @@ func (s *Stream) OnDatagram(receive func(datagram []byte)) { s.receive.Store(&re
 func (s *Stream) CloseWrite() error {
 	s.mu.Lock()
 	s.closing = true
-	over := len(s.out.buf) == 0
+	drained := len(s.out.buf) == 0
 	s.mu.Unlock()
-	if over {
-		s.end(net.ErrClosed)
+	if drained {
+		s.closeWithError(net.ErrClosed)
 	}
 	return nil
 }
 
 // Close closes the connection immediately, discarding unacknowledged bytes.
 func (s *Stream) Close() error {
-	s.end(net.ErrClosed)
+	s.closeWithError(net.ErrClosed)
 	return nil
 }
 
@@ -288,10 +288,10 @@ func (s *Stream) SetDeadline(t time.Time) error {
 }
 
 // SetReadDeadline limits how long Read and Await wait.
-func (s *Stream) SetReadDeadline(t time.Time) error { return s.limit(&s.readBy, t) }
+func (s *Stream) SetReadDeadline(t time.Time) error { return s.setDeadline(&s.readDeadline, t) }
 
 // SetWriteDeadline limits how long Write waits.
-func (s *Stream) SetWriteDeadline(t time.Time) error { return s.limit(&s.writeBy, t) }
+func (s *Stream) SetWriteDeadline(t time.Time) error { return s.setDeadline(&s.writeDeadline, t) }
 
 // deadline is a read or write deadline. Its timer wakes the goroutines that wait on Stream.changed.
 type deadline struct {
@@ -299,13 +299,13 @@ type deadline struct {
 	timer *time.Timer
 }
 
-func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
+func (d *deadline) expired() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
-func (s *Stream) limit(d *deadline, t time.Time) error {
+func (s *Stream) setDeadline(d *deadline, t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if d.at = t; !t.IsZero() && s.err == nil {
-		d.timer = after(d.timer, time.Until(t), s.wake)
+		d.timer = armTimer(d.timer, time.Until(t), s.wake)
 	}
 	s.changed.Broadcast()
 	return nil
@@ -317,8 +317,8 @@ func (s *Stream) wake() {
 	s.mu.Unlock()
 }
 
-// after is like time.AfterFunc, but resets t instead if t is not nil. t must have been created with the same f.
-func after(t *time.Timer, d time.Duration, f func()) *time.Timer {
+// armTimer resets t to fire after d, or creates a timer if t is nil. A non-nil t must have been created with the same f.
+func armTimer(t *time.Timer, d time.Duration, f func()) *time.Timer {
 	if t == nil {
 		return time.AfterFunc(d, f)
 	}

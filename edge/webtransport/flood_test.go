@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// flood calls open until the node allows no more streams. The test fails if the node allows more than its limit of 4.
-func (w *testPort) flood(open func(ctx context.Context) error) {
+// checkStreamLimit calls open until the node allows no more streams. The test fails if the node allows more than its limit
+// of 4.
+func (w *testPort) checkStreamLimit(open func(ctx context.Context) error) {
 	w.t.Helper()
 	for n := range 5 {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 300*time.Millisecond)
@@ -34,11 +35,11 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTestPort(t, time.Minute)
 			if c.open {
-				w.open()
+				w.openSession()
 			} else { // a rejected request ensures that the client has opened its HTTP/3 control stream
 				_, _, _ = w.Dial(t.Context(), w.url("/connect/chess"), nil)
 			}
-			w.flood(func(ctx context.Context) error {
+			w.checkStreamLimit(func(ctx context.Context) error {
 				s, err := w.conn.OpenUniStreamSync(ctx)
 				if err != nil {
 					return err
@@ -52,11 +53,11 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 
 func TestFloodOfResetsIsStopped(t *testing.T) {
 	w := newTestPort(t, time.Minute)
-	_, first := w.open()
+	_, first := w.openSession()
 	if _, err := first.Write([]byte("a")); err != nil {
 		t.Fatal(err)
 	}
-	w.flood(func(ctx context.Context) error {
+	w.checkStreamLimit(func(ctx context.Context) error {
 		s, err := w.conn.OpenStreamSync(ctx)
 		if err == nil {
 			s.CancelRead(0)

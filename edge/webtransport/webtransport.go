@@ -23,12 +23,12 @@ import (
 )
 
 const (
-	// ALPN is the protocol name of HTTP/3, for quicport.Deps.Others.
+	// ALPN is the protocol name of HTTP/3. Use it as the key for Server.Serve in quicport.Deps.Handlers.
 	ALPN = "h3"
 	// protocol is the subprotocol that a client requests.
 	protocol = "trunkline.v1"
-	// maxHeaders limits the size of a request's headers, in bytes.
-	maxHeaders = 8 << 10
+	// maxHeaderBytes limits the size of a request's headers, in bytes.
+	maxHeaderBytes = 8 << 10
 )
 
 // Server accepts WebTransport sessions.
@@ -37,15 +37,15 @@ type Server struct {
 	serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)
 }
 
-// New returns a Server with a receive window of window bytes per client. The Server calls serve for each client. serve must
-// block until the session ends, and close the stream.
+// New returns a Server that calls serve for each client. serve must block until the session ends, and then close the stream.
+// window is the receive window per client, in bytes.
 func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)) *Server {
 	s := &Server{serve: serve}
 	mux := http.NewServeMux()
-	mux.HandleFunc("CONNECT /connect/{app}", s.connect)
+	mux.HandleFunc("CONNECT /connect/{app}", s.handleConnect)
 	s.web = webtransport.Server{
 		H3: &http3.Server{
-			Handler: mux, MaxHeaderBytes: maxHeaders,
+			Handler: mux, MaxHeaderBytes: maxHeaderBytes,
 			ConnContext: func(ctx context.Context, c *quic.Conn) context.Context {
 				return context.WithValue(ctx, connectionKey{}, &connection{Conn: c})
 			},
@@ -61,7 +61,7 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 // connection is a QUIC connection that carries at most one WebTransport session.
 type connection struct {
 	*quic.Conn
-	used atomic.Bool
+	hasSession atomic.Bool
 }
 
 type connectionKey struct{}
@@ -71,14 +71,14 @@ func (s *Server) Serve(_ context.Context, c *quic.Conn) {
 	_ = s.web.ServeQUICConn(c) // fails only if the connection has ended
 }
 
-func (s *Server) connect(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleConnect(w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connectionKey{}).(*connection)
 	app, err := wire.ParseAppID(r.PathValue("app"))
 	if err != nil {
 		http.NotFound(w, r)
 		return
 	}
-	if !conn.used.CompareAndSwap(false, true) {
+	if !conn.hasSession.CompareAndSwap(false, true) {
 		http.Error(w, "only one session per connection is allowed", http.StatusTooManyRequests)
 		return
 	}
@@ -88,17 +88,17 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	stream, err := session.AcceptStream(r.Context())
-	if err != nil || !quicport.Opened(conn.Conn) {
+	if err != nil || !quicport.CompleteHandshake(conn.Conn) {
 		return
 	}
 	var others sync.WaitGroup
 	defer others.Wait()
-	others.Go(func() { refuse(session) })
+	others.Go(func() { rejectExtraStreams(session) })
 	s.serve(r.Context(), quicport.NewStream(conn.Conn, stream, session), app)
 }
 
-// refuse resets every additional bidirectional stream that the client opens, until the session ends.
-func refuse(session *webtransport.Session) {
+// rejectExtraStreams resets every additional bidirectional stream that the client opens, until the session ends.
+func rejectExtraStreams(session *webtransport.Session) {
 	for {
 		stream, err := session.AcceptStream(session.Context())
 		if err != nil {

@@ -39,8 +39,8 @@ func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	https := httptest.NewTLSServer(nil) // started only for its test certificate
 	https.Close()
 	port, err := quicport.New(cfg, quicport.Deps{
-		TLS: &tls.Config{Certificates: https.TLS.Certificates}, Native: func(context.Context, *quicport.Stream) {},
-		Others: map[string]quicport.Handler{ALPN: New(cfg.Window, w.echo).Serve},
+		TLS: &tls.Config{Certificates: https.TLS.Certificates}, ServeNative: func(context.Context, *quicport.Stream) {},
+		Handlers: map[string]quicport.Handler{ALPN: New(cfg.Window, w.echo).Serve},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func (w *testPort) echo(ctx context.Context, s *quicport.Stream, app wire.AppID)
 
 func (w *testPort) url(path string) string { return "https://edge" + path }
 
-func (w *testPort) open() (*webtransport.Session, *webtransport.Stream) {
+func (w *testPort) openSession() (*webtransport.Session, *webtransport.Stream) {
 	w.t.Helper()
 	_, session, err := w.Dial(w.t.Context(), w.url("/connect/"+testApp.String()), nil)
 	if err != nil {
@@ -103,7 +103,7 @@ func (w *testPort) open() (*webtransport.Session, *webtransport.Stream) {
 
 func TestSessionHasAStreamAndDatagrams(t *testing.T) {
 	w := newTestPort(t, 10*time.Second)
-	session, stream := w.open()
+	session, stream := w.openSession()
 	if p := session.SessionState().ApplicationProtocol; p != protocol {
 		t.Errorf("the protocol is %q", p)
 	}
@@ -128,7 +128,7 @@ func TestSessionHasAStreamAndDatagrams(t *testing.T) {
 
 func TestFurtherStreamIsRefused(t *testing.T) {
 	w := newTestPort(t, 10*time.Second)
-	session, first := w.open()
+	session, first := w.openSession()
 	if _, err := first.Write([]byte("a")); err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func TestFurtherStreamIsRefused(t *testing.T) {
 
 func TestConnectionHasOneSession(t *testing.T) {
 	w := newTestPort(t, 10*time.Second)
-	w.open()
+	w.openSession()
 	answer, _, err := w.Dial(t.Context(), w.url("/connect/"+testApp.String()), nil)
 	if err == nil || answer == nil || answer.StatusCode != http.StatusTooManyRequests {
 		t.Errorf("a second session got %v, %v", answer, err)
