@@ -229,7 +229,7 @@ func (o *fakeOut) Acked(seq uint64)                     { o.record(fmt.Sprintf("
 func (o *fakeOut) Lost(from, to uint64)                 { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
 func (o *fakeOut) Gap()                                 { o.record("gap") }
 func (o *fakeOut) Repeat(next uint64)                   { o.record(fmt.Sprintf("repeat %d", next)) }
-func (o *fakeOut) Repeats() bool                        { return false }
+func (o *fakeOut) RepeatPending() bool                  { return false }
 func (o *fakeOut) Heartbeat()                           { o.heartbeats.Add(1) }
 func (o *fakeOut) Queued() int                          { return 0 }
 func (o *fakeOut) Flush() {

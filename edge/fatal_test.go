@@ -83,12 +83,12 @@ func (c *resendingClient) Repeat(next uint64) {
 	env.Wake(c.wake)
 }
 
-func (c *resendingClient) Repeats() bool { return c.resendFrom.Load() != 0 }
+func (c *resendingClient) RepeatPending() bool { return c.resendFrom.Load() != 0 }
 
 func (c *resendingClient) run(session client.Session, messages []string, stop <-chan struct{}) {
 	defer session.Leave()
 	for next := uint64(1); ; next++ {
-		for next > uint64(len(messages)) && !c.Repeats() {
+		for next > uint64(len(messages)) && !c.RepeatPending() {
 			session.Flush()
 			select {
 			case <-c.wake:

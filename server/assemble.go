@@ -232,14 +232,14 @@ func (n *node) publicKeys() map[string]ed25519.PublicKey {
 // verifier adapts auth.Tokens to the interface of edge/client.
 type verifier struct{ tokens *auth.Tokens }
 
-func (v verifier) Verify(token []byte) (client.Verified, error) {
+func (v verifier) Verify(token []byte) (client.Claims, error) {
 	got, err := v.tokens.Verify(token)
 	if err != nil {
-		return client.Verified{}, err
+		return client.Claims{}, err
 	}
 	app, err := wire.ParseAppID(got.App)
 	if err != nil {
-		return client.Verified{}, fmt.Errorf("parse token audience: %w", err)
+		return client.Claims{}, fmt.Errorf("parse token audience: %w", err)
 	}
-	return client.Verified{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires}, nil
+	return client.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires}, nil
 }

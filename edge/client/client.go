@@ -47,9 +47,9 @@ type Out interface {
 	Gap()
 	// Repeat asks a native client to resend its messages, starting at next.
 	Repeat(next uint64)
-	// Repeats reports whether a Repeat request is pending. If so, Session.Down may drop its current message, because the
-	// client will resend that message.
-	Repeats() bool
+	// RepeatPending reports whether the client has yet to act on a Repeat call. If so, Session.Down may drop its current
+	// message, because the client will resend that message.
+	RepeatPending() bool
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out.
 	Heartbeat()
@@ -107,8 +107,8 @@ type Router interface {
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
 }
 
-// Verified holds the claims of a valid token.
-type Verified struct {
+// Claims holds the identity and restrictions that a verified token carries.
+type Claims struct {
 	App     wire.AppID
 	User    string
 	Name    string    // the user's display name, if any
@@ -117,7 +117,7 @@ type Verified struct {
 	Expires time.Time // zero if the token never expires
 }
 
-func (v *Verified) allowsRoom(room wire.RoomID) bool {
+func (v *Claims) allowsRoom(room wire.RoomID) bool {
 	if v.Room == "" {
 		return true
 	}
@@ -128,7 +128,7 @@ func (v *Verified) allowsRoom(room wire.RoomID) bool {
 // Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
 // server rejects the client.
 type Authenticator interface {
-	Verify(token []byte) (Verified, error)
+	Verify(token []byte) (Claims, error)
 }
 
 // AppPolicy reports whether the node serves an app, and returns the app's message size limit. It must not block.

@@ -208,7 +208,7 @@ type transport interface {
 	// appendClose appends a close frame.
 	appendClose(b []byte, code wire.Code, reason string) []byte
 
-	// repeatPending implements Out.Repeats.
+	// repeatPending implements Out.RepeatPending.
 	repeatPending() bool
 	// release stops timers and recycles buffers after the connection has closed.
 	release()

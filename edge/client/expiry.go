@@ -15,7 +15,7 @@ type tokenExpiry struct {
 	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
 }
 
-func newTokenExpiry(claims Verified, room wire.RoomID) *tokenExpiry {
+func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
 	t := &tokenExpiry{user: claims.User, room: room}
 	t.set(claims.Expires)
 	return t

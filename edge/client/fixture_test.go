@@ -38,17 +38,17 @@ var (
 // only for testApp's room "abc".
 type fakeAuth struct{ expires time.Time }
 
-func (a fakeAuth) Verify(token []byte) (Verified, error) {
+func (a fakeAuth) Verify(token []byte) (Claims, error) {
 	parts := strings.Split(string(token), ".")
 	switch {
 	case len(parts) == 3 && parts[0] == "good":
-		return Verified{App: testApp, User: parts[1], Expires: a.expires}, nil
+		return Claims{App: testApp, User: parts[1], Expires: a.expires}, nil
 	case len(parts) == 3 && parts[0] == "bound":
-		return Verified{App: testApp, User: parts[1], Name: "Alice", Room: "abc", Data: []byte("data")}, nil
+		return Claims{App: testApp, User: parts[1], Name: "Alice", Room: "abc", Data: []byte("data")}, nil
 	case len(parts) == 3 && parts[0] == "other":
-		return Verified{App: otherApp, User: parts[1]}, nil
+		return Claims{App: otherApp, User: parts[1]}, nil
 	}
-	return Verified{}, errors.New("bad token")
+	return Claims{}, errors.New("bad token")
 }
 
 // fakeSession is a Session that sends each client message to a channel for the test to read.

@@ -249,7 +249,7 @@ func (hs *handshake) rejectAppFull() {
 }
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
-func (hs *handshake) authenticate(token []byte) (claims Verified, ok bool) {
+func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
 	claims, err := hs.srv.verifyToken(token)
 	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {
 		hs.c.Close(wire.CodeBadToken, "")
@@ -259,7 +259,7 @@ func (hs *handshake) authenticate(token []byte) (claims Verified, ok bool) {
 }
 
 // applyPolicy sets the client's app and message limit. It closes the client if the node does not serve the app.
-func (hs *handshake) applyPolicy(claims Verified) bool {
+func (hs *handshake) applyPolicy(claims Claims) bool {
 	allowed, limit := hs.srv.deps.Policy(claims.App)
 	if !allowed {
 		hs.c.Close(wire.CodeUnknownApp, "App is not served here")
@@ -270,9 +270,9 @@ func (hs *handshake) applyPolicy(claims Verified) bool {
 }
 
 // verifyToken returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
-func (s *Server) verifyToken(token []byte) (Verified, error) {
+func (s *Server) verifyToken(token []byte) (Claims, error) {
 	if len(token) > hathora.MaxToken {
-		return Verified{}, fmt.Errorf("token is %d bytes, exceeding the limit of %d", len(token), hathora.MaxToken)
+		return Claims{}, fmt.Errorf("token is %d bytes, exceeding the limit of %d", len(token), hathora.MaxToken)
 	}
 	claims, err := s.deps.Auth.Verify(token)
 	switch {
@@ -291,7 +291,7 @@ func (s *Server) verifyToken(token []byte) (Verified, error) {
 const reasonWrongRoom = "The token is for another room"
 
 // requestRoom records the join request. It always returns false, which suspends reading until the client has joined.
-func (hs *handshake) requestRoom(claims Verified, room wire.RoomID, revision string) bool {
+func (hs *handshake) requestRoom(claims Claims, room wire.RoomID, revision string) bool {
 	if !claims.allowsRoom(room) {
 		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false
@@ -305,7 +305,7 @@ func (hs *handshake) requestRoom(claims Verified, room wire.RoomID, revision str
 }
 
 // requestRoomText is like requestRoom but parses the room ID from text.
-func (hs *handshake) requestRoomText(claims Verified, text, revision string) bool {
+func (hs *handshake) requestRoomText(claims Claims, text, revision string) bool {
 	room, err := wire.ParseRoomID(text)
 	if err != nil {
 		hs.c.Close(wire.CodeBadRoomID, "")

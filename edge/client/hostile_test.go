@@ -96,7 +96,7 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 // poolClobberingAuth overwrites the pool's free buffers before it verifies a token, as another connection might.
 type poolClobberingAuth struct{ fakeAuth }
 
-func (a poolClobberingAuth) Verify(token []byte) (Verified, error) {
+func (a poolClobberingAuth) Verify(token []byte) (Claims, error) {
 	var taken [][]byte
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10} {
 		for range 16 {

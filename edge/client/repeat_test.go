@@ -15,8 +15,8 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 		if string(payload) == "3" {
 			s.got <- "held 3"
 			<-held
-			if !s.out.Repeats() {
-				t.Error("Repeats() = false before the client resent its messages")
+			if !s.out.RepeatPending() {
+				t.Error("RepeatPending() = false before the client resent its messages")
 			}
 			return nil
 		}
@@ -65,8 +65,8 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
-	if s.out.Repeats() {
-		t.Error("Repeats() = true after the client resent its messages")
+	if s.out.RepeatPending() {
+		t.Error("RepeatPending() = true after the client resent its messages")
 	}
 	send(6, "a hole", "and more")
 	expect(wire.Repeat, 5)

@@ -20,7 +20,7 @@ var revisionDJoinAck = appendFrameHead(nil, ws.OpBinary, 0)
 func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	r, app, room := findRoute(h.path)
 	echo := r == routeRoom && room == "ws" && len(h.query) == 0
-	var claims Verified
+	var claims Claims
 	switch {
 	case r == routeNone:
 		hs.countFailure("not_found")
@@ -69,7 +69,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 
 // verifyURLToken verifies the token in the URL of a revision E client. It rejects an invalid token before the WebSocket
 // upgrade, as Hathora's server-sdk 1.1.0 does.
-func (hs *handshake) verifyURLToken(query []byte) (claims Verified, ok bool) {
+func (hs *handshake) verifyURLToken(query []byte) (claims Claims, ok bool) {
 	token, ok := tokenFromQuery(query)
 	if !ok || !hs.srv.cfg.URLTokens {
 		hs.countFailure("bad_token")
@@ -148,7 +148,7 @@ func (hs *handshake) rejectMalformed(err error) bool {
 }
 
 // createRoom creates a room for a client of revision A or B, and records a request to join the new room.
-func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Verified, data []byte, revision string) bool {
+func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Claims, data []byte, revision string) bool {
 	if claims.Room != "" {
 		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false

@@ -11,14 +11,14 @@ import (
 // roomTokenAuth accepts two tokens of one user, each bound to a different room.
 type roomTokenAuth struct{}
 
-func (roomTokenAuth) Verify(token []byte) (Verified, error) {
+func (roomTokenAuth) Verify(token []byte) (Claims, error) {
 	switch string(token) {
 	case "for abc":
-		return Verified{App: testApp, User: "ann", Room: "abc"}, nil
+		return Claims{App: testApp, User: "ann", Room: "abc"}, nil
 	case "for def":
-		return Verified{App: testApp, User: "ann", Room: "def"}, nil
+		return Claims{App: testApp, User: "ann", Room: "def"}, nil
 	}
-	return Verified{}, errors.New("bad token")
+	return Claims{}, errors.New("bad token")
 }
 
 func TestTokenForOneRoom(t *testing.T) {

@@ -129,7 +129,7 @@ func (c *client) Gap() { c.queueControl(wire.Frame{Type: wire.Gap}) }
 
 func (c *client) Repeat(next uint64) { c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next}) }
 
-func (c *client) Repeats() bool { return c.transport.repeatPending() }
+func (c *client) RepeatPending() bool { return c.transport.repeatPending() }
 
 func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
 

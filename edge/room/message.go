@@ -101,7 +101,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	switch {
 	case s.closeReason != nil:
 		a.Refusal = s.closeReason
-	case downlink != nil && s.usesSDK && s.out.Repeats():
+	case downlink != nil && s.usesSDK && s.out.RepeatPending():
 		return true // drop the message, because the client is about to resend it
 	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation():
 		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
