@@ -154,9 +154,9 @@ func TestCreatePlaceAndForget(t *testing.T) {
 	if row := l.row(p.Room); !row.Pending || row.Epoch != p.Epoch || row.Node != l.LeaseID() || row.Gen != 1 {
 		t.Fatalf("row of a created room: %+v", row)
 	}
-	l.must(l.Firm(ctx, app, p.Room, p.Epoch))
-	l.must(l.Firm(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
-	l.wantErr(placement.ErrStale, l.Firm(ctx, app, p.Room, p.Epoch+1))
+	l.must(l.Confirm(ctx, app, p.Room, p.Epoch))
+	l.must(l.Confirm(ctx, app, p.Room, p.Epoch)) // a repeated call succeeds
+	l.wantErr(placement.ErrStale, l.Confirm(ctx, app, p.Room, p.Epoch+1))
 	l.wantErr(placement.ErrStale, l.Remove(ctx, app, p.Room, p.Epoch)) // Remove rejects a confirmed row
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
 	l.must(err)
@@ -182,7 +182,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 	ctx := t.Context()
 	a := l.registerLegacy("a")
 	p := l.create()
-	l.must(l.Firm(ctx, app, p.Room, p.Epoch))
+	l.must(l.Confirm(ctx, app, p.Room, p.Epoch))
 	b := l.registerLegacy("b")
 	l.wantErr(placement.ErrStale, l.Gone(ctx, a.Backend, a.Gen+1))
 	l.must(l.Gone(ctx, a.Backend, a.Gen))
@@ -279,7 +279,7 @@ func TestNativeBackendReclaimsItsRooms(t *testing.T) {
 	ctx := t.Context()
 	a := l.registerNative("a", 1)
 	kept, moved := l.create(), l.create()
-	l.must(l.Firm(ctx, app, kept.Room, kept.Epoch))
+	l.must(l.Confirm(ctx, app, kept.Room, kept.Epoch))
 	l.must(l.Gone(ctx, a.Backend, a.Gen))
 	b := l.registerNative("b", 2)
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: moved.Room})

@@ -144,8 +144,9 @@ func randomRoomID() wire.RoomID {
 	return wire.RoomID(max(binary.BigEndian.Uint64(b[:]), 1))
 }
 
-// Firm marks a pending or tentative row as firm. It returns placement.ErrStale if the row has another epoch.
-func (p *Proposer) Firm(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+// Confirm records that the backend has the room, so that the row is no longer pending or tentative.
+// It returns placement.ErrStale if the row has another epoch.
+func (p *Proposer) Confirm(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	if row, ok := p.table.Lookup(app, room); ok && row.Epoch == epoch && !row.Pending && !row.Tentative {
 		return nil
 	}

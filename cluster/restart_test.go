@@ -31,7 +31,7 @@ func TestRestartKeepsTheTable(t *testing.T) {
 	l.must(l.PutKey(ctx, "n1.1", public))
 	a := l.registerLegacy("a")
 	p := l.create()
-	l.must(l.Firm(ctx, app, p.Room, p.Epoch))
+	l.must(l.Confirm(ctx, app, p.Room, p.Epoch))
 	first, mac, sum := l.Lease(), l.MACKey(), l.Table().Snapshot().Sum()
 	l.mustStop()
 

@@ -19,7 +19,7 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	var placed []placement.Placed
 	for range 10 {
 		p := l.create()
-		l.must(l.Firm(ctx, app, p.Room, p.Epoch))
+		l.must(l.Confirm(ctx, app, p.Room, p.Epoch))
 		placed = append(placed, p)
 	}
 	l.registerLegacy("b")
@@ -51,7 +51,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	l.must(l.PutKey(ctx, "old", bytes.Repeat([]byte{1}, 32)))
 	a := l.registerLegacy("a")
 	pending, firm := l.create(), l.create()
-	l.must(l.Firm(ctx, app, firm.Room, firm.Epoch))
+	l.must(l.Confirm(ctx, app, firm.Room, firm.Epoch))
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: 7})
 	l.must(err)
 	first := l.LeaseID()

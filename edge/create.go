@@ -110,7 +110,7 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 		err = r.sendRoom(ctx, backend, placed, q)
 	}
 	if err == nil {
-		err = r.env.Placer.Firm(ctx, q.App, placed.Room, placed.Epoch)
+		err = r.env.Placer.Confirm(ctx, q.App, placed.Room, placed.Epoch)
 	}
 	if err == nil {
 		if q.Lobby != nil {

@@ -305,7 +305,7 @@ func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	})
 }
 
-// A backend sends many frames for a room that has a tentative row and no sessions. The node calls Placer.Firm only once.
+// A backend sends many frames for a room that has a tentative row and no sessions. The node calls Placer.Confirm only once.
 func TestRowIsMadeFirmOnce(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")

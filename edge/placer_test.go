@@ -37,7 +37,7 @@ type fakePlacer struct {
 	beforePlace, afterPlace func()
 
 	leaderless    atomic.Bool  // makes Barrier, Gone and Release fail
-	loseReplies   atomic.Bool  // Register and Firm commit but return an error
+	loseReplies   atomic.Bool  // Register and Confirm commit but return an error
 	registerDelay atomic.Int64 // a time.Duration that Register sleeps before it commits
 
 	electionEnd atomic.Pointer[time.Time] // Barrier and Gone block until this time
@@ -178,7 +178,7 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 	return row, nil
 }
 
-func (p *fakePlacer) Firm(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+func (p *fakePlacer) Confirm(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
 	if p.firm != nil {
 		p.firm()
 	}

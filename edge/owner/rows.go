@@ -36,7 +36,7 @@ func (o *Owner) ConfirmRow(key room.Key, epoch wire.Epoch) {
 	delete(o.tentative, key)
 	o.mu.Unlock()
 	o.proposeOnce(proposal{"firm", key, epoch}, func(ctx context.Context) error {
-		return o.env.Placer.Firm(ctx, key.App, key.ID, epoch)
+		return o.env.Placer.Confirm(ctx, key.App, key.ID, epoch)
 	})
 }
 

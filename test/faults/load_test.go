@@ -140,7 +140,7 @@ func (a *actor) updateRow(kind kind, room wire.RoomID, epoch wire.Epoch) (entry,
 	return a.request(entry{kind: kind, room: room, expect: epoch}, func(ctx context.Context, n *cluster.Node, _ *entry) error {
 		switch kind {
 		case confirm:
-			return n.Firm(ctx, app, room, epoch)
+			return n.Confirm(ctx, app, room, epoch)
 		case release:
 			return n.Release(ctx, app, room, epoch)
 		default:

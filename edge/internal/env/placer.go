@@ -21,9 +21,9 @@ type Placer interface {
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
 	// Place chooses a backend for a room that is not in the table or has lost its backend.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
-	// Firm records that the backend has the room. Like Remove and Release, it changes a row only if the row still has the
+	// Confirm records that the backend has the room. Like Remove and Release, it changes a row only if the row still has the
 	// given epoch.
-	Firm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	Confirm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Remove(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// Untaint records that a backend has dropped its stale copy of a room.
