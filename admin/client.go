@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxResponse is the size limit for a JSON response. It is large enough for a full page of rooms.
+// maxResponseBytes limits a JSON response. The limit is large enough for a full page of rooms.
 const maxResponse = 16 << 20
 
 // Client calls a node's admin API. It is safe for concurrent use.
@@ -36,12 +36,12 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 	}
 	u, err := url.Parse(base)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("invalid address %q: use http://HOST:PORT", base)
+		return nil, fmt.Errorf("invalid admin URL %q: use http://HOST:PORT", base)
 	}
 	return &Client{base: u, token: token, http: &http.Client{Transport: transport}}, nil
 }
 
-// At returns a client whose read requests are forwarded to the named node. An empty name disables forwarding.
+// At returns a copy of c that has its read requests forwarded to the named node. An empty name disables forwarding.
 func (c *Client) At(node string) *Client {
 	at := *c
 	at.node = node
@@ -51,10 +51,10 @@ func (c *Client) At(node string) *Client {
 // Host returns the host name or IP address that the client connects to.
 func (c *Client) Host() string { return c.base.Hostname() }
 
-// send sends a request with an optional JSON body. Responses other than 2xx and extraStatus become a [*Failure].
+// send sends a request with an optional JSON body. It returns a [*Failure] unless the response status is 2xx or extraStatus.
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
 	if strings.Contains(path+"/", "/../") { // JoinPath would resolve ".." and reach a different endpoint
-		return nil, errors.New(`".." is not a valid name or ID for an admin request`)
+		return nil, errors.New(`invalid name or ID "..": check the command's arguments`)
 	}
 	params := url.Values{}
 	maps.Copy(params, query)
@@ -150,8 +150,7 @@ func (c *Client) Ready(ctx context.Context) (r Readiness, err error) {
 	return r, c.read(resp, &r)
 }
 
-// Health returns nil if the node is ready. Otherwise it returns an error, which lists the failed checks if the client is
-// authorized.
+// Health returns an error unless the node is ready. If the client is authorized, the error lists the failed checks.
 func (c *Client) Health(ctx context.Context) error {
 	err := c.do(ctx, http.MethodGet, "/readyz", nil, nil, nil)
 	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Status != http.StatusServiceUnavailable {
@@ -175,7 +174,8 @@ func (c *Client) Backends(ctx context.Context, app string) ([]Backend, error) {
 	return l.Backends, err
 }
 
-// Rooms returns one page of rooms of an app, or of all apps if app is empty. Pass the previous page's Next as after.
+// Rooms returns one page of an app's rooms. An empty app selects all apps. To get the next page, set after to the previous
+// page's [RoomList.Next].
 func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l RoomList, err error) {
 	q := appFilter(app)
 	if after != "" {
@@ -199,7 +199,7 @@ func (c *Client) Route(ctx context.Context, addr netip.Addr) (r Route, err error
 	return r, c.do(ctx, http.MethodGet, "/v1/dns/"+url.PathEscape(addr.String()), nil, nil, &r)
 }
 
-// Apps lists the apps.
+// Apps returns all apps in the cluster, ordered by ID.
 func (c *Client) Apps(ctx context.Context) ([]App, error) {
 	var l AppList
 	err := c.do(ctx, http.MethodGet, "/v1/apps", nil, nil, &l)
@@ -211,12 +211,12 @@ func (c *Client) CreateApp(ctx context.Context, req CreateApp) (a CreatedApp, er
 	return a, c.do(ctx, http.MethodPost, "/v1/apps", nil, req, &a)
 }
 
-// SetApp changes an app's settings.
+// SetApp applies a partial update to an app's settings and returns the updated app.
 func (c *Client) SetApp(ctx context.Context, app string, change SettingsChange) (a App, err error) {
 	return a, c.do(ctx, http.MethodPatch, "/v1/apps/"+url.PathEscape(app), nil, change, &a)
 }
 
-// AddSecret adds a secret to an app.
+// AddSecret adds a secret to an app. If req.Secret is empty, the node generates a secret.
 func (c *Client) AddSecret(ctx context.Context, app string, req AddSecret) (s AppSecret, err error) {
 	return s, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/secrets", nil, req, &s)
 }

@@ -26,7 +26,7 @@ func (c *Client) Peers(ctx context.Context) (p Peers, err error) {
 	return p, c.do(ctx, http.MethodGet, "/v1/raft/peers", nil, nil, &p)
 }
 
-// Leave makes the node that serves the request leave the cluster and shut down.
+// Leave removes the responding node from its cluster. The node then shuts down.
 func (c *Client) Leave(ctx context.Context) (r Removed, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/leave", nil, nil, &r)
 }
@@ -69,7 +69,7 @@ func (c *Client) AddKey(ctx context.Context, req AddKey) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys", nil, req, &k)
 }
 
-// UseKey selects the primary cluster secret.
+// UseKey switches all nodes to the cluster secret with the given ID as their primary secret.
 func (c *Client) UseKey(ctx context.Context, id string) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys/"+url.PathEscape(id)+"/use", nil, nil, &k)
 }

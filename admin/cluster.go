@@ -20,7 +20,7 @@ type Member struct {
 	Leader      bool   `json:"leader"`
 	Draining    bool   `json:"draining"`
 	LeaseMillis int64  `json:"leaseLeftMillis"` // time until the lease expires; -1 if unknown
-	Lag         int64  `json:"lag"`             // entries behind the leader; -1 if unknown
+	Lag         int64  `json:"lag"`             // number of log entries behind the leader; -1 if unknown
 }
 
 // MemberList is the response to GET /v1/members.
@@ -69,7 +69,7 @@ type NodeStatus struct {
 	Links         []Link `json:"links"`
 }
 
-// Link is the state of a node's connection to a peer. A node opens a link only when it has traffic for the peer.
+// Link is the state of a node's connection to a peer. A node opens a link only when there is traffic for the peer.
 type Link struct {
 	Peer      string    `json:"peer"`
 	Connected bool      `json:"connected"`
@@ -146,7 +146,7 @@ type Invite struct {
 	Expires time.Time `json:"expires"`
 }
 
-// Removed identifies a node that has left, or was removed or revoked.
+// Removed is the response to a leave, force-remove or revoke request.
 type Removed struct {
 	NodeID string `json:"nodeId"`
 }

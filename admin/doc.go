@@ -3,8 +3,8 @@
 // The server handles authentication, health checks, metrics, profiles and forwarding to other nodes (?node=NAME). It holds
 // no node state. Package server supplies the /v1 endpoints in [Config.Endpoints].
 //
-// If a token is configured, every request except a plain health check must carry it. Otherwise the server listens only on
-// loopback, and the Host header must also name a loopback host. Cross-origin writes from browsers are always rejected.
+// If a token is configured, every request except a plain health check must carry the token. Without a token, the server
+// listens only on loopback and requires a loopback Host header. Cross-origin writes from browsers are always rejected.
 //
-// [Server.Run] owns the goroutines of the listeners and connections. The client starts none.
+// [Server.Run] owns the goroutines of the listeners and connections. The client starts no goroutines.
 package admin

@@ -13,7 +13,7 @@ import (
 // Errors from [Code.Errorf] set their own status, and all other errors have status 500.
 type Endpoint func(*http.Request) (result any, err error)
 
-// Created wraps the result of an Endpoint to send it with status 201.
+// Created wraps the result of an Endpoint so that the server responds with status 201.
 type Created struct{ Result any }
 
 // Code is a kind of API error, with its HTTP status and its name in the response body.
@@ -22,7 +22,7 @@ type Code struct {
 	Name   string
 }
 
-// Codes that endpoints return.
+// These are the error codes that endpoints return.
 var (
 	BadRequest  = Code{http.StatusBadRequest, "bad_request"} // the request is malformed
 	Refused     = Code{http.StatusBadRequest, "refused"}     // the request is well-formed but not allowed
@@ -113,8 +113,8 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	writeJSON(w, failure.Status, errorBody{*failure})
 }
 
-// snapshot streams the table. If an error occurs after the first byte, the handler aborts the HTTP response, so that the
-// client detects the truncation.
+// snapshot streams a snapshot of the table. If an error occurs after the first byte, the handler aborts the response so that
+// the client detects the truncation.
 func (s *Server) snapshot(w http.ResponseWriter, r *http.Request) {
 	out := &trackingWriter{w: w}
 	w.Header().Set("Content-Type", "application/octet-stream")

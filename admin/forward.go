@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxForwarded is the maximum size of a forwarded response. The response must fit in one RPC.
+// maxForwarded keeps a forwarded response small enough to fit in one RPC.
 const maxForwarded = 1<<20 - 4<<10
 
 // serveOrForward serves a read request locally, unless ?node= selects another node.

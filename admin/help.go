@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// help maps each metric name, without the prefix, to its help text. Tests fail if a metric is missing.
+// help maps each metric name (without the trunkline_ prefix) to its help text. Tests fail if a metric is missing.
 var help = map[string]string{
 	"metrics_refused": "Samples omitted from the last scrape, by reason.",
 
@@ -176,7 +176,7 @@ var help = map[string]string{
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
 }
 
-// helpOf returns a metric's help text, and falls back to the words of the metric's name.
+// helpOf returns a metric's help text. For an unknown metric, it returns the name with spaces in place of underscores.
 func helpOf(name string) string {
 	if text, ok := help[name]; ok {
 		return text
@@ -184,10 +184,10 @@ func helpOf(name string) string {
 	return strings.ReplaceAll(name, "_", " ") + "."
 }
 
-// HasHelp reports whether a metric has a help text. The name omits the prefix.
+// HasHelp reports whether a metric has a help text. The name omits the trunkline_ prefix.
 func HasHelp(name string) bool { _, ok := help[name]; return ok }
 
-// MetricHelp is one line of the metrics reference.
+// MetricHelp holds the name and help text of one metric, for the generated documentation.
 type MetricHelp struct {
 	Name string // includes the trunkline_ prefix
 	Text string

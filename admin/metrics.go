@@ -19,7 +19,7 @@ type Emit = func(name string, value float64, labels ...string)
 
 const prefix = "trunkline_"
 
-// Limits on the number of series in one scrape.
+// These constants limit the number of series in one scrape.
 const (
 	maxSeries        = 20_000
 	maxSeriesPerName = 500
@@ -114,8 +114,8 @@ type histogram struct {
 	sum     float64
 }
 
-// add reports whether a sample is part of a histogram, and records it if so. A histogram's NAME_bucket samples must come
-// before its NAME_sum.
+// add records a sample if it belongs to a histogram, and reports whether it did. A histogram's NAME_bucket samples must come
+// before its NAME_sum sample.
 func (h histograms) add(name string, value float64, pairs []string) bool {
 	if base, ok := strings.CutSuffix(name, "_sum"); ok && h[base] != nil {
 		h[base].sum = value

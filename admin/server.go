@@ -36,7 +36,7 @@ type Config struct {
 	Listeners []net.Listener
 	// Token is the required bearer token. If it is empty, all listeners must be on loopback.
 	Token wire.Secret
-	// NodeID is the name of this node. Read requests whose ?node= names another node are forwarded.
+	// NodeID is the name of this node. The server forwards a read request if the ?node= parameter names a different node.
 	NodeID string
 	// Pprof enables /debug/pprof/.
 	Pprof bool
@@ -84,7 +84,7 @@ type Server struct {
 	reads       http.ServeMux // the routes that can be forwarded
 }
 
-// New validates cfg and returns a server. Call Run to start it.
+// New validates cfg and returns a server. Call [Server.Run] to start serving.
 func New(cfg Config) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// SetToken replaces the bearer token.
+// SetToken replaces the bearer token. It is safe to call while the server is running.
 func (s *Server) SetToken(token wire.Secret) error {
 	if err := checkToken(token); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (s *Server) SetToken(token wire.Secret) error {
 	return nil
 }
 
-// Run serves until ctx is canceled. In-flight requests then have two seconds to finish.
+// Run serves the admin API until ctx is canceled. In-flight requests then have two seconds to finish.
 func (s *Server) Run(ctx context.Context) error {
 	server := &http.Server{
 		Handler:           s,

@@ -89,10 +89,10 @@ type CreateApp struct {
 	Settings        Settings `json:"settings"`
 }
 
-// CreatedApp is the response to CreateApp.
+// CreatedApp is the response to POST /v1/apps.
 type CreatedApp struct {
 	App
-	Secret string `json:"appSecret,omitempty"` // set only if the node generated it
+	Secret string `json:"appSecret,omitempty"` // set only if the node generated the secret
 }
 
 // AddSecret is the request body of POST /v1/apps/{app}/secrets.
@@ -101,10 +101,10 @@ type AddSecret struct {
 	AllowWeakSecret bool   `json:"allowWeakSecret,omitempty"`
 }
 
-// AppSecret is the response to AddSecret.
+// AppSecret is the response to POST /v1/apps/{app}/secrets.
 type AppSecret struct {
 	AppID       string `json:"appId"`
-	Secret      string `json:"appSecret,omitempty"` // set only if the node generated it
+	Secret      string `json:"appSecret,omitempty"` // set only if the node generated the secret
 	Fingerprint string `json:"fingerprint"`
 }
 
@@ -124,7 +124,7 @@ type Backend struct {
 	NodeID      string  `json:"nodeId"`              // owner node; empty if that node's lease has expired
 	LeaseID     uint64  `json:"leaseId"`             // lease of the owner node
 	Gen         uint32  `json:"gen"`                 // number of times that the backend has attached
-	Load        uint32  `json:"loadPermille"`        // share of the capacity in use; 0 without a recent report
+	Load        uint32  `json:"loadPermille"`        // thousandths of Capacity in use; 0 without a recent report
 	Connected   bool    `json:"connected"`           // whether the tunnel is up on this node
 	Elsewhere   bool    `json:"elsewhere,omitempty"` // whether another node holds the tunnel
 	Remote      string  `json:"remote,omitempty"`    // remote address of the tunnel
@@ -162,13 +162,13 @@ type WhereList struct {
 	Where []Where `json:"where"`
 }
 
-// Where is a room and its backend. Owner is nil if the room has no live backend.
+// Where describes a room and the backend that hosts it. Owner is nil if the room has no live backend.
 type Where struct {
 	Room
 	Owner *Backend `json:"owner,omitempty"`
 }
 
-// Maximum and default number of rooms in a RoomList.
+// MaxPage and DefaultPage are the maximum and default number of rooms in a RoomList.
 const (
 	MaxPage     = 10_000
 	DefaultPage = 1_000
@@ -180,7 +180,7 @@ type TestToken struct {
 	Name string `json:"name,omitempty"`
 }
 
-// Token is the response to TestToken.
+// Token is the response to POST /v1/apps/{app}/tokens.
 type Token struct {
 	Token   string    `json:"token"`
 	AppID   string    `json:"appId"`
@@ -194,6 +194,6 @@ type Route struct {
 	Network netip.Prefix `json:"network"` // all clients in this network get the same region
 	Region  string       `json:"region"`
 	Nodes   []string     `json:"nodes"` // candidate nodes; DNS picks one per response
-	By      string       `json:"by"`    // "override", "learned", "location" or "asked"
+	By      string       `json:"by"`    // rule that selected the region: "override", "learned", "location" or "asked"
 	Why     []string     `json:"why"`
 }

@@ -17,7 +17,7 @@ import (
 // defaultNodePort is used for --join addresses that omit the port.
 const defaultNodePort = "7947"
 
-// splitHost parses HOST[:PORT]. The port is empty if text has none.
+// splitHost parses HOST[:PORT]. It returns an empty port if the port is omitted.
 func splitHost(text string) (host, port string, err error) {
 	host = text
 	if _, parseErr := netip.ParseAddr(text); parseErr != nil {
@@ -34,13 +34,13 @@ func splitHost(text string) (host, port string, err error) {
 	return host, port, nil
 }
 
-// parseJoin returns the invite in --join, if any, and the addresses to dial. Host names stay unresolved, so that each
-// attempt can resolve them again.
+// parseJoin returns the invite in --join, if any, and the addresses to dial. Host names stay unresolved, so that each join
+// attempt uses current DNS records.
 func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 	for _, join := range s.Join {
 		if trust.IsInvite(join) {
 			if invite != nil {
-				return nil, nil, errors.New("got two invites; remove one")
+				return nil, nil, errors.New("cannot use two invites; pass only one")
 			}
 			if invite, err = trust.ParseInvite(join); err != nil {
 				return nil, nil, err
@@ -62,7 +62,8 @@ func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 	return invite, addrs, nil
 }
 
-// parseNetworks parses a list of CIDRs and the keywords private, all and none. The flag name appears in errors.
+// parseNetworks parses a list of CIDRs and the keywords "private", "all" and "none". The flag argument is used only in
+// errors.
 func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range list {
@@ -96,7 +97,10 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 		if addr.Is4() {
 			slot = &v4
 		}
-		if err != nil || slot.IsValid() || addr.IsUnspecified() || addr.Zone() != "" {
+		switch {
+		case err != nil || addr.IsUnspecified() || addr.Zone() != "":
+			return v4, v6, fmt.Errorf("invalid --public-addr %.64q: use an IP address that clients can reach", text)
+		case slot.IsValid():
 			return v4, v6, fmt.Errorf("invalid --public-addr %.64q: use at most one IPv4 and one IPv6 address", text)
 		}
 		*slot = addr
@@ -143,7 +147,7 @@ func machineAddrs() ([]netip.Addr, error) {
 	return out, nil
 }
 
-// dialable replaces an unspecified host in address with the preferred local address.
+// dialable replaces a wildcard host, such as 0.0.0.0, with the preferred local address.
 func dialable(address string, local []netip.Addr) string {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil || !ap.Addr().IsUnspecified() || len(local) == 0 {

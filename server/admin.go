@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// adminEndpoints returns the endpoints of the admin API. [admin.Client] has the methods that call them.
+// adminEndpoints returns the handlers of the admin API, keyed by [http.ServeMux] pattern. The client side is [admin.Client].
 func (n *node) adminEndpoints() map[string]admin.Endpoint {
 	return map[string]admin.Endpoint{
 		"GET /v1/status":        n.status,
@@ -158,7 +158,7 @@ func (n *node) handleAdmin(ctx context.Context, _ nodeport.Peer, path []byte) ([
 	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), body...), nil
 }
 
-// apiError converts err to an admin API error, and adds a suggested next step where it can. Unrecognized errors get the code
+// apiError converts err to an admin API error. Most known errors get a suggested next step. Unrecognized errors get the code
 // [admin.Refused].
 func apiError(err error) error {
 	is := func(target error) bool { return errors.Is(err, target) }
@@ -183,8 +183,8 @@ func apiError(err error) error {
 	return admin.Refused.Errorf("%v", err)
 }
 
-// temporaryErrors lists the errors that are worth a retry. Either the request did not reach the cluster, or its outcome is
-// unknown.
+// temporaryErrors lists the errors after which a retry may succeed. They mean that the request never reached the cluster, or
+// that its outcome is unknown.
 var temporaryErrors = []error{
 	context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
 	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,

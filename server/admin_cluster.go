@@ -126,7 +126,7 @@ func (n *node) listPeers(*http.Request) (any, error) {
 	return out, nil
 }
 
-// membershipTimeout limits a membership change, including the wait for a leader.
+// membershipTimeout is the time limit for a membership change, including the wait for a leader.
 const membershipTimeout = 30 * time.Second
 
 func (n *node) leave(r *http.Request) (any, error) {
@@ -227,7 +227,7 @@ func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.End
 	return func(r *http.Request) (any, error) {
 		id := r.PathValue("id")
 		if !validKeyID.MatchString(id) {
-			return nil, admin.BadRequest.Errorf("invalid ID of a cluster secret; see `trunkline key status`")
+			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see `trunkline key status`")
 		}
 		return endpoint(r.Context(), trust.KeyID(id))
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// selectedApps returns the app in ?app=, or all apps in ID order if the parameter is missing.
+// selectedApps returns the app ID from the ?app= parameter. If the parameter is missing, it returns all app IDs in sorted
+// order.
 func (n *node) selectedApps(r *http.Request) (ids []wire.AppID, err error) {
 	if text := r.URL.Query().Get("app"); text != "" {
 		id, err := parseHexID("app ID", text)
@@ -66,7 +67,7 @@ func (n *node) describeBackend(b placement.Backend) admin.Backend {
 	}
 }
 
-// roomPage selects up to limit rooms in order of app and room ID.
+// roomPage holds the pagination parameters of GET /v1/rooms. Rooms are ordered by app ID, then by room ID.
 type roomPage struct {
 	limit  int
 	resume bool // whether app and room hold the last entry of the previous page
@@ -77,7 +78,7 @@ type roomPage struct {
 func parseRoomPage(query url.Values) (p roomPage, err error) {
 	p.limit, err = strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(admin.DefaultPage)))
 	if err != nil || p.limit < 1 || p.limit > admin.MaxPage {
-		return p, admin.BadRequest.Errorf("query parameter limit must be between 1 and %d", admin.MaxPage)
+		return p, admin.BadRequest.Errorf("invalid limit parameter %.64q: must be between 1 and %d", query.Get("limit"), admin.MaxPage)
 	}
 	if p.resume = query.Get("after") != ""; !p.resume {
 		return p, nil
@@ -181,7 +182,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 // maxCountedBackends is the number of backends that fit in one sessionsRequest.
 const maxCountedBackends = 40_000
 
-// sessionsRequest selects the rooms and backends whose local sessions a node should count.
+// sessionsRequest asks a node to count its local sessions for the given rooms and backends.
 type sessionsRequest struct {
 	Rooms    map[string][]string `json:"rooms"` // room IDs by app ID
 	Backends []wire.BackendID    `json:"backends"`

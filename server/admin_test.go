@@ -90,7 +90,7 @@ func TestClusterSecretIsRotated(t *testing.T) {
 	}
 }
 
-// Before it has joined, a node must return an error instead of data from a stale or empty table.
+// A node that has not joined yet must return an error, because its table may be stale or empty.
 func TestTableIsUnavailableBeforeJoin(t *testing.T) {
 	n, _ := startNode(t)
 	n.joined.Store(false)

@@ -29,7 +29,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// newNode binds the ports and creates the components that work before the node has joined. It starts no goroutines.
+// newNode binds the ports and creates the components that the node needs before it joins the cluster. It starts no
+// goroutines.
 func newNode(ctx context.Context, r runner) (*node, error) {
 	// Bind the ports first, so that a port conflict leaves the data directory untouched.
 	b, err := r.cfg.listenAll()
@@ -88,7 +89,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if s.Profile == "multi-region" {
 		cfg.Profile = placement.MultiRegion
 	}
-	// Keep old signing keys until their last tokens have expired.
+	// Keep each old signing key until all tokens signed with it have expired.
 	cfg.KeyRetention = max(cfg.KeyRetention, s.TokenTTL.Duration()+time.Hour)
 	if s.KeyFile != "" {
 		if cfg.Keys, err = trust.LoadKeys(s.KeyFile); err != nil {
@@ -229,7 +230,7 @@ func (n *node) publicKeys() map[string]ed25519.PublicKey {
 	return out
 }
 
-// verifier adapts auth.Tokens to the interface of edge/client.
+// verifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
 type verifier struct{ tokens *auth.Tokens }
 
 func (v verifier) Verify(token []byte) (client.Claims, error) {

@@ -35,9 +35,9 @@ func (s *components) start(ctx context.Context, name string, run func(ctx contex
 			return
 		}
 		if err == nil {
-			err = errors.New("stopped unexpectedly")
+			err = errors.New("component exited before shutdown")
 		}
-		c.err = fmt.Errorf("%s: %w", name, err)
+		c.err = fmt.Errorf("run %s: %w", name, err)
 		select {
 		case s.failed <- c.err:
 		default:

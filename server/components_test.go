@@ -36,7 +36,7 @@ func TestUnexpectedComponentExitIsAFailure(t *testing.T) {
 		s := newComponents()
 		s.start(t.Context(), "table", func(context.Context) error { return err })
 		failed := <-s.failed
-		if !strings.HasPrefix(failed.Error(), "table: ") || err != nil && !errors.Is(failed, err) {
+		if !strings.HasPrefix(failed.Error(), "run table: ") || err != nil && !errors.Is(failed, err) {
 			t.Errorf("component returned %v, but the reported failure is %v", err, failed)
 		}
 		if got := s.stop(t.Context()); got == nil {

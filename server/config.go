@@ -27,27 +27,27 @@ type Config struct {
 
 	BootstrapExpect int `help:"Number of nodes to wait for before forming a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
-	Profile   string `help:"Preset for cluster timeouts, such as 'multi-region' for voters more than 10ms apart. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
+	Profile   string `help:"Preset for cluster timeouts. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time before a dead node is removed, or 0 for never. Must be the same on every node." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time until a dead node is removed from the cluster, or 0 to disable removal." placeholder:"TIME" default:"24h" group:"Cluster"`
 
 	BindAddr      []string `help:"Bind addresses for listeners that specify only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
-	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Always false for 'trunkline serve --tls off'." default:"true" negatable:"" group:"Addresses"`
+	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
-	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients (DTLS), or 'off'. If --tls is 'off', the listener requires --insecure-udp." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off' to disable the listener." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
 	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Gossip address to advertise. Default: the bound address or the first private address." placeholder:"HOST[:PORT]" group:"Addresses"`
+	AdvertiseAddr string   `help:"Address that other nodes use to reach this node. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
 	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from the Host header." placeholder:"URL" group:"Addresses"`
-	PortsFile     string   `help:"JSON file to write the bound addresses to." placeholder:"FILE" group:"Addresses"`
-	PlainFrom     []string `help:"Networks allowed to use the tunnel and TCP ports without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
+	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
+	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
 	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
-	ProxyProtocol string   `help:"Client ports that expect a PROXY protocol header from the --proxy-from networks. The value 'tcp' selects only --tcp-addr." enum:"all,tcp,none" placeholder:"WHERE" default:"all" group:"Addresses"`
+	ProxyProtocol string   `help:"Client listeners that require a PROXY protocol header from trusted proxies." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
 	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. If omitted, 'trunkline dev' generates a certificate." placeholder:"FILE" group:"TLS"`
@@ -60,14 +60,14 @@ type Config struct {
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
-	DNSNS      []string `name:"dns-ns" help:"Name servers of the zone, such as ns1=203.0.113.53. Default: up to four nodes." placeholder:"LABEL=ADDRESS" group:"DNS"`
-	DNSRegion  []string `name:"dns-region" help:"Mappings from client networks to regions, such as 10.0.0.0/8=eu. A mapping overrides measured latency and --geo-db." placeholder:"CIDR=REGION" group:"DNS"`
-	GeoDB      []string `name:"geo-db" help:"GeoIP city databases in MaxMind format (.mmdb), in search order. The node reloads the files on SIGHUP." placeholder:"FILE" group:"DNS"`
+	DNSNS      []string `name:"dns-ns" help:"Name servers for the zone's NS records, such as ns1=203.0.113.53. Default: up to four cluster nodes." placeholder:"LABEL=ADDRESS" group:"DNS"`
+	DNSRegion  []string `name:"dns-region" help:"Fixed mappings from client networks to regions, such as 10.0.0.0/8=eu." placeholder:"CIDR=REGION" group:"DNS"`
+	GeoDB      []string `name:"geo-db" help:"GeoIP city databases in MaxMind format (.mmdb), in search order." placeholder:"FILE" group:"DNS"`
 	PublicAddr []string `name:"public-addr" help:"IP addresses of the node in DNS responses. Default: the advertised IP address." placeholder:"IP" group:"DNS"`
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"Apps to accept: 'listed' for those in 'trunkline apps list', or 'open' for any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	Apps           string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
 	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Required by some Hathora SDKs." default:"true" negatable:"" group:"Apps and tokens"`
 	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of user tokens." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
 	LoginRetention Duration `help:"Time to keep a login after its last use." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
@@ -75,12 +75,12 @@ type Config struct {
 	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
 	MaxMessage       Size      `help:"Maximum size of a client message, up to 15MiB. Apps can override this limit." placeholder:"SIZE" default:"1MiB" group:"Limits"`
-	BufferMemory     Size      `help:"Memory budget for data in transit, or 0 for a quarter of available memory." placeholder:"SIZE" default:"0" group:"Limits"`
+	BufferMemory     Size      `help:"Memory limit for buffered messages, or 0 for a quarter of available memory." placeholder:"SIZE" default:"0" group:"Limits"`
 	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections per IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
 	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages per second per client, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
 	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes per second per client, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`
 	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum number of logins per second per IP address." placeholder:"N" default:"20" group:"Limits"`
-	LimitConnsPerApp ConnLimit `help:"Maximum number of client connections per app, 'half' for half the file descriptor limit, or 0 for no limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+	LimitConnsPerApp ConnLimit `help:"Maximum client connections per app: a number (0 for no limit), or 'half' for half the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
 
 	BackendWait Duration `help:"Maximum time to wait for a backend when a client joins or creates a room." placeholder:"TIME" default:"5s" group:"Failure"`
 	Hold        Duration `help:"Time to keep clients connected while their room has no reachable backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`
@@ -129,8 +129,7 @@ func (s *Config) LoadFiles() (err error) {
 	return err
 }
 
-// maxSecretFile is the maximum size of a secret file, in bytes. The limit is generous, because a PEM key file may also
-// contain a certificate chain.
+// maxSecretFile is generous, because a PEM key file may also contain a certificate chain.
 const maxSecretFile = 1 << 20
 
 // ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.

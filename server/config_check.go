@@ -31,7 +31,8 @@ var (
 	hostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 )
 
-// Check validates the settings that serve and dev share. It also defaults NodeID to the host name and normalizes ACMEDomain.
+// Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and normalizes
+// ACMEDomain.
 func (s *Config) Check() error {
 	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses())
 }
@@ -42,9 +43,9 @@ func (s *Config) CheckServe() error {
 	case err != nil:
 		return err
 	case s.TLS != "off" && len(s.TLSCert) == 0 && len(s.ACMEDomain) == 0:
-		return errors.New("serve needs a certificate: set --acme-domain, or --tls-cert and --tls-key, or use --tls off behind a proxy that terminates TLS")
+		return errors.New("missing TLS certificate: set --acme-domain or --tls-cert, or use --tls off behind a TLS proxy")
 	case s.DataDir == "":
-		return errors.New("serve requires --data-dir; use `trunkline dev` to run in memory")
+		return errors.New("missing --data-dir: set a directory, or use `trunkline dev` to run in memory")
 	}
 	return nil
 }
@@ -74,8 +75,10 @@ func (s *Config) checkTLS() error {
 		return errors.New("--tls off and --tls-cert are mutually exclusive; remove one of them")
 	case len(s.ACMEDomain) > 0:
 		return s.checkACME()
-	case s.ACMEEmail != "" || s.ACMEHTTPAddr != "":
-		return errors.New("--acme-email and --acme-http-addr require --acme-domain")
+	case s.ACMEEmail != "":
+		return errors.New("--acme-email requires --acme-domain")
+	case s.ACMEHTTPAddr != "":
+		return errors.New("--acme-http-addr requires --acme-domain")
 	}
 	return nil
 }
@@ -97,8 +100,10 @@ func (s *Config) checkACME() error {
 		return fmt.Errorf("--acme-domain accepts at most %d names, got %d", maxACMEDomains, len(s.ACMEDomain))
 	case s.TLS == "off":
 		return errors.New("--tls off and --acme-domain are mutually exclusive; remove one of them")
+	case s.ACMEEmail == "":
+		return errors.New("--acme-domain requires --acme-email")
 	case !strings.Contains(s.ACMEEmail, "@"):
-		return errors.New("--acme-domain requires a valid --acme-email")
+		return fmt.Errorf("invalid --acme-email %.64q: use an address such as ops@example.com", s.ACMEEmail)
 	case err != nil || directory.Scheme != "https" || directory.Host == "":
 		return fmt.Errorf("invalid --acme-server %.64q: must be an https URL", s.ACMEServer)
 	}
@@ -126,7 +131,7 @@ func (s *Config) checkJoin() error {
 	case err != nil:
 		return fmt.Errorf("invalid --join: %w", err)
 	case invite != nil && s.KeyFile != "":
-		return errors.New("--key-file and an invite are mutually exclusive: an invited node receives the key file from the cluster, so remove --key-file")
+		return errors.New("--key-file and an invite in --join are mutually exclusive; remove --key-file")
 	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
 		return errors.New("--join requires either --key-file (see `trunkline keygen`) or an invite (see `trunkline invite`)")
 	}
@@ -150,7 +155,7 @@ func (s *Config) checkCluster() error {
 	case err != nil:
 		return fmt.Errorf("invalid --advertise-addr: %w", err)
 	case port == "65535":
-		return errors.New("invalid --advertise-addr: port must be below 65535, because the node port is one higher")
+		return fmt.Errorf("invalid --advertise-addr %q: port must be below 65535, because the node port is the next higher port", s.AdvertiseAddr)
 	case net.ParseIP(host).IsUnspecified():
 		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", host)
 	}
@@ -162,8 +167,13 @@ func (s *Config) checkDNS() error {
 		return err
 	}
 	if s.DNSZone == "" {
-		if len(s.DNSNS) > 0 || len(s.DNSRegion) > 0 || len(s.GeoDB) > 0 {
-			return errors.New("--dns-ns, --dns-region and --geo-db require --dns-zone")
+		switch {
+		case len(s.DNSNS) > 0:
+			return errors.New("--dns-ns requires --dns-zone")
+		case len(s.DNSRegion) > 0:
+			return errors.New("--dns-region requires --dns-zone")
+		case len(s.GeoDB) > 0:
+			return errors.New("--geo-db requires --dns-zone")
 		}
 		return nil
 	}

@@ -25,15 +25,16 @@ const DevSecret = "dev-secret"
 // DevConfig holds the settings of `trunkline dev`.
 type DevConfig struct {
 	Config
-	Nodes       int      `help:"Number of nodes (1 to 9), on consecutive addresses from 127.0.0.1. On macOS, each additional address requires a loopback alias." placeholder:"N" default:"1" group:"Node"`
-	RTT         []string `name:"rtt" help:"Simulated regions (us, eu or ap), assigned to nodes in round-robin order." placeholder:"REGION" group:"Node"`
+	Nodes       int      `help:"Number of nodes to run, from 1 to 9." placeholder:"N" default:"1" group:"Node"`
+	RTT         []string `name:"rtt" help:"Regions (us, eu or ap) to assign to the nodes, with simulated latency between regions." placeholder:"REGION" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 }
 
-// Check validates the settings and adjusts the default addresses to --bind-addr and --allow-remote.
+// Check validates the settings. It also adjusts the default listen addresses according to --bind-addr and --allow-remote.
 func (c *DevConfig) Check() error {
-	// Make the default admin address use --bind-addr, so that a second dev node needs no other flag to avoid port conflicts.
+	// Let the default admin address follow --bind-addr. That flag alone is then enough to run a second dev node without port
+	// conflicts.
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
@@ -82,8 +83,8 @@ func (c *DevConfig) openCA(proc Process) (ca *certs.DevCA, remove func(), err er
 	return ca, remove, err
 }
 
-// checkLoopback rejects non-loopback listen addresses unless --allow-remote is set. With --allow-remote and only loopback
-// addresses, it changes the default --bind-addr to all interfaces.
+// checkLoopback rejects non-loopback listen addresses unless --allow-remote is set. If --allow-remote is set but every
+// address is on loopback, checkLoopback changes the default --bind-addr to all interfaces.
 func (c *DevConfig) checkLoopback() error {
 	for _, l := range c.listenFlags() {
 		hosts, err := l.hosts(c.BindAddr)
@@ -93,7 +94,7 @@ func (c *DevConfig) checkLoopback() error {
 		if host, remote := firstNonLoopback(hosts); remote && c.AllowRemote {
 			return nil
 		} else if remote {
-			return fmt.Errorf("%s listens on %q, but dev accepts any secret and is limited to loopback; use 127.0.0.1 or add --allow-remote", l.flag, cmp.Or(host, "all addresses"))
+			return fmt.Errorf("%s is reachable from other machines (%s); use 127.0.0.1, or pass --allow-remote to permit unauthenticated access", l.flag, cmp.Or(host, "all interfaces"))
 		}
 	}
 	if c.AllowRemote && slices.Equal(c.BindAddr, []string{"localhost"}) {
@@ -132,11 +133,11 @@ func (c *DevConfig) certificateHosts() []string {
 type devNode struct {
 	keys   *trust.Keys                   // shared cluster secrets; nil for a single node
 	rtt    func(ip string) time.Duration // simulated round-trip time; nil without --rtt
-	others []Config                      // configurations of all nodes except the first, which the banner lists
+	others []Config                      // configurations of the additional nodes, for the banner
 
 	starting   *atomic.Int32              // number of nodes that have not finished starting
 	httpsError string                     // error from binding httpsPort, shown in the banner
-	otherApp   atomic.Pointer[wire.AppID] // last app that warnOfOtherApp logged, used to suppress repeated warnings
+	otherApp   atomic.Pointer[wire.AppID] // app in the most recent warning, used to suppress duplicates
 }
 
 // httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// announceDev prints the banner, and restores the log level once the last node is up.
+// announceDev prints the banner. Once all dev nodes are up, it restores the log level that Dev raised during startup.
 func (n *node) announceDev() {
 	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
 	if n.dev.starting.Add(-1) == 0 {
@@ -67,9 +67,9 @@ var clientProtocols = map[string]string{
 	"both": "HTTP and WebSocket, TLS or plain",
 }
 
-// bannerExamples is the second half of the banner. For a custom tunnel address it suggests the echo example, because the
-// chat example has a fixed address. The browser snippet runs on one of the node's own pages, because other sites may block
-// local connections.
+// bannerExamples is the template for the example commands in the banner. It suggests the echo example if the tunnel address
+// is custom, because the chat example has a fixed address. The browser snippet runs on a page that the node serves, because
+// other sites may block local connections.
 var bannerExamples = template.Must(template.New("").Parse(`
 {{- $url := print "http://" .Client}}{{if eq .TLS "on"}}{{$url = print "https://" .Client}}{{end}}
 {{- $admin := ""}}{{if ne .Admin "127.0.0.1:7180"}}{{$admin = print " --admin http://" .Admin}}{{end}}
@@ -97,7 +97,7 @@ Browser (open {{$url}}/livez, press F12, paste into the console, then: room.send
 Ctrl-C stops it. Press it twice to skip the drain.
 `))
 
-// localAddr replaces an unspecified host in address with localhost.
+// localAddr replaces a wildcard host, such as 0.0.0.0, with localhost.
 func localAddr(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {

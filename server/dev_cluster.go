@@ -31,7 +31,7 @@ func roundTrip(a, b string) time.Duration { return roundTrips[[2]string{min(a, b
 func (c *DevConfig) checkNodes() error {
 	for _, region := range c.RTT {
 		if !slices.Contains([]string{"us", "eu", "ap"}, region) {
-			return fmt.Errorf("invalid --rtt %.64q: the regions are us, eu and ap", region)
+			return fmt.Errorf("invalid --rtt region %.64q: valid regions are us, eu and ap", region)
 		}
 	}
 	switch {
@@ -43,10 +43,12 @@ func (c *DevConfig) checkNodes() error {
 		return nil
 	case len(c.RTT) > 0 && c.Region != "local":
 		return errors.New("--rtt and --region are mutually exclusive; remove one of them")
-	case c.AllowRemote || !slices.Equal(c.BindAddr, []string{"localhost"}):
-		return errors.New("--nodes assigns loopback addresses itself; remove --bind-addr and --allow-remote")
+	case c.AllowRemote:
+		return errors.New("--nodes and --allow-remote are mutually exclusive; remove one of them")
+	case !slices.Equal(c.BindAddr, []string{"localhost"}):
+		return errors.New("--nodes and --bind-addr are mutually exclusive; remove one of them")
 	case len(c.Join) > 0:
-		return errors.New("--nodes starts a new cluster; remove --join")
+		return errors.New("--nodes and --join are mutually exclusive; remove one of them")
 	}
 	for _, l := range c.listenFlags() {
 		if host, port, _ := net.SplitHostPort(l.addr); host != "" && host != "localhost" || port == "0" {
@@ -88,7 +90,7 @@ func (c *DevConfig) nodeConfigs() []Config {
 	return out
 }
 
-// runNodes runs all nodes in this process, each with a copy of base. If one fails, the others stop.
+// runNodes runs all nodes in this process, each with a copy of base. If one node fails, the other nodes stop.
 func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	all := c.nodeConfigs()
 	starting := new(atomic.Int32)

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// shortRequestTimeout limits each ACME challenge request, and each request to a node that is still joining.
+	// shortRequestTimeout is the read and write timeout for ACME challenges, and for requests to a node that is still
+	// joining.
 	shortRequestTimeout = 5 * time.Second
 	maxACMEConns        = 1024
 	maxJoiningConns     = 64
@@ -75,13 +76,14 @@ func respondJoining(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, `{"code":"not_ready","message":"The node has not joined its cluster yet. Try again shortly."}`)
 }
 
-// borrowedListener is a listener whose Close interrupts Accept but leaves the socket open.
+// borrowedListener lets an http.Server use a listener temporarily. Its Close method interrupts Accept but leaves the socket
+// open.
 type borrowedListener struct{ *net.TCPListener }
 
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
-// adminListeners returns the admin listeners. All of them use TLS if the node has TLS enabled and any of them is reachable
-// from other machines. Loopback clients may still use plain HTTP, so `trunkline health` works without flags.
+// adminListeners returns the listeners for the admin API. They use TLS if the node has TLS enabled and at least one listener
+// is reachable from other machines. Loopback clients may still use plain HTTP, so `trunkline health` works without flags.
 func (n *node) adminListeners() []net.Listener {
 	isLoopback := func(addr net.Addr) bool { return addr.(*net.TCPAddr).IP.IsLoopback() }
 	list := slices.Clone(n.sockets.tcp["admin"])

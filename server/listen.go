@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// listenFlag describes the sockets of one address flag.
+// listenFlag describes the sockets to bind for one listen address flag, such as --client-addr.
 type listenFlag struct {
 	flag          string
 	addr          string // [HOST]:PORT
@@ -53,10 +53,10 @@ func (s *Config) listenFlags() []listenFlag {
 
 type bindHost struct {
 	host     string
-	optional bool // skipped if the machine lacks this address
+	optional bool // whether to skip the host if the machine lacks its address
 }
 
-// hosts returns the hosts to listen on. If l.addr has only a port, the hosts come from bind, the value of --bind-addr.
+// hosts returns the hosts to listen on. If l.addr has only a port, the hosts come from the bind argument (--bind-addr).
 func (l listenFlag) hosts(bind []string) ([]bindHost, error) {
 	host, port, err := net.SplitHostPort(l.addr)
 	if err != nil {

@@ -40,8 +40,8 @@ func (n *node) collectCertificates(emit admin.Emit) {
 	if n.acme != nil {
 		n.acme.Collect(emit)
 	}
-	// The label is a certificate's first domain name. If several certificates have the same label, report the earliest
-	// expiry.
+	// The expiry metric is labeled with each certificate's first domain name. If several certificates share that name,
+	// report the earliest expiry.
 	first := map[string]time.Time{}
 	for _, c := range n.certificates() {
 		if at, known := first[c.Names[0]]; !c.Expires.IsZero() && (!known || c.Expires.Before(at)) {

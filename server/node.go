@@ -31,7 +31,7 @@ import (
 const (
 	// stopTimeout limits the wait for components to stop after the drain.
 	stopTimeout = 10 * time.Second
-	// handOverTimeout limits the leadership transfer during shutdown.
+	// handOverTimeout is the time limit for transferring leadership during shutdown.
 	handOverTimeout = 3 * time.Second
 )
 
@@ -54,7 +54,7 @@ type node struct {
 	sockets sockets
 	acme    *certs.ACME // nil without --acme-domain
 	tls     *tls.Config // nil with --tls off
-	quicTLS *tls.Config // like tls, but also set in dev with --tls off
+	quicTLS *tls.Config // TLS configuration for QUIC; a dev node sets it even with --tls off
 	tickets certs.Tickets
 	cluster *cluster.Node
 	logins  *logins.Store
@@ -80,7 +80,7 @@ type node struct {
 	regionCache regionCache
 }
 
-// ready returns nil if the node accepts new clients and backends, and the reason otherwise.
+// ready returns nil if the node accepts new clients and backends. Otherwise the error explains why the node is not ready.
 func (n *node) ready() error {
 	switch {
 	case n.draining.Load():
@@ -179,12 +179,13 @@ func (n *node) shutdown(ctx, drain context.Context) error {
 		n.log.Warn("failed to transfer leadership", "err", err)
 	}
 	cancel()
-	// The cluster component stops last, because the others may still submit proposals.
+	// The cluster component stops last, because other components may still submit proposals.
 	stopCtx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	err := n.components.stop(stopCtx)
 	n.sockets.close()
-	// If the node never joined, logins.Run never ran and the store is still open. Its file lock would block a restart.
+	// Close the login store here, because logins.Run never starts on a node that fails to join. The store's file lock would
+	// otherwise block a restart.
 	return errors.Join(err, n.logins.Close())
 }
 

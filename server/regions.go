@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -79,8 +80,8 @@ func (n *node) clientURL() string {
 	return n.cfg.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client")))
 }
 
-// regionURL returns the URL of the node's region. It uses the first available of --public-url, the DNS zone, --public-addr
-// and nodeAddr.
+// regionURL returns the client URL for the node's region. In order of preference, the host comes from --public-url,
+// --dns-zone, --public-addr or nodeAddr.
 func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 	if s.PublicURL != "" {
 		u, _ := url.Parse(s.PublicURL) // validated by Check
@@ -125,19 +126,26 @@ func (n *node) fetchRTTs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dns.PollInterval)
 	defer cancel()
 	n.callPeers(ctx, methodRTTs, n.rtts.PollRequest, func(node string, response []byte) {
-		url, measurements, ok := bytes.Cut(response, []byte("\n"))
-		err := errors.New("parse round-trip report: missing or oversized client URL")
-		if ok && len(url) <= maxClientURL {
-			n.peers.RecordResponse(node, string(url))
-			err = n.rtts.Merge(node, measurements)
-		}
-		if err != nil {
+		if err := n.mergeRTTReport(node, response); err != nil {
 			n.log.Debug("ignoring invalid round-trip report", "peer", node, "err", err)
 		}
 	})
 }
 
-// handleRTTs returns this node's client URL on one line, followed by its new measurements.
+func (n *node) mergeRTTReport(node string, report []byte) error {
+	url, measurements, ok := bytes.Cut(report, []byte("\n"))
+	if !ok {
+		return errors.New("parse round-trip report: missing client URL")
+	}
+	if len(url) > maxClientURL {
+		return fmt.Errorf("parse round-trip report: client URL has %d bytes, limit is %d", len(url), maxClientURL)
+	}
+	n.peers.RecordResponse(node, string(url))
+	return n.rtts.Merge(node, measurements)
+}
+
+// handleRTTs serves a peer's poll. The response has this node's client URL on the first line, followed by new round-trip
+// measurements.
 func (n *node) handleRTTs(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 	if !n.joined.Load() {
 		return nil, errNotUp

@@ -129,9 +129,9 @@ func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, requ
 	return responses
 }
 
-// callPeers calls method on all other nodes concurrently. It passes each successful response to the use callback, one
-// response at a time.
-func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, use func(node string, response []byte)) {
+// callPeers calls method on all other nodes concurrently and passes each successful response to onResponse. Calls to
+// onResponse are serialized.
+func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, onResponse func(node string, response []byte)) {
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(16)
@@ -144,7 +144,7 @@ func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node 
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				use(name, response)
+				onResponse(name, response)
 			}
 			return nil
 		})

@@ -18,7 +18,7 @@ const (
 	// duplicateSignalWindow is the period after the first stop signal in which further signals are ignored. Supervisors
 	// often signal both the process and its process group, and the duplicate signal must not force the shutdown.
 	duplicateSignalWindow = 200 * time.Millisecond
-	// forceTimeout limits the shutdown after a second signal.
+	// forceTimeout is how long the shutdown may continue after a second stop signal.
 	forceTimeout = 2 * time.Second
 
 	// stableUptime is how long a node must run before its restart backoff is reset.
@@ -27,7 +27,7 @@ const (
 	maxBackoff   = 30 * time.Second
 )
 
-var errForced = errors.New("shutdown forced by a second signal before all clients had moved")
+var errForced = errors.New("shutdown forced by a second signal before the drain finished")
 
 // Process holds the output, logger and signal channels that the main program provides to a node.
 type Process struct {
@@ -65,7 +65,7 @@ type runner struct {
 	log    *slog.Logger
 	cert   certs.Source // certificate files or the dev CA, if any
 	caFile string       // path of the dev CA, if it is in use
-	dev    *devNode     // nil in Serve
+	dev    *devNode     // nil for a production node
 }
 
 func newRunner(cfg *Config, proc Process) (runner, error) {

@@ -17,7 +17,7 @@ const maxDuration = 100 * 365 * 24 * time.Hour
 // Duration converts s to a time.Duration.
 func (s Duration) Duration() time.Duration { return time.Duration(s) }
 
-// String formats the duration, in days if it is a whole number of two or more days.
+// String formats s like a time.Duration, except that two or more whole days use the "d" suffix.
 func (s Duration) String() string {
 	const day = 24 * time.Hour
 	if d := time.Duration(s); d >= 2*day && d%day == 0 {
@@ -54,7 +54,7 @@ var units = []struct {
 	factor int
 }{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"B", 1}, {"", 1}}
 
-// String formats the size in the largest unit that divides it.
+// String formats s in the largest unit that gives a whole number.
 func (s Size) String() string {
 	for _, u := range []int{2, 1, 0} {
 		if f := units[u].factor; int(s) >= f && int(s)%f == 0 {

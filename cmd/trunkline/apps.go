@@ -30,14 +30,13 @@ type appsCommand struct {
 	Delete appDeleteCommand `cmd:"" help:"Delete an app, its secrets and its rooms."`
 }
 
-// secretFlags lets the operator supply an app secret.
 type secretFlags struct {
 	SecretFile      string `help:"File (mode 0600) with the app secret. If omitted, a new secret is generated." placeholder:"FILE"`
 	AllowWeakSecret bool   `help:"Whether to accept a secret shorter than 22 characters."`
 }
 
 type appSettings struct {
-	Name       *string      `help:"Name of the app. Commands accept the name in place of the app ID." placeholder:"NAME"`
+	Name       *string      `help:"Name of the app, usable in place of the app ID." placeholder:"NAME"`
 	MaxRooms   *int         `help:"Maximum number of rooms, or 0 for the node's default." placeholder:"N"`
 	MaxMessage *server.Size `help:"Maximum size of a client message, or 0 for the node's --max-message." placeholder:"SIZE"`
 	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`

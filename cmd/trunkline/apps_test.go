@@ -72,7 +72,8 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 	}
 }
 
-// A new app must not take the ID of an unlisted app, which may have live backends and clients.
+// A backend can create an app implicitly. A new app must not reuse that app's ID, because the existing app may have live
+// clients.
 func TestNewAppCannotClaimExistingID(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")

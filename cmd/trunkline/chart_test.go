@@ -101,7 +101,7 @@ func yamlPath(t *testing.T, v any, path ...any) any {
 	return v
 }
 
-// The chart's settings must be valid for serve, and its probes must target the client port.
+// The chart's settings must be valid for `trunkline serve`, and the chart's probes must target the client port.
 func TestChartStartsNodes(t *testing.T) {
 	t.Parallel()
 	objects := renderChart(t)

@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// adminFlags selects the node that a command calls.
+// adminFlags holds the flags for connecting to a node's admin API.
 type adminFlags struct {
 	Admin          []string `help:"Admin API URLs of one or more nodes. The command uses the first reachable node." placeholder:"URL" default:"http://127.0.0.1:7180"`
 	AdminTokenFile string   `help:"File (mode 0600) with the bearer token for the admin API." placeholder:"FILE"`
@@ -65,8 +65,8 @@ func bindAdmin(ctx context.Context, k *kong.Context) error {
 
 const probeTimeout = 2 * time.Second
 
-// firstReachable returns the first client whose node responds, even with an error. It falls back to the last client
-// without probing it.
+// firstReachable returns the client for the first node that responds. An error response counts as a response. The last
+// client is the fallback, so it is never probed.
 func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client {
 	last := len(clients) - 1
 	for _, c := range clients[:last] {
@@ -126,7 +126,7 @@ func certPool(flag, path string) (*x509.CertPool, error) {
 	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxCAFile+1))
 	if len(text) > maxCAFile {
-		err = fmt.Errorf("%s is larger than %d bytes", path, maxCAFile)
+		err = fmt.Errorf("%s is larger than %d bytes; check the path", path, maxCAFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", flag, err)

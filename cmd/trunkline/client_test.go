@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The app lookup does not watch the signal channel, so Ctrl-C must still terminate the process during the lookup.
+// The app lookup ignores the signal channel. Signal handlers must therefore be installed after the lookup, or Ctrl-C would
+// have no effect.
 func TestAppLookupCanBeInterrupted(t *testing.T) {
 	var captured atomic.Bool
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {

@@ -19,14 +19,13 @@ type connectCommand struct {
 	devAppFlag
 	Room      string          `arg:"" help:"Name or ID of the room, such as 'lobby'. The room is created if it does not exist."`
 	URL       []string        `name:"url" help:"Node URLs to connect to (ws, wss, tcp, tls or quic). Default: URLs discovered through --admin." placeholder:"URL"`
-	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default: the 'trunkline dev' CA, unless --url is set." placeholder:"FILE"`
+	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default: the dev CA discovered through --admin." placeholder:"FILE"`
 	TokenFile string          `help:"File (mode 0600) with a user token. If omitted, the command requests a token through --admin." placeholder:"FILE"`
 	User      string          `help:"User ID for the requested token. If omitted, the token identifies a new anonymous user." placeholder:"ID"`
 	Timeout   server.Duration `help:"Connection timeout." placeholder:"TIME" default:"10s"`
 	Wait      server.Duration `help:"Time to wait for replies after standard input ends." placeholder:"TIME" default:"1s"`
 }
 
-// maxLine is the maximum length of an input line, in bytes.
 const maxLine = 1 << 20
 
 func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client, app appID) error {
@@ -37,7 +36,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 		return err
 	}
 	connected := make(chan struct{}, 1)
-	reported := "" // suppresses repeated warnings about the same gap
+	reported := "" // last gap warning printed, used to suppress duplicates
 	cfg.OnMessage = func(data []byte) {
 		reported = ""
 		_, _ = fmt.Fprintln(w.stdout, printable(data))
@@ -99,7 +98,7 @@ func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFu
 	}
 }
 
-// withoutTime removes the timestamp and level from interactive log output.
+// withoutTime is a slog ReplaceAttr function that shortens log lines for interactive use.
 func withoutTime(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
 		return slog.Attr{}
@@ -115,7 +114,7 @@ func (c *connectCommand) explain(ctx context.Context, err error) error {
 	return fmt.Errorf("connect to room %s: %w", c.Room, err)
 }
 
-// sendLines sends each input line as one message and waits for the backend to acknowledge them.
+// sendLines sends each input line as one message. It then waits until the backend has acknowledged all messages.
 func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(make([]byte, 0, 4<<10), maxLine)

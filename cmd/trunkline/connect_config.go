@@ -54,8 +54,13 @@ func (c *connectCommand) configure(ctx context.Context, w *cli, nodes []*admin.C
 
 func checkClientURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || !slices.Contains([]string{"ws", "wss", "tcp", "tls", "quic"}, u.Scheme) || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		return usageErrorf("invalid --url %.64q: use SCHEME://HOST:PORT with ws, wss, tcp, tls or quic", text)
+	switch {
+	case err != nil || u.Hostname() == "":
+		return usageErrorf("invalid --url %.64q: use SCHEME://HOST:PORT", text)
+	case !slices.Contains([]string{"ws", "wss", "tcp", "tls", "quic"}, u.Scheme):
+		return usageErrorf("invalid --url %.64q: scheme must be ws, wss, tcp, tls or quic", text)
+	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil:
+		return usageErrorf("invalid --url %.64q: keep only the scheme, host and port", text)
 	}
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
 	if bare := u.Port() == "" && !strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Scheme, "ws"); !bare && (err != nil || port == 0) {
@@ -74,7 +79,7 @@ func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Clien
 	if c.App == "dev" && status.AppsMode == "listed" {
 		apps, err := node.Apps(ctx)
 		if !slices.ContainsFunc(apps, func(a admin.App) bool { return a.ID == app }) {
-			return cmp.Or(err, errors.New("this node has no dev app; select one from `trunkline apps list` with --app"))
+			return cmp.Or(err, errors.New("this node has no dev app; set --app to an app from `trunkline apps list`"))
 		}
 	}
 	if backends, err := node.Backends(ctx, app); err == nil && len(backends) == 0 {

@@ -52,7 +52,7 @@ func (s *sources) describe(value *kong.Value) string {
 	return strings.TrimSpace(text)
 }
 
-// warn prints a warning for each unknown TRUNKLINE_ variable, since it is probably misspelled.
+// warn prints a warning for each unknown TRUNKLINE_ variable and suggests the closest known name.
 func (s *sources) warn(out io.Writer) {
 	var flags []string
 	for flag := range s.variables {

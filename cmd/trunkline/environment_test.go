@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An exported variable must not skip a confirmation, rename an app or choose a secret.
+// A stray environment variable must not skip a confirmation, rename an app or choose a secret.
 func TestEnvironmentDoesNotChangeCommands(t *testing.T) {
 	t.Parallel()
 	address := fakeAdmin(t)

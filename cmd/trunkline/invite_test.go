@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// The first node creates a key file and sends it to the second. The invite works only once and appears in no log.
+// The first node creates a key file and sends it to the invited node. The invite must work only once and stay out of the
+// logs.
 func TestNodesWithoutKeyFilesFormAClusterByInvites(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

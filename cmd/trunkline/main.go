@@ -26,13 +26,13 @@ type cli struct {
 	stdout, stderr io.Writer
 	// env holds the process's environment variables that begin with TRUNKLINE_.
 	env map[string]string
-	// signals delivers the signals that stop a command: SIGINT, SIGTERM and, except in serve, SIGHUP.
+	// signals delivers the signals that stop a command: SIGINT, SIGTERM and SIGHUP. The serve command receives SIGHUP on
+	// hangups instead.
 	signals <-chan os.Signal
-	// hangups delivers SIGHUP to serve, which then reloads its files.
+	// hangups delivers SIGHUP to the serve command, which then reloads its files.
 	hangups <-chan os.Signal
-	// notify installs the signal handlers for the given command.
-	notify func(command string)
-	// args is the command line, which serve parses again on reload.
+	notify  func(command string)
+	// args holds the command-line arguments. The serve command parses them again on reload.
 	args     []string
 	level    slog.LevelVar
 	cacheDir func() (string, error)
@@ -66,8 +66,8 @@ func notify(command string, signals, hangups chan<- os.Signal) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 }
 
-// exitPanic is the exit status that kong's exit hook panics with to stop parsing, for example after --help. The run function
-// recovers the panic and returns the status.
+// exitPanic is a panic value that carries an exit status. The exit hook for kong panics to stop parsing, for example after
+// --help. The run function recovers the panic and returns the status.
 type exitPanic int
 
 // run executes a command line and returns the exit status.

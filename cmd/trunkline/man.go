@@ -13,7 +13,7 @@ import (
 
 type manCommand struct{}
 
-// manHead and manFoot are the fixed sections before and after the generated lists.
+// manHead and manFoot are the fixed parts of the manual page. The generated lists of commands and flags go between them.
 const (
 	manHead = `.TH TRUNKLINE 1 "" "Trunkline %s"
 .SH NAME
@@ -93,7 +93,7 @@ func describe(f *kong.Value) string {
 	return f.Help + " One of " + strings.ReplaceAll(f.Enum, ",", ", ") + "."
 }
 
-// roff escapes one line of text. An unescaped leading dot or quote would start a roff request.
+// roff escapes one line of text for the manual page. An unescaped leading dot or quote would start a roff request.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {

@@ -55,7 +55,7 @@ func startNode(t *testing.T, args ...string) *testNode {
 	return a
 }
 
-// startJoiningNode starts a node whose cluster is unreachable.
+// startJoiningNode starts a node that keeps trying to join an unreachable cluster.
 func startJoiningNode(t *testing.T, args ...string) *testNode {
 	t.Helper()
 	a := launchNode(t, append(args, "--join", "127.0.0.1:1")...)
@@ -224,7 +224,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\nworld\n", "abc")
-	// The reply can arrive while the room is still tentative, so poll until the room is firm.
+	// The reply can arrive before the room's assignment is confirmed, so poll while the status is "tentative".
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
 		if !strings.Contains(a.mustRun(t, "", "where", "abc"), "tentative") {
 			break

@@ -36,7 +36,8 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// row writes one table row. It quotes cells with control characters, because backends and clients choose some of the text.
+// row writes one table row. It quotes cells that contain control characters, because names from backends and clients are
+// untrusted.
 func row(t io.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {
@@ -91,7 +92,7 @@ type confirmFlag struct {
 	Yes bool `help:"Whether to skip the confirmation prompt."`
 }
 
-// confirm prints a warning and requires the operator to type word, unless --yes is set.
+// confirm prints a warning and returns an error unless the operator types the given word. The --yes flag skips the prompt.
 func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 	if s.Yes {
 		return nil

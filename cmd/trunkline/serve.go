@@ -41,7 +41,7 @@ func (w *cli) process(logFormat string) server.Process {
 	}
 }
 
-// readConfig parses the command line of serve again, which rereads the configuration file.
+// readConfig parses the command line again to pick up changes to the configuration file.
 func (w *cli) readConfig() (*server.Config, error) {
 	var g commands
 	parser, sources := newParser(&g, w)
@@ -51,7 +51,7 @@ func (w *cli) readConfig() (*server.Config, error) {
 	return &g.Serve.Config, nil
 }
 
-// withShortApp abbreviates app IDs in text logs.
+// withShortApp is a slog ReplaceAttr function that abbreviates app IDs.
 func withShortApp(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == "app" {
 		a.Value = slog.StringValue(shortID(a.Value.String()))
@@ -60,12 +60,12 @@ func withShortApp(_ []string, a slog.Attr) slog.Attr {
 }
 
 type configCommand struct {
-	Check configCheckCommand `cmd:"" help:"Validate the settings and show the source of each."`
+	Check configCheckCommand `cmd:"" help:"Validate the configuration and show where each setting comes from."`
 }
 
 type configCheckCommand struct {
 	server.Config
-	For string `help:"Name of the command that will use the settings." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
+	For string `help:"Command for which to validate the settings." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
 }
 
 func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *sources) error {

@@ -19,12 +19,12 @@ const maxConfigBytes = 1 << 20
 // variables count as unset.
 type sources struct {
 	env       map[string]string
-	variables map[*kong.Flag]string // environment variable of each flag that has one
+	variables map[*kong.Flag]string // environment variable names by flag
 
-	read   bool // whether readFile has run
+	read   bool
 	path   string
 	values map[string]string // values from the file, by flag name
-	err    error             // error from readFile
+	err    error
 	origin map[string]string // source of each resolved value, by flag name
 }
 
@@ -106,7 +106,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 		return nil, err
 	}
 	if len(text) > maxConfigBytes {
-		return nil, fmt.Errorf("configuration file is larger than %d bytes", maxConfigBytes)
+		return nil, fmt.Errorf("configuration file is larger than %d bytes; check the path", maxConfigBytes)
 	}
 	dec := yaml.NewDecoder(strings.NewReader(string(text)))
 	var doc yaml.Node
@@ -135,7 +135,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 			return nil, fmt.Errorf("line %d: duplicate key %q; remove this line", key.Line, key.Value)
 		}
 		if values[key.Value], err = scalars(node); err != nil {
-			return nil, fmt.Errorf("line %d: %s: %w", node.Line, key.Value, err)
+			return nil, fmt.Errorf("line %d: invalid value for %q: %w", node.Line, key.Value, err)
 		}
 	}
 	return values, nil
@@ -150,12 +150,17 @@ func scalars(node *yaml.Node) (string, error) {
 		return node.Value, nil
 	}
 	if node.Kind != yaml.SequenceNode {
-		return "", errors.New("expected a value or a list of values")
+		return "", errors.New("must be a YAML scalar or a list of scalars")
 	}
 	var list []string
-	for _, item := range node.Content {
-		if item.Kind != yaml.ScalarNode || item.Tag == "!!null" || strings.Contains(item.Value, ",") {
-			return "", errors.New("list items must be plain values without commas")
+	for i, item := range node.Content {
+		switch {
+		case item.Kind != yaml.ScalarNode:
+			return "", fmt.Errorf("list item %d must be a YAML scalar", i+1)
+		case item.Tag == "!!null":
+			return "", fmt.Errorf("list item %d is empty; set a value or remove the item", i+1)
+		case strings.Contains(item.Value, ","):
+			return "", fmt.Errorf("list item %d contains a comma; use one item per value", i+1)
 		}
 		list = append(list, item.Value)
 	}

@@ -162,8 +162,8 @@ func formatLevel(c *admin.ClusterStatus) string {
 	return fmt.Sprintf("level %d (%d waits for %s)", c.Level, next, strings.Join(behind, " "))
 }
 
-// formatTolerance describes how many more voters can fail before the cluster loses its quorum. If the cluster can survive
-// the loss of any one region, the text says so.
+// formatTolerance describes how many more voters can fail before the cluster loses its quorum. It adds a note if the cluster
+// can survive the loss of any one region.
 func formatTolerance(c *admin.ClusterStatus) string {
 	responding, largest, regions := 0, 0, map[string]int{}
 	for _, n := range c.Nodes {

@@ -38,13 +38,15 @@ type ACMEConfig struct {
 	// Zone is the DNS zone that the nodes serve, if any. Domains in the zone use DNS-01 challenges, the only kind that can
 	// validate a wildcard.
 	Zone string
-	// TLSAddr and HTTPAddr are the addresses on which the node serves ServerConfig and Handler. An empty HTTPAddr disables HTTP-01.
+	// TLSAddr and HTTPAddr are the node's listen addresses for TLS-ALPN-01 and HTTP-01 challenges. An empty HTTPAddr
+	// disables HTTP-01.
 	TLSAddr, HTTPAddr string
 	Table             Table
 	Log               *slog.Logger
 }
 
-// ACME manages certificates that all nodes share. One node places each order, and any node can respond to its challenge.
+// ACME manages certificates that all nodes share. One node orders each certificate, and any node can respond to the ACME
+// challenge.
 type ACME struct {
 	cfg       ACMEConfig
 	temporary *tls.Certificate // served until a certificate is issued
@@ -69,7 +71,8 @@ func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
 	return r.config
 }
 
-// NewACME returns an ACME that serves a self-signed certificate until Run obtains a real one.
+// NewACME returns an ACME client. The client serves a self-signed certificate until Run obtains a certificate from the ACME
+// server.
 func NewACME(cfg ACMEConfig) (*ACME, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -168,7 +171,7 @@ func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
 	}
 }
 
-// onEvent counts orders and logs the successful ones. certmagic logs failures itself.
+// onEvent counts certificate orders and logs each successful order. Failed orders are already logged by certmagic.
 func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) error {
 	switch event {
 	case "cert_obtained":
@@ -210,7 +213,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// checkEvery returns the interval between renewal checks. It is ten minutes, or less for short-lived certificates.
+// checkEvery returns ten minutes, or a shorter interval if a certificate is short-lived or still pending.
 func (a *ACME) checkEvery() time.Duration {
 	every := certmagic.DefaultRenewCheckInterval
 	for _, domain := range a.cfg.Domains {
@@ -282,8 +285,11 @@ func (a *ACME) challenge(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return nil, nil
 	}
 	r := a.running.Load()
-	if r == nil || !a.manages(hello.ServerName) {
-		return nil, errors.New("cannot answer ACME challenge: the domain is not in --acme-domain, or the ACME client is not running")
+	if r == nil {
+		return nil, errors.New("serve TLS-ALPN-01 challenge: ACME client is not running")
+	}
+	if !a.manages(hello.ServerName) {
+		return nil, fmt.Errorf("serve TLS-ALPN-01 challenge: domain %.64q is not in --acme-domain", hello.ServerName)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{alpn}, GetCertificate: r.config.GetCertificate}, nil
 }

@@ -68,7 +68,7 @@ func (*memoryTable) WaitReplicated(context.Context) error { return nil }
 func (*memoryTable) Lock(context.Context, string) error   { return nil }
 func (*memoryTable) Unlock(context.Context, string) error { return nil }
 
-// acmeFixture is an ACME client whose server rejects every request.
+// acmeFixture is an ACME client connected to a server that rejects every request.
 type acmeFixture struct {
 	*ACME
 	name      string // unique per test, because certmagic caches failures process-wide

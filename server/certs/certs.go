@@ -24,7 +24,7 @@ import (
 // CheckEvery is the interval at which certificate files are polled for changes.
 const CheckEvery = 5 * time.Second
 
-// Reloading is a certificate and key that are reloaded when their files change. It is safe for concurrent use.
+// Reloading holds a certificate and its key, and reloads them when their files change. It is safe for concurrent use.
 type Reloading struct {
 	certFile, keyFile string
 	log               *slog.Logger
@@ -42,7 +42,7 @@ func unchanged(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// Load reads a certificate and its key.
+// Load reads a certificate and its private key from PEM files.
 func Load(certFile, keyFile string, log *slog.Logger) (*Reloading, error) {
 	r := &Reloading{certFile: certFile, keyFile: keyFile, log: log}
 	seen, err := r.stat()
@@ -60,14 +60,14 @@ func Load(certFile, keyFile string, log *slog.Logger) (*Reloading, error) {
 func (r *Reloading) stat() (out [2]fs.FileInfo, err error) {
 	for i, path := range []string{r.certFile, r.keyFile} {
 		if out[i], err = os.Stat(path); err != nil {
-			return out, fmt.Errorf("check certificate files: %w", err)
+			return out, fmt.Errorf("check certificate files for changes: %w", err)
 		}
 	}
 	return out, nil
 }
 
 // Check reloads the files if they have changed, and reports whether it replaced the certificate. If the new files are
-// invalid, Check returns an error and keeps the old certificate. It does not retry until the files change again.
+// invalid, Reload returns an error and keeps the old certificate. Invalid files are skipped until they change again.
 func (r *Reloading) Check() (bool, error) {
 	seen, err := r.stat()
 	if err != nil {
@@ -92,7 +92,7 @@ func (r *Reloading) Check() (bool, error) {
 	return true, nil
 }
 
-// Run calls Check on every tick until ctx is canceled.
+// Run calls Reload on every tick until ctx is canceled.
 func (r *Reloading) Run(ctx context.Context, ticks <-chan time.Time) error {
 	var last string
 	for {
@@ -124,7 +124,8 @@ func (r *Reloading) Certificate() *tls.Certificate {
 // Files is a list of file-based certificates in order of preference.
 type Files []*Reloading
 
-// LoadFiles reads each certificate with the key at the same index. The slices must have equal length.
+// LoadFiles loads the certificate in certFiles[i] with the key in keyFiles[i], for each i. The slices must have equal
+// length.
 func LoadFiles(certFiles, keyFiles []string, log *slog.Logger) (Files, error) {
 	files := make(Files, len(certFiles))
 	for i := range files {
@@ -136,7 +137,8 @@ func LoadFiles(certFiles, keyFiles []string, log *slog.Logger) (Files, error) {
 	return files, nil
 }
 
-// GetCertificate returns the first certificate that the client supports, and falls back to the first in the list.
+// GetCertificate returns the first certificate that the client supports. If the client supports none of them, it returns the
+// certificate of f[0].
 func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	for _, r := range f {
 		if pair := r.Certificate(); hello.SupportsCertificate(pair) == nil {
@@ -156,7 +158,7 @@ func (f Files) Check() error {
 	return errors.Join(failed...)
 }
 
-// InUse describes the current certificates.
+// InUse returns the names and expiry time of each current certificate.
 func (f Files) InUse() (out []InUse) {
 	for _, r := range f {
 		leaf := r.Certificate().Leaf

@@ -98,7 +98,8 @@ func lockCA(path string) (*os.File, error) {
 	}
 }
 
-// load reads the CA and reports whether it is usable. It rejects a CA that expires soon or whose key other users can read.
+// load reads the CA and reports whether it is usable. A CA is unusable if it expires soon or if other users can read its
+// key.
 func (d *DevCA) load(keyFile string) bool {
 	f, err := osfile.OpenPrivate(keyFile, os.O_RDONLY)
 	if err != nil {

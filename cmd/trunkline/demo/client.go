@@ -9,10 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// client holds the counters of one SDK client. Its messages are numbered from 1.
+// client holds the message counters of one SDK client. Each client numbers its messages from 1.
 type client struct {
 	id          int
-	addr        string // the node that the client is connected to
+	addr        string // URL of the node that the client is connected to
 	nodeKilled  bool   // whether the next disconnect is expected because the demo killed this client's node
 	gapReported bool
 
@@ -21,7 +21,7 @@ type client struct {
 	handled   int    // messages that a backend has handled, in order
 	repeated  int    // messages that were handled a second time
 	lastReply int    // highest message number in any reply
-	backend   string // sender of the latest reply
+	backend   string // name of the backend that sent the latest reply
 	previous  int    // message number in the latest reply
 }
 

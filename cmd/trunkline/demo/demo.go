@@ -35,13 +35,13 @@ type Options struct {
 	Keep    bool          `help:"Whether to keep the cluster running after the demo ends."`
 }
 
-// Validate checks the ranges of the flags.
+// Validate returns an error if a flag is out of range.
 func (o Options) Validate() error {
 	if o.Rooms < 1 || o.Clients < o.Rooms {
-		return errors.New("--rooms must be between 1 and the value of --clients")
+		return fmt.Errorf("invalid --rooms %d: must be between 1 and --clients (%d)", o.Rooms, o.Clients)
 	}
 	if o.Rate < 0.1 || o.Rate > 1000 {
-		return errors.New("--rate must be between 0.1 and 1000")
+		return fmt.Errorf("invalid --rate %v: must be between 0.1 and 1000", o.Rate)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (d *demo) keepRunning(ctx context.Context) error {
 	return nil
 }
 
-// app returns the app's ID, which is the hash of its secret.
+// app derives the app ID by hashing the app secret.
 func (d *demo) app() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.secret))) }
 
 // crashBackend crashes the backend that hosts the first client's room.

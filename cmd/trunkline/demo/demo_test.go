@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The demo checks the guarantees itself and exits with an error if one is broken.
+// The demo checks the delivery guarantees itself and exits with an error on any violation.
 func TestDemoRecoversFromBothFailures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts real processes")
