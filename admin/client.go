@@ -18,7 +18,7 @@ import (
 )
 
 // maxResponseBytes limits a JSON response. The limit is large enough for a full page of rooms.
-const maxResponse = 16 << 20
+const maxResponseBytes = 16 << 20
 
 // Client calls a node's admin API. It is safe for concurrent use.
 type Client struct {
@@ -41,8 +41,8 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 	return &Client{base: u, token: token, http: &http.Client{Transport: transport}}, nil
 }
 
-// At returns a copy of c that has its read requests forwarded to the named node. An empty name disables forwarding.
-func (c *Client) At(node string) *Client {
+// ForNode returns a copy of c that has its read requests forwarded to the named node. An empty name disables forwarding.
+func (c *Client) ForNode(node string) *Client {
 	at := *c
 	at.node = node
 	return &at
@@ -97,14 +97,14 @@ func (c *Client) do(ctx context.Context, method, path string, query url.Values, 
 	if err != nil {
 		return err
 	}
-	return c.read(resp, result)
+	return c.decodeResponse(resp, result)
 }
 
-func (c *Client) read(resp *http.Response, result any) error {
+func (c *Client) decodeResponse(resp *http.Response, result any) error {
 	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
-	if len(body) > maxResponse {
-		return fmt.Errorf("response from %s exceeds %d MiB; select one app with --app", c.base, maxResponse>>20)
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	if len(body) > maxResponseBytes {
+		return fmt.Errorf("response from %s exceeds %d MiB; select one app with --app", c.base, maxResponseBytes>>20)
 	}
 	if err == nil && result != nil {
 		err = json.Unmarshal(body, result)
@@ -121,7 +121,7 @@ func (c *Client) readFailure(resp *http.Response) error {
 		Code string // set only in responses from the client port, which has a different error format
 	}
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
-	_ = c.read(resp, &body) // keep the generic message if the body is unreadable
+	_ = c.decodeResponse(resp, &body) // keep the generic message if the body is unreadable
 	if body.Code == "not_found" {
 		body.Error.Message = "this is the node's client port; use its admin port (default 7180)"
 	}
@@ -141,23 +141,23 @@ func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, c.do(ctx, http.MethodGet, "/v1/status", nil, nil, &s)
 }
 
-// Ready returns the node's readiness checks. It succeeds even if the node is not ready.
-func (c *Client) Ready(ctx context.Context) (r Readiness, err error) {
+// Readiness returns the node's readiness checks. It succeeds even if the node is not ready.
+func (c *Client) Readiness(ctx context.Context) (r Readiness, err error) {
 	resp, err := c.send(ctx, http.MethodGet, "/readyz", url.Values{"verbose": {""}}, nil, http.StatusServiceUnavailable)
 	if err != nil {
 		return r, err
 	}
-	return r, c.read(resp, &r)
+	return r, c.decodeResponse(resp, &r)
 }
 
-// Health returns an error unless the node is ready. If the client is authorized, the error lists the failed checks.
-func (c *Client) Health(ctx context.Context) error {
+// CheckHealth returns an error unless the node is ready. If the client is authorized, the error lists the failed checks.
+func (c *Client) CheckHealth(ctx context.Context) error {
 	err := c.do(ctx, http.MethodGet, "/readyz", nil, nil, nil)
 	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Status != http.StatusServiceUnavailable {
 		return err
 	}
 	reasons := []string{"the node is not ready"}
-	if r, err := c.Ready(ctx); err == nil {
+	if r, err := c.Readiness(ctx); err == nil {
 		for _, check := range r.Checks {
 			if !check.OK {
 				reasons = append(reasons, check.Detail)
@@ -187,15 +187,15 @@ func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l Roo
 	return l, c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l)
 }
 
-// Where looks up a room in an app, or in all apps if app is empty.
-func (c *Client) Where(ctx context.Context, app, room string) ([]Where, error) {
-	var l WhereList
+// FindRoom looks up a room in an app, or in all apps if app is empty.
+func (c *Client) FindRoom(ctx context.Context, app, room string) ([]RoomLocation, error) {
+	var l RoomLocationList
 	err := c.do(ctx, http.MethodGet, "/v1/rooms/"+url.PathEscape(room), appFilter(app), nil, &l)
 	return l.Where, err
 }
 
-// Route returns the nodes that DNS selects for a client address.
-func (c *Client) Route(ctx context.Context, addr netip.Addr) (r Route, err error) {
+// ExplainDNS returns the nodes that DNS selects for a client address.
+func (c *Client) ExplainDNS(ctx context.Context, addr netip.Addr) (r DNSRoute, err error) {
 	return r, c.do(ctx, http.MethodGet, "/v1/dns/"+url.PathEscape(addr.String()), nil, nil, &r)
 }
 
@@ -207,7 +207,7 @@ func (c *Client) Apps(ctx context.Context) ([]App, error) {
 }
 
 // CreateApp creates an app. If req.Secret is empty, the node generates a secret.
-func (c *Client) CreateApp(ctx context.Context, req CreateApp) (a CreatedApp, err error) {
+func (c *Client) CreateApp(ctx context.Context, req CreateAppRequest) (a CreatedApp, err error) {
 	return a, c.do(ctx, http.MethodPost, "/v1/apps", nil, req, &a)
 }
 
@@ -217,7 +217,7 @@ func (c *Client) SetApp(ctx context.Context, app string, change SettingsChange) 
 }
 
 // AddSecret adds a secret to an app. If req.Secret is empty, the node generates a secret.
-func (c *Client) AddSecret(ctx context.Context, app string, req AddSecret) (s AppSecret, err error) {
+func (c *Client) AddSecret(ctx context.Context, app string, req AddSecretRequest) (s AppSecret, err error) {
 	return s, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/secrets", nil, req, &s)
 }
 
@@ -232,6 +232,6 @@ func (c *Client) DeleteApp(ctx context.Context, app string) error {
 }
 
 // MintToken issues a test token for an app.
-func (c *Client) MintToken(ctx context.Context, app string, req TestToken) (t Token, err error) {
+func (c *Client) MintToken(ctx context.Context, app string, req TokenRequest) (t Token, err error) {
 	return t, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/tokens", nil, req, &t)
 }

@@ -27,22 +27,22 @@ func (c *Client) Peers(ctx context.Context) (p Peers, err error) {
 }
 
 // Leave removes the responding node from its cluster. The node then shuts down.
-func (c *Client) Leave(ctx context.Context) (r Removed, err error) {
+func (c *Client) Leave(ctx context.Context) (r RemovedNode, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/leave", nil, nil, &r)
 }
 
 // ForceRemove removes a dead node from the cluster.
-func (c *Client) ForceRemove(ctx context.Context, node string) (r Removed, err error) {
+func (c *Client) ForceRemove(ctx context.Context, node string) (r RemovedNode, err error) {
 	return r, c.do(ctx, http.MethodDelete, "/v1/members/"+url.PathEscape(node), nil, nil, &r)
 }
 
 // Revoke bans a node from the cluster.
-func (c *Client) Revoke(ctx context.Context, node string) (r Removed, err error) {
+func (c *Client) Revoke(ctx context.Context, node string) (r RemovedNode, err error) {
 	return r, c.do(ctx, http.MethodPost, "/v1/members/"+url.PathEscape(node)+"/revoke", nil, nil, &r)
 }
 
-// Snapshot writes a snapshot of the table to w. On error, the caller must discard the partial output.
-func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
+// DownloadSnapshot writes a snapshot of the table to w. On error, the caller must discard the partial output.
+func (c *Client) DownloadSnapshot(ctx context.Context, w io.Writer) error {
 	resp, err := c.send(ctx, http.MethodGet, "/v1/snapshot", nil, nil, 0)
 	if err != nil {
 		return err
@@ -54,9 +54,9 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// Invite creates an invite for one new node.
-func (c *Client) Invite(ctx context.Context, ttl time.Duration) (i Invite, err error) {
-	return i, c.do(ctx, http.MethodPost, "/v1/invites", nil, NewInvite{TTLSeconds: int32(ttl / time.Second)}, &i)
+// CreateInvite creates an invite for one new node.
+func (c *Client) CreateInvite(ctx context.Context, ttl time.Duration) (i Invite, err error) {
+	return i, c.do(ctx, http.MethodPost, "/v1/invites", nil, InviteRequest{TTLSeconds: int32(ttl / time.Second)}, &i)
 }
 
 // Keys lists the cluster secrets and the nodes that have them.
@@ -65,7 +65,7 @@ func (c *Client) Keys(ctx context.Context) (l KeyList, err error) {
 }
 
 // AddKey adds a secret to the key file of every live member.
-func (c *Client) AddKey(ctx context.Context, req AddKey) (k KeyID, err error) {
+func (c *Client) AddKey(ctx context.Context, req AddKeyRequest) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys", nil, req, &k)
 }
 

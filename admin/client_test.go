@@ -9,7 +9,7 @@ import (
 
 // An oversized response must be reported as too large, and not as invalid JSON.
 func TestOversizedResponseIsReported(t *testing.T) {
-	long := []byte(`{"backends":[{"storeId":"` + strings.Repeat("a", maxResponse) + `"}]}`)
+	long := []byte(`{"backends":[{"storeId":"` + strings.Repeat("a", maxResponseBytes) + `"}]}`)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(long) }))
 	defer node.Close()
 	c, err := NewClient(node.URL, "", nil)

@@ -42,7 +42,7 @@ type ClusterStatus struct {
 	Voters      []string     `json:"voters"`
 	MaxVoters   int          `json:"maxVoters"`
 	Nodes       []NodeStatus `json:"nodes"`
-	Unreachable []Pair       `json:"unreachablePairs"`
+	Unreachable []NodePair   `json:"unreachablePairs"`
 }
 
 // NodeStatus is the status that one node reports.
@@ -78,8 +78,8 @@ type Link struct {
 	Since     time.Time `json:"since"` // time at which Connected last changed
 }
 
-// Pair identifies two responsive nodes that cannot reach each other.
-type Pair struct {
+// NodePair identifies two responsive nodes that cannot reach each other.
+type NodePair struct {
 	From  string    `json:"from"` // the reporting node
 	To    string    `json:"to"`
 	Since time.Time `json:"since"`
@@ -125,8 +125,8 @@ type KeyMember struct {
 	Error   string   `json:"error,omitempty"` // set if the member did not respond
 }
 
-// AddKey is the request body of POST /v1/keys.
-type AddKey struct {
+// AddKeyRequest is the request body of POST /v1/keys.
+type AddKeyRequest struct {
 	Secret string `json:"secret,omitempty"` // generated if empty
 }
 
@@ -135,8 +135,8 @@ type KeyID struct {
 	ID string `json:"id"`
 }
 
-// NewInvite is the request body of POST /v1/invites.
-type NewInvite struct {
+// InviteRequest is the request body of POST /v1/invites.
+type InviteRequest struct {
 	TTLSeconds int32 `json:"ttlSeconds"`
 }
 
@@ -146,8 +146,8 @@ type Invite struct {
 	Expires time.Time `json:"expires"`
 }
 
-// Removed is the response to a leave, force-remove or revoke request.
-type Removed struct {
+// RemovedNode is the response to a leave, force-remove or revoke request.
+type RemovedNode struct {
 	NodeID string `json:"nodeId"`
 }
 
@@ -159,7 +159,7 @@ func (c *ClusterStatus) Summarize() {
 		committed = max(committed, n.CommitIndex)
 		responded[n.NodeID] = n.Error == ""
 	}
-	c.Unreachable = []Pair{}
+	c.Unreachable = []NodePair{}
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
 		if n.Error != "" {
@@ -168,15 +168,15 @@ func (c *ClusterStatus) Summarize() {
 		n.Lag = committed - min(committed, n.AppliedIndex)
 		for _, l := range n.Links {
 			if !l.Connected && responded[l.Peer] {
-				c.addPair(Pair{From: n.NodeID, To: l.Peer, Since: l.Since})
+				c.addUnreachablePair(NodePair{From: n.NodeID, To: l.Peer, Since: l.Since})
 			}
 		}
 	}
 }
 
-// addPair adds p to c.Unreachable, unless the list already has the same two nodes in either order.
-func (c *ClusterStatus) addPair(p Pair) {
-	known := slices.ContainsFunc(c.Unreachable, func(o Pair) bool {
+// addUnreachablePair adds p to c.Unreachable, unless the list already has the same two nodes in either order.
+func (c *ClusterStatus) addUnreachablePair(p NodePair) {
+	known := slices.ContainsFunc(c.Unreachable, func(o NodePair) bool {
 		return o.From == p.To && o.To == p.From || o.From == p.From && o.To == p.To
 	})
 	if !known {

@@ -16,18 +16,18 @@ func TestAdminReadsAreForwarded(t *testing.T) {
 	local.peer = newServer(t, peer, func(c *Config) { c.NodeID = "n2" })
 	c, ctx := startServer(t, local, func(c *Config) { c.Token = goodToken }), t.Context()
 	for _, node := range []string{"n1", "n2"} {
-		if status, err := c.At(node).Status(ctx); err != nil || status.NodeID != node {
+		if status, err := c.ForNode(node).Status(ctx); err != nil || status.NodeID != node {
 			t.Errorf("status of %s: %+v, %v", node, status, err)
 		}
 	}
-	if r, err := c.At("n2").Ready(ctx); err != nil || r.Ready || r.Checks[0].Detail != "stopping" {
+	if r, err := c.ForNode("n2").Readiness(ctx); err != nil || r.Ready || r.Checks[0].Detail != "stopping" {
 		t.Errorf("readiness of n2: %+v, %v", r, err)
 	}
-	if page, err := c.At("n2").Rooms(ctx, "a", "", 2); err != nil || page.Next != "app=a&limit=2" {
+	if page, err := c.ForNode("n2").Rooms(ctx, "a", "", 2); err != nil || page.Next != "app=a&limit=2" {
 		t.Errorf("n2 received the query %q, %v", page.Next, err)
 	}
 	var failed *Failure
-	if _, err := c.At("n3").Status(ctx); !errors.As(err, &failed) || failed.Status != http.StatusBadGateway {
+	if _, err := c.ForNode("n3").Status(ctx); !errors.As(err, &failed) || failed.Status != http.StatusBadGateway {
 		t.Errorf("unreachable node: %v", err)
 	}
 }
@@ -48,7 +48,7 @@ func TestRequestsBetweenNodesAreBounded(t *testing.T) {
 	if f.created+len(f.forwarded) > 0 {
 		t.Errorf("created %d apps and forwarded %v", f.created, f.forwarded)
 	}
-	f.status.Region = strings.Repeat("x", maxForwarded)
+	f.status.Region = strings.Repeat("x", maxForwardedBytes)
 	if status, body := s.ServeForwarded(t.Context(), "/v1/status"); status != http.StatusRequestEntityTooLarge || len(body) > 4096 || !strings.Contains(string(body), "limit") {
 		t.Errorf("oversized response: %d, %d bytes", status, len(body))
 	}
@@ -65,7 +65,7 @@ func TestSnapshotIsCompleteOrFails(t *testing.T) {
 		f := newFakeNode()
 		f.snapshot, f.failure = strings.Repeat("s", size), failure
 		var got bytes.Buffer
-		err := startServer(t, f, nil).Snapshot(t.Context(), &got)
+		err := startServer(t, f, nil).DownloadSnapshot(t.Context(), &got)
 		return got.Len(), err
 	}
 	if n, err := download(100_000, nil); err != nil || n != 100_000 {
@@ -89,7 +89,7 @@ func TestStatusNamesPairsThatCannotReachEachOther(t *testing.T) {
 		{NodeID: "n4", Error: "no answer within 2s", Links: []Link{{Peer: "n1"}}},
 	}}
 	st.Summarize()
-	if want := []Pair{{From: "n1", To: "n2", Since: since}}; len(st.Unreachable) != 1 || st.Unreachable[0] != want[0] {
+	if want := []NodePair{{From: "n1", To: "n2", Since: since}}; len(st.Unreachable) != 1 || st.Unreachable[0] != want[0] {
 		t.Errorf("pairs %+v, want %+v", st.Unreachable, want)
 	}
 	if st.Nodes[0].Lag != 0 || st.Nodes[1].Lag != 6 || st.Nodes[2].Lag != 0 {

@@ -32,7 +32,7 @@ var (
 	Unreachable = Code{http.StatusBadGateway, "unreachable"}         // the target node does not respond
 	Unavailable = Code{http.StatusServiceUnavailable, "unavailable"} // a retry may succeed
 
-	internal = Code{http.StatusInternalServerError, "internal"}
+	internalError = Code{http.StatusInternalServerError, "internal"}
 )
 
 // Errorf returns a [*Failure] with this code.
@@ -78,7 +78,7 @@ func Decode(r *http.Request, v any) error {
 	return nil
 }
 
-func (s *Server) serve(endpoint Endpoint) http.HandlerFunc {
+func (s *Server) endpointHandler(endpoint Endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := endpoint(r)
 		switch created, isCreated := result.(Created); {
@@ -108,14 +108,14 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	failure, ok := errors.AsType[*Failure](err)
 	if !ok {
 		s.cfg.Log.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "err", err)
-		failure = &Failure{internal.Status, internal.Name, err.Error()}
+		failure = &Failure{internalError.Status, internalError.Name, err.Error()}
 	}
 	writeJSON(w, failure.Status, errorBody{*failure})
 }
 
-// snapshot streams a snapshot of the table. If an error occurs after the first byte, the handler aborts the response so that
+// serveSnapshot streams a snapshot of the table. If an error occurs after the first byte, the handler aborts the response so that
 // the client detects the truncation.
-func (s *Server) snapshot(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	out := &trackingWriter{w: w}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	switch err := s.cfg.Snapshot(out); {

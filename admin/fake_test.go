@@ -17,7 +17,7 @@ type fakeNode struct {
 	created int // number of successful POST /v1/apps requests
 	status  Status
 	failure error // returned by GET /v1/status and GET /v1/snapshot
-	emitted func(Emit)
+	collect func(Emit)
 
 	peer      *Server // receives the requests that are forwarded to n2
 	forwarded []string
@@ -25,12 +25,12 @@ type fakeNode struct {
 }
 
 func newFakeNode() *fakeNode {
-	return &fakeNode{checks: []Check{{Name: "serving", OK: true}}, emitted: func(Emit) {}}
+	return &fakeNode{checks: []Check{{Name: "serving", OK: true}}, collect: func(Emit) {}}
 }
 
 func (f *fakeNode) config() Config {
 	return Config{
-		NodeID: "n1", Log: slog.New(slog.DiscardHandler), Collect: f.emitted, Forward: f.forward,
+		NodeID: "n1", Log: slog.New(slog.DiscardHandler), Collect: f.collect, Forward: f.forward,
 		Checks: func() []Check { return f.checks },
 		Snapshot: func(w io.Writer) error {
 			_, err := io.Copy(w, strings.NewReader(f.snapshot))
@@ -41,7 +41,7 @@ func (f *fakeNode) config() Config {
 			"GET /v1/rooms":  func(r *http.Request) (any, error) { return RoomList{Next: r.URL.RawQuery}, nil },
 			"GET /v1/panic":  func(*http.Request) (any, error) { panic("canary") },
 			"POST /v1/apps": func(r *http.Request) (any, error) {
-				if err := Decode(r, new(CreateApp)); err != nil {
+				if err := Decode(r, new(CreateAppRequest)); err != nil {
 					return nil, err
 				}
 				f.created++

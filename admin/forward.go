@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// maxForwarded keeps a forwarded response small enough to fit in one RPC.
-const maxForwarded = 1<<20 - 4<<10
+// maxForwardedBytes keeps a forwarded response small enough to fit in one RPC.
+const maxForwardedBytes = 1<<20 - 4<<10
 
 // serveOrForward serves a read request locally, unless ?node= selects another node.
 func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	node := query.Get("node")
 	if node == "" || node == s.cfg.NodeID {
-		s.reads.ServeHTTP(w, r)
+		s.forwardableMux.ServeHTTP(w, r)
 		return
 	}
 	query.Del("node")
@@ -47,10 +47,10 @@ func (s *Server) ServeForwarded(ctx context.Context, path string) (status int, b
 	} else {
 		func() {
 			defer s.recoverPanic(out, r)
-			s.reads.ServeHTTP(out, r)
+			s.forwardableMux.ServeHTTP(out, r)
 		}()
 	}
-	if out.Len() > maxForwarded {
+	if out.Len() > maxForwardedBytes {
 		out = newResponseBuffer()
 		s.writeError(out, r, Code{http.StatusRequestEntityTooLarge, "too_large"}.Errorf("response is too large to forward; lower the limit or query the node directly"))
 	}

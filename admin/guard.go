@@ -47,7 +47,7 @@ func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 		panic(p)
 	default:
 		s.cfg.Log.Error("panic in admin request", "method", r.Method, "path", r.URL.Path, panics.Attr(p))
-		s.writeError(w, r, internal.Errorf("internal error; see the node's log"))
+		s.writeError(w, r, internalError.Errorf("internal error; see the node's log"))
 	}
 }
 

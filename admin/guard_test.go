@@ -12,7 +12,7 @@ import (
 
 const goodToken = "0123456789abcdef0123456789abcdef"
 
-func request(s http.Handler, method, target string, headers ...string) *httptest.ResponseRecorder {
+func serveRequest(s http.Handler, method, target string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, nil)
 	r.Host = "127.0.0.1:7180"
 	for i := 0; i < len(headers); i += 2 {
@@ -34,18 +34,18 @@ func TestAdminTokenIsRequiredExceptForHealth(t *testing.T) {
 			"none": "", "wrong": "Bearer " + goodToken[:31] + "0", "prefix": "Bearer " + goodToken[:8], "longer": "Bearer " + goodToken + "0",
 			"basic": "Basic " + goodToken, "bare": goodToken,
 		} {
-			if w := request(s, "GET", path, "Authorization", header); w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") == "" {
+			if w := serveRequest(s, "GET", path, "Authorization", header); w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") == "" {
 				t.Errorf("GET %s with %s token: %d, want 401 with WWW-Authenticate", path, name, w.Code)
 			}
 		}
 	}
 	for _, path := range []string{"/livez", "/readyz"} {
-		if w := request(s, "GET", path, "Host", "edge.example.com"); w.Code != http.StatusOK {
+		if w := serveRequest(s, "GET", path, "Host", "edge.example.com"); w.Code != http.StatusOK {
 			t.Errorf("GET %s without a token: %d, want 200", path, w.Code)
 		}
 	}
 	for _, scheme := range []string{"Bearer ", "bearer "} {
-		if w := request(s, "GET", "/v1/status", "Authorization", scheme+goodToken, "Host", "edge.example.com"); w.Code != http.StatusOK {
+		if w := serveRequest(s, "GET", "/v1/status", "Authorization", scheme+goodToken, "Host", "edge.example.com"); w.Code != http.StatusOK {
 			t.Errorf("the right token as %q: %d, want 200", scheme, w.Code)
 		}
 	}
@@ -59,7 +59,7 @@ func TestHostMustBeLoopbackWithoutToken(t *testing.T) {
 		"evil.example": 403, "evil.example:7180": 403, "localhost.evil.example": 403, "127.0.0.1.evil.example": 403, "10.0.0.1": 403, "": 403, "[::]": 403,
 	} {
 		for _, path := range []string{"/v1/status", "/metrics", "/livez"} {
-			if w := request(s, "GET", path, "Host", host); w.Code != want {
+			if w := serveRequest(s, "GET", path, "Host", host); w.Code != want {
 				t.Errorf("GET %s with Host %q: %d, want %d", path, host, w.Code, want)
 			}
 		}
@@ -74,11 +74,11 @@ func TestCrossOriginAdminWritesAreRejected(t *testing.T) {
 		{"Origin", "https://evil.example", "Content-Type", "application/json"},
 		{"Sec-Fetch-Site", "cross-site", "Content-Type", "application/json"},
 	} {
-		if w := request(s, "POST", "/v1/apps", headers...); w.Code != http.StatusForbidden {
+		if w := serveRequest(s, "POST", "/v1/apps", headers...); w.Code != http.StatusForbidden {
 			t.Errorf("POST with %v: %d, want 403", headers, w.Code)
 		}
 	}
-	if w := request(s, "POST", "/v1/apps", "Content-Type", "text/plain"); w.Code != http.StatusUnsupportedMediaType {
+	if w := serveRequest(s, "POST", "/v1/apps", "Content-Type", "text/plain"); w.Code != http.StatusUnsupportedMediaType {
 		t.Errorf("a form's content type: %d, want 415", w.Code)
 	}
 	if f.created != 0 {
@@ -86,17 +86,17 @@ func TestCrossOriginAdminWritesAreRejected(t *testing.T) {
 	}
 }
 
-type otherAddr struct {
+type fakeAddrListener struct {
 	net.Listener
 	addr net.Addr
 }
 
-func (o otherAddr) Addr() net.Addr { return o.addr }
+func (o fakeAddrListener) Addr() net.Addr { return o.addr }
 
 func TestBeyondLoopbackNeedsToken(t *testing.T) {
 	ln := listenOn(t, "127.0.0.1:0")
 	for _, ip := range []string{"0.0.0.0", "10.1.2.3", "::", "2001:db8::1"} {
-		far := otherAddr{ln, &net.TCPAddr{IP: net.ParseIP(ip), Port: 7180}}
+		far := fakeAddrListener{ln, &net.TCPAddr{IP: net.ParseIP(ip), Port: 7180}}
 		cfg := Config{Listeners: []net.Listener{ln, far}, Log: slog.New(slog.DiscardHandler)}
 		if err := cfg.validate(); err == nil || !strings.Contains(err.Error(), "--admin-token-file") {
 			t.Errorf("listening on %s without a token: %v, want an error that names the flag", ip, err)
@@ -113,21 +113,21 @@ func TestBeyondLoopbackNeedsToken(t *testing.T) {
 }
 
 func TestPprofIsOptIn(t *testing.T) {
-	if w := request(newServer(t, newFakeNode(), nil), "GET", "/debug/pprof/heap"); w.Code != http.StatusNotFound {
+	if w := serveRequest(newServer(t, newFakeNode(), nil), "GET", "/debug/pprof/heap"); w.Code != http.StatusNotFound {
 		t.Errorf("pprof disabled: %d, want 404", w.Code)
 	}
 	s := newServer(t, newFakeNode(), func(c *Config) { c.Pprof = true })
-	if w := request(s, "GET", "/debug/pprof/heap?debug=1"); w.Code != http.StatusOK {
+	if w := serveRequest(s, "GET", "/debug/pprof/heap?debug=1"); w.Code != http.StatusOK {
 		t.Errorf("pprof enabled: %d, want 200", w.Code)
 	}
-	if w := request(s, "GET", "/debug/pprof/cmdline"); w.Code != http.StatusNotFound {
+	if w := serveRequest(s, "GET", "/debug/pprof/cmdline"); w.Code != http.StatusNotFound {
 		t.Errorf("the command line: %d, want 404", w.Code)
 	}
 }
 
 func TestBodiesAreBounded(t *testing.T) {
 	s := newServer(t, newFakeNode(), nil)
-	r := httptest.NewRequest("POST", "/v1/apps", io.LimitReader(spaces{}, 10<<20))
+	r := httptest.NewRequest("POST", "/v1/apps", io.LimitReader(spaceReader{}, 10<<20))
 	r.Host = "localhost"
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
@@ -137,9 +137,9 @@ func TestBodiesAreBounded(t *testing.T) {
 	}
 }
 
-type spaces struct{}
+type spaceReader struct{}
 
-func (spaces) Read(p []byte) (int, error) {
+func (spaceReader) Read(p []byte) (int, error) {
 	for i := range p {
 		p[i] = ' '
 	}

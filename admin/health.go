@@ -19,7 +19,7 @@ type Check struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveReadyz(w http.ResponseWriter, r *http.Request) {
 	out := Readiness{Checks: s.cfg.Checks()}
 	out.Ready = !slices.ContainsFunc(out.Checks, func(c Check) bool { return !c.OK })
 	status, text := http.StatusOK, "ready"
@@ -30,10 +30,10 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, status, out)
 		return
 	}
-	plainText(status, text)(w, r)
+	plainTextHandler(status, text)(w, r)
 }
 
-func plainText(status int, line string) http.HandlerFunc {
+func plainTextHandler(status int, line string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.WriteHeader(status)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// help maps each metric name (without the trunkline_ prefix) to its help text. Tests fail if a metric is missing.
-var help = map[string]string{
+// metricHelp maps each metric name (without the trunkline_ prefix) to its help text. Tests fail if a metric is missing.
+var metricHelp = map[string]string{
 	"metrics_refused": "Samples omitted from the last scrape, by reason.",
 
 	"control_calls_total":           "RPCs sent to other nodes.",
@@ -176,16 +176,16 @@ var help = map[string]string{
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
 }
 
-// helpOf returns a metric's help text. For an unknown metric, it returns the name with spaces in place of underscores.
-func helpOf(name string) string {
-	if text, ok := help[name]; ok {
+// helpText returns a metric's help text. For an unknown metric, it returns the name with spaces in place of underscores.
+func helpText(name string) string {
+	if text, ok := metricHelp[name]; ok {
 		return text
 	}
 	return strings.ReplaceAll(name, "_", " ") + "."
 }
 
 // HasHelp reports whether a metric has a help text. The name omits the trunkline_ prefix.
-func HasHelp(name string) bool { _, ok := help[name]; return ok }
+func HasHelp(name string) bool { _, ok := metricHelp[name]; return ok }
 
 // MetricHelp holds the name and help text of one metric, for the generated documentation.
 type MetricHelp struct {
@@ -195,9 +195,9 @@ type MetricHelp struct {
 
 // MetricsReference returns every known metric, sorted by name.
 func MetricsReference() []MetricHelp {
-	list := make([]MetricHelp, 0, len(help))
-	for _, name := range slices.Sorted(maps.Keys(help)) {
-		list = append(list, MetricHelp{prefix + name, help[name]})
+	list := make([]MetricHelp, 0, len(metricHelp))
+	for _, name := range slices.Sorted(maps.Keys(metricHelp)) {
+		list = append(list, MetricHelp{metricPrefix + name, metricHelp[name]})
 	}
 	return list
 }

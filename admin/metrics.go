@@ -17,7 +17,7 @@ import (
 // end in _total are counters, and other names are gauges.
 type Emit = func(name string, value float64, labels ...string)
 
-const prefix = "trunkline_"
+const metricPrefix = "trunkline_"
 
 // These constants limit the number of series in one scrape.
 const (
@@ -34,7 +34,7 @@ type collector func(Emit)
 func metricsHandler(version string, collect collector) http.Handler {
 	reg := prometheus.NewRegistry()
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name:        prefix + "build_info",
+		Name:        metricPrefix + "build_info",
 		Help:        "Always 1. The labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": version, "go": runtime.Version()},
 	}, func() float64 { return 1 })
@@ -75,7 +75,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		out <- metric
 	})
 	for name, h := range found {
-		out <- prometheus.MustNewConstHistogram(prometheus.NewDesc(prefix+name, helpOf(name), nil, nil), h.count, h.sum, h.buckets)
+		out <- prometheus.MustNewConstHistogram(prometheus.NewDesc(metricPrefix+name, helpText(name), nil, nil), h.count, h.sum, h.buckets)
 	}
 	for reason, n := range map[string]float64{"labels": labels, "repeated": repeated, "excess": excess} {
 		metric, _, _ := newMetric("metrics_refused", n, []string{"reason", reason})
@@ -100,7 +100,7 @@ func newMetric(name string, value float64, pairs []string) (prometheus.Metric, s
 	if strings.HasSuffix(name, "_total") {
 		kind = prometheus.CounterValue
 	}
-	desc := prometheus.NewDesc(prefix+name, helpOf(name), names, nil)
+	desc := prometheus.NewDesc(metricPrefix+name, helpText(name), names, nil)
 	metric, err := prometheus.NewConstMetric(desc, kind, value, values...)
 	return metric, name + "\xff" + strings.Join(pairs, "\xff"), err == nil
 }

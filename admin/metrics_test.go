@@ -11,8 +11,8 @@ import (
 func scrape(t *testing.T, emitted func(emit func(string, float64, ...string))) string {
 	t.Helper()
 	f := newFakeNode()
-	f.emitted = emitted
-	w := request(newServer(t, f, nil), "GET", "/metrics")
+	f.collect = emitted
+	w := serveRequest(newServer(t, f, nil), "GET", "/metrics")
 	if w.Code != 200 {
 		t.Fatalf("GET /metrics: %d %s", w.Code, w.Body)
 	}
@@ -45,7 +45,7 @@ func TestMetricsPassPromlint(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		if strings.HasPrefix(p.Metric, prefix) {
+		if strings.HasPrefix(p.Metric, metricPrefix) {
 			t.Errorf("%s: %s", p.Metric, p.Text)
 		}
 	}
@@ -79,7 +79,7 @@ func TestHighCardinalityMetricsAreDropped(t *testing.T) {
 
 func TestEveryHelpIsASentence(t *testing.T) {
 	for _, m := range MetricsReference() {
-		if !strings.HasSuffix(m.Text, ".") || !strings.HasPrefix(m.Name, prefix) {
+		if !strings.HasSuffix(m.Text, ".") || !strings.HasPrefix(m.Name, metricPrefix) {
 			t.Errorf("%s: %q", m.Name, m.Text)
 		}
 	}

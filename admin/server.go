@@ -77,11 +77,11 @@ func checkToken(token wire.Secret) error {
 
 // Server serves the admin port.
 type Server struct {
-	cfg         Config
-	token       atomic.Pointer[wire.Secret]
-	crossOrigin http.CrossOriginProtection
-	mux         http.ServeMux
-	reads       http.ServeMux // the routes that can be forwarded
+	cfg            Config
+	token          atomic.Pointer[wire.Secret]
+	crossOrigin    http.CrossOriginProtection
+	mux            http.ServeMux
+	forwardableMux http.ServeMux // the routes that can be forwarded
 }
 
 // New validates cfg and returns a server. Call [Server.Run] to start serving.
@@ -139,18 +139,18 @@ const indexPage = "Trunkline admin API: /v1/status /v1/cluster /v1/members /v1/a
 
 func (s *Server) addRoutes() {
 	mux := &s.mux
-	mux.Handle("GET /{$}", plainText(http.StatusOK, indexPage))
-	mux.Handle("GET /livez", plainText(http.StatusOK, "ok"))
+	mux.Handle("GET /{$}", plainTextHandler(http.StatusOK, indexPage))
+	mux.Handle("GET /livez", plainTextHandler(http.StatusOK, "ok"))
 	mux.Handle("GET /metrics", metricsHandler(s.cfg.Version, s.cfg.Collect))
-	mux.HandleFunc("GET /v1/snapshot", s.snapshot)
+	mux.HandleFunc("GET /v1/snapshot", s.serveSnapshot)
 	mux.HandleFunc("GET /v1/", s.serveOrForward)
 	mux.HandleFunc("GET /readyz", s.serveOrForward)
-	s.reads.HandleFunc("GET /readyz", s.readyz)
+	s.forwardableMux.HandleFunc("GET /readyz", s.serveReadyz)
 	for pattern, endpoint := range s.cfg.Endpoints {
 		if strings.HasPrefix(pattern, "GET ") {
-			s.reads.Handle(pattern, s.serve(endpoint))
+			s.forwardableMux.Handle(pattern, s.endpointHandler(endpoint))
 		} else {
-			mux.Handle(pattern, s.serve(endpoint))
+			mux.Handle(pattern, s.endpointHandler(endpoint))
 		}
 	}
 	if s.cfg.Pprof {

@@ -34,20 +34,20 @@ func startServer(t *testing.T, f *fakeNode, change func(*Config)) *Client {
 func TestReadinessListsFailedChecks(t *testing.T) {
 	f := newFakeNode()
 	c := startServer(t, f, nil)
-	if r, err := c.Ready(t.Context()); err != nil || !r.Ready {
+	if r, err := c.Readiness(t.Context()); err != nil || !r.Ready {
 		t.Errorf("ready: %+v, %v", r, err)
 	}
 	f.checks = append(f.checks, Check{Name: "table", Detail: "still reading"})
 	s := newServer(t, f, nil)
-	if w := request(s, "GET", "/readyz"); w.Code != 503 || w.Body.String() != "not ready\n" {
+	if w := serveRequest(s, "GET", "/readyz"); w.Code != 503 || w.Body.String() != "not ready\n" {
 		t.Errorf("readyz: %d %q", w.Code, w.Body)
 	}
-	w := request(s, "GET", "/readyz?verbose")
+	w := serveRequest(s, "GET", "/readyz?verbose")
 	var got Readiness
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 503 || got.Ready || len(got.Checks) != 2 || got.Checks[1].Detail != "still reading" {
 		t.Errorf("readyz?verbose: %d %s", w.Code, w.Body)
 	}
-	if r, err := c.Ready(t.Context()); err != nil || r.Ready || len(r.Checks) != 2 {
+	if r, err := c.Readiness(t.Context()); err != nil || r.Ready || len(r.Checks) != 2 {
 		t.Errorf("the client on a node that is not ready: %+v, %v", r, err)
 	}
 }
@@ -68,7 +68,7 @@ func TestUnknownFieldsAndTrailersAreRefused(t *testing.T) {
 func TestFailuresOfTheNodeAre500(t *testing.T) {
 	f := newFakeNode()
 	f.failure = errors.New("the table is not there")
-	if w := request(newServer(t, f, nil), "GET", "/v1/status"); w.Code != 500 || !strings.Contains(w.Body.String(), "the table is not there") {
+	if w := serveRequest(newServer(t, f, nil), "GET", "/v1/status"); w.Code != 500 || !strings.Contains(w.Body.String(), "the table is not there") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
@@ -118,10 +118,10 @@ func TestConnectionsBeyondTheCapAreClosed(t *testing.T) {
 
 func TestPanicEndsItsRequestOnly(t *testing.T) {
 	s := newServer(t, newFakeNode(), nil)
-	if w := request(s, "GET", "/v1/panic"); w.Code != http.StatusInternalServerError || strings.Contains(w.Body.String(), "canary") {
+	if w := serveRequest(s, "GET", "/v1/panic"); w.Code != http.StatusInternalServerError || strings.Contains(w.Body.String(), "canary") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if w := request(s, "GET", "/livez"); w.Code != http.StatusOK {
+	if w := serveRequest(s, "GET", "/livez"); w.Code != http.StatusOK {
 		t.Errorf("the request after it: %d", w.Code)
 	}
 }

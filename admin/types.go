@@ -81,8 +81,8 @@ type App struct {
 	Settings Settings `json:"settings"`
 }
 
-// CreateApp is the request body of POST /v1/apps.
-type CreateApp struct {
+// CreateAppRequest is the request body of POST /v1/apps.
+type CreateAppRequest struct {
 	AppID           string   `json:"appId,omitempty"`  // defaults to the SHA-256 of the secret
 	Secret          string   `json:"secret,omitempty"` // generated if empty
 	AllowWeakSecret bool     `json:"allowWeakSecret,omitempty"`
@@ -95,8 +95,8 @@ type CreatedApp struct {
 	Secret string `json:"appSecret,omitempty"` // set only if the node generated the secret
 }
 
-// AddSecret is the request body of POST /v1/apps/{app}/secrets.
-type AddSecret struct {
+// AddSecretRequest is the request body of POST /v1/apps/{app}/secrets.
+type AddSecretRequest struct {
 	Secret          string `json:"secret,omitempty"` // generated if empty
 	AllowWeakSecret bool   `json:"allowWeakSecret,omitempty"`
 }
@@ -157,13 +157,13 @@ type Room struct {
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 }
 
-// WhereList is the response to GET /v1/rooms/{room}, with one entry for each app that has the room.
-type WhereList struct {
-	Where []Where `json:"where"`
+// RoomLocationList is the response to GET /v1/rooms/{room}, with one entry for each app that has the room.
+type RoomLocationList struct {
+	Where []RoomLocation `json:"where"`
 }
 
-// Where describes a room and the backend that hosts it. Owner is nil if the room has no live backend.
-type Where struct {
+// RoomLocation describes a room and the backend that hosts it. Owner is nil if the room has no live backend.
+type RoomLocation struct {
 	Room
 	Owner *Backend `json:"owner,omitempty"`
 }
@@ -174,8 +174,8 @@ const (
 	DefaultPage = 1_000
 )
 
-// TestToken is the request body of POST /v1/apps/{app}/tokens.
-type TestToken struct {
+// TokenRequest is the request body of POST /v1/apps/{app}/tokens.
+type TokenRequest struct {
 	User string `json:"user,omitempty"` // defaults to a new anonymous user
 	Name string `json:"name,omitempty"`
 }
@@ -188,8 +188,8 @@ type Token struct {
 	Expires time.Time `json:"expires"`
 }
 
-// Route explains which nodes DNS returns for a client address.
-type Route struct {
+// DNSRoute explains which nodes DNS returns for a client address.
+type DNSRoute struct {
 	Address netip.Addr   `json:"address"`
 	Network netip.Prefix `json:"network"` // all clients in this network get the same region
 	Region  string       `json:"region"`

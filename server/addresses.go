@@ -28,7 +28,7 @@ func splitHost(text string) (host, port string, err error) {
 			}
 		}
 	}
-	if _, err := netip.ParseAddr(host); err != nil && !hostName.MatchString(host) {
+	if _, err := netip.ParseAddr(host); err != nil && !hostNamePattern.MatchString(host) {
 		return "", "", fmt.Errorf("invalid address %.64q: use HOST or HOST:PORT", text)
 	}
 	return host, port, nil
@@ -108,11 +108,11 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	return v4, v6, nil
 }
 
-// advertised returns the addresses that other nodes dial, given the bound gossip and node addresses.
-func (s *Config) advertised(ctx context.Context, boundGossip, boundNode string) (gossip, node string, err error) {
+// advertisedAddrs returns the addresses that other nodes dial, given the bound gossip and node addresses.
+func (s *Config) advertisedAddrs(ctx context.Context, boundGossip, boundNode string) (gossip, node string, err error) {
 	if s.AdvertiseAddr == "" {
 		local, err := machineAddrs()
-		return dialable(boundGossip, local), dialable(boundNode, local), err
+		return dialableAddr(boundGossip, local), dialableAddr(boundNode, local), err
 	}
 	host, port, _ := splitHost(s.AdvertiseAddr) // validated by Check
 	// Resolve the host now, because gossip can advertise only IP addresses.
@@ -147,8 +147,8 @@ func machineAddrs() ([]netip.Addr, error) {
 	return out, nil
 }
 
-// dialable replaces a wildcard host, such as 0.0.0.0, with the preferred local address.
-func dialable(address string, local []netip.Addr) string {
+// dialableAddr replaces a wildcard host, such as 0.0.0.0, with the preferred local address.
+func dialableAddr(address string, local []netip.Addr) string {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil || !ap.Addr().IsUnspecified() || len(local) == 0 {
 		return address

@@ -24,17 +24,17 @@ import (
 // adminEndpoints returns the handlers of the admin API, keyed by [http.ServeMux] pattern. The client side is [admin.Client].
 func (n *node) adminEndpoints() map[string]admin.Endpoint {
 	return map[string]admin.Endpoint{
-		"GET /v1/status":        n.status,
-		"GET /v1/dns/{address}": n.afterJoin(n.explainDNS),
+		"GET /v1/status":        n.getStatus,
+		"GET /v1/dns/{address}": n.requireJoined(n.explainDNS),
 
 		// These handlers are in admin_rooms.go.
-		"GET /v1/backends":     n.afterJoin(n.listBackends),
-		"GET /v1/rooms":        n.afterJoin(n.listRooms),
-		"GET /v1/rooms/{room}": n.afterJoin(n.findRoom),
+		"GET /v1/backends":     n.requireJoined(n.listBackends),
+		"GET /v1/rooms":        n.requireJoined(n.listRooms),
+		"GET /v1/rooms/{room}": n.requireJoined(n.findRoom),
 
 		// These handlers are in admin_apps.go.
-		"GET /v1/apps":                       n.afterJoin(n.listApps),
-		"POST /v1/apps":                      n.afterJoin(n.createApp),
+		"GET /v1/apps":                       n.requireJoined(n.listApps),
+		"POST /v1/apps":                      n.requireJoined(n.createApp),
 		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
 		"PATCH /v1/apps/{app}":               n.withApp(n.setApp),
 		"DELETE /v1/apps/{app}":              n.withApp(n.deleteApp),
@@ -47,8 +47,8 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"GET /v1/members":                n.listMembers,
 		"GET /v1/raft/peers":             n.listPeers,
 		"POST /v1/leave":                 n.leave,
-		"DELETE /v1/members/{node}":      removeNode(n.cluster.ForceRemove),
-		"POST /v1/members/{node}/revoke": removeNode(n.cluster.Revoke),
+		"DELETE /v1/members/{node}":      removeNodeEndpoint(n.cluster.ForceRemove),
+		"POST /v1/members/{node}/revoke": removeNodeEndpoint(n.cluster.Revoke),
 		"POST /v1/invites":               n.createInvite,
 		"GET /v1/keys":                   n.listKeys,
 		"POST /v1/keys":                  n.addKey,
@@ -67,33 +67,33 @@ func (n *node) initAdmin() (err error) {
 	}
 	n.admin, err = admin.New(admin.Config{
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
-		Endpoints: n.adminEndpoints(), Checks: n.checks, Collect: n.collect, Snapshot: n.snapshot, Forward: n.forwardAdmin,
+		Endpoints: n.adminEndpoints(), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
 	})
 	return err
 }
 
-// afterJoin wraps an endpoint so that it fails until the node has joined. Before the join, the node's table may be stale or
+// requireJoined wraps an endpoint so that it fails until the node has joined. Before the join, the node's table may be stale or
 // empty.
-func (n *node) afterJoin(endpoint admin.Endpoint) admin.Endpoint {
+func (n *node) requireJoined(endpoint admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		if !n.joined.Load() {
-			return nil, admin.Unavailable.Errorf("%v; retry or use another node", errNotUp)
+			return nil, admin.Unavailable.Errorf("%v; retry or use another node", errStarting)
 		}
 		return endpoint(r)
 	}
 }
 
-func (n *node) checks() []admin.Check {
+func (n *node) readinessChecks() []admin.Check {
 	check := func(name string, err error) admin.Check {
 		if err != nil {
 			return admin.Check{Name: name, Detail: err.Error()}
 		}
 		return admin.Check{Name: name, OK: true}
 	}
-	return []admin.Check{check("serving", n.ready()), check("cluster", n.clusterReady())}
+	return []admin.Check{check("serving", n.checkReady()), check("cluster", n.checkClusterReady())}
 }
 
-func (n *node) clusterReady() error {
+func (n *node) checkClusterReady() error {
 	if n.cluster.LeaseID() == 0 {
 		return errors.New(cmp.Or(n.cluster.WaitingFor(), "the node's table is not up to date yet"))
 	}
@@ -103,11 +103,11 @@ func (n *node) clusterReady() error {
 	return nil
 }
 
-func (n *node) status(*http.Request) (any, error) {
+func (n *node) getStatus(*http.Request) (any, error) {
 	table := n.cluster.Table()
 	out := admin.Status{
 		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Version: n.proc.Version,
-		StartedAt: n.started.Round(0), Ready: n.ready() == nil, Draining: n.draining.Load(),
+		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.draining.Load(),
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()),
@@ -133,7 +133,7 @@ func (n *node) explainDNS(r *http.Request) (any, error) {
 	case n.dns == nil:
 		return nil, admin.NotFound.Errorf("node %s serves no zone; start it with --dns-zone or use another node", n.cfg.NodeID)
 	}
-	return admin.Route(n.dns.Explain(addr.Unmap())), nil
+	return admin.DNSRoute(n.dns.Explain(addr.Unmap())), nil
 }
 
 const forwardTimeout = 5 * time.Second
@@ -177,21 +177,21 @@ func apiError(err error) error {
 		return admin.NotFound.Errorf("%v; see `trunkline key status`", err)
 	case is(cluster.ErrRotationIncomplete):
 		return admin.NotYet.Errorf("%v; see `trunkline key status`", err)
-	case slices.ContainsFunc(temporaryErrors, is):
+	case slices.ContainsFunc(retryableErrors, is):
 		return admin.Unavailable.Errorf("%v; check `trunkline status`, and see docs/operations/lost-quorum.md if there is no leader", err)
 	}
 	return admin.Refused.Errorf("%v", err)
 }
 
-// temporaryErrors lists the errors after which a retry may succeed. They mean that the request never reached the cluster, or
+// retryableErrors lists the errors after which a retry may succeed. They mean that the request never reached the cluster, or
 // that its outcome is unknown.
-var temporaryErrors = []error{
+var retryableErrors = []error{
 	context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
 	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,
 }
 
-// notNil ensures that an empty list is encoded as [] instead of null.
-func notNil[T any](list []T) []T {
+// emptyIfNil ensures that an empty list is encoded as [] instead of null.
+func emptyIfNil[T any](list []T) []T {
 	if list == nil {
 		return []T{}
 	}

@@ -18,7 +18,7 @@ import (
 // withApp wraps an endpoint that takes the app ID from the {app} path parameter. The wrapped endpoint fails until the node
 // has joined.
 func (n *node) withApp(endpoint func(*http.Request, wire.AppID) (any, error)) admin.Endpoint {
-	return n.afterJoin(func(r *http.Request) (any, error) {
+	return n.requireJoined(func(r *http.Request) (any, error) {
 		id, err := parseHexID("app ID", r.PathValue("app"))
 		if err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func appChangeError(err error) error {
 }
 
 func (n *node) createApp(r *http.Request) (any, error) {
-	var req admin.CreateApp
+	var req admin.CreateAppRequest
 	if err := admin.Decode(r, &req); err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (n *node) deleteApp(r *http.Request, id wire.AppID) (any, error) {
 }
 
 func (n *node) addSecret(r *http.Request, id wire.AppID) (any, error) {
-	var req admin.AddSecret
+	var req admin.AddSecretRequest
 	if err := admin.Decode(r, &req); err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (n *node) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 }
 
 func (n *node) mintToken(r *http.Request, app wire.AppID) (any, error) {
-	var req admin.TestToken
+	var req admin.TokenRequest
 	err := admin.Decode(r, &req)
 	if err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ func (n *node) listMembers(*http.Request) (any, error) {
 		out = append(out, a)
 	}
 	slices.SortStableFunc(out, func(a, b admin.Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	return admin.MemberList{Members: notNil(out)}, nil
+	return admin.MemberList{Members: emptyIfNil(out)}, nil
 }
 
 func (n *node) clusterStatus(r *http.Request) (any, error) {
@@ -57,13 +57,13 @@ func (n *node) clusterStatus(r *http.Request) (any, error) {
 	for _, st := range n.cluster.Status(r.Context()) {
 		out.Nodes = append(out.Nodes, describeNode(st))
 	}
-	out.Nodes = append(out.Nodes, deadServers(n.cluster.Members())...)
+	out.Nodes = append(out.Nodes, describeDeadServers(n.cluster.Members())...)
 	out.Summarize()
 	return out, nil
 }
 
-// deadServers returns a status entry for each Raft server that has no lease and so cannot be queried.
-func deadServers(members []cluster.Member) (out []admin.NodeStatus) {
+// describeDeadServers returns a status entry for each Raft server that has no lease and so cannot be queried.
+func describeDeadServers(members []cluster.Member) (out []admin.NodeStatus) {
 	for _, m := range members {
 		if m.Lease != 0 || m.Role == "" {
 			continue
@@ -89,7 +89,7 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 		NodeID: st.Node, Error: st.Error, LeaseID: uint64(st.Lease), Region: st.Region, Version: st.Version, Role: st.Role, Leader: st.Leader, Term: st.Term,
 		LastIndex: st.LastIndex, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, ContactMillis: st.LastContact,
 		LeaseHeld: st.LeaseLeft > 0, LeaseMillis: max(0, st.LeaseLeft), Level: st.Level,
-		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: notNil(extra.Links),
+		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links),
 	}
 }
 
@@ -137,23 +137,23 @@ func (n *node) leave(r *http.Request) (any, error) {
 	if n.cluster.Left() {
 		n.leaveOnce.Do(func() { close(n.left) })
 	}
-	return admin.Removed{NodeID: n.cfg.NodeID}, apiError(err)
+	return admin.RemovedNode{NodeID: n.cfg.NodeID}, apiError(err)
 }
 
-// removeNode returns an endpoint that calls remove with the {node} path parameter.
-func removeNode(remove func(ctx context.Context, node string) error) admin.Endpoint {
+// removeNodeEndpoint returns an endpoint that calls remove with the {node} path parameter.
+func removeNodeEndpoint(remove func(ctx context.Context, node string) error) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		name := r.PathValue("node")
-		if !nodeName.MatchString(name) {
+		if !nodeNamePattern.MatchString(name) {
 			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see `trunkline members`", name)
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), membershipTimeout)
 		defer cancel()
-		return admin.Removed{NodeID: name}, apiError(remove(ctx, name))
+		return admin.RemovedNode{NodeID: name}, apiError(remove(ctx, name))
 	}
 }
 
-func (n *node) snapshot(w io.Writer) error {
+func (n *node) writeSnapshot(w io.Writer) error {
 	_, err := n.cluster.SnapshotSave(w)
 	return apiError(err)
 }
@@ -173,7 +173,7 @@ func (n *node) listKeys(r *http.Request) (any, error) {
 	}
 	for _, k := range states {
 		id := string(k.ID)
-		out.Keys = append(out.Keys, admin.Key{ID: id, Primary: slices.Contains(k.Primary, n.cfg.NodeID), Missing: notNil(k.Missing)})
+		out.Keys = append(out.Keys, admin.Key{ID: id, Primary: slices.Contains(k.Primary, n.cfg.NodeID), Missing: emptyIfNil(k.Missing)})
 		for _, name := range k.Has {
 			member(name).Keys = append(member(name).Keys, id)
 		}
@@ -192,7 +192,7 @@ func (n *node) listKeys(r *http.Request) (any, error) {
 }
 
 func (n *node) createInvite(r *http.Request) (any, error) {
-	var req admin.NewInvite
+	var req admin.InviteRequest
 	if err := admin.Decode(r, &req); err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (n *node) createInvite(r *http.Request) (any, error) {
 }
 
 func (n *node) addKey(r *http.Request) (any, error) {
-	var req admin.AddKey
+	var req admin.AddKeyRequest
 	if err := admin.Decode(r, &req); err != nil {
 		return nil, err
 	}
@@ -220,13 +220,13 @@ func (n *node) addKey(r *http.Request) (any, error) {
 	return admin.Created{Result: admin.KeyID{ID: string(id)}}, apiError(err)
 }
 
-var validKeyID = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
+var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 
 // withKey validates the {id} path parameter, which identifies a cluster secret, and passes it to the endpoint.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id := r.PathValue("id")
-		if !validKeyID.MatchString(id) {
+		if !keyIDPattern.MatchString(id) {
 			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see `trunkline key status`")
 		}
 		return endpoint(r.Context(), trust.KeyID(id))

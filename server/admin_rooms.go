@@ -157,7 +157,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 		return nil, admin.BadRequest.Errorf("look up room: %v", err)
 	}
 	table := n.cluster.Table()
-	out := make([]admin.Where, 0, len(ids)) // never reallocated, so pointers to its elements stay valid
+	out := make([]admin.RoomLocation, 0, len(ids)) // never reallocated, so pointers to its elements stay valid
 	var rooms []*admin.Room
 	var backends []*admin.Backend
 	for _, app := range ids {
@@ -166,7 +166,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 		if !ok {
 			continue
 		}
-		found := admin.Where{Room: n.describeRoom(app, id, row)}
+		found := admin.RoomLocation{Room: n.describeRoom(app, id, row)}
 		if b, ok := table.Backend(row.Backend); ok && !b.Gone {
 			backend := n.describeBackend(b)
 			found.Owner = &backend
@@ -176,7 +176,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 		rooms = append(rooms, &out[len(out)-1].Room)
 	}
 	n.countSessions(r.Context(), rooms, backends)
-	return admin.WhereList{Where: out}, nil
+	return admin.RoomLocationList{Where: out}, nil
 }
 
 // maxCountedBackends is the number of backends that fit in one sessionsRequest.
@@ -194,7 +194,7 @@ type sessionCounts struct {
 	Backends []int            `json:"backends"`
 }
 
-func (n *node) localSessions(_ context.Context, q sessionsRequest) sessionCounts {
+func (n *node) countLocalSessions(_ context.Context, q sessionsRequest) sessionCounts {
 	out := sessionCounts{Rooms: make(map[string][]int, len(q.Rooms))}
 	for text, rooms := range q.Rooms {
 		app, err := wire.ParseAppID(text)
@@ -221,7 +221,7 @@ func (n *node) countSessions(ctx context.Context, rooms []*admin.Room, backends 
 	for _, b := range backends {
 		q.Backends = append(q.Backends, wire.BackendID(b.ID))
 	}
-	for _, c := range append(queryPeers[sessionCounts](ctx, n, methodSessions, q), n.localSessions(ctx, q)) {
+	for _, c := range append(queryPeers[sessionCounts](ctx, n, methodSessions, q), n.countLocalSessions(ctx, q)) {
 		next := make(map[string]int)
 		for _, s := range rooms {
 			if i := next[s.App]; i < len(c.Rooms[s.App]) {

@@ -29,7 +29,7 @@ func errOf[T any](_ T, err error) error { return err }
 func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 	_, c := startNode(t)
 	ctx := t.Context()
-	if _, err := c.CreateApp(ctx, admin.CreateApp{Secret: secretA}); err != nil {
+	if _, err := c.CreateApp(ctx, admin.CreateAppRequest{Secret: secretA}); err != nil {
 		t.Fatal(err)
 	}
 	var failed *admin.Failure
@@ -41,26 +41,26 @@ func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 		"bad app id":      {c.DeleteApp(ctx, "xyz"), 400},
 		"last secret":     {c.RemoveSecret(ctx, appA.String(), appA.String()), 400},
 		"bad fingerprint": {c.RemoveSecret(ctx, appA.String(), "abc"), 400},
-		"exists":          {errOf(c.CreateApp(ctx, admin.CreateApp{Secret: "a secret of the first app"})), 409},
-		"weak":            {errOf(c.CreateApp(ctx, admin.CreateApp{Secret: "dev-secret"})), 400},
-		"too long":        {errOf(c.CreateApp(ctx, admin.CreateApp{Secret: strings.Repeat("x", 1025)})), 400},
-		"long name":       {errOf(c.CreateApp(ctx, admin.CreateApp{Settings: admin.Settings{Name: strings.Repeat("x", 129)}})), 400},
-		"odd name":        {errOf(c.CreateApp(ctx, admin.CreateApp{Settings: admin.Settings{Name: "a\x1b[2J"}})), 400},
-		"negative":        {errOf(c.CreateApp(ctx, admin.CreateApp{Settings: admin.Settings{MaxRooms: -1}})), 400},
-		"too big":         {errOf(c.CreateApp(ctx, admin.CreateApp{Settings: admin.Settings{MaxMessage: 16 << 20}})), 400},
-		"bad room":        {errOf(c.Where(ctx, "", strings.Repeat("x", 65))), 400},
+		"exists":          {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Secret: "a secret of the first app"})), 409},
+		"weak":            {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Secret: "dev-secret"})), 400},
+		"too long":        {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Secret: strings.Repeat("x", 1025)})), 400},
+		"long name":       {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{Name: strings.Repeat("x", 129)}})), 400},
+		"odd name":        {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{Name: "a\x1b[2J"}})), 400},
+		"negative":        {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{MaxRooms: -1}})), 400},
+		"too big":         {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{MaxMessage: 16 << 20}})), 400},
+		"bad room":        {errOf(c.FindRoom(ctx, "", strings.Repeat("x", 65))), 400},
 		"bad limit":       {errOf(c.Rooms(ctx, "", "", admin.MaxPage+1)), 400},
 		"bad after":       {errOf(c.Rooms(ctx, "", "x", 1)), 400},
 		"odd node":        {errOf(c.ForceRemove(ctx, "N 1")), 400},
 		"odd key":         {c.DropKey(ctx, "a b"), 400},
 		"long key":        {errOf(c.UseKey(ctx, strings.Repeat("k", 65))), 400},
-		"long secret":     {errOf(c.AddKey(ctx, admin.AddKey{Secret: strings.Repeat("s", 1025)})), 400},
+		"long secret":     {errOf(c.AddKey(ctx, admin.AddKeyRequest{Secret: strings.Repeat("s", 1025)})), 400},
 	} {
 		if !errors.As(tc.err, &failed) || failed.Status != tc.want || failed.Message == "" {
 			t.Errorf("%s: %v, want status %d with a message", name, tc.err, tc.want)
 		}
 	}
-	if _, err := c.CreateApp(ctx, admin.CreateApp{Secret: "dev-secret", AllowWeakSecret: true}); err != nil {
+	if _, err := c.CreateApp(ctx, admin.CreateAppRequest{Secret: "dev-secret", AllowWeakSecret: true}); err != nil {
 		t.Errorf("allowed weak secret: %v", err)
 	}
 }
@@ -81,7 +81,7 @@ func TestClusterSecretIsRotated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	added, err := c.AddKey(ctx, admin.AddKey{})
+	added, err := c.AddKey(ctx, admin.AddKeyRequest{})
 	if err := errors.Join(err, errOf(c.UseKey(ctx, added.ID)), c.DropKey(ctx, before.Keys[0].ID)); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestUnexpectedAppChangeErrorsAreInternal(t *testing.T) {
 
 // A dead voter must stay visible, because it still counts toward the quorum size.
 func TestStatusShowsNodesThatAreGone(t *testing.T) {
-	got := deadServers([]cluster.Member{
+	got := describeDeadServers([]cluster.Member{
 		{Node: "n1", Lease: 4, Role: "voter", Status: "live"},
 		{Node: "n2", Role: "voter", Status: "gone"},
 		{Node: "n3", Status: "left"},

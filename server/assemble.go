@@ -99,7 +99,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		cfg.Keys = n.dev.keys
 	}
 	cfg.GossipAddr, cfg.NodeAddr = n.sockets.addr("gossip"), n.sockets.addr("node")
-	if cfg.AdvertiseGossip, cfg.AdvertiseNode, err = s.advertised(ctx, cfg.GossipAddr, cfg.NodeAddr); err != nil {
+	if cfg.AdvertiseGossip, cfg.AdvertiseNode, err = s.advertisedAddrs(ctx, cfg.GossipAddr, cfg.NodeAddr); err != nil {
 		return err
 	}
 	if cfg.IPv4, cfg.IPv6, err = s.publicAddrs(cfg.AdvertiseNode); err != nil {
@@ -111,7 +111,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		own := net.ParseIP(s.BindAddr[0])
 		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
 	}
-	cfg.Handlers, cfg.Link, cfg.ExtraStatus = n.handlers(), n.serveLink, n.extraStatus
+	cfg.Handlers, cfg.Link, cfg.ExtraStatus = n.rpcHandlers(), n.serveLink, n.extraStatus
 	if n.cluster, err = cluster.Open(cfg); err != nil {
 		return fmt.Errorf("open cluster state: %w", err)
 	}
@@ -168,9 +168,9 @@ func (n *node) initEdge() (err error) {
 	n.tunnels = &tunnel.Counters{}
 	tunnels.Log, tunnels.Counters = n.log, n.tunnels
 	n.memory = pipe.NewBudget(s.bufferMemory())
-	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probe, Memory: n.memory}
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
 	if n.dev != nil {
-		deps.OnAttached = func(app wire.AppID) { n.dev.warnOfOtherApp(n.log, app) }
+		deps.OnAttached = func(app wire.AppID) { n.dev.warnIfNotDevApp(n.log, app) }
 	}
 	n.router, err = edge.New(cfg, deps)
 	if err != nil {
@@ -178,7 +178,7 @@ func (n *node) initEdge() (err error) {
 	}
 	public := api.Deps{
 		Tokens: n.tokens, Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
-		Keys: n.publicKeys, Ready: n.ready, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
+		Keys: n.publicKeys, Ready: n.checkReady, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certificateHash
@@ -198,7 +198,7 @@ func (n *node) initEdge() (err error) {
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
 	n.client, err = client.New(clients, client.Deps{
-		Router: n.router.ForClients(), Auth: verifier{n.tokens}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
+		Router: n.router.ForClients(), Auth: tokenVerifier{n.tokens}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
 		Memory: n.memory, OnRTT: n.rtts.Record,
 	})
 	return err
@@ -230,10 +230,10 @@ func (n *node) publicKeys() map[string]ed25519.PublicKey {
 	return out
 }
 
-// verifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
-type verifier struct{ tokens *auth.Tokens }
+// tokenVerifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
+type tokenVerifier struct{ tokens *auth.Tokens }
 
-func (v verifier) Verify(token []byte) (client.Claims, error) {
+func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
 	got, err := v.tokens.Verify(token)
 	if err != nil {
 		return client.Claims{}, err

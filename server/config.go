@@ -129,8 +129,8 @@ func (s *Config) LoadFiles() (err error) {
 	return err
 }
 
-// maxSecretFile is generous, because a PEM key file may also contain a certificate chain.
-const maxSecretFile = 1 << 20
+// maxSecretFileBytes is generous, because a PEM key file may also contain a certificate chain.
+const maxSecretFileBytes = 1 << 20
 
 // ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.
 // Errors include the name of the flag.
@@ -149,14 +149,14 @@ func ReadSecret(flag, path string) (string, error) {
 	case !osfile.IsPrivate(info.Mode()):
 		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
+	text, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", flag, err)
 	}
 	secret := strings.TrimSpace(string(text))
 	switch {
-	case len(text) > maxSecretFile:
-		return "", fmt.Errorf("read %s: %s is larger than %d bytes; check the path", flag, path, maxSecretFile)
+	case len(text) > maxSecretFileBytes:
+		return "", fmt.Errorf("read %s: %s is larger than %d bytes; check the path", flag, path, maxSecretFileBytes)
 	case secret == "":
 		return "", fmt.Errorf("read %s: %s is empty; write the secret to this file", flag, path)
 	}

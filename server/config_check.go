@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	nodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
-	hostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+	nodeNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
+	hostNamePattern = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 )
 
 // Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and normalizes
@@ -59,9 +59,9 @@ func (s *Config) checkNames() error {
 		s.NodeID = strings.ToLower(host)
 	}
 	switch {
-	case !nodeName.MatchString(s.NodeID):
+	case !nodeNamePattern.MatchString(s.NodeID):
 		return fmt.Errorf("invalid --node-id %q: use 1 to 64 lowercase letters, digits, dots and dashes", s.NodeID)
-	case !nodeName.MatchString(s.Region):
+	case !nodeNamePattern.MatchString(s.Region):
 		return fmt.Errorf("invalid --region %q: use 1 to 64 lowercase letters, digits, dots and dashes", s.Region)
 	}
 	return nil
@@ -90,7 +90,7 @@ func (s *Config) checkACME() error {
 			return fmt.Errorf("invalid --acme-domain %.64q: must be at most %d bytes", domain, maxACMEName)
 		case wildcard && !certs.InZone(strings.ToLower(name), s.zone()):
 			return fmt.Errorf("invalid --acme-domain %q: a wildcard must be inside --dns-zone", domain)
-		case !hostName.MatchString(name) || !strings.Contains(name, ".") || net.ParseIP(name) != nil:
+		case !hostNamePattern.MatchString(name) || !strings.Contains(name, ".") || net.ParseIP(name) != nil:
 			return fmt.Errorf("invalid --acme-domain %q: use a host name such as edge.example.com, without a port", domain)
 		}
 		s.ACMEDomain[i] = strings.ToLower(strings.TrimSuffix(domain, "."))

@@ -55,7 +55,7 @@ func TestSecretFilesMustBePrivate(t *testing.T) {
 			t.Errorf("mode %o: %d bytes, %v", mode, len(s), err)
 		}
 	}
-	for name, text := range map[string]string{"empty": " \n", "huge": strings.Repeat("x", maxSecretFile+1)} {
+	for name, text := range map[string]string{"empty": " \n", "huge": strings.Repeat("x", maxSecretFileBytes+1)} {
 		if _, err := ReadSecret("--x", writeFile(t, "token", text, 0o600)); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
@@ -91,10 +91,10 @@ func TestPreferredAddr(t *testing.T) {
 		if got := preferredAddr(list).String(); got != tc.want {
 			t.Errorf("of %s: %s, want %s", tc.have, got, tc.want)
 		}
-		if got, want := dialable("[::]:7946", list), netip.AddrPortFrom(netip.MustParseAddr(tc.want), 7946).String(); got != want {
+		if got, want := dialableAddr("[::]:7946", list), netip.AddrPortFrom(netip.MustParseAddr(tc.want), 7946).String(); got != want {
 			t.Errorf("bound on all of %s: %s, want %s", tc.have, got, want)
 		}
-		if got := dialable("10.9.9.9:7946", list); got != "10.9.9.9:7946" {
+		if got := dialableAddr("10.9.9.9:7946", list); got != "10.9.9.9:7946" {
 			t.Errorf("bound on one: %s", got)
 		}
 	}
@@ -115,7 +115,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 		if err := s.checkCluster(); err != nil {
 			t.Errorf("%s: %v", tc.flag, err)
 		}
-		gossip, node, err := s.advertised(t.Context(), boundGossip, boundNode)
+		gossip, node, err := s.advertisedAddrs(t.Context(), boundGossip, boundNode)
 		if err != nil || gossip != tc.gossip || node != tc.node {
 			t.Errorf("%q: %s %s %v, want %s %s", tc.flag, gossip, node, err, tc.gossip, tc.node)
 		}

@@ -131,13 +131,13 @@ func (c *DevConfig) certificateHosts() []string {
 
 // devNode holds the state that only development nodes have.
 type devNode struct {
-	keys   *trust.Keys                   // shared cluster secrets; nil for a single node
-	rtt    func(ip string) time.Duration // simulated round-trip time; nil without --rtt
-	others []Config                      // configurations of the additional nodes, for the banner
+	keys       *trust.Keys                   // shared cluster secrets; nil for a single node
+	rtt        func(ip string) time.Duration // simulated round-trip time; nil without --rtt
+	otherNodes []Config                      // configurations of the additional nodes, for the banner
 
-	starting   *atomic.Int32              // number of nodes that have not finished starting
-	httpsError string                     // error from binding httpsPort, shown in the banner
-	otherApp   atomic.Pointer[wire.AppID] // app in the most recent warning, used to suppress duplicates
+	starting      *atomic.Int32              // number of nodes that have not finished starting
+	httpsError    string                     // error from binding httpsPort, shown in the banner
+	lastWarnedApp atomic.Pointer[wire.AppID] // app in the most recent warning, used to suppress duplicates
 }
 
 // httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.
@@ -159,12 +159,12 @@ func (d *devNode) listenHTTPS(s *Config, b sockets, port string) {
 	}
 }
 
-// warnOfOtherApp warns when a backend attaches to an app other than the dev app, which usually means a mistyped secret.
-func (d *devNode) warnOfOtherApp(log *slog.Logger, app wire.AppID) {
+// warnIfNotDevApp warns when a backend attaches to an app other than the dev app, which usually means a mistyped secret.
+func (d *devNode) warnIfNotDevApp(log *slog.Logger, app wire.AppID) {
 	if app == wire.AppIDOf(DevSecret) {
 		return
 	}
-	if last := d.otherApp.Swap(&app); last == nil || *last != app {
+	if last := d.lastWarnedApp.Swap(&app); last == nil || *last != app {
 		log.Warn("a backend of another app has attached; check its secret if it should serve the dev app", "app", app.String())
 	}
 }

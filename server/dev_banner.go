@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// announceDev prints the banner. Once all dev nodes are up, it restores the log level that Dev raised during startup.
-func (n *node) announceDev() {
+// finishDevStartup prints the banner. Once all dev nodes are up, it restores the log level that Dev raised during startup.
+func (n *node) finishDevStartup() {
 	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
 	if n.dev.starting.Add(-1) == 0 {
 		n.proc.LogLevel.Set(n.cfg.logLevel())
@@ -21,8 +21,8 @@ func (n *node) announceDev() {
 // banner returns the text that `trunkline dev` prints at startup: the bound addresses, the dev app and example commands.
 func (r runner) banner(addrs map[string][]string) string {
 	nodes, storage, udp := "one node", "everything in memory", "DTLS"
-	if len(r.dev.others) > 0 {
-		nodes = fmt.Sprintf("%d nodes", len(r.dev.others)+1)
+	if len(r.dev.otherNodes) > 0 {
+		nodes = fmt.Sprintf("%d nodes", len(r.dev.otherNodes)+1)
 	}
 	if r.cfg.DataDir != "" {
 		storage = "data in " + r.cfg.DataDir
@@ -39,7 +39,7 @@ func (r runner) banner(addrs map[string][]string) string {
 	}
 	line("clients", clientProtocols[r.cfg.TLS], addrs["client"]...)
 	if local, err := machineAddrs(); err == nil && localAddr(addrs["client"][0]) != addrs["client"][0] {
-		line("", "for other devices", dialable(addrs["client"][0], local))
+		line("", "for other devices", dialableAddr(addrs["client"][0], local))
 	}
 	if r.dev.httpsError != "" {
 		line("", "cannot listen on port "+httpsPort+" for Hathora SDKs: "+r.dev.httpsError, "")
@@ -50,7 +50,7 @@ func (r runner) banner(addrs map[string][]string) string {
 	line("udp", "UDP clients ("+udp+")", addrs["udp"]...)
 	line("dns", "name server for "+r.cfg.DNSZone, addrs["dns"]...)
 	line("admin", "metrics, health, JSON API", addrs["admin"]...)
-	for _, other := range r.dev.others {
+	for _, other := range r.dev.otherNodes {
 		line(other.NodeID, "region "+other.Region, other.BindAddr...)
 	}
 	_ = bannerExamples.Execute(&out, map[string]string{ // writing to memory cannot fail

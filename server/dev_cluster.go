@@ -109,7 +109,7 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	for i := range all {
 		r, stop := base, make(chan os.Signal, 2)
 		r.cfg, r.proc.Stop = &all[i], stop
-		r.dev = &devNode{keys: keys, others: all[1:], starting: starting}
+		r.dev = &devNode{keys: keys, otherNodes: all[1:], starting: starting}
 		if len(c.RTT) > 0 {
 			r.dev.rtt = func(ip string) time.Duration { return roundTrip(r.cfg.Region, regions[ip]) }
 		}

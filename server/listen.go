@@ -97,8 +97,8 @@ func firstNonLoopback(hosts []bindHost) (string, bool) {
 	return "", false
 }
 
-// explain adds the flag's name and a suggested fix to a bind error.
-func (l listenFlag) explain(host, port string, err error) error {
+// wrapBindError adds the flag's name and a suggested fix to a bind error.
+func (l listenFlag) wrapBindError(host, port string, err error) error {
 	where := net.JoinHostPort(host, port)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -205,7 +205,7 @@ func (b sockets) bindHosts(l listenFlag, hosts []bindHost) error {
 		err := bind(h.host)
 		skip := h.optional && (errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT))
 		if err != nil && !skip {
-			return l.explain(h.host, port, err)
+			return l.wrapBindError(h.host, port, err)
 		}
 	}
 	return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
-// collect emits the metrics of all components. Each metric needs a help text in admin/help.go.
-func (n *node) collect(emit admin.Emit) {
+// collectMetrics emits the metrics of all components. Each metric needs a help text in admin/help.go.
+func (n *node) collectMetrics(emit admin.Emit) {
 	n.cluster.Collect(emit)
 	n.logins.Collect(emit)
 	n.collectCertificates(emit)

@@ -36,7 +36,7 @@ const (
 )
 
 var (
-	errNotUp    = errors.New("the node is starting")
+	errStarting = errors.New("the node is starting")
 	errDraining = errors.New("the node is stopping")
 	errNoLease  = errors.New("the node has no lease because it cannot reach the leader")
 )
@@ -80,13 +80,13 @@ type node struct {
 	regionCache regionCache
 }
 
-// ready returns nil if the node accepts new clients and backends. Otherwise the error explains why the node is not ready.
-func (n *node) ready() error {
+// checkReady returns nil if the node accepts new clients and backends. Otherwise the error explains why the node is not ready.
+func (n *node) checkReady() error {
 	switch {
 	case n.draining.Load():
 		return errDraining
 	case !n.joined.Load():
-		return errNotUp
+		return errStarting
 	}
 	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
 	// using the node while a new leader is elected.
@@ -125,7 +125,7 @@ func (n *node) start(ctx context.Context) error {
 	if err := n.startCertificates(ctx); err != nil {
 		return fmt.Errorf("load the certificates: %w", err)
 	}
-	run.start(ctx, "session tickets", n.renewTickets)
+	run.start(ctx, "session tickets", n.syncTicketKeys)
 	run.start(ctx, "router", n.router.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {
@@ -157,7 +157,7 @@ func (n *node) start(ctx context.Context) error {
 	}
 	n.log.With("version", n.proc.Version, "region", n.cfg.Region).Info("the node is up", n.sockets.logAttrs()...)
 	if n.dev != nil {
-		n.announceDev()
+		n.finishDevStartup()
 	}
 	return nil
 }

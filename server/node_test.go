@@ -46,7 +46,7 @@ func startNode(t *testing.T) (*node, *admin.Client) {
 	if err := n.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for again := time.NewTicker(10 * time.Millisecond); n.ready() != nil; {
+	for again := time.NewTicker(10 * time.Millisecond); n.checkReady() != nil; {
 		<-again.C // wait for the lease
 	}
 	c, err := admin.NewClient(n.sockets.addr("admin"), "", nil)

@@ -18,8 +18,8 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/api"
 )
 
-// maxClientURL is the maximum length of the client URL that a peer reports.
-const maxClientURL = 300
+// maxClientURLBytes is the maximum length of the client URL that a peer reports.
+const maxClientURLBytes = 300
 
 // publicNodes returns the cluster's nodes for DNS and region discovery. It includes dead nodes, marked as not ready, so that
 // a failed region keeps its DNS name.
@@ -33,7 +33,7 @@ func (n *node) publicNodes() (out []dns.Node) {
 			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, ServesDNS: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining,
 		}
 		if m.Node == n.cfg.NodeID {
-			next.Ready = n.ready() == nil
+			next.Ready = n.checkReady() == nil
 		} else if n.peers.IsUnresponsive(m.Node) {
 			next.Ready = false
 		}
@@ -47,9 +47,9 @@ func (n *node) publicNodes() (out []dns.Node) {
 
 // regionCache caches the response to GET /discovery/v2/ping.
 type regionCache struct {
-	mu   sync.Mutex
-	at   time.Time
-	list []api.Region
+	mu        sync.Mutex
+	updatedAt time.Time
+	list      []api.Region
 }
 
 // regions returns the URL of one ready node per region. For the local region, it prefers this node.
@@ -57,18 +57,18 @@ func (n *node) regions() []api.Region {
 	o := &n.regionCache
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if time.Since(o.at) < dns.NodeCacheTTL {
+	if time.Since(o.updatedAt) < dns.NodeCacheTTL {
 		return o.list
 	}
 	urls := n.peers.RegionURLs(n.publicNodes())
 	switch {
-	case n.ready() != nil:
+	case n.checkReady() != nil:
 	case n.cfg.DNSZone == "":
 		urls[n.cfg.Region] = "" // the API substitutes the request's host
 	default:
 		urls[n.cfg.Region] = n.clientURL()
 	}
-	o.at, o.list = time.Now(), nil
+	o.updatedAt, o.list = time.Now(), nil
 	for region, at := range urls {
 		o.list = append(o.list, api.Region{Name: region, URL: at})
 	}
@@ -137,8 +137,8 @@ func (n *node) mergeRTTReport(node string, report []byte) error {
 	if !ok {
 		return errors.New("parse round-trip report: missing client URL")
 	}
-	if len(url) > maxClientURL {
-		return fmt.Errorf("parse round-trip report: client URL has %d bytes, limit is %d", len(url), maxClientURL)
+	if len(url) > maxClientURLBytes {
+		return fmt.Errorf("parse round-trip report: client URL has %d bytes, limit is %d", len(url), maxClientURLBytes)
 	}
 	n.peers.RecordResponse(node, string(url))
 	return n.rtts.Merge(node, measurements)
@@ -148,7 +148,7 @@ func (n *node) mergeRTTReport(node string, report []byte) error {
 // measurements.
 func (n *node) handleRTTs(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 	if !n.joined.Load() {
-		return nil, errNotUp
+		return nil, errStarting
 	}
 	measurements, err := n.rtts.ServePoll(body)
 	return slices.Concat([]byte(n.clientURL()+"\n"), measurements), err

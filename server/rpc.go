@@ -29,8 +29,8 @@ var (
 	methodSessions = rpc.Raw{Name: "sessions", Bulk: true}
 )
 
-// handlers returns the handlers for the RPCs that package cluster does not serve itself.
-func (n *node) handlers() []rpc.Handler {
+// rpcHandlers returns the handlers for the RPCs that package cluster does not serve itself.
+func (n *node) rpcHandlers() []rpc.Handler {
 	return []rpc.Handler{
 		methodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			return n.logins.ServePoll(ctx, body)
@@ -38,7 +38,7 @@ func (n *node) handlers() []rpc.Handler {
 		methodAdmin.Handler(n.handleAdmin),
 		methodProbe.Handler(jsonHandler(n, n.handleProbe)),
 		methodLobbies.Handler(jsonHandler(n, n.handleLobbies)),
-		methodSessions.Handler(jsonHandler(n, n.localSessions)),
+		methodSessions.Handler(jsonHandler(n, n.countLocalSessions)),
 		methodRTTs.Handler(n.handleRTTs),
 	}
 }
@@ -47,7 +47,7 @@ func (n *node) handlers() []rpc.Handler {
 func jsonHandler[Request, Response any](n *node, handle func(context.Context, Request) Response) func(context.Context, nodeport.Peer, []byte) ([]byte, error) {
 	return func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 		if !n.joined.Load() {
-			return nil, errNotUp
+			return nil, errStarting
 		}
 		var req Request
 		if err := json.Unmarshal(body, &req); err != nil {
@@ -90,8 +90,8 @@ type probeRequest struct {
 	Gen     wire.Gen
 }
 
-// probe reports whether a backend's tunnel on another node is alive.
-func (n *node) probe(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error) {
+// probeBackend reports whether a backend's tunnel on another node is alive.
+func (n *node) probeBackend(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error) {
 	body, _ := json.Marshal(probeRequest{backend, gen}) // encoding numbers cannot fail
 	response, err := n.cluster.Call(ctx, at, methodProbe, body)
 	if err == nil {

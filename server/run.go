@@ -187,7 +187,7 @@ func (n *node) shutdownOrForce(ctx context.Context) error {
 func (n *node) reload() {
 	var failed []error
 	if files, ok := n.cert.(certs.Files); ok {
-		failed = append(failed, files.Check())
+		failed = append(failed, files.Reload())
 	}
 	if file := n.cfg.AdminTokenFile; file != "" {
 		token, err := ReadSecret("--admin-token-file", file)

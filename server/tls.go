@@ -26,7 +26,7 @@ func (n *node) initTLS() (err error) {
 		return nil
 	}
 	n.quicTLS = certs.ServerConfig(n.cert, n.acme)
-	n.tickets.Use(n.quicTLS)
+	n.tickets.Configure(n.quicTLS)
 	if s.TLS != "off" {
 		n.tls = n.quicTLS
 	}
@@ -39,7 +39,7 @@ func (n *node) startCertificates(ctx context.Context) error {
 	if files, ok := n.cert.(certs.Files); ok {
 		for _, file := range files {
 			run.start(ctx, "certificate files", func(ctx context.Context) error {
-				ticker := time.NewTicker(certs.CheckEvery)
+				ticker := time.NewTicker(certs.PollInterval)
 				defer ticker.Stop()
 				return file.Run(ctx, ticker.C)
 			})
@@ -52,15 +52,15 @@ func (n *node) startCertificates(ctx context.Context) error {
 	for _, ln := range n.sockets.tcp["http"] {
 		run.start(ctx, "acme http", func(ctx context.Context) error { return n.serveShortRequests(ctx, ln, n.acme.Handler(), maxACMEConns) })
 	}
-	return n.acme.Loaded(ctx)
+	return n.acme.WaitLoaded(ctx)
 }
 
-func (n *node) certificates() (list []certs.InUse) {
+func (n *node) certificates() (list []certs.Info) {
 	if files, ok := n.cert.(certs.Files); ok {
-		list = files.InUse()
+		list = files.Certificates()
 	}
 	if n.acme != nil {
-		list = append(list, n.acme.InUse()...)
+		list = append(list, n.acme.Certificates()...)
 	}
 	return list
 }
@@ -73,12 +73,12 @@ func (n *node) certificateHash() (string, error) {
 	return "", nil
 }
 
-// renewTickets updates the TLS session ticket keys whenever the cluster secrets change.
-func (n *node) renewTickets(ctx context.Context) error {
+// syncTicketKeys updates the TLS session ticket keys whenever the cluster secrets change.
+func (n *node) syncTicketKeys(ctx context.Context) error {
 	keys := n.cluster.Secrets()
 	for {
 		changed := keys.Changed()
-		n.tickets.Set(keys.TicketKeys())
+		n.tickets.SetKeys(keys.TicketKeys())
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -43,7 +43,7 @@ type appSettings struct {
 	Login      string       `help:"JSON file that overrides the backends' login configuration, or 'none' to remove the override." placeholder:"FILE"`
 }
 
-func (s *appSettings) change() (admin.SettingsChange, error) {
+func (s *appSettings) toChange() (admin.SettingsChange, error) {
 	out := admin.SettingsChange{Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting}
 	switch s.Login {
 	case "":
@@ -84,18 +84,18 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		}
 		c.Name = &c.AppName
 	}
-	change, err := c.change()
+	change, err := c.toChange()
 	if err != nil {
 		return err
 	}
-	req := admin.CreateApp{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
+	req := admin.CreateAppRequest{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
 	app, err := client.CreateApp(ctx, req)
 	if err != nil {
 		return err
 	}
 	return c.print(w, app, func(t io.Writer) {
-		row(t, "appId", app.ID)
-		secretRows(t, app.Secret)
+		writeRow(t, "appId", app.ID)
+		writeSecretRows(t, app.Secret)
 	})
 }
 
@@ -109,23 +109,23 @@ func (c *appListCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 		return err
 	}
 	return c.print(w, admin.AppList{Apps: apps}, func(t io.Writer) {
-		row(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "LOGIN")
+		writeRow(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "LOGIN")
 		for _, a := range apps {
 			login := "as registered"
 			if len(a.Settings.PinnedLogin) > 0 {
 				login = "pinned"
 			}
-			row(t, a.ID, orDash(a.Settings.Name), yesNo(a.Listed), len(a.Secrets), formatLimit(a.Settings.MaxRooms), formatLimit(a.Settings.MaxMessage), yesNo(a.Settings.Greeting), login)
+			writeRow(t, a.ID, orDash(a.Settings.Name), yesNo(a.Listed), len(a.Secrets), formatLimit(a.Settings.MaxRooms), formatLimit(a.Settings.MaxMessage), yesNo(a.Settings.Greeting), login)
 		}
 	})
 }
 
 func formatLimit(n int) string { return formatOr("%d", n, "default") }
 
-func secretRows(t io.Writer, generated string) {
+func writeSecretRows(t io.Writer, generated string) {
 	if generated != "" {
-		row(t, "appSecret", generated)
-		row(t, "The secret is not shown again.")
+		writeRow(t, "appSecret", generated)
+		writeRow(t, "The secret is not shown again.")
 	}
 }
 
@@ -143,7 +143,7 @@ type appSetCommand struct {
 }
 
 func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
-	change, err := c.change()
+	change, err := c.toChange()
 	if err != nil {
 		return err
 	}
@@ -155,14 +155,14 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		return err
 	}
 	return c.print(w, app, func(t io.Writer) {
-		row(t, "appId", app.ID)
-		row(t, "name", orDash(app.Settings.Name))
-		row(t, "max rooms", formatLimit(app.Settings.MaxRooms))
-		row(t, "max message", formatLimit(app.Settings.MaxMessage))
-		row(t, "greeting", yesNo(app.Settings.Greeting))
+		writeRow(t, "appId", app.ID)
+		writeRow(t, "name", orDash(app.Settings.Name))
+		writeRow(t, "max rooms", formatLimit(app.Settings.MaxRooms))
+		writeRow(t, "max message", formatLimit(app.Settings.MaxMessage))
+		writeRow(t, "greeting", yesNo(app.Settings.Greeting))
 		var login bytes.Buffer
 		_ = json.Compact(&login, app.Settings.PinnedLogin) // fails only if no login is pinned
-		row(t, "pinned login", cmp.Or(login.String(), "none"))
+		writeRow(t, "pinned login", cmp.Or(login.String(), "none"))
 	})
 }
 
@@ -178,13 +178,13 @@ func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err != nil {
 		return err
 	}
-	added, err := client.AddSecret(ctx, id, admin.AddSecret{Secret: secret, AllowWeakSecret: c.AllowWeakSecret})
+	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: secret, AllowWeakSecret: c.AllowWeakSecret})
 	if err != nil {
 		return err
 	}
 	return c.print(w, added, func(t io.Writer) {
-		row(t, "fingerprint", added.Fingerprint)
-		secretRows(t, added.Secret)
+		writeRow(t, "fingerprint", added.Fingerprint)
+		writeSecretRows(t, added.Secret)
 	})
 }
 
@@ -200,7 +200,7 @@ func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 		return err
 	}
 	return c.print(w, map[string]string{"appId": id, "removed": c.Fingerprint}, func(t io.Writer) {
-		row(t, "removed", c.Fingerprint)
+		writeRow(t, "removed", c.Fingerprint)
 	})
 }
 
@@ -248,5 +248,5 @@ func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err := client.DeleteApp(ctx, id); err != nil {
 		return err
 	}
-	return c.print(w, map[string]string{"deleted": id}, func(t io.Writer) { row(t, "deleted", id) })
+	return c.print(w, map[string]string{"deleted": id}, func(t io.Writer) { writeRow(t, "deleted", id) })
 }

@@ -15,7 +15,7 @@ import (
 
 func (a *testNode) mustFail(t *testing.T, why string, args ...string) {
 	t.Helper()
-	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
 	if status := runCLI(t, term, args...); status != exitFailed || !strings.Contains(term.err.String(), why) {
 		t.Errorf("%v: status %d: %s", args, status, term.err.String())
 	}

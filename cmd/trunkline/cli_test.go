@@ -22,29 +22,29 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-var cache string
+var testCacheDir string
 
 func TestMain(m *testing.M) {
 	testenv.SeedRapid()
 	var err error
-	if cache, err = os.MkdirTemp("", "trunkline-test-"); err != nil {
+	if testCacheDir, err = os.MkdirTemp("", "trunkline-test-"); err != nil {
 		panic(err)
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		_ = os.RemoveAll(cache)
+		_ = os.RemoveAll(testCacheDir)
 		os.Exit(code)
 	}))
 }
 
-// output is a concurrency-safe buffer that tests can wait on.
-type output struct {
+// outputBuffer is a concurrency-safe buffer that tests can wait on.
+type outputBuffer struct {
 	mu      sync.Mutex
 	b       strings.Builder
 	copy    io.Writer     // optional second destination
 	changed chan struct{} // closed by the next write, if a test is waiting
 }
 
-func (o *output) Write(p []byte) (int, error) {
+func (o *outputBuffer) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.changed != nil {
@@ -57,13 +57,13 @@ func (o *output) Write(p []byte) (int, error) {
 	return o.b.Write(p)
 }
 
-func (o *output) String() string {
+func (o *outputBuffer) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.b.String()
 }
 
-func (o *output) await(t *testing.T, text string) {
+func (o *outputBuffer) await(t *testing.T, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -89,7 +89,7 @@ func (o *output) await(t *testing.T, text string) {
 // testCLI is a cli with captured output and its own environment and signals.
 type testCLI struct {
 	cli
-	out, err output
+	out, err outputBuffer
 	signal   chan os.Signal
 	hangup   chan os.Signal
 }
@@ -103,7 +103,7 @@ func newTestCLI(stdin string, env ...string) *testCLI {
 	term.err.copy = os.Stderr // test/gate scans the test output for secrets
 	term.cli = cli{
 		stdin: strings.NewReader(stdin), stdout: &term.out, stderr: &term.err, signals: term.signal, hangups: term.hangup, env: values,
-		cacheDir: func() (string, error) { return cache, nil },
+		cacheDir: func() (string, error) { return testCacheDir, nil },
 	}
 	return term
 }
@@ -126,7 +126,7 @@ func writeFile(t *testing.T, name, text string, mode os.FileMode) string {
 }
 
 // parseArgs parses a command line without running it.
-func parseArgs(t *testing.T, term *testCLI, args ...string) (*commands, *sources, error) {
+func parseArgs(t *testing.T, term *testCLI, args ...string) (*commands, *flagResolver, error) {
 	t.Helper()
 	var g commands
 	parser, src := newParser(&g, &term.cli)

@@ -53,7 +53,7 @@ func bindAdmin(ctx context.Context, k *kong.Context) error {
 	}
 	client := firstReachable(ctx, clients)
 	if c, ok := command.(interface{ targetNode() string }); ok {
-		client = client.At(c.targetNode())
+		client = client.ForNode(c.targetNode())
 	}
 	var app appID
 	if c, ok := command.(interface{ selectedApp() string }); ok {
@@ -71,7 +71,7 @@ func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client 
 	last := len(clients) - 1
 	for _, c := range clients[:last] {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-		_, err := c.Ready(ctx)
+		_, err := c.Readiness(ctx)
 		cancel()
 		if _, responded := errors.AsType[*admin.Failure](err); err == nil || responded {
 			return c
@@ -88,7 +88,7 @@ func (n *adminFlags) clients() ([]*admin.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.Proxy = nil // admin traffic must bypass HTTP_PROXY
 	if n.AdminCA != "" {
-		pool, err := certPool("--admin-ca", n.AdminCA)
+		pool, err := loadCertPool("--admin-ca", n.AdminCA)
 		if err != nil {
 			return nil, err
 		}
@@ -115,18 +115,18 @@ func readOptionalSecret(flag, path string) (string, error) {
 	return server.ReadSecret(flag, path)
 }
 
-const maxCAFile = 4 << 20
+const maxCAFileBytes = 4 << 20
 
-// certPool returns a pool with the system's root certificates and the certificates in the PEM file at path.
-func certPool(flag, path string) (*x509.CertPool, error) {
+// loadCertPool returns a pool with the system's root certificates and the certificates in the PEM file at path.
+func loadCertPool(flag, path string) (*x509.CertPool, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", flag, err)
 	}
 	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, maxCAFile+1))
-	if len(text) > maxCAFile {
-		err = fmt.Errorf("%s is larger than %d bytes; check the path", path, maxCAFile)
+	text, err := io.ReadAll(io.LimitReader(f, maxCAFileBytes+1))
+	if len(text) > maxCAFileBytes {
+		err = fmt.Errorf("%s is larger than %d bytes; check the path", path, maxCAFileBytes)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", flag, err)

@@ -19,14 +19,14 @@ func TestAppLookupCanBeInterrupted(t *testing.T) {
 	}))
 	defer node.Close()
 	term := newTestCLI("")
-	term.notify = func(string) { captured.Store(true) }
+	term.installSignalHandlers = func(string) { captured.Store(true) }
 	if got := runCLI(t, term, "connect", "lobby", "--app", "game", "--admin", node.URL); got != exitFailed {
 		t.Errorf("exit status %d, want %d", got, exitFailed)
 	}
 }
 
 func TestOversizedCAFileIsRejected(t *testing.T) {
-	_, err := certPool("--ca", writeFile(t, "ca.pem", strings.Repeat("x", 4<<20+1), 0o644))
+	_, err := loadCertPool("--ca", writeFile(t, "ca.pem", strings.Repeat("x", 4<<20+1), 0o644))
 	if err == nil || !strings.Contains(err.Error(), "larger than") {
 		t.Errorf("got %v, want a size error", err)
 	}

@@ -33,7 +33,7 @@ func (c *membersCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 		return errors.New("the node has not joined its cluster yet; see `trunkline status`")
 	}
 	return c.print(w, admin.MemberList{Members: list}, func(t io.Writer) {
-		row(t, "NODE", "STATUS", "ROLE", "REGION", "NODE PORT", "GOSSIP", "LEASE ID", "BOOT", "LEASE", "BEHIND", "VERSION")
+		writeRow(t, "NODE", "STATUS", "ROLE", "REGION", "NODE PORT", "GOSSIP", "LEASE ID", "BOOT", "LEASE", "BEHIND", "VERSION")
 		for _, m := range list {
 			role := m.Role
 			if m.Leader {
@@ -43,7 +43,7 @@ func (c *membersCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 			if m.Draining {
 				status += ", draining"
 			}
-			row(t, m.NodeID, status, orDash(role), orDash(m.Region), orDash(m.NodeAddr), orDash(m.GossipAddr), m.LeaseID, m.Boot, formatMillis(m.LeaseMillis), formatCount(m.Lag), orDash(m.Version))
+			writeRow(t, m.NodeID, status, orDash(role), orDash(m.Region), orDash(m.NodeAddr), orDash(m.GossipAddr), m.LeaseID, m.Boot, formatMillis(m.LeaseMillis), formatCount(m.Lag), orDash(m.Version))
 		}
 	})
 }
@@ -62,7 +62,7 @@ func (c *peersCommand) Run(ctx context.Context, w *cli, client *admin.Client) er
 		return err
 	}
 	return c.print(w, peers, func(t io.Writer) {
-		row(t, "NODE", "SERVER", "ADDRESS", "ROLE", "CONTACT")
+		writeRow(t, "NODE", "SERVER", "ADDRESS", "ROLE", "CONTACT")
 		for _, p := range peers.Peers {
 			role := "non-voter"
 			switch {
@@ -75,7 +75,7 @@ func (c *peersCommand) Run(ctx context.Context, w *cli, client *admin.Client) er
 			if p.Self {
 				name += " (this node)"
 			}
-			row(t, name, p.ServerID, p.Addr, role, formatMillis(p.ContactMillis))
+			writeRow(t, name, p.ServerID, p.Addr, role, formatMillis(p.ContactMillis))
 		}
 	})
 }
@@ -87,7 +87,7 @@ type inviteCommand struct {
 }
 
 func (c *inviteCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	created, err := client.Invite(ctx, c.TTL.Duration())
+	created, err := client.CreateInvite(ctx, c.TTL.Duration())
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (c *inviteCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		// The hint goes to stderr, so that scripts can capture the invite alone.
 		_, _ = fmt.Fprintf(w.stderr, "Pass this invite to one new node as --join or TRUNKLINE_JOIN. It expires at %s.\n", created.Expires.Format(time.RFC3339))
 	}
-	return c.print(w, created, func(t io.Writer) { row(t, created.Invite) })
+	return c.print(w, created, func(t io.Writer) { writeRow(t, created.Invite) })
 }
 
 type leaveCommand struct {
@@ -121,8 +121,8 @@ func (c *leaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) er
 		return err
 	}
 	return c.print(w, left, func(t io.Writer) {
-		row(t, "left", left.NodeID)
-		row(t, "The node is shutting down. Do not restart it. You can delete its data directory.")
+		writeRow(t, "left", left.NodeID)
+		writeRow(t, "The node is shutting down. Do not restart it. You can delete its data directory.")
 	})
 }
 
@@ -160,9 +160,9 @@ func (c *forceRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 		return err
 	}
 	return c.print(w, removed, func(t io.Writer) {
-		row(t, "removed", removed.NodeID)
+		writeRow(t, "removed", removed.NodeID)
 		if live {
-			row(t, "The node was live: stop it, or it joins again.")
+			writeRow(t, "The node was live: stop it, or it joins again.")
 		}
 	})
 }
@@ -183,5 +183,5 @@ func (c *revokeCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 	if err != nil {
 		return err
 	}
-	return c.print(w, revoked, func(t io.Writer) { row(t, "revoked", revoked.NodeID) })
+	return c.print(w, revoked, func(t io.Writer) { writeRow(t, "revoked", revoked.NodeID) })
 }

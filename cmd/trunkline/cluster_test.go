@@ -54,7 +54,7 @@ func TestOfflineCommandsPrintTablesAndJSON(t *testing.T) {
 
 func TestDestructiveCommandsRequireConfirmation(t *testing.T) {
 	t.Parallel()
-	address := fakeAdmin(t)
+	address := startFakeAdmin(t)
 	dir, snap := stoppedNodeWithSnapshot(t)
 	generation := func() uint32 {
 		report, err := cluster.Recover(cluster.RecoverConfig{DataDir: dir})
@@ -96,7 +96,7 @@ func TestDestructiveCommandsRequireConfirmation(t *testing.T) {
 func TestSnapshotSaveKeepsExistingFile(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "table.snap", "yesterday's", 0o600)
-	term := newTestCLI("", "TRUNKLINE_ADMIN", fakeAdmin(t))
+	term := newTestCLI("", "TRUNKLINE_ADMIN", startFakeAdmin(t))
 	if status := runCLI(t, term, "snapshot", "save", file); status != exitFailed || !strings.Contains(term.err.String(), "--overwrite") {
 		t.Errorf("status %d: %s", status, term.err.String())
 	}
@@ -109,7 +109,7 @@ func TestDamagedSnapshotsAreNotKept(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	term := newTestCLI("")
-	if status := runCLI(t, term, "snapshot", "save", filepath.Join(dir, "x"), "--admin", fakeAdmin(t)); status != exitFailed || !strings.Contains(term.err.String(), "inspect ") {
+	if status := runCLI(t, term, "snapshot", "save", filepath.Join(dir, "x"), "--admin", startFakeAdmin(t)); status != exitFailed || !strings.Contains(term.err.String(), "inspect ") {
 		t.Errorf("status %d: %s", status, term.err.String())
 	}
 	if list, _ := os.ReadDir(dir); len(list) != 0 {
@@ -158,7 +158,7 @@ func TestKeygen(t *testing.T) {
 
 func TestClusterCommandErrorsSuggestFix(t *testing.T) {
 	t.Parallel()
-	address := startNode(t, "dev", "--node-id", "n1", "--key-file", writeKeyFile(t)).admin()
+	address := startNode(t, "dev", "--node-id", "n1", "--key-file", writeKeyFile(t)).adminURL()
 	line := trust.NewSecret().Reveal()
 	secret := writeFile(t, "secret", line+" primary\n", 0o600)
 	whole := writeFile(t, "whole.key", "trunkline-key 1 shop\n"+line+" primary\n", 0o600)
@@ -193,7 +193,7 @@ func TestClusterCommandErrorsSuggestFix(t *testing.T) {
 func TestStatusShowsFailureTolerance(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	clusterRows(&out, &admin.ClusterStatus{AskedAt: "n1", Voters: []string{"n1", "n2", "n3"}, Nodes: []admin.NodeStatus{{NodeID: "n1"}}})
+	writeClusterRows(&out, &admin.ClusterStatus{AskedAt: "n1", Voters: []string{"n1", "n2", "n3"}, Nodes: []admin.NodeStatus{{NodeID: "n1"}}})
 	for _, want := range []string{"none known at n1", "no quorum"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing: %s", want, out.String())
@@ -221,7 +221,7 @@ func TestStatusShowsFailureTolerance(t *testing.T) {
 func TestForceRemoveWarnsAboutLiveNode(t *testing.T) {
 	t.Parallel()
 	for node, live := range map[string]bool{"n2": true, "n3": false} {
-		term := newTestCLI(node+"\n", "TRUNKLINE_ADMIN", fakeAdmin(t))
+		term := newTestCLI(node+"\n", "TRUNKLINE_ADMIN", startFakeAdmin(t))
 		if status := runCLI(t, term, "force-remove", node); status != exitOK {
 			t.Fatalf("status %d: %s", status, term.err.String())
 		}

@@ -44,7 +44,7 @@ type demoCommand struct {
 }
 
 func (c *demoCommand) Run(ctx context.Context, w *cli) error {
-	ctx, cancel := w.untilSignal(ctx)
+	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
 	return demo.Run(ctx, c.Options, w.stdout)
 }

@@ -13,8 +13,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and generated docs")
 
-// golden compares got with the named file in testdata. With -update, it rewrites the file instead.
-func golden(t *testing.T, name, got string) {
+// checkGolden compares got with the named file in testdata. With -update, it rewrites the file instead.
+func checkGolden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
 	if *update {
@@ -34,7 +34,7 @@ func golden(t *testing.T, name, got string) {
 
 func TestCommandsPrintTablesAndJSON(t *testing.T) {
 	t.Parallel()
-	address := fakeAdmin(t)
+	address := startFakeAdmin(t)
 	for name, args := range map[string]string{
 		"status":        "status",
 		"status-other":  "status --node n2",
@@ -62,18 +62,18 @@ func TestCommandsPrintTablesAndJSON(t *testing.T) {
 		if status := runCLI(t, term, append(strings.Fields(args), "--admin", address)...); status != exitOK {
 			t.Errorf("%s: status %d: %s", args, status, term.err.String())
 		}
-		golden(t, name+".txt", term.out.String())
+		checkGolden(t, name+".txt", term.out.String())
 		term = newTestCLI("", "TRUNKLINE_ADMIN", address)
 		if status := runCLI(t, term, append(strings.Fields(args), "--json")...); status != exitOK {
 			t.Errorf("%s --json: status %d: %s", args, status, term.err.String())
 		}
-		golden(t, name+".json", term.out.String())
+		checkGolden(t, name+".json", term.out.String())
 	}
 }
 
 func TestSecretsComeFromFileOrNode(t *testing.T) {
 	t.Parallel()
-	address := startNode(t, "dev").admin()
+	address := startNode(t, "dev").adminURL()
 	const mine = "canary-secret-of-30-characters"
 	term := newTestCLI("")
 	if status := runCLI(t, term, "apps", "create", "shop", "--secret-file", writeFile(t, "secret", mine+"\n", 0o600), "--admin", address); status != exitOK {
@@ -103,7 +103,7 @@ func TestSecretsComeFromFileOrNode(t *testing.T) {
 
 func TestCommandErrorsSuggestFix(t *testing.T) {
 	t.Parallel()
-	address := fakeAdmin(t)
+	address := startFakeAdmin(t)
 	for _, tc := range []struct{ args, wantErr string }{
 		{"status --admin 127.0.0.1:1", "--admin"},
 		{"where zz --admin " + address, "trunkline rooms"},
@@ -166,7 +166,7 @@ func TestMessagesAreEscapedForTerminal(t *testing.T) {
 	for in, want := range map[string]string{
 		"hello": "hello", "héllo\t1": "héllo\t1", "\x1b[2J": `"\x1b[2J"`, "a\nb": `"a\nb"`, "\xff": `"\xff"`, "": "",
 	} {
-		if got := printable([]byte(in)); got != want {
+		if got := escapeForTerminal([]byte(in)); got != want {
 			t.Errorf("%q prints as %s, want %s", in, got, want)
 		}
 	}
@@ -176,7 +176,7 @@ func TestMessagesAreEscapedForTerminal(t *testing.T) {
 func TestNamesAreEscapedForTerminal(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	row(&out, "store-1", "a\nfake\trow", "\x1b[2J\x1b]0;owned\a", "\u009b31m", "tab\tbed", "héllo", 7)
+	writeRow(&out, "store-1", "a\nfake\trow", "\x1b[2J\x1b]0;owned\a", "\u009b31m", "tab\tbed", "héllo", 7)
 	want := "store-1\t\"a\\nfake\\trow\"\t\"\\x1b[2J\\x1b]0;owned\\a\"\t\"\\u009b31m\"\t\"tab\\tbed\"\théllo\t7\n"
 	if got := out.String(); got != want {
 		t.Errorf("printed %q, want %q", got, want)

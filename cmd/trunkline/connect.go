@@ -26,12 +26,12 @@ type connectCommand struct {
 	Wait      server.Duration `help:"Time to wait for replies after standard input ends." placeholder:"TIME" default:"1s"`
 }
 
-const maxLine = 1 << 20
+const maxLineBytes = 1 << 20
 
 func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client, app appID) error {
-	ctx, cancel := w.untilSignal(ctx)
+	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
-	cfg, err := c.configure(ctx, w, nodes, app)
+	cfg, err := c.clientConfig(ctx, w, nodes, app)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	reported := "" // last gap warning printed, used to suppress duplicates
 	cfg.OnMessage = func(data []byte) {
 		reported = ""
-		_, _ = fmt.Fprintln(w.stdout, printable(data))
+		_, _ = fmt.Fprintln(w.stdout, escapeForTerminal(data))
 	}
 	cfg.OnConnected = func(at sdk.Connected) {
 		_, _ = fmt.Fprintf(w.stderr, "connected to %s at %s\n", c.Room, at.Addr)
@@ -54,7 +54,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 			_, _ = fmt.Fprintf(w.stderr, "messages may be missing: %s\n", words)
 		}
 	}
-	cfg.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
+	cfg.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: dropTimeAndLevel}))
 	client, err := sdk.NewClient(cfg)
 	if err != nil {
 		return usageError{err}
@@ -64,7 +64,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	select {
 	case <-connected:
 	case err := <-ended:
-		return c.explain(ctx, err)
+		return c.wrapClientError(ctx, err)
 	case <-time.After(c.Timeout.Duration()):
 		cancel()
 		<-ended
@@ -80,11 +80,11 @@ func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFu
 	go func() { typed <- c.sendLines(ctx, client, in) }()
 	select {
 	case err := <-ended:
-		return c.explain(ctx, err)
+		return c.wrapClientError(ctx, err)
 	case err := <-typed:
 		switch {
 		case ctx.Err() != nil || errors.Is(err, sdk.ErrGone):
-			return c.explain(ctx, <-ended)
+			return c.wrapClientError(ctx, <-ended)
 		case err != nil:
 			return err
 		}
@@ -92,22 +92,22 @@ func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFu
 	select {
 	case <-time.After(c.Wait.Duration()):
 		cancel()
-		return c.explain(ctx, <-ended)
+		return c.wrapClientError(ctx, <-ended)
 	case err := <-ended:
-		return c.explain(ctx, err)
+		return c.wrapClientError(ctx, err)
 	}
 }
 
-// withoutTime is a slog ReplaceAttr function that shortens log lines for interactive use.
-func withoutTime(_ []string, a slog.Attr) slog.Attr {
+// dropTimeAndLevel is a slog ReplaceAttr function that shortens log lines for interactive use.
+func dropTimeAndLevel(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
 		return slog.Attr{}
 	}
 	return a
 }
 
-// explain wraps the client's final error with the room name. It returns nil if the user canceled the command.
-func (c *connectCommand) explain(ctx context.Context, err error) error {
+// wrapClientError wraps the client's final error with the room name. It returns nil if the user canceled the command.
+func (c *connectCommand) wrapClientError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (c *connectCommand) explain(ctx context.Context, err error) error {
 // sendLines sends each input line as one message. It then waits until the backend has acknowledged all messages.
 func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in io.Reader) error {
 	lines := bufio.NewScanner(in)
-	lines.Buffer(make([]byte, 0, 4<<10), maxLine)
+	lines.Buffer(make([]byte, 0, 4<<10), maxLineBytes)
 	for lines.Scan() {
 		err := client.Send(lines.Bytes())
 		if errors.Is(err, sdk.ErrFull) && client.Flush(ctx) == nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// configure builds the client configuration. It uses the admin API for the URLs and token, unless flags provide them.
-func (c *connectCommand) configure(ctx context.Context, w *cli, nodes []*admin.Client, app appID) (cfg sdk.ClientConfig, err error) {
+// clientConfig builds the client configuration. It uses the admin API for the URLs and token, unless flags provide them.
+func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admin.Client, app appID) (cfg sdk.ClientConfig, err error) {
 	cfg = sdk.ClientConfig{App: app, Room: c.Room, Addrs: c.URL, TLS: &tls.Config{MinVersion: tls.VersionTLS12}}
 	if err := checkRoom(c.Room); err != nil {
 		return cfg, err
@@ -44,10 +44,10 @@ func (c *connectCommand) configure(ctx context.Context, w *cli, nodes []*admin.C
 		if cfg.Addrs, statuses, err = discoverNodes(ctx, nodes); err != nil {
 			return cfg, err
 		}
-		ca, cfg.TLS.ServerName = cmp.Or(ca, statuses[0].CAFile), certifiedName(statuses)
+		ca, cfg.TLS.ServerName = cmp.Or(ca, statuses[0].CAFile), sharedCertificateName(statuses)
 	}
 	if ca != "" {
-		cfg.TLS.RootCAs, err = certPool("--ca", ca)
+		cfg.TLS.RootCAs, err = loadCertPool("--ca", ca)
 	}
 	return cfg, err
 }
@@ -115,25 +115,25 @@ func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, s
 type tokenSource struct {
 	nodes     []*admin.Client
 	app, user string
-	last      string
+	cached    string
 }
 
 // token returns the cached token. It fetches a new token on the first call and whenever renew is set.
 func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
-	if m.last != "" && !renew {
-		return m.last, nil
+	if m.cached != "" && !renew {
+		return m.cached, nil
 	}
-	t, err := firstReachable(ctx, m.nodes).MintToken(ctx, m.app, admin.TestToken{User: m.user})
+	t, err := firstReachable(ctx, m.nodes).MintToken(ctx, m.app, admin.TokenRequest{User: m.user})
 	if err != nil {
 		return "", err
 	}
-	m.user, m.last = t.User, t.Token
+	m.user, m.cached = t.User, t.Token
 	return t.Token, nil
 }
 
-// certifiedName returns a host name for which every node has a certificate, or "" if there is no such name. The client
+// sharedCertificateName returns a host name for which every node has a certificate, or "" if there is no such name. The client
 // verifies this name because it dials IP addresses, which certificates rarely cover.
-func certifiedName(nodes []admin.Status) string {
+func sharedCertificateName(nodes []admin.Status) string {
 	for _, first := range nodes[0].Certificates {
 		for _, name := range first.Names {
 			covers := func(c admin.Certificate) bool { return slices.Contains(c.Names, name) }

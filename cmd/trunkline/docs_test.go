@@ -68,7 +68,7 @@ func TestDocsListEverySetting(t *testing.T) {
 			fmt.Fprintf(&b, "\n### %s\n\n| flag | default in `serve` | in `dev` | |\n|---|---|---|---|\n", group)
 		}
 		flag := strings.TrimSpace("--" + f.Name + " " + placeholder(f))
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", codeCell(flag), codeCell(f.Default), codeCell(dev[f.Name]), strings.ReplaceAll(describe(f.Value), "|", `\|`))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", codeCell(flag), codeCell(f.Default), codeCell(dev[f.Name]), strings.ReplaceAll(flagHelp(f.Value), "|", `\|`))
 	}
 	checkGenerated(t, "configuration.md", "settings", b.String())
 }

@@ -16,8 +16,8 @@ func envName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// environment returns the TRUNKLINE_ variables from a list of NAME=VALUE pairs.
-func environment(list []string) map[string]string {
+// parseEnviron returns the TRUNKLINE_ variables from a list of NAME=VALUE pairs.
+func parseEnviron(list []string) map[string]string {
 	out := make(map[string]string)
 	for _, pair := range list {
 		if name, value, _ := strings.Cut(pair, "="); strings.HasPrefix(name, envPrefix) {
@@ -29,7 +29,7 @@ func environment(list []string) map[string]string {
 
 // assignVariables decides which flags can be set from the environment. Only node settings and admin connection flags
 // qualify. Otherwise a stray variable such as TRUNKLINE_YES could skip every confirmation prompt.
-func (s *sources) assignVariables(k *kong.Kong) {
+func (s *flagResolver) assignVariables(k *kong.Kong) {
 	for _, command := range k.Model.Leaves(false) {
 		configuresNode := hasFlag(command.Flags, "config")
 		for _, flag := range command.Flags {
@@ -40,9 +40,9 @@ func (s *sources) assignVariables(k *kong.Kong) {
 	}
 }
 
-// describe returns a flag's help text with its allowed values, default and environment variable.
-func (s *sources) describe(value *kong.Value) string {
-	text := describe(value)
+// fullFlagHelp returns a flag's help text with its allowed values, default and environment variable.
+func (s *flagResolver) fullFlagHelp(value *kong.Value) string {
+	text := flagHelp(value)
 	if value.Default != "" && value.Default != "false" {
 		text += " Default: " + value.Default + "."
 	}
@@ -52,8 +52,8 @@ func (s *sources) describe(value *kong.Value) string {
 	return strings.TrimSpace(text)
 }
 
-// warn prints a warning for each unknown TRUNKLINE_ variable and suggests the closest known name.
-func (s *sources) warn(out io.Writer) {
+// warnUnknownVariables prints a warning for each unknown TRUNKLINE_ variable and suggests the closest known name.
+func (s *flagResolver) warnUnknownVariables(out io.Writer) {
 	var flags []string
 	for flag := range s.variables {
 		flags = append(flags, flag.Name)
@@ -61,14 +61,14 @@ func (s *sources) warn(out io.Writer) {
 	slices.Sort(flags)
 	for _, name := range slices.Sorted(maps.Keys(s.env)) {
 		suggestion := envName(closestName(strings.TrimPrefix(name, envPrefix), flags))
-		if suggestion != name && !fromKubernetes(name, s.env[name]) {
+		if suggestion != name && !isKubernetesVariable(name, s.env[name]) {
 			_, _ = fmt.Fprintf(out, "trunkline: warning: unknown environment variable %.64s; did you mean %s?\n", name, suggestion)
 		}
 	}
 }
 
-// fromKubernetes reports whether name looks like a variable that Kubernetes injects for a service named trunkline.
-func fromKubernetes(name, value string) bool {
+// isKubernetesVariable reports whether name looks like a variable that Kubernetes injects for a service named trunkline.
+func isKubernetesVariable(name, value string) bool {
 	return strings.Contains(name, "_SERVICE_HOST") || strings.Contains(name, "_SERVICE_PORT") ||
 		strings.Contains(name, "_PORT_") || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
 }

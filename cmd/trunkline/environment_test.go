@@ -9,7 +9,7 @@ import (
 // A stray environment variable must not skip a confirmation, rename an app or choose a secret.
 func TestEnvironmentDoesNotChangeCommands(t *testing.T) {
 	t.Parallel()
-	address := fakeAdmin(t)
+	address := startFakeAdmin(t)
 	term := newTestCLI("", "TRUNKLINE_ADMIN", address, "TRUNKLINE_YES", "true")
 	if status := runCLI(t, term, "apps", "delete", "dev"); status != exitFailed || !strings.Contains(term.err.String(), "canceled") {
 		t.Errorf("TRUNKLINE_YES: status %d: %s", status, term.err.String())

@@ -84,8 +84,8 @@ var fakeKeys = admin.KeyList{
 	},
 }
 
-// fakeAdmin starts an admin API with fixed responses and returns its URL. Other requests fail with status 404.
-func fakeAdmin(t *testing.T) string {
+// startFakeAdmin starts an admin API with fixed responses and returns its URL. Other requests fail with status 404.
+func startFakeAdmin(t *testing.T) string {
 	other, changed := fakeStatus(), fakeApps[1]
 	other.NodeID, other.LeaseID = "n2", 9
 	changed.Settings.MaxRooms = 8
@@ -105,14 +105,14 @@ func fakeAdmin(t *testing.T) string {
 		"GET /v1/backends":         admin.BackendList{Backends: []admin.Backend{fakeBackend, {ID: 13, App: shopApp, BackendName: "old", Kind: "legacy", Gen: 1}}},
 		"GET /v1/rooms?limit=1000": admin.RoomList{Rooms: fakeRooms},
 		"GET /v1/rooms?limit=1":    admin.RoomList{Rooms: fakeRooms[:1], Next: gameApp + "/1z"},
-		"GET /v1/rooms/1z":         admin.WhereList{Where: []admin.Where{{Room: fakeRooms[0], Owner: &fakeBackend}, {Room: fakeRooms[1]}}},
-		"GET /v1/rooms/zz":         admin.WhereList{},
+		"GET /v1/rooms/1z":         admin.RoomLocationList{Where: []admin.RoomLocation{{Room: fakeRooms[0], Owner: &fakeBackend}, {Room: fakeRooms[1]}}},
+		"GET /v1/rooms/zz":         admin.RoomLocationList{},
 		"GET /v1/snapshot":         "corrupt",
 
-		"POST /v1/leave":             admin.Removed{NodeID: "n1"},
-		"DELETE /v1/members/n2":      admin.Removed{NodeID: "n2"},
-		"DELETE /v1/members/n3":      admin.Removed{NodeID: "n3"},
-		"POST /v1/members/n3/revoke": admin.Removed{NodeID: "n3"},
+		"POST /v1/leave":             admin.RemovedNode{NodeID: "n1"},
+		"DELETE /v1/members/n2":      admin.RemovedNode{NodeID: "n2"},
+		"DELETE /v1/members/n3":      admin.RemovedNode{NodeID: "n3"},
+		"POST /v1/members/n3/revoke": admin.RemovedNode{NodeID: "n3"},
 		"POST /v1/invites":           admin.Invite{Invite: "trunkline-invite-AQ", Expires: fakeNow.Add(time.Hour)},
 		"POST /v1/keys":              admin.KeyID{ID: "5f2a9c01"},
 		"POST /v1/keys/5f2a9c01/use": admin.KeyID{ID: "5f2a9c01"},

@@ -47,7 +47,7 @@ func TestHealthWorksWithTLSAdminPort(t *testing.T) {
 
 func TestAdminFlagAcceptsSeveralAddresses(t *testing.T) {
 	t.Parallel()
-	term := newTestCLI("", "TRUNKLINE_ADMIN", "127.0.0.1:1,"+fakeAdmin(t))
+	term := newTestCLI("", "TRUNKLINE_ADMIN", "127.0.0.1:1,"+startFakeAdmin(t))
 	if status := runCLI(t, term, "apps", "list"); status != exitOK {
 		t.Errorf("status %d: %s", status, term.err.String())
 	}

@@ -32,7 +32,7 @@ func TestNodesWithoutKeyFilesFormAClusterByInvites(t *testing.T) {
 			t.Error("the output of a node has the invite")
 		}
 	}
-	term := newTestCLI("", "TRUNKLINE_ADMIN", first.admin())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", first.adminURL())
 	if status := runCLI(t, term, "invite", "--ttl", "8d"); status != exitFailed || !strings.Contains(term.err.String(), "1 minute to 7 days") {
 		t.Errorf("status %d: %s", status, term.err.String())
 	}

@@ -68,18 +68,18 @@ func (c *keyStatusCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		return err
 	}
 	return c.print(w, list, func(t io.Writer) {
-		row(t, "KEY", "PRIMARY", "MISSING AT")
+		writeRow(t, "KEY", "PRIMARY", "MISSING AT")
 		for _, k := range list.Keys {
-			row(t, k.ID, yesNo(k.Primary), cmp.Or(strings.Join(k.Missing, " "), "-"))
+			writeRow(t, k.ID, yesNo(k.Primary), cmp.Or(strings.Join(k.Missing, " "), "-"))
 		}
-		row(t, "")
-		row(t, "NODE", "PRIMARY", "KEYS")
+		writeRow(t, "")
+		writeRow(t, "NODE", "PRIMARY", "KEYS")
 		for _, m := range list.Members {
 			if m.Error != "" {
-				row(t, m.NodeID, "-", m.Error)
+				writeRow(t, m.NodeID, "-", m.Error)
 				continue
 			}
-			row(t, m.NodeID, orDash(m.Primary), strings.Join(m.Keys, " "))
+			writeRow(t, m.NodeID, orDash(m.Primary), strings.Join(m.Keys, " "))
 		}
 	})
 }
@@ -91,7 +91,7 @@ type keyAddCommand struct {
 }
 
 func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	var req admin.AddKey
+	var req admin.AddKeyRequest
 	if c.SecretFile != "" {
 		text, err := server.ReadSecret("--secret-file", c.SecretFile)
 		if err != nil {
@@ -108,8 +108,8 @@ func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		return err
 	}
 	return c.print(w, added, func(t io.Writer) {
-		row(t, "added", added.ID)
-		row(t, "Next: `trunkline key use "+added.ID+"`, once `trunkline key status` shows the secret on all nodes.")
+		writeRow(t, "added", added.ID)
+		writeRow(t, "Next: `trunkline key use "+added.ID+"`, once `trunkline key status` shows the secret on all nodes.")
 	})
 }
 
@@ -129,8 +129,8 @@ func (c *keyUseCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		return err
 	}
 	return c.print(w, used, func(t io.Writer) {
-		row(t, "primary", used.ID)
-		row(t, "Next: `trunkline key drop OLD`, once `trunkline key status` shows this one as primary on all nodes.")
+		writeRow(t, "primary", used.ID)
+		writeRow(t, "Next: `trunkline key drop OLD`, once `trunkline key status` shows this one as primary on all nodes.")
 	})
 }
 
@@ -149,5 +149,5 @@ func (c *keyDropCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	if err := client.DropKey(ctx, c.ID); err != nil {
 		return err
 	}
-	return c.print(w, map[string]string{"dropped": c.ID}, func(t io.Writer) { row(t, "dropped", c.ID) })
+	return c.print(w, map[string]string{"dropped": c.ID}, func(t io.Writer) { writeRow(t, "dropped", c.ID) })
 }

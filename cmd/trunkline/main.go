@@ -30,8 +30,8 @@ type cli struct {
 	// hangups instead.
 	signals <-chan os.Signal
 	// hangups delivers SIGHUP to the serve command, which then reloads its files.
-	hangups <-chan os.Signal
-	notify  func(command string)
+	hangups               <-chan os.Signal
+	installSignalHandlers func(command string)
 	// args holds the command-line arguments. The serve command parses them again on reload.
 	args     []string
 	level    slog.LevelVar
@@ -46,13 +46,13 @@ func usageErrorf(format string, args ...any) error { return usageError{fmt.Error
 func main() {
 	signals, hangups := make(chan os.Signal, 2), make(chan os.Signal, 1)
 	os.Exit(run(context.Background(), os.Args[1:], &cli{
-		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: environment(os.Environ()), cacheDir: os.UserCacheDir,
-		signals: signals, hangups: hangups, notify: func(command string) { notify(command, signals, hangups) },
+		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: parseEnviron(os.Environ()), cacheDir: os.UserCacheDir,
+		signals: signals, hangups: hangups, installSignalHandlers: func(command string) { installSignalHandlers(command, signals, hangups) },
 	}))
 }
 
-// notify installs signal handlers for long-running commands. Other commands keep the default handling.
-func notify(command string, signals, hangups chan<- os.Signal) {
+// installSignalHandlers installs signal handlers for long-running commands. Other commands keep the default handling.
+func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
@@ -82,32 +82,32 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 		}
 	}()
 	parser, sources := newParser(new(commands), w)
-	command := withAliases(args)
-	if successor := renamed[command[0]]; successor != "" {
-		return report(w, usageErrorf("`trunkline %s` is now `trunkline %s`", command[0], successor))
+	command := expandAliases(args)
+	if successor := renamedCommands[command[0]]; successor != "" {
+		return reportError(w, usageErrorf("`trunkline %s` is now `trunkline %s`", command[0], successor))
 	}
 	kctx, err := parser.Parse(command)
-	sources.warn(w.stderr)
+	sources.warnUnknownVariables(w.stderr)
 	if err != nil {
-		return report(w, usageError{sources.explain(err)})
+		return reportError(w, usageError{sources.formatParseError(err)})
 	}
 	w.args = args
 	kctx.BindTo(ctx, (*context.Context)(nil))
 	kctx.Bind(w, sources)
 	if err := bindAdmin(ctx, kctx); err != nil {
-		return report(w, err)
+		return reportError(w, err)
 	}
-	if w.notify != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
-		w.notify(kctx.Selected().Name)
+	if w.installSignalHandlers != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
+		w.installSignalHandlers(kctx.Selected().Name)
 	}
-	return report(w, kctx.Run())
+	return reportError(w, kctx.Run())
 }
 
-// renamed maps former command names to their replacements.
-var renamed = map[string]string{"states": "rooms", "instances": "backends"}
+// renamedCommands maps former command names to their replacements.
+var renamedCommands = map[string]string{"states": "rooms", "instances": "backends"}
 
-// withAliases translates "help", "-v", "--version" and an empty command line into arguments that the parser accepts.
-func withAliases(args []string) []string {
+// expandAliases translates "help", "-v", "--version" and an empty command line into arguments that the parser accepts.
+func expandAliases(args []string) []string {
 	switch {
 	case len(args) == 0:
 		return []string{"--help"}
@@ -119,8 +119,8 @@ func withAliases(args []string) []string {
 	return args
 }
 
-// report prints err, if any, and returns the matching exit status.
-func report(w *cli, err error) int {
+// reportError prints err, if any, and returns the matching exit status.
+func reportError(w *cli, err error) int {
 	if err == nil {
 		return exitOK
 	}
@@ -132,15 +132,15 @@ func report(w *cli, err error) int {
 	return exitFailed
 }
 
-func newParser(g *commands, w *cli) (*kong.Kong, *sources) {
-	src := &sources{env: w.env, variables: map[*kong.Flag]string{}, origin: map[string]string{}}
+func newParser(g *commands, w *cli) (*kong.Kong, *flagResolver) {
+	src := &flagResolver{env: w.env, variables: map[*kong.Flag]string{}, origin: map[string]string{}}
 	parser := kong.Must(g,
 		kong.Name("trunkline"),
 		kong.Description("Edge nodes for stateful backends. Start with `trunkline dev`."),
 		kong.Writers(w.stdout, w.stderr),
 		kong.Exit(func(code int) { panic(exitPanic(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true, WrapUpperBound: 100}),
-		kong.ValueFormatter(src.describe),
+		kong.ValueFormatter(src.fullFlagHelp),
 		kong.Resolvers(src),
 	)
 	for _, flag := range commandFlags(parser.Model.Node, "dev") {
@@ -152,8 +152,8 @@ func newParser(g *commands, w *cli) (*kong.Kong, *sources) {
 	return parser, src
 }
 
-// untilSignal returns a context that is canceled by the first stop signal.
-func (w *cli) untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+// signalContext returns a context that is canceled by the first stop signal.
+func (w *cli) signalContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		select {

@@ -52,18 +52,18 @@ func (c *manCommand) Run(w *cli, k *kong.Kong) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, manHead, trunkline.Version())
 	for _, leaf := range k.Model.Leaves(true) {
-		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", roff(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), roff(leaf.Help))
+		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escapeRoff(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), escapeRoff(leaf.Help))
 	}
 	b.WriteString(".SH SETTINGS\nThese are the flags of\n.BR \"trunkline serve\" .\n")
 	group := ""
 	for _, f := range commandFlags(k.Model.Node, "serve") {
 		if f.Group.Key != group {
 			group = f.Group.Key
-			fmt.Fprintf(&b, ".SS %s\n", roff(group))
+			fmt.Fprintf(&b, ".SS %s\n", escapeRoff(group))
 		}
-		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", roff("--"+f.Name), roff(placeholder(f)), roff(describe(f.Value)))
+		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", escapeRoff("--"+f.Name), escapeRoff(placeholder(f)), escapeRoff(flagHelp(f.Value)))
 		if f.Default != "" {
-			fmt.Fprintf(&b, "Default:\n.BR %s .\n", roff(f.Default))
+			fmt.Fprintf(&b, "Default:\n.BR %s .\n", escapeRoff(f.Default))
 		}
 	}
 	b.WriteString(manFoot)
@@ -85,16 +85,16 @@ func placeholder(f *kong.Flag) string {
 	return f.PlaceHolder
 }
 
-// describe returns a flag's help text with its allowed values.
-func describe(f *kong.Value) string {
+// flagHelp returns a flag's help text with its allowed values.
+func flagHelp(f *kong.Value) string {
 	if f.Enum == "" {
 		return f.Help
 	}
 	return f.Help + " One of " + strings.ReplaceAll(f.Enum, ",", ", ") + "."
 }
 
-// roff escapes one line of text for the manual page. An unescaped leading dot or quote would start a roff request.
-func roff(text string) string {
+// escapeRoff escapes one line of text for the manual page. An unescaped leading dot or quote would start a roff request.
+func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {
 		return `\&` + text

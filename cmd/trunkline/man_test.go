@@ -17,7 +17,7 @@ func TestManListsEverySetting(t *testing.T) {
 	}
 	page := term.out.String()
 	for _, f := range flagsOf(t, "serve") {
-		if !strings.Contains(page, roff("--"+f.Name)) {
+		if !strings.Contains(page, escapeRoff("--"+f.Name)) {
 			t.Errorf("--%s is missing", f.Name)
 		}
 	}

@@ -101,12 +101,12 @@ func (a *testNode) stop(t *testing.T) int {
 	}
 }
 
-func (a *testNode) admin() string { return "http://" + a.ports.Admin[0] }
+func (a *testNode) adminURL() string { return "http://" + a.ports.Admin[0] }
 
 // expectEcho sends input with the connect command, checks the echo backend's replies and returns stderr.
 func (a *testNode) expectEcho(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	term, status := newTestCLI(input, "TRUNKLINE_ADMIN", a.admin()), make(chan int, 1)
+	term, status := newTestCLI(input, "TRUNKLINE_ADMIN", a.adminURL()), make(chan int, 1)
 	go func() {
 		status <- runCLI(t, term, append([]string{"connect", "--wait", "1m", "--timeout", "1m"}, args...)...)
 	}()
@@ -121,7 +121,7 @@ func (a *testNode) expectEcho(t *testing.T, input string, args ...string) string
 
 func (a *testNode) mustRun(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
-	term := newTestCLI(stdin, "TRUNKLINE_ADMIN", a.admin())
+	term := newTestCLI(stdin, "TRUNKLINE_ADMIN", a.adminURL())
 	if status := runCLI(t, term, args...); status != exitOK {
 		t.Fatalf("%v: status %d: %s", args, status, term.err.String())
 	}
@@ -185,7 +185,7 @@ func TestDevStartsWithinASecondAndPrintsBanner(t *testing.T) {
 	app := wire.AppIDOf(server.DevSecret).String()
 	for _, want := range []string{
 		a.ports.Client[0], a.ports.Tunnel[0], a.ports.TCP[0], a.ports.Admin[0], app, server.DevSecret, "NODE_EXTRA_CA_CERTS=" + a.ports.CAFile,
-		"curl", `import("/trunkline.js")`, "trunkline token --admin " + a.admin(),
+		"curl", `import("/trunkline.js")`, "trunkline token --admin " + a.adminURL(),
 	} {
 		if !strings.Contains(a.out.String(), want) {
 			t.Errorf("the banner lacks %s:\n%s", want, a.out.String())
@@ -199,7 +199,7 @@ func TestDevStartsWithinASecondAndPrintsBanner(t *testing.T) {
 // clientTrusting returns a client that trusts caFile and expects a certificate for localhost.
 func clientTrusting(t *testing.T, caFile string) *http.Client {
 	t.Helper()
-	pool, err := certPool("--ca", caFile)
+	pool, err := loadCertPool("--ca", caFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 			break
 		}
 	}
-	var where admin.WhereList
+	var where admin.RoomLocationList
 	if err := json.Unmarshal([]byte(a.mustRun(t, "", "where", "abc", "--json")), &where); err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +254,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 	if list := a.mustRun(t, "", "backends"); !strings.Contains(list, "store-1") || !strings.Contains(list, "native") {
 		t.Errorf("backends: %s", list)
 	}
-	term := newTestCLI("x\n", "TRUNKLINE_ADMIN", a.admin())
+	term := newTestCLI("x\n", "TRUNKLINE_ADMIN", a.adminURL())
 	if status := runCLI(t, term, "connect", "abc", "--token-file", writeFile(t, "token", "canary.not.token", 0o600)); status != exitFailed || !strings.Contains(term.err.String(), "4002") || strings.Contains(term.err.String(), "canary") {
 		t.Errorf("a bad token: status %d, %s", status, term.err.String())
 	}
@@ -266,7 +266,7 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\n", "s0mestate", "--user", "s0meuser")
-	code, text := fetch(t, httpClient, a.admin()+"/metrics")
+	code, text := fetch(t, httpClient, a.adminURL()+"/metrics")
 	if code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
 	}
@@ -304,7 +304,7 @@ func TestListedAppLifecycle(t *testing.T) {
 		t.Fatalf("created %+v", created)
 	}
 	token := strings.TrimSpace(a.mustRun(t, "", "token", "--app", created.ID[:8]))
-	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
 	if status := runCLI(t, term, "token", "--app", wire.AppIDOf("unlisted").String()); status != exitFailed || !strings.Contains(term.err.String(), "apps create") {
 		t.Errorf("a token of an app that is not listed: %d %s", status, term.err.String())
 	}
@@ -313,7 +313,7 @@ func TestListedAppLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.mustRun(t, "", "apps", "secret", "remove", created.ID, created.Secrets[0])
-	term = newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	term = newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
 	if status := runCLI(t, term, "apps", "secret", "remove", created.ID, added.Fingerprint); status != exitFailed || !strings.Contains(term.err.String(), "last secret") {
 		t.Errorf("removing the last secret: %d %s", status, term.err.String())
 	}
@@ -331,7 +331,7 @@ func TestListedAppLifecycle(t *testing.T) {
 	if len(list.Apps) != 1 || list.Apps[0].Settings.MaxMessage != 64<<10 || !list.Apps[0].Settings.Greeting || len(list.Apps[0].Secrets) != 1 || list.Apps[0].Secrets[0] != added.Fingerprint {
 		t.Errorf("after a restart: %+v", list)
 	}
-	term = newTestCLI("", "TRUNKLINE_ADMIN", b.admin())
+	term = newTestCLI("", "TRUNKLINE_ADMIN", b.adminURL())
 	if status := runCLI(t, term, "connect", "abc", "--token-file", writeFile(t, "token", token, 0o600), "--app", created.ID, "--timeout", "400ms"); status != exitFailed || strings.Contains(term.err.String(), "4002") || !strings.Contains(term.err.String(), "trunkline backends") {
 		t.Errorf("token from before the restart: %d %s", status, term.err.String())
 	}
@@ -355,7 +355,7 @@ func TestSecondSignalStopsAtOnce(t *testing.T) {
 	t.Cleanup(clients.Wait)
 	for range 8 {
 		typing, typed := io.Pipe()
-		term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
 		term.stdin = typing
 		clients.Go(func() { run(context.Background(), []string{"connect", "abc"}, &term.cli) })
 		t.Cleanup(func() {

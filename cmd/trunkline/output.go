@@ -36,9 +36,9 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// row writes one table row. It quotes cells that contain control characters, because names from backends and clients are
+// writeRow writes one table row. It quotes cells that contain control characters, because names from backends and clients are
 // untrusted.
-func row(t io.Writer, cells ...any) {
+func writeRow(t io.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {
 			_, _ = io.WriteString(t, "\t")
@@ -47,14 +47,14 @@ func row(t io.Writer, cells ...any) {
 		if strings.ContainsRune(text, '\t') {
 			text = strconv.Quote(text)
 		}
-		_, _ = io.WriteString(t, printable([]byte(text)))
+		_, _ = io.WriteString(t, escapeForTerminal([]byte(text)))
 	}
 	_, _ = io.WriteString(t, "\n")
 }
 
-// printable returns data as a string that is safe to print to a terminal. It quotes data that contains invalid UTF-8 or
+// escapeForTerminal returns data as a string that is safe to print to a terminal. It quotes data that contains invalid UTF-8 or
 // unprintable characters other than tabs.
-func printable(data []byte) string {
+func escapeForTerminal(data []byte) string {
 	if !utf8.Valid(data) || bytes.ContainsFunc(data, func(r rune) bool { return !unicode.IsPrint(r) && r != '\t' }) {
 		return strconv.Quote(string(data))
 	}

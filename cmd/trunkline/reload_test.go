@@ -35,11 +35,11 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 	if served() == before {
 		t.Error("the certificate is the old one")
 	}
-	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", token)
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL(), "TRUNKLINE_ADMIN_TOKEN_FILE", token)
 	if status := runCLI(t, term, "status"); status != exitOK {
 		t.Errorf("the new token is refused: %s", term.err.String())
 	}
-	term = newTestCLI("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", writeFile(t, "old", "first-token-of-the-admin-api", 0o600))
+	term = newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL(), "TRUNKLINE_ADMIN_TOKEN_FILE", writeFile(t, "old", "first-token-of-the-admin-api", 0o600))
 	if status := runCLI(t, term, "status"); status != exitFailed {
 		t.Error("the old token is accepted")
 	}
@@ -53,7 +53,7 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 	if log := a.err.String(); !strings.Contains(log, "shorter than 16") || !strings.Contains(log, "loud") || strings.Contains(log, "second-token") {
 		t.Errorf("the log:\n%s", log)
 	}
-	term = newTestCLI("", "TRUNKLINE_ADMIN", a.admin(), "TRUNKLINE_ADMIN_TOKEN_FILE", writeFile(t, "second", "second-token-of-the-admin-api", 0o600))
+	term = newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL(), "TRUNKLINE_ADMIN_TOKEN_FILE", writeFile(t, "second", "second-token-of-the-admin-api", 0o600))
 	if status := runCLI(t, term, "health"); status != exitOK || term.out.String() != "ready\n" {
 		t.Errorf("after a reload that failed: status %d, %s", status, term.err.String())
 	}
@@ -67,7 +67,7 @@ func TestOnlyServeReloadsOnHangup(t *testing.T) {
 	}
 	for _, command := range []string{"serve", "dev"} {
 		signals, hangups := make(chan os.Signal, 1), make(chan os.Signal, 1)
-		notify(command, signals, hangups)
+		installSignalHandlers(command, signals, hangups)
 		if err := self.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}

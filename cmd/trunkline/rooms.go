@@ -26,9 +26,9 @@ func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 	return c.print(w, admin.BackendList{Backends: list}, func(t io.Writer) {
-		row(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY")
+		writeRow(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY")
 		for _, b := range list {
-			row(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
+			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
 				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"))
 		}
 	})
@@ -62,12 +62,12 @@ func (c *roomsCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		return err
 	}
 	return c.print(w, list, func(t io.Writer) {
-		row(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH")
+		writeRow(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH")
 		for _, s := range list.Rooms {
-			row(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+			writeRow(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
 		}
 		if list.Next != "" {
-			row(t, "more: --after "+list.Next)
+			writeRow(t, "more: --after "+list.Next)
 		}
 	})
 }
@@ -89,21 +89,21 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if err := checkRoom(c.Room); err != nil {
 		return err
 	}
-	list, err := client.Where(ctx, app, c.Room)
+	list, err := client.FindRoom(ctx, app, c.Room)
 	if err != nil {
 		return err
 	}
 	if len(list) == 0 {
 		return fmt.Errorf("room %q not found; see `trunkline rooms`", c.Room)
 	}
-	return c.print(w, admin.WhereList{Where: list}, func(t io.Writer) {
-		row(t, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH")
+	return c.print(w, admin.RoomLocationList{Where: list}, func(t io.Writer) {
+		writeRow(t, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH")
 		for _, s := range list {
 			tunnel := "gone"
 			if s.Owner != nil {
 				tunnel = tunnelState(*s.Owner)
 			}
-			row(t, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+			writeRow(t, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
 		}
 	})
 }
@@ -123,9 +123,9 @@ type devAppFlag struct {
 func (f *devAppFlag) selectedApp() string { return f.App }
 
 func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	token, err := client.MintToken(ctx, app, admin.TestToken{User: c.User, Name: c.Name})
+	token, err := client.MintToken(ctx, app, admin.TokenRequest{User: c.User, Name: c.Name})
 	if err != nil {
 		return err
 	}
-	return c.print(w, token, func(t io.Writer) { row(t, token.Token) })
+	return c.print(w, token, func(t io.Writer) { writeRow(t, token.Token) })
 }

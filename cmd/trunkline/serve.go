@@ -18,7 +18,7 @@ func (c *serveCommand) Run(ctx context.Context, w *cli) error {
 	if err := c.CheckServe(); err != nil {
 		return usageError{err}
 	}
-	return server.Serve(ctx, &c.Config, w.process(c.LogFormat))
+	return server.Serve(ctx, &c.Config, w.serverProcess(c.LogFormat))
 }
 
 type devCommand struct{ server.DevConfig }
@@ -27,16 +27,16 @@ func (c *devCommand) Run(ctx context.Context, w *cli) error {
 	if err := c.Check(); err != nil {
 		return usageError{err}
 	}
-	return server.Dev(ctx, &c.DevConfig, w.process(c.LogFormat))
+	return server.Dev(ctx, &c.DevConfig, w.serverProcess(c.LogFormat))
 }
 
-func (w *cli) process(logFormat string) server.Process {
-	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: withShortApp}))
+func (w *cli) serverProcess(logFormat string) server.Process {
+	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: shortenAppID}))
 	if logFormat == "json" {
 		log = slog.New(slog.NewJSONHandler(w.stderr, &slog.HandlerOptions{Level: &w.level}))
 	}
 	return server.Process{
-		Version: thisBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
+		Version: currentBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
 		Stop: w.signals, Reload: w.hangups, ReadConfig: w.readConfig, CacheDir: w.cacheDir,
 	}
 }
@@ -46,13 +46,13 @@ func (w *cli) readConfig() (*server.Config, error) {
 	var g commands
 	parser, sources := newParser(&g, w)
 	if _, err := parser.Parse(w.args); err != nil {
-		return nil, sources.explain(err)
+		return nil, sources.formatParseError(err)
 	}
 	return &g.Serve.Config, nil
 }
 
-// withShortApp is a slog ReplaceAttr function that abbreviates app IDs.
-func withShortApp(_ []string, a slog.Attr) slog.Attr {
+// shortenAppID is a slog ReplaceAttr function that abbreviates app IDs.
+func shortenAppID(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == "app" {
 		a.Value = slog.StringValue(shortID(a.Value.String()))
 	}
@@ -68,7 +68,7 @@ type configCheckCommand struct {
 	For string `help:"Command for which to validate the settings." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
 }
 
-func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *sources) error {
+func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) error {
 	check := c.Check
 	if c.For == "serve" {
 		check = c.CheckServe

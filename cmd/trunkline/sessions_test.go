@@ -19,7 +19,7 @@ func TestSessionsAreCountedOverAllNodes(t *testing.T) {
 	startEcho(t, first)
 	for _, a := range []*testNode{first, second} {
 		typing, typed := io.Pipe()
-		term, ended := newTestCLI("", "TRUNKLINE_ADMIN", a.admin()), make(chan struct{})
+		term, ended := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()), make(chan struct{})
 		term.stdin = typing
 		go func() {
 			defer close(ended)
@@ -34,7 +34,7 @@ func TestSessionsAreCountedOverAllNodes(t *testing.T) {
 	}
 	for _, a := range []*testNode{first, second} {
 		var rooms admin.RoomList
-		var where admin.WhereList
+		var where admin.RoomLocationList
 		var backends admin.BackendList
 		for command, into := range map[string]any{"rooms": &rooms, "where": &where, "backends": &backends} {
 			args := []string{command, "--json"}

@@ -40,15 +40,15 @@ type snapshotOutput struct {
 	Rooms       int       `json:"rooms"`
 }
 
-func snapshotRows(t io.Writer, a snapshotOutput) {
-	row(t, "file", a.File)
-	row(t, "bytes", a.Bytes)
-	row(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d)", a.Cluster, shortID(a.Incarnation), a.Generation))
-	row(t, "index", fmt.Sprintf("%d (term %d)", a.Index, a.Term))
-	row(t, "saved", fmt.Sprintf("%s by %s", a.SavedAt.UTC().Format(time.RFC3339), a.SavedBy))
-	row(t, "apps", a.Apps)
-	row(t, "backends", a.Backends)
-	row(t, "rooms", a.Rooms)
+func writeSnapshotRows(t io.Writer, a snapshotOutput) {
+	writeRow(t, "file", a.File)
+	writeRow(t, "bytes", a.Bytes)
+	writeRow(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d)", a.Cluster, shortID(a.Incarnation), a.Generation))
+	writeRow(t, "index", fmt.Sprintf("%d (term %d)", a.Index, a.Term))
+	writeRow(t, "saved", fmt.Sprintf("%s by %s", a.SavedAt.UTC().Format(time.RFC3339), a.SavedBy))
+	writeRow(t, "apps", a.Apps)
+	writeRow(t, "backends", a.Backends)
+	writeRow(t, "rooms", a.Rooms)
 }
 
 type snapshotSaveCommand struct {
@@ -65,7 +65,7 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 	// Download to a temporary file and verify it first, so that a failed download cannot replace a good snapshot.
 	var out snapshotOutput
 	err := osfile.Replace(c.File, func(f *os.File) (err error) {
-		if err = client.Snapshot(ctx, f); err == nil {
+		if err = client.DownloadSnapshot(ctx, f); err == nil {
 			out, err = inspectSnapshot(f.Name())
 		}
 		return err
@@ -74,7 +74,7 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 		return fmt.Errorf("save snapshot: %w", err)
 	}
 	out.File = c.File
-	return c.print(w, out, func(t io.Writer) { snapshotRows(t, out) })
+	return c.print(w, out, func(t io.Writer) { writeSnapshotRows(t, out) })
 }
 
 type snapshotInspectCommand struct {
@@ -87,7 +87,7 @@ func (c *snapshotInspectCommand) Run(w *cli) error {
 	if err != nil {
 		return err
 	}
-	return c.print(w, out, func(t io.Writer) { snapshotRows(t, out) })
+	return c.print(w, out, func(t io.Writer) { writeSnapshotRows(t, out) })
 }
 
 func inspectSnapshot(path string) (snapshotOutput, error) {
@@ -143,15 +143,15 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		cluster.RestoreReport
 	}{out, done}
 	return c.print(w, restored, func(t io.Writer) {
-		row(t, "restored", fmt.Sprintf("%s, generation %d", c.DataDir, done.Generation))
+		writeRow(t, "restored", fmt.Sprintf("%s, generation %d", c.DataDir, done.Generation))
 		if len(done.Revoked) > 0 {
-			row(t, "revoked", strings.Join(done.Revoked, " "))
+			writeRow(t, "revoked", strings.Join(done.Revoked, " "))
 		}
 		if len(done.Readmitted) > 0 {
-			row(t, "no longer revoked", strings.Join(done.Readmitted, " ")+": revoke them again")
+			writeRow(t, "no longer revoked", strings.Join(done.Readmitted, " ")+": revoke them again")
 		}
-		row(t, "Nodes that were revoked after the snapshot are no longer revoked: revoke them again. See docs/operations/backup.md.")
-		row(t, restartHint)
+		writeRow(t, "Nodes that were revoked after the snapshot are no longer revoked: revoke them again. See docs/operations/backup.md.")
+		writeRow(t, restartHint)
 	})
 }
 
@@ -167,7 +167,7 @@ func (c *recoverCommand) Run(w *cli) error {
 		return err
 	}
 	if !c.JSON {
-		if err := c.print(w, found, func(t io.Writer) { recoverRows(t, found) }); err != nil {
+		if err := c.print(w, found, func(t io.Writer) { writeRecoverRows(t, found) }); err != nil {
 			return err
 		}
 	}
@@ -183,14 +183,14 @@ func (c *recoverCommand) Run(w *cli) error {
 		return err
 	}
 	return c.print(w, done, func(t io.Writer) {
-		row(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))
-		row(t, restartHint)
+		writeRow(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))
+		writeRow(t, restartHint)
 	})
 }
 
-func recoverRows(t io.Writer, r cluster.RecoverReport) {
-	row(t, "node", fmt.Sprintf("%s (server %s)", r.Node, r.Server))
-	row(t, "cluster", fmt.Sprintf("%s (generation %d)", r.Cluster, r.Generation))
-	row(t, "term", r.Term)
-	row(t, "index", r.Index)
+func writeRecoverRows(t io.Writer, r cluster.RecoverReport) {
+	writeRow(t, "node", fmt.Sprintf("%s (server %s)", r.Node, r.Server))
+	writeRow(t, "cluster", fmt.Sprintf("%s (generation %d)", r.Cluster, r.Generation))
+	writeRow(t, "term", r.Term)
+	writeRow(t, "index", r.Index)
 }

@@ -15,24 +15,24 @@ import (
 
 const maxConfigBytes = 1 << 20
 
-// sources is a kong resolver. It fills unset flags from the environment, and then from the configuration file. Empty
+// flagResolver is a kong resolver. It fills unset flags from the environment, and then from the configuration file. Empty
 // variables count as unset.
-type sources struct {
+type flagResolver struct {
 	env       map[string]string
 	variables map[*kong.Flag]string // environment variable names by flag
 
-	read   bool
-	path   string
-	values map[string]string // values from the file, by flag name
-	err    error
-	origin map[string]string // source of each resolved value, by flag name
+	fileLoaded bool
+	path       string
+	values     map[string]string // values from the file, by flag name
+	fileErr    error
+	origin     map[string]string // source of each resolved value, by flag name
 }
 
 // Validate implements [kong.Resolver].
-func (s *sources) Validate(*kong.Application) error { return nil }
+func (s *flagResolver) Validate(*kong.Application) error { return nil }
 
 // Resolve implements [kong.Resolver].
-func (s *sources) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.Flag) (any, error) {
+func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.Flag) (any, error) {
 	if variable := s.variables[flag]; s.env[variable] != "" {
 		s.origin[flag.Name] = "environment variable " + variable
 		return s.env[variable], nil
@@ -40,24 +40,24 @@ func (s *sources) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.Flag)
 	if flag.Name == "config" || !hasFlag(parent.Flags, "config") {
 		return nil, nil
 	}
-	if !s.read {
-		s.read, s.err = true, s.readFile(ctx, parent.Flags)
+	if !s.fileLoaded {
+		s.fileLoaded, s.fileErr = true, s.readFile(ctx, parent.Flags)
 	}
 	value, ok := s.values[flag.Name]
 	if !ok {
-		return nil, s.err
+		return nil, s.fileErr
 	}
 	s.origin[flag.Name] = s.path
 	return value, nil
 }
 
-// explain rewrites a parse error for users and adds the source of the invalid value.
-func (s *sources) explain(err error) error {
+// formatParseError rewrites a parse error for users and adds the source of the invalid value.
+func (s *flagResolver) formatParseError(err error) error {
 	if flag, _, ok := strings.Cut(err.Error(), `: expected value`); ok && strings.HasSuffix(err.Error(), `(<EOL>)`) {
 		return fmt.Errorf("%s requires a value", flag)
 	}
-	if s.err != nil && strings.HasSuffix(err.Error(), s.err.Error()) { // kong attributes file errors to an unrelated flag
-		return fmt.Errorf("load --config: %w", s.err)
+	if s.fileErr != nil && strings.HasSuffix(err.Error(), s.fileErr.Error()) { // kong attributes file errors to an unrelated flag
+		return fmt.Errorf("load --config: %w", s.fileErr)
 	}
 	for flag, origin := range s.origin {
 		if strings.HasPrefix(err.Error(), "--"+flag+":") || strings.HasPrefix(err.Error(), "--"+flag+" ") || strings.HasPrefix(err.Error(), "--"+flag+"=") {
@@ -72,7 +72,7 @@ func hasFlag(flags []*kong.Flag, name string) bool {
 }
 
 // readFile reads the file given by --config or TRUNKLINE_CONFIG, if any.
-func (s *sources) readFile(ctx *kong.Context, flags []*kong.Flag) error {
+func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) error {
 	s.path = s.env[envName("config")]
 	for _, p := range ctx.Path {
 		if p.Flag != nil && p.Flag.Name == "config" {
@@ -134,15 +134,15 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 		if _, twice := values[key.Value]; twice {
 			return nil, fmt.Errorf("line %d: duplicate key %q; remove this line", key.Line, key.Value)
 		}
-		if values[key.Value], err = scalars(node); err != nil {
+		if values[key.Value], err = yamlToFlagValue(node); err != nil {
 			return nil, fmt.Errorf("line %d: invalid value for %q: %w", node.Line, key.Value, err)
 		}
 	}
 	return values, nil
 }
 
-// scalars converts a YAML scalar or list to a comma-separated flag value.
-func scalars(node *yaml.Node) (string, error) {
+// yamlToFlagValue converts a YAML scalar or list to a comma-separated flag value.
+func yamlToFlagValue(node *yaml.Node) (string, error) {
 	if node.Kind == yaml.ScalarNode {
 		if node.Tag == "!!null" {
 			return "", errors.New("missing value; set a value or remove this line")

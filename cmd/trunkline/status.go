@@ -33,7 +33,7 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 	if err != nil {
 		return err
 	}
-	ready, err := client.Ready(ctx)
+	ready, err := client.Readiness(ctx)
 	if err != nil {
 		return err
 	}
@@ -44,11 +44,11 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		out.Cluster = &cluster
 	}
 	return c.print(w, out, func(t io.Writer) {
-		statusRows(t, st, ready.Checks, formatSessions(st, out.Cluster))
+		writeStatusRows(t, st, ready.Checks, formatSessions(st, out.Cluster))
 		if out.Cluster == nil {
-			row(t, "cluster", out.ClusterError)
+			writeRow(t, "cluster", out.ClusterError)
 		} else if out.Cluster.Cluster != "" { // empty until the node has joined
-			clusterRows(t, out.Cluster)
+			writeClusterRows(t, out.Cluster)
 		}
 	})
 }
@@ -56,7 +56,7 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 type healthCommand struct{ adminFlags }
 
 func (c *healthCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	if err := client.Health(ctx); err != nil {
+	if err := client.CheckHealth(ctx); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprintln(w.stdout, "ready")
@@ -76,50 +76,50 @@ func formatSessions(st admin.Status, c *admin.ClusterStatus) string {
 	return fmt.Sprintf("%d (%d at this node)", all, st.Sessions)
 }
 
-func statusRows(t io.Writer, st admin.Status, checks []admin.Check, sessions string) {
-	row(t, "node", fmt.Sprintf("%s (region %s, lease %d)", st.NodeID, st.Region, st.LeaseID))
-	row(t, "version", st.Version)
-	row(t, "started", st.StartedAt.UTC().Format(time.RFC3339))
-	row(t, "ready", yesNo(st.Ready))
+func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, sessions string) {
+	writeRow(t, "node", fmt.Sprintf("%s (region %s, lease %d)", st.NodeID, st.Region, st.LeaseID))
+	writeRow(t, "version", st.Version)
+	writeRow(t, "started", st.StartedAt.UTC().Format(time.RFC3339))
+	writeRow(t, "ready", yesNo(st.Ready))
 	for _, check := range checks {
 		if !check.OK {
-			row(t, "", fmt.Sprintf("%s: %s", check.Name, check.Detail))
+			writeRow(t, "", fmt.Sprintf("%s: %s", check.Name, check.Detail))
 		}
 	}
 	if st.LeaseID != 0 { // these counts are unknown until the node has joined
-		row(t, "apps", fmt.Sprintf("%d (%s)", st.Apps, st.AppsMode))
-		row(t, "backends", st.Backends)
-		row(t, "rooms", st.Rooms)
+		writeRow(t, "apps", fmt.Sprintf("%d (%s)", st.Apps, st.AppsMode))
+		writeRow(t, "backends", st.Backends)
+		writeRow(t, "rooms", st.Rooms)
 	}
-	row(t, "sessions", sessions)
-	row(t, "tls", st.TLS)
+	writeRow(t, "sessions", sessions)
+	writeRow(t, "tls", st.TLS)
 	for _, c := range st.Certificates {
 		until := "none yet, see the log"
 		if !c.Expires.IsZero() {
 			until = "until " + c.Expires.UTC().Format(time.RFC3339)
 		}
-		row(t, "certificate", strings.Join(c.Names, " ")+": "+until)
+		writeRow(t, "certificate", strings.Join(c.Names, " ")+": "+until)
 	}
 	for _, name := range slices.Sorted(maps.Keys(st.Addresses)) {
-		row(t, name, strings.Join(st.Addresses[name], " "))
+		writeRow(t, name, strings.Join(st.Addresses[name], " "))
 	}
 	if st.PublicURL != "" {
-		row(t, "public url", st.PublicURL)
+		writeRow(t, "public url", st.PublicURL)
 	}
 	if st.CAFile != "" {
-		row(t, "ca file", st.CAFile)
+		writeRow(t, "ca file", st.CAFile)
 	}
 }
 
-func clusterRows(t io.Writer, c *admin.ClusterStatus) {
-	row(t, "")
-	row(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d, %s)", c.Cluster, shortID(c.Incarnation), c.Generation, c.Profile))
-	row(t, "formed in", c.Region)
-	row(t, "features", formatLevel(c))
-	row(t, "leader", cmp.Or(c.Leader, "none known at "+c.AskedAt)+fmt.Sprintf(" (term %d)", c.Term))
-	row(t, "voters", fmt.Sprintf("%s (at most %d; %s)", cmp.Or(strings.Join(c.Voters, " "), "none"), c.MaxVoters, formatTolerance(c)))
-	row(t, "")
-	row(t, "NODE", "REGION", "ROLE", "APPLIED", "COMMITTED", "BEHIND", "CONTACT", "LEASE", "SESSIONS", "TUNNELS", "LINKS", "VERSION")
+func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
+	writeRow(t, "")
+	writeRow(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d, %s)", c.Cluster, shortID(c.Incarnation), c.Generation, c.Profile))
+	writeRow(t, "formed in", c.Region)
+	writeRow(t, "features", formatLevel(c))
+	writeRow(t, "leader", cmp.Or(c.Leader, "none known at "+c.AskedAt)+fmt.Sprintf(" (term %d)", c.Term))
+	writeRow(t, "voters", fmt.Sprintf("%s (at most %d; %s)", cmp.Or(strings.Join(c.Voters, " "), "none"), c.MaxVoters, formatTolerance(c)))
+	writeRow(t, "")
+	writeRow(t, "NODE", "REGION", "ROLE", "APPLIED", "COMMITTED", "BEHIND", "CONTACT", "LEASE", "SESSIONS", "TUNNELS", "LINKS", "VERSION")
 	for _, n := range c.Nodes {
 		if n.Error != "" {
 			continue // print this node after the table, because its short row would break the column alignment
@@ -131,15 +131,15 @@ func clusterRows(t io.Writer, c *admin.ClusterStatus) {
 		if n.Draining {
 			role += ", draining"
 		}
-		row(t, n.NodeID, n.Region, orDash(role), n.AppliedIndex, n.CommitIndex, n.Lag, formatMillis(n.ContactMillis), formatLease(n.LeaseHeld, n.LeaseMillis), n.Sessions, n.Tunnels, formatLinks(n.Links), n.Version)
+		writeRow(t, n.NodeID, n.Region, orDash(role), n.AppliedIndex, n.CommitIndex, n.Lag, formatMillis(n.ContactMillis), formatLease(n.LeaseHeld, n.LeaseMillis), n.Sessions, n.Tunnels, formatLinks(n.Links), n.Version)
 	}
 	for _, n := range c.Nodes {
 		if n.Error != "" {
-			row(t, n.NodeID, n.Error)
+			writeRow(t, n.NodeID, n.Error)
 		}
 	}
 	for _, p := range c.Unreachable {
-		row(t, fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339)))
+		writeRow(t, fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339)))
 	}
 }
 
@@ -222,17 +222,17 @@ type dnsExplainCommand struct {
 }
 
 func (c *dnsExplainCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	route, err := client.Route(ctx, c.Address)
+	route, err := client.ExplainDNS(ctx, c.Address)
 	if err != nil {
 		return err
 	}
 	return c.print(w, route, func(t io.Writer) {
-		row(t, "address", route.Address)
-		row(t, "region", route.Region)
-		row(t, "nodes", strings.Join(route.Nodes, " "))
-		row(t, "network", route.Network)
+		writeRow(t, "address", route.Address)
+		writeRow(t, "region", route.Region)
+		writeRow(t, "nodes", strings.Join(route.Nodes, " "))
+		writeRow(t, "network", route.Network)
 		for i, why := range route.Why {
-			row(t, []string{"why", ""}[min(i, 1)], why)
+			writeRow(t, []string{"why", ""}[min(i, 1)], why)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func TestNoGameDataIsStored(t *testing.T) {
 	a.expectEcho(t, payload+"\n"+long+"\n", "abc")
 	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(server.DevSecret).String()+"/create", strings.TrimSpace(a.mustRun(t, "", "token")), `{"map":"`+payload+`"}`)
 	post(t, "http://"+a.ports.Client[0]+"/"+wire.AppIDOf(server.DevSecret).String()+"/login/nickname", "", `{"nickname":"`+nickname+`"}`)
-	term := newTestCLI("", "TRUNKLINE_ADMIN", a.admin())
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
 	if status := runCLI(t, term, "snapshot", "save", saved); status != exitOK {
 		t.Fatal(term.err.String())
 	}
@@ -59,11 +59,11 @@ func TestNoGameDataIsStored(t *testing.T) {
 		t.Fatal(term.err.String())
 	}
 	scan() // scan again, because restoring the snapshot added files
-	comparePage(t, files)
+	checkDocumentedFiles(t, files)
 }
 
-// comparePage checks that docs/what-is-stored.md lists exactly these files.
-func comparePage(t *testing.T, files map[string]bool) {
+// checkDocumentedFiles checks that docs/what-is-stored.md lists exactly these files.
+func checkDocumentedFiles(t *testing.T, files map[string]bool) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join(repository, "docs/what-is-stored.md"))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // Go's VCS stamping fails in a clone owned by another user.
 var revision string
 
-type build struct {
+type buildInfo struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"`
 	Modified bool   `json:"modified,omitempty"`
@@ -23,8 +23,8 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
-func thisBuild() build {
-	b := build{Version: trunkline.Version(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+func currentBuild() buildInfo {
+	b := buildInfo{Version: trunkline.Version(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	b.Revision, b.Modified = strings.CutSuffix(revision, "-dirty")
 	if info, ok := debug.ReadBuildInfo(); ok && revision == "" {
 		b.Revision, b.Modified = recordedRevision(info)
@@ -52,7 +52,7 @@ func recordedRevision(info *debug.BuildInfo) (revision string, modified bool) {
 }
 
 // String returns the version and revision, such as "0.1.0+06d001e5f0aa".
-func (b build) String() string {
+func (b buildInfo) String() string {
 	if b.Revision == "" {
 		return b.Version
 	}
@@ -66,8 +66,8 @@ func (b build) String() string {
 type versionCommand struct{ outputFlags }
 
 func (c *versionCommand) Run(w *cli) error {
-	b := thisBuild()
+	b := currentBuild()
 	return c.print(w, b, func(t io.Writer) {
-		row(t, fmt.Sprintf("trunkline %s %s %s", b, b.Go, b.Platform))
+		writeRow(t, fmt.Sprintf("trunkline %s %s %s", b, b.Go, b.Platform))
 	})
 }

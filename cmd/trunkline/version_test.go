@@ -18,7 +18,7 @@ func TestRecordedRevision(t *testing.T) {
 		{"go install of a release", "v0.1.0", nil, "0.1.0"},
 		{"go run", "(devel)", nil, "0.1.0"},
 	} {
-		b := build{Version: "0.1.0"}
+		b := buildInfo{Version: "0.1.0"}
 		b.Revision, b.Modified = recordedRevision(&debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: c.settings})
 		if got := b.String(); got != c.want {
 			t.Errorf("%s: %s, want %s", c.how, got, c.want)

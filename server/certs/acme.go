@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// alpn is the only protocol that an ACME server offers in a TLS-ALPN-01 challenge.
-	alpn = "acme-tls/1"
+	// challengeALPN is the only protocol that an ACME server offers in a TLS-ALPN-01 challenge.
+	challengeALPN = "acme-tls/1"
 	// retryInterval is the delay between attempts to obtain a certificate, in addition to certmagic's own backoff.
 	retryInterval = 10 * time.Second
 )
@@ -48,25 +48,25 @@ type ACMEConfig struct {
 // ACME manages certificates that all nodes share. One node orders each certificate, and any node can respond to the ACME
 // challenge.
 type ACME struct {
-	cfg       ACMEConfig
-	temporary *tls.Certificate // served until a certificate is issued
-	running   atomic.Pointer[certmagicState]
-	loaded    chan struct{} // closed once the stored certificates are in use
+	cfg           ACMEConfig
+	temporaryCert *tls.Certificate // served until a certificate is issued
+	state         atomic.Pointer[certmagicState]
+	loaded        chan struct{} // closed once the stored certificates are in use
 
 	ordered, failed atomic.Uint64
 }
 
 // certmagicState holds the certmagic objects that Run creates.
 type certmagicState struct {
-	cache  *certmagic.Cache
-	config *certmagic.Config
-	issuer *certmagic.ACMEIssuer
-	inZone *certmagic.Config // used for names in the DNS zone
+	cache      *certmagic.Cache
+	config     *certmagic.Config
+	issuer     *certmagic.ACMEIssuer
+	zoneConfig *certmagic.Config // used for names in the DNS zone
 }
 
 func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
 	if InZone(name, a.cfg.Zone) {
-		return r.inZone
+		return r.zoneConfig
 	}
 	return r.config
 }
@@ -78,13 +78,13 @@ func NewACME(cfg ACMEConfig) (*ACME, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate key for the temporary certificate: %w", err)
 	}
-	c := template("no certificate yet", time.Now())
+	c := newCertTemplate("no certificate yet", time.Now())
 	c.DNSNames = cfg.Domains
 	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("create temporary certificate: %w", err)
 	}
-	return &ACME{cfg: cfg, temporary: &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, loaded: make(chan struct{})}, nil
+	return &ACME{cfg: cfg, temporaryCert: &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, loaded: make(chan struct{})}, nil
 }
 
 // Run loads, orders and renews certificates until ctx is canceled. It retries failed orders with backoff.
@@ -94,18 +94,18 @@ func (a *ACME) Run(ctx context.Context) error {
 		return err
 	}
 	defer r.cache.Stop()
-	a.running.Store(r)
+	a.state.Store(r)
 	var orders sync.WaitGroup
 	defer orders.Wait()
 	for _, domain := range a.cfg.Domains {
 		config := a.configFor(r, domain)
 		if _, err := config.CacheManagedCertificate(ctx, domain); err != nil {
-			orders.Go(func() { a.obtain(ctx, config, domain) })
+			orders.Go(func() { a.obtainCertificate(ctx, config, domain) })
 		}
 	}
 	close(a.loaded)
 	for every := time.Second; sleep(ctx, every); {
-		every = a.checkEvery()
+		every = a.renewCheckInterval()
 		r.cache.SetOptions(a.cacheOptions(every)) // calling this before the first sleep would race with the cache's goroutine
 		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
 			a.cfg.Log.Error("certificate renewal check failed", "err", err)
@@ -114,8 +114,8 @@ func (a *ACME) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Loaded waits until Run has loaded the stored certificates.
-func (a *ACME) Loaded(ctx context.Context) error {
+// WaitLoaded waits until Run has loaded the stored certificates.
+func (a *ACME) WaitLoaded(ctx context.Context) error {
 	select {
 	case <-a.loaded:
 		return nil
@@ -132,7 +132,7 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 		DisableStorageCheck: true,                                        // the check would write 10 KiB to the table for each order
 		OCSP:                certmagic.OCSPConfig{DisableStapling: true}, // stored OCSP responses would fill the table
 	}
-	r.config, r.inZone = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
+	r.config, r.zoneConfig = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
 	template := certmagic.ACMEIssuer{CA: a.cfg.Server, Email: a.cfg.Email, Agreed: true, Logger: logger, DisableHTTPChallenge: a.cfg.HTTPAddr == ""}
 	// The node has already bound these addresses. When certmagic cannot bind them, it relies on the node's listeners to
 	// serve challenges.
@@ -147,7 +147,7 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 	r.issuer = certmagic.NewACMEIssuer(r.config, template)
 	r.config.Issuers = []certmagic.Issuer{r.issuer}
 	template.DNS01Solver = dnsSolver{a.cfg.Table}
-	r.inZone.Issuers = []certmagic.Issuer{certmagic.NewACMEIssuer(r.inZone, template)}
+	r.zoneConfig.Issuers = []certmagic.Issuer{certmagic.NewACMEIssuer(r.zoneConfig, template)}
 	return r, nil
 }
 
@@ -163,7 +163,7 @@ func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
 	return certmagic.CacheOptions{
 		RenewCheckInterval: every, Logger: zap.New(slogCore{a.cfg.Log}),
 		GetConfigForCert: func(c certmagic.Certificate) (*certmagic.Config, error) {
-			if r := a.running.Load(); r != nil {
+			if r := a.state.Load(); r != nil {
 				return a.configFor(r, c.Names[0]), nil
 			}
 			return nil, errors.New("get certificate configuration: ACME client is not running")
@@ -183,8 +183,8 @@ func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) err
 	return nil
 }
 
-// obtain orders a certificate for the domain, and retries until it succeeds or ctx is canceled.
-func (a *ACME) obtain(ctx context.Context, config *certmagic.Config, domain string) {
+// obtainCertificate orders a certificate for the domain, and retries until it succeeds or ctx is canceled.
+func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, domain string) {
 	for {
 		err := config.ObtainCertAsync(ctx, domain) // does nothing if the table already has a certificate
 		if err == nil {
@@ -213,8 +213,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// checkEvery returns ten minutes, or a shorter interval if a certificate is short-lived or still pending.
-func (a *ACME) checkEvery() time.Duration {
+// renewCheckInterval returns ten minutes, or a shorter interval if a certificate is short-lived or still pending.
+func (a *ACME) renewCheckInterval() time.Duration {
 	every := certmagic.DefaultRenewCheckInterval
 	for _, domain := range a.cfg.Domains {
 		if leaf := a.leaf(domain); leaf != nil {
@@ -228,7 +228,7 @@ func (a *ACME) checkEvery() time.Duration {
 
 // leaf returns the domain's certificate, or nil if it has not been issued.
 func (a *ACME) leaf(domain string) *x509.Certificate {
-	if r := a.running.Load(); r != nil {
+	if r := a.state.Load(); r != nil {
 		for _, found := range r.cache.AllMatchingCertificates(domain) {
 			return found.Leaf
 		}
@@ -236,10 +236,10 @@ func (a *ACME) leaf(domain string) *x509.Certificate {
 	return nil
 }
 
-// InUse returns one entry per domain, including domains that still await a certificate.
-func (a *ACME) InUse() (out []InUse) {
+// Certificates returns one entry per domain, including domains that still await a certificate.
+func (a *ACME) Certificates() (out []Info) {
 	for _, domain := range a.cfg.Domains {
-		c := InUse{Names: []string{domain}}
+		c := Info{Names: []string{domain}}
 		if leaf := a.leaf(domain); leaf != nil {
 			c.Expires = leaf.NotAfter
 		}
@@ -254,7 +254,7 @@ func (a *ACME) Collect(emit func(name string, value float64, labels ...string)) 
 	emit("certificate_orders_total", float64(a.failed.Load()), "result", "failed")
 }
 
-func (a *ACME) manages(name string) bool {
+func (a *ACME) managesName(name string) bool {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	_, parent, _ := strings.Cut(name, ".")
 	return slices.Contains(a.cfg.Domains, name) || slices.Contains(a.cfg.Domains, "*."+parent)
@@ -263,11 +263,11 @@ func (a *ACME) manages(name string) bool {
 // certificate returns the certificate for a ClientHello, or nil if it has not been issued. Unknown names get the first
 // domain's certificate.
 func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
-	r := a.running.Load()
+	r := a.state.Load()
 	if r == nil {
 		return nil
 	}
-	if !a.manages(hello.ServerName) {
+	if !a.managesName(hello.ServerName) {
 		first := *hello
 		first.ServerName = a.cfg.Domains[0]
 		hello = &first
@@ -279,19 +279,19 @@ func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
 	return pair
 }
 
-// challenge returns the TLS configuration for a TLS-ALPN-01 challenge, or nil for ordinary clients.
-func (a *ACME) challenge(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] != alpn {
+// challengeConfig returns the TLS configuration for a TLS-ALPN-01 challenge, or nil for ordinary clients.
+func (a *ACME) challengeConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] != challengeALPN {
 		return nil, nil
 	}
-	r := a.running.Load()
+	r := a.state.Load()
 	if r == nil {
 		return nil, errors.New("serve TLS-ALPN-01 challenge: ACME client is not running")
 	}
-	if !a.manages(hello.ServerName) {
+	if !a.managesName(hello.ServerName) {
 		return nil, fmt.Errorf("serve TLS-ALPN-01 challenge: domain %.64q is not in --acme-domain", hello.ServerName)
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{alpn}, GetCertificate: r.config.GetCertificate}, nil
+	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{challengeALPN}, GetCertificate: r.config.GetCertificate}, nil
 }
 
 // Handler serves HTTP-01 challenges, and redirects other requests for the managed domains to HTTPS.
@@ -301,9 +301,9 @@ func (a *ACME) Handler() http.Handler {
 		if name, _, err := net.SplitHostPort(host); err == nil {
 			host = name
 		}
-		r := a.running.Load()
+		r := a.state.Load()
 		switch {
-		case !a.manages(host):
+		case !a.managesName(host):
 			http.NotFound(w, req)
 		case r != nil && r.issuer.HandleHTTPChallenge(w, req):
 		default:

@@ -30,33 +30,33 @@ type memoryTable struct {
 	requested []string
 }
 
-func (m *memoryTable) use(name string) func() {
+func (m *memoryTable) lockAndRecord(name string) func() {
 	m.mu.Lock()
 	m.requested = append(m.requested, name)
 	return m.mu.Unlock
 }
 
 func (m *memoryTable) Record(name string) ([]byte, bool) {
-	defer m.use(name)()
+	defer m.lockAndRecord(name)()
 	return m.records[name], m.records[name] != nil
 }
 
 func (m *memoryTable) Records(root string) []string {
-	defer m.use(root)()
+	defer m.lockAndRecord(root)()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.records)), func(name string) bool {
 		return name != root && !strings.HasPrefix(name, root+"/")
 	})
 }
 
 func (m *memoryTable) PutRecord(_ context.Context, name string, data []byte) error {
-	defer m.use(name)()
+	defer m.lockAndRecord(name)()
 	m.records[name] = data
 	return nil
 }
 
 func (m *memoryTable) DeleteRecords(_ context.Context, root string) error {
 	names := m.Records(root)
-	defer m.use(root)()
+	defer m.lockAndRecord(root)()
 	for _, name := range names {
 		delete(m.records, name)
 	}
@@ -91,7 +91,7 @@ func startRejectedACME(t *testing.T, records func(server, name string) map[strin
 	w.table = &memoryTable{records: records(server.URL, w.name)}
 	var err error
 	w.ACME, err = NewACME(ACMEConfig{
-		Email: "ops@edge.test", Domains: []string{w.name}, Server: server.URL, TLSAddr: "127.0.0.1:1", Table: w.table, Log: quiet,
+		Email: "ops@edge.test", Domains: []string{w.name}, Server: server.URL, TLSAddr: "127.0.0.1:1", Table: w.table, Log: discardLog,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -136,10 +136,10 @@ func TestACMEFailureFallsBackToTemporaryCertificate(t *testing.T) {
 		issuer := (&certmagic.ACMEIssuer{CA: server}).IssuerKey()
 		return map[string][]byte{certmagic.StorageKeys.SiteCert(issuer, name): nil}
 	})
-	if der, err := handshake(t, ServerConfig(nil, w.ACME), w.name); err != nil || !bytes.Equal(der, w.temporary.Certificate[0]) {
+	if der, err := handshake(t, ServerConfig(nil, w.ACME), w.name); err != nil || !bytes.Equal(der, w.temporaryCert.Certificate[0]) {
 		t.Errorf("no temporary certificate: %v", err)
 	}
-	if in := w.InUse(); len(in) != 1 || !in[0].Expires.IsZero() {
+	if in := w.Certificates(); len(in) != 1 || !in[0].Expires.IsZero() {
 		t.Errorf("in use: %+v", in)
 	}
 }
@@ -150,7 +150,7 @@ func TestOldCertificateIsUsedWhileTheServerRefuses(t *testing.T) {
 	var old []byte
 	w := startRejectedACME(t, func(server, name string) map[string][]byte {
 		issuer := (&certmagic.ACMEIssuer{CA: server}).IssuerKey()
-		old = writePairOf(t, cert, key, name, time.Now().Add(-caLifetime+time.Hour)) // expires in an hour
+		old = writeNamedPair(t, cert, key, name, time.Now().Add(-caLifetime+time.Hour)) // expires in an hour
 		chain, _ := os.ReadFile(cert)
 		private, _ := os.ReadFile(key)
 		return map[string][]byte{
@@ -165,7 +165,7 @@ func TestOldCertificateIsUsedWhileTheServerRefuses(t *testing.T) {
 			t.Errorf("SNI %q: want the old certificate: %v", name, err)
 		}
 	}
-	if in := w.InUse(); len(in) != 1 || in[0].Expires.IsZero() {
+	if in := w.Certificates(); len(in) != 1 || in[0].Expires.IsZero() {
 		t.Errorf("in use: %+v", in)
 	}
 }
@@ -176,7 +176,7 @@ func TestUnknownNamesCostNoLookUp(t *testing.T) {
 	if _, err := handshake(t, config, "unknown.test"); err != nil {
 		t.Error(err)
 	}
-	if _, err := handshake(t, config, "unknown.test", alpn); err == nil {
+	if _, err := handshake(t, config, "unknown.test", challengeALPN); err == nil {
 		t.Error("accepted a challenge for an unknown name")
 	}
 	response := httptest.NewRecorder()
@@ -197,10 +197,10 @@ func TestCertificateFilesAreChosenByName(t *testing.T) {
 	ders := map[string][]byte{}
 	for _, name := range []string{"a.test", "b.test"} {
 		cert, key := filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key")
-		ders[name] = writePairOf(t, cert, key, name, time.Now())
+		ders[name] = writeNamedPair(t, cert, key, name, time.Now())
 		certFiles, keyFiles = append(certFiles, cert), append(keyFiles, key)
 	}
-	files, err := LoadFiles(certFiles, keyFiles, quiet)
+	files, err := LoadFiles(certFiles, keyFiles, discardLog)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@
 // If a certificate file becomes invalid, the last valid certificate stays in use. Clients cannot trigger ACME orders by
 // requesting unknown names.
 //
-// The caller runs [Reloading.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates. A request that
+// The caller runs [Reloader.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates. A request that
 // certmagic has started may still be in flight when ACME.Run returns.
 package certs
 
@@ -21,30 +21,30 @@ import (
 	"time"
 )
 
-// CheckEvery is the interval at which certificate files are polled for changes.
-const CheckEvery = 5 * time.Second
+// PollInterval is the interval at which certificate files are polled for changes.
+const PollInterval = 5 * time.Second
 
-// Reloading holds a certificate and its key, and reloads them when their files change. It is safe for concurrent use.
-type Reloading struct {
+// Reloader holds a certificate and its key, and reloads them when their files change. It is safe for concurrent use.
+type Reloader struct {
 	certFile, keyFile string
 	log               *slog.Logger
 
-	mu      sync.RWMutex
-	pair    *tls.Certificate
-	seen    [2]fs.FileInfo // last observed state of the certificate and key files
-	reloads uint64
-	failed  uint64
+	mu        sync.RWMutex
+	pair      *tls.Certificate
+	fileInfos [2]fs.FileInfo // last observed state of the certificate and key files
+	reloads   uint64
+	failed    uint64
 }
 
-// unchanged reports whether a and b describe the same, unmodified file. Size and modification time alone could miss a
+// isSameVersion reports whether a and b describe the same, unmodified file. Size and modification time alone could miss a
 // replaced file.
-func unchanged(a, b fs.FileInfo) bool {
+func isSameVersion(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
 // Load reads a certificate and its private key from PEM files.
-func Load(certFile, keyFile string, log *slog.Logger) (*Reloading, error) {
-	r := &Reloading{certFile: certFile, keyFile: keyFile, log: log}
+func Load(certFile, keyFile string, log *slog.Logger) (*Reloader, error) {
+	r := &Reloader{certFile: certFile, keyFile: keyFile, log: log}
 	seen, err := r.stat()
 	if err != nil {
 		return nil, err
@@ -53,11 +53,11 @@ func Load(certFile, keyFile string, log *slog.Logger) (*Reloading, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, err)
 	}
-	r.pair, r.seen = &pair, seen
+	r.pair, r.fileInfos = &pair, seen
 	return r, nil
 }
 
-func (r *Reloading) stat() (out [2]fs.FileInfo, err error) {
+func (r *Reloader) stat() (out [2]fs.FileInfo, err error) {
 	for i, path := range []string{r.certFile, r.keyFile} {
 		if out[i], err = os.Stat(path); err != nil {
 			return out, fmt.Errorf("check certificate files for changes: %w", err)
@@ -66,15 +66,15 @@ func (r *Reloading) stat() (out [2]fs.FileInfo, err error) {
 	return out, nil
 }
 
-// Check reloads the files if they have changed, and reports whether it replaced the certificate. If the new files are
+// Reload reloads the files if they have changed, and reports whether it replaced the certificate. If the new files are
 // invalid, Reload returns an error and keeps the old certificate. Invalid files are skipped until they change again.
-func (r *Reloading) Check() (bool, error) {
+func (r *Reloader) Reload() (bool, error) {
 	seen, err := r.stat()
 	if err != nil {
 		return false, err
 	}
 	r.mu.RLock()
-	same := slices.EqualFunc(seen[:], r.seen[:], unchanged)
+	same := slices.EqualFunc(seen[:], r.fileInfos[:], isSameVersion)
 	r.mu.RUnlock()
 	if same {
 		return false, nil
@@ -82,7 +82,7 @@ func (r *Reloading) Check() (bool, error) {
 	pair, err := tls.LoadX509KeyPair(r.certFile, r.keyFile)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.seen = seen
+	r.fileInfos = seen
 	if err != nil {
 		r.failed++
 		return false, fmt.Errorf("reload certificate %s: %w", r.certFile, err)
@@ -93,7 +93,7 @@ func (r *Reloading) Check() (bool, error) {
 }
 
 // Run calls Reload on every tick until ctx is canceled.
-func (r *Reloading) Run(ctx context.Context, ticks <-chan time.Time) error {
+func (r *Reloader) Run(ctx context.Context, ticks <-chan time.Time) error {
 	var last string
 	for {
 		select {
@@ -101,7 +101,7 @@ func (r *Reloading) Run(ctx context.Context, ticks <-chan time.Time) error {
 			return ctx.Err()
 		case <-ticks:
 		}
-		changed, err := r.Check()
+		changed, err := r.Reload()
 		switch {
 		case changed:
 			last = ""
@@ -115,14 +115,14 @@ func (r *Reloading) Run(ctx context.Context, ticks <-chan time.Time) error {
 }
 
 // Certificate returns the current certificate.
-func (r *Reloading) Certificate() *tls.Certificate {
+func (r *Reloader) Certificate() *tls.Certificate {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.pair
 }
 
 // Files is a list of file-based certificates in order of preference.
-type Files []*Reloading
+type Files []*Reloader
 
 // LoadFiles loads the certificate in certFiles[i] with the key in keyFiles[i], for each i. The slices must have equal
 // length.
@@ -148,18 +148,18 @@ func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 	return f[0].Certificate(), nil
 }
 
-// Check reloads all files that have changed.
-func (f Files) Check() error {
+// Reload reloads all files that have changed.
+func (f Files) Reload() error {
 	var failed []error
 	for _, r := range f {
-		_, err := r.Check()
+		_, err := r.Reload()
 		failed = append(failed, err)
 	}
 	return errors.Join(failed...)
 }
 
-// InUse returns the names and expiry time of each current certificate.
-func (f Files) InUse() (out []InUse) {
+// Certificates returns the names and expiry time of each current certificate.
+func (f Files) Certificates() (out []Info) {
 	for _, r := range f {
 		leaf := r.Certificate().Leaf
 		names := leaf.DNSNames
@@ -169,13 +169,13 @@ func (f Files) InUse() (out []InUse) {
 		if len(names) == 0 {
 			names = []string{leaf.Subject.CommonName}
 		}
-		out = append(out, InUse{names, leaf.NotAfter})
+		out = append(out, Info{names, leaf.NotAfter})
 	}
 	return out
 }
 
-// InUse describes a certificate that the node serves.
-type InUse struct {
+// Info describes a certificate that the node serves.
+type Info struct {
 	Names   []string
 	Expires time.Time // zero until the certificate is issued
 }
@@ -205,15 +205,15 @@ func ServerConfig(files Source, acme *ACME) *tls.Config {
 		config.GetCertificate = files.GetCertificate
 		return config
 	}
-	config.GetConfigForClient = acme.challenge
+	config.GetConfigForClient = acme.challengeConfig
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		if files == nil || acme.manages(hello.ServerName) {
+		if files == nil || acme.managesName(hello.ServerName) {
 			if pair := acme.certificate(hello); pair != nil {
 				return pair, nil
 			}
 		}
 		if files == nil {
-			return acme.temporary, nil
+			return acme.temporaryCert, nil
 		}
 		return files.GetCertificate(hello)
 	}

@@ -18,21 +18,21 @@ import (
 	"time"
 )
 
-var quiet = slog.New(slog.DiscardHandler)
+var discardLog = slog.New(slog.DiscardHandler)
 
 // writePair writes a new self-signed certificate and its key, and returns the certificate.
 func writePair(t *testing.T, certFile, keyFile string) []byte {
 	t.Helper()
-	return writePairOf(t, certFile, keyFile, "localhost", time.Now())
+	return writeNamedPair(t, certFile, keyFile, "localhost", time.Now())
 }
 
-func writePairOf(t *testing.T, certFile, keyFile, name string, created time.Time) []byte {
+func writeNamedPair(t *testing.T, certFile, keyFile, name string, created time.Time) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := template(name, created)
+	c := newCertTemplate(name, created)
 	c.DNSNames = []string{name}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {
@@ -58,11 +58,11 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	first := writePair(t, cert, key)
-	r, err := Load(cert, key, quiet)
+	r, err := Load(cert, key, discardLog)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if changed, err := r.Check(); changed || err != nil {
+	if changed, err := r.Reload(); changed || err != nil {
 		t.Errorf("nothing changed: %v, %v", changed, err)
 	}
 	ticks := make(chan time.Time)
@@ -71,12 +71,12 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	go func() { ended <- r.Run(ctx, ticks) }()
 
 	second := writePair(t, cert, key)
-	if got := served(t, r); string(got) != string(first) {
+	if got := servedCertificate(t, r); string(got) != string(first) {
 		t.Error("the new certificate is served before the first check")
 	}
 	ticks <- time.Time{}
 	ticks <- time.Time{} // blocks until the first check has finished
-	if got := served(t, r); string(got) != string(second) {
+	if got := servedCertificate(t, r); string(got) != string(second) {
 		t.Error("the changed certificate is not served")
 	}
 
@@ -91,7 +91,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	}
 	ticks <- time.Time{}
 	ticks <- time.Time{}
-	if got := served(t, r); string(got) != string(second) {
+	if got := servedCertificate(t, r); string(got) != string(second) {
 		t.Error("an invalid file replaced the certificate")
 	}
 	counted := map[string]float64{}
@@ -102,7 +102,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	third := writePair(t, cert, key)
 	ticks <- time.Time{}
 	ticks <- time.Time{}
-	if got := served(t, r); string(got) != string(third) {
+	if got := servedCertificate(t, r); string(got) != string(third) {
 		t.Error("the certificate does not recover")
 	}
 	cancel()
@@ -111,7 +111,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	}
 }
 
-func served(t *testing.T, r *Reloading) []byte {
+func servedCertificate(t *testing.T, r *Reloader) []byte {
 	t.Helper()
 	a, b := net.Pipe()
 	defer func() { _, _ = a.Close(), b.Close() }()
@@ -132,10 +132,10 @@ func TestMismatchedKeyIsRejected(t *testing.T) {
 	cert, key, other := filepath.Join(dir, "c"), filepath.Join(dir, "k"), filepath.Join(dir, "o")
 	writePair(t, cert, key)
 	writePair(t, filepath.Join(dir, "x"), other)
-	if _, err := Load(cert, other, quiet); err == nil {
+	if _, err := Load(cert, other, discardLog); err == nil {
 		t.Error("accepted the key of another certificate")
 	}
-	if _, err := Load(filepath.Join(dir, "missing"), key, quiet); err == nil {
+	if _, err := Load(filepath.Join(dir, "missing"), key, discardLog); err == nil {
 		t.Error("accepted a missing file")
 	}
 }

@@ -120,7 +120,7 @@ func (d *DevCA) create(keyFile string) error {
 	if err != nil {
 		return err
 	}
-	ca := template("Trunkline dev", time.Now())
+	ca := newCertTemplate("Trunkline dev", time.Now())
 	ca.IsCA, ca.BasicConstraintsValid, ca.MaxPathLenZero = true, true, true
 	ca.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, ca, ca, key.Public(), key)
@@ -131,7 +131,7 @@ func (d *DevCA) create(keyFile string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(replace(keyFile, "PRIVATE KEY", keyDER), replace(d.File, "CERTIFICATE", der)); err != nil {
+	if err := errors.Join(writePEM(keyFile, "PRIVATE KEY", keyDER), writePEM(d.File, "CERTIFICATE", der)); err != nil {
 		return err
 	}
 	d.caKey = key
@@ -139,8 +139,8 @@ func (d *DevCA) create(keyFile string) error {
 	return err
 }
 
-// replace writes a PEM file that only its owner can read. It replaces a symlink instead of following it.
-func replace(path, kind string, der []byte) error {
+// writePEM writes a PEM file that only its owner can read. It replaces a symlink instead of following it.
+func writePEM(path, kind string, der []byte) error {
 	_ = os.Remove(path) // if this fails, the exclusive open below reports an error
 	f, err := osfile.OpenPrivate(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY)
 	if err != nil {
@@ -154,7 +154,7 @@ func (d *DevCA) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pair == nil || time.Until(d.pair.Leaf.NotAfter) < renewBefore {
-		pair, err := d.issue()
+		pair, err := d.issueLeaf()
 		if err != nil {
 			return nil, err
 		}
@@ -173,12 +173,12 @@ func (d *DevCA) Hash() (string, error) {
 	return base64.StdEncoding.EncodeToString(sum[:]), nil
 }
 
-func (d *DevCA) issue() (*tls.Certificate, error) {
+func (d *DevCA) issueLeaf() (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("generate key for the dev certificate: %w", err)
 	}
-	leaf := template("localhost", time.Now())
+	leaf := newCertTemplate("localhost", time.Now())
 	leaf.NotAfter = leaf.NotBefore.Add(leafLifetime)
 	leaf.KeyUsage = x509.KeyUsageDigitalSignature
 	leaf.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
@@ -196,7 +196,7 @@ func (d *DevCA) issue() (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-func template(name string, now time.Time) *x509.Certificate {
+func newCertTemplate(name string, now time.Time) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)) // rand.Reader never fails
 	return &x509.Certificate{
 		SerialNumber: serial,

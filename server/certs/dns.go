@@ -11,9 +11,9 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// dnsRecords is the prefix of DNS-01 challenge records. Their names are acme-dns/DOMAIN/CREATED, with CREATED in Unix
+// dnsRecordPrefix is the prefix of DNS-01 challenge records. Their names are acme-dns/DOMAIN/CREATED, with CREATED in Unix
 // nanoseconds.
-const dnsRecords = "acme-dns"
+const dnsRecordPrefix = "acme-dns"
 
 // challengeTTL is the age after which a challenge record is ignored. Records must expire, because a node that crashes during
 // an order never deletes its record.
@@ -21,15 +21,15 @@ const challengeTTL = time.Hour
 
 // Challenges returns the TXT records of a name such as _acme-challenge.play.example.com.
 func Challenges(table Table, name string) (out []string) {
-	for _, record := range table.Records(path.Join(dnsRecords, name)) {
-		if data, ok := table.Record(record); ok && !stale(record) {
+	for _, record := range table.Records(path.Join(dnsRecordPrefix, name)) {
+		if data, ok := table.Record(record); ok && !isStaleChallenge(record) {
 			out = append(out, string(data))
 		}
 	}
 	return out
 }
 
-func stale(record string) bool {
+func isStaleChallenge(record string) bool {
 	put, err := strconv.ParseInt(path.Base(record), 10, 64)
 	return err != nil || time.Since(time.Unix(0, put)) > challengeTTL
 }
@@ -39,9 +39,9 @@ type dnsSolver struct{ Table }
 
 // Present stores the challenge record in the table.
 func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
-	root := path.Join(dnsRecords, c.DNS01TXTRecordName())
+	root := path.Join(dnsRecordPrefix, c.DNS01TXTRecordName())
 	for _, record := range s.Records(root) {
-		if stale(record) {
+		if isStaleChallenge(record) {
 			_ = s.DeleteRecords(ctx, record) // stale records are ignored anyway
 		}
 	}
@@ -57,7 +57,7 @@ func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.
 
 // CleanUp deletes the challenge record that Present stored.
 func (s dnsSolver) CleanUp(ctx context.Context, c acme.Challenge) error {
-	for _, record := range s.Records(path.Join(dnsRecords, c.DNS01TXTRecordName())) {
+	for _, record := range s.Records(path.Join(dnsRecordPrefix, c.DNS01TXTRecordName())) {
 		if data, ok := s.Record(record); ok && string(data) == c.DNS01KeyAuthorization() {
 			return s.DeleteRecords(ctx, record)
 		}

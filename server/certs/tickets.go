@@ -6,11 +6,11 @@ import "crypto/tls"
 // tickets.
 type Tickets struct{ keys tls.Config }
 
-// Set replaces the keys. The first key encrypts new tickets, and all keys can decrypt.
-func (t *Tickets) Set(keys [][32]byte) { t.keys.SetSessionTicketKeys(keys) }
+// SetKeys replaces the keys. The first key encrypts new tickets, and all keys can decrypt.
+func (t *Tickets) SetKeys(keys [][32]byte) { t.keys.SetSessionTicketKeys(keys) }
 
-// Use configures c and its future clones to use the keys from the latest call to Set.
-func (t *Tickets) Use(c *tls.Config) {
+// Configure configures c and its future clones to use the keys from the latest call to Set.
+func (t *Tickets) Configure(c *tls.Config) {
 	c.UnwrapSession = t.keys.DecryptTicket
 	c.WrapSession = func(cs tls.ConnectionState, s *tls.SessionState) ([]byte, error) {
 		// Skip tickets for TLS 1.2, where a long-lived ticket key would break forward secrecy.

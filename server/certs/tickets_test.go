@@ -42,19 +42,19 @@ func TestSessionTicketsWorkAcrossNodes(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	writePair(t, certFile, keyFile)
-	pair, err := Load(certFile, keyFile, quiet)
+	pair, err := Load(certFile, keyFile, discardLog)
 	if err != nil {
 		t.Fatal(err)
 	}
 	node := func(tickets *Tickets) *tls.Config {
 		c := ServerConfig(Files{pair}, nil)
-		tickets.Use(c)
+		tickets.Configure(c)
 		return c.Clone() // listeners clone the configuration too
 	}
 	old, next := [32]byte{1}, [32]byte{2}
 	var a, b Tickets
-	a.Set([][32]byte{old})
-	b.Set([][32]byte{old})
+	a.SetKeys([][32]byte{old})
+	b.SetKeys([][32]byte{old})
 	first, second := node(&a), node(&b)
 	client := &tls.Config{InsecureSkipVerify: true, ServerName: "localhost", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 
@@ -64,11 +64,11 @@ func TestSessionTicketsWorkAcrossNodes(t *testing.T) {
 	if !connect(t, second, client) {
 		t.Error("another node rejected the ticket")
 	}
-	b.Set([][32]byte{next, old}) // the keys change while the node runs
+	b.SetKeys([][32]byte{next, old}) // the keys change while the node runs
 	if !connect(t, second, client) {
 		t.Error("the ticket was rejected after a key was added")
 	}
-	b.Set([][32]byte{next})
+	b.SetKeys([][32]byte{next})
 	if !connect(t, second, client) {
 		t.Error("a ticket for the new key was rejected")
 	}

@@ -14,7 +14,7 @@ type slogCore struct{ log *slog.Logger }
 
 var _ zapcore.Core = slogCore{}
 
-func levelOf(l zapcore.Level) slog.Level {
+func slogLevel(l zapcore.Level) slog.Level {
 	switch {
 	case l >= zapcore.ErrorLevel:
 		return slog.LevelError
@@ -25,11 +25,11 @@ func levelOf(l zapcore.Level) slog.Level {
 }
 
 func (c slogCore) Enabled(l zapcore.Level) bool {
-	return l >= zapcore.InfoLevel && c.log.Enabled(context.Background(), levelOf(l))
+	return l >= zapcore.InfoLevel && c.log.Enabled(context.Background(), slogLevel(l))
 }
 
 func (c slogCore) With(fields []zapcore.Field) zapcore.Core {
-	return slogCore{c.log.With(attrs(fields)...)}
+	return slogCore{c.log.With(slogAttrs(fields)...)}
 }
 
 func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
@@ -40,13 +40,13 @@ func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Chec
 }
 
 func (c slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	c.log.Log(context.Background(), levelOf(e.Level), "certificates: "+e.Message, attrs(fields)...)
+	c.log.Log(context.Background(), slogLevel(e.Level), "certificates: "+e.Message, slogAttrs(fields)...)
 	return nil
 }
 
 func (slogCore) Sync() error { return nil }
 
-func attrs(fields []zapcore.Field) []any {
+func slogAttrs(fields []zapcore.Field) []any {
 	values := zapcore.NewMapObjectEncoder()
 	for _, f := range fields {
 		f.AddTo(values)

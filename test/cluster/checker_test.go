@@ -67,7 +67,7 @@ func (l *workload) checkTablesMatch() {
 
 func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte, err error) {
 	var saved bytes.Buffer
-	if err := n.AdminAPI().Snapshot(ctx, &saved); err != nil {
+	if err := n.AdminAPI().DownloadSnapshot(ctx, &saved); err != nil {
 		return 0, sum, err
 	}
 	all := saved.Bytes()

@@ -29,7 +29,7 @@ func TestLeadersDiskIsFull(t *testing.T) {
 		t.Fatalf("leader = %s, want the node that formed the cluster", leader.Name)
 	}
 
-	filler, err := small.AdminAPI().CreateApp(t.Context(), admin.CreateApp{})
+	filler, err := small.AdminAPI().CreateApp(t.Context(), admin.CreateAppRequest{})
 	harness.Check(t, err)
 	entries := 0
 	harness.WaitWithin(t, 2*harness.Timeout, "a new leader", func() bool {

@@ -137,7 +137,7 @@ func (l *workload) record(e event, err error) {
 
 // createRoom creates a room with a unique key as its data. It returns "" on failure.
 func (l *workload) createRoom(at *harness.Node) (room string) {
-	token, err := at.AdminAPI().MintToken(l.t.Context(), l.app.ID, admin.TestToken{User: "creator"})
+	token, err := at.AdminAPI().MintToken(l.t.Context(), l.app.ID, admin.TokenRequest{User: "creator"})
 	if err != nil {
 		return ""
 	}
@@ -169,7 +169,7 @@ func (l *workload) lookUpRoom(at *harness.Node, random *rand.Rand) {
 		created = created[max(0, len(created)-8):]
 	}
 	e := event{At: time.Now().UnixNano(), Op: "where", Node: at.Name, Room: created[random.IntN(len(created))].Room, Result: "missing"}
-	rows, err := at.AdminAPI().Where(l.t.Context(), l.app.ID, e.Room)
+	rows, err := at.AdminAPI().FindRoom(l.t.Context(), l.app.ID, e.Room)
 	if len(rows) == 1 {
 		e.Result, e.Epoch, e.BackendID = "ok", rows[0].Epoch, rows[0].Backend
 	}
@@ -184,7 +184,7 @@ func (l *workload) toggleApp(at *harness.Node, random *rand.Rand) {
 	e := event{At: time.Now().UnixNano(), Op: "list", Node: at.Name, Key: app.Name}
 	var err error
 	if random.IntN(2) == 0 {
-		_, err = at.AdminAPI().CreateApp(l.t.Context(), admin.CreateApp{Secret: app.Secret})
+		_, err = at.AdminAPI().CreateApp(l.t.Context(), admin.CreateAppRequest{Secret: app.Secret})
 	} else {
 		e.Op, err = "delete", at.AdminAPI().DeleteApp(l.t.Context(), app.ID)
 	}

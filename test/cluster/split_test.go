@@ -58,7 +58,7 @@ func TestSessionsSurviveACutLink(t *testing.T) {
 	unaffected, began := l.playersAvoiding(edge), time.Now()
 	w.net.Cut(owner.Host, edge.Host)
 	harness.WaitWithin(t, 30*time.Second, "status to report the pair", func() bool {
-		return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.Pair) bool { return p.From != leader.Name && p.To != leader.Name })
+		return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.NodePair) bool { return p.From != leader.Name && p.To != leader.Name })
 	})
 	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
 	l.checkNoPause(began, unaffected)

@@ -80,7 +80,7 @@ func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.
 			if reply, err := client.Get("http://" + to.IP + ":8080/livez"); err == nil {
 				reply.Body.Close()
 			}
-			route, err := n.AdminAPI().Route(w.t.Context(), addr)
+			route, err := n.AdminAPI().ExplainDNS(w.t.Context(), addr)
 			return err == nil && route.By == "learned" && route.Region == to.Host.Region
 		})
 	}

@@ -29,7 +29,7 @@ var DevApp = App{"dev", "dev-secret", wire.AppIDOf("dev-secret").String()}
 // IssueToken issues a token for a user through the admin API.
 func (a App) IssueToken(t *testing.T, n *Node, user string) string {
 	t.Helper()
-	token, err := n.AdminAPI().MintToken(t.Context(), a.ID, admin.TestToken{User: user})
+	token, err := n.AdminAPI().MintToken(t.Context(), a.ID, admin.TokenRequest{User: user})
 	Check(t, err)
 	return token.Token
 }

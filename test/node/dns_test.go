@@ -82,7 +82,7 @@ func checkDNSFollowsReadiness(t *testing.T, profile string) {
 			t.Errorf("%s directs unknown clients to %v, want itself", c.IP, got)
 		}
 	}
-	route, err := nodes[0].AdminAPI().At("n2").Route(t.Context(), netip.MustParseAddr("10.1.2.3"))
+	route, err := nodes[0].AdminAPI().ForNode("n2").ExplainDNS(t.Context(), netip.MustParseAddr("10.1.2.3"))
 	if err != nil || !slices.Equal(route.Nodes, []string{"n3"}) || route.Network.String() != "10.0.0.0/8" || !strings.Contains(route.Why[0], "--dns-region") {
 		t.Errorf("route of 10.1.2.3 = %+v, %v", route, err)
 	}

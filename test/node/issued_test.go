@@ -32,9 +32,9 @@ func TestAppIssuesItsOwnTokens(t *testing.T) {
 	testenv.NeedTools(t, "node")
 	nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
 	operator := nodes[0].AdminAPI()
-	made, err := operator.CreateApp(t.Context(), admin.CreateApp{})
+	made, err := operator.CreateApp(t.Context(), admin.CreateAppRequest{})
 	harness.Check(t, err)
-	added, err := operator.AddSecret(t.Context(), made.ID, admin.AddSecret{})
+	added, err := operator.AddSecret(t.Context(), made.ID, admin.AddSecretRequest{})
 	harness.Check(t, err)
 	issue := func(secret string) string {
 		token, err := sdk.IssueToken(sdk.Secret(secret), sdk.UserToken{App: made.ID, User: "ann", Data: map[string]int{"team": 1}})

@@ -34,7 +34,7 @@ func TestRoomsAnswerAfterADevelopmentNodeRestarts(t *testing.T) {
 func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		c, a := harness.NewServe(t, "--apps", "listed", "--grace", "3s", "--legacy-grace", "4s").Start(), harness.NewApp(kind)
-		created, err := c.AdminAPI().CreateApp(t.Context(), admin.CreateApp{Secret: a.Secret})
+		created, err := c.AdminAPI().CreateApp(t.Context(), admin.CreateAppRequest{Secret: a.Secret})
 		harness.Check(t, err)
 		attachBackends(t, c, 3, harness.Backend{App: a, Kind: kind})
 		players := joinPlayers(t, c, a, 24, createRooms(t, c, a, 12))

@@ -16,13 +16,13 @@ type client struct {
 	nodeKilled  bool   // whether the next disconnect is expected because the demo killed this client's node
 	gapReported bool
 
-	sent      int
-	replies   int    // replies received, excluding duplicates
-	handled   int    // messages that a backend has handled, in order
-	repeated  int    // messages that were handled a second time
-	lastReply int    // highest message number in any reply
-	backend   string // name of the backend that sent the latest reply
-	previous  int    // message number in the latest reply
+	sent         int
+	replies      int    // replies received, excluding duplicates
+	handled      int    // messages that a backend has handled, in order
+	repeated     int    // messages that were handled a second time
+	highestReply int    // highest message number in any reply
+	backend      string // name of the backend that sent the latest reply
+	latestReply  int    // message number in the latest reply
 }
 
 // countHandled records that a backend has handled a message of the form "CLIENT NUMBER".
@@ -52,18 +52,18 @@ func (c *client) countReply(data []byte) error {
 		return fmt.Errorf("client %d received unexpected reply %q", c.id, data)
 	}
 	switch {
-	case backend == c.backend && number <= c.previous:
-		return fmt.Errorf("replies out of order: client %d received reply %d after reply %d", c.id, number, c.previous)
-	case number > c.lastReply:
+	case backend == c.backend && number <= c.latestReply:
+		return fmt.Errorf("replies out of order: client %d received reply %d after reply %d", c.id, number, c.latestReply)
+	case number > c.highestReply:
 		c.replies++
-		c.lastReply = number
+		c.highestReply = number
 	}
-	c.backend, c.previous = backend, number
+	c.backend, c.latestReply = backend, number
 	return nil
 }
 
 func (d *demo) startClients(ctx context.Context) error {
-	api := sdk.API{URL: "http://" + d.nodes[0].Client, App: d.app()}
+	api := sdk.API{URL: "http://" + d.nodes[0].Client, App: d.appID()}
 	var rooms []string
 	for id := range d.Clients {
 		token, err := api.LoginAnonymous(ctx)
@@ -77,7 +77,7 @@ func (d *demo) startClients(ctx context.Context) error {
 			}
 			rooms = append(rooms, room)
 		}
-		if err := d.startClient(ctx, id, sdk.ClientConfig{App: d.app(), Room: rooms[id%d.Rooms], Token: token}); err != nil {
+		if err := d.startClient(ctx, id, sdk.ClientConfig{App: d.appID(), Room: rooms[id%d.Rooms], Token: token}); err != nil {
 			return err
 		}
 	}
@@ -85,20 +85,20 @@ func (d *demo) startClients(ctx context.Context) error {
 		return fmt.Errorf("wait for the first replies: %w", err)
 	}
 	d.printf("%d clients in %d rooms are each sending %v messages per second", d.Clients, d.Rooms, d.Rate)
-	d.status = time.Tick(time.Second)
+	d.statusTick = time.Tick(time.Second)
 	return nil
 }
 
 func (d *demo) startClient(ctx context.Context, id int, cfg sdk.ClientConfig) error {
 	c := &client{id: id}
-	d.locked(func() { d.clients = append(d.clients, c) })
+	d.withLock(func() { d.clients = append(d.clients, c) })
 	for i := range nodeCount {
 		cfg.Addrs = append(cfg.Addrs, "ws://"+d.nodes[(id+i)%nodeCount].Client)
 	}
 	cfg.InOrder = true
 	cfg.Log = slog.New(slog.DiscardHandler)
-	cfg.OnConnected = func(to sdk.Connected) { d.locked(func() { c.addr = to.Addr }) }
-	cfg.OnGap = func(sdk.Gap) { d.locked(func() { c.gapReported = true }) }
+	cfg.OnConnected = func(to sdk.Connected) { d.withLock(func() { c.addr = to.Addr }) }
+	cfg.OnGap = func(sdk.Gap) { d.withLock(func() { c.gapReported = true }) }
 	cfg.OnMessage = func(data []byte) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -135,7 +135,7 @@ func (d *demo) sendMessages(ctx context.Context, c *client, conn *sdk.Client) (e
 	return err
 }
 
-func (d *demo) locked(f func()) {
+func (d *demo) withLock(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f()

@@ -50,7 +50,7 @@ type demo struct {
 	Options
 	out        io.Writer
 	start      time.Time
-	status     <-chan time.Time // ticks when a status line is due
+	statusTick <-chan time.Time // ticks when a status line is due
 	fail       context.CancelCauseFunc
 	goroutines sync.WaitGroup
 	secret     string
@@ -94,16 +94,16 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 }
 
 func (d *demo) keepRunning(ctx context.Context) error {
-	d.printf("app %s keeps running until you press Ctrl-C", d.app())
-	d.locked(func() { d.stopped = false })
+	d.printf("app %s keeps running until you press Ctrl-C", d.appID())
+	d.withLock(func() { d.stopped = false })
 	if err := d.pause(ctx, math.MaxInt64); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
 }
 
-// app derives the app ID by hashing the app secret.
-func (d *demo) app() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.secret))) }
+// appID derives the app ID by hashing the app secret.
+func (d *demo) appID() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.secret))) }
 
 // crashBackend crashes the backend that hosts the first client's room.
 func (d *demo) crashBackend(ctx context.Context) error {
@@ -152,8 +152,8 @@ func (d *demo) killNode(ctx context.Context) error {
 }
 
 func (d *demo) summarize(ctx context.Context) error {
-	d.locked(func() { d.stopped = true })
-	if err := d.waitForClients(ctx, func(c *client) bool { return c.lastReply == c.sent }); err != nil {
+	d.withLock(func() { d.stopped = true })
+	if err := d.waitForClients(ctx, func(c *client) bool { return c.highestReply == c.sent }); err != nil {
 		return fmt.Errorf("wait for the last replies: %w", err)
 	}
 	var sent, handled, replies, repeated, unreported int
@@ -186,7 +186,7 @@ func (d *demo) waitForReplies(ctx context.Context, b *backend) (time.Duration, e
 	start := time.Now()
 	sent := make(map[*client]int)
 	d.eachClient(func(c *client) { sent[c] = c.sent })
-	err := d.waitForClients(ctx, func(c *client) bool { return c.lastReply > sent[c] && c.backend == b.name })
+	err := d.waitForClients(ctx, func(c *client) bool { return c.highestReply > sent[c] && c.backend == b.name })
 	return time.Since(start), err
 }
 
@@ -218,7 +218,7 @@ func (d *demo) pause(ctx context.Context, duration time.Duration) error {
 			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-d.status:
+		case <-d.statusTick:
 			var sent, replies int
 			d.eachClient(func(c *client) {
 				sent += c.sent

@@ -37,7 +37,7 @@ func TestCountReply(t *testing.T) {
 		{"never sent", "7 5 alpha", 0, true},
 		{"malformed", "7", 0, true},
 	} {
-		c := client{id: 7, sent: 4, lastReply: 2, previous: 2, backend: "alpha"}
+		c := client{id: 7, sent: 4, highestReply: 2, latestReply: 2, backend: "alpha"}
 		err := c.countReply([]byte(tt.reply))
 		if (err != nil) != tt.wantErr || c.replies != tt.replies {
 			t.Errorf("%s: got %+v, error %v", tt.name, c, err)
