@@ -312,7 +312,7 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 		w.join(secret, 7, "ann").leave()
 		var proposals atomic.Int32
 		committed := make(chan struct{})
-		w.placer.firm = func() {
+		w.placer.beforeConfirm = func() {
 			proposals.Add(1)
 			<-committed
 		}

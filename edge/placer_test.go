@@ -32,7 +32,7 @@ type fakePlacer struct {
 	node             wire.LeaseID
 	lastRoomID       wire.RoomID
 	preferredBackend wire.BackendID
-	firm             func() // when not nil, called before a row is made firm
+	beforeConfirm    func()
 
 	beforePlace, afterPlace func()
 
@@ -179,8 +179,8 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 }
 
 func (p *fakePlacer) Confirm(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
-	if p.firm != nil {
-		p.firm()
+	if p.beforeConfirm != nil {
+		p.beforeConfirm()
 	}
 	res := p.apply(&placement.Firm{App: app, Room: id, Epoch: epoch})
 	if p.loseReplies.Load() {

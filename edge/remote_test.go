@@ -26,7 +26,7 @@ func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 		})
 		checkReceived(t, "client", withoutFrames(ann.takeFrames(), "ack"), "registered; hi; ho")
 		if row, _ := w[1].r.env.Table.Lookup(wire.AppIDOf(secret), 7); row.Tentative {
-			t.Error("the row is not firm after the backend's first message")
+			t.Error("the row is not confirmed after the backend's first message")
 		}
 		ann.leave()
 		checkReceived(t, "backend", b.takeFrames(), "close 7 ann")

@@ -257,7 +257,7 @@ func TestCreateReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 		}
 		checkReceived(t, "legacy", legacy.takeFrames(), `new `+id.String()+` ann "map"`)
 		if row, ok := w.r.env.Table.Lookup(wire.AppIDOf(secret), id); !ok || row.Pending || row.Tentative {
-			t.Errorf("row %+v %v, want a firm one", row, ok)
+			t.Errorf("row %+v %v, want a confirmed row", row, ok)
 		}
 	})
 }

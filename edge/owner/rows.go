@@ -35,7 +35,7 @@ func (o *Owner) ConfirmRow(key room.Key, epoch wire.Epoch) {
 	o.mu.Lock()
 	delete(o.tentative, key)
 	o.mu.Unlock()
-	o.proposeOnce(proposal{"firm", key, epoch}, func(ctx context.Context) error {
+	o.proposeOnce(proposal{"confirm", key, epoch}, func(ctx context.Context) error {
 		return o.env.Placer.Confirm(ctx, key.App, key.ID, epoch)
 	})
 }
