@@ -37,7 +37,7 @@ func randomID(n int) string {
 	return string(out)
 }
 
-// sign derives the MAC and the name seed from the random part of an anonymous ID.
+// macAndSeed derives two values from the random part of an anonymous ID: the ID's MAC, and the seed for the user's name.
 func (p *Providers) sign(random string) (mac [anonymousMAC]byte, seed uint64) {
 	h := hmac.New(sha256.New, p.cfg.MACKey[:])
 	_, _ = h.Write([]byte("trunkline anonymous id 1\x00"))
@@ -57,8 +57,8 @@ func (p *Providers) newAnonymous(separator string) Identity {
 	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: nameFromSeed(seed, separator)}
 }
 
-// Anonymous returns the identity of an anonymous ID, and reports whether its MAC is valid. The name is derived from the ID,
-// so anonymous users need no storage.
+// LookupAnonymous returns the identity for an anonymous ID, and reports whether the ID's MAC is valid. The name is derived
+// from the ID, so anonymous users need no storage.
 func (p *Providers) Anonymous(id, separator string) (Identity, bool) {
 	if len(id) != anonymousRandom+anonymousMAC {
 		return Identity{}, false

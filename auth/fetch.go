@@ -3,7 +3,6 @@ package auth
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,8 +20,8 @@ const (
 	fetchTimeout = 5 * time.Second
 )
 
-// fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Only hosts in allowed may use
-// private addresses or plain HTTP. The address is checked at dial time, which prevents DNS rebinding.
+// fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Only the hosts in allowedHosts may
+// use private addresses or plain HTTP. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
 	allowed map[string]bool // keys have the form host:port
 	timeout time.Duration   // limits the total time to fetch one key set, including discovery
@@ -111,7 +110,7 @@ func isPrivate(ip netip.Addr) bool {
 func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	u, err := url.Parse(address)
 	if err != nil {
-		return nil, errors.New("parse issuer address: invalid URL")
+		return nil, fmt.Errorf("invalid issuer URL: %w", err)
 	}
 	host, port := strings.ToLower(u.Hostname()), u.Port()
 	if port == "" {
@@ -124,11 +123,11 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	if f.allowed[net.JoinHostPort(host, port)] {
 		client = f.listed
 	} else if u.Scheme != "https" {
-		return nil, errors.New("plain HTTP requires the host to be listed in --issuer-hosts")
+		return nil, fmt.Errorf("issuer host %q uses plain HTTP; use HTTPS, or add the host to --issuer-hosts", u.Host)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, errors.New("create request to issuer: invalid URL")
+		return nil, fmt.Errorf("create request to issuer: %w", err)
 	}
 	req.Header.Set("Accept", "application/json")
 	resp, err := client.Do(req)
@@ -137,19 +136,19 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("issuer returned unexpected HTTP status %d", resp.StatusCode)
+		return nil, fmt.Errorf("issuer %s returned HTTP status %d, want 200", u.Host, resp.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKeySet+1))
 	if err != nil {
 		return nil, err
 	}
 	if len(body) > maxKeySet {
-		return nil, fmt.Errorf("issuer's response exceeds %d bytes", maxKeySet)
+		return nil, fmt.Errorf("response from issuer %s exceeds %d bytes", u.Host, maxKeySet)
 	}
 	return body, nil
 }
 
-// keySet fetches an issuer's keys from address. If address is empty, keySet uses the URL in the issuer's discovery document.
+// fetchKeySet downloads an issuer's keys from address. An empty address selects the URL in the issuer's discovery document.
 func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
@@ -162,8 +161,14 @@ func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[strin
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
 		}
-		if json.Unmarshal(raw, &doc) != nil || doc.Issuer != issuer || checkURL(doc.JWKS) != nil {
-			return nil, errors.New("discovery document has the wrong issuer or no jwks_uri; check the issuer URL in the login configuration")
+		if err := json.Unmarshal(raw, &doc); err != nil {
+			return nil, fmt.Errorf("parse the discovery document: %w", err)
+		}
+		if doc.Issuer != issuer {
+			return nil, fmt.Errorf("discovery document names issuer %q, want %q; correct the issuer URL in the login configuration", doc.Issuer, issuer)
+		}
+		if err := checkURL(doc.JWKS); err != nil {
+			return nil, fmt.Errorf("invalid jwks_uri in the discovery document: %w", err)
 		}
 		address = doc.JWKS
 	}

@@ -2,7 +2,7 @@ package auth
 
 import "time"
 
-// The built-in login types. The type of a custom OIDC login is its configured name.
+// These are the built-in login types. A custom OIDC login uses its configured name as its type.
 const (
 	TypeAnonymous = "anonymous"
 	TypeNickname  = "nickname"
@@ -26,6 +26,6 @@ type Verified struct {
 	Room string
 	// Data is optional JSON for the backend, at most 1 KiB. The caller must not modify it.
 	Data []byte
-	// Expires is the expiry time, without leeway.
+	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time
 }

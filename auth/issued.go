@@ -11,10 +11,9 @@ import (
 
 const (
 	maxRoom = 64
-	// maxData is the maximum size of a token's data claim.
 	maxData = 1 << 10
-	// maxCachedData is the maximum size of the data claim of a cached token. It bounds the cache's memory use. Tokens with
-	// more data are verified on every use.
+	// maxCachedData bounds the cache's memory use. A token with a larger data claim bypasses the cache and is verified on
+	// every use.
 	maxCachedData = 128
 )
 
@@ -38,7 +37,7 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 	return keys[last], nil
 }
 
-// stillValid reports whether the signing key of a cached token is still trusted.
+// trustsSigningKey reports whether the key that signed a cached token is still a current node key or app key.
 func (t *Tokens) stillValid(e *cached) bool {
 	if e.kid != "" {
 		key, ok := t.cfg.Public(e.kid)

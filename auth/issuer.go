@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	keysFresh        = time.Hour      // age at which a key set is refreshed
+	keysFresh        = time.Hour      // a key set is refetched after this time
 	keysUsable       = 24 * time.Hour // how long a key set stays in use while refreshes fail
 	fetchEvery       = time.Minute    // minimum interval between fetches from one issuer
 	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
 	fetchesPerS      = 10             // maximum number of key fetches per second, across all issuers
-	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in issuers.allow
+	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in allowApp
 	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )
 
-// source describes the issuer of a login method: the accepted iss and aud claims, and the URL of the key set. If keys is
-// empty, the URL comes from OIDC discovery.
+// issuerConfig describes the issuer of a login method: the accepted iss and aud claims, and the URL of the key set. If
+// keysURL is empty, the URL comes from OIDC discovery.
 type source struct {
 	app      string
 	names    []string
@@ -44,7 +44,7 @@ type issuer struct {
 	fetching  chan struct{} // closed when the current fetch ends; nil when idle
 }
 
-// issuers caches the key sets of a bounded number of issuers.
+// issuerCache holds the key sets of up to maxCachedIssuers issuers, and verifies ID tokens with those keys.
 type issuers struct {
 	clock   func() time.Time
 	log     *slog.Logger
@@ -144,7 +144,7 @@ func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (
 	return &c, nil
 }
 
-// acceptable reports whether the issuer, audience, subject and lifetime are valid.
+// validClaims reports whether the token's issuer and audience match src, and its subject and lifetime are within the limits.
 func (s *issuers) acceptable(c *idClaims, src source) bool {
 	if !slices.Contains(src.names, c.Issuer) || c.Subject == "" || len(c.Subject) > maxID-33 {
 		return false
@@ -230,8 +230,8 @@ func (s *issuers) refresh(ctx context.Context, is *issuer, src source) {
 	is.fetching = nil
 }
 
-// allow reports whether the app's rate limit permits another fetch or another new issuer. Without the limit, one app could
-// evict the issuers of other apps and use up the shared fetch rate.
+// allowApp reports whether the app's rate limit permits another fetch or another new issuer. Without the limit, one app
+// could evict the issuers of other apps and use up the shared fetch rate.
 func (s *issuers) allow(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -254,8 +254,7 @@ func (s *issuers) knows(src source) bool {
 	return s.known[src.name()] != nil
 }
 
-// issuer returns the cache entry for src, and creates it if needed. If the cache is full, the least recently used entry is
-// evicted.
+// getOrAdd returns the cache entry for src. Adding an entry to a full cache evicts the least recently used entry.
 func (s *issuers) issuer(src source) *issuer {
 	name := src.name()
 	s.mu.Lock()

@@ -476,7 +476,7 @@ func TestIssuerInUseIsNotForgotten(t *testing.T) {
 	}
 }
 
-// One app's backends add 20 issuers per second. Logins of other apps must still work.
+// An app that adds 20 issuers per second must not block the logins of other apps.
 func TestAppWithNewIssuersStopsNoOther(t *testing.T) {
 	provider := newTestIssuer(t)
 	rig := newProviderRig(t, provider)
@@ -496,7 +496,7 @@ func TestAppWithNewIssuersStopsNoOther(t *testing.T) {
 	}
 }
 
-// A small cache would make most logins wait for a fetch, and fetches are limited to 10 per second.
+// The cache must hold 1,000 issuers. Fetches are limited to 10 per second, so a small cache would fail many logins.
 func TestIssuersOfManyAppsAreRemembered(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	var first [1000]*issuer

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/big"
 )
 
@@ -39,7 +40,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 		Keys []jwk `json:"keys"`
 	}
 	if err := json.Unmarshal(raw, &set); err != nil {
-		return nil, errors.New("parse key set: invalid JSON")
+		return nil, fmt.Errorf("parse key set: %w", err)
 	}
 	keys := make(map[string]issuerKey)
 	for i := range set.Keys[:min(len(set.Keys), maxKeys)] {
@@ -57,7 +58,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	return keys, nil
 }
 
-// key decodes k and reports whether it is a supported public key. An RSA key defaults to RS256, and may specify RS384, RS512
+// publicKey decodes k and reports whether the key is supported. An RSA key defaults to RS256, and may specify RS384, RS512
 // or PS256. For other key types, the curve determines the algorithm.
 func (k *jwk) key() (issuerKey, bool) {
 	var key issuerKey

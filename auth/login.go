@@ -15,11 +15,12 @@ const (
 	maxSeparator   = 16
 	maxIssuers     = 64
 	maxClients     = 64
+	maxURLLen      = 1024
 )
 
 // LoginConfig lists the login methods of an app. The zero value enables anonymous and nickname logins.
 type LoginConfig struct {
-	// Configured reports whether the configuration names any login method, including an unsupported one.
+	// Configured is true if the configuration names any login method, even an unsupported method.
 	Configured          bool
 	Anonymous, Nickname bool
 	// Separator joins the words of an anonymous name.
@@ -90,7 +91,7 @@ func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 		return LoginConfig{}, nil
 	}
 	if len(raw) > maxLoginConfig {
-		return LoginConfig{}, fmt.Errorf("parse login configuration: %d bytes exceed the limit of %d", len(raw), maxLoginConfig)
+		return LoginConfig{}, fmt.Errorf("parse login configuration: size is %d bytes, limit is %d", len(raw), maxLoginConfig)
 	}
 	var in rawLogin
 	if err := json.Unmarshal(raw, &in); err != nil {
@@ -135,7 +136,7 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 		ClientID json.RawMessage `json:"clientId"`
 	}
 	if json.Unmarshal(raw, &g) != nil {
-		c.ignore(`google: not an object like {"clientId": "..."}`)
+		c.ignore(`google: expected an object such as {"clientId": "..."}`)
 		return
 	}
 	clients, err := parseClients(g.ClientID)
@@ -146,7 +147,7 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 	c.Google = clients
 }
 
-// parseClients reads one client ID or a list of them.
+// parseClientIDs accepts either a JSON string or an array of strings.
 func parseClients(raw json.RawMessage) ([]string, error) {
 	var one string
 	var many []string
@@ -155,8 +156,11 @@ func parseClients(raw json.RawMessage) ([]string, error) {
 	} else if json.Unmarshal(raw, &many) != nil {
 		return nil, errors.New("clientId must be a string or a list of strings")
 	}
-	if len(many) == 0 || len(many) > maxClients || slices.Contains(many, "") {
-		return nil, fmt.Errorf("clientId must have 1 to %d non-empty entries", maxClients)
+	if len(many) == 0 || len(many) > maxClients {
+		return nil, fmt.Errorf("clientId has %d entries, want 1 to %d", len(many), maxClients)
+	}
+	if slices.Contains(many, "") {
+		return nil, errors.New("clientId contains an empty string")
 	}
 	return many, nil
 }
@@ -215,13 +219,21 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	return OIDCLogin{Issuer: in.Issuer, Audience: clients, JWKS: in.JWKS}, nil
 }
 
-// checkURL accepts absolute HTTP and HTTPS URLs without user or fragment. The fetcher decides whether a host may use plain
-// HTTP.
+// checkURL accepts absolute HTTP and HTTPS URLs without credentials or a fragment. Its errors omit the URL, which may
+// contain a password. The fetcher decides later whether a host may use plain HTTP.
 func checkURL(s string) error {
 	u, err := url.Parse(s)
-	if err != nil || len(s) > 1024 || u.Host == "" || u.User != nil || u.Fragment != "" || u.Opaque != "" ||
-		u.Scheme != "https" && u.Scheme != "http" {
-		return errors.New("must be an HTTP or HTTPS URL of at most 1024 bytes, without user or fragment")
+	switch {
+	case len(s) > maxURLLen:
+		return fmt.Errorf("URL has %d bytes, limit is %d", len(s), maxURLLen)
+	case err != nil, u.Host == "", u.Opaque != "":
+		return errors.New("URL must have the form https://HOST/PATH")
+	case u.Scheme != "https" && u.Scheme != "http":
+		return fmt.Errorf("URL has scheme %q, want https or http", u.Scheme)
+	case u.User != nil:
+		return errors.New("URL must not contain a user name or password")
+	case u.Fragment != "":
+		return errors.New("URL must not contain a #fragment")
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Errors returned by Login.
+// Login returns these errors.
 var (
 	ErrLoginDisabled = errors.New("login method is disabled for this app")
 	// ErrCredential means that the nickname or the ID token is invalid.
@@ -63,8 +63,11 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.MACKey == ([32]byte{}) {
 		return nil, errors.New("auth: ProvidersConfig.MACKey is required")
 	}
-	if cfg.Clock == nil || cfg.Log == nil {
-		return nil, errors.New("auth: ProvidersConfig.Clock and Log are required")
+	if cfg.Clock == nil {
+		return nil, errors.New("auth: ProvidersConfig.Clock is required")
+	}
+	if cfg.Log == nil {
+		return nil, errors.New("auth: ProvidersConfig.Log is required")
 	}
 	if cfg.GoogleKeys == "" {
 		cfg.GoogleKeys = googleKeys
@@ -74,11 +77,11 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 
 // LoginRequest is one attempt to log in.
 type LoginRequest struct {
-	// App is the app's ID.
+	// App is the ID of the app to log in to. Key fetches are rate-limited per app.
 	App string
 	// Method is anonymous, nickname, google or the name of a custom issuer.
 	Method string
-	// Config is the app's login configuration.
+	// Config lists the login methods that the app allows.
 	Config LoginConfig
 	// Nickname is the requested display name. If it is empty, the user gets a random name.
 	Nickname string
@@ -128,7 +131,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	if err != nil {
 		return Identity{}, err
 	}
-	// Two issuers may use the same subject, so prefix the user ID with the issuer's name to keep it unique.
+	// Two issuers may use the same subject. Prefixing the issuer's name keeps user IDs unique.
 	return c.identity(r.Method, r.Method+":"), nil
 }
 
@@ -140,8 +143,8 @@ func (p *Providers) nickname(name string) (Identity, error) {
 	}
 	id := Identity{Type: TypeNickname, ID: randomID(nicknameRandom), Name: name}
 	if name == "" {
-		_, draw := p.sign(id.ID)
-		id.Name = nameFromSeed(draw, Separator)
+		_, seed := p.sign(id.ID)
+		id.Name = nameFromSeed(seed, Separator)
 	}
 	return id, nil
 }

@@ -33,7 +33,7 @@ const (
 type Config struct {
 	// Issuer is the cluster's name, used as the iss claim of every token. Required.
 	Issuer string
-	// KeyID is the kid of Private, at most 128 bytes. See [KeyID]. Required.
+	// KeyID identifies the signing key in each token's kid header. It has at most 128 bytes. Required.
 	KeyID string
 	// Private is the signing key. Required.
 	Private ed25519.PrivateKey
@@ -58,11 +58,15 @@ func (c *Config) complete() error {
 	case c.Issuer == "":
 		return errors.New("auth: Config.Issuer is required")
 	case c.KeyID == "" || len(c.KeyID) > maxKeyID:
-		return fmt.Errorf("auth: Config.KeyID must be 1 to %d bytes", maxKeyID)
+		return fmt.Errorf("auth: Config.KeyID has %d bytes, want 1 to %d", len(c.KeyID), maxKeyID)
 	case len(c.Private) != ed25519.PrivateKeySize:
 		return errors.New("auth: Config.Private must be an Ed25519 private key")
-	case c.Clock == nil || c.Public == nil || c.AppKeys == nil:
-		return errors.New("auth: Config.Clock, Public and AppKeys are required")
+	case c.Clock == nil:
+		return errors.New("auth: Config.Clock is required")
+	case c.Public == nil:
+		return errors.New("auth: Config.Public is required")
+	case c.AppKeys == nil:
+		return errors.New("auth: Config.AppKeys is required")
 	}
 	if c.TTL == 0 {
 		c.TTL = DefaultTTL
@@ -73,8 +77,13 @@ func (c *Config) complete() error {
 	if c.CacheSize == 0 {
 		c.CacheSize = defaultCache
 	}
-	if c.TTL < time.Second || c.MaxTTL < c.TTL || c.CacheSize < 0 {
-		return errors.New("auth: Config.TTL must be between 1s and MaxTTL, and CacheSize must not be negative")
+	switch {
+	case c.TTL < time.Second:
+		return fmt.Errorf("auth: Config.TTL is %v, want at least 1s", c.TTL)
+	case c.MaxTTL < c.TTL:
+		return fmt.Errorf("auth: Config.TTL (%v) exceeds Config.MaxTTL (%v)", c.TTL, c.MaxTTL)
+	case c.CacheSize < 0:
+		return fmt.Errorf("auth: Config.CacheSize must not be negative, got %d", c.CacheSize)
 	}
 	return nil
 }
@@ -82,7 +91,7 @@ func (c *Config) complete() error {
 // Refusal is the reason why a token was rejected. It contains no part of the token.
 type Refusal uint8
 
-// The reasons for rejecting a token.
+// Verify rejects a token for one of these reasons.
 const (
 	RefusedSize      Refusal = iota // the token is empty or larger than MaxToken
 	RefusedMalformed                // the token has invalid syntax or an unknown critical header
@@ -140,8 +149,11 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if !isAppID(app) {
 		return "", errors.New("mint token: app ID must be 64 lowercase hexadecimal digits")
 	}
-	if id.ID == "" || len(id.ID) > maxID || len(id.Name) > maxName {
-		return "", fmt.Errorf("mint token: user ID must be 1 to %d bytes, and the name must be at most %d bytes", maxID, maxName)
+	if id.ID == "" || len(id.ID) > maxID {
+		return "", fmt.Errorf("mint token: user ID has %d bytes, want 1 to %d", len(id.ID), maxID)
+	}
+	if len(id.Name) > maxName {
+		return "", fmt.Errorf("mint token: user name has %d bytes, limit is %d", len(id.Name), maxName)
 	}
 	now := t.cfg.Clock()
 	b := make([]byte, 0, 2048)
@@ -170,7 +182,7 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 	t.cache.put(sha256.Sum256(token), e)
 }
 
-// payload returns the claims as ASCII JSON whose base64 and base64url encodings are identical (see appendText).
+// encodeClaims returns the claims as ASCII JSON. The result encodes identically in base64 and base64url (see appendText).
 func (t *Tokens) payload(app string, id Identity, now time.Time) []byte {
 	p := make([]byte, 0, 1024)
 	p = append(p, '{')
@@ -203,7 +215,7 @@ type claims struct {
 	key ed25519.PublicKey // the key that verified the token
 }
 
-// verified returns the claims, and reports whether they are complete and within the limits.
+// validate converts the claims to a Verified, and reports whether they are complete and within the size limits.
 func (c *claims) verified() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
@@ -264,8 +276,8 @@ func (t *Tokens) recheckCached(sum [32]byte, e *cached) (Verified, error) {
 	return e.verified, nil
 }
 
-// key returns the public key that must verify a token: a node's key if the iss claim names this cluster, and otherwise an
-// app's key. It ignores the jku, x5u, x5c and jwk headers.
+// verificationKey returns a node's public key if the token's iss claim names this cluster, and an app's public key
+// otherwise. It ignores the jku, x5u, x5c and jwk headers, which an attacker controls.
 func (t *Tokens) key(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	if c.Issuer != t.cfg.Issuer {

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fill creates n firm rows with random IDs on three backends, and returns the IDs.
+// fillRooms creates n confirmed rooms with random IDs on three backends, and returns the IDs.
 func fill(t testing.TB, w *fixture, n int) []wire.RoomID {
 	node := w.lease()
 	var insts []wire.BackendID

@@ -29,8 +29,8 @@ func (c *Candidate) load() uint64 {
 	return max(uint64(c.Reported), uint64(c.Rows+c.Pending)*1000/capacity)
 }
 
-// less reports whether c is a better choice than d. It compares their load, then the exact ratio of rooms to capacity, and
-// finally prefers the older backend.
+// betterThan reports whether c has a lower utilization than d. Ties go to the lower ratio of rooms to capacity, and then to
+// the older backend.
 func (c *Candidate) less(d *Candidate) bool {
 	if a, b := c.load(), d.load(); a != b {
 		return a < b
@@ -44,11 +44,11 @@ func (c *Candidate) less(d *Candidate) bool {
 
 // Inputs holds the candidate backends and the preferences for placing one room.
 type Inputs struct {
-	Candidates []Candidate    // reordered by Choose
+	Candidates []Candidate    // Choose reorders this slice
 	Region     string         // preferred region, if any
 	Taint      string         // name of a backend to use only as a last resort
-	Avoid      wire.BackendID // backend to avoid, unless only the Taint backend remains
-	Random     uint64         // selects the two candidates to compare
+	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
+	Random     uint64         // random number that selects the two candidates to compare
 }
 
 // Choose selects a backend for a room deterministically. It excludes draining backends, and returns ErrNoBackend if none
@@ -88,7 +88,7 @@ func keep(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	return cs[:n]
 }
 
-// prefer is like keep, but returns all of cs if no candidate satisfies want.
+// filterOrAll is like filter, but returns all of cs if no candidate satisfies want.
 func prefer(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	if kept := keep(cs, want); len(kept) > 0 {
 		return kept

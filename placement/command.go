@@ -13,7 +13,7 @@ type Command interface {
 // Kind identifies the type of a command in a log entry. The values are stored on disk, so they must never be reused.
 type Kind uint8
 
-// The kinds of commands.
+// Each Kind identifies the command type of the same name.
 const (
 	KindForm       Kind = 1
 	KindOpenLease  Kind = 2
@@ -48,7 +48,7 @@ const (
 // Outcome is the status of an applied command.
 type Outcome uint8
 
-// The outcomes of commands.
+// Done means success. Every other outcome gives the reason why a command was not applied.
 const (
 	Done      Outcome = iota + 1
 	Stale             // the command's precondition does not hold
@@ -67,7 +67,7 @@ type Result struct {
 	Epoch   wire.Epoch     // new epoch after Create, Move or Claim
 	Backend wire.BackendID // backend that Register attached, or the conflicting backend
 	Gen     wire.Gen       // generation of Backend
-	Node    wire.LeaseID   // lease that OpenLease opened, or the holder's lease after Register or TakeLock
-	// Known is set by a Register that reattaches an existing backend, and by a Request that is a duplicate.
+	Node    wire.LeaseID   // the new lease after OpenLease, or the holder's lease after Register or TakeLock
+	// Known is true if a Register reattached an existing backend, or if a Request was a duplicate.
 	Known bool
 }

@@ -6,12 +6,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// SetApp creates an app on behalf of an operator, or replaces all secrets and settings of an existing app. The app is marked
-// as listed.
+// SetApp creates an app on behalf of an operator, or replaces all secrets and settings of an existing app. In both cases it
+// sets App.Listed.
 type SetApp struct {
 	App      wire.AppID
 	Expect   uint64   // expected App.Version, or 0 if the app is not listed yet
-	Secrets  []Secret // at least one, at most MaxSecrets
+	Secrets  []Secret // 1 to MaxSecrets entries
 	Settings AppSettings
 }
 

@@ -7,15 +7,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Register attaches a backend to a node. If a live backend has the same name and incarnation, that backend reattaches: it
-// keeps its rows and its Gen increases. Otherwise Register adds a backend whose ID is the entry's index. If the app is
-// unknown, Register creates it with App.Listed unset.
+// Register attaches a backend to a node. If a live backend has the same name and incarnation, that backend keeps its rows
+// and its Gen increases. Otherwise Register adds a backend, and uses the entry's index as the backend ID. If the app is
+// unknown, Register creates the app with App.Listed unset.
 type Register struct {
 	App         wire.AppID
-	Key         [32]byte // Secret.Key for a new unlisted app
+	Key         [32]byte // public token key, stored only if Register creates the app
 	BackendName string
 	Native      bool
-	Incarnation [16]byte // zero for legacy backends only
+	Incarnation [16]byte // random for a native backend, zero for a legacy backend
 	Region      string
 	Capacity    uint32
 	Login       json.RawMessage // stored without validation
@@ -95,7 +95,8 @@ func (g *Register) reattach(c *content, slot uint32) Result {
 	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node, Known: true}
 }
 
-// Gone records that a backend has ended. All its rows become free without being rewritten.
+// MarkGone records that a backend has ended, so that its rooms can move to other backends. The rows themselves are not
+// rewritten.
 type Gone struct {
 	Backend wire.BackendID
 	Gen     wire.Gen // must match the backend's current Gen
@@ -122,7 +123,7 @@ func (g *Gone) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// markGone marks the backend in slot as gone. The backend stays in the table while it has rows.
+// markGone removes the backend in slot from its app's live backends. The backend stays in the table while rows refer to it.
 func (c *content) markGone(slot uint32) {
 	backend := *c.backends.get(slot)
 	backend.Gone = true
@@ -139,8 +140,7 @@ func (c *content) markGone(slot uint32) {
 	c.dropIfUnused(slot)
 }
 
-// dropIfUnused removes the backend in slot if it is gone and has no rows. It then retires the backend's app if the app is
-// unused too.
+// dropIfUnused removes the backend in slot if the backend is gone and has no rows. This may also remove the backend's app.
 func (c *content) dropIfUnused(slot uint32) {
 	backend := c.backends.get(slot)
 	if !backend.Gone || c.rowsOf[slot] > 0 {

@@ -18,7 +18,6 @@ func (c *content) admit(id string, key [32]byte) (nodeRecord, Outcome) {
 	return rec, Done
 }
 
-// endNode ends all leases of a node.
 func (c *content) endNode(id string, at int64) {
 	c.endLeases(at, func(s *Lease) bool { return s.Node == id })
 }
@@ -100,10 +99,10 @@ func (u *Unbind) apply(c *content, _ uint64) Result {
 }
 
 // Recover starts a new generation of a cluster that may have lost recent entries. It ends all leases, which frees all rows.
-// New epochs exceed all earlier ones. The outcome is Stale unless the generation increases.
+// New epochs exceed all earlier epochs. The outcome is Stale unless the generation increases.
 type Recover struct {
 	Generation  uint32
-	Incarnation [16]byte // new, random and nonzero
+	Incarnation [16]byte // the cluster's new random ID, never zero
 	At          int64    // the proposer's Unix time
 }
 

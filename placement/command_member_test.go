@@ -116,7 +116,7 @@ func (w *fixture) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseI
 	return n, inst
 }
 
-// wantEnded checks that a lease has ended, its room is free, its key is retired and its requests are dropped.
+// wantEnded checks that a lease has ended. The lease's room must be free, its key retired and its requests dropped.
 func (w *fixture) wantEnded(id wire.LeaseID, room wire.RoomID, at int64) {
 	w.t.Helper()
 	if _, ok := w.table.Lease(id); ok {

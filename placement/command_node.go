@@ -40,7 +40,7 @@ func (f *Form) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// form sets the cluster's identity and seeds the row hash.
+// setIdentity stores the cluster's identity, and derives the seed of the row hash from macKey.
 func (c *content) form(cluster ClusterInfo, macKey [32]byte) {
 	c.cluster, c.macKey = cluster, macKey
 	c.seed = seed{
@@ -49,8 +49,8 @@ func (c *content) form(cluster ClusterInfo, macKey [32]byte) {
 	}
 }
 
-// OpenLease opens a node lease whose ID is the entry's index. Older leases of the node stay open. If the node has no pinned
-// key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has a different pinned key.
+// OpenLease opens a node lease, and uses the entry's index as the lease ID. Older leases of the node stay open. If the node
+// has no pinned key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has a different pinned key.
 type OpenLease struct {
 	NodeID string
 	Region string
@@ -122,10 +122,10 @@ func (e *EndLease) apply(c *content, _ uint64) Result {
 }
 
 // endLeases ends every lease that matches the predicate, with the effects described at [EndLease].
-func (c *content) endLeases(at int64, over func(*Lease) bool) {
+func (c *content) endLeases(at int64, match func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
 	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool {
-		if !over(&s) {
+		if !match(&s) {
 			return false
 		}
 		ended[s.ID] = true
@@ -188,8 +188,8 @@ func (p *PutKey) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// RemoveKey removes a token key whose lease has ended. The outcome is Stale if the key is unknown or its lease is still
-// open.
+// RemoveKey removes a token key after the lease that published it has ended. The outcome is Stale if the key is unknown or
+// the lease is still open.
 type RemoveKey struct{ ID string }
 
 func (*RemoveKey) Kind() Kind { return KindRemoveKey }

@@ -9,7 +9,7 @@ import (
 // Record is a named value that the nodes share, such as a certificate. The proposer encrypts Data, so logs and snapshots do
 // not reveal it. Data is shared and must not be changed.
 type Record struct {
-	Name    string // parts are separated by '/'
+	Name    string // slash-separated path
 	Version uint64 // index of the entry that wrote the record
 	Data    []byte
 }
@@ -108,7 +108,7 @@ func (l *TakeLock) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DropLock releases a lock. The outcome is Stale if the lease does not hold it.
+// DropLock releases a lock. The outcome is Stale unless Lease holds the lock.
 type DropLock struct {
 	Name  string
 	Lease wire.LeaseID

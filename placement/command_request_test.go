@@ -23,7 +23,7 @@ func known(t testing.TB, rs []Result) []Result {
 	return rs
 }
 
-// A duplicate returns the original results and changes nothing, even on another replica or after a restore.
+// A duplicate request returns the original results and changes nothing, even on another replica or after a restore.
 func TestRequestIsAppliedOnce(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()
@@ -148,7 +148,7 @@ func TestRequestWithoutALeaseIsStale(t *testing.T) {
 	}
 }
 
-// The table remembers the 128 highest request counters and rejects lower ones, regardless of their order of arrival.
+// The table remembers the 128 highest request counters and rejects lower counters, regardless of their order of arrival.
 func TestLastRequestsAreRemembered(t *testing.T) {
 	w := newFixture(t)
 	n := w.lease()
@@ -183,7 +183,8 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 	}
 }
 
-// Random insertions into requests must agree with a plain map, apart from evictions, and must stay within the size limits.
+// After random insertions, a requestLog must match a plain map, apart from evictions. It must also stay within its size
+// limits.
 func TestRequestsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		q, want := &requests{}, map[uint64]int{}

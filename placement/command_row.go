@@ -5,9 +5,9 @@ import "github.com/trunkline-edge/trunkline/wire"
 // Mode is the initial state of a row.
 type Mode uint8
 
-// The modes of a new row.
+// Create gives a new row one of these modes.
 const (
-	FirmRow      Mode = iota // the backend has the room
+	FirmRow      Mode = iota // the backend has confirmed that it has the room
 	PendingRow               // the room was created, but its backend has not accepted it yet
 	TentativeRow             // a client has asked for the room, which may not exist
 )
@@ -55,8 +55,8 @@ func (n *Create) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
-// Move assigns a room whose backend is gone to another backend. A pending or tentative row keeps that state. Row.Taint
-// records the old backend's name, unless the new backend has the same name.
+// Move reassigns a room after its backend is gone. A pending or tentative row keeps that state. Row.Taint records the old
+// backend's name, unless the new backend has the same name.
 type Move struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -108,7 +108,7 @@ func (c *content) moveRow(app wire.AppID, row storedRow, slot uint32, index uint
 	return row.epoch
 }
 
-// Firm records that the backend has the room. It clears the row's pending or tentative state.
+// Confirm records that the backend has accepted the room. It clears the row's pending or tentative state.
 type Firm struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -134,7 +134,7 @@ func (f *Firm) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Remove deletes a pending, tentative or free row. It succeeds if the row does not exist.
+// Remove deletes a row if the row is pending or tentative, or if its backend is gone. Removing a missing row succeeds.
 type Remove struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -220,8 +220,9 @@ func (u *Untaint) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Claim gives a room back to a native backend that still holds it in memory. The claim succeeds if the row is free and its
-// epoch equals Held. It also succeeds if the row is missing and Held belongs to an earlier cluster generation.
+// Claim gives a room back to a native backend that still has the room in memory. The claim succeeds if the row's backend is
+// gone and the row's epoch equals Held. It also succeeds if the row is missing and Held belongs to an earlier cluster
+// generation.
 type Claim struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -266,7 +267,7 @@ func appendKey(dst []byte, app wire.AppID, room wire.RoomID, epoch wire.Epoch) [
 	return appendU64(appendU64(append(dst, app[:]...), room), epoch)
 }
 
-// row returns an app and the row of one of its rooms. The app is nil if it is unknown.
+// findRow returns an app's entry and a room's row, and reports whether the row exists. The entry is nil for an unknown app.
 func (c *content) row(app wire.AppID, room wire.RoomID) (*appEntry, storedRow, bool) {
 	e := c.appIndex.find(app)
 	if e == nil {
@@ -297,7 +298,7 @@ func (c *content) dropRow(r storedRow) {
 	c.dropIfUnused(r.backend)
 }
 
-// liveSlot returns the slot of a backend that is not gone.
+// liveSlot returns a backend's slot. It returns false if the backend is unknown or gone.
 func (c *content) liveSlot(id wire.BackendID) (uint32, bool) {
 	slot, ok := c.byID[id]
 	if !ok || c.backends.get(slot).Gone {

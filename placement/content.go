@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// MaxBackends limits the backends of an app, including gone backends that still have rows.
+	// MaxBackends limits the backends of an app. A backend that has ended counts until its last row is moved or removed.
 	MaxBackends = 10_000
 
 	maxLeases = 4096
 	maxNodes  = 1 << 16
-	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts sweepIdle more
-	// apps than necessary, so that it rarely has to scan all apps.
+	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts idleEvictBatch
+	// extra apps, so that it rarely has to scan all apps.
 	maxIdle   = 4096
 	sweepIdle = 256
 )
@@ -37,7 +37,7 @@ func keyOf(i *Backend) backendKey {
 
 type nodeRecord struct {
 	number, boot uint32
-	key          [32]byte // zero until the node is bound
+	key          [32]byte // zero until the node's key is pinned
 	revoked      bool
 	region       string // region of the node's last lease
 	ended        int64  // see NodeInfo.Ended
@@ -48,8 +48,8 @@ type taintRef struct {
 	rows int
 }
 
-// content is the state of a Table. The fields appIndex, shards, backends and taints allow lock-free reads. The Table's lock
-// guards the rest.
+// tableState holds all data of a Table. The fields appIndex, shards, backends and taints allow lock-free reads. Table.mu
+// guards the other fields.
 type content struct {
 	shards   [shardCount]shard // comes first, so that no shard spans two cache lines
 	seed     seed
@@ -109,8 +109,8 @@ func (c *content) dropApp(e *appEntry) {
 	c.apps.drop(e.slot)
 }
 
-// retireIfUnused removes an unlisted app that has no backends or rows left. If the app has a login configuration and is not
-// being deleted, it is kept and marked as idle instead.
+// retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration is marked as
+// idle instead, so that logins keep working. An app that is being deleted is always removed.
 func (c *content) retireIfUnused(e *appEntry) {
 	switch {
 	case !e.idle() || e.idleSince != 0:
@@ -134,7 +134,6 @@ func (c *content) clearIdle(e *appEntry) {
 	}
 }
 
-// trimIdle evicts the apps that have been idle longest.
 func (c *content) trimIdle() {
 	var idle []*appEntry
 	for _, e := range c.apps.values() {
@@ -180,7 +179,7 @@ func (c *content) leaseIndex(id wire.LeaseID) int {
 	return slices.IndexFunc(c.leases, func(s Lease) bool { return s.ID == id })
 }
 
-// taint interns a backend name for Row.Taint. It increments the name's reference count and returns its slot.
+// retainTaint interns a backend name for Row.Taint. It increments the name's reference count and returns the name's slot.
 func (c *content) taint(backendName string) uint32 {
 	ref := c.taintOf[backendName]
 	if ref == nil {
@@ -192,7 +191,7 @@ func (c *content) taint(backendName string) uint32 {
 	return ref.slot
 }
 
-// untaint releases one reference to the backend name interned in slot.
+// releaseTaint undoes one retainTaint, and frees the slot when no row refers to the name.
 func (c *content) untaint(slot uint32) {
 	if slot == 0 {
 		return
@@ -215,8 +214,8 @@ type appEntry struct {
 
 	appData
 	rooms int
-	live  []uint32 // slots of its live backends, oldest first
-	gone  int      // backends that are gone and still have rows
+	live  []uint32 // slots of the app's live backends, oldest first
+	gone  int      // number of ended backends that still have rows
 }
 
 // appData is the part of an appEntry that snapshots store.

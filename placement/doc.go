@@ -6,9 +6,9 @@
 //
 // # Rows
 //
-// A row assigns a room to a backend under an epoch. The row of a newly created room is pending. If a client asks for a room
-// that the table does not know, the new row is tentative. Either kind becomes firm when the backend confirms that it has the
-// room. A row is free when its backend is gone.
+// A row assigns a room to a backend under an epoch. The row of a newly created room is pending. If a client asks for an
+// unknown room, the new row is tentative. Either kind becomes confirmed when the backend accepts the room. A row is free
+// when its backend is gone.
 //
 // A row's taint names the room's previous backend, which may hold a stale copy. Choose avoids that backend if it can.
 //
@@ -18,8 +18,8 @@
 // precondition as an Outcome. One entry assigns each room at most once, adds at most one backend and opens at most one
 // lease. The entry's index therefore serves as a unique epoch, backend ID and lease ID.
 //
-// The table never reassigns a room whose backend is live, and never skips an entry that it cannot decode. It rejects
-// oversized fields before allocating memory for them.
+// The table reassigns a room only after the room's backend is gone. An undecodable entry is an error and is never skipped.
+// Oversized fields are rejected before memory is allocated for them.
 //
 // # Reading
 //

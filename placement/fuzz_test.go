@@ -100,7 +100,7 @@ func sections(raw []byte) []byte {
 	return b
 }
 
-// unwrap is the inverse of sections for a valid snapshot.
+// fuzzInputFromSnapshot is the inverse of snapshotFromFuzzInput for a valid snapshot.
 func unwrap(snapshot []byte) (raw []byte) {
 	for b := snapshot[len(snapshotMagic)+1:]; len(b) > 0; {
 		n := int(binary.BigEndian.Uint32(b[1:]))
@@ -143,7 +143,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// exercise runs some operations that must not panic on any restored table.
+// checkUsable applies commands that release all rows and end all leases. They must work on any table that Restore accepts.
 func exercise(t *testing.T, table *Table) {
 	rooms := table.Rooms(appA, 0, 10)
 	cmds := []Command{&OpenLease{NodeID: "n9"}, &DeleteApp{App: appA}}
@@ -186,7 +186,7 @@ func exercise(t *testing.T, table *Table) {
 	}
 }
 
-// do applies the commands as one entry, unless the entry or its index would exceed a limit.
+// tryApply applies the commands as one entry. It returns false if the entry or its index would exceed a limit.
 func do(t *testing.T, table *Table, cmds []Command) bool {
 	entry := AppendEntry(nil, cmds...)
 	if len(entry) > MaxEntry || table.Index() == maxIndex {

@@ -82,7 +82,8 @@ func (d *appIndex) rebuild() {
 	d.places.Store(&places)
 }
 
-// remove marks an app as dead. Concurrent readers then discard the rows that they found under its slot.
+// remove turns an app's entry into a tombstone. Concurrent readers then discard any rows that they found under the app's
+// slot.
 func (d *appIndex) remove(e *appEntry) {
 	e.dead.Store(true)
 	d.live--

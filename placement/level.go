@@ -23,7 +23,7 @@ func CheckLevel(level, known uint16) error {
 		"install a newer version, or see docs/operations/upgrade.md", ErrLevel, level, known)
 }
 
-// Level returns the feature level of the table. It starts at 1 and never decreases.
+// Level returns the table's feature level, which starts at 1 and never decreases.
 func (t *Table) Level() uint16 {
 	c, done := t.view()
 	defer done()

@@ -159,7 +159,7 @@ func pick[T any](rt *rapid.T, name string, from []T, or T) T {
 	return rapid.SampledFrom(from).Draw(rt, name)
 }
 
-// command draws a command that is usually valid and sometimes stale.
+// drawCommand returns a random command that is usually valid and sometimes stale.
 func (m *machine) command(rt *rapid.T) Command {
 	app := rapid.SampledFrom([]wire.AppID{appA, appB}).Draw(rt, "app")
 	room := wire.RoomID(rapid.Uint64Range(0, 5).Draw(rt, "room"))
@@ -220,7 +220,6 @@ func (m *machine) command(rt *rapid.T) Command {
 	}
 }
 
-// nodeCommand draws a command that changes nodes or ends leases.
 func (m *machine) nodeCommand(rt *rapid.T, node string) Command {
 	key := [32]byte{rapid.Uint8Range(0, 2).Draw(rt, "key")}
 	switch rapid.IntRange(0, 7).Draw(rt, "node command") {
@@ -238,7 +237,6 @@ func (m *machine) nodeCommand(rt *rapid.T, node string) Command {
 	}
 }
 
-// recordCommand draws a command that changes records or locks.
 func (m *machine) recordCommand(rt *rapid.T, name string, lease wire.LeaseID) Command {
 	switch rapid.IntRange(0, 3).Draw(rt, "record command") {
 	case 0:

@@ -18,7 +18,7 @@ var (
 	ErrHeld         = errors.New("backend is already attached")
 	ErrNoApp        = errors.New("no such app")
 	ErrAppExists    = errors.New("the app already exists")
-	ErrFull         = errors.New("cannot store more items of this kind: table limit reached")
+	ErrFull         = errors.New("cluster table limit reached")
 	ErrUnknown      = errors.New("the change may or may not have been committed")
 	ErrStopped      = errors.New("the node has stopped")
 )
@@ -34,7 +34,6 @@ func (e *HeldError) Error() string {
 	return fmt.Sprintf("%v: backend %d is attached to node lease %d with gen %d", ErrHeld, e.Backend, e.Node, e.Gen)
 }
 
-// Unwrap returns ErrHeld.
 func (e *HeldError) Unwrap() error { return ErrHeld }
 
 // CreateRequest asks for a new room.
@@ -62,16 +61,16 @@ type PlaceRequest struct {
 // RegisterRequest is a backend's registration on a tunnel.
 type RegisterRequest struct {
 	App         wire.AppID
-	Key         [32]byte // Secret.Key of the backend's secret, used for unlisted apps
+	Key         [32]byte // public token key, stored only if the registration creates the app
 	BackendName string   // 1 to MaxBackendName bytes
 	Native      bool
-	Incarnation [16]byte // random for native backends, zero for legacy ones
+	Incarnation [16]byte // random for a native backend, zero for a legacy backend
 	Region      string
 	Capacity    uint32          // preferred number of rooms, or 0
 	Login       json.RawMessage // optional, at most MaxLogin bytes
 	Holds       []wire.Held     // rooms that a native backend has in memory
-	// Replace and ReplaceGen are the ID and Gen of a legacy backend whose dead tunnel this registration replaces. Native
-	// backends omit them, because the incarnation identifies the process.
+	// Replace and ReplaceGen identify a legacy backend that is reconnecting after its tunnel broke. Native backends omit
+	// both fields, because the incarnation identifies the process.
 	Replace    wire.BackendID
 	ReplaceGen wire.Gen
 }

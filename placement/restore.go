@@ -17,7 +17,7 @@ import (
 // ErrSnapshot is returned by Restore for a truncated, corrupt or unsupported snapshot.
 var ErrSnapshot = errors.New("invalid snapshot")
 
-// Restore verifies a snapshot and then replaces the table with it atomically. After an error the table is unchanged. After
+// Restore verifies a snapshot and then atomically replaces the table's state. After an error the table is unchanged. After
 // success, [Table.Changes] can no longer return earlier changes.
 func (t *Table) Restore(r io.Reader) error {
 	c, err := readSnapshot(r, t.known)
@@ -39,7 +39,7 @@ func snapshotError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrSnapshot, fmt.Sprintf(format, args...))
 }
 
-// restorer builds a table's content from a snapshot. Sections refer to apps, backends and taints by their position in the
+// restorer builds a tableState from a snapshot. Sections refer to apps, backends and taints by their position in the
 // snapshot.
 type restorer struct {
 	r        io.Reader
@@ -85,7 +85,7 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 		s.last = tag
 	}
 	if n, _ := io.ReadFull(r, magic[:1]); n > 0 {
-		return nil, snapshotError("trailing bytes")
+		return nil, snapshotError("trailing bytes after the last section")
 	}
 	return s.c, nil
 }
@@ -116,7 +116,7 @@ func (s *restorer) next() (byte, []byte, error) {
 	return head[0], payload, nil
 }
 
-// readSection decodes one section. Sections are ordered by tag, and a list may span several of them.
+// readSection decodes one section. Sections are ordered by tag, and a long list may span several sections.
 func (s *restorer) readSection(tag byte, in *reader) error {
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.last || tag == s.last && !list || tag > sectionEnd || s.last == 0 && tag != sectionHead {
@@ -233,8 +233,13 @@ func (s *restorer) readBackend(in *reader) error {
 	i.App = e.id
 	_, twice := s.c.byID[i.ID]
 	_, taken := s.c.byName[keyOf(i)]
-	if twice || taken && !i.Gone || len(e.live)+e.gone >= MaxBackends {
-		return snapshotError("duplicate backend %d", i.ID)
+	switch {
+	case twice:
+		return snapshotError("duplicate backend ID %d", i.ID)
+	case taken && !i.Gone:
+		return snapshotError("backend %d has the same name and incarnation as another live backend", i.ID)
+	case len(e.live)+e.gone >= MaxBackends:
+		return snapshotError("app %s has more than %d backends", e.id, MaxBackends)
 	}
 	slot := s.c.addBackend(i)
 	if i.Gone {
@@ -270,8 +275,11 @@ func (s *restorer) readRow(in *reader) error {
 		return snapshotError("duplicate room %s", r.room)
 	}
 	b := s.c.backends.get(r.backend)
-	if b.App != e.id || r.epoch == 0 || r.epoch.Index() > s.c.index || r.epoch.Generation() > s.c.cluster.Generation {
-		return snapshotError("row of room %s contradicts its app, backend or epoch", r.room)
+	if b.App != e.id {
+		return snapshotError("room %s is assigned to backend %d of another app", r.room, b.ID)
+	}
+	if r.epoch == 0 || r.epoch.Index() > s.c.index || r.epoch.Generation() > s.c.cluster.Generation {
+		return snapshotError("room %s has invalid epoch %#x", r.room, r.epoch)
 	}
 	if taint > 0 {
 		r.taint = s.c.taint(s.taints[taint-1])

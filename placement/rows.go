@@ -45,15 +45,15 @@ type storedRow struct {
 // block is an open-addressing hash table without pointers. Rows are arranged in groups of 8. A row is stored in the group
 // that its hash selects, or in the next group with space.
 //
-// Each group has one word in marks, with one byte per row. That byte comes from the row's hash, or is 0 for an empty
-// position. The marks fit in the CPU cache, so a search usually loads only the matching row from memory.
+// Each group has one word in fingerprints, with one byte per row. That byte comes from the row's hash, or is 0 for an empty
+// position. The fingerprints fit in the CPU cache, so a search usually loads only the matching row from memory.
 type block struct {
 	marks []uint64
 	rows  []uint64
 }
 
 func newBlock(groups int) *block {
-	words := make([]uint64, groups*(groupRows*rowWords+1)) // rows come first, so that none spans two cache lines
+	words := make([]uint64, groups*(groupRows*rowWords+1)) // rows come first, so that no row spans two cache lines
 	n := groups * groupRows * rowWords
 	return &block{rows: words[:n:n], marks: words[n:]}
 }
@@ -67,7 +67,7 @@ type shard struct {
 	shared  bool // a snapshot references the block, so the writer must copy it before writing
 }
 
-// seed keys the row hash. Clients choose room IDs, and could otherwise overload one shard.
+// hashSeed is the secret key of the row hash. Without it, clients could choose room IDs that all land in one shard.
 type seed struct{ a, b uint64 }
 
 // hash mixes a room ID with a prefix of the app ID. All nodes compute the same hash, which keeps their snapshots identical.
@@ -165,7 +165,7 @@ func (b *block) each(f func(storedRow)) {
 	}
 }
 
-// peek reads a row without a lock. The result is valid only if unchangedSince(version) holds afterwards.
+// readOptimistic reads a row without a lock. The result is valid only if unchangedSince(version) returns true afterwards.
 func (s *shard) peek(hash uint64, app uint32, room wire.RoomID) (row storedRow, ok bool, version uint64) {
 	version = s.version.Load()
 	if b := s.block.Load(); b != nil && version&1 == 0 {
@@ -179,14 +179,14 @@ func (s *shard) unchangedSince(version uint64) bool {
 	return version&1 == 0 && s.version.Load() == version
 }
 
-// yield lets a preempted writer finish after a reader has retried several times.
+// yieldToWriter lets a preempted writer run once a reader has retried several times.
 func yield(try int) {
 	if try >= 16 {
 		runtime.Gosched()
 	}
 }
 
-// get returns a row. Only the writer may call it.
+// get reads a row without checking the sequence lock, so only the writer may call get.
 func (s *shard) get(hash uint64, app uint32, room wire.RoomID) (storedRow, bool) {
 	b := s.block.Load()
 	if b == nil {
@@ -212,8 +212,8 @@ func (s *shard) put(c *content, r storedRow) {
 	s.version.Add(1)
 }
 
-// remove deletes a row. A search stops at the first group with an empty position, so remove fills the hole with any row that
-// had overflowed past this group.
+// remove deletes a row. A search stops at the first group with an empty position. To keep later rows reachable, remove fills
+// the hole with a row that overflowed past this group.
 func (s *shard) remove(c *content, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
@@ -239,7 +239,7 @@ func (s *shard) remove(c *content, gone storedRow) {
 	}
 }
 
-// findOverflowed returns the position of a later row whose probe sequence passes through group.
+// findOverflowed returns the position of a row that was stored in a later group because the given group was full.
 func (b *block) findOverflowed(c *content, group int) (place int, ok bool) {
 	n := len(b.marks)
 	for g := (group + 1) % n; g != group; g = (g + 1) % n {

@@ -46,7 +46,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot is an immutable view of the table at one index. Writing it does not block the table.
+// Snapshot is an immutable view of the table at one index. The table can apply entries while a snapshot is being written.
 type Snapshot struct {
 	Index uint64
 
@@ -55,9 +55,9 @@ type Snapshot struct {
 	leases   []Lease
 	nodes    map[string]nodeRecord
 	keys     []Key
-	apps     []frozenApp // by slot
-	backends []*Backend  // by slot
-	taints   []*string   // by slot
+	apps     []frozenApp // indexed by slot
+	backends []*Backend  // indexed by slot
+	taints   []*string   // indexed by slot
 	blocks   [shardCount]*block
 	rows     int
 	requests []frozenRequests // oldest lease first
@@ -179,7 +179,7 @@ func order(n int, used func(int) bool, compare func(a, b int) int) (slots []int,
 	return slots, place
 }
 
-// perSection limits the items per section, and thus the size of the buffer.
+// maxSectionItems bounds the size of the buffer that holds one section.
 const perSection = 1024
 
 func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
@@ -338,7 +338,7 @@ func (c *content) freezeRequests() []frozenRequests {
 
 // writeRequests writes one section for each lease that has requests:
 //
-//	u64 lease | u64 highest forgotten counter | u16 n | n times: u64 counter, u64 epoch, u32 length, results
+//	u64 lease | u64 highest evicted counter | u16 n | n times: u64 counter, u64 epoch, u32 length, results
 func (s *Snapshot) writeRequests(o *sectionWriter) {
 	for _, q := range s.requests {
 		b := appendU64(appendU64(o.buffer(), q.lease), q.forgotten)

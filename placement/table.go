@@ -22,7 +22,7 @@ const maxIndex = 1<<40 - 1
 // Table is one replica of the cluster's state. Only one goroutine may call Apply and Restore. All other methods are safe for
 // concurrent use.
 type Table struct {
-	content atomic.Pointer[content] // only Restore replaces it
+	content atomic.Pointer[content] // replaced only by Restore
 	index   atomic.Uint64
 	known   uint16 // highest supported feature level
 
@@ -71,8 +71,8 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	return dst, nil
 }
 
-// advance makes index visible to readers. It returns the channel that Changed handed out, or nil. The caller must close that
-// channel after releasing t.mu.
+// publishIndex makes index visible to readers. It returns the channel on which callers of Changed wait, or nil. The caller
+// must close that channel after releasing t.mu.
 func (t *Table) advance(index uint64) chan struct{} {
 	t.index.Store(index)
 	woken := t.changed
@@ -123,7 +123,7 @@ func (t *Table) Changes(since uint64, dst []Change) (changes []Change, ok bool) 
 	return t.history.after(since, dst)
 }
 
-// view acquires the read lock. It returns the content and the unlock function.
+// readLock locks t.mu for reading, and returns the table's state and the unlock function.
 func (t *Table) view() (*content, func()) {
 	t.mu.RLock()
 	return t.content.Load(), t.mu.RUnlock
@@ -325,7 +325,7 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 	case len(entry) == 0:
 		return nil, fmt.Errorf("%w: entry is empty", ErrEntry)
 	case entry[0] != entryVersion:
-		return nil, fmt.Errorf("%w: unsupported version %d, want %d: run the Trunkline version that wrote the data directory", ErrEntry, entry[0], entryVersion)
+		return nil, fmt.Errorf("%w: unsupported version %d, want %d; run the Trunkline version that wrote the data directory", ErrEntry, entry[0], entryVersion)
 	}
 	var commands []Command
 	for b := entry[1:]; len(b) > 0; {
@@ -351,7 +351,7 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 	return commands, nil
 }
 
-// reader decodes fields from b. After a missing or invalid field it sets bad and returns zero values.
+// reader decodes fields from b. After a missing or invalid field, failed is true and all reads return zero values.
 type reader struct {
 	b   []byte
 	bad bool
@@ -397,7 +397,7 @@ func (r *reader) u64() uint64 {
 	return 0
 }
 
-// upTo reads a byte whose value must not exceed limit.
+// u8AtMost reads one byte, and marks the reader as failed if the value exceeds limit.
 func (r *reader) upTo(limit uint8) uint8 {
 	v := r.u8()
 	if v > limit {

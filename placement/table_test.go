@@ -26,7 +26,6 @@ func newFixture(t testing.TB) *fixture {
 	return w
 }
 
-// do applies the commands as one entry.
 func (w *fixture) do(cmds ...Command) []Result {
 	w.t.Helper()
 	w.index++

@@ -17,11 +17,11 @@ type Row struct {
 	Gen     wire.Gen // increases each time the backend reattaches
 	Native  bool     // the backend speaks the native protocol
 	Pending bool     // the room was created, but its backend has not accepted it yet
-	// Tentative means that a client has asked for the room, and the backend has not confirmed that it exists.
+	// Tentative means that a client has asked for the room, and the backend has yet to confirm that the room exists.
 	Tentative bool
 	// Free means that the backend is gone and the room can be placed again. Backend and Epoch describe the last assignment.
 	Free bool
-	// Taint is the name of a previous backend that may still hold a stale copy of the room, or empty.
+	// Taint names a previous backend that may still hold a stale copy of the room. It is empty if there is no such backend.
 	Taint string
 }
 
@@ -37,7 +37,7 @@ type Backend struct {
 	Node        wire.LeaseID
 	Gen         wire.Gen // starts at 1 and increases each time the backend reattaches
 	Draining    bool     // the backend gets no new rooms
-	Gone        bool     // the backend has ended, and its rows are free
+	Gone        bool     // the backend has ended, so its rooms can move
 	Rows        int      // number of assigned rooms
 	Login       json.RawMessage
 }
@@ -64,7 +64,7 @@ type NodeInfo struct {
 	Key     [32]byte
 	Revoked bool // the node is banned until Unbind
 	Region  string
-	// Ended is the Unix time at which the node last lost a lease, or 0. Another lease may be open.
+	// Ended is the Unix time at which a lease of the node last ended, or 0. The node may still have another open lease.
 	Ended int64
 }
 
@@ -96,7 +96,7 @@ type Key struct {
 // Switch is a boolean setting that can defer to the node's default.
 type Switch uint8
 
-// The values of a Switch.
+// Default uses the node's setting. On and Off override that setting.
 const (
 	Default Switch = iota
 	On
@@ -110,7 +110,7 @@ type AppSettings struct {
 	MaxMessage  uint32 // maximum size of a client message, capped by the node's limit
 	MaxConns    uint32 // maximum client connections per node
 	Greeting    bool   // send a CONNECTED frame to each legacy backend that registers
-	URLTokens   Switch // allows tokens in the URL (protocol revision E)
+	URLTokens   Switch // whether legacy clients may pass their token in the URL
 	PinnedLogin json.RawMessage
 }
 
@@ -130,8 +130,8 @@ func SecretOf(secret string) Secret {
 type App struct {
 	ID       wire.AppID
 	Listed   bool     // created by an operator, rather than by a backend's registration
-	Version  uint64   // index of the entry that last changed its secrets or settings
-	Secrets  []Secret // an unlisted app has one secret, whose hash is the app ID
+	Version  uint64   // index of the entry that last changed the app's secrets or settings
+	Secrets  []Secret // an unlisted app has a single secret, which hashes to the app ID
 	Settings AppSettings
 	MaxRooms int // Settings.MaxRooms or the default
 	Rooms    int
@@ -157,12 +157,12 @@ type Room struct {
 // ChangeKind is the type of a Change. It determines which of the fields App, Room and Backend are set.
 type ChangeKind uint8
 
-// The kinds of changes.
+// Table.Changes reports these kinds of change.
 const (
 	RowChanged     ChangeKind = iota + 1 // a room was created, moved or confirmed
 	RowRemoved                           // a room was removed
 	BackendChanged                       // a backend registered, reattached or changed its drain state
-	BackendLeft                          // a backend is gone, and its rows are free
+	BackendLeft                          // a backend has ended, so its rooms can move
 	AppChanged                           // an app was created or updated
 	AppRemoved                           // an app was removed
 	NodesChanged                         // a lease opened or ended, or a node was bound, unbound or revoked
@@ -180,7 +180,7 @@ type Change struct {
 
 // These constants limit the size of entries and of the table. Apply rejects a whole entry if one of its fields is too long.
 const (
-	MaxEntry        = 256 << 10 // bytes of one entry
+	MaxEntry        = 256 << 10 // maximum size of a log entry, in bytes
 	MaxBackendName  = 256
 	MaxRegion       = 64
 	MaxNodeID       = 128
@@ -193,9 +193,9 @@ const (
 	DefaultMaxRooms = 1_000_000
 
 	MaxRecordName  = 255
-	MaxRecord      = 16 << 10 // bytes of one record's data
+	MaxRecord      = 16 << 10 // maximum size of one record's data, in bytes
 	MaxRecords     = 1024
-	MaxRecordBytes = 4 << 20 // names and data of all records
+	MaxRecordBytes = 4 << 20 // maximum total size of all record names and data
 	MaxLocks       = 1024
 
 	maxRooms = 1 << 40

@@ -18,7 +18,7 @@ func (c *content) backend(slot uint32) Backend {
 	return backend
 }
 
-// Backend returns a backend by ID. A gone backend stays in the table while it has rows.
+// Backend returns a backend by ID. A backend that has ended stays in the table while it has rows.
 func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	c, done := t.view()
 	defer done()
@@ -113,8 +113,8 @@ func (t *Table) Deleting() []App {
 	return t.apps(func(e *appEntry) bool { return e.deleting })
 }
 
-// Owner returns the listed app that has a secret with the given SHA-256 hash. The hash may come from an unauthenticated
-// peer, so Owner checks every secret and uses constant-time comparisons.
+// AppBySecret returns the listed app that has a secret with the given SHA-256 hash. The hash may come from an
+// unauthenticated peer, so AppBySecret compares every secret in constant time.
 func (t *Table) Owner(hash [32]byte) (app wire.AppID, ok bool) {
 	c, done := t.view()
 	defer done()
@@ -260,7 +260,7 @@ type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
 }
 
-// Stats returns the table's current counts. Backends counts the live backends, and Gone counts the gone backends that still
+// Stats returns the table's current counts. Stats.Backends counts live backends. Stats.Gone counts ended backends that still
 // have rows.
 func (t *Table) Stats() Stats {
 	c, done := t.view()

@@ -252,7 +252,7 @@ func appendField(dst, b []byte) []byte {
 	return append(dst, b...)
 }
 
-// reader reads fields from the front of b. After a short read it returns zero values, and end returns an error.
+// reader reads fields from the front of b. After a short read, all reads return zero values and finish returns ErrShort.
 type reader struct {
 	b     []byte
 	short bool

@@ -9,7 +9,7 @@ type Code uint16
 // Reconnect is a client's reconnect policy after a close code.
 type Reconnect string
 
-// The reconnect policies. A client reconnects with the same room and token.
+// These policies determine when and where a client reconnects. The client keeps its room and token.
 const (
 	ReconnectNever     Reconnect = "never"
 	ReconnectNow       Reconnect = "now"       // reconnect immediately to the same node
@@ -42,7 +42,7 @@ const (
 	CodeTakenOver       Code = 4503
 )
 
-// codeNone means that a connection ended without a code. It is never sent.
+// codeAbnormal means that a connection ended without a close code. This code is never sent.
 const codeNone Code = 1006
 
 // CodeInfo describes a close code.
@@ -90,7 +90,7 @@ func (c Code) info() *CodeInfo {
 	return nil
 }
 
-// Reason returns the default close reason. It is never empty, because some clients display only the reason.
+// Reason returns the default close reason. The result is never empty, because some clients display only the reason.
 func (c Code) Reason() string {
 	if i := c.info(); i != nil {
 		return i.Reason

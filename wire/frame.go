@@ -23,13 +23,13 @@ const (
 	maxHolds    = MaxFragment / 16 // maximum number of rooms in one Hold frame
 )
 
-// Errors returned by Decode and SplitFrame. The caller must close the connection after any of them.
+// Decode and SplitFrame return these errors. The caller must then close the connection.
 var (
 	ErrShort    = errors.New("frame is truncated")
 	ErrTrailing = errors.New("frame has trailing bytes")
 	ErrType     = errors.New("frame has an unknown type")
 	ErrFlags    = errors.New("frame has invalid flags for its type")
-	ErrTooBig   = errors.New("frame or one of its fields is too big")
+	ErrTooBig   = errors.New("frame or field exceeds its size limit")
 	ErrField    = errors.New("frame has an invalid field value")
 )
 
@@ -38,7 +38,7 @@ var (
 type Frame struct {
 	Type    Type
 	Flags   Flags
-	Channel uint32 // the session on this connection; 0 is the connection itself, or a client's only session
+	Channel uint32 // identifies a session; 0 means the connection itself, or a client's only session
 	Seq     uint64 // sequence number; Broadcast and NewRoom use it only to match fragments
 	Room    RoomID
 	Epoch   Epoch
@@ -251,7 +251,7 @@ func ClipReason[S ~string | ~[]byte](s S) S {
 	return s[:n]
 }
 
-// field is a set of frame fields. Fields are encoded in the order of these constants.
+// fieldSet is a bit mask of frame fields. Fields are encoded in the order of the constants below.
 type field uint16
 
 const (

@@ -119,7 +119,7 @@ func TestGoldenFrames(t *testing.T) {
 			if err != nil || n != len(want) {
 				t.Fatalf("split: %d bytes, %v", n, err)
 			}
-			f := Frame{Channel: 99, Size: 99, User: []byte("old"), Code: 99} // Decode must overwrite these
+			f := Frame{Channel: 99, Size: 99, User: []byte("old"), Code: 99} // Decode must overwrite these stale values
 			if err := f.Decode(body); err != nil {
 				t.Fatalf("decode: %v", err)
 			}

@@ -62,7 +62,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// FuzzHandshake covers the hello, the bodies and the text forms of IDs.
+// FuzzHandshake checks that hellos, frame bodies and IDs survive a round trip, and that parsing them uses bounded memory.
 func FuzzHandshake(f *testing.F) {
 	for _, g := range goldenBodies {
 		f.Add(unhex(g.hex))
@@ -109,7 +109,7 @@ func checkIDs(t *testing.T, s string) {
 		alphabet = false
 	}
 	want, ok := new(big.Int), false
-	if alphabet { // skip other input, because math/big would allocate for it
+	if alphabet { // math/big would allocate needlessly for input with invalid digits
 		want, ok = want.SetString(s, 36)
 	}
 	if ok = ok && want.IsUint64(); ok != (err == nil) {

@@ -127,7 +127,7 @@ type LeaseID uint64
 // BackendID identifies a backend by the index of the log entry that registered it. IDs are never reused.
 type BackendID uint64
 
-// Gen is a backend's generation: the number of tunnels that it has had. It increases with each reconnect.
+// Gen is a backend's generation. It starts at 1 and increases each time the backend reconnects.
 type Gen uint32
 
 // Epoch identifies one assignment of a room to a backend. The upper 24 bits are the cluster generation, and the lower 40 are

@@ -21,7 +21,7 @@ func TestGoldenFramesForOtherLanguages(t *testing.T) {
 	}
 	var all []golden
 	for _, g := range goldens {
-		if g.frame.Type != Connect && g.frame.Type != Connected { // covered by the bodies below
+		if g.frame.Type != Connect && g.frame.Type != Connected { // the next loop adds these two types with their bodies
 			all = append(all, golden{g.name, fieldsByName(&g.frame), fmt.Sprintf("%x", unhex(g.hex))})
 		}
 	}

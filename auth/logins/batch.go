@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Formats, with sizes in bytes:
+// Stores exchange batches and cursors in these formats. Sizes are in bytes.
 //
 //	batch   "TKL1" | CRC-32C of the records (4) | records
 //	record  app (32) | ID length (1) | ID | type length (1) | type | name length (2) | name | seen (8)
@@ -24,22 +24,22 @@ const (
 
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errBatch   = errors.New("login batch is truncated, corrupt or from another version")
+	errBatch   = errors.New("invalid login batch")
 )
 
 // Export returns up to 700 logins written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
 // another store, Export starts at the oldest login. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
-	lineage := s.back.storeID()
+	storeID := s.back.storeID()
 	var seq uint64
-	if len(cursor) == cursorLength && [16]byte(cursor[:16]) == lineage {
+	if len(cursor) == cursorLength && [16]byte(cursor[:16]) == storeID {
 		seq = binary.BigEndian.Uint64(cursor[16:])
 	}
 	records, reached, err := s.back.since(seq, exportMax)
 	if err != nil {
 		return nil, nil, fmt.Errorf("export logins: %w", err)
 	}
-	next = binary.BigEndian.AppendUint64(lineage[:], reached)
+	next = binary.BigEndian.AppendUint64(storeID[:], reached)
 	if len(records) == 0 {
 		return nil, next, nil
 	}
@@ -86,20 +86,23 @@ func (s *Store) Import(batch []byte) (changed int, err error) {
 }
 
 func decodeBatch(b []byte) ([]record, error) {
-	if len(b) < batchHead || len(b) > importMax || string(b[:len(batchMagic)]) != batchMagic {
-		return nil, errBatch
+	if len(b) < batchHead || len(b) > importMax {
+		return nil, fmt.Errorf("%w: size is %d bytes, want %d to %d", errBatch, len(b), batchHead, importMax)
+	}
+	if magic := b[:len(batchMagic)]; string(magic) != batchMagic {
+		return nil, fmt.Errorf("%w: unsupported format %q, want %q", errBatch, magic, batchMagic)
 	}
 	sum := binary.BigEndian.Uint32(b[len(batchMagic):])
 	b = b[batchHead:]
 	if crc32.Checksum(b, castagnoli) != sum {
-		return nil, errBatch
+		return nil, fmt.Errorf("%w: checksum mismatch", errBatch)
 	}
 	var out []record
 	for len(b) > 0 {
 		var r record
 		var ok bool
 		if b, ok = decodeRecord(&r, b); !ok || !r.valid() {
-			return nil, errBatch
+			return nil, fmt.Errorf("%w: record %d is malformed", errBatch, len(out))
 		}
 		out = append(out, r)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/panics"
 )
 
-// The buckets of the file. All numbers are big-endian.
+// The file has the following buckets. All numbers are big-endian.
 //
 //	meta     "version" -> 1, "lineage" -> store ID (16)
 //	logins   app (32) | ID -> sequence number (8) | seen (8) | type length (1) | type | name
@@ -78,7 +78,7 @@ func (b *bolt) open() (err error) {
 		OpenFile:     func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
 	})
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
-		panic(err) // b.recovered handles this like bbolt's own panics on corruption
+		panic(err) // recoverCorrupt handles this like bbolt's own panics on corruption
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func (b *bolt) view(f func(*bbolt.Tx) error) (err error) {
 	return b.db.View(f)
 }
 
-// recovered converts bbolt's panic on a corrupt file into an error. It also renames the file. After a restart, the node then
+// recoverCorrupt converts bbolt's panic on a corrupt file into an error, and renames the file. After a restart, the node
 // creates an empty store and copies the logins from its peers.
 func (b *bolt) recovered(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
@@ -185,7 +185,7 @@ func (b *bolt) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.evictOldest(tx, 2*changed) // evict twice as many logins as were written, because pages fragment
+		return b.evictOldest(tx, 2*changed) // evicting twice as many logins as were written compensates for fragmented pages
 	})
 	return changed, err
 }
@@ -301,8 +301,8 @@ func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error)
 	return removed, nil
 }
 
-// oldLogins scans up to sweepBatch logins, starting at the key from. It returns the expired logins and the key at which to
-// continue. At the end of the bucket, next is nil.
+// findExpired scans up to sweepBatch logins, starting at the given key. It returns the expired logins and the key at which
+// to continue. At the end of the bucket, next is nil.
 func oldLogins(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()
 	k, v := c.Seek(from)

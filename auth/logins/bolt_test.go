@@ -44,7 +44,7 @@ func TestFileIsBounded(t *testing.T) {
 	})
 }
 
-// The file holds only names, and other nodes have copies. Corruption must therefore not prevent a restart.
+// A corrupt file must not prevent a restart, because the file holds only user names that other nodes also have.
 func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "logins.db")
 	s := open(t, path, newClock())

@@ -28,15 +28,13 @@ const (
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
 	maxPeer        = 128
-	// maxFollowed is the maximum number of peers whose cursors are saved. After a restart, the store copies all logins again
+	// maxSavedCursors limits the number of peers with a saved cursor. After a restart, the store copies all logins again
 	// from any peer beyond this limit.
 	maxFollowed = 4096
 )
 
 // ErrPeerJoining is returned by Peer.Poll while the peer is still joining the cluster. Follow retries without a warning.
 var ErrPeerJoining = errors.New("peer is still joining the cluster")
-
-var errResponse = errors.New("peer sent a truncated or incompatible login batch")
 
 // ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to 10 s
 // for a change.
@@ -66,7 +64,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// watch returns a channel that is closed at the next change.
+// nextChange returns a channel that is closed when the store next writes or imports a login.
 func (s *Store) watch() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,7 +155,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 		return nil, err
 	}
 	if len(answer) < cursorLength {
-		return nil, errResponse
+		return nil, fmt.Errorf("login poll response has %d bytes, want at least %d", len(answer), cursorLength)
 	}
 	next, batch := slices.Clone(answer[:cursorLength]), answer[cursorLength:]
 	if len(batch) > 0 {

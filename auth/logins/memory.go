@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxMemory is the maximum number of logins in memory. The oldest are evicted first.
+// maxMemoryLogins limits an in-memory store. At the limit, the least recently changed login is evicted.
 const maxMemory = 1 << 20
 
 // sequencedRecord is a record with the sequence number of its last change.
@@ -25,7 +25,7 @@ type memory struct {
 
 	mu    sync.RWMutex
 	seq   uint64
-	order *list.List // of *sequencedRecord, oldest first
+	order *list.List // holds *sequencedRecord values, oldest first
 	byKey map[key]*list.Element
 	byID  map[string][][32]byte
 	peers map[string][]byte // replication cursor of each peer
@@ -81,7 +81,7 @@ func (m *memory) write(records []record) (changed int, err error) {
 	return changed, nil
 }
 
-// worthWriting reports whether r should overwrite old. If only the login time has changed, the record is rewritten at most
+// shouldOverwrite reports whether r should replace old. To save writes, a change to only the login time is stored at most
 // once a day.
 func worthWriting(old, r *record) bool {
 	if !r.newer(old) {

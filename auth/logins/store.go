@@ -12,6 +12,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -59,7 +60,7 @@ func (r *record) identity() auth.Identity {
 	return auth.Identity{Type: r.kind, ID: r.id, Name: r.name}
 }
 
-// newer reports whether r replaces old. Ties in time are broken by content, so that all stores agree.
+// newerThan orders two records by login time. Ties are broken by content, so that all stores keep the same record.
 func (r *record) newer(old *record) bool {
 	if r.seen != old.seen {
 		return r.seen > old.seen
@@ -67,12 +68,13 @@ func (r *record) newer(old *record) bool {
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
 
-// storage holds the records that a Store has written. It is implemented by memory and bolt.
+// storage holds the records that a Store has written. It is implemented by memoryStorage and boltStorage.
 type storage interface {
 	// write merges the records, keeping the newer record for each key. It returns the number of changed records.
 	write(records []record) (changed int, err error)
 	get(k key) (record, bool)
-	// owners returns up to two apps that have a user with this ID.
+	// appsWithUser returns the apps that have a user with this ID. It stops at two, which is enough to detect an ambiguous
+	// ID.
 	owners(id string) [][32]byte
 	// since returns up to max records changed after seq, oldest first, and the last sequence number read.
 	since(seq uint64, max int) ([]record, uint64, error)
@@ -94,7 +96,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	queued  queue // logins that Run has yet to write
-	writing queue // logins that flush has taken from queued and is writing
+	writing queue // logins that flush is currently writing
 	closed  bool
 	changed chan struct{} // closed at the next change; nil without waiters
 
@@ -106,8 +108,13 @@ func Open(path string, cfg Config) (*Store, error) {
 	if cfg.Retention == 0 {
 		cfg.Retention = DefaultRetention
 	}
-	if cfg.Retention < time.Hour || cfg.Clock == nil || cfg.Log == nil {
-		return nil, errors.New("open login store: Clock and Log are required, and Retention must be at least 1h")
+	switch {
+	case cfg.Retention < time.Hour:
+		return nil, fmt.Errorf("open login store: Config.Retention is %v, want at least 1h", cfg.Retention)
+	case cfg.Clock == nil:
+		return nil, errors.New("open login store: Config.Clock is required")
+	case cfg.Log == nil:
+		return nil, errors.New("open login store: Config.Log is required")
 	}
 	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), queued: newQueue(), writing: newQueue()}
 	if path == "" {

@@ -30,7 +30,7 @@ var ErrFirst = errors.New("client handshake: malformed first message")
 // First is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.
 type First struct {
 	Revision byte   // 'A', 'B' or 'C'
-	Token    []byte // aliases the message
+	Token    []byte // aliases the parser's input
 	Create   bool   // the client creates a room; set only in revision B
 	State    wire.RoomID
 }
@@ -91,8 +91,11 @@ func ParseConnect(b []byte) (Connect, error) {
 	if len(b) > MaxConnect {
 		return Connect{}, ErrTooBig
 	}
-	if !utf8.Valid(b) || tooDeep(b) {
-		return Connect{}, fmt.Errorf("%w: JSON is not UTF-8 or is nested too deeply", ErrFirst)
+	if !utf8.Valid(b) {
+		return Connect{}, fmt.Errorf("%w: JSON is not valid UTF-8", ErrFirst)
+	}
+	if tooDeep(b) {
+		return Connect{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrFirst, maxDepth)
 	}
 	var c Connect
 	if err := json.Unmarshal(b, &c); err != nil {
@@ -104,7 +107,7 @@ func ParseConnect(b []byte) (Connect, error) {
 	return c, nil
 }
 
-// Append appends the message as the TypeScript client writes it.
+// Append appends the message to dst, with the same bytes that Hathora's TypeScript client sends.
 func (c Connect) Append(dst []byte) ([]byte, error) {
 	b, err := json.Marshal(c)
 	if err != nil {

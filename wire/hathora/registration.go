@@ -48,7 +48,7 @@ type RegistrationScanner struct {
 // quoting tracks whether a JSON scanner is inside a string.
 type quoting struct{ inString, escaped bool }
 
-// structural consumes the next byte and reports whether it is outside a string.
+// outsideString advances the state by one byte, and reports whether that byte lies outside all JSON strings.
 func (q *quoting) structural(c byte) bool {
 	switch {
 	case q.escaped:
@@ -64,7 +64,6 @@ func (q *quoting) structural(c byte) bool {
 	return false
 }
 
-// tooDeep reports whether the JSON is nested deeper than maxDepth.
 func tooDeep(text []byte) bool {
 	var q quoting
 	depth := 0
@@ -112,7 +111,7 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 	return 0, nil
 }
 
-// ScanRegistration scans b with a new RegistrationScanner.
+// ScanRegistration returns the size of the registration at the start of b, or 0 if the registration is incomplete.
 func ScanRegistration(b []byte) (n int, err error) {
 	var s RegistrationScanner
 	return s.Scan(b)
@@ -127,7 +126,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 		return Registration{}, fmt.Errorf("%w: JSON is not UTF-8", ErrRegistration)
 	}
 	if tooDeep(text) {
-		return Registration{}, fmt.Errorf("%w: JSON is nested too deeply", ErrRegistration)
+		return Registration{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrRegistration, maxDepth)
 	}
 	var r Registration
 	if err := json.Unmarshal(text, &r); err != nil {

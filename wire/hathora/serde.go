@@ -15,7 +15,7 @@ var (
 	ErrShort    = errors.New("frame is truncated")
 	ErrTrailing = errors.New("frame has trailing bytes")
 	ErrType     = errors.New("frame has an unknown type")
-	ErrTooBig   = errors.New("frame or one of its fields is too big")
+	ErrTooBig   = errors.New("frame or field exceeds its size limit")
 )
 
 // AppendUVarint appends v to dst in bin-serde's UVarint encoding. It panics if v exceeds MaxUVarint.
@@ -50,8 +50,8 @@ func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(AppendUVarint(dst, uint64(len(s))), s...)
 }
 
-// String decodes the length-prefixed string at the start of b. The result aliases b, and n is the encoded size, or 0 if b is
-// incomplete. If the length exceeds max, String returns ErrTooBig without waiting for the remaining bytes.
+// ParseString decodes the length-prefixed string at the start of b. The result aliases b. n is the encoded size, or 0 if b
+// is incomplete. If the length exceeds max, ParseString returns ErrTooBig without waiting for the remaining bytes.
 func String(b []byte, max int) (s []byte, n int, err error) {
 	size, k, err := UVarint(b)
 	if k == 0 {

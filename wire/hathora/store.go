@@ -58,7 +58,8 @@ func AppendMessage(dst []byte, state wire.RoomID, user string, data []byte) []by
 	return appendStore(dst, Message, state, user, data)
 }
 
-// AppendConnected appends CONNECTED. Only server-sdk 0.5.0 supports it, and older versions crash.
+// AppendConnected appends CONNECTED. Only server-sdk 0.5.0 supports this frame, and older versions crash when they receive
+// it.
 func AppendConnected(dst []byte, appID string) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, Connected)
