@@ -38,7 +38,7 @@ func randomID(n int) string {
 }
 
 // macAndSeed derives two values from the random part of an anonymous ID: the ID's MAC, and the seed for the user's name.
-func (p *Providers) sign(random string) (mac [anonymousMAC]byte, seed uint64) {
+func (p *Providers) macAndSeed(random string) (mac [anonymousMAC]byte, seed uint64) {
 	h := hmac.New(sha256.New, p.cfg.MACKey[:])
 	_, _ = h.Write([]byte("trunkline anonymous id 1\x00"))
 	_, _ = h.Write([]byte(random))
@@ -53,17 +53,17 @@ func (p *Providers) sign(random string) (mac [anonymousMAC]byte, seed uint64) {
 
 func (p *Providers) newAnonymous(separator string) Identity {
 	random := randomID(anonymousRandom)
-	mac, seed := p.sign(random)
+	mac, seed := p.macAndSeed(random)
 	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: nameFromSeed(seed, separator)}
 }
 
 // LookupAnonymous returns the identity for an anonymous ID, and reports whether the ID's MAC is valid. The name is derived
 // from the ID, so anonymous users need no storage.
-func (p *Providers) Anonymous(id, separator string) (Identity, bool) {
+func (p *Providers) LookupAnonymous(id, separator string) (Identity, bool) {
 	if len(id) != anonymousRandom+anonymousMAC {
 		return Identity{}, false
 	}
-	mac, seed := p.sign(id[:anonymousRandom])
+	mac, seed := p.macAndSeed(id[:anonymousRandom])
 	if subtle.ConstantTimeCompare(mac[:], []byte(id[anonymousRandom:])) != 1 {
 		return Identity{}, false
 	}

@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// cached holds the claims of a token and the public key that verified it.
-type cached struct {
+// cachedToken holds the claims of a token and the public key that verified it.
+type cachedToken struct {
 	verified Verified
 	kid      string
 	key      [ed25519.PublicKeySize]byte
 }
 
-type slot struct {
+type cacheSlot struct {
 	sum  [32]byte
 	used bool // the entry was read since the last eviction scan
-	cached
+	cachedToken
 }
 
 // tokenCache is a bounded cache of verified tokens, keyed by SHA-256. It evicts with the CLOCK algorithm.
@@ -24,7 +24,7 @@ type tokenCache struct {
 
 	mu    sync.Mutex
 	index map[[32]byte]int
-	slots []slot
+	slots []cacheSlot
 	hand  int
 }
 
@@ -32,18 +32,18 @@ func newTokenCache(max int) *tokenCache {
 	return &tokenCache{max: max, index: make(map[[32]byte]int)}
 }
 
-func (c *tokenCache) get(sum [32]byte) (cached, bool) {
+func (c *tokenCache) get(sum [32]byte) (cachedToken, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i, ok := c.index[sum]
 	if !ok {
-		return cached{}, false
+		return cachedToken{}, false
 	}
 	c.slots[i].used = true
-	return c.slots[i].cached, true
+	return c.slots[i].cachedToken, true
 }
 
-func (c *tokenCache) put(sum [32]byte, e cached) {
+func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.index[sum]; ok {
@@ -51,7 +51,7 @@ func (c *tokenCache) put(sum [32]byte, e cached) {
 	}
 	if len(c.slots) < c.max {
 		c.index[sum] = len(c.slots)
-		c.slots = append(c.slots, slot{sum: sum, cached: e})
+		c.slots = append(c.slots, cacheSlot{sum: sum, cachedToken: e})
 		return
 	}
 	for c.slots[c.hand].used {
@@ -59,7 +59,7 @@ func (c *tokenCache) put(sum [32]byte, e cached) {
 		c.hand = (c.hand + 1) % len(c.slots)
 	}
 	delete(c.index, c.slots[c.hand].sum)
-	c.slots[c.hand] = slot{sum: sum, cached: e}
+	c.slots[c.hand] = cacheSlot{sum: sum, cachedToken: e}
 	c.index[sum] = c.hand
 	c.hand = (c.hand + 1) % len(c.slots)
 }
@@ -74,7 +74,7 @@ func (c *tokenCache) drop(sum [32]byte) {
 	last := len(c.slots) - 1
 	c.slots[i] = c.slots[last]
 	c.index[c.slots[i].sum] = i
-	c.slots[last] = slot{}
+	c.slots[last] = cacheSlot{}
 	c.slots = c.slots[:last]
 	delete(c.index, sum)
 	if c.hand >= last {

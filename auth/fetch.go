@@ -23,28 +23,28 @@ const (
 // fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Only the hosts in allowedHosts may
 // use private addresses or plain HTTP. The address is checked at dial time, which prevents DNS rebinding.
 type fetcher struct {
-	allowed map[string]bool // keys have the form host:port
-	timeout time.Duration   // limits the total time to fetch one key set, including discovery
-	strict  *http.Client
-	listed  *http.Client
+	allowedHosts       map[string]bool // keys have the form host:port
+	timeout            time.Duration   // limits the total time to fetch one key set, including discovery
+	publicClient       *http.Client
+	unrestrictedClient *http.Client
 }
 
 func newFetcher(allowHosts []string) *fetcher {
 	f := &fetcher{
-		allowed: make(map[string]bool, len(allowHosts)),
-		timeout: fetchTimeout,
-		strict:  newClient(refusePrivate),
-		listed:  newClient(nil),
+		allowedHosts:       make(map[string]bool, len(allowHosts)),
+		timeout:            fetchTimeout,
+		publicClient:       newClient(refusePrivate),
+		unrestrictedClient: newClient(nil),
 	}
 	for _, host := range allowHosts {
 		host = strings.ToLower(host)
 		if _, _, err := net.SplitHostPort(host); err == nil {
-			f.allowed[host] = true
+			f.allowedHosts[host] = true
 			continue
 		}
 		host = strings.Trim(host, "[]")
-		f.allowed[net.JoinHostPort(host, "443")] = true
-		f.allowed[net.JoinHostPort(host, "80")] = true
+		f.allowedHosts[net.JoinHostPort(host, "443")] = true
+		f.allowedHosts[net.JoinHostPort(host, "80")] = true
 	}
 	return f
 }
@@ -85,8 +85,8 @@ var (
 	sixToFour = netip.MustParsePrefix("2002::/16")
 )
 
-// reserved lists the non-public ranges that netip.Addr.IsPrivate and similar methods do not cover.
-var reserved = []netip.Prefix{
+// reservedRanges lists the non-public ranges that netip.Addr.IsPrivate and similar methods do not cover.
+var reservedRanges = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"), // used by carrier-grade NAT, Tailscale and Alibaba Cloud's metadata service
 	netip.MustParsePrefix("192.0.0.0/24"),  // contains Oracle Cloud's metadata service
@@ -104,7 +104,7 @@ func isPrivate(ip netip.Addr) bool {
 		ip = netip.AddrFrom4([4]byte(b[2:6]))
 	}
 	return ip.IsPrivate() || ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsMulticast() || ip.IsUnspecified() ||
-		slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
+		slices.ContainsFunc(reservedRanges, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
 func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
@@ -119,9 +119,9 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 			port = "80"
 		}
 	}
-	client := f.strict
-	if f.allowed[net.JoinHostPort(host, port)] {
-		client = f.listed
+	client := f.publicClient
+	if f.allowedHosts[net.JoinHostPort(host, port)] {
+		client = f.unrestrictedClient
 	} else if u.Scheme != "https" {
 		return nil, fmt.Errorf("issuer host %q uses plain HTTP; use HTTPS, or add the host to --issuer-hosts", u.Host)
 	}
@@ -149,7 +149,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 }
 
 // fetchKeySet downloads an issuer's keys from address. An empty address selects the URL in the issuer's discovery document.
-func (f *fetcher) keySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
+func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	if address == "" {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	maxRoom = 64
-	maxData = 1 << 10
+	maxRoom      = 64
+	maxDataClaim = 1 << 10
 	// maxCachedData bounds the cache's memory use. A token with a larger data claim bypasses the cache and is verified on
 	// every use.
 	maxCachedData = 128
@@ -38,7 +38,7 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 }
 
 // trustsSigningKey reports whether the key that signed a cached token is still a current node key or app key.
-func (t *Tokens) stillValid(e *cached) bool {
+func (t *Tokens) trustsSigningKey(e *cachedToken) bool {
 	if e.kid != "" {
 		key, ok := t.cfg.Public(e.kid)
 		return ok && bytes.Equal(key, e.key[:])

@@ -50,7 +50,7 @@ func (r *appRig) claims(changes ...any) map[string]any {
 
 func TestAppIssuesTokens(t *testing.T) {
 	rig := newAppRig(t)
-	token := []byte(forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims(
+	token := []byte(forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims(
 		"name", "Ann", "room", "lobby", "data", map[string]any{"team": "red"}, "id", "not read", "type", "google")))
 	for _, from := range []string{"the token", "the cache"} {
 		v, err := rig.Verify(token)
@@ -61,13 +61,13 @@ func TestAppIssuesTokens(t *testing.T) {
 	}
 	now := rig.clock.now.Unix()
 	for name, token := range map[string]string{
-		"the second secret":         forge(t, jwt.SigningMethodEdDSA, rig.second, nil, rig.claims()),
-		"any kid":                   forge(t, jwt.SigningMethodEdDSA, rig.first, map[string]any{"kid": "mine"}, rig.claims()),
-		"any issuer":                forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("iss", "https://game.example")),
-		"1,024 bytes of data":       forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxData-2))),
-		"no data":                   forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", []byte(nil))),
-		"expired within the leeway": forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("exp", now-20)),
-		"a clock 20 s ahead":        forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("iat", now+20, "nbf", now+20)),
+		"the second secret":         forgeToken(t, jwt.SigningMethodEdDSA, rig.second, nil, rig.claims()),
+		"any kid":                   forgeToken(t, jwt.SigningMethodEdDSA, rig.first, map[string]any{"kid": "mine"}, rig.claims()),
+		"any issuer":                forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("iss", "https://game.example")),
+		"1,024 bytes of data":       forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxDataClaim-2))),
+		"no data":                   forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", []byte(nil))),
+		"expired within the leeway": forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("exp", now-20)),
+		"a clock 20 s ahead":        forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("iat", now+20, "nbf", now+20)),
 	} {
 		if _, err := rig.Verify([]byte(token)); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -79,7 +79,7 @@ func TestAppTokensThatAreRefused(t *testing.T) {
 	rig := newAppRig(t)
 	now := rig.clock.now.Unix()
 	sign := func(key ed25519.PrivateKey, changes ...any) string {
-		return forge(t, jwt.SigningMethodEdDSA, key, nil, rig.claims(changes...))
+		return forgeToken(t, jwt.SigningMethodEdDSA, key, nil, rig.claims(changes...))
 	}
 	for name, c := range map[string]struct {
 		token string
@@ -90,8 +90,8 @@ func TestAppTokensThatAreRefused(t *testing.T) {
 		"another app's secret":      {sign(rig.other), RefusedSignature},
 		"made for another app":      {sign(rig.first, "aud", otherApp), RefusedSignature},
 		"the issuer of the cluster": {sign(rig.first, "iss", "test-cluster"), RefusedKey},
-		"alg none":                  {forge(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, nil, rig.claims()), RefusedSignature},
-		"HS256 with the public key": {forge(t, jwt.SigningMethodHS256, []byte(rig.apps[testApp][0]), nil, rig.claims()), RefusedSignature},
+		"alg none":                  {forgeToken(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, nil, rig.claims()), RefusedSignature},
+		"HS256 with the public key": {forgeToken(t, jwt.SigningMethodHS256, []byte(rig.apps[testApp][0]), nil, rig.claims()), RefusedSignature},
 		"expired":                   {sign(rig.first, "exp", now-31), RefusedTime},
 		"no exp":                    {sign(rig.first, "exp", nil), RefusedClaims},
 		"exp in milliseconds":       {sign(rig.first, "exp", 1000*now), RefusedTime},
@@ -104,7 +104,7 @@ func TestAppTokensThatAreRefused(t *testing.T) {
 		"two aud":                   {sign(rig.first, "aud", []string{testApp, otherApp}), RefusedClaims},
 		"a name of 257 bytes":       {sign(rig.first, "name", strings.Repeat("a", 257)), RefusedClaims},
 		"a room of 65 bytes":        {sign(rig.first, "room", strings.Repeat("a", 65)), RefusedClaims},
-		"1,025 bytes of data":       {sign(rig.first, "data", strings.Repeat("x", maxData-1)), RefusedClaims},
+		"1,025 bytes of data":       {sign(rig.first, "data", strings.Repeat("x", maxDataClaim-1)), RefusedClaims},
 	} {
 		if v, err := rig.Verify([]byte(c.token)); err != c.want {
 			t.Errorf("%s: %+v, %v, want %v", name, v, err, c.want)
@@ -114,8 +114,8 @@ func TestAppTokensThatAreRefused(t *testing.T) {
 
 func TestTokensOfARemovedSecretAreRefused(t *testing.T) {
 	rig := newAppRig(t)
-	first := []byte(forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims()))
-	second := []byte(forge(t, jwt.SigningMethodEdDSA, rig.second, nil, rig.claims()))
+	first := []byte(forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims()))
+	second := []byte(forgeToken(t, jwt.SigningMethodEdDSA, rig.second, nil, rig.claims()))
 	verify := func(token []byte, want error) {
 		t.Helper()
 		if _, err := rig.Verify(token); err != want {
@@ -135,7 +135,7 @@ func TestTokensOfARemovedSecretAreRefused(t *testing.T) {
 // Caching large tokens would use too much memory, so they are verified on every use.
 func TestTokensWithLargeDataAreNotCached(t *testing.T) {
 	rig := newAppRig(t)
-	token := []byte(forge(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))
+	token := []byte(forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))
 	for range 2 {
 		if _, err := rig.Verify(token); err != nil {
 			t.Fatal(err)
@@ -148,7 +148,7 @@ func TestTokensWithLargeDataAreNotCached(t *testing.T) {
 
 func BenchmarkVerifyForAnUnknownApp(b *testing.B) {
 	rig := newAppRig(b)
-	token := []byte(forge(b, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("aud", strings.Repeat("f", 64))))
+	token := []byte(forgeToken(b, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("aud", strings.Repeat("f", 64))))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := rig.Verify(token); err != RefusedKey {
@@ -159,7 +159,7 @@ func BenchmarkVerifyForAnUnknownApp(b *testing.B) {
 
 func BenchmarkVerifyForAnApp(b *testing.B) {
 	rig := newAppRig(b)
-	token := []byte(forge(b, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))
+	token := []byte(forgeToken(b, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("data", strings.Repeat("x", maxCachedData))))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := rig.Verify(token); err != nil {

@@ -16,58 +16,58 @@ import (
 )
 
 const (
-	keysFresh        = time.Hour      // a key set is refetched after this time
-	keysUsable       = 24 * time.Hour // how long a key set stays in use while refreshes fail
-	fetchEvery       = time.Minute    // minimum interval between fetches from one issuer
+	keyRefreshAge    = time.Hour      // a key set is refetched after this time
+	maxKeyAge        = 24 * time.Hour // how long a key set stays in use while refreshes fail
+	minFetchInterval = time.Minute    // minimum interval between fetches from one issuer
 	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
-	fetchesPerS      = 10             // maximum number of key fetches per second, across all issuers
+	maxFetchRate     = 10             // maximum number of key fetches per second, across all issuers
 	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in allowApp
 	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )
 
 // issuerConfig describes the issuer of a login method: the accepted iss and aud claims, and the URL of the key set. If
 // keysURL is empty, the URL comes from OIDC discovery.
-type source struct {
+type issuerConfig struct {
 	app      string
 	names    []string
 	audience []string
-	keys     string
+	keysURL  string
 	pinned   bool // the key set is never evicted from the cache
 }
 
 // issuer holds the cached public keys of one identity provider.
 type issuer struct {
-	mu        sync.Mutex
-	keys      map[string]issuerKey
-	fetched   time.Time     // time of the last successful fetch
-	attempted time.Time     // start of the last fetch
-	fetching  chan struct{} // closed when the current fetch ends; nil when idle
+	mu          sync.Mutex
+	keys        map[string]issuerKey
+	fetchedAt   time.Time     // time of the last successful fetch
+	attemptedAt time.Time     // start of the last fetch
+	fetchDone   chan struct{} // closed when the current fetch ends; nil when idle
 }
 
 // issuerCache holds the key sets of up to maxCachedIssuers issuers, and verifies ID tokens with those keys.
-type issuers struct {
-	clock   func() time.Time
-	log     *slog.Logger
-	fetch   *fetcher
-	limit   *rate.Limiter
-	parser  *jwt.Parser
-	fetches atomic.Uint64
-	failed  atomic.Uint64
+type issuerCache struct {
+	clock         func() time.Time
+	log           *slog.Logger
+	fetcher       *fetcher
+	limit         *rate.Limiter
+	parser        *jwt.Parser
+	fetches       atomic.Uint64
+	fetchFailures atomic.Uint64
 
-	mu    sync.Mutex
-	known map[string]*issuer
-	order []string // least recently used first
-	apps  map[string]*rate.Limiter
+	mu        sync.Mutex
+	entries   map[string]*issuer
+	lru       []string // least recently used first
+	appLimits map[string]*rate.Limiter
 }
 
-func newIssuers(cfg ProvidersConfig) *issuers {
-	return &issuers{
-		clock: cfg.Clock,
-		log:   cfg.Log,
-		fetch: newFetcher(cfg.AllowHosts),
-		limit: rate.NewLimiter(fetchesPerS, 2*fetchesPerS),
-		known: make(map[string]*issuer),
-		apps:  make(map[string]*rate.Limiter),
+func newIssuerCache(cfg ProvidersConfig) *issuerCache {
+	return &issuerCache{
+		clock:     cfg.Clock,
+		log:       cfg.Log,
+		fetcher:   newFetcher(cfg.AllowHosts),
+		limit:     rate.NewLimiter(maxFetchRate, 2*maxFetchRate),
+		entries:   make(map[string]*issuer),
+		appLimits: make(map[string]*rate.Limiter),
 		parser: jwt.NewParser(
 			jwt.WithValidMethods([]string{"RS256", "RS384", "RS512", "PS256", "ES256", "ES384", "EdDSA"}),
 			jwt.WithExpirationRequired(),
@@ -102,9 +102,9 @@ func (c *idClaims) identity(kind, prefix string) Identity {
 	return id
 }
 
-// hasNonce reports whether the client's nonce matches the token's nonce claim. A claim of 64 hex digits is compared with the
-// SHA-256 of the nonce. Such a token does not reveal its nonce, so stealing the token is not enough to log in.
-func (c *idClaims) hasNonce(nonce string) bool {
+// matchesNonce reports whether the client's nonce matches the token's nonce claim. A claim of 64 hex digits is compared with
+// the SHA-256 of the nonce. Such a token does not reveal its nonce, so stealing the token is not enough to log in.
+func (c *idClaims) matchesNonce(nonce string) bool {
 	if hash, err := hex.DecodeString(c.Nonce); err == nil && len(hash) == sha256.Size {
 		sum := sha256.Sum256([]byte(nonce))
 		return subtle.ConstantTimeCompare(sum[:], hash) == 1
@@ -113,7 +113,7 @@ func (c *idClaims) hasNonce(nonce string) bool {
 }
 
 // verify checks an ID token and its nonce. On failure it returns ErrCredential or ErrUnavailable.
-func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (*idClaims, error) {
+func (s *issuerCache) verify(ctx context.Context, src issuerConfig, token, nonce string) (*idClaims, error) {
 	if token == "" || len(token) > MaxToken {
 		return nil, ErrCredential
 	}
@@ -122,10 +122,10 @@ func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (
 	_, err := s.parser.ParseWithClaims(token, &c, func(t *jwt.Token) (any, error) {
 		kid, _ := t.Header["kid"].(string)
 		// Check the claims first, so that a token with invalid claims cannot trigger a key fetch.
-		if _, critical := t.Header["crit"]; critical || !s.acceptable(&c, src) {
+		if _, critical := t.Header["crit"]; critical || !s.validClaims(&c, src) {
 			return nil, ErrCredential
 		}
-		key, err := s.key(ctx, src, kid)
+		key, err := s.publicKey(ctx, src, kid)
 		if err != nil {
 			keysErr = err
 			return nil, err
@@ -138,14 +138,14 @@ func (s *issuers) verify(ctx context.Context, src source, token, nonce string) (
 	if keysErr != nil {
 		return nil, keysErr
 	}
-	if err != nil || !c.hasNonce(nonce) {
+	if err != nil || !c.matchesNonce(nonce) {
 		return nil, ErrCredential
 	}
 	return &c, nil
 }
 
 // validClaims reports whether the token's issuer and audience match src, and its subject and lifetime are within the limits.
-func (s *issuers) acceptable(c *idClaims, src source) bool {
+func (s *issuerCache) validClaims(c *idClaims, src issuerConfig) bool {
 	if !slices.Contains(src.names, c.Issuer) || c.Subject == "" || len(c.Subject) > maxID-33 {
 		return false
 	}
@@ -160,23 +160,23 @@ func (s *issuers) acceptable(c *idClaims, src source) bool {
 	return len(c.Audience) == 1 || accepted(c.Party)
 }
 
-// key returns the issuer's public key with the given kid. It refetches a key set that is stale or lacks kid, at most once a
-// minute.
-func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, error) {
-	if !s.knows(src) && !s.allow(src.app) {
+// publicKey returns the issuer's public key with the given kid. It refetches a key set that is stale or lacks kid, at most
+// once a minute.
+func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid string) (issuerKey, error) {
+	if !s.contains(src) && !s.allowApp(src.app) {
 		return issuerKey{}, ErrUnavailable
 	}
-	is := s.issuer(src)
+	is := s.getOrAdd(src)
 	for {
 		is.mu.Lock()
 		now := s.clock()
-		key, found := is.find(kid)
-		found = found && now.Sub(is.fetched) < keysUsable
-		if found && (now.Sub(is.fetched) < keysFresh || is.fetching != nil) {
+		key, found := is.findKey(kid)
+		found = found && now.Sub(is.fetchedAt) < maxKeyAge
+		if found && (now.Sub(is.fetchedAt) < keyRefreshAge || is.fetchDone != nil) {
 			is.mu.Unlock()
 			return key, nil
 		}
-		if wait := is.fetching; wait != nil {
+		if wait := is.fetchDone; wait != nil {
 			is.mu.Unlock()
 			select {
 			case <-wait:
@@ -185,8 +185,8 @@ func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, e
 				return issuerKey{}, ErrUnavailable
 			}
 		}
-		if !is.attempted.IsZero() && now.Sub(is.attempted) < fetchEvery || !s.allow(src.app) || !s.limit.AllowN(now, 1) {
-			usable := !is.fetched.IsZero() && now.Sub(is.fetched) < keysUsable
+		if !is.attemptedAt.IsZero() && now.Sub(is.attemptedAt) < minFetchInterval || !s.allowApp(src.app) || !s.limit.AllowN(now, 1) {
+			usable := !is.fetchedAt.IsZero() && now.Sub(is.fetchedAt) < maxKeyAge
 			is.mu.Unlock()
 			switch {
 			case found:
@@ -196,14 +196,14 @@ func (s *issuers) key(ctx context.Context, src source, kid string) (issuerKey, e
 			}
 			return issuerKey{}, ErrUnavailable
 		}
-		is.attempted, is.fetching = now, make(chan struct{})
+		is.attemptedAt, is.fetchDone = now, make(chan struct{})
 		is.mu.Unlock()
-		s.refresh(ctx, is, src)
+		s.refreshKeys(ctx, is, src)
 	}
 }
 
-// find returns the key with the given kid. An empty kid matches if the set has only one key.
-func (is *issuer) find(kid string) (issuerKey, bool) {
+// findKey returns the key with the given kid. An empty kid matches if the set has only one key.
+func (is *issuer) findKey(kid string) (issuerKey, bool) {
 	if kid == "" && len(is.keys) == 1 {
 		for _, key := range is.keys {
 			return key, true
@@ -213,75 +213,75 @@ func (is *issuer) find(kid string) (issuerKey, bool) {
 	return key, ok
 }
 
-// refresh fetches the key set once. It ignores the cancellation of ctx, because other logins may wait for the result.
-func (s *issuers) refresh(ctx context.Context, is *issuer, src source) {
+// refreshKeys fetches the key set once. It ignores the cancellation of ctx, because other logins may wait for the result.
+func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerConfig) {
 	s.fetches.Add(1)
-	keys, err := s.fetch.keySet(context.WithoutCancel(ctx), src.names[0], src.keys)
+	keys, err := s.fetcher.fetchKeySet(context.WithoutCancel(ctx), src.names[0], src.keysURL)
 	if err != nil {
-		s.failed.Add(1)
+		s.fetchFailures.Add(1)
 		s.log.Warn("cannot fetch the keys of an issuer", "issuer", truncateForLog(src.names[0]), "err", truncateForLog(err.Error()))
 	}
 	is.mu.Lock()
 	defer is.mu.Unlock()
 	if err == nil {
-		is.keys, is.fetched = keys, s.clock()
+		is.keys, is.fetchedAt = keys, s.clock()
 	}
-	close(is.fetching)
-	is.fetching = nil
+	close(is.fetchDone)
+	is.fetchDone = nil
 }
 
 // allowApp reports whether the app's rate limit permits another fetch or another new issuer. Without the limit, one app
 // could evict the issuers of other apps and use up the shared fetch rate.
-func (s *issuers) allow(app string) bool {
+func (s *issuerCache) allowApp(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	limit := s.apps[app]
+	limit := s.appLimits[app]
 	if limit == nil {
-		if len(s.apps) >= maxCachedIssuers {
-			clear(s.apps)
+		if len(s.appLimits) >= maxCachedIssuers {
+			clear(s.appLimits)
 		}
 		limit = rate.NewLimiter(1, appBurst)
-		s.apps[app] = limit
+		s.appLimits[app] = limit
 	}
 	return limit.AllowN(s.clock(), 1)
 }
 
-func (src *source) name() string { return src.names[0] + " " + src.keys }
+func (src *issuerConfig) cacheKey() string { return src.names[0] + " " + src.keysURL }
 
-func (s *issuers) knows(src source) bool {
+func (s *issuerCache) contains(src issuerConfig) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.known[src.name()] != nil
+	return s.entries[src.cacheKey()] != nil
 }
 
 // getOrAdd returns the cache entry for src. Adding an entry to a full cache evicts the least recently used entry.
-func (s *issuers) issuer(src source) *issuer {
-	name := src.name()
+func (s *issuerCache) getOrAdd(src issuerConfig) *issuer {
+	name := src.cacheKey()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if is, ok := s.known[name]; ok {
-		if i := slices.Index(s.order, name); i >= 0 {
-			s.order = append(slices.Delete(s.order, i, i+1), name)
+	if is, ok := s.entries[name]; ok {
+		if i := slices.Index(s.lru, name); i >= 0 {
+			s.lru = append(slices.Delete(s.lru, i, i+1), name)
 		}
 		return is
 	}
-	if len(s.order) >= maxCachedIssuers {
-		delete(s.known, s.order[0])
-		s.order = slices.Delete(s.order, 0, 1)
+	if len(s.lru) >= maxCachedIssuers {
+		delete(s.entries, s.lru[0])
+		s.lru = slices.Delete(s.lru, 0, 1)
 	}
 	is := &issuer{}
-	s.known[name] = is
+	s.entries[name] = is
 	if !src.pinned {
-		s.order = append(s.order, name)
+		s.lru = append(s.lru, name)
 	}
 	return is
 }
 
-func (s *issuers) collect(emit func(name string, value float64, labels ...string)) {
+func (s *issuerCache) collect(emit func(name string, value float64, labels ...string)) {
 	s.mu.Lock()
-	known := len(s.known)
+	known := len(s.entries)
 	s.mu.Unlock()
 	emit("login_issuers", float64(known))
 	emit("login_key_fetches_total", float64(s.fetches.Load()))
-	emit("login_key_fetches_failed_total", float64(s.failed.Load()))
+	emit("login_key_fetches_failed_total", float64(s.fetchFailures.Load()))
 }

@@ -39,22 +39,22 @@ func TestGoogle(t *testing.T) {
 		"two clients, azp":      sign("aud", []string{"client", "x"}, "azp", "client"),
 		"no kid, one key":       rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), ""),
 	} {
-		if got, err := rig.google(token); err != nil || got != want {
+		if got, err := rig.loginGoogle(token); err != nil || got != want {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 	for _, verified := range []any{true, "true"} {
-		if got, err := rig.google(sign("email_verified", verified)); err != nil || got.Email != want.Email {
+		if got, err := rig.loginGoogle(sign("email_verified", verified)); err != nil || got.Email != want.Email {
 			t.Errorf("an e-mail that is verified: %+v, %v", got, err)
 		}
 	}
 	// Unverified addresses must be dropped. Entra ID, for example, lets a tenant put any address in a token.
 	for _, unverified := range []any{nil, false, "false", "yes", 1} {
-		if got, err := rig.google(sign("email_verified", unverified)); err != nil || got.Email != "" {
+		if got, err := rig.loginGoogle(sign("email_verified", unverified)); err != nil || got.Email != "" {
 			t.Errorf("an e-mail that is not verified: %+v, %v", got, err)
 		}
 	}
-	if got, err := rig.google(sign("name", strings.Repeat("n", 300))); err != nil || got.Name != "" {
+	if got, err := rig.loginGoogle(sign("name", strings.Repeat("n", 300))); err != nil || got.Name != "" {
 		t.Errorf("a long name: %+v, %v", got, err)
 	}
 	if n := issuer.fetches.Load(); n != 1 {
@@ -113,7 +113,7 @@ func TestGoogleRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := rig.google(sign()); err != nil {
+	if _, err := rig.loginGoogle(sign()); err != nil {
 		t.Fatalf("the good one is refused: %v", err)
 	}
 	for name, token := range map[string]string{
@@ -140,7 +140,7 @@ func TestGoogleRefuses(t *testing.T) {
 		"unknown kid":     rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r2"),
 		"critical header": criticalToken,
 	} {
-		if got, err := rig.google(token); !errors.Is(err, ErrCredential) {
+		if got, err := rig.loginGoogle(token); !errors.Is(err, ErrCredential) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
@@ -153,7 +153,7 @@ func TestCustomIssuers(t *testing.T) {
 	ec384, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	ps := rsaJWK("ps", &rsaKey().PublicKey)
 	ps["alg"] = "PS256"
-	issuer.set(
+	issuer.setKeys(
 		rsaJWK("r1", &rsaKey().PublicKey), ecJWK(t, "e1", "P-256", &ecKey().PublicKey), ecJWK(t, "e2", "P-384", &ec384.PublicKey), ps,
 		map[string]any{"kty": "OKP", "crv": "Ed25519", "kid": "ed", "x": b64(edPublic)},
 	)
@@ -193,7 +193,7 @@ func TestKeyRotationAndOutage(t *testing.T) {
 	sign := func(kid string) string { return rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), kid) }
 	step := func(name, kid string, want error, fetches int32) {
 		t.Helper()
-		_, err := rig.google(sign(kid))
+		_, err := rig.loginGoogle(sign(kid))
 		if !errors.Is(err, want) || want == nil && err != nil {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}
@@ -205,22 +205,22 @@ func TestKeyRotationAndOutage(t *testing.T) {
 	for range 20 {
 		step("an unknown key within the minute", "r2", ErrCredential, 1)
 	}
-	rig.clock.now = rig.clock.now.Add(fetchEvery)
+	rig.clock.now = rig.clock.now.Add(minFetchInterval)
 	step("an unknown key a minute later", "r2", ErrCredential, 2)
-	issuer.set(rsaJWK("r1", &rsaKey().PublicKey), rsaJWK("r2", &rsaKey().PublicKey))
-	rig.clock.now = rig.clock.now.Add(fetchEvery)
+	issuer.setKeys(rsaJWK("r1", &rsaKey().PublicKey), rsaJWK("r2", &rsaKey().PublicKey))
+	rig.clock.now = rig.clock.now.Add(minFetchInterval)
 	step("the new key is there", "r2", nil, 3)
 
-	issuer.fail(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
-	rig.clock.now = rig.clock.now.Add(keysFresh)
+	issuer.setHandler(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+	rig.clock.now = rig.clock.now.Add(keyRefreshAge)
 	step("old keys, issuer down", "r2", nil, 4)
 	step("not asked again at once", "r1", nil, 4)
 	rig.clock.now = rig.clock.now.Add(22 * time.Hour)
 	step("23 h after the last good set", "r1", nil, 5)
 	rig.clock.now = rig.clock.now.Add(time.Hour)
 	step("24 h after the last good set", "r1", ErrUnavailable, 6)
-	issuer.set(rsaJWK("r3", &rsaKey().PublicKey))
-	rig.clock.now = rig.clock.now.Add(fetchEvery)
+	issuer.setKeys(rsaJWK("r3", &rsaKey().PublicKey))
+	rig.clock.now = rig.clock.now.Add(minFetchInterval)
 	step("a key that was withdrawn", "r1", ErrCredential, 7)
 	step("the one that is there", "r3", nil, 7)
 	if lines := strings.Count(rig.log.String(), "\n"); lines != 3 {
@@ -260,9 +260,9 @@ func TestBadKeySets(t *testing.T) {
 		},
 	} {
 		issuer := newTestIssuer(t)
-		issuer.fail(answer)
+		issuer.setHandler(answer)
 		rig := newProviderRig(t, issuer)
-		_, err := rig.google(rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r1"))
+		_, err := rig.loginGoogle(rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r1"))
 		if !errors.Is(err, ErrUnavailable) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -376,12 +376,12 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 func TestListedHosts(t *testing.T) {
 	f := newFetcher([]string{"ID.internal", "[::1]", "::2", "127.0.0.1:8443", "[::3]:1"})
 	for _, at := range []string{"id.internal:443", "id.internal:80", "[::1]:443", "[::2]:80", "127.0.0.1:8443", "[::3]:1"} {
-		if !f.allowed[at] {
+		if !f.allowedHosts[at] {
 			t.Errorf("%s is not allowed", at)
 		}
 	}
-	if len(f.allowed) != 8 || f.allowed["127.0.0.1:443"] {
-		t.Errorf("allowed %v", f.allowed)
+	if len(f.allowedHosts) != 8 || f.allowedHosts["127.0.0.1:443"] {
+		t.Errorf("allowed %v", f.allowedHosts)
 	}
 }
 
@@ -389,18 +389,18 @@ func TestSlowIssuerTimesOut(t *testing.T) {
 	release := make(chan struct{})
 	issuer := newTestIssuer(t)
 	t.Cleanup(func() { close(release) })
-	issuer.fail(func(_ http.ResponseWriter, r *http.Request) {
+	issuer.setHandler(func(_ http.ResponseWriter, r *http.Request) {
 		select {
 		case <-release:
 		case <-r.Context().Done():
 		}
 	})
 	rig := newProviderRig(t, issuer)
-	if got := rig.issuers.fetch.timeout; got != 5*time.Second {
+	if got := rig.issuers.fetcher.timeout; got != 5*time.Second {
 		t.Errorf("an issuer has %v", got)
 	}
-	rig.issuers.fetch.timeout = 20 * time.Millisecond
-	if _, err := rig.google(rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r1")); !errors.Is(err, ErrUnavailable) {
+	rig.issuers.fetcher.timeout = 20 * time.Millisecond
+	if _, err := rig.loginGoogle(rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r1")); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("an issuer that does not answer: %v", err)
 	}
 	if !strings.Contains(rig.log.String(), "deadline exceeded") {
@@ -415,7 +415,7 @@ func TestConcurrentLoginsShareOneFetch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	issuer.fail(func(w http.ResponseWriter, _ *http.Request) {
+	issuer.setHandler(func(w http.ResponseWriter, _ *http.Request) {
 		close(asked)
 		<-release
 		_, _ = w.Write(body)
@@ -425,7 +425,7 @@ func TestConcurrentLoginsShareOneFetch(t *testing.T) {
 	results := make(chan error, 20)
 	for range cap(results) {
 		go func() {
-			_, err := rig.google(token)
+			_, err := rig.loginGoogle(token)
 			results <- err
 		}()
 	}
@@ -448,18 +448,18 @@ func TestConcurrentLoginsShareOneFetch(t *testing.T) {
 
 func TestIssuersAreBounded(t *testing.T) {
 	rig := newProviderRig(t, nil)
-	google := rig.issuers.issuer(source{names: googleIssuers, keys: "g", pinned: true})
-	first := rig.issuers.issuer(source{names: []string{"0"}})
+	google := rig.issuers.getOrAdd(issuerConfig{names: googleIssuers, keysURL: "g", pinned: true})
+	first := rig.issuers.getOrAdd(issuerConfig{names: []string{"0"}})
 	for i := range 2 * maxCachedIssuers {
-		rig.issuers.issuer(source{names: []string{fmt.Sprint(i)}})
+		rig.issuers.getOrAdd(issuerConfig{names: []string{fmt.Sprint(i)}})
 	}
-	if n := len(rig.issuers.known); n != maxCachedIssuers+1 {
+	if n := len(rig.issuers.entries); n != maxCachedIssuers+1 {
 		t.Errorf("%d issuers remembered", n)
 	}
-	if rig.issuers.issuer(source{names: googleIssuers, keys: "g", pinned: true}) != google {
+	if rig.issuers.getOrAdd(issuerConfig{names: googleIssuers, keysURL: "g", pinned: true}) != google {
 		t.Error("Google was forgotten")
 	}
-	if rig.issuers.issuer(source{names: []string{"0"}}) == first {
+	if rig.issuers.getOrAdd(issuerConfig{names: []string{"0"}}) == first {
 		t.Error("the oldest was not forgotten")
 	}
 }
@@ -467,10 +467,10 @@ func TestIssuersAreBounded(t *testing.T) {
 // Key fetches are rate-limited, so a flood of new issuers must not evict an issuer that is in use.
 func TestIssuerInUseIsNotForgotten(t *testing.T) {
 	rig := newProviderRig(t, nil)
-	used := rig.issuers.issuer(source{names: []string{"used"}})
+	used := rig.issuers.getOrAdd(issuerConfig{names: []string{"used"}})
 	for i := range 2 * maxCachedIssuers {
-		rig.issuers.issuer(source{names: []string{fmt.Sprint(i)}})
-		if rig.issuers.issuer(source{names: []string{"used"}}) != used {
+		rig.issuers.getOrAdd(issuerConfig{names: []string{fmt.Sprint(i)}})
+		if rig.issuers.getOrAdd(issuerConfig{names: []string{"used"}}) != used {
 			t.Fatalf("forgotten after %d others", i+1)
 		}
 	}
@@ -483,13 +483,13 @@ func TestAppWithNewIssuersStopsNoOther(t *testing.T) {
 	for second := range 600 {
 		rig.clock.now = rig.clock.now.Add(time.Second)
 		for i := range 20 {
-			src := source{app: "hostile", names: []string{fmt.Sprintf("http://i%d-%d.invalid", second, i)}}
-			if _, err := rig.issuers.key(t.Context(), src, "k"); !errors.Is(err, ErrUnavailable) {
+			src := issuerConfig{app: "hostile", names: []string{fmt.Sprintf("http://i%d-%d.invalid", second, i)}}
+			if _, err := rig.issuers.publicKey(t.Context(), src, "k"); !errors.Is(err, ErrUnavailable) {
 				t.Fatal(err)
 			}
 		}
 		if second%60 == 59 {
-			if _, err := rig.issuers.key(t.Context(), source{app: "other", names: []string{provider.URL}}, "r1"); err != nil {
+			if _, err := rig.issuers.publicKey(t.Context(), issuerConfig{app: "other", names: []string{provider.URL}}, "r1"); err != nil {
 				t.Fatalf("after %d s: %v", second+1, err)
 			}
 		}
@@ -501,7 +501,7 @@ func TestIssuersOfManyAppsAreRemembered(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	var first [1000]*issuer
 	for i := range 2 * len(first) {
-		is := rig.issuers.issuer(source{names: []string{fmt.Sprint(i % len(first))}})
+		is := rig.issuers.getOrAdd(issuerConfig{names: []string{fmt.Sprint(i % len(first))}})
 		if i < len(first) {
 			first[i] = is
 		} else if first[i-len(first)] != is {
@@ -514,13 +514,13 @@ func TestFetchesAreLimitedOverAllIssuers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rig := newProviderRig(t, nil) // no host is allowed, so every fetch fails immediately
 		for i := range 100 {
-			_, err := rig.issuers.key(context.Background(), source{names: []string{fmt.Sprintf("http://i%d.invalid", i)}}, "k")
+			_, err := rig.issuers.publicKey(context.Background(), issuerConfig{names: []string{fmt.Sprintf("http://i%d.invalid", i)}}, "k")
 			if !errors.Is(err, ErrUnavailable) {
 				t.Fatal(err)
 			}
 		}
-		if n := rig.issuers.fetches.Load(); n != 2*fetchesPerS {
-			t.Errorf("%d fetches at once, want %d", n, 2*fetchesPerS)
+		if n := rig.issuers.fetches.Load(); n != 2*maxFetchRate {
+			t.Errorf("%d fetches at once, want %d", n, 2*maxFetchRate)
 		}
 	})
 }

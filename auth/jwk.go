@@ -48,7 +48,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 		if k.Use != "" && k.Use != "sig" || len(k.Kid) > 256 {
 			continue
 		}
-		if key, ok := k.key(); ok {
+		if key, ok := k.publicKey(); ok {
 			keys[k.Kid] = key
 		}
 	}
@@ -60,7 +60,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 
 // publicKey decodes k and reports whether the key is supported. An RSA key defaults to RS256, and may specify RS384, RS512
 // or PS256. For other key types, the curve determines the algorithm.
-func (k *jwk) key() (issuerKey, bool) {
+func (k *jwk) publicKey() (issuerKey, bool) {
 	var key issuerKey
 	switch k.Kty + " " + k.Crv {
 	case "RSA ":
@@ -68,13 +68,13 @@ func (k *jwk) key() (issuerKey, bool) {
 		if k.Alg == "RS384" || k.Alg == "RS512" || k.Alg == "PS256" {
 			key.alg = k.Alg
 		}
-		key.public = k.rsa()
+		key.public = k.rsaKey()
 	case "EC P-256":
 		key.alg = "ES256"
-		key.public = k.ecdsa(elliptic.P256(), 32)
+		key.public = k.ecdsaKey(elliptic.P256(), 32)
 	case "EC P-384":
 		key.alg = "ES384"
-		key.public = k.ecdsa(elliptic.P384(), 48)
+		key.public = k.ecdsaKey(elliptic.P384(), 48)
 	case "OKP Ed25519":
 		key.alg = "EdDSA"
 		if x, err := base64.RawURLEncoding.DecodeString(k.X); err == nil && len(x) == ed25519.PublicKeySize {
@@ -84,7 +84,7 @@ func (k *jwk) key() (issuerKey, bool) {
 	return key, key.public != nil && (k.Alg == "" || k.Alg == key.alg)
 }
 
-func (k *jwk) rsa() crypto.PublicKey {
+func (k *jwk) rsaKey() crypto.PublicKey {
 	n, err1 := base64.RawURLEncoding.DecodeString(k.N)
 	e, err2 := base64.RawURLEncoding.DecodeString(k.E)
 	if err1 != nil || err2 != nil || len(e) == 0 || len(e) > 4 {
@@ -97,7 +97,7 @@ func (k *jwk) rsa() crypto.PublicKey {
 	return public
 }
 
-func (k *jwk) ecdsa(curve elliptic.Curve, size int) crypto.PublicKey {
+func (k *jwk) ecdsaKey(curve elliptic.Curve, size int) crypto.PublicKey {
 	x, err1 := base64.RawURLEncoding.DecodeString(k.X)
 	y, err2 := base64.RawURLEncoding.DecodeString(k.Y)
 	if err1 != nil || err2 != nil || len(x) != size || len(y) != size {

@@ -74,8 +74,8 @@ type rawLogin struct {
 	OIDC      json.RawMessage `json:"oidc"`
 }
 
-// named reports whether a JSON value is present and is neither null nor false.
-func named(raw json.RawMessage) bool {
+// isEnabled reports whether a JSON value is present and is neither null nor false.
+func isEnabled(raw json.RawMessage) bool {
 	return len(raw) > 0 && !bytes.Equal(raw, []byte("null")) && !bytes.Equal(raw, []byte("false"))
 }
 
@@ -87,7 +87,7 @@ func named(raw json.RawMessage) bool {
 // MiB. Unknown keys are ignored. Invalid parts are skipped and listed in Ignored.
 func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	raw = bytes.TrimSpace(raw)
-	if !named(raw) {
+	if !isEnabled(raw) {
 		return LoginConfig{}, nil
 	}
 	if len(raw) > maxLoginConfig {
@@ -97,15 +97,15 @@ func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return LoginConfig{}, errors.New("parse login configuration: expected a JSON object")
 	}
-	c := LoginConfig{Anonymous: named(in.Anonymous), Nickname: named(in.Nickname)}
-	c.Configured = c.Anonymous || c.Nickname || named(in.Google) || named(in.Email) || named(in.OIDC)
+	c := LoginConfig{Anonymous: isEnabled(in.Anonymous), Nickname: isEnabled(in.Nickname)}
+	c.Configured = c.Anonymous || c.Nickname || isEnabled(in.Google) || isEnabled(in.Email) || isEnabled(in.OIDC)
 	if c.Anonymous {
 		c.parseAnonymous(in.Anonymous)
 	}
-	if named(in.Google) {
+	if isEnabled(in.Google) {
 		c.parseGoogle(in.Google)
 	}
-	if named(in.OIDC) {
+	if isEnabled(in.OIDC) {
 		c.parseIssuers(in.OIDC)
 	}
 	return c, nil
@@ -139,7 +139,7 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 		c.ignore(`google: expected an object such as {"clientId": "..."}`)
 		return
 	}
-	clients, err := parseClients(g.ClientID)
+	clients, err := parseClientIDs(g.ClientID)
 	if err != nil {
 		c.ignore("google: %v", err)
 		return
@@ -148,7 +148,7 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 }
 
 // parseClientIDs accepts either a JSON string or an array of strings.
-func parseClients(raw json.RawMessage) ([]string, error) {
+func parseClientIDs(raw json.RawMessage) ([]string, error) {
 	var one string
 	var many []string
 	if json.Unmarshal(raw, &one) == nil {
@@ -176,7 +176,7 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(in)) {
-		if !named(in[name]) {
+		if !isEnabled(in[name]) {
 			continue
 		}
 		if !isProviderName(name) {
@@ -204,7 +204,7 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return OIDCLogin{}, errors.New("invalid issuer entry: expected an object with issuer and clientId")
 	}
-	clients, err := parseClients(in.ClientID)
+	clients, err := parseClientIDs(in.ClientID)
 	if err != nil {
 		return OIDCLogin{}, err
 	}

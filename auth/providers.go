@@ -45,8 +45,8 @@ type ProvidersConfig struct {
 // of the login that needs them.
 type Providers struct {
 	cfg     ProvidersConfig
-	issuers *issuers
-	logins  [logins]atomic.Uint64
+	issuers *issuerCache
+	logins  [numLoginOutcomes]atomic.Uint64
 }
 
 // These outcomes index the login counters.
@@ -55,7 +55,7 @@ const (
 	loginDisabled
 	loginRefused
 	loginUnavailable
-	logins
+	numLoginOutcomes
 )
 
 // NewProviders checks the configuration and returns the providers.
@@ -72,7 +72,7 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.GoogleKeys == "" {
 		cfg.GoogleKeys = googleKeys
 	}
-	return &Providers{cfg: cfg, issuers: newIssuers(cfg)}, nil
+	return &Providers{cfg: cfg, issuers: newIssuerCache(cfg)}, nil
 }
 
 // LoginRequest is one attempt to log in.
@@ -117,9 +117,9 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	case TypeAnonymous:
 		return p.newAnonymous(r.Config.NameSeparator()), nil
 	case TypeNickname:
-		return p.nickname(r.Nickname)
+		return p.newNickname(r.Nickname)
 	case TypeGoogle:
-		src := source{app: r.App, names: googleIssuers, audience: r.Config.Google, keys: p.cfg.GoogleKeys, pinned: true}
+		src := issuerConfig{app: r.App, names: googleIssuers, audience: r.Config.Google, keysURL: p.cfg.GoogleKeys, pinned: true}
 		c, err := p.issuers.verify(ctx, src, r.IDToken, r.Nonce)
 		if err != nil {
 			return Identity{}, err
@@ -127,7 +127,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 		return c.identity(TypeGoogle, ""), nil
 	}
 	o := r.Config.OIDC[r.Method]
-	c, err := p.issuers.verify(ctx, source{app: r.App, names: []string{o.Issuer}, audience: o.Audience, keys: o.JWKS}, r.IDToken, r.Nonce)
+	c, err := p.issuers.verify(ctx, issuerConfig{app: r.App, names: []string{o.Issuer}, audience: o.Audience, keysURL: o.JWKS}, r.IDToken, r.Nonce)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -135,15 +135,15 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	return c.identity(r.Method, r.Method+":"), nil
 }
 
-// nickname creates an identity with the given name. It generates a name if none is given, because two Hathora SDKs send the
-// login request without a body.
-func (p *Providers) nickname(name string) (Identity, error) {
+// newNickname creates an identity with the given name. It generates a name if none is given, because two Hathora SDKs send
+// the login request without a body.
+func (p *Providers) newNickname(name string) (Identity, error) {
 	if len(name) > MaxNickname || !utf8.ValidString(name) {
 		return Identity{}, ErrCredential
 	}
 	id := Identity{Type: TypeNickname, ID: randomID(nicknameRandom), Name: name}
 	if name == "" {
-		_, seed := p.sign(id.ID)
+		_, seed := p.macAndSeed(id.ID)
 		id.Name = nameFromSeed(seed, Separator)
 	}
 	return id, nil
@@ -151,7 +151,7 @@ func (p *Providers) nickname(name string) (Identity, error) {
 
 // Collect emits the login and key fetch counters.
 func (p *Providers) Collect(emit func(name string, value float64, labels ...string)) {
-	for i, outcome := range [logins]string{"done", "disabled", "refused", "unavailable"} {
+	for i, outcome := range [numLoginOutcomes]string{"done", "disabled", "refused", "unavailable"} {
 		emit("logins_total", float64(p.logins[i].Load()), "outcome", outcome)
 	}
 	p.issuers.collect(emit)

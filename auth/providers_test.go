@@ -51,19 +51,19 @@ type testIssuer struct {
 	fetches atomic.Int32
 	mu      sync.Mutex
 	keys    []map[string]any
-	answer  http.HandlerFunc // if set, replaces the key set response
+	handler http.HandlerFunc // if set, replaces the key set response
 }
 
-func (i *testIssuer) set(keys ...map[string]any) {
+func (i *testIssuer) setKeys(keys ...map[string]any) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.keys, i.answer = keys, nil
+	i.keys, i.handler = keys, nil
 }
 
-func (i *testIssuer) fail(answer http.HandlerFunc) {
+func (i *testIssuer) setHandler(answer http.HandlerFunc) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.answer = answer
+	i.handler = answer
 }
 
 func newTestIssuer(t testing.TB) *testIssuer {
@@ -75,7 +75,7 @@ func newTestIssuer(t testing.TB) *testIssuer {
 	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, r *http.Request) {
 		i.fetches.Add(1)
 		i.mu.Lock()
-		answer, keys := i.answer, i.keys
+		answer, keys := i.handler, i.keys
 		i.mu.Unlock()
 		if answer != nil {
 			answer(w, r)
@@ -86,7 +86,7 @@ func newTestIssuer(t testing.TB) *testIssuer {
 	i.Server = httptest.NewServer(mux)
 	t.Cleanup(i.Close)
 	i.host = strings.TrimPrefix(i.URL, "http://")
-	i.set(rsaJWK("r1", &rsaKey().PublicKey))
+	i.setKeys(rsaJWK("r1", &rsaKey().PublicKey))
 	return i
 }
 
@@ -135,7 +135,7 @@ func (r *providerRig) idToken(t testing.TB, method jwt.SigningMethod, key any, k
 	return s
 }
 
-func (r *providerRig) google(token string) (Identity, error) {
+func (r *providerRig) loginGoogle(token string) (Identity, error) {
 	return r.Login(context.Background(), LoginRequest{
 		Method: TypeGoogle, Config: LoginConfig{Configured: true, Google: []string{"client", "client2"}}, IDToken: token,
 	})
@@ -155,18 +155,18 @@ func TestAnonymous(t *testing.T) {
 			t.Fatalf("identity %+v, seen %v", id, seen[id.ID])
 		}
 		seen[id.ID] = true
-		got, ok := rig.Anonymous(id.ID, ".")
+		got, ok := rig.LookupAnonymous(id.ID, ".")
 		if !ok || got != id {
 			t.Fatalf("looked up %+v, %v, want %+v", got, ok, id)
 		}
-		if got, _ := rig.Anonymous(id.ID, "-"); got.Name != strings.ReplaceAll(id.Name, ".", "-") {
+		if got, _ := rig.LookupAnonymous(id.ID, "-"); got.Name != strings.ReplaceAll(id.Name, ".", "-") {
 			t.Fatalf("with another separator %q, want %q with -", got.Name, id.Name)
 		}
 		for _, forged := range []string{
 			id.ID[:17], id.ID + "0", "", strings.ToUpper(id.ID), id.ID[:17] + string(base36[(strings.IndexByte(base36, id.ID[17])+1)%36]),
 			string(base36[(strings.IndexByte(base36, id.ID[0])+1)%36]) + id.ID[1:],
 		} {
-			if _, ok := rig.Anonymous(forged, "-"); ok && forged != id.ID {
+			if _, ok := rig.LookupAnonymous(forged, "-"); ok && forged != id.ID {
 				t.Fatalf("%q passes for an id (made from %q)", forged, id.ID)
 			}
 		}
@@ -177,7 +177,7 @@ func TestAnonymous(t *testing.T) {
 	}
 	passed := 0
 	for id := range seen {
-		if _, ok := other.Anonymous(id, "-"); ok {
+		if _, ok := other.LookupAnonymous(id, "-"); ok {
 			passed++
 		}
 	}
@@ -247,9 +247,9 @@ func TestProvidersCollect(t *testing.T) {
 	rig := newProviderRig(t, issuer)
 	_, _ = rig.Login(context.Background(), LoginRequest{Method: TypeAnonymous})
 	_, _ = rig.Login(context.Background(), LoginRequest{Method: TypeGoogle})
-	_, _ = rig.google("x")
-	issuer.fail(http.NotFound)
-	_, _ = rig.google(rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r1"))
+	_, _ = rig.loginGoogle("x")
+	issuer.setHandler(http.NotFound)
+	_, _ = rig.loginGoogle(rig.idToken(t, jwt.SigningMethodRS256, rsaKey(), "r1"))
 	got := map[string]float64{}
 	rig.Collect(func(name string, value float64, labels ...string) { got[name+strings.Join(labels, " ")] = value })
 	for name, want := range map[string]float64{

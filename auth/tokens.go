@@ -53,7 +53,7 @@ type Config struct {
 	CacheSize int
 }
 
-func (c *Config) complete() error {
+func (c *Config) checkAndSetDefaults() error {
 	switch {
 	case c.Issuer == "":
 		return errors.New("auth: Config.Issuer is required")
@@ -99,10 +99,10 @@ const (
 	RefusedSignature                // the signature is invalid or does not use EdDSA
 	RefusedTime                     // the token has expired, is not valid yet, or exceeds MaxTTL
 	RefusedClaims                   // a claim is missing, invalid or too long
-	refusals
+	numRefusals
 )
 
-var refusalNames = [refusals]string{"size", "malformed", "key", "signature", "time", "claims"}
+var refusalNames = [numRefusals]string{"size", "malformed", "key", "signature", "time", "claims"}
 
 // String returns the reason in one word.
 func (r Refusal) String() string { return refusalNames[r] }
@@ -118,12 +118,12 @@ type Tokens struct {
 	minted  atomic.Uint64
 	hits    atomic.Uint64
 	misses  atomic.Uint64
-	refused [refusals]atomic.Uint64
+	refused [numRefusals]atomic.Uint64
 }
 
 // NewTokens validates cfg and returns a Tokens.
 func NewTokens(cfg Config) (*Tokens, error) {
-	if err := cfg.complete(); err != nil {
+	if err := cfg.checkAndSetDefaults(); err != nil {
 		return nil, err
 	}
 	header := appendPair([]byte(`{"alg":"EdDSA",`), "kid", cfg.KeyID)
@@ -159,7 +159,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	b := make([]byte, 0, 2048)
 	b = append(b, t.header...)
 	b = append(b, '.')
-	b = base64.RawURLEncoding.AppendEncode(b, t.payload(app, id, now))
+	b = base64.RawURLEncoding.AppendEncode(b, t.encodeClaims(app, id, now))
 	signature := ed25519.Sign(t.cfg.Private, b)
 	b = append(b, '.')
 	b = base64.RawURLEncoding.AppendEncode(b, signature)
@@ -174,7 +174,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 // cacheIssued caches a newly issued token, so that the client's first join on this node skips signature verification.
 // Verification is the most expensive part of a join.
 func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Time) {
-	e := cached{
+	e := cachedToken{
 		verified: Verified{App: app, ID: id.ID, Type: id.Type, Name: id.Name, Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0)},
 		kid:      t.cfg.KeyID,
 	}
@@ -183,7 +183,7 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 }
 
 // encodeClaims returns the claims as ASCII JSON. The result encodes identically in base64 and base64url (see appendText).
-func (t *Tokens) payload(app string, id Identity, now time.Time) []byte {
+func (t *Tokens) encodeClaims(app string, id Identity, now time.Time) []byte {
 	p := make([]byte, 0, 1024)
 	p = append(p, '{')
 	p = append(appendPair(p, "type", id.Type), ',')
@@ -216,7 +216,7 @@ type claims struct {
 }
 
 // validate converts the claims to a Verified, and reports whether they are complete and within the size limits.
-func (c *claims) verified() (v Verified, ok bool) {
+func (c *claims) validate() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
 	}
@@ -227,7 +227,7 @@ func (c *claims) verified() (v Verified, ok bool) {
 			v.Data = c.Data
 		}
 	}
-	return v, v.ID != "" && len(v.ID) <= maxID && len(v.Name) <= maxName && len(v.Room) <= maxRoom && len(v.Data) <= maxData
+	return v, v.ID != "" && len(v.ID) <= maxID && len(v.Name) <= maxName && len(v.Room) <= maxRoom && len(v.Data) <= maxDataClaim
 }
 
 // Verify verifies a token and returns its claims, or a [Refusal]. It does not allocate for a cached token. The caller must
@@ -242,14 +242,14 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	}
 	t.misses.Add(1)
 	var c claims
-	parsed, err := t.parser.ParseWithClaims(string(token), &c, t.key)
+	parsed, err := t.parser.ParseWithClaims(string(token), &c, t.verificationKey)
 	if err != nil {
 		return Verified{}, t.refuse(refusalOf(err))
 	}
 	if _, critical := parsed.Header["crit"]; critical {
 		return Verified{}, t.refuse(RefusedMalformed)
 	}
-	v, ok := c.verified()
+	v, ok := c.validate()
 	if !ok {
 		return Verified{}, t.refuse(RefusedClaims)
 	}
@@ -257,18 +257,18 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 		return Verified{}, t.refuse(RefusedTime)
 	}
 	if len(v.Data) <= maxCachedData {
-		t.cache.put(sum, cached{verified: v, kid: c.kid, key: [ed25519.PublicKeySize]byte(c.key)})
+		t.cache.put(sum, cachedToken{verified: v, kid: c.kid, key: [ed25519.PublicKeySize]byte(c.key)})
 	}
 	return v, nil
 }
 
 // recheckCached verifies that a cached token is unexpired and that its key is still trusted.
-func (t *Tokens) recheckCached(sum [32]byte, e *cached) (Verified, error) {
+func (t *Tokens) recheckCached(sum [32]byte, e *cachedToken) (Verified, error) {
 	if !t.cfg.Clock().Before(e.verified.Expires.Add(Leeway)) {
 		t.cache.drop(sum)
 		return Verified{}, t.refuse(RefusedTime)
 	}
-	if !t.stillValid(e) {
+	if !t.trustsSigningKey(e) {
 		t.cache.drop(sum)
 		return Verified{}, t.refuse(RefusedKey)
 	}
@@ -278,7 +278,7 @@ func (t *Tokens) recheckCached(sum [32]byte, e *cached) (Verified, error) {
 
 // verificationKey returns a node's public key if the token's iss claim names this cluster, and an app's public key
 // otherwise. It ignores the jku, x5u, x5c and jwk headers, which an attacker controls.
-func (t *Tokens) key(token *jwt.Token) (any, error) {
+func (t *Tokens) verificationKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	if c.Issuer != t.cfg.Issuer {
 		key, err := t.appKey(token, c)

@@ -254,8 +254,8 @@ func TestConfigRefused(t *testing.T) {
 	}
 }
 
-// forge builds a token from an arbitrary header and claims, without the checks of Mint.
-func forge(t testing.TB, method jwt.SigningMethod, key any, header, claims map[string]any) string {
+// forgeToken builds a token from an arbitrary header and claims, without the checks of Mint.
+func forgeToken(t testing.TB, method jwt.SigningMethod, key any, header, claims map[string]any) string {
 	t.Helper()
 	token := jwt.NewWithClaims(method, jwt.MapClaims(claims))
 	for k, v := range header {
@@ -294,15 +294,15 @@ func TestVerifyRefuses(t *testing.T) {
 		return c
 	}
 	kid := map[string]any{"kid": "n1.1"}
-	good := forge(t, jwt.SigningMethodEdDSA, rig.key, kid, with())
+	good := forgeToken(t, jwt.SigningMethodEdDSA, rig.key, kid, with())
 	if _, err := rig.Verify([]byte(good)); err != nil {
 		t.Fatalf("the good one is refused: %v", err)
 	}
 	claims := func(changes ...any) string {
-		return forge(t, jwt.SigningMethodEdDSA, rig.key, kid, with(changes...))
+		return forgeToken(t, jwt.SigningMethodEdDSA, rig.key, kid, with(changes...))
 	}
 	header := func(h map[string]any) string {
-		return forge(t, jwt.SigningMethodEdDSA, rig.key, h, with())
+		return forgeToken(t, jwt.SigningMethodEdDSA, rig.key, h, with())
 	}
 	parts := strings.Split(good, ".")
 	// This token attempts algorithm confusion by using the public key as an HMAC key.
@@ -323,11 +323,11 @@ func TestVerifyRefuses(t *testing.T) {
 		"four parts":           {good + ".a", RefusedMalformed},
 		"padding":              {parts[0] + "." + parts[1] + "=." + parts[2], RefusedMalformed},
 		"legacy unsigned":      {"e30.eyJpZCI6ImFsaWNlIn0.x", RefusedSignature},
-		"alg none":             {forge(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, kid, with()), RefusedSignature},
+		"alg none":             {forgeToken(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, kid, with()), RefusedSignature},
 		"HS256, public key":    {confused, RefusedSignature},
-		"HS256":                {forge(t, jwt.SigningMethodHS256, []byte("secret"), kid, with()), RefusedSignature},
-		"RS256":                {forge(t, jwt.SigningMethodRS256, rsaKey, kid, with()), RefusedSignature},
-		"another's key":        {forge(t, jwt.SigningMethodEdDSA, otherKey, kid, with()), RefusedSignature},
+		"HS256":                {forgeToken(t, jwt.SigningMethodHS256, []byte("secret"), kid, with()), RefusedSignature},
+		"RS256":                {forgeToken(t, jwt.SigningMethodRS256, rsaKey, kid, with()), RefusedSignature},
+		"another's key":        {forgeToken(t, jwt.SigningMethodEdDSA, otherKey, kid, with()), RefusedSignature},
 		"signature stripped":   {parts[0] + "." + parts[1] + ".", RefusedSignature},
 		"claims changed":       {parts[0] + "." + strings.Split(claims("id", "eve"), ".")[1] + "." + parts[2], RefusedSignature},
 		"no kid":               {header(map[string]any{"kid": nil}), RefusedKey},
@@ -336,9 +336,9 @@ func TestVerifyRefuses(t *testing.T) {
 		"kid a path":           {header(map[string]any{"kid": "../../dev/null"}), RefusedKey},
 		"kid SQL":              {header(map[string]any{"kid": "x' OR '1'='1"}), RefusedKey},
 		"kid long":             {header(map[string]any{"kid": strings.Repeat("k", 200)}), RefusedKey},
-		"jku does not help":    {forge(t, jwt.SigningMethodEdDSA, otherKey, map[string]any{"kid": "n2.1", "jku": "http://127.0.0.1:1/keys"}, with()), RefusedKey},
-		"x5u does not help":    {forge(t, jwt.SigningMethodEdDSA, otherKey, map[string]any{"kid": "n1.1", "x5u": "http://127.0.0.1:1/cert"}, with()), RefusedSignature},
-		"jwk does not help":    {forge(t, jwt.SigningMethodEdDSA, otherKey, map[string]any{"kid": "n1.1", "jwk": map[string]any{"kty": "OKP"}}, with()), RefusedSignature},
+		"jku does not help":    {forgeToken(t, jwt.SigningMethodEdDSA, otherKey, map[string]any{"kid": "n2.1", "jku": "http://127.0.0.1:1/keys"}, with()), RefusedKey},
+		"x5u does not help":    {forgeToken(t, jwt.SigningMethodEdDSA, otherKey, map[string]any{"kid": "n1.1", "x5u": "http://127.0.0.1:1/cert"}, with()), RefusedSignature},
+		"jwk does not help":    {forgeToken(t, jwt.SigningMethodEdDSA, otherKey, map[string]any{"kid": "n1.1", "jwk": map[string]any{"kty": "OKP"}}, with()), RefusedSignature},
 		"critical header":      {header(map[string]any{"kid": "n1.1", "crit": []string{"b64"}}), RefusedMalformed},
 		"no exp":               {claims("exp", nil), RefusedClaims},
 		"expired":              {claims("exp", now-61), RefusedTime},
@@ -420,11 +420,11 @@ func TestCacheIsBounded(t *testing.T) {
 	c := newTokenCache(4)
 	sum := func(i int) [32]byte { return sha256.Sum256([]byte(strconv.Itoa(i))) }
 	for i := range 4 {
-		c.put(sum(i), cached{kid: strconv.Itoa(i)})
+		c.put(sum(i), cachedToken{kid: strconv.Itoa(i)})
 	}
-	c.put(sum(3), cached{kid: "again"})
+	c.put(sum(3), cachedToken{kid: "again"})
 	c.get(sum(0)) // protects the entry from eviction
-	c.put(sum(4), cached{kid: "4"})
+	c.put(sum(4), cachedToken{kid: "4"})
 	if _, ok := c.get(sum(0)); !ok {
 		t.Error("a used token was evicted")
 	}
@@ -432,7 +432,7 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Error("the unused token is still there")
 	}
 	for i := range 100 {
-		c.put(sum(i), cached{kid: strconv.Itoa(i)})
+		c.put(sum(i), cachedToken{kid: strconv.Itoa(i)})
 		if c.size() > 4 {
 			t.Fatalf("%d tokens", c.size())
 		}
@@ -447,7 +447,7 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Errorf("%d slots, %d in the index after dropping all", c.size(), len(c.index))
 	}
 	for i := range 10 {
-		c.put(sum(i), cached{})
+		c.put(sum(i), cachedToken{})
 	}
 	if c.size() != 4 {
 		t.Errorf("%d tokens after refilling", c.size())
@@ -531,7 +531,7 @@ func FuzzVerify(f *testing.F) {
 	rig.keys["n1.1"] = key.Public().(ed25519.PublicKey)
 	appKey := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, ed25519.SeedSize))
 	rig.apps[testApp] = []ed25519.PublicKey{rig.keys["n1.1"], appKey.Public().(ed25519.PublicKey)}
-	issued := forge(f, jwt.SigningMethodEdDSA, appKey, nil, map[string]any{
+	issued := forgeToken(f, jwt.SigningMethodEdDSA, appKey, nil, map[string]any{
 		"sub": "ann", "aud": testApp, "exp": rig.clock.now.Add(time.Hour).Unix(), "room": "lobby", "data": map[string]any{"team": 1},
 	})
 	f.Add([]byte(issued))

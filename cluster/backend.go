@@ -30,7 +30,7 @@ func (p *Proposer) Register(ctx context.Context, r placement.RegisterRequest) (p
 	if err != nil {
 		return placement.Attached{}, fmt.Errorf("register %q: %w", r.BackendName, err)
 	}
-	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Again: res.Known}, nil
+	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Reattached: res.Known}, nil
 }
 
 func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (placement.Result, error) {
@@ -92,7 +92,7 @@ func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest,
 
 // Gone marks a backend as gone, which frees its rows. It is idempotent. It returns placement.ErrStale if the backend has reattached since gen.
 func (p *Proposer) Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
-	r, err := p.commit(ctx, &placement.Gone{Backend: id, Gen: gen})
+	r, err := p.commit(ctx, &placement.MarkGone{Backend: id, Gen: gen})
 	if r.Outcome == placement.NoBackend {
 		return nil
 	}

@@ -179,7 +179,7 @@ func (l *Leader) chooseBackend(b *batch, app wire.AppID, in placement.Inputs) wi
 	if !ok {
 		candidates = l.table.Candidates(app, nil)
 		for i := range candidates {
-			candidates[i].Reported, _, _ = l.node.Load(candidates[i].ID)
+			candidates[i].ReportedLoad, _, _ = l.node.Load(candidates[i].ID)
 		}
 		b.candidates[app] = candidates
 	}

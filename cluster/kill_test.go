@@ -27,7 +27,7 @@ func createRoomsUntilKilled(dir string) error {
 	if err := l.WaitJoined(ctx); err != nil {
 		return err
 	}
-	inst, known := l.Table().Named(app, "a", false, [16]byte{})
+	inst, known := l.Table().BackendByName(app, "a", false, [16]byte{})
 	req := placement.RegisterRequest{App: app, BackendName: "a"}
 	if known {
 		req.Replace, req.ReplaceGen = inst.ID, inst.Gen

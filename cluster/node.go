@@ -70,7 +70,7 @@ type Node struct {
 
 func newNode(cfg Config) *Node {
 	n := &Node{
-		cfg: cfg, log: cfg.Log, table: placement.NewUpTo(cfg.Level),
+		cfg: cfg, log: cfg.Log, table: placement.NewWithMaxLevel(cfg.Level),
 		dir: dataDir{root: cfg.DataDir}, runID: rand.Text(), limitedLog: loglimit.New(cfg.Log, loglimit.Interval),
 		admissions: map[string]admission{}, joined: make(chan struct{}), stopped: make(chan struct{}),
 	}

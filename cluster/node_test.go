@@ -144,7 +144,7 @@ func TestCreatePlaceAndForget(t *testing.T) {
 	_, err := l.Create(ctx, placement.CreateRequest{App: app})
 	l.wantErr(placement.ErrNoBackend, err)
 	a := l.registerLegacy("a")
-	if a.Gen != 1 || a.Again {
+	if a.Gen != 1 || a.Reattached {
 		t.Fatalf("a new backend is attached as %+v", a)
 	}
 	p := l.create()
@@ -232,7 +232,7 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	req.Replace, req.ReplaceGen = held.Backend, held.Gen
 	again, err := l.Register(ctx, req)
 	l.must(err)
-	if again != (placement.Attached{Backend: a.Backend, Gen: 2, Again: true}) {
+	if again != (placement.Attached{Backend: a.Backend, Gen: 2, Reattached: true}) {
 		t.Fatalf("attached again as %+v", again)
 	}
 	if row := l.row(p.Room); row.Gen != 2 || row.Epoch != p.Epoch || row.Free {
@@ -244,10 +244,10 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 
 	// A native backend keeps its ID only if it registers with the same incarnation.
 	n := l.registerNative("a", 1)
-	if m := l.registerNative("a", 1); m.Backend != n.Backend || m.Gen != 2 || !m.Again {
+	if m := l.registerNative("a", 1); m.Backend != n.Backend || m.Gen != 2 || !m.Reattached {
 		t.Fatalf("same incarnation attached as %+v, was %+v", m, n)
 	}
-	if m := l.registerNative("a", 2); m.Backend == n.Backend || m.Again {
+	if m := l.registerNative("a", 2); m.Backend == n.Backend || m.Reattached {
 		t.Fatalf("another incarnation attached as %+v", m)
 	}
 }

@@ -150,7 +150,7 @@ func (p *Proposer) Confirm(ctx context.Context, app wire.AppID, room wire.RoomID
 	if row, ok := p.table.Lookup(app, room); ok && row.Epoch == epoch && !row.Pending && !row.Tentative {
 		return nil
 	}
-	return wrapf(outcomeError(p.commit(ctx, &placement.Firm{App: app, Room: room, Epoch: epoch})), "confirm room %s", room)
+	return wrapf(outcomeError(p.commit(ctx, &placement.Confirm{App: app, Room: room, Epoch: epoch})), "confirm room %s", room)
 }
 
 // Barrier commits an empty entry. Afterwards the local table has every change that was committed before the call.

@@ -18,7 +18,7 @@ import (
 )
 
 func sampleProposals() []*proposal {
-	once := newProposal(&placement.RemoveKey{ID: "k"}, &placement.Gone{Backend: 6, Gen: 7})
+	once := newProposal(&placement.RemoveKey{ID: "k"}, &placement.MarkGone{Backend: 6, Gen: 7})
 	once.Request = placement.Request{Lease: 3, Counter: 21}
 	return []*proposal{
 		{Kind: proposeCreate, App: app, Room: 8, Region: "eu", Avoid: 6},

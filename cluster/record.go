@@ -61,7 +61,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 	for {
 		changed := p.table.Changed()
 		err := placement.ErrHeld
-		if _, held := p.table.Lock(name); !held {
+		if _, held := p.table.LockHolder(name); !held {
 			err = p.commitRecord(ctx, &placement.TakeLock{Name: name, Lease: p.node.LeaseID()})
 		}
 		switch {

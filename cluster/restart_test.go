@@ -52,13 +52,13 @@ func TestRestartKeepsTheTable(t *testing.T) {
 	if row.Free || row.Backend != a.Backend || row.Epoch != p.Epoch || row.Node != first.ID {
 		t.Errorf("row %+v", row)
 	}
-	inst, ok := l.Table().Named(app, "a", false, [16]byte{})
+	inst, ok := l.Table().BackendByName(app, "a", false, [16]byte{})
 	if !ok || inst.Node != first.ID || inst.Gen != 1 {
 		t.Fatalf("backend %+v", inst)
 	}
 	at, err := l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: inst.ID, ReplaceGen: inst.Gen})
 	l.must(err)
-	if at != (placement.Attached{Backend: a.Backend, Gen: 2, Again: true}) {
+	if at != (placement.Attached{Backend: a.Backend, Gen: 2, Reattached: true}) {
 		t.Errorf("attached again as %+v", at)
 	}
 	if row := l.row(p.Room); row.Node != l.LeaseID() || row.Epoch != p.Epoch {

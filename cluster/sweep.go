@@ -55,7 +55,7 @@ func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	}
 	s.goneSince = goneSince
 	deleting := map[wire.AppID]bool{}
-	for _, a := range s.table.Deleting() {
+	for _, a := range s.table.DeletingApps() {
 		deleting[a.ID] = true
 	}
 	orphans := s.orphansDue(now)

@@ -182,7 +182,7 @@ func (p *fakePlacer) Confirm(_ context.Context, app wire.AppID, id wire.RoomID, 
 	if p.beforeConfirm != nil {
 		p.beforeConfirm()
 	}
-	res := p.apply(&placement.Firm{App: app, Room: id, Epoch: epoch})
+	res := p.apply(&placement.Confirm{App: app, Room: id, Epoch: epoch})
 	if p.loseReplies.Load() {
 		return placement.ErrUnknown
 	}
@@ -213,14 +213,14 @@ func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (p
 	if p.loseReplies.Load() {
 		return placement.Attached{}, placement.ErrUnknown
 	}
-	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Again: res.Known}, p.resultError(res)
+	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Reattached: res.Known}, p.resultError(res)
 }
 
 func (p *fakePlacer) Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
 	if err := p.Barrier(ctx); err != nil {
 		return err
 	}
-	return p.resultError(p.apply(&placement.Gone{Backend: id, Gen: gen}))
+	return p.resultError(p.apply(&placement.MarkGone{Backend: id, Gen: gen}))
 }
 
 func (p *fakePlacer) Barrier(context.Context) error {

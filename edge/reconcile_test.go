@@ -181,7 +181,7 @@ func TestBackendThatIsGoneGetsNoFlow(t *testing.T) {
 		w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		w[1].join(secret, 7, "ann").leave()
 		row := w[1].r.rooms.Row(room7)
-		w[1].placer.apply(&placement.Gone{Backend: row.Backend, Gen: row.Gen})
+		w[1].placer.apply(&placement.MarkGone{Backend: row.Backend, Gen: row.Gen})
 		synctest.Wait()
 		if w[1].r.bridge.Connect(row.Backend) != nil || len(w[1].r.bridge.Outbound()) > 0 {
 			t.Error("a flow is open")

@@ -16,13 +16,13 @@ import (
 )
 
 // fillRooms creates n confirmed rooms with random IDs on three backends, and returns the IDs.
-func fill(t testing.TB, w *fixture, n int) []wire.RoomID {
-	node := w.lease()
+func fillRooms(t testing.TB, w *fixture, n int) []wire.RoomID {
+	node := w.openLease()
 	var insts []wire.BackendID
 	for _, s := range []string{"a", "b", "c"} {
-		insts = append(insts, w.legacy(appA, s, node).ID)
+		insts = append(insts, w.registerLegacy(appA, s, node).ID)
 	}
-	w.must(&SetApp{App: appA, Secrets: []Secret{{Hash: [32]byte{1}}}, Settings: AppSettings{MaxRooms: 1 << 30}})
+	w.mustApply(&SetApp{App: appA, Secrets: []Secret{{Hash: [32]byte{1}}}, Settings: AppSettings{MaxRooms: 1 << 30}})
 	rng := rand.New(rand.NewPCG(1, 2))
 	rooms := make([]wire.RoomID, n)
 	entry := make([]byte, 0, MaxEntry)
@@ -62,7 +62,7 @@ func TestMemoryPerRoom(t *testing.T) {
 	for _, n := range rowCounts() {
 		w := newFixture(t)
 		before := heapInUse()
-		fill(t, w, n)
+		fillRooms(t, w, n)
 		per := float64(heapInUse()-before) / float64(n)
 		t.Logf("%d rooms: %.1f bytes each", n, per)
 		if per > 100 {
@@ -72,9 +72,9 @@ func TestMemoryPerRoom(t *testing.T) {
 	}
 }
 
-// stall applies entries of the given batch size while a snapshot is being written. It returns the duration of the Snapshot
-// call, and the durations of the Apply calls, longest first.
-func stall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen time.Duration, applies []time.Duration) {
+// measureSnapshotStall applies entries of the given batch size while a snapshot is being written. It returns the duration of
+// the Snapshot call, and the durations of the Apply calls, longest first.
+func measureSnapshotStall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen time.Duration, applies []time.Duration) {
 	began := time.Now()
 	snap := w.table.Snapshot()
 	frozen = time.Since(began)
@@ -122,8 +122,8 @@ func stall(t testing.TB, w *fixture, rooms []wire.RoomID, batch int) (frozen tim
 	return frozen, applies
 }
 
-// batches lists the commands per entry for an idle, a busy and a saturated cluster.
-var batches = []int{1, 256, 4000}
+// batchSizes lists the commands per entry for an idle, a busy and a saturated cluster.
+var batchSizes = []int{1, 256, 4000}
 
 func rowCounts() []int {
 	switch {
@@ -142,11 +142,11 @@ func rowCounts() []int {
 func TestSnapshotStall(t *testing.T) {
 	n := rowCounts()[0]
 	w := newFixture(t)
-	rooms := fill(t, w, n)
-	for _, batch := range batches {
+	rooms := fillRooms(t, w, n)
+	for _, batch := range batchSizes {
 		blocked := true
 		for try := 0; try < 10 && blocked; try++ {
-			frozen, applies := stall(t, w, rooms, batch)
+			frozen, applies := measureSnapshotStall(t, w, rooms, batch)
 			t.Logf("%d rooms, %d entries of %d: snapshot %v, longest apply %v", n, len(applies), batch, frozen, applies[0])
 			var all time.Duration
 			for _, took := range applies {
@@ -164,7 +164,7 @@ func TestSnapshotStall(t *testing.T) {
 func TestRestoreTime(t *testing.T) {
 	n := rowCounts()[0]
 	w := newFixture(t)
-	fill(t, w, n)
+	fillRooms(t, w, n)
 	b := snapshotOf(t, w.table)
 	restored := New()
 	began := time.Now()
@@ -189,7 +189,7 @@ func BenchmarkMemory(b *testing.B) {
 			for b.Loop() {
 				w := newFixture(b)
 				before := heapInUse()
-				fill(b, w, n)
+				fillRooms(b, w, n)
 				per = float64(heapInUse()-before) / float64(n)
 				runtime.KeepAlive(w)
 			}
@@ -202,14 +202,14 @@ func BenchmarkMemory(b *testing.B) {
 func BenchmarkSnapshotStall(b *testing.B) {
 	for _, n := range rowCounts() {
 		w := newFixture(b)
-		rooms := fill(b, w, n)
-		for _, batch := range batches {
+		rooms := fillRooms(b, w, n)
+		for _, batch := range batchSizes {
 			b.Run(fmt.Sprintf("rooms=%d/entry=%d", n, batch), func(b *testing.B) {
 				var frozen, longest time.Duration
 				var applies []time.Duration
 				for b.Loop() {
 					var f time.Duration
-					f, applies = stall(b, w, rooms, batch)
+					f, applies = measureSnapshotStall(b, w, rooms, batch)
 					frozen, longest = max(frozen, f), max(longest, applies[0])
 				}
 				b.ReportMetric(float64(frozen.Microseconds())/1000, "ms-snapshot")
@@ -224,7 +224,7 @@ func BenchmarkRestore(b *testing.B) {
 	for _, n := range rowCounts() {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
 			w := newFixture(b)
-			fill(b, w, n)
+			fillRooms(b, w, n)
 			snapshot := snapshotOf(b, w.table)
 			w = nil
 			b.SetBytes(int64(len(snapshot)))
@@ -241,7 +241,7 @@ func BenchmarkHash(b *testing.B) {
 	for _, n := range rowCounts() {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
 			w := newFixture(b)
-			fill(b, w, n)
+			fillRooms(b, w, n)
 			for b.Loop() {
 				w.table.Hash()
 			}
@@ -253,7 +253,7 @@ func BenchmarkLookup(b *testing.B) {
 	for _, n := range append([]int{1_000}, rowCounts()...) {
 		b.Run(fmt.Sprintf("rooms=%d", n), func(b *testing.B) {
 			w := newFixture(b)
-			rooms := fill(b, w, n)
+			rooms := fillRooms(b, w, n)
 			rng := rand.New(rand.NewPCG(3, 4))
 			rng.Shuffle(n, func(i, j int) { rooms[i], rooms[j] = rooms[j], rooms[i] })
 			b.ReportAllocs()
@@ -269,7 +269,7 @@ func BenchmarkLookup(b *testing.B) {
 
 func BenchmarkApplyCreate(b *testing.B) {
 	w := newFixture(b)
-	fill(b, w, 1000)
+	fillRooms(b, w, 1000)
 	inst := w.table.Backends(appA)[0].ID
 	rng := rand.New(rand.NewPCG(5, 6))
 	entry := make([]byte, 0, MaxEntry)
@@ -288,7 +288,7 @@ func BenchmarkApplyCreate(b *testing.B) {
 
 func BenchmarkChoose(b *testing.B) {
 	w := newFixture(b)
-	fill(b, w, 30)
+	fillRooms(b, w, 30)
 	rng := rand.New(rand.NewPCG(5, 6))
 	var cs []Candidate
 	b.ReportAllocs()

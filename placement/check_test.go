@@ -6,12 +6,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// check verifies the table's counters and indexes against its contents.
-func (c *content) check() error {
+// checkInvariants verifies the table's counters and indexes against its contents.
+func (c *tableState) checkInvariants() error {
 	rows, rooms, perBackend, taints := 0, map[uint32]int{}, map[uint32]int{}, map[uint32]int{}
 	for i := range c.shards {
 		s, used := &c.shards[i], 0
-		s.block.Load().each(func(r storedRow) {
+		s.block.Load().forEachRow(func(r storedRow) {
 			used++
 			rooms[r.app]++
 			perBackend[r.backend]++
@@ -27,12 +27,12 @@ func (c *content) check() error {
 	if rows != c.rows {
 		return fmt.Errorf("%d rows, counted %d", rows, c.rows)
 	}
-	for slot, n := range c.rowsOf {
+	for slot, n := range c.rowCounts {
 		if n != perBackend[uint32(slot)] {
 			return fmt.Errorf("backend slot %d has %d rows, counted %d", slot, perBackend[uint32(slot)], n)
 		}
 	}
-	for backendName, ref := range c.taintOf {
+	for backendName, ref := range c.taintRefs {
 		if taints[ref.slot] != ref.rows || ref.rows == 0 || *c.taints.get(ref.slot) != backendName {
 			return fmt.Errorf("taint %q has %d rows, counted %d", backendName, taints[ref.slot], ref.rows)
 		}
@@ -71,17 +71,17 @@ func (c *content) check() error {
 		if e.rooms != rooms[e.slot] || len(e.live) != live[e.id] || e.gone != gone[e.id] || c.appIndex.find(e.id) != e {
 			return fmt.Errorf("app %s: %d rooms, %d live, %d gone do not match", e.id, e.rooms, len(e.live), e.gone)
 		}
-		if e.idle() && (e.deleting || e.idleSince == 0) {
+		if e.isUnused() && (e.deleting || e.idleSince == 0) {
 			return fmt.Errorf("app %s: nothing is left of it and it is not forgotten", e.id)
 		}
 	}
-	if idle != c.idle || apps != c.appIndex.live {
-		return fmt.Errorf("%d idle of %d apps, counted %d of %d", idle, apps, c.idle, c.appIndex.live)
+	if idle != c.idleApps || apps != c.appIndex.live {
+		return fmt.Errorf("%d idle of %d apps, counted %d of %d", idle, apps, c.idleApps, c.appIndex.live)
 	}
 	return nil
 }
 
-func (c *content) checkRecords() error {
+func (c *tableState) checkRecords() error {
 	bytes := 0
 	for name, r := range c.records {
 		bytes += len(name) + len(r.Data)
@@ -97,12 +97,12 @@ func (c *content) checkRecords() error {
 	return nil
 }
 
-func (c *content) checkRequests() error {
+func (c *tableState) checkRequests() error {
 	for lease, q := range c.requests {
 		if c.leaseIndex(lease) < 0 {
 			return fmt.Errorf("requests of ended lease %d are remembered", lease)
 		}
-		bytes, last := 0, q.forgotten
+		bytes, last := 0, q.maxEvicted
 		for _, m := range q.list {
 			if m.counter <= last {
 				return fmt.Errorf("lease %d remembers request %d after %d", lease, m.counter, last)

@@ -9,30 +9,30 @@ const defaultCapacity = 1000
 
 // Candidate is a live backend that Choose may select.
 type Candidate struct {
-	ID          wire.BackendID
-	BackendName string
-	Region      string
-	Capacity    uint32 // preferred number of rooms, or 0 for the default of 1,000
-	Rows        int    // rooms assigned in the table
-	Pending     int    // rooms assigned but not yet committed
-	Reported    uint32 // self-reported load in thousandths of the capacity, or 0
-	Draining    bool
+	ID           wire.BackendID
+	BackendName  string
+	Region       string
+	Capacity     uint32 // preferred number of rooms, or 0 for the default of 1,000
+	Rows         int    // rooms assigned in the table
+	Pending      int    // rooms assigned but not yet committed
+	ReportedLoad uint32 // self-reported load in thousandths of the capacity, or 0
+	Draining     bool
 }
 
-// load returns the backend's utilization in thousandths of its capacity. It uses the reported load or the room count,
+// utilization returns how full the backend is, in thousandths of its capacity. It uses the reported load or the room count,
 // whichever gives the higher value.
-func (c *Candidate) load() uint64 {
+func (c *Candidate) utilization() uint64 {
 	capacity := uint64(c.Capacity)
 	if capacity == 0 {
 		capacity = defaultCapacity
 	}
-	return max(uint64(c.Reported), uint64(c.Rows+c.Pending)*1000/capacity)
+	return max(uint64(c.ReportedLoad), uint64(c.Rows+c.Pending)*1000/capacity)
 }
 
 // betterThan reports whether c has a lower utilization than d. Ties go to the lower ratio of rooms to capacity, and then to
 // the older backend.
-func (c *Candidate) less(d *Candidate) bool {
-	if a, b := c.load(), d.load(); a != b {
+func (c *Candidate) betterThan(d *Candidate) bool {
+	if a, b := c.utilization(), d.utilization(); a != b {
 		return a < b
 	}
 	ca, cb := max(uint64(c.Capacity), 1), max(uint64(d.Capacity), 1)
@@ -55,29 +55,29 @@ type Inputs struct {
 // remains. It then filters by taint, Avoid, spare capacity and region, skipping any filter that would exclude all
 // candidates. Finally it picks the less loaded of two random candidates.
 func Choose(in Inputs) (wire.BackendID, error) {
-	left := keep(in.Candidates, func(c *Candidate) bool { return !c.Draining })
+	left := filter(in.Candidates, func(c *Candidate) bool { return !c.Draining })
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
 	if in.Taint != "" {
-		left = prefer(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
+		left = filterOrAll(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
 	}
 	if in.Avoid != 0 {
-		left = prefer(left, func(c *Candidate) bool { return c.ID != in.Avoid })
+		left = filterOrAll(left, func(c *Candidate) bool { return c.ID != in.Avoid })
 	}
-	left = prefer(left, func(c *Candidate) bool { return c.load() < 1000 })
+	left = filterOrAll(left, func(c *Candidate) bool { return c.utilization() < 1000 })
 	if in.Region != "" {
-		left = prefer(left, func(c *Candidate) bool { return c.Region == in.Region })
+		left = filterOrAll(left, func(c *Candidate) bool { return c.Region == in.Region })
 	}
-	best, other := twoOf(left, in.Random)
-	if other != nil && other.less(best) {
+	best, other := pickTwo(left, in.Random)
+	if other != nil && other.betterThan(best) {
 		return other.ID, nil
 	}
 	return best.ID, nil
 }
 
-// keep moves the candidates that satisfy want to the front of cs, and returns them.
-func keep(cs []Candidate, want func(*Candidate) bool) []Candidate {
+// filter moves the candidates that satisfy want to the front of cs, and returns them.
+func filter(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	n := 0
 	for i := range cs {
 		if want(&cs[i]) {
@@ -89,15 +89,15 @@ func keep(cs []Candidate, want func(*Candidate) bool) []Candidate {
 }
 
 // filterOrAll is like filter, but returns all of cs if no candidate satisfies want.
-func prefer(cs []Candidate, want func(*Candidate) bool) []Candidate {
-	if kept := keep(cs, want); len(kept) > 0 {
+func filterOrAll(cs []Candidate, want func(*Candidate) bool) []Candidate {
+	if kept := filter(cs, want); len(kept) > 0 {
 		return kept
 	}
 	return cs
 }
 
-// twoOf picks two distinct candidates at random. If cs has a single candidate, b is nil.
-func twoOf(cs []Candidate, random uint64) (a, b *Candidate) {
+// pickTwo picks two distinct candidates at random. If cs has a single candidate, b is nil.
+func pickTwo(cs []Candidate, random uint64) (a, b *Candidate) {
 	n := uint64(len(cs))
 	i := (random >> 32) % n
 	if n == 1 {
@@ -112,15 +112,15 @@ func twoOf(cs []Candidate, random uint64) (a, b *Candidate) {
 
 // AtRoomLimit reports whether an app has reached its maximum number of rooms.
 func (t *Table) AtRoomLimit(app wire.AppID) bool {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	e := c.appIndex.find(app)
-	return e != nil && !e.deleting && e.rooms >= e.roomCap()
+	return e != nil && !e.deleting && e.rooms >= e.roomLimit()
 }
 
 // Candidates appends the live backends of an app to dst, oldest first.
 func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	e := c.appIndex.find(app)
 	if e == nil {
@@ -130,7 +130,7 @@ func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
 		backend := c.backends.get(slot)
 		dst = append(dst, Candidate{
 			ID: backend.ID, BackendName: backend.BackendName, Region: backend.Region, Capacity: backend.Capacity,
-			Rows: c.rowsOf[slot], Draining: backend.Draining,
+			Rows: c.rowCounts[slot], Draining: backend.Draining,
 		})
 	}
 	return dst

@@ -63,8 +63,8 @@ func TestChoose(t *testing.T) {
 		{"the only one", Inputs{Candidates: []Candidate{{ID: 1, BackendName: "a"}}}, 1},
 		{"less loaded", Inputs{Candidates: []Candidate{{ID: 1, Rows: 10}, {ID: 2, Rows: 9}}}, 2},
 		{"pending counts", Inputs{Candidates: []Candidate{{ID: 1, Rows: 1, Pending: 2}, {ID: 2, Rows: 2}}}, 2},
-		{"report counts", Inputs{Candidates: []Candidate{{ID: 1, Reported: 500}, {ID: 2, Rows: 400}}}, 2},
-		{"table counts", Inputs{Candidates: []Candidate{{ID: 1, Reported: 300, Rows: 500}, {ID: 2, Rows: 400}}}, 2},
+		{"report counts", Inputs{Candidates: []Candidate{{ID: 1, ReportedLoad: 500}, {ID: 2, Rows: 400}}}, 2},
+		{"table counts", Inputs{Candidates: []Candidate{{ID: 1, ReportedLoad: 300, Rows: 500}, {ID: 2, Rows: 400}}}, 2},
 		{"finer than a thousandth", Inputs{Candidates: []Candidate{{ID: 1, Capacity: 1e6, Rows: 2}, {ID: 2, Capacity: 1e6, Rows: 1}}}, 2},
 		{"older one of equals", Inputs{Candidates: []Candidate{{ID: 2}, {ID: 1}}}, 1},
 		{"region", Inputs{Candidates: []Candidate{{ID: 1, Region: "us"}, {ID: 2, Region: "eu", Rows: 900}}, Region: "eu"}, 2},
@@ -96,7 +96,7 @@ func TestChooseIsPure(t *testing.T) {
 			cs = append(cs, Candidate{
 				ID: wire.BackendID(i + 1), BackendName: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(rt, "store"),
 				Region: rapid.SampledFrom([]string{"", "eu", "us"}).Draw(rt, "region"), Capacity: rapid.Uint32Range(0, 50).Draw(rt, "cap"),
-				Rows: rapid.IntRange(0, 60).Draw(rt, "rows"), Reported: rapid.Uint32Range(0, 1200).Draw(rt, "rep"),
+				Rows: rapid.IntRange(0, 60).Draw(rt, "rows"), ReportedLoad: rapid.Uint32Range(0, 1200).Draw(rt, "rep"),
 				Draining: rapid.Bool().Draw(rt, "draining"),
 			})
 		}

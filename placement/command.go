@@ -7,7 +7,7 @@ type Command interface {
 	Kind() Kind
 	append(dst []byte) []byte
 	decode(r *reader)
-	apply(c *content, index uint64) Result
+	apply(c *tableState, index uint64) Result
 }
 
 // Kind identifies the type of a command in a log entry. The values are stored on disk, so they must never be reused.
@@ -27,11 +27,11 @@ const (
 	KindRequest    Kind = 10
 	KindRaiseLevel Kind = 11
 	KindRegister   Kind = 16
-	KindGone       Kind = 17
+	KindMarkGone   Kind = 17
 	KindDrain      Kind = 18
 	KindCreate     Kind = 32
 	KindMove       Kind = 33
-	KindFirm       Kind = 34
+	KindConfirm    Kind = 34
 	KindRemove     Kind = 35
 	KindRelease    Kind = 36
 	KindUntaint    Kind = 37

@@ -27,7 +27,7 @@ func (s *SetApp) decode(r *reader) {
 	s.Secrets, s.Settings = r.secrets(), r.settings()
 }
 
-func (s *SetApp) apply(c *content, index uint64) Result {
+func (s *SetApp) apply(c *tableState, index uint64) Result {
 	if len(s.Secrets) == 0 {
 		return Result{Outcome: Refused}
 	}
@@ -62,7 +62,7 @@ func (d *DeleteApp) append(dst []byte) []byte {
 
 func (d *DeleteApp) decode(r *reader) { d.App, d.Expect = r.app(), r.u64() }
 
-func (d *DeleteApp) apply(c *content, _ uint64) Result {
+func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	e := c.appIndex.find(d.App)
 	switch {
 	case e == nil || e.deleting:
@@ -92,8 +92,8 @@ func appendSecrets(dst []byte, secrets []Secret) []byte {
 }
 
 func (r *reader) secrets() []Secret {
-	n := int(r.upTo(MaxSecrets))
-	if n == 0 || r.bad {
+	n := int(r.u8AtMost(MaxSecrets))
+	if n == 0 || r.failed {
 		return nil
 	}
 	secrets := make([]Secret, n)
@@ -113,6 +113,6 @@ func appendSettings(dst []byte, s *AppSettings) []byte {
 func (r *reader) settings() AppSettings {
 	return AppSettings{
 		Name: r.text(MaxName), MaxRooms: r.u64(), MaxMessage: r.u32(), MaxConns: r.u32(),
-		Greeting: r.bool(), URLTokens: Switch(r.upTo(uint8(Off))), PinnedLogin: r.bytes(MaxLogin),
+		Greeting: r.bool(), URLTokens: Switch(r.u8AtMost(uint8(Off))), PinnedLogin: r.bytes(MaxLogin),
 	}
 }

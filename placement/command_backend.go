@@ -44,7 +44,7 @@ func (g *Register) decode(r *reader) {
 	g.Replace, g.ReplaceGen = r.backend(), wire.Gen(r.u32())
 }
 
-func (g *Register) apply(c *content, index uint64) Result {
+func (g *Register) apply(c *tableState, index uint64) Result {
 	switch {
 	case g.BackendName == "" || g.Native == (g.Incarnation == [16]byte{}):
 		return Result{Outcome: Refused}
@@ -61,14 +61,14 @@ func (g *Register) apply(c *content, index uint64) Result {
 		return Result{Outcome: NoApp}
 	case e != nil && len(e.live)+e.gone >= MaxBackends:
 		return Result{Outcome: Full}
-	case c.registerAt == index:
+	case c.lastRegisterIndex == index:
 		return Result{Outcome: Again}
 	}
 	if e == nil {
 		e = c.addApp(g.App)
 		e.secrets = []Secret{{Hash: g.App, Key: g.Key}}
 	}
-	c.registerAt = index
+	c.lastRegisterIndex = index
 	c.clearIdle(e)
 	backend := &Backend{
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
@@ -79,7 +79,7 @@ func (g *Register) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done, Backend: backend.ID, Gen: 1, Node: g.Node}
 }
 
-func (g *Register) reattach(c *content, slot uint32) Result {
+func (g *Register) reattach(c *tableState, slot uint32) Result {
 	backend := *c.backends.get(slot)
 	held := Result{Outcome: Held, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node}
 	if !g.Native && (g.Replace != backend.ID || g.ReplaceGen != backend.Gen) {
@@ -97,18 +97,18 @@ func (g *Register) reattach(c *content, slot uint32) Result {
 
 // MarkGone records that a backend has ended, so that its rooms can move to other backends. The rows themselves are not
 // rewritten.
-type Gone struct {
+type MarkGone struct {
 	Backend wire.BackendID
 	Gen     wire.Gen // must match the backend's current Gen
 }
 
-func (*Gone) Kind() Kind { return KindGone }
+func (*MarkGone) Kind() Kind { return KindMarkGone }
 
-func (g *Gone) append(dst []byte) []byte { return appendU32(appendU64(dst, g.Backend), g.Gen) }
+func (g *MarkGone) append(dst []byte) []byte { return appendU32(appendU64(dst, g.Backend), g.Gen) }
 
-func (g *Gone) decode(r *reader) { g.Backend, g.Gen = r.backend(), wire.Gen(r.u32()) }
+func (g *MarkGone) decode(r *reader) { g.Backend, g.Gen = r.backend(), wire.Gen(r.u32()) }
 
-func (g *Gone) apply(c *content, _ uint64) Result {
+func (g *MarkGone) apply(c *tableState, _ uint64) Result {
 	slot, ok := c.byID[g.Backend]
 	if !ok {
 		return Result{Outcome: NoBackend}
@@ -124,7 +124,7 @@ func (g *Gone) apply(c *content, _ uint64) Result {
 }
 
 // markGone removes the backend in slot from its app's live backends. The backend stays in the table while rows refer to it.
-func (c *content) markGone(slot uint32) {
+func (c *tableState) markGone(slot uint32) {
 	backend := *c.backends.get(slot)
 	backend.Gone = true
 	c.backends.set(slot, &backend)
@@ -141,9 +141,9 @@ func (c *content) markGone(slot uint32) {
 }
 
 // dropIfUnused removes the backend in slot if the backend is gone and has no rows. This may also remove the backend's app.
-func (c *content) dropIfUnused(slot uint32) {
+func (c *tableState) dropIfUnused(slot uint32) {
 	backend := c.backends.get(slot)
-	if !backend.Gone || c.rowsOf[slot] > 0 {
+	if !backend.Gone || c.rowCounts[slot] > 0 {
 		return
 	}
 	delete(c.byID, backend.ID)
@@ -167,7 +167,7 @@ func (d *Drain) append(dst []byte) []byte {
 
 func (d *Drain) decode(r *reader) { d.Backend, d.Draining = r.backend(), r.bool() }
 
-func (d *Drain) apply(c *content, _ uint64) Result {
+func (d *Drain) apply(c *tableState, _ uint64) Result {
 	slot, ok := c.liveSlot(d.Backend)
 	if !ok {
 		return Result{Outcome: NoBackend}

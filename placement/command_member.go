@@ -2,9 +2,9 @@ package placement
 
 import "slices"
 
-// admit checks whether a node may use key, and returns Done, Denied or Full. After Done, the caller stores the returned
-// record to pin the key.
-func (c *content) admit(id string, key [32]byte) (nodeRecord, Outcome) {
+// checkNodeKey checks whether a node may use key, and returns Done, Denied or Full. After Done, the caller stores the
+// returned record to pin the key.
+func (c *tableState) checkNodeKey(id string, key [32]byte) (nodeRecord, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
 	case !known && len(c.nodes) >= maxNodes:
@@ -18,7 +18,7 @@ func (c *content) admit(id string, key [32]byte) (nodeRecord, Outcome) {
 	return rec, Done
 }
 
-func (c *content) endNode(id string, at int64) {
+func (c *tableState) endNodeLeases(id string, at int64) {
 	c.endLeases(at, func(s *Lease) bool { return s.Node == id })
 }
 
@@ -35,11 +35,11 @@ func (b *BindNode) append(dst []byte) []byte { return append(appendText(dst, b.N
 
 func (b *BindNode) decode(r *reader) { b.NodeID, b.Key = r.text(MaxNodeID), r.hash() }
 
-func (b *BindNode) apply(c *content, _ uint64) Result {
+func (b *BindNode) apply(c *tableState, _ uint64) Result {
 	if b.NodeID == "" || b.Key == [32]byte{} {
 		return Result{Outcome: Refused}
 	}
-	rec, outcome := c.admit(b.NodeID, b.Key)
+	rec, outcome := c.checkNodeKey(b.NodeID, b.Key)
 	if outcome == Denied && !rec.revoked && !slices.ContainsFunc(c.leases, func(s Lease) bool { return s.Node == b.NodeID }) {
 		rec.key, outcome = b.Key, Done
 	}
@@ -63,14 +63,14 @@ func (v *Revoke) append(dst []byte) []byte { return appendU64(appendText(dst, v.
 
 func (v *Revoke) decode(r *reader) { v.NodeID, v.At = r.text(MaxNodeID), int64(r.u64()) }
 
-func (v *Revoke) apply(c *content, _ uint64) Result {
+func (v *Revoke) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[v.NodeID]
 	if !known {
 		return Result{Outcome: Stale}
 	}
 	rec.revoked = true
 	c.nodes[v.NodeID] = rec
-	c.endNode(v.NodeID, v.At)
+	c.endNodeLeases(v.NodeID, v.At)
 	return Result{Outcome: Done}
 }
 
@@ -87,14 +87,14 @@ func (u *Unbind) append(dst []byte) []byte { return appendU64(appendText(dst, u.
 
 func (u *Unbind) decode(r *reader) { u.NodeID, u.At = r.text(MaxNodeID), int64(r.u64()) }
 
-func (u *Unbind) apply(c *content, _ uint64) Result {
+func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[u.NodeID]
 	if !known {
 		return Result{Outcome: Stale}
 	}
 	rec.key, rec.revoked = [32]byte{}, false
 	c.nodes[u.NodeID] = rec
-	c.endNode(u.NodeID, u.At)
+	c.endNodeLeases(u.NodeID, u.At)
 	return Result{Outcome: Done}
 }
 
@@ -116,7 +116,7 @@ func (v *Recover) decode(r *reader) {
 	v.Generation, v.Incarnation, v.At = r.u32(), r.id128(), int64(r.u64())
 }
 
-func (v *Recover) apply(c *content, _ uint64) Result {
+func (v *Recover) apply(c *tableState, _ uint64) Result {
 	switch {
 	case v.Generation <= c.cluster.Generation:
 		return Result{Outcome: Stale}

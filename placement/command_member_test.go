@@ -24,7 +24,7 @@ func TestFormSetsClusterInfo(t *testing.T) {
 	if got := w.table.Cluster(); got != (ClusterInfo{}) {
 		t.Errorf("before Form: %+v", got)
 	}
-	w.must(&Form{Generation: 3, Incarnation: [16]byte{9}, MACKey: [32]byte{8}, Name: "games", Profile: MultiRegion, Region: "eu"})
+	w.mustApply(&Form{Generation: 3, Incarnation: [16]byte{9}, MACKey: [32]byte{8}, Name: "games", Profile: MultiRegion, Region: "eu"})
 	want := ClusterInfo{Name: "games", Profile: MultiRegion, Region: "eu", Generation: 3, Incarnation: [16]byte{9}}
 	if got := w.table.Cluster(); got != want {
 		t.Errorf("cluster %+v, want %+v", got, want)
@@ -36,7 +36,7 @@ func TestLeaseStoresAddresses(t *testing.T) {
 	open := OpenLease{
 		NodeID: "n1", Region: "eu", NodeAddr: "10.0.0.1:7947", GossipAddr: "10.0.0.1:7946", Key: keyA, Level: 4,
 	}
-	id := w.must(&open).Node
+	id := w.mustApply(&open).Node
 	want := Lease{
 		ID: id, Node: "n1", Number: 1, Boot: 1, Region: "eu",
 		NodeAddr: "10.0.0.1:7947", GossipAddr: "10.0.0.1:7946", Key: keyA, Level: 4,
@@ -48,21 +48,21 @@ func TestLeaseStoresAddresses(t *testing.T) {
 
 func TestNodeIsBoundToItsFirstKey(t *testing.T) {
 	w := newFixture(t)
-	w.want(Refused, &BindNode{NodeID: "n1"})
-	w.want(Refused, &BindNode{Key: keyA})
-	w.must(&BindNode{NodeID: "n1", Key: keyA})
-	w.must(&BindNode{NodeID: "n1", Key: keyA})
+	w.wantOutcome(Refused, &BindNode{NodeID: "n1"})
+	w.wantOutcome(Refused, &BindNode{Key: keyA})
+	w.mustApply(&BindNode{NodeID: "n1", Key: keyA})
+	w.mustApply(&BindNode{NodeID: "n1", Key: keyA})
 	if got := w.node("n1"); got != (NodeInfo{Node: "n1", Number: 1, Key: keyA}) {
 		t.Errorf("bound and never opened: %+v", got)
 	}
-	w.want(Denied, &OpenLease{NodeID: "n1", Key: keyB})
-	w.want(Denied, &OpenLease{NodeID: "n1"})
-	w.must(&OpenLease{NodeID: "n1", Key: keyA})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n1", Key: keyB})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n1"})
+	w.mustApply(&OpenLease{NodeID: "n1", Key: keyA})
 
-	w.must(&OpenLease{NodeID: "n2"}) // the node has no key yet
-	w.must(&OpenLease{NodeID: "n2", Key: keyB})
-	w.want(Denied, &OpenLease{NodeID: "n2", Key: keyA})
-	w.want(Denied, &BindNode{NodeID: "n2", Key: keyA})
+	w.mustApply(&OpenLease{NodeID: "n2"}) // the node has no key yet
+	w.mustApply(&OpenLease{NodeID: "n2", Key: keyB})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n2", Key: keyA})
+	w.wantOutcome(Denied, &BindNode{NodeID: "n2", Key: keyA})
 	want := []NodeInfo{{Node: "n1", Number: 1, Boot: 1, Key: keyA}, {Node: "n2", Number: 2, Boot: 2, Key: keyB}}
 	if got := w.table.NodeInfos(); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("nodes %+v, want %+v", got, want)
@@ -74,29 +74,29 @@ func TestNodeIsBoundToItsFirstKey(t *testing.T) {
 
 func TestNameOfADeadNodeIsTakenOver(t *testing.T) {
 	w := newFixture(t)
-	first := w.must(&OpenLease{NodeID: "n1", Key: keyA}).Node
-	second := w.must(&OpenLease{NodeID: "n1", Key: keyA}).Node
-	w.must(&EndLease{Lease: first})
-	w.want(Denied, &BindNode{NodeID: "n1", Key: keyB})
-	w.must(&EndLease{Lease: second})
-	w.want(Denied, &OpenLease{NodeID: "n1", Key: keyB})
-	w.must(&BindNode{NodeID: "n1", Key: keyB})
-	w.want(Denied, &OpenLease{NodeID: "n1", Key: keyA})
-	w.must(&OpenLease{NodeID: "n1", Key: keyB})
+	first := w.mustApply(&OpenLease{NodeID: "n1", Key: keyA}).Node
+	second := w.mustApply(&OpenLease{NodeID: "n1", Key: keyA}).Node
+	w.mustApply(&EndLease{Lease: first})
+	w.wantOutcome(Denied, &BindNode{NodeID: "n1", Key: keyB})
+	w.mustApply(&EndLease{Lease: second})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n1", Key: keyB})
+	w.mustApply(&BindNode{NodeID: "n1", Key: keyB})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n1", Key: keyA})
+	w.mustApply(&OpenLease{NodeID: "n1", Key: keyB})
 	if got := w.node("n1"); got != (NodeInfo{Node: "n1", Number: 1, Boot: 3, Key: keyB, Ended: 1}) {
 		t.Errorf("taken over: %+v", got)
 	}
-	w.must(&Revoke{NodeID: "n1"})
-	w.want(Denied, &BindNode{NodeID: "n1", Key: keyA})
-	w.want(Denied, &BindNode{NodeID: "n1", Key: keyB})
+	w.mustApply(&Revoke{NodeID: "n1"})
+	w.wantOutcome(Denied, &BindNode{NodeID: "n1", Key: keyA})
+	w.wantOutcome(Denied, &BindNode{NodeID: "n1", Key: keyB})
 }
 
 func TestRepeatedBindRecordsNoChange(t *testing.T) {
 	w := newFixture(t)
-	w.must(&OpenLease{NodeID: "n1", Key: keyA})
+	w.mustApply(&OpenLease{NodeID: "n1", Key: keyA})
 	since := w.index
-	w.must(&BindNode{NodeID: "n1", Key: keyA})
-	w.want(Denied, &BindNode{NodeID: "n1", Key: keyB})
+	w.mustApply(&BindNode{NodeID: "n1", Key: keyA})
+	w.wantOutcome(Denied, &BindNode{NodeID: "n1", Key: keyB})
 	if changes, ok := w.table.Changes(since, nil); !ok || len(changes) > 0 {
 		t.Errorf("binding as before changed %+v", changes)
 	}
@@ -105,14 +105,14 @@ func TestRepeatedBindRecordsNoChange(t *testing.T) {
 	}
 }
 
-// attach opens a lease for a node, and gives the lease a token key and a backend with one room.
-func (w *fixture) attach(id string, key [32]byte, room wire.RoomID) (wire.LeaseID, Backend) {
+// addNodeWithRoom opens a lease for a node, and gives the lease a token key and a backend with one room.
+func (w *fixture) addNodeWithRoom(id string, key [32]byte, room wire.RoomID) (wire.LeaseID, Backend) {
 	w.t.Helper()
-	n := w.must(&OpenLease{NodeID: id, Key: key}).Node
-	inst := w.legacy(appA, fmt.Sprint("of-", n), n)
-	w.must(&Create{App: appA, Room: room, Backend: inst.ID})
-	w.must(&PutKey{ID: fmt.Sprint("key-", n), Public: key, Lease: n})
-	w.do(&Request{Lease: n, Counter: 1}, &Firm{App: appA, Room: room})
+	n := w.mustApply(&OpenLease{NodeID: id, Key: key}).Node
+	inst := w.registerLegacy(appA, fmt.Sprint("of-", n), n)
+	w.mustApply(&Create{App: appA, Room: room, Backend: inst.ID})
+	w.mustApply(&PutKey{ID: fmt.Sprint("key-", n), Public: key, Lease: n})
+	w.applyEntry(&Request{Lease: n, Counter: 1}, &Confirm{App: appA, Room: room})
 	return n, inst
 }
 
@@ -128,18 +128,18 @@ func (w *fixture) wantEnded(id wire.LeaseID, room wire.RoomID, at int64) {
 	if k, _ := w.table.Key(fmt.Sprint("key-", id)); k.Retired != at {
 		w.t.Errorf("key of lease %d is retired at %d, want %d", id, k.Retired, at)
 	}
-	if w.table.content.Load().requests[id] != nil {
+	if w.table.state.Load().requests[id] != nil {
 		w.t.Errorf("requests of lease %d are remembered", id)
 	}
 }
 
 func TestRevokedNodeIsOut(t *testing.T) {
 	w := newFixture(t)
-	w.want(Stale, &Revoke{NodeID: "n1", At: 1})
-	first, _ := w.attach("n1", keyA, 1)
-	second, _ := w.attach("n1", keyA, 2)
-	other, inst := w.attach("n2", keyB, 3)
-	w.must(&Revoke{NodeID: "n1", At: 1234})
+	w.wantOutcome(Stale, &Revoke{NodeID: "n1", At: 1})
+	first, _ := w.addNodeWithRoom("n1", keyA, 1)
+	second, _ := w.addNodeWithRoom("n1", keyA, 2)
+	other, inst := w.addNodeWithRoom("n2", keyB, 3)
+	w.mustApply(&Revoke{NodeID: "n1", At: 1234})
 	w.wantEnded(first, 1, 1234)
 	w.wantEnded(second, 2, 1234)
 	if got := w.node("n1"); !got.Revoked || got.Key != keyA || got.Boot != 2 {
@@ -148,27 +148,27 @@ func TestRevokedNodeIsOut(t *testing.T) {
 	if s := w.table.Leases(); len(s) != 1 || s[0].ID != other || w.row(appA, 3).Free {
 		t.Errorf("the other node was touched: %+v", s)
 	}
-	w.want(Denied, &OpenLease{NodeID: "n1", Key: keyA})
-	w.want(Denied, &OpenLease{NodeID: "n1"})
-	w.want(Denied, &BindNode{NodeID: "n1", Key: keyA})
-	w.want(Stale, &Gone{Backend: inst.ID, Gen: 9})
-	w.must(&Revoke{NodeID: "n1", At: 5678})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n1", Key: keyA})
+	w.wantOutcome(Denied, &OpenLease{NodeID: "n1"})
+	w.wantOutcome(Denied, &BindNode{NodeID: "n1", Key: keyA})
+	w.wantOutcome(Stale, &MarkGone{Backend: inst.ID, Gen: 9})
+	w.mustApply(&Revoke{NodeID: "n1", At: 5678})
 	w.wantEnded(first, 1, 1234) // a second Revoke does not change the key's retirement time
 }
 
 func TestUnboundNodeKeepsItsNumber(t *testing.T) {
 	w := newFixture(t)
-	w.want(Stale, &Unbind{NodeID: "n1", At: 1})
-	first, _ := w.attach("n1", keyA, 1)
-	w.attach("n2", keyB, 2)
-	w.must(&Unbind{NodeID: "n1", At: 77})
+	w.wantOutcome(Stale, &Unbind{NodeID: "n1", At: 1})
+	first, _ := w.addNodeWithRoom("n1", keyA, 1)
+	w.addNodeWithRoom("n2", keyB, 2)
+	w.mustApply(&Unbind{NodeID: "n1", At: 77})
 	w.wantEnded(first, 1, 77)
 	if got := w.node("n1"); got != (NodeInfo{Node: "n1", Number: 1, Boot: 1, Ended: 77}) {
 		t.Errorf("unbound: %+v", got)
 	}
-	w.must(&Revoke{NodeID: "n1", At: 78})
-	w.must(&Unbind{NodeID: "n1", At: 79})
-	again := w.must(&OpenLease{NodeID: "n1", Key: keyB}).Node
+	w.mustApply(&Revoke{NodeID: "n1", At: 78})
+	w.mustApply(&Unbind{NodeID: "n1", At: 79})
+	again := w.mustApply(&OpenLease{NodeID: "n1", Key: keyB}).Node
 	if s, _ := w.table.Lease(again); s.Number != 1 || s.Boot != 2 {
 		t.Errorf("a node that is back: %+v", s)
 	}
@@ -177,16 +177,16 @@ func TestUnboundNodeKeepsItsNumber(t *testing.T) {
 // Recover ends all leases, drops their remembered requests and frees their rows. Epochs keep increasing afterwards.
 func TestRecoverStartsANewGeneration(t *testing.T) {
 	w := newFixture(t)
-	first, inst := w.attach("n1", keyA, 1)
-	second, _ := w.attach("n2", keyB, 2)
+	first, inst := w.addNodeWithRoom("n1", keyA, 1)
+	second, _ := w.addNodeWithRoom("n2", keyB, 2)
 	was := w.row(appA, 1).Epoch
 	mac := w.table.MACKey()
-	w.want(Stale, &Recover{Generation: testGeneration, Incarnation: [16]byte{2}})
-	w.want(Stale, &Recover{Generation: testGeneration - 1, Incarnation: [16]byte{2}})
-	w.want(Refused, &Recover{Generation: 1 << 24, Incarnation: [16]byte{2}})
-	w.want(Refused, &Recover{Generation: testGeneration + 1})
-	w.want(Refused, &Recover{Generation: testGeneration + 1, Incarnation: [16]byte{1}})
-	w.must(&Recover{Generation: testGeneration + 1, Incarnation: [16]byte{2}, At: 55})
+	w.wantOutcome(Stale, &Recover{Generation: testGeneration, Incarnation: [16]byte{2}})
+	w.wantOutcome(Stale, &Recover{Generation: testGeneration - 1, Incarnation: [16]byte{2}})
+	w.wantOutcome(Refused, &Recover{Generation: 1 << 24, Incarnation: [16]byte{2}})
+	w.wantOutcome(Refused, &Recover{Generation: testGeneration + 1})
+	w.wantOutcome(Refused, &Recover{Generation: testGeneration + 1, Incarnation: [16]byte{1}})
+	w.mustApply(&Recover{Generation: testGeneration + 1, Incarnation: [16]byte{2}, At: 55})
 	w.wantEnded(first, 1, 55)
 	w.wantEnded(second, 2, 55)
 	if c := w.table.Cluster(); c.Generation != testGeneration+1 || c.Incarnation != [16]byte{2} {
@@ -195,20 +195,20 @@ func TestRecoverStartsANewGeneration(t *testing.T) {
 	if w.table.MACKey() != mac || w.node("n1").Key != keyA {
 		t.Error("Recover changed data that it must keep")
 	}
-	n := w.must(&OpenLease{NodeID: "n1", Key: keyA}).Node
-	back := w.legacy(appA, inst.BackendName, n)
-	epoch := w.must(&Move{App: appA, Room: 1, Expect: was, To: back.ID}).Epoch
+	n := w.mustApply(&OpenLease{NodeID: "n1", Key: keyA}).Node
+	back := w.registerLegacy(appA, inst.BackendName, n)
+	epoch := w.mustApply(&Move{App: appA, Room: 1, Expect: was, To: back.ID}).Epoch
 	if epoch <= was || epoch.Generation() != testGeneration+1 {
 		t.Errorf("epoch %x after %x", epoch, was)
 	}
-	w.want(Stale, &Recover{Generation: testGeneration + 1, Incarnation: [16]byte{2}, At: 55})
+	w.wantOutcome(Stale, &Recover{Generation: testGeneration + 1, Incarnation: [16]byte{2}, At: 55})
 }
 
 func TestEntryWithoutCommandIsATick(t *testing.T) {
 	w := newFixture(t)
-	w.lease()
+	w.openLease()
 	hash, changed := w.table.Hash(), w.table.Changed()
-	if rs := w.do(); len(rs) != 0 {
+	if rs := w.applyEntry(); len(rs) != 0 {
 		t.Errorf("results %+v", rs)
 	}
 	if w.table.Index() != w.index {
@@ -229,7 +229,7 @@ func TestHashIsThatOfTheSnapshot(t *testing.T) {
 	if w.table.Hash() != w.table.Snapshot().Sum() || back.Hash() != w.table.Hash() {
 		t.Error("equal tables have different hashes")
 	}
-	w.must(&Drain{Backend: w.row(appB, 1).Backend, Draining: true})
+	w.mustApply(&Drain{Backend: w.row(appB, 1).Backend, Draining: true})
 	if back.Hash() == w.table.Hash() {
 		t.Error("different tables have equal hashes")
 	}
@@ -238,16 +238,16 @@ func TestHashIsThatOfTheSnapshot(t *testing.T) {
 // A node's record has the region of its newest lease, and the last time that any of its leases ended.
 func TestNodeRecordsLeaseEnd(t *testing.T) {
 	w := newFixture(t)
-	first := w.must(&OpenLease{NodeID: "n1", Region: "eu"}).Node
+	first := w.mustApply(&OpenLease{NodeID: "n1", Region: "eu"}).Node
 	if got := w.node("n1"); got.Region != "eu" || got.Ended != 0 {
 		t.Errorf("with its first lease: %+v", got)
 	}
-	w.must(&OpenLease{NodeID: "n1", Region: "us"})
-	w.must(&EndLease{Lease: first, At: 20})
+	w.mustApply(&OpenLease{NodeID: "n1", Region: "us"})
+	w.mustApply(&EndLease{Lease: first, At: 20})
 	if got := w.node("n1"); got.Region != "us" || got.Ended != 20 {
 		t.Errorf("after the end of its first lease: %+v", got)
 	}
-	w.must(&Unbind{NodeID: "n1", At: 30})
+	w.mustApply(&Unbind{NodeID: "n1", At: 30})
 	if got := w.node("n1"); got.Ended != 30 {
 		t.Errorf("after its removal: %+v", got)
 	}

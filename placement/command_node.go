@@ -28,22 +28,22 @@ func (f *Form) append(dst []byte) []byte {
 
 func (f *Form) decode(r *reader) {
 	f.Generation, f.Incarnation, f.MACKey = r.u32(), r.id128(), r.hash()
-	f.Name, f.Profile, f.Region = r.text(MaxName), r.upTo(MultiRegion), r.text(MaxRegion)
+	f.Name, f.Profile, f.Region = r.text(MaxName), r.u8AtMost(MultiRegion), r.text(MaxRegion)
 }
 
-func (f *Form) apply(c *content, _ uint64) Result {
+func (f *Form) apply(c *tableState, _ uint64) Result {
 	if c.cluster.Generation != 0 || f.Generation == 0 || f.Generation >= 1<<24 {
 		return Result{Outcome: Refused}
 	}
-	c.form(ClusterInfo{f.Name, f.Profile, f.Region, f.Generation, f.Incarnation}, f.MACKey)
+	c.setIdentity(ClusterInfo{f.Name, f.Profile, f.Region, f.Generation, f.Incarnation}, f.MACKey)
 	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done}
 }
 
 // setIdentity stores the cluster's identity, and derives the seed of the row hash from macKey.
-func (c *content) form(cluster ClusterInfo, macKey [32]byte) {
+func (c *tableState) setIdentity(cluster ClusterInfo, macKey [32]byte) {
 	c.cluster, c.macKey = cluster, macKey
-	c.seed = seed{
+	c.seed = hashSeed{
 		a: binary.LittleEndian.Uint64(macKey[:8]) ^ binary.LittleEndian.Uint64(macKey[16:24]),
 		b: binary.LittleEndian.Uint64(macKey[8:16]) ^ binary.LittleEndian.Uint64(macKey[24:]),
 	}
@@ -74,16 +74,16 @@ func (o *OpenLease) decode(r *reader) {
 	o.Key, o.Level = r.hash(), r.u16()
 }
 
-func (o *OpenLease) apply(c *content, index uint64) Result {
+func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	switch {
 	case o.NodeID == "":
 		return Result{Outcome: Refused}
-	case c.leaseAt == index:
+	case c.lastLeaseIndex == index:
 		return Result{Outcome: Again}
 	case len(c.leases) >= maxLeases:
 		return Result{Outcome: Full}
 	}
-	rec, outcome := c.admit(o.NodeID, o.Key)
+	rec, outcome := c.checkNodeKey(o.NodeID, o.Key)
 	if outcome != Done {
 		return Result{Outcome: outcome}
 	}
@@ -91,7 +91,7 @@ func (o *OpenLease) apply(c *content, index uint64) Result {
 	rec.region = o.Region
 	c.nodes[o.NodeID] = rec
 	id := wire.LeaseID(index)
-	c.leaseAt = index
+	c.lastLeaseIndex = index
 	c.leases = append(c.leases, Lease{
 		ID: id, Node: o.NodeID, Number: rec.number, Boot: rec.boot, Region: o.Region,
 		NodeAddr: o.NodeAddr, GossipAddr: o.GossipAddr, Key: o.Key, Level: o.Level,
@@ -113,7 +113,7 @@ func (e *EndLease) append(dst []byte) []byte { return appendU64(appendU64(dst, e
 
 func (e *EndLease) decode(r *reader) { e.Lease, e.At = r.lease(), int64(r.u64()) }
 
-func (e *EndLease) apply(c *content, _ uint64) Result {
+func (e *EndLease) apply(c *tableState, _ uint64) Result {
 	if c.leaseIndex(e.Lease) < 0 {
 		return Result{Outcome: Stale}
 	}
@@ -122,7 +122,7 @@ func (e *EndLease) apply(c *content, _ uint64) Result {
 }
 
 // endLeases ends every lease that matches the predicate, with the effects described at [EndLease].
-func (c *content) endLeases(at int64, match func(*Lease) bool) {
+func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
 	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool {
 		if !match(&s) {
@@ -134,7 +134,7 @@ func (c *content) endLeases(at int64, match func(*Lease) bool) {
 		c.nodes[s.Node] = rec
 		return true
 	})
-	for _, id := range c.attachedTo(ended) {
+	for _, id := range c.backendsOfLeases(ended) {
 		c.markGone(c.byID[id])
 	}
 	retired := false
@@ -173,7 +173,7 @@ func (p *PutKey) decode(r *reader) {
 	p.ID, p.Public, p.Lease = r.text(MaxKeyID), r.hash(), r.lease()
 }
 
-func (p *PutKey) apply(c *content, _ uint64) Result {
+func (p *PutKey) apply(c *tableState, _ uint64) Result {
 	k, known := c.keys[p.ID]
 	switch {
 	case p.ID == "":
@@ -198,7 +198,7 @@ func (k *RemoveKey) append(dst []byte) []byte { return appendText(dst, k.ID) }
 
 func (k *RemoveKey) decode(r *reader) { k.ID = r.text(MaxKeyID) }
 
-func (k *RemoveKey) apply(c *content, _ uint64) Result {
+func (k *RemoveKey) apply(c *tableState, _ uint64) Result {
 	if key, ok := c.keys[k.ID]; !ok || key.Retired == 0 {
 		return Result{Outcome: Stale}
 	}

@@ -33,7 +33,7 @@ func (p *PutRecord) decode(r *reader) {
 	p.Name, p.Expect, p.Data = r.text(MaxRecordName), r.u64(), r.bytes(MaxRecord)
 }
 
-func (p *PutRecord) apply(c *content, index uint64) Result {
+func (p *PutRecord) apply(c *tableState, index uint64) Result {
 	next := Record{Name: p.Name, Version: index, Data: p.Data}
 	old, known := c.records[p.Name]
 	bytes, count := c.recordBytes+next.size(), len(c.records)
@@ -63,9 +63,9 @@ func (d *DeleteRecords) append(dst []byte) []byte { return appendText(dst, d.Nam
 
 func (d *DeleteRecords) decode(r *reader) { d.Name = r.text(MaxRecordName) }
 
-func (d *DeleteRecords) apply(c *content, _ uint64) Result {
+func (d *DeleteRecords) apply(c *tableState, _ uint64) Result {
 	for name, r := range c.records {
-		if below(name, d.Name) {
+		if hasPathPrefix(name, d.Name) {
 			delete(c.records, name)
 			c.recordBytes -= r.size()
 		}
@@ -73,8 +73,8 @@ func (d *DeleteRecords) apply(c *content, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// below reports whether name equals root or lies under it in the slash-separated hierarchy.
-func below(name, root string) bool {
+// hasPathPrefix reports whether name equals root or lies under it in the slash-separated hierarchy.
+func hasPathPrefix(name, root string) bool {
 	rest, ok := strings.CutPrefix(name, root)
 	return ok && (rest == "" || rest[0] == '/')
 }
@@ -92,7 +92,7 @@ func (l *TakeLock) append(dst []byte) []byte { return appendU64(appendText(dst, 
 
 func (l *TakeLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.lease() }
 
-func (l *TakeLock) apply(c *content, _ uint64) Result {
+func (l *TakeLock) apply(c *tableState, _ uint64) Result {
 	holder, held := c.locks[l.Name]
 	switch {
 	case l.Name == "":
@@ -120,7 +120,7 @@ func (l *DropLock) append(dst []byte) []byte { return appendU64(appendText(dst, 
 
 func (l *DropLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.lease() }
 
-func (l *DropLock) apply(c *content, _ uint64) Result {
+func (l *DropLock) apply(c *tableState, _ uint64) Result {
 	if holder, held := c.locks[l.Name]; !held || holder != l.Lease {
 		return Result{Outcome: Stale}
 	}

@@ -40,10 +40,10 @@ func (q *Request) decode(r *reader) { q.Lease, q.Counter = r.lease(), r.u64() }
 
 // requestGroup is the state of a Request while the table applies its commands.
 type requestGroup struct {
-	mode    groupMode
-	request Request
-	epoch   wire.Epoch // epoch of the entry that first applied the request
-	left    []byte     // remembered results that remain to be replayed
+	mode      groupMode
+	request   Request
+	epoch     wire.Epoch // epoch of the entry that first applied the request
+	remaining []byte     // remembered results that remain to be replayed
 }
 
 type groupMode uint8
@@ -54,7 +54,7 @@ const (
 	replaying           // commands return remembered results, or Stale
 )
 
-func (q *Request) apply(c *content, index uint64) Result {
+func (q *Request) apply(c *tableState, index uint64) Result {
 	c.group = requestGroup{mode: replaying, request: *q}
 	switch {
 	case q.Counter == 0:
@@ -66,9 +66,9 @@ func (q *Request) apply(c *content, index uint64) Result {
 		at, found := known.find(q.Counter)
 		switch {
 		case found:
-			c.group.epoch, c.group.left = known.list[at].epoch, known.list[at].results
+			c.group.epoch, c.group.remaining = known.list[at].epoch, known.list[at].results
 			return Result{Outcome: Done, Known: true}
-		case q.Counter <= known.forgotten, at == 0 && len(known.list) >= MaxRequests:
+		case q.Counter <= known.maxEvicted, at == 0 && len(known.list) >= MaxRequests:
 			return Result{Outcome: Stale}
 		}
 	}
@@ -77,21 +77,21 @@ func (q *Request) apply(c *content, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-func (g *requestGroup) next() Result {
-	r := reader{b: g.left}
+func (g *requestGroup) nextResult() Result {
+	r := reader{b: g.remaining}
 	if len(r.b) == 0 {
 		return Result{Outcome: Stale}
 	}
 	result := r.result(g.epoch)
-	g.left = r.b
+	g.remaining = r.b
 	return result
 }
 
-// requests holds the results of a lease's recent requests, so that retries return the same results.
-type requests struct {
-	list      []appliedRequest // sorted by counter
-	bytes     int              // total size of the results
-	forgotten uint64           // highest evicted counter, or 0
+// requestLog holds the results of a lease's recent requests, so that retries return the same results.
+type requestLog struct {
+	list       []appliedRequest // sorted by counter
+	bytes      int              // total size of the results
+	maxEvicted uint64           // highest evicted counter, or 0
 }
 
 // appliedRequest is the immutable record of an applied request.
@@ -101,19 +101,19 @@ type appliedRequest struct {
 	results []byte
 }
 
-func (q *requests) find(counter uint64) (int, bool) {
+func (q *requestLog) find(counter uint64) (int, bool) {
 	return slices.BinarySearchFunc(q.list, counter, func(m appliedRequest, c uint64) int { return cmp.Compare(m.counter, c) })
 }
 
 // add stores a request, and evicts the lowest counters to stay within the limits.
-func (q *requests) add(m appliedRequest) {
+func (q *requestLog) add(m appliedRequest) {
 	at, _ := q.find(m.counter)
 	q.list = slices.Insert(q.list, at, m)
 	q.bytes += len(m.results)
 	over := 0
 	for len(q.list)-over > MaxRequests || q.bytes > maxResultBytes {
 		q.bytes -= len(q.list[over].results)
-		q.forgotten = q.list[over].counter
+		q.maxEvicted = q.list[over].counter
 		over++
 	}
 	q.list = slices.Delete(q.list, 0, over)

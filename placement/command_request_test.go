@@ -11,9 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// known checks that rs are the results of a duplicate request. It returns a copy with Known cleared, for comparison with the
-// original results.
-func known(t testing.TB, rs []Result) []Result {
+// wantDuplicate checks that rs are the results of a duplicate request. It returns a copy with Known cleared, for comparison
+// with the original results.
+func wantDuplicate(t testing.TB, rs []Result) []Result {
 	t.Helper()
 	if rs[0] != (Result{Outcome: Done, Known: true}) {
 		t.Fatalf("not answered from memory: %+v", rs)
@@ -26,8 +26,8 @@ func known(t testing.TB, rs []Result) []Result {
 // A duplicate request returns the original results and changes nothing, even on another replica or after a restore.
 func TestRequestIsAppliedOnce(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
-	old := w.native(appA, "c", 3, n)
+	n := w.openLease()
+	old := w.registerNative(appA, "c", 3, n)
 	cmds := []Command{
 		&Request{Lease: n, Counter: 1},
 		&Register{App: appA, BackendName: "a", Node: n},
@@ -39,7 +39,7 @@ func TestRequestIsAppliedOnce(t *testing.T) {
 		&Create{App: appA, Room: 2, Backend: 99},
 		&Release{App: appA, Room: 3, Epoch: 1},
 	}
-	first := w.do(cmds...)
+	first := w.applyEntry(cmds...)
 	want := []Result{
 		{Outcome: Done},
 		{Outcome: Done, Backend: wire.BackendID(w.index), Gen: 1, Node: n},
@@ -55,7 +55,7 @@ func TestRequestIsAppliedOnce(t *testing.T) {
 		t.Fatalf("results %+v, want %+v", first, want)
 	}
 	stats := w.table.Stats()
-	if again := known(t, w.do(cmds...)); !slices.Equal(again, first) {
+	if again := wantDuplicate(t, w.applyEntry(cmds...)); !slices.Equal(again, first) {
 		t.Errorf("asked again: %+v, was %+v", again, first)
 	}
 	back := New()
@@ -63,7 +63,7 @@ func TestRequestIsAppliedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	rs, err := back.Apply(back.Index()+1, AppendEntry(nil, cmds...), nil)
-	if err != nil || !slices.Equal(known(t, rs), first) {
+	if err != nil || !slices.Equal(wantDuplicate(t, rs), first) {
 		t.Errorf("asked a restored table: %+v, %v, was %+v", rs, err, first)
 	}
 	if w.table.Stats() != stats || back.Stats() != stats {
@@ -74,8 +74,8 @@ func TestRequestIsAppliedOnce(t *testing.T) {
 // A request covers only the commands after it. The table also detects a duplicate within one entry.
 func TestRequestsShareAnEntry(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
-	a := w.legacy(appA, "a", n)
+	n := w.openLease()
+	a := w.registerLegacy(appA, "a", n)
 	create := func(s wire.RoomID) *Create { return &Create{App: appA, Room: s, Backend: a.ID} }
 	one, two := &Request{Lease: n, Counter: 1}, &Request{Lease: n, Counter: 2}
 	entry := []Command{create(1), one, create(2), two, create(3), create(4), one, create(2)}
@@ -88,10 +88,10 @@ func TestRequestsShareAnEntry(t *testing.T) {
 		}
 		return s
 	}
-	if got := outcomes(w.do(entry...)); got != "1111111+1" {
+	if got := outcomes(w.applyEntry(entry...)); got != "1111111+1" {
 		t.Errorf("outcomes %s", got)
 	}
-	if got := outcomes(w.do(entry...)); got != "21+11+111+1" {
+	if got := outcomes(w.applyEntry(entry...)); got != "21+11+111+1" {
 		t.Errorf("outcomes of the same entry again %s", got)
 	}
 	if rows := w.table.Stats().Rows; rows != 4 {
@@ -102,48 +102,48 @@ func TestRequestsShareAnEntry(t *testing.T) {
 // A retry counts as a duplicate even if it carries different commands.
 func TestCounterIdentifiesDuplicates(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
-	a, b := w.legacy(appA, "a", n), w.legacy(appA, "b", n)
-	first := w.do(&Request{Lease: n, Counter: 7}, &Create{App: appA, Room: 1, Backend: a.ID}, &Firm{App: appA, Room: 9})
-	again := w.do(
+	n := w.openLease()
+	a, b := w.registerLegacy(appA, "a", n), w.registerLegacy(appA, "b", n)
+	first := w.applyEntry(&Request{Lease: n, Counter: 7}, &Create{App: appA, Room: 1, Backend: a.ID}, &Confirm{App: appA, Room: 9})
+	again := w.applyEntry(
 		&Request{Lease: n, Counter: 7}, &Create{App: appA, Room: 1, Backend: b.ID}, &Drain{Backend: a.ID},
 		&Create{App: appA, Room: 2, Backend: b.ID},
 	)
-	if !slices.Equal(known(t, again)[:3], first) || again[3] != (Result{Outcome: Stale}) {
+	if !slices.Equal(wantDuplicate(t, again)[:3], first) || again[3] != (Result{Outcome: Stale}) {
 		t.Errorf("%+v, was %+v", again, first)
 	}
-	if short := w.do(&Request{Lease: n, Counter: 7}); !slices.Equal(known(t, short), first[:1]) {
+	if short := w.applyEntry(&Request{Lease: n, Counter: 7}); !slices.Equal(wantDuplicate(t, short), first[:1]) {
 		t.Errorf("%+v", short)
 	}
-	w.noRow(appA, 2)
+	w.wantNoRow(appA, 2)
 }
 
 func TestRequestWithoutALeaseIsStale(t *testing.T) {
 	w := &fixture{t: t, table: New()}
 	form := &Form{Generation: 1, Incarnation: [16]byte{1}}
-	if rs := w.do(&Request{Lease: 1, Counter: 1}, form); rs[0].Outcome != Stale || rs[1].Outcome != Stale {
+	if rs := w.applyEntry(&Request{Lease: 1, Counter: 1}, form); rs[0].Outcome != Stale || rs[1].Outcome != Stale {
 		t.Errorf("before Form: %+v", rs)
 	}
-	w.must(form)
-	n := w.lease()
+	w.mustApply(form)
+	n := w.openLease()
 	bind := &BindNode{NodeID: "n2", Key: keyA}
 	for _, q := range []*Request{{Lease: n + 1, Counter: 1}, {Counter: 1}} {
-		if rs := w.do(q, bind); rs[0].Outcome != Stale || rs[1].Outcome != Stale {
+		if rs := w.applyEntry(q, bind); rs[0].Outcome != Stale || rs[1].Outcome != Stale {
 			t.Errorf("%+v: %+v", q, rs)
 		}
 	}
-	if rs := w.do(&Request{Lease: n}, bind); rs[0].Outcome != Refused || rs[1].Outcome != Stale {
+	if rs := w.applyEntry(&Request{Lease: n}, bind); rs[0].Outcome != Refused || rs[1].Outcome != Stale {
 		t.Errorf("counter 0: %+v", rs)
 	}
 	// If a request ends its own lease, its duplicate is stale.
 	end := []Command{&Request{Lease: n, Counter: 1}, &EndLease{Lease: n}, bind}
-	if rs := w.do(end...); rs[1].Outcome != Done || rs[2].Outcome != Done {
+	if rs := w.applyEntry(end...); rs[1].Outcome != Done || rs[2].Outcome != Done {
 		t.Errorf("%+v", rs)
 	}
-	if rs := w.do(end...); rs[0].Outcome != Stale || rs[2].Outcome != Stale {
+	if rs := w.applyEntry(end...); rs[0].Outcome != Stale || rs[2].Outcome != Stale {
 		t.Errorf("ended lease: %+v", rs)
 	}
-	if len(w.table.content.Load().requests) > 0 {
+	if len(w.table.state.Load().requests) > 0 {
 		t.Error("requests of no lease are remembered")
 	}
 }
@@ -151,10 +151,10 @@ func TestRequestWithoutALeaseIsStale(t *testing.T) {
 // The table remembers the 128 highest request counters and rejects lower counters, regardless of their order of arrival.
 func TestLastRequestsAreRemembered(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
+	n := w.openLease()
 	bind := func(counter uint64) []Result {
 		id := fmt.Sprint("node-", counter)
-		return w.do(&Request{Lease: n, Counter: counter}, &BindNode{NodeID: id, Key: keyA})
+		return w.applyEntry(&Request{Lease: n, Counter: counter}, &BindNode{NodeID: id, Key: keyA})
 	}
 	for i := uint64(0); i < MaxRequests; i++ {
 		if rs := bind(2 * (MaxRequests - i)); rs[0] != (Result{Outcome: Done}) {
@@ -187,18 +187,18 @@ func TestLastRequestsAreRemembered(t *testing.T) {
 // limits.
 func TestRequestsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		q, want := &requests{}, map[uint64]int{}
+		q, want := &requestLog{}, map[uint64]int{}
 		largest := rapid.SampledFrom([]int{1, 200, 60_000}).Draw(rt, "largest")
 		for range rapid.IntRange(1, 300).Draw(rt, "requests") {
 			counter := rapid.Uint64Range(1, 400).Draw(rt, "counter")
-			if _, known := q.find(counter); known || counter <= q.forgotten {
+			if _, known := q.find(counter); known || counter <= q.maxEvicted {
 				continue
 			}
 			n := rapid.IntRange(0, largest).Draw(rt, "bytes")
 			q.add(appliedRequest{counter: counter, results: make([]byte, n)})
 			want[counter] = n
 		}
-		bytes, last := 0, q.forgotten
+		bytes, last := 0, q.maxEvicted
 		for _, m := range q.list {
 			if m.counter <= last || len(m.results) != want[m.counter] {
 				rt.Fatalf("counter %d after %d, %d bytes, want %d", m.counter, last, len(m.results), want[m.counter])
@@ -207,7 +207,7 @@ func TestRequestsLikeAMap(t *testing.T) {
 			delete(want, m.counter)
 		}
 		for counter := range want {
-			if counter > q.forgotten {
+			if counter > q.maxEvicted {
 				rt.Fatalf("counter %d is lost", counter)
 			}
 		}
@@ -220,8 +220,8 @@ func TestRequestsLikeAMap(t *testing.T) {
 // The table enforces maxResultBytes for a full entry of tiny commands, and for a full entry of commands with large results.
 func TestRememberedResultsAreBounded(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
-	w.native(appA, "a", 1, n)
+	n := w.openLease()
+	w.registerNative(appA, "a", 1, n)
 	for counter, cmd := range []Command{
 		&RemoveKey{},
 		&Register{App: appA, BackendName: "a", Native: true, Incarnation: [16]byte{1}, Node: n},
@@ -232,16 +232,16 @@ func TestRememberedResultsAreBounded(t *testing.T) {
 			cmds = append(cmds, cmd)
 		}
 		for range 3 { // the second and third rounds are duplicates
-			if rs := w.do(cmds...); rs[0].Outcome != Done || rs[len(rs)-1].Outcome == 0 {
+			if rs := w.applyEntry(cmds...); rs[0].Outcome != Done || rs[len(rs)-1].Outcome == 0 {
 				t.Fatalf("%T: %+v and %+v", cmd, rs[0], rs[len(rs)-1])
 			}
 		}
 	}
-	q := w.table.content.Load().requests[n]
+	q := w.table.state.Load().requests[n]
 	if len(q.list) != 2 || q.bytes > maxResultBytes || q.bytes < maxResultBytes/2 {
 		t.Errorf("%d requests of %d bytes", len(q.list), q.bytes)
 	}
-	w.do(&Request{Lease: n, Counter: 9}, &RemoveKey{})
+	w.applyEntry(&Request{Lease: n, Counter: 9}, &RemoveKey{})
 	if q.bytes > maxResultBytes {
 		t.Errorf("%d bytes", q.bytes)
 	}

@@ -28,11 +28,11 @@ func (n *Create) append(dst []byte) []byte {
 }
 
 func (n *Create) decode(r *reader) {
-	n.App, n.Room, n.Backend, n.Mode = r.app(), r.room(), r.backend(), Mode(r.upTo(uint8(TentativeRow)))
+	n.App, n.Room, n.Backend, n.Mode = r.app(), r.room(), r.backend(), Mode(r.u8AtMost(uint8(TentativeRow)))
 }
 
-func (n *Create) apply(c *content, index uint64) Result {
-	e, _, known := c.row(n.App, n.Room)
+func (n *Create) apply(c *tableState, index uint64) Result {
+	e, _, known := c.findRow(n.App, n.Room)
 	if known {
 		return Result{Outcome: Stale}
 	}
@@ -40,7 +40,7 @@ func (n *Create) apply(c *content, index uint64) Result {
 	switch {
 	case !ok || c.backends.get(slot).App != n.App:
 		return Result{Outcome: NoBackend}
-	case e.rooms >= e.roomCap():
+	case e.rooms >= e.roomLimit():
 		return Result{Outcome: Full}
 	}
 	var flags rowFlags
@@ -75,8 +75,8 @@ func (m *Move) decode(r *reader) {
 	m.App, m.Room, m.Expect, m.To = r.app(), r.room(), r.epoch(), r.backend()
 }
 
-func (m *Move) apply(c *content, index uint64) Result {
-	_, row, known := c.row(m.App, m.Room)
+func (m *Move) apply(c *tableState, index uint64) Result {
+	_, row, known := c.findRow(m.App, m.Room)
 	switch {
 	case !known || row.epoch != m.Expect || !c.backends.get(row.backend).Gone:
 		return Result{Outcome: Stale}
@@ -91,38 +91,38 @@ func (m *Move) apply(c *content, index uint64) Result {
 }
 
 // moveRow assigns row to the backend in slot and returns the new epoch.
-func (c *content) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
+func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
 	from, was := row.backend, row.taint
 	if left := c.backends.get(from).BackendName; left != c.backends.get(slot).BackendName {
-		row.taint = c.taint(left)
+		row.taint = c.retainTaint(left)
 	}
 	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
-	c.rowsOf[slot]++
+	c.rowCounts[slot]++
 	c.putRow(row)
 	if row.taint != was {
-		c.untaint(was)
+		c.releaseTaint(was)
 	}
 	c.recordChange(Change{Kind: RowChanged, App: app, Room: row.room, Backend: c.backends.get(slot).ID})
-	c.rowsOf[from]--
+	c.rowCounts[from]--
 	c.dropIfUnused(from)
 	return row.epoch
 }
 
 // Confirm records that the backend has accepted the room. It clears the row's pending or tentative state.
-type Firm struct {
+type Confirm struct {
 	App   wire.AppID
 	Room  wire.RoomID
 	Epoch wire.Epoch
 }
 
-func (*Firm) Kind() Kind { return KindFirm }
+func (*Confirm) Kind() Kind { return KindConfirm }
 
-func (f *Firm) append(dst []byte) []byte { return appendKey(dst, f.App, f.Room, f.Epoch) }
+func (f *Confirm) append(dst []byte) []byte { return appendKey(dst, f.App, f.Room, f.Epoch) }
 
-func (f *Firm) decode(r *reader) { f.App, f.Room, f.Epoch = r.app(), r.room(), r.epoch() }
+func (f *Confirm) decode(r *reader) { f.App, f.Room, f.Epoch = r.app(), r.room(), r.epoch() }
 
-func (f *Firm) apply(c *content, _ uint64) Result {
-	_, row, known := c.row(f.App, f.Room)
+func (f *Confirm) apply(c *tableState, _ uint64) Result {
+	_, row, known := c.findRow(f.App, f.Room)
 	if !known || row.epoch != f.Epoch {
 		return Result{Outcome: Stale}
 	}
@@ -147,8 +147,8 @@ func (m *Remove) append(dst []byte) []byte { return appendKey(dst, m.App, m.Room
 
 func (m *Remove) decode(r *reader) { m.App, m.Room, m.Epoch = r.app(), r.room(), r.epoch() }
 
-func (m *Remove) apply(c *content, index uint64) Result {
-	_, row, known := c.row(m.App, m.Room)
+func (m *Remove) apply(c *tableState, index uint64) Result {
+	_, row, known := c.findRow(m.App, m.Room)
 	if known && row.flags == 0 && !c.backends.get(row.backend).Gone {
 		return Result{Outcome: Stale}
 	}
@@ -168,14 +168,14 @@ func (l *Release) append(dst []byte) []byte { return appendKey(dst, l.App, l.Roo
 
 func (l *Release) decode(r *reader) { l.App, l.Room, l.Epoch = r.app(), r.room(), r.epoch() }
 
-func (l *Release) apply(c *content, index uint64) Result {
-	_, row, known := c.row(l.App, l.Room)
+func (l *Release) apply(c *tableState, index uint64) Result {
+	_, row, known := c.findRow(l.App, l.Room)
 	return c.removeRow(l.App, row, known, l.Epoch, index)
 }
 
 // removeRow deletes a row that has the expected epoch. It returns Again if the current entry assigned the row, because
 // recreating the row in this entry would reuse its epoch.
-func (c *content) removeRow(app wire.AppID, row storedRow, known bool, expect wire.Epoch, index uint64) Result {
+func (c *tableState) removeRow(app wire.AppID, row storedRow, known bool, expect wire.Epoch, index uint64) Result {
 	switch {
 	case !known:
 		return Result{Outcome: Done}
@@ -207,15 +207,15 @@ func (u *Untaint) decode(r *reader) {
 	u.App, u.Room, u.BackendName = r.app(), r.room(), r.text(MaxBackendName)
 }
 
-func (u *Untaint) apply(c *content, _ uint64) Result {
-	_, row, known := c.row(u.App, u.Room)
+func (u *Untaint) apply(c *tableState, _ uint64) Result {
+	_, row, known := c.findRow(u.App, u.Room)
 	if !known || row.taint == 0 || *c.taints.get(row.taint) != u.BackendName {
 		return Result{Outcome: Done}
 	}
 	was := row.taint
 	row.taint = 0
 	c.putRow(row)
-	c.untaint(was)
+	c.releaseTaint(was)
 	c.recordChange(Change{Kind: RowChanged, App: u.App, Room: u.Room, Backend: c.backends.get(row.backend).ID})
 	return Result{Outcome: Done}
 }
@@ -240,8 +240,8 @@ func (k *Claim) decode(r *reader) {
 	k.App, k.Room, k.Held, k.Backend = r.app(), r.room(), r.epoch(), r.backend()
 }
 
-func (k *Claim) apply(c *content, index uint64) Result {
-	e, row, known := c.row(k.App, k.Room)
+func (k *Claim) apply(c *tableState, index uint64) Result {
+	e, row, known := c.findRow(k.App, k.Room)
 	slot, ok := c.liveSlot(k.Backend)
 	switch {
 	case !ok || c.backends.get(slot).App != k.App:
@@ -255,7 +255,7 @@ func (k *Claim) apply(c *content, index uint64) Result {
 		return Result{Outcome: Done, Epoch: c.moveRow(k.App, row, slot, index)}
 	case k.Held.Generation() == 0 || k.Held.Generation() >= c.cluster.Generation:
 		return Result{Outcome: Stale}
-	case e.rooms >= e.roomCap():
+	case e.rooms >= e.roomLimit():
 		return Result{Outcome: Full}
 	}
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
@@ -268,7 +268,7 @@ func appendKey(dst []byte, app wire.AppID, room wire.RoomID, epoch wire.Epoch) [
 }
 
 // findRow returns an app's entry and a room's row, and reports whether the row exists. The entry is nil for an unknown app.
-func (c *content) row(app wire.AppID, room wire.RoomID) (*appEntry, storedRow, bool) {
+func (c *tableState) findRow(app wire.AppID, room wire.RoomID) (*appEntry, storedRow, bool) {
 	e := c.appIndex.find(app)
 	if e == nil {
 		return nil, storedRow{}, false
@@ -278,28 +278,28 @@ func (c *content) row(app wire.AppID, room wire.RoomID) (*appEntry, storedRow, b
 	return e, row, ok
 }
 
-func (c *content) putRow(r storedRow) { c.shards[shardOf(c.hashOf(r))].put(c, r) }
+func (c *tableState) putRow(r storedRow) { c.shards[shardOf(c.hashOf(r))].put(c, r) }
 
-func (c *content) addRow(e *appEntry, r storedRow) {
+func (c *tableState) addRow(e *appEntry, r storedRow) {
 	c.putRow(r)
 	c.rows++
 	e.rooms++
-	c.rowsOf[r.backend]++
+	c.rowCounts[r.backend]++
 	c.recordChange(Change{Kind: RowChanged, App: e.id, Room: r.room, Backend: c.backends.get(r.backend).ID})
 }
 
-func (c *content) dropRow(r storedRow) {
+func (c *tableState) dropRow(r storedRow) {
 	c.shards[shardOf(c.hashOf(r))].remove(c, r)
 	c.rows--
-	c.untaint(r.taint)
+	c.releaseTaint(r.taint)
 	e := c.apps.get(r.app)
 	e.rooms--
-	c.rowsOf[r.backend]--
+	c.rowCounts[r.backend]--
 	c.dropIfUnused(r.backend)
 }
 
 // liveSlot returns a backend's slot. It returns false if the backend is unknown or gone.
-func (c *content) liveSlot(id wire.BackendID) (uint32, bool) {
+func (c *tableState) liveSlot(id wire.BackendID) (uint32, bool) {
 	slot, ok := c.byID[id]
 	if !ok || c.backends.get(slot).Gone {
 		return 0, false
@@ -307,7 +307,7 @@ func (c *content) liveSlot(id wire.BackendID) (uint32, bool) {
 	return slot, true
 }
 
-func (e *appEntry) roomCap() int {
+func (e *appEntry) roomLimit() int {
 	if e.settings.MaxRooms == 0 {
 		return DefaultMaxRooms
 	}

@@ -12,7 +12,7 @@ import (
 // Lock-free readers never see a torn row while the writer creates, moves, removes and snapshots rows.
 func TestLookupBesideApply(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
+	n := w.openLease()
 	const rooms = 500
 	rounds := 60
 	if testing.Short() {
@@ -57,8 +57,8 @@ func TestLookupBesideApply(t *testing.T) {
 	}
 	for round := range rounds {
 		for _, app := range []wire.AppID{appA, appB} {
-			a := w.native(app, app.String(), byte(round%200)+1, n)
-			b := w.native(app, "other", byte(round%200)+1, n)
+			a := w.registerNative(app, app.String(), byte(round%200)+1, n)
+			b := w.registerNative(app, "other", byte(round%200)+1, n)
 			mu.Lock()
 			apps[a.ID], apps[b.ID] = app, app
 			mu.Unlock()
@@ -67,21 +67,21 @@ func TestLookupBesideApply(t *testing.T) {
 			for s := range rooms {
 				create = append(create, &Create{App: app, Room: wire.RoomID(s), Backend: a.ID, Mode: TentativeRow})
 			}
-			w.do(create...)
-			w.must(&Gone{Backend: a.ID, Gen: 1})
+			w.applyEntry(create...)
+			w.mustApply(&MarkGone{Backend: a.ID, Gen: 1})
 			epoch := wire.MakeEpoch(testGeneration, w.index-1)
 			owners.Store(wire.MakeEpoch(testGeneration, w.index+1), b.ID)
 			for s := range rooms {
 				move = append(move, &Move{App: app, Room: wire.RoomID(s), Expect: epoch, To: b.ID})
 			}
-			w.do(move...)
+			w.applyEntry(move...)
 			snap := w.table.Snapshot()
 			epoch = wire.MakeEpoch(testGeneration, w.index)
 			for s := range rooms {
 				remove = append(remove, &Remove{App: app, Room: wire.RoomID(s), Epoch: epoch})
 			}
-			w.do(remove...)
-			w.must(&Gone{Backend: b.ID, Gen: 1})
+			w.applyEntry(remove...)
+			w.mustApply(&MarkGone{Backend: b.ID, Gen: 1})
 			if round%10 == 0 {
 				var buf bytes.Buffer
 				if _, err := snap.WriteTo(&buf); err != nil {
@@ -99,7 +99,7 @@ func TestLookupBesideApply(t *testing.T) {
 	}
 	stop.Store(true)
 	wg.Wait()
-	if err := w.table.content.Load().check(); err != nil {
+	if err := w.table.state.Load().checkInvariants(); err != nil {
 		t.Error(err)
 	}
 	if seen.Load() == 0 {
@@ -110,10 +110,10 @@ func TestLookupBesideApply(t *testing.T) {
 // Readers see Restore as one atomic step.
 func TestRestoreBesideLookup(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
-	a := w.legacy(appA, "a", n)
-	w.must(&Create{App: appA, Room: 1, Backend: a.ID})
-	w.must(&Create{App: appA, Room: 2, Backend: a.ID})
+	n := w.openLease()
+	a := w.registerLegacy(appA, "a", n)
+	w.mustApply(&Create{App: appA, Room: 1, Backend: a.ID})
+	w.mustApply(&Create{App: appA, Room: 2, Backend: a.ID})
 	var b bytes.Buffer
 	if _, err := w.table.Snapshot().WriteTo(&b); err != nil {
 		t.Fatal(err)
@@ -145,7 +145,7 @@ func TestRestoreBesideLookup(t *testing.T) {
 
 func TestLookupAllocatesNothing(t *testing.T) {
 	w := newFixture(t)
-	rooms := fill(t, w, 1000)
+	rooms := fillRooms(t, w, 1000)
 	i := 0
 	if n := testing.AllocsPerRun(1000, func() {
 		w.table.Lookup(appA, rooms[i%1000])

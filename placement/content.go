@@ -19,8 +19,8 @@ const (
 	maxNodes  = 1 << 16
 	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts idleEvictBatch
 	// extra apps, so that it rarely has to scan all apps.
-	maxIdle   = 4096
-	sweepIdle = 256
+	maxIdle        = 4096
+	idleEvictBatch = 256
 )
 
 // backendKey identifies a backend across registrations. Legacy backends have a zero incarnation.
@@ -50,70 +50,70 @@ type taintRef struct {
 
 // tableState holds all data of a Table. The fields appIndex, shards, backends and taints allow lock-free reads. Table.mu
 // guards the other fields.
-type content struct {
+type tableState struct {
 	shards   [shardCount]shard // comes first, so that no shard spans two cache lines
-	seed     seed
+	seed     hashSeed
 	appIndex appIndex
 	apps     slots[appEntry]
 	backends slots[Backend] // values are never changed, only replaced
 	taints   slots[string]
 
-	cluster  ClusterInfo // zero until the cluster is formed
-	level    uint16
-	macKey   [32]byte
-	index    uint64
-	byID     map[wire.BackendID]uint32
-	byName   map[backendKey]uint32
-	rowsOf   []int // row counts by backend slot
-	taintOf  map[string]*taintRef
-	leases   []Lease // oldest first
-	nodes    map[string]nodeRecord
-	keys     map[string]Key
-	requests map[wire.LeaseID]*requests
-	records  map[string]Record
-	locks    map[string]wire.LeaseID // holders by lock name
-	idle     int                     // number of idle apps
-	rows     int
+	cluster   ClusterInfo // zero until the cluster is formed
+	level     uint16
+	macKey    [32]byte
+	index     uint64
+	byID      map[wire.BackendID]uint32
+	byName    map[backendKey]uint32
+	rowCounts []int // row counts by backend slot
+	taintRefs map[string]*taintRef
+	leases    []Lease // oldest first
+	nodes     map[string]nodeRecord
+	keys      map[string]Key
+	requests  map[wire.LeaseID]*requestLog
+	records   map[string]Record
+	locks     map[string]wire.LeaseID // holders by lock name
+	idleApps  int                     // number of idle apps
+	rows      int
 
 	recordBytes int // total size of all record names and data
 
-	leaseAt, registerAt uint64 // last indexes used as a lease ID and as a backend ID
-	changes             []Change
-	group               requestGroup // the current Request of the entry being applied
-	results             []byte       // encoded results of the current Request
+	lastLeaseIndex, lastRegisterIndex uint64 // last indexes used as a lease ID and as a backend ID
+	changes                           []Change
+	group                             requestGroup // the current Request of the entry being applied
+	results                           []byte       // encoded results of the current Request
 }
 
-func newContent() *content {
-	return &content{
-		level:    1,
-		byID:     map[wire.BackendID]uint32{},
-		byName:   map[backendKey]uint32{},
-		taintOf:  map[string]*taintRef{},
-		nodes:    map[string]nodeRecord{},
-		keys:     map[string]Key{},
-		requests: map[wire.LeaseID]*requests{},
-		records:  map[string]Record{},
-		locks:    map[string]wire.LeaseID{},
+func newTableState() *tableState {
+	return &tableState{
+		level:     1,
+		byID:      map[wire.BackendID]uint32{},
+		byName:    map[backendKey]uint32{},
+		taintRefs: map[string]*taintRef{},
+		nodes:     map[string]nodeRecord{},
+		keys:      map[string]Key{},
+		requests:  map[wire.LeaseID]*requestLog{},
+		records:   map[string]Record{},
+		locks:     map[string]wire.LeaseID{},
 	}
 }
 
-func (c *content) addApp(id wire.AppID) *appEntry {
+func (c *tableState) addApp(id wire.AppID) *appEntry {
 	e := &appEntry{id: id, key: binary.LittleEndian.Uint64(id[:])}
 	e.slot = c.apps.add(e)
 	c.appIndex.add(e)
 	return e
 }
 
-func (c *content) dropApp(e *appEntry) {
+func (c *tableState) dropApp(e *appEntry) {
 	c.appIndex.remove(e)
 	c.apps.drop(e.slot)
 }
 
 // retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration is marked as
 // idle instead, so that logins keep working. An app that is being deleted is always removed.
-func (c *content) retireIfUnused(e *appEntry) {
+func (c *tableState) retireIfUnused(e *appEntry) {
 	switch {
-	case !e.idle() || e.idleSince != 0:
+	case !e.isUnused() || e.idleSince != 0:
 	case e.deleting:
 		c.dropApp(e)
 	case len(e.lastLogin) == 0:
@@ -121,20 +121,20 @@ func (c *content) retireIfUnused(e *appEntry) {
 		c.recordChange(Change{Kind: AppRemoved, App: e.id})
 	default:
 		e.idleSince = c.index
-		if c.idle++; c.idle > maxIdle {
-			c.trimIdle()
+		if c.idleApps++; c.idleApps > maxIdle {
+			c.evictLongestIdleApps()
 		}
 	}
 }
 
-func (c *content) clearIdle(e *appEntry) {
+func (c *tableState) clearIdle(e *appEntry) {
 	if e.idleSince != 0 {
 		e.idleSince = 0
-		c.idle--
+		c.idleApps--
 	}
 }
 
-func (c *content) trimIdle() {
+func (c *tableState) evictLongestIdleApps() {
 	var idle []*appEntry
 	for _, e := range c.apps.values() {
 		if e != nil && e.idleSince != 0 {
@@ -144,17 +144,17 @@ func (c *content) trimIdle() {
 	slices.SortFunc(idle, func(a, b *appEntry) int {
 		return cmp.Or(cmp.Compare(a.idleSince, b.idleSince), bytes.Compare(a.id[:], b.id[:]))
 	})
-	for _, e := range idle[:len(idle)-maxIdle+sweepIdle] {
+	for _, e := range idle[:len(idle)-maxIdle+idleEvictBatch] {
 		c.clearIdle(e)
 		c.dropApp(e)
 		c.recordChange(Change{Kind: AppRemoved, App: e.id})
 	}
 }
 
-func (c *content) addBackend(backend *Backend) uint32 {
+func (c *tableState) addBackend(backend *Backend) uint32 {
 	slot := c.backends.add(backend)
-	for int(slot) >= len(c.rowsOf) {
-		c.rowsOf = append(c.rowsOf, 0)
+	for int(slot) >= len(c.rowCounts) {
+		c.rowCounts = append(c.rowCounts, 0)
 	}
 	c.byID[backend.ID] = slot
 	if !backend.Gone {
@@ -163,8 +163,8 @@ func (c *content) addBackend(backend *Backend) uint32 {
 	return slot
 }
 
-// attachedTo returns the live backends of the given leases, oldest first.
-func (c *content) attachedTo(leases map[wire.LeaseID]bool) []wire.BackendID {
+// backendsOfLeases returns the live backends of the given leases, oldest first.
+func (c *tableState) backendsOfLeases(leases map[wire.LeaseID]bool) []wire.BackendID {
 	var ids []wire.BackendID
 	for _, slot := range c.byName {
 		if backend := c.backends.get(slot); leases[backend.Node] {
@@ -175,31 +175,31 @@ func (c *content) attachedTo(leases map[wire.LeaseID]bool) []wire.BackendID {
 	return ids
 }
 
-func (c *content) leaseIndex(id wire.LeaseID) int {
+func (c *tableState) leaseIndex(id wire.LeaseID) int {
 	return slices.IndexFunc(c.leases, func(s Lease) bool { return s.ID == id })
 }
 
 // retainTaint interns a backend name for Row.Taint. It increments the name's reference count and returns the name's slot.
-func (c *content) taint(backendName string) uint32 {
-	ref := c.taintOf[backendName]
+func (c *tableState) retainTaint(backendName string) uint32 {
+	ref := c.taintRefs[backendName]
 	if ref == nil {
 		backendName = strings.Clone(backendName)
 		ref = &taintRef{slot: c.taints.add(&backendName)}
-		c.taintOf[backendName] = ref
+		c.taintRefs[backendName] = ref
 	}
 	ref.rows++
 	return ref.slot
 }
 
 // releaseTaint undoes one retainTaint, and frees the slot when no row refers to the name.
-func (c *content) untaint(slot uint32) {
+func (c *tableState) releaseTaint(slot uint32) {
 	if slot == 0 {
 		return
 	}
 	backendName := *c.taints.get(slot)
-	ref := c.taintOf[backendName]
+	ref := c.taintRefs[backendName]
 	if ref.rows--; ref.rows == 0 {
-		delete(c.taintOf, backendName)
+		delete(c.taintRefs, backendName)
 		c.taints.drop(slot)
 	}
 }
@@ -207,10 +207,10 @@ func (c *content) untaint(slot uint32) {
 // appEntry holds the state of an app. An app that is deleted and recreated gets a new appEntry. The Table's lock guards
 // appData and the fields below it.
 type appEntry struct {
-	id   wire.AppID
-	key  uint64 // first bytes of id, for hashing
-	slot uint32
-	dead atomic.Bool // the app was removed, and its slot may be reused
+	id      wire.AppID
+	key     uint64 // first bytes of id, for hashing
+	slot    uint32
+	removed atomic.Bool // the app was removed, and its slot may be reused
 
 	appData
 	rooms int
@@ -229,12 +229,14 @@ type appData struct {
 	idleSince uint64 // index at which the app became idle, or 0
 }
 
-// idle reports whether the app is unlisted and has neither backends nor rows.
-func (e *appEntry) idle() bool { return !e.listed && e.rooms == 0 && len(e.live) == 0 && e.gone == 0 }
+// isUnused reports whether the app is unlisted and has neither backends nor rows.
+func (e *appEntry) isUnused() bool {
+	return !e.listed && e.rooms == 0 && len(e.live) == 0 && e.gone == 0
+}
 
 func (e *appEntry) app() App {
 	return App{
 		ID: e.id, Listed: e.listed, Version: e.version, Secrets: e.secrets, Settings: e.settings,
-		MaxRooms: e.roomCap(), Rooms: e.rooms, Live: len(e.live),
+		MaxRooms: e.roomLimit(), Rooms: e.rooms, Live: len(e.live),
 	}
 }

@@ -7,7 +7,7 @@
 // # Rows
 //
 // A row assigns a room to a backend under an epoch. The row of a newly created room is pending. If a client asks for an
-// unknown room, the new row is tentative. Either kind becomes confirmed when the backend accepts the room. A row is free
+// unknown room, the new row is tentative. Either kind becomes firm when the backend accepts the room. A row is free
 // when its backend is gone.
 //
 // A row's taint names the room's previous backend, which may hold a stale copy. Choose avoids that backend if it can.

@@ -15,7 +15,7 @@ import (
 // A table and its restored copy must return the same results for any entry. A rejected entry changes nothing. An accepted
 // entry preserves the invariants and re-encodes to the same bytes.
 func FuzzApply(f *testing.F) {
-	for _, cmd := range samples() {
+	for _, cmd := range sampleCommands() {
 		f.Add(AppendEntry(nil, cmd))
 	}
 	w := sampleTable(f)
@@ -24,7 +24,7 @@ func FuzzApply(f *testing.F) {
 	f.Add(AppendEntry(nil,
 		&Register{App: appB, BackendName: "new", Node: node},
 		&Create{App: appA, Room: 100, Backend: b.Backend},
-		&Gone{Backend: b.Backend, Gen: 1},
+		&MarkGone{Backend: b.Backend, Gen: 1},
 		&Remove{App: appA, Room: 0, Epoch: b.Epoch},
 		&DeleteApp{App: appA, Expect: 5},
 	))
@@ -60,7 +60,7 @@ func FuzzApply(f *testing.F) {
 		if after != two.Snapshot().Sum() {
 			t.Fatal("two tables differ after the same entry")
 		}
-		if err := one.content.Load().check(); err != nil {
+		if err := one.state.Load().checkInvariants(); err != nil {
 			t.Fatal(err)
 		}
 		if err1 != nil {
@@ -76,9 +76,9 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// sections turns fuzz input into a snapshot with valid checksums and a final section. It reads raw as a sequence of (u8 tag,
-// u16 length, payload).
-func sections(raw []byte) []byte {
+// snapshotFromFuzzInput turns fuzz input into a snapshot with valid checksums and a final section. It reads raw as a
+// sequence of (u8 tag, u16 length, payload).
+func snapshotFromFuzzInput(raw []byte) []byte {
 	b := append([]byte(snapshotMagic), oldestVersion+MaxLevel)
 	add := func(tag byte, payload []byte) {
 		start := len(b)
@@ -101,7 +101,7 @@ func sections(raw []byte) []byte {
 }
 
 // fuzzInputFromSnapshot is the inverse of snapshotFromFuzzInput for a valid snapshot.
-func unwrap(snapshot []byte) (raw []byte) {
+func fuzzInputFromSnapshot(snapshot []byte) (raw []byte) {
 	for b := snapshot[len(snapshotMagic)+1:]; len(b) > 0; {
 		n := int(binary.BigEndian.Uint32(b[1:]))
 		if b[0] != sectionEnd {
@@ -118,11 +118,11 @@ func unwrap(snapshot []byte) (raw []byte) {
 func FuzzRestore(f *testing.F) {
 	good := snapshotOf(f, sampleTable(f).table)
 	f.Add(good)
-	f.Add(unwrap(good))
+	f.Add(fuzzInputFromSnapshot(good))
 	f.Add(snapshotOf(f, New()))
 	f.Add([]byte(snapshotMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, b := range [][]byte{b, sections(b)} {
+		for _, b := range [][]byte{b, snapshotFromFuzzInput(b)} {
 			table := New()
 			if err := table.Restore(bytes.NewReader(b)); err != nil {
 				if !errors.Is(err, ErrSnapshot) || table.Index() != 0 || table.Stats() != (Stats{}) {
@@ -138,20 +138,20 @@ func FuzzRestore(f *testing.F) {
 			if !bytes.Equal(first, snapshotOf(t, again)) {
 				t.Fatal("a restored table has another snapshot")
 			}
-			exercise(t, table)
+			checkUsable(t, table)
 		}
 	})
 }
 
 // checkUsable applies commands that release all rows and end all leases. They must work on any table that Restore accepts.
-func exercise(t *testing.T, table *Table) {
+func checkUsable(t *testing.T, table *Table) {
 	rooms := table.Rooms(appA, 0, 10)
 	cmds := []Command{&OpenLease{NodeID: "n9"}, &DeleteApp{App: appA}}
 	for _, inst := range table.AllBackends() {
-		cmds = append(cmds, &Gone{Backend: inst.ID, Gen: inst.Gen})
+		cmds = append(cmds, &MarkGone{Backend: inst.ID, Gen: inst.Gen})
 	}
 	for s := range table.All() {
-		cmds = append(cmds, &Firm{App: s.App, Room: s.Room, Epoch: s.Epoch}, &Release{App: s.App, Room: s.Room, Epoch: s.Epoch})
+		cmds = append(cmds, &Confirm{App: s.App, Room: s.Room, Epoch: s.Epoch}, &Release{App: s.App, Room: s.Room, Epoch: s.Epoch})
 		if _, ok := table.Lookup(s.App, s.Room); !ok {
 			t.Fatalf("room %v is listed and not found", s.Room)
 		}
@@ -160,9 +160,9 @@ func exercise(t *testing.T, table *Table) {
 		cmds = append(cmds, &Untaint{App: appA, Room: wire.RoomID(s.Room), BackendName: s.Taint})
 	}
 	for _, s := range table.Leases() {
-		cmds = append(cmds, &Request{Lease: s.ID, Counter: 2}, &Firm{App: appA}, &Request{Lease: s.ID, Counter: 1 << 60})
+		cmds = append(cmds, &Request{Lease: s.ID, Counter: 2}, &Confirm{App: appA}, &Request{Lease: s.ID, Counter: 1 << 60})
 	}
-	if !do(t, table, cmds) {
+	if !tryApply(t, table, cmds) {
 		return
 	}
 	if table.Generation() != 0 {
@@ -175,19 +175,19 @@ func exercise(t *testing.T, table *Table) {
 		cmds = append(cmds, &BindNode{NodeID: n.Node, Key: keyA}, &Revoke{NodeID: n.Node}, &Unbind{NodeID: n.Node})
 	}
 	cmds = append(cmds, &Recover{Generation: 1<<24 - 1, Incarnation: [16]byte{0xff, 0xee}})
-	if !do(t, table, cmds) {
+	if !tryApply(t, table, cmds) {
 		return
 	}
 	if c := table.Cluster(); len(table.Leases()) > 0 && c.Generation != 0 && c.Incarnation == [16]byte{0xff, 0xee} {
 		t.Fatalf("leases are left of %+v: %+v", c, table.Leases())
 	}
-	if err := table.content.Load().checkRequests(); err != nil {
+	if err := table.state.Load().checkRequests(); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // tryApply applies the commands as one entry. It returns false if the entry or its index would exceed a limit.
-func do(t *testing.T, table *Table, cmds []Command) bool {
+func tryApply(t *testing.T, table *Table, cmds []Command) bool {
 	entry := AppendEntry(nil, cmds...)
 	if len(entry) > MaxEntry || table.Index() == maxIndex {
 		return false

@@ -16,8 +16,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/*.golden")
 
-// samples returns one command of every kind with every field set.
-func samples() []Command {
+// sampleCommands returns one command of every kind with every field set.
+func sampleCommands() []Command {
 	app := wire.AppID(bytes.Repeat([]byte{0xaa}, 32))
 	return []Command{
 		&Form{Generation: 0x010203, Incarnation: [16]byte{1}, MACKey: [32]byte{2}, Name: "games", Profile: MultiRegion, Region: "eu"},
@@ -37,11 +37,11 @@ func samples() []Command {
 			App: app, Key: [32]byte{22}, BackendName: "store", Native: true, Incarnation: [16]byte{5}, Region: "eu", Capacity: 100,
 			Login: []byte(`{"anonymous":{}}`), Node: 3, Replace: 6, ReplaceGen: 7,
 		},
-		&Gone{Backend: 6, Gen: 7},
+		&MarkGone{Backend: 6, Gen: 7},
 		&Drain{Backend: 6, Draining: true},
 		&Create{App: app, Room: 8, Backend: 6, Mode: TentativeRow},
 		&Move{App: app, Room: 8, Expect: wire.MakeEpoch(9, 10), To: 11},
-		&Firm{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
+		&Confirm{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Remove{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Untaint{App: app, Room: 8, BackendName: "store"},
@@ -60,7 +60,7 @@ func samples() []Command {
 	}
 }
 
-func golden(t *testing.T, name, got string) {
+func checkGolden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name+".golden")
 	if *update {
@@ -81,7 +81,7 @@ func golden(t *testing.T, name, got string) {
 func TestEntryGolden(t *testing.T) {
 	var text strings.Builder
 	kinds := map[Kind]bool{}
-	for _, cmd := range samples() {
+	for _, cmd := range sampleCommands() {
 		entry := AppendEntry(nil, cmd)
 		fmt.Fprintf(&text, "%s %x\n", reflect.TypeOf(cmd).Elem().Name(), entry)
 		kinds[cmd.Kind()] = true
@@ -95,39 +95,39 @@ func TestEntryGolden(t *testing.T) {
 			t.Errorf("kind %d is not among the samples", k)
 		}
 	}
-	golden(t, "entries", text.String())
+	checkGolden(t, "entries", text.String())
 }
 
 // sampleTable returns a table that fills every section of a snapshot.
 func sampleTable(t testing.TB) *fixture {
 	w := newFixture(t)
-	n := w.lease()
-	w.must(&OpenLease{NodeID: "n2", Region: "us"})
-	w.must(&PutKey{ID: "n1.1", Public: [32]byte{4}, Lease: n})
-	w.must(&SetApp{App: appA, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{Name: "game", Greeting: true}})
-	a := w.must(&Register{App: appA, BackendName: "a", Region: "eu", Capacity: 7, Login: []byte(`{}`), Node: n}).Backend
-	b := w.native(appA, "b", 5, n)
-	c := w.legacy(appB, "c", n)
+	n := w.openLease()
+	w.mustApply(&OpenLease{NodeID: "n2", Region: "us"})
+	w.mustApply(&PutKey{ID: "n1.1", Public: [32]byte{4}, Lease: n})
+	w.mustApply(&SetApp{App: appA, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{Name: "game", Greeting: true}})
+	a := w.mustApply(&Register{App: appA, BackendName: "a", Region: "eu", Capacity: 7, Login: []byte(`{}`), Node: n}).Backend
+	b := w.registerNative(appA, "b", 5, n)
+	c := w.registerLegacy(appB, "c", n)
 	for s := range wire.RoomID(6) {
-		w.must(&Create{App: appA, Room: s, Backend: a, Mode: Mode(s % 3)})
+		w.mustApply(&Create{App: appA, Room: s, Backend: a, Mode: Mode(s % 3)})
 	}
-	w.must(&Create{App: appB, Room: 1, Backend: c.ID})
-	w.must(&Gone{Backend: a, Gen: 1})
-	w.must(&Move{App: appA, Room: 0, Expect: w.row(appA, 0).Epoch, To: b.ID})
-	w.must(&Move{App: appA, Room: 1, Expect: w.row(appA, 1).Epoch, To: b.ID})
-	idle := w.must(&Register{App: wire.AppID{1}, BackendName: "d", Login: []byte(`{"x":{}}`), Node: n}).Backend
-	w.must(&Gone{Backend: idle, Gen: 1})
-	n3 := w.must(&OpenLease{
+	w.mustApply(&Create{App: appB, Room: 1, Backend: c.ID})
+	w.mustApply(&MarkGone{Backend: a, Gen: 1})
+	w.mustApply(&Move{App: appA, Room: 0, Expect: w.row(appA, 0).Epoch, To: b.ID})
+	w.mustApply(&Move{App: appA, Room: 1, Expect: w.row(appA, 1).Epoch, To: b.ID})
+	idle := w.mustApply(&Register{App: wire.AppID{1}, BackendName: "d", Login: []byte(`{"x":{}}`), Node: n}).Backend
+	w.mustApply(&MarkGone{Backend: idle, Gen: 1})
+	n3 := w.mustApply(&OpenLease{
 		NodeID: "n3", Region: "ap", NodeAddr: "10.0.0.3:7947", GossipAddr: "[2001:db8::3]:7946", Key: keyA, Level: 2,
 	}).Node
-	w.must(&BindNode{NodeID: "n4", Key: keyB})
-	w.must(&Revoke{NodeID: "n4", At: 9})
-	w.must(&EndLease{Lease: w.must(&OpenLease{NodeID: "n5", Region: "ap"}).Node, At: 10})
-	w.do(&Request{Lease: n3, Counter: 1}, &Create{App: appB, Room: 2, Backend: c.ID}, &Firm{App: appB, Room: 9})
-	w.do(&Request{Lease: n, Counter: 3}, &Register{App: appB, BackendName: "e", Node: n3}, &Request{Lease: n3, Counter: 5})
-	w.must(&PutRecord{Name: "certificates/b", Data: []byte("sealed")})
-	w.must(&PutRecord{Name: "certificates/a", Data: []byte("sealed too")})
-	w.must(&TakeLock{Name: "issue", Lease: n3})
+	w.mustApply(&BindNode{NodeID: "n4", Key: keyB})
+	w.mustApply(&Revoke{NodeID: "n4", At: 9})
+	w.mustApply(&EndLease{Lease: w.mustApply(&OpenLease{NodeID: "n5", Region: "ap"}).Node, At: 10})
+	w.applyEntry(&Request{Lease: n3, Counter: 1}, &Create{App: appB, Room: 2, Backend: c.ID}, &Confirm{App: appB, Room: 9})
+	w.applyEntry(&Request{Lease: n, Counter: 3}, &Register{App: appB, BackendName: "e", Node: n3}, &Request{Lease: n3, Counter: 5})
+	w.mustApply(&PutRecord{Name: "certificates/b", Data: []byte("sealed")})
+	w.mustApply(&PutRecord{Name: "certificates/a", Data: []byte("sealed too")})
+	w.mustApply(&TakeLock{Name: "issue", Lease: n3})
 	return w
 }
 
@@ -143,8 +143,8 @@ func snapshotOf(t testing.TB, table *Table) []byte {
 // The encoding of a snapshot must not change, and existing snapshots must stay readable.
 func TestSnapshotGolden(t *testing.T) {
 	w := sampleTable(t)
-	golden(t, "snapshot", hex.EncodeToString(snapshotOf(t, w.table))+"\n")
-	back := restored(t, "snapshot")
+	checkGolden(t, "snapshot", hex.EncodeToString(snapshotOf(t, w.table))+"\n")
+	back := restoreGolden(t, "snapshot")
 	if row, ok := back.Lookup(appA, 0); !ok || row.Taint != "a" || row != w.row(appA, 0) {
 		t.Errorf("row %+v", row)
 	}
@@ -157,7 +157,7 @@ func TestSnapshotGolden(t *testing.T) {
 	}
 }
 
-func restored(t *testing.T, name string) *Table {
+func restoreGolden(t *testing.T, name string) *Table {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name+".golden"))
 	if err != nil {
@@ -176,7 +176,7 @@ func restored(t *testing.T, name string) *Table {
 
 // Snapshots of version 3, which lack NodeInfo.Region and NodeInfo.Ended, must stay readable.
 func TestSnapshotOfVersionThreeIsRead(t *testing.T) {
-	table := restored(t, "snapshot-3")
+	table := restoreGolden(t, "snapshot-3")
 	if info, ok := table.NodeInfo("n3"); !ok || info != (NodeInfo{Node: "n3", Number: 3, Boot: 1, Key: keyA}) {
 		t.Errorf("node %+v", info)
 	}

@@ -10,9 +10,9 @@ import (
 // appIndex is a hash table of apps with one writer and lock-free readers. Removed apps stay as tombstones until the next
 // rebuild.
 type appIndex struct {
-	places atomic.Pointer[[]atomic.Pointer[appEntry]]
-	used   int // occupied positions, including tombstones
-	live   int
+	buckets atomic.Pointer[[]atomic.Pointer[appEntry]]
+	used    int // occupied positions, including tombstones
+	live    int
 }
 
 func (d *appIndex) hash(id wire.AppID) uint64 {
@@ -20,7 +20,7 @@ func (d *appIndex) hash(id wire.AppID) uint64 {
 }
 
 func (d *appIndex) find(id wire.AppID) *appEntry {
-	p := d.places.Load()
+	p := d.buckets.Load()
 	if p == nil {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (d *appIndex) find(id wire.AppID) *appEntry {
 		if e == nil {
 			return nil
 		}
-		if e.hasID(&id) && !e.dead.Load() {
+		if e.hasID(&id) && !e.removed.Load() {
 			return e
 		}
 	}
@@ -45,10 +45,10 @@ func (e *appEntry) hasID(id *wire.AppID) bool {
 }
 
 func (d *appIndex) add(e *appEntry) {
-	p := d.places.Load()
+	p := d.buckets.Load()
 	if p == nil || 2*(d.used+1) > len(*p) {
 		d.rebuild()
-		p = d.places.Load()
+		p = d.buckets.Load()
 	}
 	d.insert(*p, e)
 	d.used++
@@ -71,21 +71,21 @@ func (d *appIndex) rebuild() {
 		size *= 2
 	}
 	places := make([]atomic.Pointer[appEntry], size)
-	if p := d.places.Load(); p != nil {
+	if p := d.buckets.Load(); p != nil {
 		for i := range *p {
-			if e := (*p)[i].Load(); e != nil && !e.dead.Load() {
+			if e := (*p)[i].Load(); e != nil && !e.removed.Load() {
 				d.insert(places, e)
 			}
 		}
 	}
 	d.used = d.live
-	d.places.Store(&places)
+	d.buckets.Store(&places)
 }
 
 // remove turns an app's entry into a tombstone. Concurrent readers then discard any rows that they found under the app's
 // slot.
 func (d *appIndex) remove(e *appEntry) {
-	e.dead.Store(true)
+	e.removed.Store(true)
 	d.live--
 }
 

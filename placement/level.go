@@ -25,7 +25,7 @@ func CheckLevel(level, known uint16) error {
 
 // Level returns the table's feature level, which starts at 1 and never decreases.
 func (t *Table) Level() uint16 {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return c.level
 }
@@ -40,7 +40,7 @@ func (l *RaiseLevel) append(dst []byte) []byte { return appendU16(dst, int(l.Lev
 
 func (l *RaiseLevel) decode(r *reader) { l.Level = r.u16() }
 
-func (l *RaiseLevel) apply(c *content, _ uint64) Result {
+func (l *RaiseLevel) apply(c *tableState, _ uint64) Result {
 	if l.Level <= c.level {
 		return Result{Outcome: Stale}
 	}

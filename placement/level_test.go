@@ -9,7 +9,7 @@ import (
 // upgrade.
 func TestNewCommandsNeedANewLevel(t *testing.T) {
 	first := []Kind{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 16, 17, 18, 32, 33, 34, 35, 36, 37, 38, 48, 49, 64, 65, 66, 67} // the commands of level 1 are frozen, so never extend this list
-	for _, cmd := range samples() {
+	for _, cmd := range sampleCommands() {
 		if level := LevelOf(cmd); level > MaxLevel || (level == 1) != slices.Contains(first, cmd.Kind()) {
 			t.Errorf("%T needs level %d, and MaxLevel is %d: see \"Feature levels\" in CONTRIBUTING.md", cmd, level, MaxLevel)
 		}
@@ -17,10 +17,10 @@ func TestNewCommandsNeedANewLevel(t *testing.T) {
 }
 
 func TestLevelNeverFalls(t *testing.T) {
-	w := &fixture{t: t, table: NewUpTo(3)}
-	w.must(&Form{Generation: 1})
-	w.must(&RaiseLevel{Level: 3})
-	w.want(Stale, &RaiseLevel{Level: 2})
+	w := &fixture{t: t, table: NewWithMaxLevel(3)}
+	w.mustApply(&Form{Generation: 1})
+	w.mustApply(&RaiseLevel{Level: 3})
+	w.wantOutcome(Stale, &RaiseLevel{Level: 2})
 	if level := w.table.Level(); level != 3 {
 		t.Errorf("level %d", level)
 	}

@@ -16,29 +16,29 @@ type roomKey struct {
 	room wire.RoomID
 }
 
-// machine applies random commands to two tables and tracks the history of every row.
-type machine struct {
-	one, two *Table
-	index    uint64
-	highest  map[roomKey]wire.Epoch                    // highest epoch that each room has had
-	owner    map[roomKey]map[wire.Epoch]wire.BackendID // backend of each epoch
-	nodes    []wire.LeaseID
-	insts    []wire.BackendID
-	versions []uint64
-	asked    map[Request][]Result // original results of each request, while its lease is open
+// tableModel applies random commands to two tables and tracks the history of every row.
+type tableModel struct {
+	one, two     *Table
+	index        uint64
+	highest      map[roomKey]wire.Epoch                    // highest epoch that each room has had
+	owner        map[roomKey]map[wire.Epoch]wire.BackendID // backend of each epoch
+	nodes        []wire.LeaseID
+	backends     []wire.BackendID
+	versions     []uint64
+	firstResults map[Request][]Result // original results of each request, while its lease is open
 }
 
-func newMachine(rt *rapid.T) *machine {
-	m := &machine{
+func newTableModel(rt *rapid.T) *tableModel {
+	m := &tableModel{
 		one: New(), two: New(), highest: map[roomKey]wire.Epoch{}, owner: map[roomKey]map[wire.Epoch]wire.BackendID{},
-		versions: []uint64{0}, asked: map[Request][]Result{},
+		versions: []uint64{0}, firstResults: map[Request][]Result{},
 	}
 	m.apply(rt, &Form{Generation: testGeneration, MACKey: [32]byte{1, 2, 3}})
 	m.apply(rt, &OpenLease{NodeID: "n1"})
 	return m
 }
 
-func (m *machine) apply(rt *rapid.T, cmds ...Command) {
+func (m *tableModel) apply(rt *rapid.T, cmds ...Command) {
 	before := m.rows()
 	m.index += rapid.Uint64Range(1, 3).Draw(rt, "gap")
 	entry := AppendEntry(nil, cmds...)
@@ -64,7 +64,7 @@ func (m *machine) apply(rt *rapid.T, cmds ...Command) {
 		case *OpenLease:
 			m.nodes = append(m.nodes, r.Node)
 		case *Register:
-			m.insts = append(m.insts, r.Backend)
+			m.backends = append(m.backends, r.Backend)
 		case *SetApp:
 			m.versions = append(m.versions, m.index)
 		}
@@ -79,7 +79,7 @@ func (m *machine) apply(rt *rapid.T, cmds ...Command) {
 }
 
 // checkRequests checks that a remembered request returns its first results, and that no request is applied twice.
-func (m *machine) checkRequests(rt *rapid.T, cmds []Command, rs []Result) {
+func (m *tableModel) checkRequests(rt *rapid.T, cmds []Command, rs []Result) {
 	for i, cmd := range cmds {
 		q, ok := cmd.(*Request)
 		if !ok {
@@ -90,7 +90,7 @@ func (m *machine) checkRequests(rt *rapid.T, cmds []Command, rs []Result) {
 			end++
 		}
 		got := rs[i+1 : end]
-		was, asked := m.asked[*q]
+		was, asked := m.firstResults[*q]
 		switch {
 		case rs[i].Outcome != Done:
 			if _, open := m.one.Lease(q.Lease); open && asked {
@@ -100,7 +100,7 @@ func (m *machine) checkRequests(rt *rapid.T, cmds []Command, rs []Result) {
 		case rs[i].Known != asked:
 			rt.Fatalf("%+v: asked before %v, answered %+v", *q, asked, rs[i])
 		case !asked:
-			m.asked[*q] = slices.Clone(got)
+			m.firstResults[*q] = slices.Clone(got)
 			continue
 		}
 		for j, r := range got {
@@ -111,7 +111,7 @@ func (m *machine) checkRequests(rt *rapid.T, cmds []Command, rs []Result) {
 	}
 }
 
-func (m *machine) rows() map[roomKey]Row {
+func (m *tableModel) rows() map[roomKey]Row {
 	rows := map[roomKey]Row{}
 	for s := range m.one.All() {
 		rows[roomKey{s.App, s.Room}] = s.Row
@@ -120,7 +120,7 @@ func (m *machine) rows() map[roomKey]Row {
 }
 
 // checkMoves checks that every row that changed its backend got a new epoch from the last entry.
-func (m *machine) checkMoves(rt *rapid.T, before map[roomKey]Row) {
+func (m *tableModel) checkMoves(rt *rapid.T, before map[roomKey]Row) {
 	for key, row := range m.rows() {
 		was, known := before[key]
 		if known && was.Epoch == row.Epoch {
@@ -160,7 +160,7 @@ func pick[T any](rt *rapid.T, name string, from []T, or T) T {
 }
 
 // drawCommand returns a random command that is usually valid and sometimes stale.
-func (m *machine) command(rt *rapid.T) Command {
+func (m *tableModel) drawCommand(rt *rapid.T) Command {
 	app := rapid.SampledFrom([]wire.AppID{appA, appB}).Draw(rt, "app")
 	room := wire.RoomID(rapid.Uint64Range(0, 5).Draw(rt, "room"))
 	store := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(rt, "store")
@@ -169,7 +169,7 @@ func (m *machine) command(rt *rapid.T) Command {
 	if rapid.IntRange(0, 9).Draw(rt, "stale") == 0 {
 		epoch--
 	}
-	inst := pick(rt, "backend", m.insts, 1)
+	inst := pick(rt, "backend", m.backends, 1)
 	known, _ := m.one.Backend(inst)
 	node := pick(rt, "node", m.nodes, 1)
 	switch rapid.IntRange(0, 20).Draw(rt, "kind") {
@@ -178,12 +178,12 @@ func (m *machine) command(rt *rapid.T) Command {
 	case 1:
 		return &EndLease{Lease: node, At: 5}
 	case 2, 3:
-		named, _ := m.one.Named(app, store, false, [16]byte{})
+		named, _ := m.one.BackendByName(app, store, false, [16]byte{})
 		return &Register{App: app, BackendName: store, Node: node, Replace: named.ID, ReplaceGen: named.Gen, Login: []byte(`{}`)}
 	case 4:
 		return &Register{App: app, BackendName: store, Node: node, Native: true, Incarnation: [16]byte{1 + byte(room)%2}}
 	case 5:
-		return &Gone{Backend: inst, Gen: known.Gen}
+		return &MarkGone{Backend: inst, Gen: known.Gen}
 	case 6:
 		return &Drain{Backend: inst, Draining: room%2 == 0}
 	case 7, 8, 9:
@@ -191,7 +191,7 @@ func (m *machine) command(rt *rapid.T) Command {
 	case 10, 11:
 		return &Move{App: app, Room: room, Expect: epoch, To: inst}
 	case 12:
-		return &Firm{App: app, Room: room, Epoch: epoch}
+		return &Confirm{App: app, Room: room, Epoch: epoch}
 	case 13:
 		return &Remove{App: app, Room: room, Epoch: epoch}
 	case 14:
@@ -206,9 +206,9 @@ func (m *machine) command(rt *rapid.T) Command {
 		}
 		return &Claim{App: app, Room: room, Held: held, Backend: inst}
 	case 16:
-		return m.nodeCommand(rt, store)
+		return m.drawNodeCommand(rt, store)
 	case 20:
-		return m.recordCommand(rt, store, node)
+		return m.drawRecordCommand(rt, store, node)
 	case 17, 18:
 		return &Request{Lease: node, Counter: rapid.Uint64Range(1, 4).Draw(rt, "counter")}
 	default:
@@ -220,7 +220,7 @@ func (m *machine) command(rt *rapid.T) Command {
 	}
 }
 
-func (m *machine) nodeCommand(rt *rapid.T, node string) Command {
+func (m *tableModel) drawNodeCommand(rt *rapid.T, node string) Command {
 	key := [32]byte{rapid.Uint8Range(0, 2).Draw(rt, "key")}
 	switch rapid.IntRange(0, 7).Draw(rt, "node command") {
 	case 0, 1:
@@ -237,7 +237,7 @@ func (m *machine) nodeCommand(rt *rapid.T, node string) Command {
 	}
 }
 
-func (m *machine) recordCommand(rt *rapid.T, name string, lease wire.LeaseID) Command {
+func (m *tableModel) drawRecordCommand(rt *rapid.T, name string, lease wire.LeaseID) Command {
 	switch rapid.IntRange(0, 3).Draw(rt, "record command") {
 	case 0:
 		return &TakeLock{Name: name, Lease: lease}
@@ -254,14 +254,14 @@ func (m *machine) recordCommand(rt *rapid.T, name string, lease wire.LeaseID) Co
 // keeps its rooms. Requests apply once, and a restored table equals the original.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		m := newMachine(rt)
+		m := newTableModel(rt)
 		for range rapid.IntRange(1, 60).Draw(rt, "entries") {
 			var cmds []Command
 			for range rapid.IntRange(1, 5).Draw(rt, "commands") {
-				cmds = append(cmds, m.command(rt))
+				cmds = append(cmds, m.drawCommand(rt))
 			}
 			m.apply(rt, cmds...)
-			if err := m.one.content.Load().check(); err != nil {
+			if err := m.one.state.Load().checkInvariants(); err != nil {
 				rt.Fatal(err)
 			}
 			if rapid.IntRange(0, 4).Draw(rt, "snapshot") == 0 {
@@ -273,7 +273,7 @@ func TestInvariants(t *testing.T) {
 }
 
 // restore replaces the second table with a restored snapshot of the first.
-func (m *machine) restore(rt *rapid.T) {
+func (m *tableModel) restore(rt *rapid.T) {
 	var b bytes.Buffer
 	if _, err := m.one.Snapshot().WriteTo(&b); err != nil {
 		rt.Fatal(err)
@@ -285,7 +285,7 @@ func (m *machine) restore(rt *rapid.T) {
 	if err := fresh.Restore(bytes.NewReader(b.Bytes())); err != nil {
 		rt.Fatal(err)
 	}
-	if err := fresh.content.Load().check(); err != nil {
+	if err := fresh.state.Load().checkInvariants(); err != nil {
 		rt.Fatalf("restored: %v", err)
 	}
 	var again bytes.Buffer
@@ -306,9 +306,9 @@ func (m *machine) restore(rt *rapid.T) {
 // A shard behaves like a map, and its snapshots are immutable.
 func TestRowsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		c := newContent()
+		c := newTableState()
 		e := c.addApp(appA)
-		c.seed = seed{1, 2}
+		c.seed = hashSeed{1, 2}
 		s, want := &shard{}, map[wire.RoomID]wire.Epoch{}
 		var frozen *block
 		var then map[wire.RoomID]wire.Epoch
@@ -340,7 +340,7 @@ func TestRowsLikeAMap(t *testing.T) {
 			}
 		}
 		if frozen != nil {
-			frozen.each(func(r storedRow) {
+			frozen.forEachRow(func(r storedRow) {
 				if then[r.room] != r.epoch {
 					rt.Fatalf("frozen row %+v, was %d", r, then[r.room])
 				}

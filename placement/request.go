@@ -77,7 +77,7 @@ type RegisterRequest struct {
 
 // Attached is the result of a successful backend registration.
 type Attached struct {
-	Backend wire.BackendID
-	Gen     wire.Gen
-	Again   bool // an existing backend has reattached
+	Backend    wire.BackendID
+	Gen        wire.Gen
+	Reattached bool // an existing backend has reattached
 }

@@ -20,14 +20,14 @@ var ErrSnapshot = errors.New("invalid snapshot")
 // Restore verifies a snapshot and then atomically replaces the table's state. After an error the table is unchanged. After
 // success, [Table.Changes] can no longer return earlier changes.
 func (t *Table) Restore(r io.Reader) error {
-	c, err := readSnapshot(r, t.known)
+	c, err := readSnapshot(r, t.maxLevel)
 	if err != nil {
 		return fmt.Errorf("restore table: %w", err)
 	}
 	t.mu.Lock()
-	t.content.Store(c)
+	t.state.Store(c)
 	t.history.reset(c.index)
-	woken := t.advance(c.index)
+	woken := t.publishIndex(c.index)
 	t.mu.Unlock()
 	if woken != nil {
 		close(woken)
@@ -42,20 +42,20 @@ func snapshotError(format string, args ...any) error {
 // restorer builds a tableState from a snapshot. Sections refer to apps, backends and taints by their position in the
 // snapshot.
 type restorer struct {
-	r        io.Reader
-	sum      hash.Hash
-	before   []byte // checksum of all bytes before the current section
-	buf      bytes.Buffer
-	c        *content
-	apps     []*appEntry
-	backends []uint32
-	taints   []string
-	last     byte // tag of the last section
-	version  byte
+	r         io.Reader
+	sum       hash.Hash
+	prefixSum []byte // checksum of all bytes before the current section
+	buf       bytes.Buffer
+	c         *tableState
+	apps      []*appEntry
+	backends  []uint32
+	taints    []string
+	lastTag   byte // tag of the last section
+	version   byte
 }
 
-func readSnapshot(r io.Reader, known uint16) (*content, error) {
-	s := &restorer{r: r, sum: sha256.New(), c: newContent()}
+func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
+	s := &restorer{r: r, sum: sha256.New(), c: newTableState()}
 	magic := make([]byte, len(snapshotMagic)+1)
 	switch _, err := io.ReadFull(r, magic); {
 	case err != nil:
@@ -70,8 +70,8 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	s.sum.Write(magic)
-	for s.last != sectionEnd {
-		tag, payload, err := s.next()
+	for s.lastTag != sectionEnd {
+		tag, payload, err := s.nextSection()
 		if err != nil {
 			return nil, err
 		}
@@ -79,10 +79,10 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 		if err := s.readSection(tag, &in); err != nil {
 			return nil, err
 		}
-		if in.bad || len(in.b) > 0 {
+		if in.failed || len(in.b) > 0 {
 			return nil, snapshotError("section %d is malformed", tag)
 		}
-		s.last = tag
+		s.lastTag = tag
 	}
 	if n, _ := io.ReadFull(r, magic[:1]); n > 0 {
 		return nil, snapshotError("trailing bytes after the last section")
@@ -90,13 +90,13 @@ func readSnapshot(r io.Reader, known uint16) (*content, error) {
 	return s.c, nil
 }
 
-// next reads one section and returns its tag and payload. The payload is valid until the next call. The buffer grows as
-// bytes arrive, so a corrupt length cannot force a large allocation.
-func (s *restorer) next() (byte, []byte, error) {
-	s.before = s.sum.Sum(s.before[:0])
+// nextSection reads one section and returns its tag and payload. The payload is valid until the next call. The buffer grows
+// as bytes arrive, so a corrupt length cannot force a large allocation.
+func (s *restorer) nextSection() (byte, []byte, error) {
+	s.prefixSum = s.sum.Sum(s.prefixSum[:0])
 	var head [5]byte
 	if _, err := io.ReadFull(s.r, head[:]); err != nil {
-		return 0, nil, snapshotError("truncated after section %d: %v", s.last, err)
+		return 0, nil, snapshotError("truncated after section %d: %v", s.lastTag, err)
 	}
 	n := binary.BigEndian.Uint32(head[1:])
 	if n > maxSection {
@@ -119,8 +119,8 @@ func (s *restorer) next() (byte, []byte, error) {
 // readSection decodes one section. Sections are ordered by tag, and a long list may span several sections.
 func (s *restorer) readSection(tag byte, in *reader) error {
 	list := tag >= sectionApps && tag <= sectionRequests
-	if tag < s.last || tag == s.last && !list || tag > sectionEnd || s.last == 0 && tag != sectionHead {
-		return snapshotError("unexpected section %d after section %d", tag, s.last)
+	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
+		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)
 	}
 	switch tag {
 	case sectionHead:
@@ -130,15 +130,15 @@ func (s *restorer) readSection(tag byte, in *reader) error {
 	case sectionKeys:
 		return s.readKeys(in)
 	case sectionApps:
-		return s.each(in, s.readApp)
+		return s.readList(in, s.readApp)
 	case sectionBackends:
-		return s.each(in, s.readBackend)
+		return s.readList(in, s.readBackend)
 	case sectionTaints:
-		return s.each(in, s.readTaint)
+		return s.readList(in, s.readTaint)
 	case sectionRows:
-		return s.each(in, s.readRow)
+		return s.readList(in, s.readRow)
 	case sectionRequests:
-		return s.each(in, s.readRequests)
+		return s.readList(in, s.readRequests)
 	case sectionRecords:
 		return s.readRecords(in)
 	default:
@@ -146,7 +146,7 @@ func (s *restorer) readSection(tag byte, in *reader) error {
 	}
 }
 
-func (s *restorer) each(in *reader, take func(*reader) error) error {
+func (s *restorer) readList(in *reader, take func(*reader) error) error {
 	for len(in.b) > 0 {
 		if err := take(in); err != nil {
 			return err
@@ -158,12 +158,12 @@ func (s *restorer) each(in *reader, take func(*reader) error) error {
 func (s *restorer) readHead(in *reader) error {
 	index, generation := in.u64(), in.u32()
 	incarnation, macKey := in.id128(), in.hash()
-	name, profile, region := in.text(MaxName), in.upTo(MultiRegion), in.text(MaxRegion)
-	if in.bad || index > maxIndex || generation >= 1<<24 {
+	name, profile, region := in.text(MaxName), in.u8AtMost(MultiRegion), in.text(MaxRegion)
+	if in.failed || index > maxIndex || generation >= 1<<24 {
 		return snapshotError("malformed header section: index %d, generation %d", index, generation)
 	}
 	s.c.index = index
-	s.c.form(ClusterInfo{name, profile, region, generation, incarnation}, macKey)
+	s.c.setIdentity(ClusterInfo{name, profile, region, generation, incarnation}, macKey)
 	return nil
 }
 
@@ -173,7 +173,7 @@ func (s *restorer) readNodes(in *reader) error {
 		if s.version > 3 {
 			rec.region, rec.ended = in.text(MaxRegion), int64(in.u64())
 		}
-		if _, twice := s.c.nodes[id]; twice || in.bad || len(s.c.nodes) >= maxNodes {
+		if _, twice := s.c.nodes[id]; twice || in.failed || len(s.c.nodes) >= maxNodes {
 			return snapshotError("malformed node %q", id)
 		}
 		s.c.nodes[id] = rec
@@ -184,7 +184,7 @@ func (s *restorer) readNodes(in *reader) error {
 			NodeAddr: in.text(MaxAddr), GossipAddr: in.text(MaxAddr), Key: in.hash(), Level: in.u16(),
 		}
 		n := len(s.c.leases)
-		if in.bad || n >= maxLeases || uint64(o.ID) > s.c.index || n > 0 && s.c.leases[n-1].ID >= o.ID {
+		if in.failed || n >= maxLeases || uint64(o.ID) > s.c.index || n > 0 && s.c.leases[n-1].ID >= o.ID {
 			return snapshotError("malformed node lease %d", o.ID)
 		}
 		s.c.leases = append(s.c.leases, o)
@@ -195,7 +195,7 @@ func (s *restorer) readNodes(in *reader) error {
 func (s *restorer) readKeys(in *reader) error {
 	for range in.u32() {
 		k := Key{ID: in.text(MaxKeyID), Public: in.hash(), Lease: in.lease(), Retired: int64(in.u64())}
-		if _, twice := s.c.keys[k.ID]; twice || in.bad || len(s.c.keys) >= MaxKeys {
+		if _, twice := s.c.keys[k.ID]; twice || in.failed || len(s.c.keys) >= MaxKeys {
 			return snapshotError("malformed key %q", k.ID)
 		}
 		s.c.keys[k.ID] = k
@@ -207,13 +207,13 @@ func (s *restorer) readApp(in *reader) error {
 	id := in.app()
 	st := appData{listed: in.bool(), deleting: in.bool(), version: in.u64(), secrets: in.secrets(), settings: in.settings()}
 	st.lastLogin, st.idleSince = in.bytes(MaxLogin), in.u64()
-	if in.bad || s.c.appIndex.find(id) != nil {
+	if in.failed || s.c.appIndex.find(id) != nil {
 		return snapshotError("malformed app %s", id)
 	}
 	e := s.c.addApp(id)
 	e.appData = st
 	if st.idleSince != 0 {
-		s.c.idle++
+		s.c.idleApps++
 	}
 	s.apps = append(s.apps, e)
 	return nil
@@ -226,7 +226,7 @@ func (s *restorer) readBackend(in *reader) error {
 	i.Region, i.Capacity = in.text(MaxRegion), in.u32()
 	i.Node, i.Gen = in.lease(), wire.Gen(in.u32())
 	i.Draining, i.Gone, i.Login = in.bool(), in.bool(), in.bytes(MaxLogin)
-	if in.bad || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
+	if in.failed || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
 		return snapshotError("malformed backend %d", i.ID)
 	}
 	e := s.apps[app]
@@ -253,7 +253,7 @@ func (s *restorer) readBackend(in *reader) error {
 
 func (s *restorer) readTaint(in *reader) error {
 	backendName := in.text(MaxBackendName)
-	if in.bad || backendName == "" {
+	if in.failed || backendName == "" {
 		return snapshotError("malformed taint %d", len(s.taints))
 	}
 	s.taints = append(s.taints, backendName)
@@ -263,8 +263,8 @@ func (s *restorer) readTaint(in *reader) error {
 func (s *restorer) readRow(in *reader) error {
 	app := in.u32()
 	r := storedRow{room: in.room(), epoch: in.epoch()}
-	backend, flags, taint := in.u32(), rowFlags(in.upTo(uint8(allFlags))), in.u32()
-	if in.bad || int(app) >= len(s.apps) || int(backend) >= len(s.backends) || int(taint) > len(s.taints) {
+	backend, flags, taint := in.u32(), rowFlags(in.u8AtMost(uint8(allFlags))), in.u32()
+	if in.failed || int(app) >= len(s.apps) || int(backend) >= len(s.backends) || int(taint) > len(s.taints) {
 		return snapshotError("malformed row of room %s", r.room)
 	}
 	e := s.apps[app]
@@ -282,24 +282,24 @@ func (s *restorer) readRow(in *reader) error {
 		return snapshotError("room %s has invalid epoch %#x", r.room, r.epoch)
 	}
 	if taint > 0 {
-		r.taint = s.c.taint(s.taints[taint-1])
+		r.taint = s.c.retainTaint(s.taints[taint-1])
 	}
 	shard.put(s.c, r)
 	s.c.rows++
 	e.rooms++
-	s.c.rowsOf[r.backend]++
+	s.c.rowCounts[r.backend]++
 	return nil
 }
 
 func (s *restorer) readEnd(in *reader) error {
 	rows, sum := in.u64(), in.hash()
 	switch {
-	case in.bad || !bytes.Equal(sum[:], s.before):
+	case in.failed || !bytes.Equal(sum[:], s.prefixSum):
 		return snapshotError("checksum mismatch")
 	case rows != uint64(s.c.rows):
 		return snapshotError("found %d rows, want %d", s.c.rows, rows)
 	}
-	for slot, n := range s.c.rowsOf {
+	for slot, n := range s.c.rowCounts {
 		if b := s.c.backends.get(uint32(slot)); b != nil && b.Gone && n == 0 {
 			return snapshotError("backend %d is gone and has no rows", b.ID)
 		}
@@ -312,7 +312,7 @@ func (s *restorer) readRecords(in *reader) error {
 		r := Record{Name: in.text(MaxRecordName), Version: in.u64(), Data: in.bytes(MaxRecord)}
 		_, twice := s.c.records[r.Name]
 		s.c.recordBytes += r.size()
-		if twice || in.bad || r.Name == "" || r.Version > s.c.index || len(s.c.records) >= MaxRecords || s.c.recordBytes > MaxRecordBytes {
+		if twice || in.failed || r.Name == "" || r.Version > s.c.index || len(s.c.records) >= MaxRecords || s.c.recordBytes > MaxRecordBytes {
 			return snapshotError("malformed record %q", r.Name)
 		}
 		s.c.records[r.Name] = r
@@ -320,7 +320,7 @@ func (s *restorer) readRecords(in *reader) error {
 	for range in.u32() {
 		name, lease := in.text(MaxRecordName), wire.LeaseID(in.u64())
 		_, twice := s.c.locks[name]
-		if twice || in.bad || name == "" || s.c.leaseIndex(lease) < 0 || len(s.c.locks) >= MaxLocks {
+		if twice || in.failed || name == "" || s.c.leaseIndex(lease) < 0 || len(s.c.locks) >= MaxLocks {
 			return snapshotError("malformed lock %q", name)
 		}
 		s.c.locks[name] = lease
@@ -329,21 +329,21 @@ func (s *restorer) readRecords(in *reader) error {
 }
 
 func (s *restorer) readRequests(in *reader) error {
-	lease, q := in.lease(), &requests{forgotten: in.u64()}
+	lease, q := in.lease(), &requestLog{maxEvicted: in.u64()}
 	n := int(in.u16())
-	if _, twice := s.c.requests[lease]; twice || in.bad || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
+	if _, twice := s.c.requests[lease]; twice || in.failed || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
 		return snapshotError("malformed requests of node lease %d", lease)
 	}
-	above := q.forgotten
+	above := q.maxEvicted
 	for range n {
 		m := appliedRequest{counter: in.u64(), epoch: in.epoch()}
 		size := in.u32()
-		if in.bad || size > maxResultBytes || m.counter <= above || m.epoch.Index() > s.c.index {
+		if in.failed || size > maxResultBytes || m.counter <= above || m.epoch.Index() > s.c.index {
 			return snapshotError("malformed request %d of node lease %d", m.counter, lease)
 		}
 		m.results = slices.Clone(in.next(int(size)))
 		for r := (reader{b: m.results}); len(r.b) > 0; {
-			if r.result(m.epoch); r.bad {
+			if r.result(m.epoch); r.failed {
 				return snapshotError("malformed results of request %d of node lease %d", m.counter, lease)
 			}
 		}
@@ -351,7 +351,7 @@ func (s *restorer) readRequests(in *reader) error {
 		q.list = append(q.list, m)
 		q.bytes += len(m.results)
 	}
-	if in.bad || q.bytes > maxResultBytes {
+	if in.failed || q.bytes > maxResultBytes {
 		return snapshotError("malformed requests of node lease %d", lease)
 	}
 	s.c.requests[lease] = q

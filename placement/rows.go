@@ -19,8 +19,8 @@ const (
 const (
 	wordRoom = iota
 	wordEpoch
-	wordRefs // app slot << 32 | backend slot
-	wordMore // taint slot << 8 | flags
+	wordRefs       // app slot << 32 | backend slot
+	wordTaintFlags // taint slot << 8 | flags
 )
 
 type rowFlags uint8
@@ -48,14 +48,14 @@ type storedRow struct {
 // Each group has one word in fingerprints, with one byte per row. That byte comes from the row's hash, or is 0 for an empty
 // position. The fingerprints fit in the CPU cache, so a search usually loads only the matching row from memory.
 type block struct {
-	marks []uint64
-	rows  []uint64
+	fingerprints []uint64
+	rows         []uint64
 }
 
 func newBlock(groups int) *block {
 	words := make([]uint64, groups*(groupRows*rowWords+1)) // rows come first, so that no row spans two cache lines
 	n := groups * groupRows * rowWords
-	return &block{rows: words[:n:n], marks: words[n:]}
+	return &block{rows: words[:n:n], fingerprints: words[n:]}
 }
 
 // shard holds a part of the rows behind a sequence lock. The single writer keeps version odd during a change, and readers
@@ -68,10 +68,10 @@ type shard struct {
 }
 
 // hashSeed is the secret key of the row hash. Without it, clients could choose room IDs that all land in one shard.
-type seed struct{ a, b uint64 }
+type hashSeed struct{ a, b uint64 }
 
 // hash mixes a room ID with a prefix of the app ID. All nodes compute the same hash, which keeps their snapshots identical.
-func (s seed) hash(app uint64, room wire.RoomID) uint64 {
+func (s hashSeed) hash(app uint64, room wire.RoomID) uint64 {
 	hi, lo := bits.Mul64(uint64(room)^s.a, app^s.b|1)
 	hi, lo = bits.Mul64(hi^lo^s.b, 0x9e3779b97f4a7c15)
 	return hi ^ lo
@@ -85,9 +85,9 @@ func startGroup(hash uint64, n int) int {
 	return int(hi)
 }
 
-// mark returns the nonzero byte that a search compares before it loads a row. It uses the low bits of the hash, because the
-// high bits select the shard and the group.
-func mark(hash uint64) uint64 { return max(hash&0xff, 1) }
+// fingerprint returns the nonzero byte that a search compares before it loads a row. It uses the low bits of the hash,
+// because the high bits select the shard and the group.
+func fingerprint(hash uint64) uint64 { return max(hash&0xff, 1) }
 
 const (
 	lowBits  = 0x0101010101010101
@@ -101,7 +101,7 @@ func zeroBytes(w uint64) uint64 { return (w - lowBits) &^ w & highBits }
 func (b *block) load(place int) storedRow {
 	w := b.rows[place*rowWords : place*rowWords+rowWords : place*rowWords+rowWords]
 	refs := atomic.LoadUint64(&w[wordRefs])
-	more := atomic.LoadUint64(&w[wordMore])
+	more := atomic.LoadUint64(&w[wordTaintFlags])
 	return storedRow{
 		room:    wire.RoomID(atomic.LoadUint64(&w[wordRoom])),
 		epoch:   wire.Epoch(atomic.LoadUint64(&w[wordEpoch])),
@@ -117,17 +117,17 @@ func (b *block) store(place int, m uint64, r storedRow) {
 	atomic.StoreUint64(&w[wordRoom], uint64(r.room))
 	atomic.StoreUint64(&w[wordEpoch], uint64(r.epoch))
 	atomic.StoreUint64(&w[wordRefs], uint64(r.app)<<32|uint64(r.backend))
-	atomic.StoreUint64(&w[wordMore], uint64(r.taint)<<8|uint64(r.flags))
-	at, shift := &b.marks[place/groupRows], place%groupRows*8
+	atomic.StoreUint64(&w[wordTaintFlags], uint64(r.taint)<<8|uint64(r.flags))
+	at, shift := &b.fingerprints[place/groupRows], place%groupRows*8
 	atomic.StoreUint64(at, *at&^(0xff<<shift)|m<<shift)
 }
 
 func (b *block) search(hash uint64, app uint32, room wire.RoomID) (place int, row storedRow, ok bool) {
-	n := len(b.marks)
+	n := len(b.fingerprints)
 	g := startGroup(hash, n)
 	for range n {
-		marks := atomic.LoadUint64(&b.marks[g])
-		for found := zeroBytes(marks ^ mark(hash)*lowBits); found != 0; found &= found - 1 {
+		marks := atomic.LoadUint64(&b.fingerprints[g])
+		for found := zeroBytes(marks ^ fingerprint(hash)*lowBits); found != 0; found &= found - 1 {
 			place = g*groupRows + bits.TrailingZeros64(found)/8
 			if row = b.load(place); row.room == room && row.app == app && row.epoch != 0 {
 				return place, row, true
@@ -143,30 +143,30 @@ func (b *block) search(hash uint64, app uint32, room wire.RoomID) (place int, ro
 	return 0, storedRow{}, false
 }
 
-// vacant returns the first empty position for a hash. The block must have space.
-func (b *block) vacant(hash uint64) int {
-	n := len(b.marks)
+// findEmpty returns the first empty position for a hash. The block must have space.
+func (b *block) findEmpty(hash uint64) int {
+	n := len(b.fingerprints)
 	for g := startGroup(hash, n); ; g = (g + 1) % n {
-		if empty := zeroBytes(b.marks[g]); empty != 0 {
+		if empty := zeroBytes(b.fingerprints[g]); empty != 0 {
 			return g*groupRows + bits.TrailingZeros64(empty)/8
 		}
 	}
 }
 
-// each calls f for every row in b. The block must not be modified concurrently.
-func (b *block) each(f func(storedRow)) {
+// forEachRow calls f for every row in b. The block must not be modified concurrently.
+func (b *block) forEachRow(f func(storedRow)) {
 	if b == nil {
 		return
 	}
-	for place := range len(b.marks) * groupRows {
-		if b.marks[place/groupRows]>>(place%groupRows*8)&0xff != 0 {
+	for place := range len(b.fingerprints) * groupRows {
+		if b.fingerprints[place/groupRows]>>(place%groupRows*8)&0xff != 0 {
 			f(b.load(place))
 		}
 	}
 }
 
 // readOptimistic reads a row without a lock. The result is valid only if unchangedSince(version) returns true afterwards.
-func (s *shard) peek(hash uint64, app uint32, room wire.RoomID) (row storedRow, ok bool, version uint64) {
+func (s *shard) readOptimistic(hash uint64, app uint32, room wire.RoomID) (row storedRow, ok bool, version uint64) {
 	version = s.version.Load()
 	if b := s.block.Load(); b != nil && version&1 == 0 {
 		_, row, ok = b.search(hash, app, room)
@@ -180,7 +180,7 @@ func (s *shard) unchangedSince(version uint64) bool {
 }
 
 // yieldToWriter lets a preempted writer run once a reader has retried several times.
-func yield(try int) {
+func yieldToWriter(try int) {
 	if try >= 16 {
 		runtime.Gosched()
 	}
@@ -196,40 +196,40 @@ func (s *shard) get(hash uint64, app uint32, room wire.RoomID) (storedRow, bool)
 	return row, ok
 }
 
-func (s *shard) put(c *content, r storedRow) {
+func (s *shard) put(c *tableState, r storedRow) {
 	hash := c.hashOf(r)
 	b := s.writableBlock()
 	place, _, found := b.search(hash, r.app, r.room)
 	if !found {
-		if groups := len(b.marks); 8*(s.used+1) > 7*groups*groupRows {
+		if groups := len(b.fingerprints); 8*(s.used+1) > 7*groups*groupRows {
 			b = s.resize(c, groups+(groups+1)/2)
 		}
-		place = b.vacant(hash)
+		place = b.findEmpty(hash)
 		s.used++
 	}
 	s.version.Add(1)
-	b.store(place, mark(hash), r)
+	b.store(place, fingerprint(hash), r)
 	s.version.Add(1)
 }
 
 // remove deletes a row. A search stops at the first group with an empty position. To keep later rows reachable, remove fills
 // the hole with a row that overflowed past this group.
-func (s *shard) remove(c *content, gone storedRow) {
+func (s *shard) remove(c *tableState, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
 	if !ok {
 		return
 	}
-	n := len(b.marks)
+	n := len(b.fingerprints)
 	s.version.Add(1)
-	for full := zeroBytes(b.marks[hole/groupRows]) == 0; full; {
+	for full := zeroBytes(b.fingerprints[hole/groupRows]) == 0; full; {
 		place, ok := b.findOverflowed(c, hole/groupRows)
 		if !ok {
 			break
 		}
 		r := b.load(place)
-		full = zeroBytes(b.marks[place/groupRows]) == 0
-		b.store(hole, mark(c.hashOf(r)), r)
+		full = zeroBytes(b.fingerprints[place/groupRows]) == 0
+		b.store(hole, fingerprint(c.hashOf(r)), r)
 		hole = place
 	}
 	b.store(hole, 0, storedRow{})
@@ -240,11 +240,11 @@ func (s *shard) remove(c *content, gone storedRow) {
 }
 
 // findOverflowed returns the position of a row that was stored in a later group because the given group was full.
-func (b *block) findOverflowed(c *content, group int) (place int, ok bool) {
-	n := len(b.marks)
+func (b *block) findOverflowed(c *tableState, group int) (place int, ok bool) {
+	n := len(b.fingerprints)
 	for g := (group + 1) % n; g != group; g = (g + 1) % n {
 		for i := range groupRows {
-			if b.marks[g]>>(i*8)&0xff == 0 {
+			if b.fingerprints[g]>>(i*8)&0xff == 0 {
 				continue
 			}
 			at := startGroup(c.hashOf(b.load(g*groupRows+i)), n)
@@ -252,7 +252,7 @@ func (b *block) findOverflowed(c *content, group int) (place int, ok bool) {
 				return g*groupRows + i, true
 			}
 		}
-		if zeroBytes(b.marks[g]) != 0 {
+		if zeroBytes(b.fingerprints[g]) != 0 {
 			break
 		}
 	}
@@ -266,8 +266,8 @@ func (s *shard) writableBlock() *block {
 	case b == nil:
 		b = newBlock(1)
 	case s.shared:
-		fresh := newBlock(len(b.marks))
-		copy(fresh.marks, b.marks)
+		fresh := newBlock(len(b.fingerprints))
+		copy(fresh.fingerprints, b.fingerprints)
 		copy(fresh.rows, b.rows)
 		b = fresh
 	default:
@@ -279,11 +279,11 @@ func (s *shard) writableBlock() *block {
 }
 
 // resize rehashes the shard's rows into a new block with the given number of groups.
-func (s *shard) resize(c *content, groups int) *block {
+func (s *shard) resize(c *tableState, groups int) *block {
 	b := newBlock(groups)
-	s.block.Load().each(func(r storedRow) {
+	s.block.Load().forEachRow(func(r storedRow) {
 		hash := c.hashOf(r)
-		b.store(b.vacant(hash), mark(hash), r)
+		b.store(b.findEmpty(hash), fingerprint(hash), r)
 	})
 	s.block.Store(b)
 	s.shared = false
@@ -291,7 +291,7 @@ func (s *shard) resize(c *content, groups int) *block {
 }
 
 // lookup reads a row without a lock, and retries if the shard changes meanwhile.
-func (c *content) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
+func (c *tableState) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
 	e := c.appIndex.find(app)
 	if e == nil {
 		return Row{}, false
@@ -299,25 +299,25 @@ func (c *content) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
 	hash := c.seed.hash(e.key, room)
 	s := &c.shards[shardOf(hash)]
 	for try := 0; ; try++ {
-		row, found, version := s.peek(hash, e.slot, room)
+		row, found, version := s.readOptimistic(hash, e.slot, room)
 		if found {
-			c.join(&row, &out)
+			c.resolveRow(&row, &out)
 		}
 		if s.unchangedSince(version) {
 			break
 		}
-		yield(try)
+		yieldToWriter(try)
 		out.Epoch = 0
 	}
-	if out.Epoch == 0 || e.dead.Load() {
+	if out.Epoch == 0 || e.removed.Load() {
 		return Row{}, false
 	}
 	return out, true
 }
 
-// join combines a stored row with its backend and writes the result to out. A lock-free caller must discard the result if
-// the shard has changed meanwhile.
-func (c *content) join(r *storedRow, out *Row) {
+// resolveRow combines a stored row with its backend and writes the result to out. A lock-free caller must discard the result
+// if the shard has changed meanwhile.
+func (c *tableState) resolveRow(r *storedRow, out *Row) {
 	backend := c.backends.get(r.backend)
 	if backend == nil {
 		return
@@ -333,4 +333,4 @@ func (c *content) join(r *storedRow, out *Row) {
 	}
 }
 
-func (c *content) hashOf(r storedRow) uint64 { return c.seed.hash(c.apps.get(r.app).key, r.room) }
+func (c *tableState) hashOf(r storedRow) uint64 { return c.seed.hash(c.apps.get(r.app).key, r.room) }

@@ -55,17 +55,17 @@ type Snapshot struct {
 	leases   []Lease
 	nodes    map[string]nodeRecord
 	keys     []Key
-	apps     []frozenApp // indexed by slot
-	backends []*Backend  // indexed by slot
-	taints   []*string   // indexed by slot
+	apps     []snapshotApp // indexed by slot
+	backends []*Backend    // indexed by slot
+	taints   []*string     // indexed by slot
 	blocks   [shardCount]*block
 	rows     int
-	requests []frozenRequests // oldest lease first
+	requests []snapshotRequests // oldest lease first
 	records  map[string]Record
 	locks    map[string]wire.LeaseID
 }
 
-type frozenApp struct {
+type snapshotApp struct {
 	appData
 	id wire.AppID
 	ok bool
@@ -76,7 +76,7 @@ type frozenApp struct {
 func (t *Table) Snapshot() *Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.content.Load()
+	c := t.state.Load()
 	s := &Snapshot{
 		Index: c.index, level: c.level, head: c.appendHead(nil), leases: slices.Clone(c.leases),
 		nodes: maps.Clone(c.nodes), keys: slices.Collect(maps.Values(c.keys)),
@@ -84,13 +84,13 @@ func (t *Table) Snapshot() *Snapshot {
 	}
 	slices.SortFunc(s.keys, func(a, b Key) int { return strings.Compare(a.ID, b.ID) })
 	for _, e := range c.apps.values() {
-		var f frozenApp
+		var f snapshotApp
 		if e != nil {
-			f = frozenApp{appData: e.appData, id: e.id, ok: true}
+			f = snapshotApp{appData: e.appData, id: e.id, ok: true}
 		}
 		s.apps = append(s.apps, f)
 	}
-	s.requests = c.freezeRequests()
+	s.requests = c.copyRequests()
 	s.records, s.locks = maps.Clone(c.records), maps.Clone(c.locks)
 	for i := range c.shards {
 		s.blocks[i] = c.shards[i].block.Load()
@@ -99,7 +99,7 @@ func (t *Table) Snapshot() *Snapshot {
 	return s
 }
 
-func (c *content) appendHead(dst []byte) []byte {
+func (c *tableState) appendHead(dst []byte) []byte {
 	dst = appendU32(appendU64(dst, c.index), c.cluster.Generation)
 	dst = append(append(dst, c.cluster.Incarnation[:]...), c.macKey[:]...)
 	return appendText(append(appendText(dst, c.cluster.Name), c.cluster.Profile), c.cluster.Region)
@@ -109,17 +109,17 @@ func (c *content) appendHead(dst []byte) []byte {
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	o := &sectionWriter{w: w, sum: sha256.New()}
 	o.write(append([]byte(snapshotMagic), oldestVersion+byte(s.level)))
-	o.section(sectionHead, s.head)
-	o.section(sectionNodes, s.appendNodes(nil))
-	o.section(sectionKeys, s.appendKeys(nil))
+	o.writeSection(sectionHead, s.head)
+	o.writeSection(sectionNodes, s.appendNodes(nil))
+	o.writeSection(sectionKeys, s.appendKeys(nil))
 	apps := s.writeApps(o)
 	backends := s.writeBackends(o, apps)
 	taints := s.writeTaints(o)
 	s.writeRows(o, apps, backends, taints)
 	s.writeRequests(o)
-	o.section(sectionRecords, s.appendRecords(o.buffer()))
+	o.writeSection(sectionRecords, s.appendRecords(o.buffer()))
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
-	o.section(sectionEnd, end)
+	o.writeSection(sectionEnd, end)
 	if o.err != nil {
 		return o.n, fmt.Errorf("write table snapshot: %w", o.err)
 	}
@@ -164,8 +164,8 @@ func (s *Snapshot) appendKeys(dst []byte) []byte {
 	return dst
 }
 
-// order returns the used slots in sorted order, and the position of each slot in that order.
-func order(n int, used func(int) bool, compare func(a, b int) int) (slots []int, place []uint32) {
+// sortSlots returns the used slots in sorted order, and the position of each slot in that order.
+func sortSlots(n int, used func(int) bool, compare func(a, b int) int) (slots []int, place []uint32) {
 	for i := range n {
 		if used(i) {
 			slots = append(slots, i)
@@ -180,15 +180,15 @@ func order(n int, used func(int) bool, compare func(a, b int) int) (slots []int,
 }
 
 // maxSectionItems bounds the size of the buffer that holds one section.
-const perSection = 1024
+const maxSectionItems = 1024
 
 func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
-	slots, place := order(
+	slots, place := sortSlots(
 		len(s.apps),
 		func(i int) bool { return s.apps[i].ok },
 		func(a, b int) int { return bytes.Compare(s.apps[a].id[:], s.apps[b].id[:]) },
 	)
-	for part := range slices.Chunk(slots, perSection) {
+	for part := range slices.Chunk(slots, maxSectionItems) {
 		b := o.buffer()
 		for _, slot := range part {
 			e := &s.apps[slot]
@@ -196,7 +196,7 @@ func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 			b = appendSettings(appendSecrets(appendU64(b, e.version), e.secrets), &e.settings)
 			b = appendU64(appendText(b, e.lastLogin), e.idleSince)
 		}
-		o.section(sectionApps, b)
+		o.writeSection(sectionApps, b)
 	}
 	return place
 }
@@ -208,12 +208,12 @@ func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 			app[s.apps[slot].id] = apps[slot]
 		}
 	}
-	slots, place := order(
+	slots, place := sortSlots(
 		len(s.backends),
 		func(i int) bool { return s.backends[i] != nil },
 		func(a, b int) int { return cmp.Compare(s.backends[a].ID, s.backends[b].ID) },
 	)
-	for part := range slices.Chunk(slots, perSection) {
+	for part := range slices.Chunk(slots, maxSectionItems) {
 		b := o.buffer()
 		for _, slot := range part {
 			i := s.backends[slot]
@@ -223,23 +223,23 @@ func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 			b = appendU32(appendU64(b, i.Node), i.Gen)
 			b = appendText(appendBool(appendBool(b, i.Draining), i.Gone), i.Login)
 		}
-		o.section(sectionBackends, b)
+		o.writeSection(sectionBackends, b)
 	}
 	return place
 }
 
 func (s *Snapshot) writeTaints(o *sectionWriter) []uint32 {
-	slots, place := order(
+	slots, place := sortSlots(
 		len(s.taints),
 		func(i int) bool { return s.taints[i] != nil },
 		func(a, b int) int { return strings.Compare(*s.taints[a], *s.taints[b]) },
 	)
-	for part := range slices.Chunk(slots, perSection) {
+	for part := range slices.Chunk(slots, maxSectionItems) {
 		b := o.buffer()
 		for _, slot := range part {
 			b = appendText(b, *s.taints[slot])
 		}
-		o.section(sectionTaints, b)
+		o.writeSection(sectionTaints, b)
 	}
 	return place
 }
@@ -251,7 +251,7 @@ func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) 
 	var rows []storedRow
 	for _, b := range s.blocks {
 		rows = rows[:0]
-		b.each(func(r storedRow) { rows = append(rows, r) })
+		b.forEachRow(func(r storedRow) { rows = append(rows, r) })
 		if len(rows) == 0 {
 			continue
 		}
@@ -268,7 +268,7 @@ func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) 
 			}
 			out = appendU32(out, taint)
 		}
-		o.section(sectionRows, out)
+		o.writeSection(sectionRows, out)
 	}
 }
 
@@ -284,7 +284,7 @@ type sectionWriter struct {
 // buffer returns a reusable buffer for the next section's payload.
 func (o *sectionWriter) buffer() []byte { return o.buf[:0] }
 
-func (o *sectionWriter) section(tag byte, payload []byte) {
+func (o *sectionWriter) writeSection(tag byte, payload []byte) {
 	o.buf = payload
 	head := binary.BigEndian.AppendUint32([]byte{tag}, uint32(len(payload)))
 	crc := crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, payload)
@@ -319,18 +319,18 @@ func (s *Snapshot) appendRecords(dst []byte) []byte {
 	return dst
 }
 
-// frozenRequests is a snapshot's copy of the requests of one lease.
-type frozenRequests struct {
-	lease     wire.LeaseID
-	forgotten uint64
-	list      []appliedRequest
+// snapshotRequests is a snapshot's copy of the requests of one lease.
+type snapshotRequests struct {
+	lease      wire.LeaseID
+	maxEvicted uint64
+	list       []appliedRequest
 }
 
-func (c *content) freezeRequests() []frozenRequests {
-	out := make([]frozenRequests, 0, len(c.requests))
+func (c *tableState) copyRequests() []snapshotRequests {
+	out := make([]snapshotRequests, 0, len(c.requests))
 	for i := range c.leases {
 		if q := c.requests[c.leases[i].ID]; q != nil {
-			out = append(out, frozenRequests{c.leases[i].ID, q.forgotten, slices.Clone(q.list)})
+			out = append(out, snapshotRequests{c.leases[i].ID, q.maxEvicted, slices.Clone(q.list)})
 		}
 	}
 	return out
@@ -341,12 +341,12 @@ func (c *content) freezeRequests() []frozenRequests {
 //	u64 lease | u64 highest evicted counter | u16 n | n times: u64 counter, u64 epoch, u32 length, results
 func (s *Snapshot) writeRequests(o *sectionWriter) {
 	for _, q := range s.requests {
-		b := appendU64(appendU64(o.buffer(), q.lease), q.forgotten)
+		b := appendU64(appendU64(o.buffer(), q.lease), q.maxEvicted)
 		b = appendU16(b, len(q.list))
 		for _, m := range q.list {
 			b = appendU64(appendU64(b, m.counter), m.epoch)
 			b = append(appendU32(b, uint32(len(m.results))), m.results...)
 		}
-		o.section(sectionRequests, b)
+		o.writeSection(sectionRequests, b)
 	}
 }

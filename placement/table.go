@@ -22,9 +22,9 @@ const maxIndex = 1<<40 - 1
 // Table is one replica of the cluster's state. Only one goroutine may call Apply and Restore. All other methods are safe for
 // concurrent use.
 type Table struct {
-	content atomic.Pointer[content] // replaced only by Restore
-	index   atomic.Uint64
-	known   uint16 // highest supported feature level
+	state    atomic.Pointer[tableState] // replaced only by Restore
+	index    atomic.Uint64
+	maxLevel uint16 // highest supported feature level
 
 	mu      sync.RWMutex
 	history history
@@ -32,12 +32,12 @@ type Table struct {
 }
 
 // New returns an empty table at index 0. Its first command must be Form.
-func New() *Table { return NewUpTo(MaxLevel) }
+func New() *Table { return NewWithMaxLevel(MaxLevel) }
 
-// NewUpTo is like New, but the table supports feature levels only up to the given level.
-func NewUpTo(known uint16) *Table {
-	t := &Table{known: known}
-	t.content.Store(newContent())
+// NewWithMaxLevel is like New, but the table supports feature levels only up to the given level.
+func NewWithMaxLevel(known uint16) *Table {
+	t := &Table{maxLevel: known}
+	t.state.Store(newTableState())
 	return t
 }
 
@@ -54,7 +54,7 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	if err != nil {
 		return dst, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	c := t.content.Load()
+	c := t.state.Load()
 	t.mu.Lock()
 	c.index = index
 	for _, cmd := range commands {
@@ -63,7 +63,7 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	c.endGroup()
 	t.history.add(c.changes)
 	c.changes = c.changes[:0]
-	woken := t.advance(index)
+	woken := t.publishIndex(index)
 	t.mu.Unlock()
 	if woken != nil {
 		close(woken)
@@ -73,7 +73,7 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 
 // publishIndex makes index visible to readers. It returns the channel on which callers of Changed wait, or nil. The caller
 // must close that channel after releasing t.mu.
-func (t *Table) advance(index uint64) chan struct{} {
+func (t *Table) publishIndex(index uint64) chan struct{} {
 	t.index.Store(index)
 	woken := t.changed
 	t.changed = nil
@@ -82,7 +82,7 @@ func (t *Table) advance(index uint64) chan struct{} {
 
 // Lookup returns a room's row, including the current state of its backend. It is lock-free and does not allocate.
 func (t *Table) Lookup(app wire.AppID, room wire.RoomID) (Row, bool) {
-	return t.content.Load().lookup(app, room)
+	return t.state.Load().lookup(app, room)
 }
 
 // Index returns the index of the last applied entry.
@@ -120,23 +120,23 @@ func (t *Table) WaitIndex(ctx context.Context, index uint64) error {
 func (t *Table) Changes(since uint64, dst []Change) (changes []Change, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.history.after(since, dst)
+	return t.history.appendSince(since, dst)
 }
 
 // readLock locks t.mu for reading, and returns the table's state and the unlock function.
-func (t *Table) view() (*content, func()) {
+func (t *Table) readLock() (*tableState, func()) {
 	t.mu.RLock()
-	return t.content.Load(), t.mu.RUnlock
+	return t.state.Load(), t.mu.RUnlock
 }
 
 // applyCommand applies one command, or replays its result if the command belongs to a duplicate request.
-func (c *content) applyCommand(cmd Command, index uint64) Result {
+func (c *tableState) applyCommand(cmd Command, index uint64) Result {
 	switch {
 	case cmd.Kind() == KindRequest:
 		c.endGroup()
 		return cmd.apply(c, index)
 	case c.group.mode == replaying:
-		return c.group.next()
+		return c.group.nextResult()
 	}
 	r := Result{Outcome: Refused}
 	if c.cluster.Generation != 0 || cmd.Kind() == KindForm {
@@ -149,7 +149,7 @@ func (c *content) applyCommand(cmd Command, index uint64) Result {
 }
 
 // endGroup ends the current Request. If its commands were applied, endGroup stores their results for replay to a duplicate.
-func (c *content) endGroup() {
+func (c *tableState) endGroup() {
 	g := c.group
 	c.group = requestGroup{}
 	if g.mode != recording || c.leaseIndex(g.request.Lease) < 0 { // the request may have ended its own lease
@@ -157,7 +157,7 @@ func (c *content) endGroup() {
 	}
 	known := c.requests[g.request.Lease]
 	if known == nil {
-		known = &requests{}
+		known = &requestLog{}
 		c.requests[g.request.Lease] = known
 	}
 	known.add(appliedRequest{counter: g.request.Counter, epoch: g.epoch, results: slices.Clone(c.results)})
@@ -174,14 +174,14 @@ func LevelOf(cmd Command) uint16 {
 // checkLevels returns ErrLevel if a command would raise the table to an unsupported level.
 func (t *Table) checkLevels(commands []Command) error {
 	for _, cmd := range commands {
-		if r, ok := cmd.(*RaiseLevel); ok && r.Level > t.known {
-			return fmt.Errorf("%w: %w", ErrEntry, CheckLevel(r.Level, t.known))
+		if r, ok := cmd.(*RaiseLevel); ok && r.Level > t.maxLevel {
+			return fmt.Errorf("%w: %w", ErrEntry, CheckLevel(r.Level, t.maxLevel))
 		}
 	}
 	return nil
 }
 
-func (c *content) recordChange(ch Change) {
+func (c *tableState) recordChange(ch Change) {
 	ch.Index = c.index
 	c.changes = append(c.changes, ch)
 }
@@ -213,7 +213,7 @@ func (h *history) reset(index uint64) { *h = history{since: index} }
 
 func (h *history) at(i int) *Change { return &h.ring[(h.next+i)%len(h.ring)] }
 
-func (h *history) after(since uint64, dst []Change) ([]Change, bool) {
+func (h *history) appendSince(since uint64, dst []Change) ([]Change, bool) {
 	if since < h.since {
 		return dst, false
 	}
@@ -241,16 +241,16 @@ func newCommand(k Kind) Command {
 	switch k {
 	case KindRegister:
 		return new(Register)
-	case KindGone:
-		return new(Gone)
+	case KindMarkGone:
+		return new(MarkGone)
 	case KindDrain:
 		return new(Drain)
 	case KindCreate:
 		return new(Create)
 	case KindMove:
 		return new(Move)
-	case KindFirm:
-		return new(Firm)
+	case KindConfirm:
+		return new(Confirm)
 	case KindRemove:
 		return new(Remove)
 	case KindRelease:
@@ -342,7 +342,7 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 		}
 		r := reader{b: b[4 : 4+n]}
 		c.decode(&r)
-		if r.bad || len(r.b) > 0 {
+		if r.failed || len(r.b) > 0 {
 			return nil, fmt.Errorf("%w: malformed body of command kind %d", ErrEntry, kind)
 		}
 		commands = append(commands, c)
@@ -353,12 +353,12 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 
 // reader decodes fields from b. After a missing or invalid field, failed is true and all reads return zero values.
 type reader struct {
-	b   []byte
-	bad bool
+	b      []byte
+	failed bool
 }
 
 func (r *reader) next(n int) []byte {
-	if r.bad || n > len(r.b) {
+	if r.failed || n > len(r.b) {
 		r.fail()
 		return nil
 	}
@@ -367,7 +367,7 @@ func (r *reader) next(n int) []byte {
 	return p
 }
 
-func (r *reader) fail() { r.bad, r.b = true, nil }
+func (r *reader) fail() { r.failed, r.b = true, nil }
 
 func (r *reader) u8() uint8 {
 	if p := r.next(1); p != nil {
@@ -398,7 +398,7 @@ func (r *reader) u64() uint64 {
 }
 
 // u8AtMost reads one byte, and marks the reader as failed if the value exceeds limit.
-func (r *reader) upTo(limit uint8) uint8 {
+func (r *reader) u8AtMost(limit uint8) uint8 {
 	v := r.u8()
 	if v > limit {
 		r.fail()
@@ -407,7 +407,7 @@ func (r *reader) upTo(limit uint8) uint8 {
 	return v
 }
 
-func (r *reader) bool() bool { return r.upTo(1) == 1 }
+func (r *reader) bool() bool { return r.u8AtMost(1) == 1 }
 
 // bytes returns a copy of a field of at most limit bytes, or nil if the field is empty.
 func (r *reader) bytes(limit int) []byte {

@@ -22,11 +22,11 @@ const testGeneration = 7
 
 func newFixture(t testing.TB) *fixture {
 	w := &fixture{t: t, table: New()}
-	w.must(&Form{Generation: testGeneration, Incarnation: [16]byte{1}, MACKey: [32]byte{1, 2, 3}, Name: "games"})
+	w.mustApply(&Form{Generation: testGeneration, Incarnation: [16]byte{1}, MACKey: [32]byte{1, 2, 3}, Name: "games"})
 	return w
 }
 
-func (w *fixture) do(cmds ...Command) []Result {
+func (w *fixture) applyEntry(cmds ...Command) []Result {
 	w.t.Helper()
 	w.index++
 	entry := AppendEntry(nil, cmds...)
@@ -41,32 +41,32 @@ func (w *fixture) do(cmds ...Command) []Result {
 	return rs
 }
 
-func (w *fixture) must(cmd Command) Result {
+func (w *fixture) mustApply(cmd Command) Result {
 	w.t.Helper()
-	r := w.do(cmd)[0]
+	r := w.applyEntry(cmd)[0]
 	if r.Outcome != Done {
 		w.t.Fatalf("%T %+v: outcome %d", cmd, cmd, r.Outcome)
 	}
 	return r
 }
 
-func (w *fixture) want(o Outcome, cmd Command) Result {
+func (w *fixture) wantOutcome(o Outcome, cmd Command) Result {
 	w.t.Helper()
-	r := w.do(cmd)[0]
+	r := w.applyEntry(cmd)[0]
 	if r.Outcome != o {
 		w.t.Fatalf("%T %+v: outcome %d, want %d", cmd, cmd, r.Outcome, o)
 	}
 	return r
 }
 
-func (w *fixture) lease() wire.LeaseID {
+func (w *fixture) openLease() wire.LeaseID {
 	w.t.Helper()
-	return w.must(&OpenLease{NodeID: "n1", Region: "eu"}).Node
+	return w.mustApply(&OpenLease{NodeID: "n1", Region: "eu"}).Node
 }
 
-func (w *fixture) legacy(app wire.AppID, backendName string, node wire.LeaseID) Backend {
+func (w *fixture) registerLegacy(app wire.AppID, backendName string, node wire.LeaseID) Backend {
 	w.t.Helper()
-	r := w.must(&Register{App: app, BackendName: backendName, Region: "eu", Node: node})
+	r := w.mustApply(&Register{App: app, BackendName: backendName, Region: "eu", Node: node})
 	inst, ok := w.table.Backend(r.Backend)
 	if !ok {
 		w.t.Fatalf("backend %d unknown after its registration", r.Backend)
@@ -74,9 +74,9 @@ func (w *fixture) legacy(app wire.AppID, backendName string, node wire.LeaseID) 
 	return inst
 }
 
-func (w *fixture) native(app wire.AppID, backendName string, incarnation byte, node wire.LeaseID) Backend {
+func (w *fixture) registerNative(app wire.AppID, backendName string, incarnation byte, node wire.LeaseID) Backend {
 	w.t.Helper()
-	r := w.must(&Register{App: app, BackendName: backendName, Native: true, Incarnation: [16]byte{incarnation}, Node: node})
+	r := w.mustApply(&Register{App: app, BackendName: backendName, Native: true, Incarnation: [16]byte{incarnation}, Node: node})
 	inst, _ := w.table.Backend(r.Backend)
 	return inst
 }
@@ -90,7 +90,7 @@ func (w *fixture) row(app wire.AppID, room wire.RoomID) Row {
 	return row
 }
 
-func (w *fixture) noRow(app wire.AppID, room wire.RoomID) {
+func (w *fixture) wantNoRow(app wire.AppID, room wire.RoomID) {
 	w.t.Helper()
 	if row, ok := w.table.Lookup(app, room); ok {
 		w.t.Fatalf("room %s has a row: %+v", room, row)

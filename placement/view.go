@@ -12,15 +12,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func (c *content) backend(slot uint32) Backend {
+func (c *tableState) backend(slot uint32) Backend {
 	backend := *c.backends.get(slot)
-	backend.Rows = c.rowsOf[slot]
+	backend.Rows = c.rowCounts[slot]
 	return backend
 }
 
 // Backend returns a backend by ID. A backend that has ended stays in the table while it has rows.
 func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	slot, ok := c.byID[id]
 	if !ok {
@@ -29,10 +29,10 @@ func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	return c.backend(slot), true
 }
 
-// Named returns the live backend with the given app, name, protocol and incarnation. Legacy backends have a zero
+// BackendByName returns the live backend with the given app, name, protocol and incarnation. Legacy backends have a zero
 // incarnation.
-func (t *Table) Named(app wire.AppID, backendName string, native bool, incarnation [16]byte) (Backend, bool) {
-	c, done := t.view()
+func (t *Table) BackendByName(app wire.AppID, backendName string, native bool, incarnation [16]byte) (Backend, bool) {
+	c, done := t.readLock()
 	defer done()
 	slot, ok := c.byName[backendKey{app: app, backendName: backendName, native: native, incarnation: incarnation}]
 	if !ok {
@@ -43,7 +43,7 @@ func (t *Table) Named(app wire.AppID, backendName string, native bool, incarnati
 
 // Backends returns the live backends of an app, oldest first.
 func (t *Table) Backends(app wire.AppID) []Backend {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	e := c.appIndex.find(app)
 	if e == nil {
@@ -63,7 +63,7 @@ func (t *Table) AllBackends() []Backend {
 
 // BackendsAt returns the IDs of the live backends attached to a node, in unspecified order.
 func (t *Table) BackendsAt(node wire.LeaseID) []wire.BackendID {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	var out []wire.BackendID
 	for id, slot := range c.byID {
@@ -80,7 +80,7 @@ func (t *Table) GoneBackends() []Backend {
 }
 
 func (t *Table) backends(want func(*Backend) bool) []Backend {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	var out []Backend
 	for _, slot := range c.byID {
@@ -94,7 +94,7 @@ func (t *Table) backends(want func(*Backend) bool) []Backend {
 
 // App returns the app with the given ID. An app that is being deleted counts as missing.
 func (t *Table) App(id wire.AppID) (App, bool) {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	e := c.appIndex.find(id)
 	if e == nil || e.deleting {
@@ -108,15 +108,15 @@ func (t *Table) Apps() []App {
 	return t.apps(func(e *appEntry) bool { return !e.deleting })
 }
 
-// Deleting returns the apps that are being deleted and still have rows.
-func (t *Table) Deleting() []App {
+// DeletingApps returns the apps that are being deleted and still have rows.
+func (t *Table) DeletingApps() []App {
 	return t.apps(func(e *appEntry) bool { return e.deleting })
 }
 
 // AppBySecret returns the listed app that has a secret with the given SHA-256 hash. The hash may come from an
 // unauthenticated peer, so AppBySecret compares every secret in constant time.
-func (t *Table) Owner(hash [32]byte) (app wire.AppID, ok bool) {
-	c, done := t.view()
+func (t *Table) AppBySecret(hash [32]byte) (app wire.AppID, ok bool) {
+	c, done := t.readLock()
 	defer done()
 	for _, e := range c.apps.values() {
 		if e == nil || !e.listed || e.deleting {
@@ -132,7 +132,7 @@ func (t *Table) Owner(hash [32]byte) (app wire.AppID, ok bool) {
 }
 
 func (t *Table) apps(want func(*appEntry) bool) []App {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	var out []App
 	for _, e := range c.apps.values() {
@@ -144,21 +144,21 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 	return out
 }
 
-// maxLogins limits the total size of the backend configurations that Login merges.
-const maxLogins = 4 * MaxLogin
+// maxMergedLogin limits the total size of the backend configurations that Login merges.
+const maxMergedLogin = 4 * MaxLogin
 
 // Login returns the login configuration of an app as a JSON object, or nil. AppSettings.PinnedLogin takes precedence.
 // Otherwise Login merges the configurations of the newest live backends, and the newer backend wins a conflict. If no
 // backend is live, Login uses the configuration of the last backend to leave.
 func (t *Table) Login(app wire.AppID) json.RawMessage {
-	c, done := t.view()
+	c, done := t.readLock()
 	e := c.appIndex.find(app)
 	if e == nil || e.deleting {
 		done()
 		return nil
 	}
 	var parts []json.RawMessage
-	left := maxLogins
+	left := maxMergedLogin
 	for _, slot := range slices.Backward(e.live) {
 		conf := c.backends.get(slot).Login
 		if left -= len(conf); left < 0 {
@@ -175,10 +175,10 @@ func (t *Table) Login(app wire.AppID) json.RawMessage {
 	case len(parts) == 0:
 		parts = append(parts, last)
 	}
-	return union(parts)
+	return mergeLogins(parts)
 }
 
-func union(parts []json.RawMessage) json.RawMessage {
+func mergeLogins(parts []json.RawMessage) json.RawMessage {
 	all := map[string]json.RawMessage{}
 	for _, p := range parts {
 		var one map[string]json.RawMessage
@@ -246,11 +246,11 @@ func (t *Table) All() iter.Seq[Room] {
 }
 
 func (t *Table) shardRows(i int, dst []Room) []Room {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
-	c.shards[i].block.Load().each(func(r storedRow) {
+	c.shards[i].block.Load().forEachRow(func(r storedRow) {
 		dst = append(dst, Room{App: c.apps.get(r.app).id, Room: r.room})
-		c.join(&r, &dst[len(dst)-1].Row)
+		c.resolveRow(&r, &dst[len(dst)-1].Row)
 	})
 	return dst
 }
@@ -263,7 +263,7 @@ type Stats struct {
 // Stats returns the table's current counts. Stats.Backends counts live backends. Stats.Gone counts ended backends that still
 // have rows.
 func (t *Table) Stats() Stats {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return Stats{
 		Rows: c.rows, Apps: c.appIndex.live, Backends: len(c.byName), Gone: len(c.byID) - len(c.byName),

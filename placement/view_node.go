@@ -10,14 +10,14 @@ import (
 
 // Leases returns the open node leases, oldest first.
 func (t *Table) Leases() []Lease {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return slices.Clone(c.leases)
 }
 
 // Lease returns the node lease with the given ID, if it is open.
 func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	if i := c.leaseIndex(id); i >= 0 {
 		return c.leases[i], true
@@ -27,7 +27,7 @@ func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 
 // NodeInfo looks up a node by ID. The table knows every node that has ever had a lease or a pinned key.
 func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	rec, ok := c.nodes[id]
 	if !ok {
@@ -38,7 +38,7 @@ func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 
 // NodeInfos returns all nodes, sorted by number.
 func (t *Table) NodeInfos() []NodeInfo {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	out := make([]NodeInfo, 0, len(c.nodes))
 	for id, rec := range c.nodes {
@@ -56,14 +56,14 @@ func (n nodeRecord) info(id string) NodeInfo {
 
 // Cluster returns the cluster's current identity.
 func (t *Table) Cluster() ClusterInfo {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return c.cluster
 }
 
 // Key returns the public token key with the given ID.
 func (t *Table) Key(kid string) (Key, bool) {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	k, ok := c.keys[kid]
 	return k, ok
@@ -71,7 +71,7 @@ func (t *Table) Key(kid string) (Key, bool) {
 
 // Keys returns all public token keys, sorted by ID.
 func (t *Table) Keys() []Key {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	out := make([]Key, 0, len(c.keys))
 	for _, k := range c.keys {
@@ -83,28 +83,28 @@ func (t *Table) Keys() []Key {
 
 // MACKey returns the cluster's key for signing anonymous IDs, or zero before the cluster is formed.
 func (t *Table) MACKey() [32]byte {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return c.macKey
 }
 
 // Generation returns the cluster generation, or 0 before Form.
 func (t *Table) Generation() uint32 {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return c.cluster.Generation
 }
 
 // Incarnation returns the cluster's random ID, or zero before Form.
 func (t *Table) Incarnation() [16]byte {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	return c.cluster.Incarnation
 }
 
 // Record returns the record with the given name.
 func (t *Table) Record(name string) (Record, bool) {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	r, ok := c.records[name]
 	return r, ok
@@ -112,11 +112,11 @@ func (t *Table) Record(name string) (Record, bool) {
 
 // Records returns the sorted names of the records at or below root. An empty root matches all records.
 func (t *Table) Records(root string) []string {
-	c, done := t.view()
+	c, done := t.readLock()
 	defer done()
 	var names []string
 	for name := range c.records {
-		if root == "" || below(name, root) {
+		if root == "" || hasPathPrefix(name, root) {
 			names = append(names, name)
 		}
 	}
@@ -124,9 +124,9 @@ func (t *Table) Records(root string) []string {
 	return names
 }
 
-// Lock returns the node lease that holds a lock.
-func (t *Table) Lock(name string) (holder wire.LeaseID, held bool) {
-	c, done := t.view()
+// LockHolder returns the node lease that holds a lock.
+func (t *Table) LockHolder(name string) (holder wire.LeaseID, held bool) {
+	c, done := t.readLock()
 	defer done()
 	holder, held = c.locks[name]
 	return holder, held

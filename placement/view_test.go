@@ -12,11 +12,11 @@ import (
 
 func TestListings(t *testing.T) {
 	w := newFixture(t)
-	n := w.lease()
-	a, b := w.legacy(appA, "a", n), w.legacy(appB, "b", n)
+	n := w.openLease()
+	a, b := w.registerLegacy(appA, "a", n), w.registerLegacy(appB, "b", n)
 	for i := range 100 {
-		w.must(&Create{App: appA, Room: wire.RoomID(i * 3), Backend: a.ID})
-		w.must(&Create{App: appB, Room: wire.RoomID(i), Backend: b.ID})
+		w.mustApply(&Create{App: appA, Room: wire.RoomID(i * 3), Backend: a.ID})
+		w.mustApply(&Create{App: appB, Room: wire.RoomID(i), Backend: b.ID})
 	}
 	var got []wire.RoomID
 	for from := wire.RoomID(0); ; {
@@ -74,17 +74,17 @@ func TestChangesAreReported(t *testing.T) {
 	if changed != w.table.Changed() {
 		t.Fatal("two watches of one moment")
 	}
-	n := w.lease()
+	n := w.openLease()
 	select {
 	case <-changed:
 	default:
 		t.Fatal("Changed did not fire")
 	}
-	a := w.legacy(appA, "a", n)
-	e := w.must(&Create{App: appA, Room: 5, Backend: a.ID, Mode: PendingRow}).Epoch
-	w.must(&Firm{App: appA, Room: 5, Epoch: e})
-	w.must(&Gone{Backend: a.ID, Gen: 1})
-	w.must(&Remove{App: appA, Room: 5, Epoch: e})
+	a := w.registerLegacy(appA, "a", n)
+	e := w.mustApply(&Create{App: appA, Room: 5, Backend: a.ID, Mode: PendingRow}).Epoch
+	w.mustApply(&Confirm{App: appA, Room: 5, Epoch: e})
+	w.mustApply(&MarkGone{Backend: a.ID, Gen: 1})
+	w.mustApply(&Remove{App: appA, Room: 5, Epoch: e})
 	got, ok := w.table.Changes(from, nil)
 	want := []Change{
 		{Index: from + 1, Kind: NodesChanged},
@@ -111,10 +111,10 @@ func TestChangesReportGaps(t *testing.T) {
 	for i := range maxChanges + 10 {
 		h.add([]Change{{Index: uint64(i/2 + 1)}})
 	}
-	if _, ok := h.after(4, nil); ok {
+	if _, ok := h.appendSince(4, nil); ok {
 		t.Fatal("changes that were overwritten are claimed")
 	}
-	got, ok := h.after(5, nil)
+	got, ok := h.appendSince(5, nil)
 	if !ok || len(got) != maxChanges || got[0].Index != 6 {
 		t.Fatalf("%d changes after 5, %v", len(got), ok)
 	}
@@ -125,14 +125,14 @@ func TestChangesReportGaps(t *testing.T) {
 		}
 		last = ch.Index
 	}
-	if got, _ := h.after(last-1, nil); len(got) != 2 {
+	if got, _ := h.appendSince(last-1, nil); len(got) != 2 {
 		t.Fatalf("%d changes of the last index", len(got))
 	}
 	h.reset(7)
-	if _, ok := h.after(6, nil); ok {
+	if _, ok := h.appendSince(6, nil); ok {
 		t.Fatal("changes from before a restore are claimed")
 	}
-	if got, ok := h.after(7, nil); !ok || len(got) != 0 {
+	if got, ok := h.appendSince(7, nil); !ok || len(got) != 0 {
 		t.Fatal("changes after a restore")
 	}
 }
@@ -148,7 +148,7 @@ func TestWaitIndex(t *testing.T) {
 			t.Fatalf("returned at index %d: %v", w.index, err)
 		default:
 		}
-		w.lease()
+		w.openLease()
 	}
 	select {
 	case err := <-done:

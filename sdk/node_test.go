@@ -134,7 +134,7 @@ func (w *wsServerTransport) close() { w.nc.Close() }
 // down.
 func (peer *nodeClient) accept(next, down uint64) {
 	body := wire.ConnectedBody{Room: 5, Next: next, Down: down}
-	hello, _ := wire.OurHello().Answer(wire.OurHello())
+	hello, _ := wire.OurHello().Negotiate(wire.OurHello())
 	b := wire.AppendHello(nil, hello)
 	peer.write(wire.AppendFrame(b, &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
 }

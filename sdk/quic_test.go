@@ -118,7 +118,7 @@ func (n *quicNode) accept(ctx context.Context) {
 	if f := n.readFrame(); f.Type != wire.Connect {
 		n.t.Fatalf("the client begins with %v", f.Type)
 	}
-	hello, _ := wire.OurHello().Answer(wire.OurHello())
+	hello, _ := wire.OurHello().Negotiate(wire.OurHello())
 	body := wire.ConnectedBody{Room: 5, Next: 1, Down: 1}
 	_ = n.write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
 }

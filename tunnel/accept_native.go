@@ -73,7 +73,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	c := newConn(Native, nc, r, cfg)
-	hello, err := wire.OurHello().Answer(theirs)
+	hello, err := wire.OurHello().Negotiate(theirs)
 	if err != nil {
 		t := newNative(c, wire.OurHello(), window)
 		t.sendClose(wire.CodeVersion.String())

@@ -65,7 +65,7 @@ func (b *RegisterBody) Decode(p []byte) error {
 		Incarnation: r.bytes16(), Capacity: r.u32(), Held: r.u32(), Credit: r.u32(), MaxMessage: r.u32(),
 		Secret: r.field(), BackendName: r.field(), Region: r.field(), Login: r.field(), Version: r.field(),
 	}
-	if err := r.end(); err != nil {
+	if err := r.finish(); err != nil {
 		return err
 	}
 	return b.Check()
@@ -93,7 +93,7 @@ func (b *RegisteredBody) Append(dst []byte) []byte {
 func (b *RegisteredBody) Decode(p []byte) error {
 	r := reader{b: p}
 	*b = RegisteredBody{Backend: BackendID(r.u64()), Gen: Gen(r.u32()), HeartbeatMs: r.u32(), Credit: r.u32(), LeaseMs: r.u32()}
-	return r.end()
+	return r.finish()
 }
 
 // Held identifies a room that a registering backend still has in memory.
@@ -170,7 +170,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 	*b = ConnectBody{
 		App: r.bytes32(), Client: r.bytes16(), Next: r.u64(), Seen: r.u64(), Room: r.field(), Token: r.field(), Version: r.field(),
 	}
-	if err := r.end(); err != nil {
+	if err := r.finish(); err != nil {
 		return err
 	}
 	return b.Check()
@@ -194,7 +194,7 @@ func (b *ConnectedBody) Append(dst []byte) []byte {
 func (b *ConnectedBody) Decode(p []byte) error {
 	r := reader{b: p}
 	*b = ConnectedBody{Room: RoomID(r.u64()), Next: r.u64(), Down: r.u64()}
-	return r.end()
+	return r.finish()
 }
 
 // JoinBody is the Payload of an Open frame. It describes the client to the backend. Any field may be empty.
@@ -235,7 +235,7 @@ func (b *JoinBody) Decode(p []byte) error {
 	*b = JoinBody{
 		Room: r.field(), Name: r.field(), Data: r.field(), Addr: r.field(), Transport: r.field(), RTTMs: r.u32(), Version: r.field(),
 	}
-	if err := r.end(); err != nil {
+	if err := r.finish(); err != nil {
 		return err
 	}
 	return b.Check()
@@ -302,7 +302,7 @@ func (r *reader) bytes32() (v [32]byte) {
 
 func (r *reader) field() []byte { return r.take(int(r.u16())) }
 
-func (r *reader) end() error {
+func (r *reader) finish() error {
 	switch {
 	case r.short:
 		return ErrShort

@@ -43,7 +43,7 @@ const (
 )
 
 // codeAbnormal means that a connection ended without a close code. This code is never sent.
-const codeNone Code = 1006
+const codeAbnormal Code = 1006
 
 // CodeInfo describes a close code.
 type CodeInfo struct {
@@ -105,7 +105,7 @@ func (c Code) Reconnect() Reconnect {
 		return i.Reconnect
 	}
 	switch {
-	case c == 1005 || c == codeNone:
+	case c == 1005 || c == codeAbnormal:
 		return ReconnectElsewhere
 	case c >= 3000 && c < 3500 || c >= 4000 && c < 4500:
 		return ReconnectLater
@@ -126,7 +126,7 @@ func CodeOfStatus(status int) Code {
 	case 429, 503:
 		return CodeTryLater
 	}
-	return codeNone
+	return codeAbnormal
 }
 
 // Sendable reports whether a WebSocket close frame may carry the code (RFC 6455 §7.4).

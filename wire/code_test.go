@@ -70,7 +70,7 @@ func TestGoldenCodesForOtherLanguages(t *testing.T) {
 		}
 	}
 	for status := 300; status < 600; status++ {
-		if code := CodeOfStatus(status); code != codeNone {
+		if code := CodeOfStatus(status); code != codeAbnormal {
 			all.Statuses[status] = code
 		}
 	}

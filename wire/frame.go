@@ -76,7 +76,7 @@ func AppendFrame(dst []byte, f *Frame) []byte {
 	return dst
 }
 
-func appendFields(dst []byte, f *Frame, fields field) []byte {
+func appendFields(dst []byte, f *Frame, fields fieldSet) []byte {
 	be := binary.BigEndian
 	if fields&fChannel != 0 {
 		dst = be.AppendUint32(dst, f.Channel)
@@ -138,7 +138,7 @@ func (f *Frame) Decode(body []byte) error {
 	}
 	*f = Frame{Type: t, Flags: flags}
 	rest := body[bodyStart:]
-	if len(rest) < fields.size() {
+	if len(rest) < fields.minSize() {
 		return ErrShort
 	}
 	rest = f.decodeFields(rest, fields)
@@ -151,7 +151,7 @@ func (f *Frame) Decode(body []byte) error {
 }
 
 // decodeFields reads the fixed-size fields. The caller has checked the length of b.
-func (f *Frame) decodeFields(b []byte, fields field) []byte {
+func (f *Frame) decodeFields(b []byte, fields fieldSet) []byte {
 	be := binary.BigEndian
 	if fields&fChannel != 0 {
 		f.Channel, b = be.Uint32(b), b[4:]
@@ -198,7 +198,7 @@ func (f *Frame) decodeUser(b []byte) ([]byte, error) {
 	return b[n:], nil
 }
 
-func (f *Frame) decodePayload(b []byte, fields field) error {
+func (f *Frame) decodePayload(b []byte, fields fieldSet) error {
 	switch {
 	case fields&fReason != 0:
 		if len(b) > MaxReason {
@@ -252,27 +252,27 @@ func ClipReason[S ~string | ~[]byte](s S) S {
 }
 
 // fieldSet is a bit mask of frame fields. Fields are encoded in the order of the constants below.
-type field uint16
+type fieldSet uint16
 
 const (
-	fChannel field = 1 << iota // u32
-	fSeq                       // u64
-	fRoom                      // u64
-	fEpoch                     // u64
-	fOrigin                    // gen u32, conn 2 x u64
-	fClient                    // 16 bytes
-	fCode                      // u16
-	fIndex                     // u64
-	fSize                      // u32
-	fUser                      // has a u16 length prefix
-	fPayload                   // extends to the end of the frame
-	fReason                    // extends to the end of the frame, up to MaxReason bytes
-	fFirst                     // marks a first fragment, which carries Size
+	fChannel fieldSet = 1 << iota // u32
+	fSeq                          // u64
+	fRoom                         // u64
+	fEpoch                        // u64
+	fOrigin                       // gen u32, conn 2 x u64
+	fClient                       // 16 bytes
+	fCode                         // u16
+	fIndex                        // u64
+	fSize                         // u32
+	fUser                         // has a u16 length prefix
+	fPayload                      // extends to the end of the frame
+	fReason                       // extends to the end of the frame, up to MaxReason bytes
+	fFirst                        // marks a first fragment, which carries Size
 )
 
 type layout struct {
 	name   string
-	fields field
+	fields fieldSet
 	flags  Flags
 }
 
@@ -310,7 +310,7 @@ var layouts = [typeEnd]layout{
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.
-func fieldsOf(t Type, flags Flags) (field, error) {
+func fieldsOf(t Type, flags Flags) (fieldSet, error) {
 	if t == 0 || t >= typeEnd {
 		return 0, ErrType
 	}
@@ -338,8 +338,8 @@ func fieldsOf(t Type, flags Flags) (field, error) {
 // fixedSize lists the encoded size of each field, indexed by bit position. For fUser, it counts only the length prefix.
 var fixedSize = [...]uint8{4, 8, 8, 8, 20, 16, 2, 8, 4, 2, 0, 0, 0}
 
-// size returns the minimum encoded size of the fields.
-func (f field) size() int {
+// minSize returns the minimum encoded size of the fields.
+func (f fieldSet) minSize() int {
 	n := 0
 	for ; f != 0; f &= f - 1 {
 		n += int(fixedSize[bits.TrailingZeros16(uint16(f))])

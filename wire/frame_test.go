@@ -16,8 +16,8 @@ const (
 	gClient        = "a0a1a2a3a4a5a6a7a8a9aaabacadaeaf"
 )
 
-// goldens are frames that were encoded by hand from the package comment. Spaces separate the fields.
-var goldens = []struct {
+// goldenFrames are frames that were encoded by hand from the package comment. Spaces separate the fields.
+var goldenFrames = []struct {
 	name  string
 	frame Frame
 	hex   string
@@ -108,7 +108,7 @@ func unhex(s string) []byte {
 
 func TestGoldenFrames(t *testing.T) {
 	seen := map[Type]bool{}
-	for _, g := range goldens {
+	for _, g := range goldenFrames {
 		t.Run(g.name, func(t *testing.T) {
 			seen[g.frame.Type] = true
 			want := unhex(g.hex)
@@ -123,7 +123,7 @@ func TestGoldenFrames(t *testing.T) {
 			if err := f.Decode(body); err != nil {
 				t.Fatalf("decode: %v", err)
 			}
-			if !same(f, g.frame) {
+			if !equalFrames(f, g.frame) {
 				t.Errorf("decoded %+v, want %+v", f, g.frame)
 			}
 			for cut := range want {
@@ -144,7 +144,7 @@ func TestGoldenFrames(t *testing.T) {
 }
 
 func goldenName(t Type) string {
-	for _, g := range goldens {
+	for _, g := range goldenFrames {
 		if g.frame.Type == t {
 			return strings.Fields(g.name)[0]
 		}
@@ -152,8 +152,8 @@ func goldenName(t Type) string {
 	return "?"
 }
 
-// same compares frames, and treats nil and empty slices as equal.
-func same(a, b Frame) bool {
+// equalFrames compares frames, and treats nil and empty slices as equal.
+func equalFrames(a, b Frame) bool {
 	for _, f := range []*Frame{&a, &b} {
 		if len(f.User) == 0 {
 			f.User = nil
@@ -288,7 +288,7 @@ func TestTypeNames(t *testing.T) {
 
 func TestNoAllocationPerFrame(t *testing.T) {
 	buf := make([]byte, 0, MaxFrame)
-	for _, g := range goldens {
+	for _, g := range goldenFrames {
 		f := g.frame
 		if n := testing.AllocsPerRun(100, func() { buf = AppendFrame(buf[:0], &f) }); n != 0 {
 			t.Errorf("%s: %v allocations to encode", g.name, n)

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// withinMemory fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
+// checkAllocLimit fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
 // allocations by other goroutines can inflate a measurement.
-func withinMemory(t *testing.T, input int, f func()) {
+func checkAllocLimit(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)
 	var before, after runtime.MemStats
@@ -27,11 +27,11 @@ func withinMemory(t *testing.T, input int, f func()) {
 }
 
 func FuzzFrame(f *testing.F) {
-	for _, g := range goldens {
+	for _, g := range goldenFrames {
 		f.Add(unhex(g.hex))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		withinMemory(t, len(data), func() {
+		checkAllocLimit(t, len(data), func() {
 			var frame Frame
 			for rest := data; ; {
 				body, n, err := SplitFrame(rest, MaxFrame)
@@ -54,7 +54,7 @@ func FuzzFrame(f *testing.F) {
 			if !bytes.Equal(enc, rest[:n]) {
 				t.Fatalf("%x was read as %+v, which is written as %x", rest[:n], frame, enc)
 			}
-			if again.Decode(enc[4:]) != nil || !same(again, frame) {
+			if again.Decode(enc[4:]) != nil || !equalFrames(again, frame) {
 				t.Fatalf("round trip of %+v returned %+v", frame, again)
 			}
 			rest = rest[n:]
@@ -74,7 +74,7 @@ func FuzzHandshake(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		checkIDs(t, string(data))
-		withinMemory(t, len(data), func() {
+		checkAllocLimit(t, len(data), func() {
 			if h, n, err := ParseHello(data); err == nil && n > 0 && !bytes.Equal(AppendHello(nil, h), data[:n]) {
 				t.Errorf("%x was read as %+v", data[:n], h)
 			}
@@ -86,7 +86,7 @@ func FuzzHandshake(f *testing.F) {
 		for _, g := range goldenBodies {
 			b := reflect.New(reflect.TypeOf(g.body).Elem()).Interface().(body)
 			var err error
-			withinMemory(t, len(data), func() { err = b.Decode(data) })
+			checkAllocLimit(t, len(data), func() { err = b.Decode(data) })
 			if err == nil && !bytes.Equal(b.Append(nil), data) {
 				t.Errorf("%x was read as %+v", data, b)
 			}
@@ -98,7 +98,7 @@ func FuzzHandshake(f *testing.F) {
 // math/big.
 func checkIDs(t *testing.T, s string) {
 	t.Helper()
-	withinMemory(t, len(s), func() {
+	checkAllocLimit(t, len(s), func() {
 		if app, err := ParseAppID(s); err == nil && app.String() != s {
 			t.Errorf("%q was read as the app %v", s, app)
 		}

@@ -62,9 +62,9 @@ func ParseHello(b []byte) (h Hello, n int, err error) {
 	return h, HelloSize, nil
 }
 
-// Answer returns the response to a peer's Hello. It selects the highest common version and the common features, or returns
-// ErrVersion if there is no common version.
-func (h Hello) Answer(theirs Hello) (Hello, error) {
+// Negotiate returns the response to a peer's Hello. It selects the highest common version and the common features, or
+// returns ErrVersion if there is no common version.
+func (h Hello) Negotiate(theirs Hello) (Hello, error) {
 	v := min(h.Max, theirs.Max)
 	if v < h.Min || v < theirs.Min {
 		return Hello{}, ErrVersion

@@ -47,7 +47,7 @@ func TestNegotiation(t *testing.T) {
 		{ours: Hello{4, 5, 0}, theirs: Hello{2, 3, 0}, err: ErrVersion},
 	}
 	for _, c := range cases {
-		got, err := c.ours.Answer(c.theirs)
+		got, err := c.ours.Negotiate(c.theirs)
 		if !errors.Is(err, c.err) || got.Min != c.version || got.Max != c.version || got.Features != c.features {
 			t.Errorf("%+v with %+v: %+v, %v", c.ours, c.theirs, got, err)
 		}

@@ -20,7 +20,7 @@ func TestGoldenFramesForOtherLanguages(t *testing.T) {
 		Hex   string         `json:"hex"`
 	}
 	var all []golden
-	for _, g := range goldens {
+	for _, g := range goldenFrames {
 		if g.frame.Type != Connect && g.frame.Type != Connected { // the next loop adds these two types with their bodies
 			all = append(all, golden{g.name, fieldsByName(&g.frame), fmt.Sprintf("%x", unhex(g.hex))})
 		}

@@ -14,12 +14,12 @@ import (
 //	record  app (32) | ID length (1) | ID | type length (1) | type | name length (2) | name | seen (8)
 //	cursor  store ID (16) | sequence number (8)
 const (
-	batchMagic   = "TKL1"
-	batchHead    = len(batchMagic) + 4
-	exportMax    = 700 // maximum number of records per batch, which keeps every batch below 1 MiB
-	importMax    = 4 << 20
-	maxAhead     = 24 * time.Hour // maximum clock skew of another store
-	cursorLength = 24
+	batchMagic       = "TKL1"
+	batchHead        = len(batchMagic) + 4
+	maxExportRecords = 700 // maximum number of records per batch, which keeps every batch below 1 MiB
+	maxImportBytes   = 4 << 20
+	maxClockSkew     = 24 * time.Hour // maximum clock skew of another store
+	cursorLength     = 24
 )
 
 var (
@@ -30,12 +30,12 @@ var (
 // Export returns up to 700 logins written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
 // another store, Export starts at the oldest login. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
-	storeID := s.back.storeID()
+	storeID := s.storage.storeID()
 	var seq uint64
 	if len(cursor) == cursorLength && [16]byte(cursor[:16]) == storeID {
 		seq = binary.BigEndian.Uint64(cursor[16:])
 	}
-	records, reached, err := s.back.since(seq, exportMax)
+	records, reached, err := s.storage.changesSince(seq, maxExportRecords)
 	if err != nil {
 		return nil, nil, fmt.Errorf("export logins: %w", err)
 	}
@@ -56,7 +56,7 @@ func appendRecord(b []byte, r *record) []byte {
 	b = append(append(b, byte(len(r.id))), r.id...)
 	b = append(append(b, byte(len(r.kind))), r.kind...)
 	b = append(binary.BigEndian.AppendUint16(b, uint16(len(r.name))), r.name...)
-	return binary.BigEndian.AppendUint64(b, uint64(r.seen))
+	return binary.BigEndian.AppendUint64(b, uint64(r.lastSeen))
 }
 
 // Import merges a batch of at most 4 MiB from another store, and returns the number of changed logins. It keeps the newer of
@@ -67,14 +67,14 @@ func (s *Store) Import(batch []byte) (changed int, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
-	from, to := s.cutoff(), s.cfg.Clock().Add(maxAhead).UnixMilli()
+	from, to := s.retentionCutoff(), s.cfg.Clock().Add(maxClockSkew).UnixMilli()
 	kept := records[:0]
 	for i := range records {
-		if records[i].seen >= from && records[i].seen <= to {
+		if records[i].lastSeen >= from && records[i].lastSeen <= to {
 			kept = append(kept, records[i])
 		}
 	}
-	changed, err = s.back.write(kept)
+	changed, err = s.storage.write(kept)
 	if err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
@@ -86,8 +86,8 @@ func (s *Store) Import(batch []byte) (changed int, err error) {
 }
 
 func decodeBatch(b []byte) ([]record, error) {
-	if len(b) < batchHead || len(b) > importMax {
-		return nil, fmt.Errorf("%w: size is %d bytes, want %d to %d", errBatch, len(b), batchHead, importMax)
+	if len(b) < batchHead || len(b) > maxImportBytes {
+		return nil, fmt.Errorf("%w: size is %d bytes, want %d to %d", errBatch, len(b), batchHead, maxImportBytes)
 	}
 	if magic := b[:len(batchMagic)]; string(magic) != batchMagic {
 		return nil, fmt.Errorf("%w: unsupported format %q, want %q", errBatch, magic, batchMagic)
@@ -114,21 +114,21 @@ func decodeRecord(r *record, b []byte) (rest []byte, ok bool) {
 		return nil, false
 	}
 	b = b[copy(r.app[:], b):]
-	if r.id, b, ok = takeText(b, 1); !ok {
+	if r.id, b, ok = readString(b, 1); !ok {
 		return nil, false
 	}
-	if r.kind, b, ok = takeText(b, 1); !ok {
+	if r.kind, b, ok = readString(b, 1); !ok {
 		return nil, false
 	}
-	if r.name, b, ok = takeText(b, 2); !ok || len(b) < 8 {
+	if r.name, b, ok = readString(b, 2); !ok || len(b) < 8 {
 		return nil, false
 	}
-	r.seen = int64(binary.BigEndian.Uint64(b))
+	r.lastSeen = int64(binary.BigEndian.Uint64(b))
 	return b[8:], true
 }
 
-// takeText reads a string with a length prefix of width bytes.
-func takeText(b []byte, width int) (text string, rest []byte, ok bool) {
+// readString reads a string with a length prefix of width bytes.
+func readString(b []byte, width int) (text string, rest []byte, ok bool) {
 	if len(b) < width {
 		return "", nil, false
 	}

@@ -34,33 +34,33 @@ var (
 	bucketChanges = []byte("changes")
 	bucketPeers   = []byte("peers")
 	keyVersion    = []byte("version")
-	keyLineage    = []byte("lineage")
+	keyStoreID    = []byte("lineage")
 	fileVersion   = []byte{1}
 )
 
 const (
 	// sweepBatch is the number of logins that a sweep reads per transaction.
 	sweepBatch = 4096
-	// maxFile limits the file's size, excluding free pages. Nickname logins need no credentials, so without a limit any
+	// maxFileSize limits the file's size, excluding free pages. Nickname logins need no credentials, so without a limit any
 	// client could fill the disk. At the limit, the least recently changed logins are evicted.
-	maxFile = 4 << 30
+	maxFileSize = 4 << 30
 )
 
 var errCorrupt = errors.New("login store is corrupt")
 
-// bolt stores records in a bbolt file.
-type bolt struct {
-	path string
-	db   *bbolt.DB
-	id   [16]byte
-	max  int64 // file size limit in bytes
+// boltStorage stores records in a bbolt file.
+type boltStorage struct {
+	path    string
+	db      *bbolt.DB
+	id      [16]byte
+	maxSize int64 // file size limit in bytes
 }
 
-func openBolt(path string) (*bolt, error) {
-	b := &bolt{path: path, max: maxFile}
+func openBolt(path string) (*boltStorage, error) {
+	b := &boltStorage{path: path, maxSize: maxFileSize}
 	err := b.open()
 	if err == nil {
-		if err = b.update(b.prepare); err != nil {
+		if err = b.update(b.initBuckets); err != nil {
 			_ = b.db.Close()
 		}
 	}
@@ -70,8 +70,8 @@ func openBolt(path string) (*bolt, error) {
 	return b, nil
 }
 
-func (b *bolt) open() (err error) {
-	defer b.recovered(debug.SetPanicOnFault(true), &err)
+func (b *boltStorage) open() (err error) {
+	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
 	b.db, err = bbolt.Open(b.path, 0o600, &bbolt.Options{
 		Timeout:      time.Second,
 		FreelistType: bbolt.FreelistMapType,
@@ -83,7 +83,7 @@ func (b *bolt) open() (err error) {
 	return err
 }
 
-func (b *bolt) prepare(tx *bbolt.Tx) error {
+func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
 	meta, err := tx.CreateBucketIfNotExists(bucketMeta)
 	if err != nil {
 		return err
@@ -94,31 +94,31 @@ func (b *bolt) prepare(tx *bbolt.Tx) error {
 		}
 	}
 	if v := meta.Get(keyVersion); v != nil {
-		if !bytes.Equal(v, fileVersion) || copy(b.id[:], meta.Get(keyLineage)) != len(b.id) {
+		if !bytes.Equal(v, fileVersion) || copy(b.id[:], meta.Get(keyStoreID)) != len(b.id) {
 			return errors.New("file was written by a newer version of Trunkline; upgrade this node, or move the file out of the data directory")
 		}
 		return nil
 	}
 	_, _ = rand.Read(b.id[:]) // never returns an error
-	if err := meta.Put(keyLineage, b.id[:]); err != nil {
+	if err := meta.Put(keyStoreID, b.id[:]); err != nil {
 		return err
 	}
 	return meta.Put(keyVersion, fileVersion)
 }
 
-func (b *bolt) update(f func(*bbolt.Tx) error) (err error) {
-	defer b.recovered(debug.SetPanicOnFault(true), &err)
+func (b *boltStorage) update(f func(*bbolt.Tx) error) (err error) {
+	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
 	return b.db.Update(f)
 }
 
-func (b *bolt) view(f func(*bbolt.Tx) error) (err error) {
-	defer b.recovered(debug.SetPanicOnFault(true), &err)
+func (b *boltStorage) view(f func(*bbolt.Tx) error) (err error) {
+	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
 	return b.db.View(f)
 }
 
 // recoverCorrupt converts bbolt's panic on a corrupt file into an error, and renames the file. After a restart, the node
 // creates an empty store and copies the logins from its peers.
-func (b *bolt) recovered(onFault bool, err *error) {
+func (b *boltStorage) recoverCorrupt(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
 		aside := b.path + ".damaged"
@@ -126,10 +126,10 @@ func (b *bolt) recovered(onFault bool, err *error) {
 	}
 }
 
-func (b *bolt) storeID() [16]byte { return b.id }
-func (b *bolt) close() error      { return b.db.Close() }
+func (b *boltStorage) storeID() [16]byte { return b.id }
+func (b *boltStorage) close() error      { return b.db.Close() }
 
-func (b *bolt) cursor(peer string) (cursor []byte) {
+func (b *boltStorage) cursor(peer string) (cursor []byte) {
 	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		cursor = bytes.Clone(tx.Bucket(bucketPeers).Get([]byte(peer)))
 		return nil
@@ -137,10 +137,10 @@ func (b *bolt) cursor(peer string) (cursor []byte) {
 	return cursor
 }
 
-func (b *bolt) saveCursor(peer string, cursor []byte) error {
+func (b *boltStorage) saveCursor(peer string, cursor []byte) error {
 	return b.update(func(tx *bbolt.Tx) error {
 		peers := tx.Bucket(bucketPeers)
-		if peers.Get([]byte(peer)) == nil && peers.Stats().KeyN >= maxFollowed {
+		if peers.Get([]byte(peer)) == nil && peers.Stats().KeyN >= maxSavedCursors {
 			return nil
 		}
 		return peers.Put([]byte(peer), cursor)
@@ -155,7 +155,7 @@ func ownerKey(id string, app []byte) []byte {
 
 func encodeValue(r *record, seq uint64) []byte {
 	v := binary.BigEndian.AppendUint64(nil, seq)
-	v = binary.BigEndian.AppendUint64(v, uint64(r.seen))
+	v = binary.BigEndian.AppendUint64(v, uint64(r.lastSeen))
 	v = append(append(v, byte(len(r.kind))), r.kind...)
 	return append(v, r.name...)
 }
@@ -167,13 +167,13 @@ func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	}
 	p.id = string(k[copy(p.app[:], k):])
 	p.seq = binary.BigEndian.Uint64(v)
-	p.seen = int64(binary.BigEndian.Uint64(v[8:]))
+	p.lastSeen = int64(binary.BigEndian.Uint64(v[8:]))
 	kind := 17 + int(v[16])
 	p.kind, p.name = string(v[17:kind]), string(v[kind:])
 	return p, true
 }
 
-func (b *bolt) write(records []record) (changed int, err error) {
+func (b *boltStorage) write(records []record) (changed int, err error) {
 	err = b.update(func(tx *bbolt.Tx) error {
 		changed = 0
 		for i := range records {
@@ -191,9 +191,9 @@ func (b *bolt) write(records []record) (changed int, err error) {
 }
 
 // evictOldest removes up to count of the least recently changed logins if the file has reached its size limit.
-func (b *bolt) evictOldest(tx *bbolt.Tx, count int) error {
+func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
 	free := int64(b.db.Stats().FreePageN) * int64(b.db.Info().PageSize)
-	if tx.Size()-free < b.max {
+	if tx.Size()-free < b.maxSize {
 		return nil
 	}
 	var old []sequencedRecord
@@ -204,18 +204,18 @@ func (b *bolt) evictOldest(tx *bbolt.Tx, count int) error {
 		}
 	}
 	for i := range old {
-		if err := remove(tx, &old[i]); err != nil {
+		if err := deleteLogin(tx, &old[i]); err != nil {
 			return fmt.Errorf("evict old logins: %w", err)
 		}
 	}
 	return nil
 }
 
-func (b *bolt) put(tx *bbolt.Tx, r *record) (changed bool, err error) {
+func (b *boltStorage) put(tx *bbolt.Tx, r *record) (changed bool, err error) {
 	logins, changes := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges)
 	k := r.bytes()
 	if old, ok := decodeValue(k, logins.Get(k)); ok {
-		if !worthWriting(&old.record, r) {
+		if !shouldOverwrite(&old.record, r) {
 			return false, nil
 		}
 		if err := changes.Delete(binary.BigEndian.AppendUint64(nil, old.seq)); err != nil {
@@ -235,7 +235,7 @@ func (b *bolt) put(tx *bbolt.Tx, r *record) (changed bool, err error) {
 	return true, logins.Put(k, encodeValue(r, seq))
 }
 
-func (b *bolt) get(k key) (r record, ok bool) {
+func (b *boltStorage) get(k key) (r record, ok bool) {
 	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		name := k.bytes()
 		var p sequencedRecord
@@ -246,7 +246,7 @@ func (b *bolt) get(k key) (r record, ok bool) {
 	return r, ok
 }
 
-func (b *bolt) owners(id string) (apps [][32]byte) {
+func (b *boltStorage) appsWithUser(id string) (apps [][32]byte) {
 	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		prefix := ownerKey(id, nil)
 		c := tx.Bucket(bucketOwners).Cursor()
@@ -260,7 +260,7 @@ func (b *bolt) owners(id string) (apps [][32]byte) {
 	return apps
 }
 
-func (b *bolt) since(seq uint64, max int) (out []record, reached uint64, err error) {
+func (b *boltStorage) changesSince(seq uint64, max int) (out []record, reached uint64, err error) {
 	reached = seq
 	err = b.view(func(tx *bbolt.Tx) error {
 		logins := tx.Bucket(bucketLogins)
@@ -276,18 +276,18 @@ func (b *bolt) since(seq uint64, max int) (out []record, reached uint64, err err
 	return out, reached, err
 }
 
-// sweep removes expired logins in short transactions, so that writes wait only briefly.
-func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error) {
+// removeExpired works in short transactions, so that writes wait only briefly.
+func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed int, err error) {
 	var from []byte
 	for done := false; !done; {
 		if ctx.Err() != nil {
 			return removed, nil
 		}
 		err := b.update(func(tx *bbolt.Tx) error {
-			old, next := oldLogins(tx, from, before)
+			old, next := findExpired(tx, from, before)
 			from, done = next, next == nil
 			for i := range old {
-				if err := remove(tx, &old[i]); err != nil {
+				if err := deleteLogin(tx, &old[i]); err != nil {
 					return fmt.Errorf("remove an expired login: %w", err)
 				}
 			}
@@ -303,21 +303,21 @@ func (b *bolt) sweep(ctx context.Context, before int64) (removed int, err error)
 
 // findExpired scans up to sweepBatch logins, starting at the given key. It returns the expired logins and the key at which
 // to continue. At the end of the bucket, next is nil.
-func oldLogins(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
+func findExpired(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()
 	k, v := c.Seek(from)
 	for n := 0; k != nil; k, v = c.Next() {
 		if n++; n > sweepBatch {
 			return old, bytes.Clone(k)
 		}
-		if p, ok := decodeValue(k, v); ok && p.seen < before {
+		if p, ok := decodeValue(k, v); ok && p.lastSeen < before {
 			old = append(old, p)
 		}
 	}
 	return old, nil
 }
 
-func remove(tx *bbolt.Tx, p *sequencedRecord) error {
+func deleteLogin(tx *bbolt.Tx, p *sequencedRecord) error {
 	return errors.Join(
 		tx.Bucket(bucketLogins).Delete(p.bytes()),
 		tx.Bucket(bucketOwners).Delete(ownerKey(p.id, p.app[:])),

@@ -21,12 +21,12 @@ func TestFileIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.close()
-	b.max = 1 << 20
+	b.maxSize = 1 << 20
 	records := make([]record, 100)
 	for batch := range 100 {
 		for i := range records {
 			sum := sha256.Sum256(fmt.Append(nil, batch, i))
-			records[i] = record{key: key{id: hex.EncodeToString(sum[:8])}, kind: "nickname", name: "Ann", seen: 1}
+			records[i] = record{key: key{id: hex.EncodeToString(sum[:8])}, kind: "nickname", name: "Ann", lastSeen: 1}
 		}
 		if _, err := b.write(records); err != nil {
 			t.Fatal(err)
@@ -37,8 +37,8 @@ func TestFileIsBounded(t *testing.T) {
 	}
 	_ = b.db.View(func(tx *bbolt.Tx) error {
 		kept := tx.Bucket(bucketLogins).Stats().KeyN
-		if tx.Size() > 2*b.max || kept < 1000 || kept != tx.Bucket(bucketChanges).Stats().KeyN || kept != tx.Bucket(bucketOwners).Stats().KeyN {
-			t.Errorf("%d logins in %d bytes, at most %d", kept, tx.Size(), b.max)
+		if tx.Size() > 2*b.maxSize || kept < 1000 || kept != tx.Bucket(bucketChanges).Stats().KeyN || kept != tx.Bucket(bucketOwners).Stats().KeyN {
+			t.Errorf("%d logins in %d bytes, at most %d", kept, tx.Size(), b.maxSize)
 		}
 		return nil
 	})

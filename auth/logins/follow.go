@@ -27,17 +27,17 @@ const (
 	pollWait       = 10 * time.Second
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
-	maxPeer        = 128
+	maxPeerName    = 128
 	// maxSavedCursors limits the number of peers with a saved cursor. After a restart, the store copies all logins again
 	// from any peer beyond this limit.
-	maxFollowed = 4096
+	maxSavedCursors = 4096
 )
 
 // ErrPeerJoining is returned by Peer.Poll while the peer is still joining the cluster. Follow retries without a warning.
 var ErrPeerJoining = errors.New("peer is still joining the cluster")
 
-// ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to 10 s
-// for a change.
+// ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to
+// 10 s for a change.
 func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 0 && len(request) != cursorLength {
 		return nil, fmt.Errorf("serve login poll: invalid cursor length %d: %w", len(request), errBatch)
@@ -45,7 +45,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	timer := time.NewTimer(pollWait)
 	defer timer.Stop()
 	for over := false; ; {
-		changed := s.watch()
+		changed := s.nextChange()
 		batch, next, err := s.Export(request)
 		if err != nil {
 			return nil, err
@@ -65,7 +65,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // nextChange returns a channel that is closed when the store next writes or imports a login.
-func (s *Store) watch() <-chan struct{} {
+func (s *Store) nextChange() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.changed == nil {
@@ -101,7 +101,7 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 		alive := make(map[string]bool, len(list))
 		for _, p := range list {
 			alive[p.Name] = true
-			if followed[p.Name] != nil || p.Name == "" || len(p.Name) > maxPeer {
+			if followed[p.Name] != nil || p.Name == "" || len(p.Name) > maxPeerName {
 				continue
 			}
 			var one context.Context
@@ -124,7 +124,7 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 
 func (s *Store) follow(ctx context.Context, p Peer) {
 	failing := false
-	cursor := s.back.cursor(p.Name)
+	cursor := s.storage.cursor(p.Name)
 	for ctx.Err() == nil {
 		next, err := s.pollOnce(ctx, p, cursor)
 		switch {
@@ -135,14 +135,14 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 			return
 		case errors.Is(err, ErrPeerJoining):
 			s.cfg.Log.Debug("cannot fetch logins from peer yet; retrying", "peer", p.Name, "err", err)
-			pause(ctx, pollRetryDelay)
+			sleep(ctx, pollRetryDelay)
 			continue
 		case !failing:
 			s.cfg.Log.Warn("cannot fetch logins from peer; retrying", "peer", p.Name, "err", err)
 		}
 		failing = true
-		s.askFailed.Add(1)
-		pause(ctx, pollRetryDelay)
+		s.pollFailures.Add(1)
+		sleep(ctx, pollRetryDelay)
 	}
 }
 
@@ -166,7 +166,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 		binary.BigEndian.Uint64(cursor[16:]) == binary.BigEndian.Uint64(next[16:]) {
 		return next, nil
 	}
-	if err := s.back.saveCursor(p.Name, next); err != nil {
+	if err := s.storage.saveCursor(p.Name, next); err != nil {
 		return nil, fmt.Errorf("save login cursor for %s: %w", p.Name, err)
 	}
 	return next, nil

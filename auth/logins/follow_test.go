@@ -60,9 +60,9 @@ func startFollowing(t *testing.T, s *Store, o *peerList) (stop func()) {
 func awaitLogin(t *testing.T, s *Store, id string) {
 	t.Helper()
 	for {
-		changed := s.watch()
+		changed := s.nextChange()
 		if got, ok := s.Get(appA, id); ok {
-			if got != kept(id) {
+			if got != storedIdentity(id) {
 				t.Errorf("login %s was replicated as %+v", id, got)
 			}
 			return
@@ -113,12 +113,12 @@ func TestFollowResumesFromSavedCursor(t *testing.T) {
 	clock := newClock()
 	path := filepath.Join(t.TempDir(), "logins.db")
 	a, b := open(t, "", clock), open(t, path, clock)
-	for i := range exportMax + 7 {
+	for i := range maxExportRecords + 7 {
 		put(t, a, appA, fmt.Sprint(i))
 	}
 	mustFlush(t, a)
 	stop := startFollowing(t, b, newPeerList(peer("a", a)))
-	awaitLogin(t, b, fmt.Sprint(exportMax+6))
+	awaitLogin(t, b, fmt.Sprint(maxExportRecords+6))
 	stop()
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
@@ -167,7 +167,7 @@ func TestFailedPollIsRetried(t *testing.T) {
 func TestTheLongestLoginsFitIntoOneAnswer(t *testing.T) {
 	clock := newClock()
 	a := open(t, "", clock)
-	for i := range exportMax {
+	for i := range maxExportRecords {
 		id := fmt.Sprint(i)
 		ok := a.Put(appA, auth.Identity{
 			Type: strings.Repeat("t", maxType), ID: id + strings.Repeat("i", maxID-len(id)), Name: strings.Repeat("n", maxName),
@@ -211,8 +211,8 @@ func TestJoiningPeerCausesNoWarning(t *testing.T) {
 
 func TestFollowAdvancesWhenNoMoreCursorsCanBeSaved(t *testing.T) {
 	s, origin := open(t, "", newClock()), open(t, "", newClock())
-	for i := range maxFollowed {
-		if err := s.back.saveCursor(fmt.Sprint(i), nil); err != nil {
+	for i := range maxSavedCursors {
+		if err := s.storage.saveCursor(fmt.Sprint(i), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // maxMemoryLogins limits an in-memory store. At the limit, the least recently changed login is evicted.
-const maxMemory = 1 << 20
+const maxMemoryLogins = 1 << 20
 
 // sequencedRecord is a record with the sequence number of its last change.
 type sequencedRecord struct {
@@ -18,8 +18,8 @@ type sequencedRecord struct {
 	seq uint64
 }
 
-// memory is the storage of a Store that was opened without a path.
-type memory struct {
+// memoryStorage is the storage of a Store that was opened without a path.
+type memoryStorage struct {
 	id  [16]byte
 	max int
 
@@ -31,38 +31,38 @@ type memory struct {
 	peers map[string][]byte // replication cursor of each peer
 }
 
-func newMemory(max int) *memory {
-	m := &memory{max: max, order: list.New(), byKey: make(map[key]*list.Element), byID: make(map[string][][32]byte), peers: make(map[string][]byte)}
+func newMemory(max int) *memoryStorage {
+	m := &memoryStorage{max: max, order: list.New(), byKey: make(map[key]*list.Element), byID: make(map[string][][32]byte), peers: make(map[string][]byte)}
 	_, _ = rand.Read(m.id[:]) // never returns an error
 	return m
 }
 
-func (m *memory) storeID() [16]byte { return m.id }
-func (m *memory) close() error      { return nil }
+func (m *memoryStorage) storeID() [16]byte { return m.id }
+func (m *memoryStorage) close() error      { return nil }
 
-func (m *memory) cursor(peer string) []byte {
+func (m *memoryStorage) cursor(peer string) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.peers[peer]
 }
 
-func (m *memory) saveCursor(peer string, cursor []byte) error {
+func (m *memoryStorage) saveCursor(peer string, cursor []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, known := m.peers[peer]; known || len(m.peers) < maxFollowed {
+	if _, known := m.peers[peer]; known || len(m.peers) < maxSavedCursors {
 		m.peers[peer] = slices.Clone(cursor)
 	}
 	return nil
 }
 
-func (m *memory) write(records []record) (changed int, err error) {
+func (m *memoryStorage) write(records []record) (changed int, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range records {
 		r := &records[i]
 		if e, ok := m.byKey[r.key]; ok {
 			p := e.Value.(*sequencedRecord)
-			if !worthWriting(&p.record, r) {
+			if !shouldOverwrite(&p.record, r) {
 				continue
 			}
 			m.seq++
@@ -83,15 +83,15 @@ func (m *memory) write(records []record) (changed int, err error) {
 
 // shouldOverwrite reports whether r should replace old. To save writes, a change to only the login time is stored at most
 // once a day.
-func worthWriting(old, r *record) bool {
-	if !r.newer(old) {
+func shouldOverwrite(old, r *record) bool {
+	if !r.newerThan(old) {
 		return false
 	}
 	same := old.kind == r.kind && old.name == r.name
-	return !same || time.Duration(r.seen-old.seen)*time.Millisecond >= seenEvery
+	return !same || time.Duration(r.lastSeen-old.lastSeen)*time.Millisecond >= lastSeenInterval
 }
 
-func (m *memory) remove(e *list.Element) {
+func (m *memoryStorage) remove(e *list.Element) {
 	p := m.order.Remove(e).(*sequencedRecord)
 	delete(m.byKey, p.key)
 	apps := slices.DeleteFunc(m.byID[p.id], func(app [32]byte) bool { return app == p.app })
@@ -102,7 +102,7 @@ func (m *memory) remove(e *list.Element) {
 	m.byID[p.id] = apps
 }
 
-func (m *memory) get(k key) (record, bool) {
+func (m *memoryStorage) get(k key) (record, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	e, ok := m.byKey[k]
@@ -112,14 +112,14 @@ func (m *memory) get(k key) (record, bool) {
 	return e.Value.(*sequencedRecord).record, true
 }
 
-func (m *memory) owners(id string) [][32]byte {
+func (m *memoryStorage) appsWithUser(id string) [][32]byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	apps := m.byID[id]
 	return slices.Clone(apps[:min(2, len(apps))])
 }
 
-func (m *memory) since(seq uint64, max int) ([]record, uint64, error) {
+func (m *memoryStorage) changesSince(seq uint64, max int) ([]record, uint64, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	e := m.order.Back()
@@ -139,12 +139,12 @@ func (m *memory) since(seq uint64, max int) ([]record, uint64, error) {
 	return out, seq, nil
 }
 
-func (m *memory) sweep(_ context.Context, before int64) (removed int, err error) {
+func (m *memoryStorage) removeExpired(_ context.Context, before int64) (removed int, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for e := m.order.Front(); e != nil; {
 		next := e.Next()
-		if e.Value.(*sequencedRecord).seen < before {
+		if e.Value.(*sequencedRecord).lastSeen < before {
 			m.remove(e)
 			removed++
 		}

@@ -27,13 +27,13 @@ func (q *queue) add(r record) bool {
 }
 
 // appsWithUser returns the apps that have a user with this ID. It stops at two, which is enough to detect an ambiguous ID.
-func (q *queue) owners(id string) [][32]byte {
+func (q *queue) appsWithUser(id string) [][32]byte {
 	apps := q.byID[id]
 	return append([][32]byte(nil), apps[:min(2, len(apps))]...)
 }
 
 // peek returns up to n logins in unspecified order, and leaves them in the queue.
-func (q *queue) first(n int) []record {
+func (q *queue) peek(n int) []record {
 	out := make([]record, 0, min(n, len(q.records)))
 	for _, r := range q.records {
 		if len(out) == n {

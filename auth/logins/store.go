@@ -25,12 +25,12 @@ const (
 	// DefaultRetention is how long a login is kept after it was last seen.
 	DefaultRetention = 365 * 24 * time.Hour
 
-	maxQueue   = 1 << 16 // maximum number of logins waiting to be written
-	maxBatch   = 1 << 12 // maximum number of logins per transaction
-	linger     = 50 * time.Millisecond
-	retry      = time.Second
-	sweepEvery = time.Hour
-	seenEvery  = 24 * time.Hour // minimum interval between writes that change only a login's time
+	maxQueue         = 1 << 16 // maximum number of logins waiting to be written
+	maxBatch         = 1 << 12 // maximum number of logins per transaction
+	flushDelay       = 50 * time.Millisecond
+	writeRetryDelay  = time.Second
+	sweepInterval    = time.Hour
+	lastSeenInterval = 24 * time.Hour // minimum interval between writes that change only a login's time
 
 	maxID, maxType, maxName = 255, 64, 1024
 )
@@ -53,7 +53,7 @@ type key struct {
 type record struct {
 	key
 	kind, name string
-	seen       int64 // Unix time in milliseconds
+	lastSeen   int64 // Unix time in milliseconds
 }
 
 func (r *record) identity() auth.Identity {
@@ -61,9 +61,9 @@ func (r *record) identity() auth.Identity {
 }
 
 // newerThan orders two records by login time. Ties are broken by content, so that all stores keep the same record.
-func (r *record) newer(old *record) bool {
-	if r.seen != old.seen {
-		return r.seen > old.seen
+func (r *record) newerThan(old *record) bool {
+	if r.lastSeen != old.lastSeen {
+		return r.lastSeen > old.lastSeen
 	}
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
@@ -75,11 +75,11 @@ type storage interface {
 	get(k key) (record, bool)
 	// appsWithUser returns the apps that have a user with this ID. It stops at two, which is enough to detect an ambiguous
 	// ID.
-	owners(id string) [][32]byte
-	// since returns up to max records changed after seq, oldest first, and the last sequence number read.
-	since(seq uint64, max int) ([]record, uint64, error)
-	// sweep removes the records last seen before the given time.
-	sweep(ctx context.Context, before int64) (removed int, err error)
+	appsWithUser(id string) [][32]byte
+	// changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
+	changesSince(seq uint64, max int) ([]record, uint64, error)
+	// removeExpired removes the records last seen before the given time.
+	removeExpired(ctx context.Context, before int64) (removed int, err error)
 	// storeID returns the store's random ID. Sequence numbers are valid only within one store.
 	storeID() [16]byte
 	// cursor returns the saved position in a peer's store, or nil.
@@ -90,9 +90,9 @@ type storage interface {
 
 // Store holds the logins of all apps. It is safe for concurrent use.
 type Store struct {
-	cfg  Config
-	back storage
-	wake chan struct{} // signals that logins are queued
+	cfg     Config
+	storage storage
+	wake    chan struct{} // signals that logins are queued
 
 	mu      sync.Mutex
 	queued  queue // logins that Run has yet to write
@@ -100,7 +100,7 @@ type Store struct {
 	closed  bool
 	changed chan struct{} // closed at the next change; nil without waiters
 
-	written, refused, failed, removed, imported, askFailed atomic.Uint64
+	written, refused, failed, removed, imported, pollFailures atomic.Uint64
 }
 
 // Open opens or creates the store at path. An empty path keeps the store in memory.
@@ -118,21 +118,21 @@ func Open(path string, cfg Config) (*Store, error) {
 	}
 	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), queued: newQueue(), writing: newQueue()}
 	if path == "" {
-		s.back = newMemory(maxMemory)
+		s.storage = newMemory(maxMemoryLogins)
 		return s, nil
 	}
 	back, err := openBolt(path)
 	if err != nil {
 		return nil, err
 	}
-	s.back = back
+	s.storage = back
 	return s, nil
 }
 
 // Put queues a login without blocking. It returns false if the login is invalid, the queue is full or the store is closed.
 func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
-	r := record{key: k, kind: id.Type, name: id.Name, seen: s.cfg.Clock().UnixMilli()}
+	r := record{key: k, kind: id.Type, name: id.Name, lastSeen: s.cfg.Clock().UnixMilli()}
 	if !ok || !r.valid() {
 		s.refused.Add(1)
 		return false
@@ -182,9 +182,9 @@ func (s *Store) lookup(k key) (auth.Identity, bool) {
 	closed := s.closed
 	s.mu.Unlock()
 	if !ok && !closed {
-		r, ok = s.back.get(k)
+		r, ok = s.storage.get(k)
 	}
-	if !ok || r.seen < s.cutoff() {
+	if !ok || r.lastSeen < s.retentionCutoff() {
 		return auth.Identity{}, false
 	}
 	return r.identity(), true
@@ -196,13 +196,13 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 		return auth.Identity{}, false
 	}
 	s.mu.Lock()
-	owners := append(s.queued.owners(id), s.writing.owners(id)...)
+	owners := append(s.queued.appsWithUser(id), s.writing.appsWithUser(id)...)
 	closed := s.closed
 	s.mu.Unlock()
 	if closed {
 		return auth.Identity{}, false
 	}
-	owners = append(owners, s.back.owners(id)...)
+	owners = append(owners, s.storage.appsWithUser(id)...)
 	if len(owners) == 0 {
 		return auth.Identity{}, false
 	}
@@ -214,15 +214,15 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	return s.lookup(key{app: owners[0], id: id})
 }
 
-// cutoff returns the oldest last-seen time that is still retained, in Unix milliseconds.
-func (s *Store) cutoff() int64 { return s.cfg.Clock().Add(-s.cfg.Retention).UnixMilli() }
+// retentionCutoff returns the oldest last-seen time that is still retained, in Unix milliseconds.
+func (s *Store) retentionCutoff() int64 { return s.cfg.Clock().Add(-s.cfg.Retention).UnixMilli() }
 
 // Run writes queued logins and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
 // returns early if the file is corrupt.
 func (s *Store) Run(ctx context.Context) error {
-	sweep := time.NewTicker(sweepEvery)
+	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
-	if err := s.sweep(ctx); err != nil {
+	if err := s.removeExpired(ctx); err != nil {
 		return err
 	}
 	for {
@@ -231,18 +231,18 @@ func (s *Store) Run(ctx context.Context) error {
 			err := s.flush()
 			return errors.Join(err, s.Close())
 		case <-sweep.C:
-			if err := s.sweep(ctx); err != nil {
+			if err := s.removeExpired(ctx); err != nil {
 				return err
 			}
 		case <-s.wake:
-			if !pause(ctx, linger) {
+			if !sleep(ctx, flushDelay) {
 				continue
 			}
 			if err := s.flush(); errors.Is(err, errCorrupt) {
 				return err
 			} else if err != nil {
 				s.cfg.Log.Error("cannot write logins; they stay queued", "err", err)
-				pause(ctx, retry)
+				sleep(ctx, writeRetryDelay)
 				s.wakeWriter()
 			}
 		}
@@ -256,8 +256,8 @@ func (s *Store) wakeWriter() {
 	}
 }
 
-// pause waits for d. It returns false if ctx is done first.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
@@ -274,12 +274,12 @@ func (s *Store) flush() error {
 		if s.writing.empty() {
 			s.writing, s.queued = s.queued, s.writing
 		}
-		batch := s.writing.first(maxBatch)
+		batch := s.writing.peek(maxBatch)
 		s.mu.Unlock()
 		if len(batch) == 0 {
 			return nil
 		}
-		if _, err := s.back.write(batch); err != nil {
+		if _, err := s.storage.write(batch); err != nil {
 			s.failed.Add(1)
 			return err
 		}
@@ -291,9 +291,9 @@ func (s *Store) flush() error {
 	}
 }
 
-// sweep removes expired logins. It returns an error only if the file is corrupt, and logs other errors.
-func (s *Store) sweep(ctx context.Context) error {
-	n, err := s.back.sweep(ctx, s.cutoff())
+// removeExpired returns an error only if the file is corrupt, and logs other errors.
+func (s *Store) removeExpired(ctx context.Context) error {
+	n, err := s.storage.removeExpired(ctx, s.retentionCutoff())
 	s.removed.Add(uint64(n))
 	if errors.Is(err, errCorrupt) {
 		return err
@@ -313,7 +313,7 @@ func (s *Store) Close() error {
 	if was {
 		return nil
 	}
-	return s.back.close()
+	return s.storage.close()
 }
 
 // Collect emits the store's counters.
@@ -327,5 +327,5 @@ func (s *Store) Collect(emit func(name string, value float64, labels ...string))
 	emit("login_store_write_failures_total", float64(s.failed.Load()))
 	emit("login_store_removed_total", float64(s.removed.Load()))
 	emit("login_store_imported_total", float64(s.imported.Load()))
-	emit("login_store_asks_failed_total", float64(s.askFailed.Load()))
+	emit("login_store_asks_failed_total", float64(s.pollFailures.Load()))
 }

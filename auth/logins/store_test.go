@@ -57,18 +57,18 @@ func forEachStorage(t *testing.T, test func(t *testing.T, path string)) {
 	t.Run("file", func(t *testing.T) { test(t, filepath.Join(t.TempDir(), "logins")) })
 }
 
-func ann(id string) auth.Identity {
+func testIdentity(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id, Email: "ann@example.org"}
 }
 
-func kept(id string) auth.Identity {
+func storedIdentity(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id}
 }
 
 func put(t *testing.T, s *Store, app string, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
-		if !s.Put(app, ann(id)) {
+		if !s.Put(app, testIdentity(id)) {
 			t.Fatalf("%q was not accepted", id)
 		}
 	}
@@ -88,13 +88,13 @@ func TestPutGetFind(t *testing.T) {
 		put(t, s, appB, "both")
 		check := func(when string) {
 			t.Helper()
-			if got, ok := s.Get(appA, "1"); !ok || got != kept("1") {
+			if got, ok := s.Get(appA, "1"); !ok || got != storedIdentity("1") {
 				t.Errorf("%s: get %+v, %v", when, got, ok)
 			}
 			if _, ok := s.Get(appB, "1"); ok {
 				t.Errorf("%s: another app's user was found", when)
 			}
-			if got, ok := s.Find("1"); !ok || got != kept("1") {
+			if got, ok := s.Find("1"); !ok || got != storedIdentity("1") {
 				t.Errorf("%s: find %+v, %v", when, got, ok)
 			}
 			if _, ok := s.Find("both"); ok {
@@ -115,7 +115,7 @@ func TestPutGetFind(t *testing.T) {
 		}
 		put(t, s, appA, "both")
 		check2, ok := s.Get(appA, "both")
-		if !ok || check2 != kept("both") {
+		if !ok || check2 != storedIdentity("both") {
 			t.Errorf("queued again: %+v, %v", check2, ok)
 		}
 	})
@@ -127,10 +127,10 @@ func TestPutRefuses(t *testing.T) {
 		app string
 		id  auth.Identity
 	}{
-		"short app": {"abc", ann("1")},
-		"odd app":   {strings.Repeat("x", 64), ann("1")},
-		"no id":     {appA, ann("")},
-		"long id":   {appA, ann(strings.Repeat("x", 256))},
+		"short app": {"abc", testIdentity("1")},
+		"odd app":   {strings.Repeat("x", 64), testIdentity("1")},
+		"no id":     {appA, testIdentity("")},
+		"long id":   {appA, testIdentity(strings.Repeat("x", 256))},
 		"long name": {appA, auth.Identity{ID: "1", Name: strings.Repeat("x", maxName+1)}},
 		"long type": {appA, auth.Identity{ID: "1", Type: strings.Repeat("x", maxType+1)}},
 	} {
@@ -144,7 +144,7 @@ func TestPutRefuses(t *testing.T) {
 	for i := range maxQueue {
 		s.queued.records[key{id: fmt.Sprint(i)}] = record{}
 	}
-	if s.Put(appA, ann("1")) {
+	if s.Put(appA, testIdentity("1")) {
 		t.Error("accepted with a full queue")
 	}
 	got := collect(s)
@@ -220,7 +220,7 @@ func TestFileSurvives(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if s.Put(appA, ann("3")) {
+	if s.Put(appA, testIdentity("3")) {
 		t.Error("accepted after the end")
 	}
 	if _, ok := s.Get(appA, "1"); ok {
@@ -231,7 +231,7 @@ func TestFileSurvives(t *testing.T) {
 	}
 	s = open(t, path, clock)
 	for _, id := range []string{"1", "2"} {
-		if got, ok := s.Find(id); !ok || got != kept(id) {
+		if got, ok := s.Find(id); !ok || got != storedIdentity(id) {
 			t.Errorf("%s after the restart: %+v, %v", id, got, ok)
 		}
 	}
@@ -247,7 +247,7 @@ func TestRunWritesAndSweeps(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- s.Run(ctx) }()
 		put(t, s, appA, "1")
-		time.Sleep(2 * linger)
+		time.Sleep(2 * flushDelay)
 		if got := collect(s); got["login_store_written_total"] != 1 || got["login_store_queued"] != 0 {
 			t.Errorf("after the linger %v", got)
 		}
@@ -273,12 +273,12 @@ func TestRunWritesAndSweeps(t *testing.T) {
 	})
 }
 
-type failing struct {
+type failingStorage struct {
 	storage
 	left int
 }
 
-func (f *failing) write(r []record) (int, error) {
+func (f *failingStorage) write(r []record) (int, error) {
 	if f.left > 0 {
 		f.left--
 		return 0, os.ErrPermission
@@ -286,7 +286,9 @@ func (f *failing) write(r []record) (int, error) {
 	return f.storage.write(r)
 }
 
-func (f *failing) sweep(context.Context, int64) (int, error) { return 0, os.ErrPermission }
+func (f *failingStorage) removeExpired(context.Context, int64) (int, error) {
+	return 0, os.ErrPermission
+}
 
 func TestRunSurvivesDiskErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -295,19 +297,19 @@ func TestRunSurvivesDiskErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.back = &failing{s.back, 2}
+		s.storage = &failingStorage{s.storage, 2}
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error, 1)
 		go func() { done <- s.Run(ctx) }()
 		put(t, s, appA, "1")
-		time.Sleep(linger + retry/2)
+		time.Sleep(flushDelay + writeRetryDelay/2)
 		put(t, s, appA, "2")
 		for _, id := range []string{"1", "2"} {
 			if _, ok := s.Get(appA, id); !ok {
 				t.Errorf("%s was lost", id)
 			}
 		}
-		time.Sleep(3 * retry)
+		time.Sleep(3 * writeRetryDelay)
 		got := collect(s)
 		if got["login_store_written_total"] != 2 || got["login_store_write_failures_total"] != 2 || got["login_store_queued"] != 0 {
 			t.Errorf("counted %v", got)
@@ -341,12 +343,12 @@ func TestSweep(t *testing.T) {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
 		if path != "" {
-			s.sweep(ended)
+			s.removeExpired(ended)
 			if n := s.removed.Load(); n != 0 {
 				t.Errorf("%d removed after the end", n)
 			}
 		}
-		s.sweep(context.Background())
+		s.removeExpired(context.Background())
 		if n := s.removed.Load(); n != sweepBatch+10 {
 			t.Errorf("%d removed", n)
 		}
@@ -355,7 +357,7 @@ func TestSweep(t *testing.T) {
 				t.Errorf("%s is gone", id)
 			}
 		}
-		s.sweep(context.Background())
+		s.removeExpired(context.Background())
 		if n := s.removed.Load(); n != sweepBatch+10 {
 			t.Errorf("%d removed by a second sweep", n)
 		}
@@ -369,7 +371,7 @@ func TestLastSeenIsUpdatedDaily(t *testing.T) {
 		seq := func() uint64 {
 			t.Helper()
 			mustFlush(t, s)
-			records, reached, err := s.back.since(0, 10)
+			records, reached, err := s.storage.changesSince(0, 10)
 			if err != nil || len(records) != 1 {
 				t.Fatalf("%d records, %v", len(records), err)
 			}
@@ -422,15 +424,15 @@ func TestExportImport(t *testing.T) {
 		if n != 0 || len(cursor) != cursorLength {
 			t.Errorf("an empty store gives %d, cursor %x", n, cursor)
 		}
-		for i := range 2*exportMax + 5 {
+		for i := range 2*maxExportRecords + 5 {
 			put(t, from, appA, fmt.Sprint(i))
 		}
 		mustFlush(t, from)
 		cursor, n = copyAll(from, to, cursor)
-		if n != 2*exportMax+5 {
+		if n != 2*maxExportRecords+5 {
 			t.Errorf("the first copy replicated %d logins", n)
 		}
-		if got, ok := to.Find("7"); !ok || got != kept("7") {
+		if got, ok := to.Find("7"); !ok || got != storedIdentity("7") {
 			t.Errorf("found %+v, %v", got, ok)
 		}
 		if _, n := copyAll(from, to, nil); n != 0 {
@@ -464,7 +466,7 @@ func TestImportMerges(t *testing.T) {
 		now := clock.now.UnixMilli()
 		s := open(t, path, clock)
 		k, _ := keyOf(appA, "1")
-		day := seenEvery.Milliseconds()
+		day := lastSeenInterval.Milliseconds()
 		for _, step := range []struct {
 			name    string
 			seen    int64
@@ -480,8 +482,8 @@ func TestImportMerges(t *testing.T) {
 			{"far ahead", now + 2*day, 0, "ahead"},
 			{"ancient", now - DefaultRetention.Milliseconds() - 1, 0, "ahead"},
 		} {
-			r := record{key: k, kind: "google", name: step.name, seen: step.seen}
-			n, err := s.Import(seal(appendRecord(nil, &r)))
+			r := record{key: k, kind: "google", name: step.name, lastSeen: step.seen}
+			n, err := s.Import(encodeBatch(appendRecord(nil, &r)))
 			got, _ := s.Get(appA, "1")
 			if err != nil || n != step.changed || got.Name != step.want {
 				t.Errorf("%s: %d changed, %v, name %q, want %q", step.name, n, err, got.Name, step.want)
@@ -490,8 +492,8 @@ func TestImportMerges(t *testing.T) {
 	})
 }
 
-// seal prepends the batch header and checksum to encoded records.
-func seal(records []byte) []byte {
+// encodeBatch prepends the batch header and checksum to encoded records.
+func encodeBatch(records []byte) []byte {
 	b := binary.BigEndian.AppendUint32([]byte(batchMagic), crc32.Checksum(records, castagnoli))
 	return append(b, records...)
 }
@@ -499,19 +501,19 @@ func seal(records []byte) []byte {
 func TestImportRefuses(t *testing.T) {
 	s := open(t, "", newClock())
 	k, _ := keyOf(appA, "1")
-	r := record{key: k, kind: "google", name: "Ann", seen: s.cfg.Clock().UnixMilli()}
+	r := record{key: k, kind: "google", name: "Ann", lastSeen: s.cfg.Clock().UnixMilli()}
 	one := appendRecord(nil, &r)
-	good := seal(one)
+	good := encodeBatch(one)
 	bad := map[string][]byte{
 		"nothing":       nil,
 		"other version": append([]byte("TKL2"), good[4:]...),
 		"altered":       append(bytes.Clone(good[:len(good)-1]), good[len(good)-1]^1),
-		"too large":     seal(make([]byte, importMax)),
-		"no id":         seal(append(append(bytes.Clone(one[:32]), 0), one[34:]...)),
+		"too large":     encodeBatch(make([]byte, maxImportBytes)),
+		"no id":         encodeBatch(append(append(bytes.Clone(one[:32]), 0), one[34:]...)),
 	}
 	for n := 1; n < len(one); n++ {
-		bad[fmt.Sprintf("cut at %d", n)] = seal(one[:n])
-		bad[fmt.Sprintf("second cut at %d", n)] = seal(append(bytes.Clone(one), one[:n]...))
+		bad[fmt.Sprintf("cut at %d", n)] = encodeBatch(one[:n])
+		bad[fmt.Sprintf("second cut at %d", n)] = encodeBatch(append(bytes.Clone(one), one[:n]...))
 	}
 	for name, batch := range bad {
 		if n, err := s.Import(batch); err == nil {
@@ -567,11 +569,11 @@ func TestConcurrentUse(t *testing.T) {
 			wg.Go(func() {
 				for i := range 500 {
 					id := fmt.Sprintf("%d-%d", w, i)
-					if !s.Put(appA, ann(id)) {
+					if !s.Put(appA, testIdentity(id)) {
 						t.Errorf("%s was not accepted", id)
 						return
 					}
-					if got, ok := s.Find(id); !ok || got != kept(id) {
+					if got, ok := s.Find(id); !ok || got != storedIdentity(id) {
 						t.Errorf("%s right after it was put: %+v, %v", id, got, ok)
 						return
 					}

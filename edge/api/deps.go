@@ -31,7 +31,7 @@ type Tokens interface {
 // Providers authenticates logins. *auth.Providers implements it.
 type Providers interface {
 	Login(ctx context.Context, r auth.LoginRequest) (auth.Identity, error)
-	Anonymous(id, separator string) (auth.Identity, bool)
+	LookupAnonymous(id, separator string) (auth.Identity, bool)
 }
 
 // Logins stores user profiles. *logins.Store implements it.

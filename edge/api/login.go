@@ -121,7 +121,7 @@ func (a *API) handleUser(w http.ResponseWriter, r *http.Request) error {
 	if id == "" || len(id) > maxUserID {
 		return problemUserID
 	}
-	identity, ok := a.deps.Providers.Anonymous(id, auth.Separator)
+	identity, ok := a.deps.Providers.LookupAnonymous(id, auth.Separator)
 	if !ok {
 		identity, ok = a.deps.Logins.Find(id)
 	}
@@ -153,7 +153,7 @@ func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request) error {
 		return problemUserID
 	}
 	config := a.deps.Apps.Login(app)
-	identity, ok := a.deps.Providers.Anonymous(id, config.NameSeparator())
+	identity, ok := a.deps.Providers.LookupAnonymous(id, config.NameSeparator())
 	if !ok {
 		identity, ok = a.deps.Logins.Get(app.String(), id)
 	}

@@ -27,7 +27,7 @@ var ErrInUse = errors.New("already in use")
 // CheckSecret returns an error if the secret has an invalid length or belongs to another app.
 func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) error {
 	hash := wire.AppIDOf(string(secret))
-	owner, inUse := p.Table.Owner(hash)
+	owner, inUse := p.Table.AppBySecret(hash)
 	if a, _ := p.Table.App(hash); !inUse && a.Listed {
 		owner, inUse = hash, true // an app's first secret stays reserved after its removal
 	}

@@ -60,7 +60,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	if err == nil {
 		err = body.Decode(f.Payload)
 	}
-	answer, mismatch := wire.OurHello().Answer(hello)
+	answer, mismatch := wire.OurHello().Negotiate(hello)
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:
 		n.c.Close(wire.CodeVersion, "")

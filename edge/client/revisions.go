@@ -109,7 +109,7 @@ func (hs *handshake) handleRevisionD(_ bool, payload []byte) bool {
 
 // handleRevisionABC handles the first message of revisions A, B and C, which share the path /{appID}.
 func (hs *handshake) handleRevisionABC(ctx context.Context, t *legacyWS, text bool, payload []byte) bool {
-	f, err := hathora.ParseFirst(text, payload)
+	f, err := hathora.ParseFirstMessage(text, payload)
 	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
 		hs.c.Close(wire.CodeProtocol, "Trunkline has no matchmaker: create a room or join one")

@@ -81,7 +81,7 @@ func TestRevisionA(t *testing.T) {
 
 func TestRevisionsBAndC(t *testing.T) {
 	w := newFixture(t)
-	for _, f := range []hathora.First{
+	for _, f := range []hathora.FirstMessage{
 		{Revision: 'B', Token: []byte(goodToken), State: 7},
 		{Revision: 'C', Token: []byte(goodToken), State: 7},
 	} {
@@ -96,7 +96,7 @@ func TestRevisionsBAndC(t *testing.T) {
 		c.expect(0x82, "first") // no acknowledgement precedes the message
 	}
 	c := w.dial("/" + testApp.String())
-	create := hathora.First{Revision: 'B', Token: []byte(goodToken), Create: true}
+	create := hathora.FirstMessage{Revision: 'B', Token: []byte(goodToken), Create: true}
 	c.send(0x82, string(create.Append(nil)))
 	c.expect(0x81, "zzz")
 	w.awaitSession()

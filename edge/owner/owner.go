@@ -172,6 +172,6 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 }
 
 func (o *Owner) lookupProcess(p Process) (placement.Backend, bool) {
-	entry, ok := o.env.Table.Named(p.App, p.Name, p.Native, p.Incarnation)
+	entry, ok := o.env.Table.BackendByName(p.App, p.Name, p.Native, p.Incarnation)
 	return entry, ok && !entry.Gone
 }

@@ -63,7 +63,7 @@ func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal 
 		}
 		return app, refusedApp // the app's first secret was removed
 	}
-	if listed, ok := table.Owner(hash); ok { // the backend sent an additional secret without the app's ID
+	if listed, ok := table.AppBySecret(hash); ok { // the backend sent an additional secret without the app's ID
 		return listed, ""
 	}
 	if o.env.Config.OpenApps && secret != "" {
@@ -153,7 +153,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		}
 		o.duplicates.Take(p)
 		t.Attachment = Attachment{got.Backend, got.Gen}
-		t.syncing.Store(!p.Native && got.Again && previous.Node != o.env.Node && !o.Remote.IsOnlyNode())
+		t.syncing.Store(!p.Native && got.Reattached && previous.Node != o.env.Node && !o.Remote.IsOnlyNode())
 		return ""
 	}
 	return refusedNameInUse

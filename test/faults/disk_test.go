@@ -95,7 +95,7 @@ func TestFullDiskAtTheLeader(t *testing.T) {
 func noOpBatch() []placement.Command {
 	cmds := make([]placement.Command, 4000)
 	for i := range cmds {
-		cmds[i] = &placement.Firm{App: app, Room: 1 << 60, Epoch: 1}
+		cmds[i] = &placement.Confirm{App: app, Room: 1 << 60, Epoch: 1}
 	}
 	return cmds
 }

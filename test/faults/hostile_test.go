@@ -101,7 +101,7 @@ func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *cluste
 }
 
 func forgedProposals(r *rand.Rand) map[string][]byte {
-	one := placement.AppendCommand(nil, &placement.Firm{App: app, Room: 1, Epoch: 1})
+	one := placement.AppendCommand(nil, &placement.Confirm{App: app, Room: 1, Epoch: 1})
 	long := make([]byte, 0, 300<<10)
 	for len(long) < 300<<10 {
 		long = append(long, one...)

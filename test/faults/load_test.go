@@ -250,17 +250,17 @@ func (a *actor) register() {
 	case outcomeOf(err) == unknown:
 		b.unknownRegistrations++
 	case err != nil:
-	case !at.Again && at.Gen != 1:
+	case !at.Reattached && at.Gen != 1:
 		a.history.fail("new backend %d has generation %d", at.Backend, at.Gen)
-	case at.Again && b.id != 0 && at.Backend == b.id && (at.Gen <= b.gen || at.Gen > b.gen+1+b.unknownRegistrations):
+	case at.Reattached && b.id != 0 && at.Backend == b.id && (at.Gen <= b.gen || at.Gen > b.gen+1+b.unknownRegistrations):
 		a.history.fail("backend %d had generation %d and %d unknown registrations, but now has generation %d",
 			b.id, b.gen, b.unknownRegistrations, at.Gen)
-	case at.Again && b.id == 0 && at.Gen > 1+b.unknownRegistrations:
+	case at.Reattached && b.id == 0 && at.Gen > 1+b.unknownRegistrations:
 		a.history.fail("backend %d had one known and %d unknown registrations, but has generation %d",
 			at.Backend, b.unknownRegistrations, at.Gen)
-	case at.Again && b.id != 0 && at.Backend != b.id && b.unknownRegistrations == 0:
+	case at.Reattached && b.id != 0 && at.Backend != b.id && b.unknownRegistrations == 0:
 		a.history.fail("backend %d received the existing ID %d", b.id, at.Backend)
-	case !at.Again && b.id != 0 && !b.maybeRemoved && !a.leaseEnded(n, b.node):
+	case !at.Reattached && b.id != 0 && !b.maybeRemoved && !a.leaseEnded(n, b.node):
 		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {

@@ -24,48 +24,48 @@ const (
 	maxAppText = 128
 )
 
-// ErrFirst means that a client's first message is malformed or has an unknown revision.
-var ErrFirst = errors.New("client handshake: malformed first message")
+// ErrFirstMessage means that a client's first message is malformed or has an unknown revision.
+var ErrFirstMessage = errors.New("client handshake: malformed first message")
 
-// First is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.
-type First struct {
+// FirstMessage is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.
+type FirstMessage struct {
 	Revision byte   // 'A', 'B' or 'C'
 	Token    []byte // aliases the parser's input
 	Create   bool   // the client creates a room; set only in revision B
 	State    wire.RoomID
 }
 
-// ParseFirst parses the first message on /{appID}, and detects its revision. The package comment lists the formats.
-func ParseFirst(text bool, b []byte) (First, error) {
+// ParseFirstMessage parses the first message on /{appID}, and detects its revision. The package comment lists the formats.
+func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 	if text {
 		if len(b) > MaxToken {
-			return First{}, ErrTooBig
+			return FirstMessage{}, ErrTooBig
 		}
-		return First{Revision: 'A', Token: b}, nil
+		return FirstMessage{Revision: 'A', Token: b}, nil
 	}
 	if len(b) == 0 || b[0] > 1 {
-		return First{}, ErrFirst
+		return FirstMessage{}, ErrFirstMessage
 	}
-	token, n, err := String(b[1:], MaxToken)
+	token, n, err := ParseString(b[1:], MaxToken)
 	if err != nil {
-		return First{}, err
+		return FirstMessage{}, err
 	}
 	rest := b[1+n:]
 	switch {
 	case n > 0 && len(rest) == 8:
-		f := First{Revision: 'C', Token: token, State: wire.RoomID(binary.BigEndian.Uint64(rest))}
+		f := FirstMessage{Revision: 'C', Token: token, State: wire.RoomID(binary.BigEndian.Uint64(rest))}
 		if b[0] == 1 {
 			f.Revision = 'B'
 		}
 		return f, nil
 	case n > 0 && len(rest) == 0 && b[0] == 0:
-		return First{Revision: 'B', Token: token, Create: true}, nil
+		return FirstMessage{Revision: 'B', Token: token, Create: true}, nil
 	}
-	return First{}, ErrFirst
+	return FirstMessage{}, ErrFirstMessage
 }
 
 // Append appends the encoded message to dst.
-func (f *First) Append(dst []byte) []byte {
+func (f *FirstMessage) Append(dst []byte) []byte {
 	switch {
 	case f.Revision == 'A':
 		return append(dst, f.Token...)
@@ -92,14 +92,14 @@ func ParseConnect(b []byte) (Connect, error) {
 		return Connect{}, ErrTooBig
 	}
 	if !utf8.Valid(b) {
-		return Connect{}, fmt.Errorf("%w: JSON is not valid UTF-8", ErrFirst)
+		return Connect{}, fmt.Errorf("%w: JSON is not valid UTF-8", ErrFirstMessage)
 	}
-	if tooDeep(b) {
-		return Connect{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrFirst, maxDepth)
+	if exceedsMaxDepth(b) {
+		return Connect{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrFirstMessage, maxDepth)
 	}
 	var c Connect
 	if err := json.Unmarshal(b, &c); err != nil {
-		return Connect{}, fmt.Errorf("%w: %s", ErrFirst, jsonFault(err))
+		return Connect{}, fmt.Errorf("%w: %s", ErrFirstMessage, describeJSONError(err))
 	}
 	if len(c.Token) > MaxToken {
 		return Connect{}, ErrTooBig
@@ -126,11 +126,11 @@ type TCPHandshake struct {
 // ParseTCPHandshake parses the handshake at the start of b and returns its size as n, or 0 if b is incomplete. It returns
 // ErrTooBig as soon as it reads an oversized length prefix. The caller must reject tokens shorter than MinToken.
 func ParseTCPHandshake(b []byte) (h TCPHandshake, n int, err error) {
-	token, k, err := String(b, MaxToken)
+	token, k, err := ParseString(b, MaxToken)
 	if k == 0 {
 		return TCPHandshake{}, 0, err
 	}
-	app, m, err := String(b[k:], maxAppText)
+	app, m, err := ParseString(b[k:], maxAppText)
 	if m == 0 {
 		return TCPHandshake{}, 0, err
 	}
@@ -158,7 +158,7 @@ const (
 func AppendClientData(dst, payload []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, ClientData)
-	return seal(append(dst, payload...), start)
+	return finishFrame(append(dst, payload...), start)
 }
 
 // AppendClientPong appends a TCP client's pong frame to dst.
@@ -181,7 +181,7 @@ func DecodeClientFrame(body []byte) (kind byte, payload []byte, err error) {
 func AppendServerFrame(dst, payload []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
-	return seal(append(dst, payload...), start)
+	return finishFrame(append(dst, payload...), start)
 }
 
 // FirstChunk returns the first bytes to send to a legacy TCP client. The caller must send them in their own TCP segment. The

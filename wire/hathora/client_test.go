@@ -13,15 +13,15 @@ func TestGoldenFirstMessages(t *testing.T) {
 	for name, c := range map[string]struct {
 		text bool
 		hex  string
-		want First
+		want FirstMessage
 	}{
-		"A":              {true, tokenHx[2:], First{Revision: 'A', Token: []byte(token)}},
-		"20 C":           {false, "00" + tokenHx + "0123456789abcdef", First{Revision: 'C', Token: []byte(token), State: r1}},
-		"21 B, create":   {false, "00" + tokenHx, First{Revision: 'B', Token: []byte(token), Create: true}},
-		"21 B, join":     {false, "01" + tokenHx + "0123456789abcdef", First{Revision: 'B', Token: []byte(token), State: r1}},
-		"C, empty token": {false, "0000 0000000000000000", First{Revision: 'C', Token: []byte{}}},
+		"A":              {true, tokenHx[2:], FirstMessage{Revision: 'A', Token: []byte(token)}},
+		"20 C":           {false, "00" + tokenHx + "0123456789abcdef", FirstMessage{Revision: 'C', Token: []byte(token), State: r1}},
+		"21 B, create":   {false, "00" + tokenHx, FirstMessage{Revision: 'B', Token: []byte(token), Create: true}},
+		"21 B, join":     {false, "01" + tokenHx + "0123456789abcdef", FirstMessage{Revision: 'B', Token: []byte(token), State: r1}},
+		"C, empty token": {false, "0000 0000000000000000", FirstMessage{Revision: 'C', Token: []byte{}}},
 	} {
-		got, err := ParseFirst(c.text, unhex(c.hex))
+		got, err := ParseFirstMessage(c.text, unhex(c.hex))
 		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
@@ -34,24 +34,24 @@ func TestGoldenFirstMessages(t *testing.T) {
 func TestFirstMessagesRefused(t *testing.T) {
 	longToken := AppendString([]byte{0}, strings.Repeat("a", MaxToken+1))
 	for in, want := range map[string]error{
-		"":                                    ErrFirst,
-		"02" + tokenHx:                        ErrFirst,
-		"19" + tokenHx:                        ErrFirst, // matchmaker clients start with a length
-		"7b7d":                                ErrFirst,
-		"00":                                  ErrFirst,
-		"01" + tokenHx:                        ErrFirst, // the join request lacks a room ID
-		"00" + tokenHx[:20]:                   ErrFirst,
-		"00" + tokenHx + "01":                 ErrFirst,
-		"00" + tokenHx + "0123456789":         ErrFirst,
-		"00" + tokenHx + "0123456789abcdef00": ErrFirst,
+		"":                                    ErrFirstMessage,
+		"02" + tokenHx:                        ErrFirstMessage,
+		"19" + tokenHx:                        ErrFirstMessage, // matchmaker clients start with a length
+		"7b7d":                                ErrFirstMessage,
+		"00":                                  ErrFirstMessage,
+		"01" + tokenHx:                        ErrFirstMessage, // the join request lacks a room ID
+		"00" + tokenHx[:20]:                   ErrFirstMessage,
+		"00" + tokenHx + "01":                 ErrFirstMessage,
+		"00" + tokenHx + "0123456789":         ErrFirstMessage,
+		"00" + tokenHx + "0123456789abcdef00": ErrFirstMessage,
 		"00ffffffffff7f":                      ErrTooBig,
 		hex.EncodeToString(longToken):         ErrTooBig,
 	} {
-		if got, err := ParseFirst(false, unhex(in)); !errors.Is(err, want) {
+		if got, err := ParseFirstMessage(false, unhex(in)); !errors.Is(err, want) {
 			t.Errorf("%.40s: %+v, %v; want %v", in, got, err, want)
 		}
 	}
-	if _, err := ParseFirst(true, make([]byte, MaxToken+1)); !errors.Is(err, ErrTooBig) {
+	if _, err := ParseFirstMessage(true, make([]byte, MaxToken+1)); !errors.Is(err, ErrTooBig) {
 		t.Errorf("a text token of 8 KiB and a byte: %v", err)
 	}
 }
@@ -75,11 +75,11 @@ func TestConnectOfEveryClient(t *testing.T) {
 		t.Errorf("ParseConnect must leave validation to the caller: %+v, %v", got, err)
 	}
 	for in, want := range map[string]error{
-		"":                       ErrFirst,
-		"{":                      ErrFirst,
-		`"x"`:                    ErrFirst,
-		`{"stateId":5}`:          ErrFirst,
-		`{"token":"` + "\xff\"}": ErrFirst,
+		"":                       ErrFirstMessage,
+		"{":                      ErrFirstMessage,
+		`"x"`:                    ErrFirstMessage,
+		`{"stateId":5}`:          ErrFirstMessage,
+		`{"token":"` + "\xff\"}": ErrFirstMessage,
 		`{"token":"` + strings.Repeat("a", MaxToken+1) + `"}`: ErrTooBig,
 		strings.Repeat(" ", MaxConnect+1):                     ErrTooBig,
 	} {

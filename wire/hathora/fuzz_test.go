@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// withinMemory fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
+// checkAllocLimit fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
 // allocations by other goroutines can inflate a measurement.
-func withinMemory(t *testing.T, input int, f func()) {
+func checkAllocLimit(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)
 	var before, after runtime.MemStats
@@ -34,7 +34,7 @@ func FuzzStoreFrame(f *testing.F) {
 		var from, to StoreFrame
 		var fromErr, toErr error
 		var n int
-		withinMemory(t, len(data), func() {
+		checkAllocLimit(t, len(data), func() {
 			var body []byte
 			var err error
 			if body, n, err = SplitFrame(data, MaxFrame); err != nil {
@@ -47,12 +47,12 @@ func FuzzStoreFrame(f *testing.F) {
 			return
 		}
 		if fromErr == nil {
-			if again, err := DecodeFromStore(writeFromStore(from)[4:]); err != nil || !same(again, from) {
+			if again, err := DecodeFromStore(writeFromStore(from)[4:]); err != nil || !equalFrames(again, from) {
 				t.Errorf("round trip of %+v returned %+v, %v", from, again, err)
 			}
 		}
 		if toErr == nil {
-			if again, err := DecodeToStore(writeToStore(to)[4:]); err != nil || !same(again, to) {
+			if again, err := DecodeToStore(writeToStore(to)[4:]); err != nil || !equalFrames(again, to) {
 				t.Errorf("round trip of %+v returned %+v, %v", to, again, err)
 			}
 		}
@@ -90,7 +90,7 @@ func FuzzRegistration(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var n int
 		var err error
-		withinMemory(t, len(data), func() { n, err = ScanRegistration(data) })
+		checkAllocLimit(t, len(data), func() { n, err = ScanRegistration(data) })
 		var pieces RegistrationScanner
 		half, _ := pieces.Scan(data[:len(data)/2])
 		if whole, wholeErr := pieces.Scan(data); half == 0 && (whole != n || wholeErr != err) {
@@ -105,7 +105,7 @@ func FuzzRegistration(f *testing.F) {
 			return
 		}
 		var r Registration
-		withinMemory(t, n, func() { r, err = ParseRegistration(data[:n]) })
+		checkAllocLimit(t, n, func() { r, err = ParseRegistration(data[:n]) })
 		if err != nil {
 			return
 		}
@@ -143,15 +143,15 @@ func FuzzFirstMessage(f *testing.F) {
 	f.Add(false, unhex("822c"))
 	f.Add(false, unhex("0000000101"))
 	f.Fuzz(func(t *testing.T, text bool, data []byte) {
-		var first First
+		var first FirstMessage
 		var connect Connect
 		var firstErr, connectErr error
-		withinMemory(t, len(data), func() {
-			first, firstErr = ParseFirst(text, data)
+		checkAllocLimit(t, len(data), func() {
+			first, firstErr = ParseFirstMessage(text, data)
 			connect, connectErr = ParseConnect(data)
 		})
 		if firstErr == nil {
-			again, err := ParseFirst(text, first.Append([]byte{}))
+			again, err := ParseFirstMessage(text, first.Append([]byte{}))
 			if err != nil || !reflect.DeepEqual(again, first) {
 				t.Errorf("round trip of %+v returned %+v, %v", first, again, err)
 			}
@@ -181,7 +181,7 @@ func checkTCP(t *testing.T, data []byte) {
 	var h TCPHandshake
 	var n int
 	var err error
-	withinMemory(t, len(data), func() { h, n, err = ParseTCPHandshake(data) })
+	checkAllocLimit(t, len(data), func() { h, n, err = ParseTCPHandshake(data) })
 	if err == nil && n > 0 {
 		if n > MaxTCPHandshake {
 			t.Errorf("a handshake of %d bytes", n)

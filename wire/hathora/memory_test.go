@@ -24,8 +24,8 @@ func TestJSONTakesLittleMemory(t *testing.T) {
 		`{"authInfo":[` + strings.Repeat(`1,`, 32000) + `1],"appSecret":"s"}`,
 	} {
 		t.Run(s[:min(40, len(s))], func(t *testing.T) {
-			withinMemory(t, len(s), func() { _, _ = ParseRegistration([]byte(s)) })
-			withinMemory(t, len(s), func() { _, _ = ParseConnect([]byte(s)) })
+			checkAllocLimit(t, len(s), func() { _, _ = ParseRegistration([]byte(s)) })
+			checkAllocLimit(t, len(s), func() { _, _ = ParseConnect([]byte(s)) })
 		})
 	}
 }
@@ -43,7 +43,7 @@ func TestDeepJSONIsRefused(t *testing.T) {
 	if _, err := ParseRegistration([]byte(nested(maxDepth + 1))); !errors.Is(err, ErrRegistration) {
 		t.Errorf("%d levels: %v", maxDepth+1, err)
 	}
-	if _, err := ParseConnect([]byte(nested(maxDepth + 1))); !errors.Is(err, ErrFirst) {
+	if _, err := ParseConnect([]byte(nested(maxDepth + 1))); !errors.Is(err, ErrFirstMessage) {
 		t.Errorf("%d levels: %v", maxDepth+1, err)
 	}
 }

@@ -42,14 +42,14 @@ const maxDepth = 32
 type RegistrationScanner struct {
 	pos   int
 	depth int
-	text  quoting
+	text  stringState
 }
 
-// quoting tracks whether a JSON scanner is inside a string.
-type quoting struct{ inString, escaped bool }
+// stringState tracks whether a JSON scanner is inside a string.
+type stringState struct{ inString, escaped bool }
 
 // outsideString advances the state by one byte, and reports whether that byte lies outside all JSON strings.
-func (q *quoting) structural(c byte) bool {
+func (q *stringState) outsideString(c byte) bool {
 	switch {
 	case q.escaped:
 		q.escaped = false
@@ -64,11 +64,11 @@ func (q *quoting) structural(c byte) bool {
 	return false
 }
 
-func tooDeep(text []byte) bool {
-	var q quoting
+func exceedsMaxDepth(text []byte) bool {
+	var q stringState
 	depth := 0
 	for _, c := range text {
-		if !q.structural(c) {
+		if !q.outsideString(c) {
 			continue
 		}
 		switch c {
@@ -93,7 +93,7 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 		return 0, ErrNotRegistration
 	}
 	for ; s.pos < min(len(b), MaxRegistration); s.pos++ {
-		if !s.text.structural(b[s.pos]) {
+		if !s.text.outsideString(b[s.pos]) {
 			continue
 		}
 		switch b[s.pos] {
@@ -125,12 +125,12 @@ func ParseRegistration(text []byte) (Registration, error) {
 	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
 		return Registration{}, fmt.Errorf("%w: JSON is not UTF-8", ErrRegistration)
 	}
-	if tooDeep(text) {
+	if exceedsMaxDepth(text) {
 		return Registration{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrRegistration, maxDepth)
 	}
 	var r Registration
 	if err := json.Unmarshal(text, &r); err != nil {
-		return Registration{}, fmt.Errorf("%w: %s", ErrRegistration, jsonFault(err))
+		return Registration{}, fmt.Errorf("%w: %s", ErrRegistration, describeJSONError(err))
 	}
 	if bytes.Equal(r.AuthInfo, []byte("null")) {
 		r.AuthInfo = nil
@@ -152,8 +152,8 @@ func ParseRegistration(text []byte) (Registration, error) {
 	return r, nil
 }
 
-// jsonFault describes a JSON error without quoting the input, which contains a secret.
-func jsonFault(err error) string {
+// describeJSONError describes a JSON error without quoting the input, which contains a secret.
+func describeJSONError(err error) string {
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
 	switch {

@@ -31,8 +31,8 @@ func AppendUVarint(dst []byte, v uint64) []byte {
 	return append(dst, byte(v)&0x7f)
 }
 
-// UVarint decodes the UVarint at the start of b. n is the encoded size, or 0 if b is incomplete.
-func UVarint(b []byte) (v uint64, n int, err error) {
+// ParseUVarint decodes the UVarint at the start of b. n is the encoded size, or 0 if b is incomplete.
+func ParseUVarint(b []byte) (v uint64, n int, err error) {
 	for i, c := range b {
 		if i == maxUVarintBytes || v > MaxUVarint>>7 {
 			return 0, 0, ErrTooBig
@@ -52,8 +52,8 @@ func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 
 // ParseString decodes the length-prefixed string at the start of b. The result aliases b. n is the encoded size, or 0 if b
 // is incomplete. If the length exceeds max, ParseString returns ErrTooBig without waiting for the remaining bytes.
-func String(b []byte, max int) (s []byte, n int, err error) {
-	size, k, err := UVarint(b)
+func ParseString(b []byte, max int) (s []byte, n int, err error) {
+	size, k, err := ParseUVarint(b)
 	if k == 0 {
 		return nil, 0, err
 	}

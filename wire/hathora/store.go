@@ -63,7 +63,7 @@ func AppendMessage(dst []byte, state wire.RoomID, user string, data []byte) []by
 func AppendConnected(dst []byte, appID string) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, Connected)
-	return seal(AppendString(dst, appID), start)
+	return finishFrame(AppendString(dst, appID), start)
 }
 
 // AppendSendMessage appends SEND_MESSAGE, which carries a backend's message to a user.
@@ -84,11 +84,11 @@ func appendStore(dst []byte, kind byte, state wire.RoomID, user string, data []b
 	dst = append(dst, 0, 0, 0, 0, kind)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(state))
 	dst = AppendString(dst, user)
-	return seal(append(dst, data...), start)
+	return finishFrame(append(dst, data...), start)
 }
 
-// seal writes the length prefix of the frame at start. It panics if the frame exceeds MaxFrame.
-func seal(dst []byte, start int) []byte {
+// finishFrame writes the length prefix of the frame at start. It panics if the frame exceeds MaxFrame.
+func finishFrame(dst []byte, start int) []byte {
 	if len(dst)-start > MaxFrame {
 		panic(fmt.Sprintf("hathora: frame of %d bytes exceeds MaxFrame", len(dst)-start))
 	}
@@ -185,7 +185,7 @@ func decodeStore(body []byte, hasData bool) (StoreFrame, error) {
 }
 
 func (f *StoreFrame) decodeUser(b []byte) (rest []byte, err error) {
-	user, n, err := String(b, len(b))
+	user, n, err := ParseString(b, len(b))
 	if err != nil {
 		return nil, ErrShort // the length exceeds the frame
 	}

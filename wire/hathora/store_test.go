@@ -68,7 +68,7 @@ func mustState(s string) wire.RoomID {
 	return id
 }
 
-func same(a, b StoreFrame) bool {
+func equalFrames(a, b StoreFrame) bool {
 	return a.Type == b.Type && a.State == b.State && bytes.Equal(a.User, b.User) && bytes.Equal(a.Data, b.Data)
 }
 
@@ -82,7 +82,7 @@ func TestGoldenStoreFrames(t *testing.T) {
 		if err != nil || n != len(want) {
 			t.Errorf("%s: split %d, %v", g.name, n, err)
 		}
-		if f, err := decode(body); err != nil || !same(f, g.frame) {
+		if f, err := decode(body); err != nil || !equalFrames(f, g.frame) {
 			t.Errorf("%s: decoded %+v, %v", g.name, f, err)
 		}
 		for cut := range want {
@@ -222,7 +222,7 @@ func TestGoldenNumbers(t *testing.T) {
 		if got := AppendUVarint(nil, v); hex.EncodeToString(got) != want {
 			t.Errorf("%d is %x, want %s", v, got, want)
 		}
-		if got, n, err := UVarint(append(unhex(want), 0xff)); got != v || n != len(want)/2 || err != nil {
+		if got, n, err := ParseUVarint(append(unhex(want), 0xff)); got != v || n != len(want)/2 || err != nil {
 			t.Errorf("%s is %d of %d bytes, %v", want, got, n, err)
 		}
 	}
@@ -238,7 +238,7 @@ func TestGoldenNumbers(t *testing.T) {
 		"81808080808000":     {err: ErrTooBig},
 		"ffffffffffffff7f":   {err: ErrTooBig},
 	} {
-		if v, n, err := UVarint(unhex(in)); v != want.v || n != want.n || !errors.Is(err, want.err) {
+		if v, n, err := ParseUVarint(unhex(in)); v != want.v || n != want.n || !errors.Is(err, want.err) {
 			t.Errorf("%s: %d, %d, %v", in, v, n, err)
 		}
 	}
@@ -262,14 +262,14 @@ func TestMatchmakerVectors(t *testing.T) {
 	if got := hex.EncodeToString(AppendString([]byte{1}, r1.String())); got != "010b6d66396730363376303866" {
 		t.Errorf("24, matched: %s", got)
 	}
-	s, n, err := String(unhex("0b6d66396730363376303866ff"), 11)
+	s, n, err := ParseString(unhex("0b6d66396730363376303866ff"), 11)
 	if string(s) != "mf9g063v08f" || n != 12 || err != nil {
 		t.Errorf("read %q, %d, %v", s, n, err)
 	}
-	if _, n, err := String(unhex("0b6d"), 10); !errors.Is(err, ErrTooBig) || n != 0 {
+	if _, n, err := ParseString(unhex("0b6d"), 10); !errors.Is(err, ErrTooBig) || n != 0 {
 		t.Errorf("a string longer than allowed: %d, %v", n, err)
 	}
-	if _, n, err := String(unhex("0b6d"), 11); err != nil || n != 0 {
+	if _, n, err := ParseString(unhex("0b6d"), 11); err != nil || n != 0 {
 		t.Errorf("a string cut off: %d, %v", n, err)
 	}
 }
