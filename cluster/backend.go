@@ -90,8 +90,8 @@ func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest,
 	return nil
 }
 
-// Gone marks a backend as gone, which frees its rows. It is idempotent. It returns placement.ErrStale if the backend has reattached since gen.
-func (p *Proposer) Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
+// MarkGone marks a backend as gone, which frees its rows. It is idempotent. It returns placement.ErrStale if the backend has reattached since gen.
+func (p *Proposer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
 	r, err := p.commit(ctx, &placement.MarkGone{Backend: id, Gen: gen})
 	if r.Outcome == placement.NoBackend {
 		return nil

@@ -184,9 +184,9 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 	p := l.create()
 	l.must(l.Confirm(ctx, app, p.Room, p.Epoch))
 	b := l.registerLegacy("b")
-	l.wantErr(placement.ErrStale, l.Gone(ctx, a.Backend, a.Gen+1))
-	l.must(l.Gone(ctx, a.Backend, a.Gen))
-	l.must(l.Gone(ctx, a.Backend, a.Gen)) // a repeated call succeeds
+	l.wantErr(placement.ErrStale, l.MarkGone(ctx, a.Backend, a.Gen+1))
+	l.must(l.MarkGone(ctx, a.Backend, a.Gen))
+	l.must(l.MarkGone(ctx, a.Backend, a.Gen)) // a repeated call succeeds
 	if row := l.row(p.Room); !row.Free {
 		t.Fatalf("row of a backend that is gone: %+v", row)
 	}
@@ -202,7 +202,7 @@ func TestGoneBackendFreesItsRows(t *testing.T) {
 		t.Fatal("a backend that was gone came back as itself")
 	}
 	l.registerLegacy("c")
-	l.must(l.Gone(ctx, b.Backend, b.Gen))
+	l.must(l.MarkGone(ctx, b.Backend, b.Gen))
 	row, err = l.Place(ctx, placement.PlaceRequest{App: app, Room: p.Room})
 	l.must(err)
 	if inst, _ := l.Table().Backend(row.Backend); inst.BackendName != "c" || row.Taint != "b" {
@@ -240,7 +240,7 @@ func TestRegisterAgainKeepsRows(t *testing.T) {
 	}
 	_, err = l.Register(ctx, req) // req names a registration that has already been replaced
 	l.wantErr(placement.ErrHeld, err)
-	l.wantErr(placement.ErrStale, l.Gone(ctx, a.Backend, 1)) // the backend has reattached since gen 1
+	l.wantErr(placement.ErrStale, l.MarkGone(ctx, a.Backend, 1)) // the backend has reattached since gen 1
 
 	// A native backend keeps its ID only if it registers with the same incarnation.
 	n := l.registerNative("a", 1)
@@ -280,7 +280,7 @@ func TestNativeBackendReclaimsItsRooms(t *testing.T) {
 	a := l.registerNative("a", 1)
 	kept, moved := l.create(), l.create()
 	l.must(l.Confirm(ctx, app, kept.Room, kept.Epoch))
-	l.must(l.Gone(ctx, a.Backend, a.Gen))
+	l.must(l.MarkGone(ctx, a.Backend, a.Gen))
 	b := l.registerNative("b", 2)
 	_, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: moved.Room})
 	l.must(err)
@@ -440,7 +440,7 @@ func TestProposalsEndWithRun(t *testing.T) {
 	l.mustStop()
 	_, err := l.Create(t.Context(), placement.CreateRequest{App: app})
 	l.wantErr(placement.ErrStopped, err)
-	l.wantErr(placement.ErrStopped, l.Gone(t.Context(), 1, 1))
+	l.wantErr(placement.ErrStopped, l.MarkGone(t.Context(), 1, 1))
 }
 
 func BenchmarkCreate256InFlight(b *testing.B) {

@@ -23,7 +23,7 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 		placed = append(placed, p)
 	}
 	l.registerLegacy("b")
-	l.must(l.Gone(ctx, a.Backend, a.Gen))
+	l.must(l.MarkGone(ctx, a.Backend, a.Gen))
 	l.must(s.sweep(ctx))
 	clock.add(9 * time.Minute)
 	l.must(s.sweep(ctx))
@@ -103,7 +103,7 @@ func TestSweepManyRows(t *testing.T) {
 	}
 	_, err := l.submit(t.Context(), newProposal(cmds...))
 	l.must(err)
-	l.must(l.Gone(t.Context(), a.Backend, a.Gen))
+	l.must(l.MarkGone(t.Context(), a.Backend, a.Gen))
 	s := &sweeper{Leader: l.leader}
 	l.must(s.sweep(t.Context()))
 	clock.add(10 * time.Minute)

@@ -36,11 +36,11 @@ type fakePlacer struct {
 
 	beforePlace, afterPlace func()
 
-	leaderless    atomic.Bool  // makes Barrier, Gone and Release fail
+	leaderless    atomic.Bool  // makes Barrier, MarkGone and Release fail
 	loseReplies   atomic.Bool  // Register and Confirm commit but return an error
 	registerDelay atomic.Int64 // a time.Duration that Register sleeps before it commits
 
-	electionEnd atomic.Pointer[time.Time] // Barrier and Gone block until this time
+	electionEnd atomic.Pointer[time.Time] // Barrier and MarkGone block until this time
 }
 
 func newFakePlacer(t *testing.T) *fakePlacer {
@@ -216,7 +216,7 @@ func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (p
 	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Reattached: res.Known}, p.resultError(res)
 }
 
-func (p *fakePlacer) Gone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
+func (p *fakePlacer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
 	if err := p.Barrier(ctx); err != nil {
 		return err
 	}

@@ -124,7 +124,7 @@ func (b *backend) isDisconnected() bool {
 // markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
 func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	e := b.owner.env
-	switch err := e.Placer.Gone(ctx, b.id, gen); {
+	switch err := e.Placer.MarkGone(ctx, b.id, gen); {
 	case err == nil:
 		e.Stats.BackendsGone.Add(1)
 	case errors.Is(err, placement.ErrStale): // the backend has just registered again

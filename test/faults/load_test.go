@@ -283,7 +283,7 @@ func (a *actor) deregister() {
 	defer release()
 	ctx, cancel := timeoutContext(requestTimeout)
 	defer cancel()
-	err := n.Gone(ctx, b.id, b.gen)
+	err := n.MarkGone(ctx, b.id, b.gen)
 	switch end := outcomeOf(err); {
 	case end == done:
 		a.backend = backend{}
