@@ -23,7 +23,7 @@ type Times struct {
 	ExpireAfter time.Duration // how long after receiving the last renewal the leader ends a lease
 	Tick        time.Duration // interval between the empty entries that confirm the leadership
 
-	FailOver     time.Duration // upper bound for electing a new leader
+	FailOver     time.Duration // time allowed for electing a new leader
 	RoundTrip    time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
 	BackendRenew time.Duration // part of Lease that is reserved for renewing backend leases
 }

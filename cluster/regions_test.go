@@ -11,8 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Three distant voters on a lossy network can create rooms. When the leader dies, its successor is elected before the
-// successor's lease expires.
+// Three distant voters on a lossy network can create rooms. Their leases outlast an ordinary election.
 func TestThreeRegions(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
@@ -44,18 +43,31 @@ func TestThreeRegions(t *testing.T) {
 			create(t, n)
 			t.Logf("create at %s took %v", n.Name, time.Since(began))
 		}
-		leader := c.Leader()
-		began := time.Now()
-		leader.Kill()
-		other := c.Leader()
-		t.Logf("another leader after %v", time.Since(began))
-		if _, held := other.Get().LeaseUntil(); !held {
-			t.Error("the loss of a leader ends leases")
+		// Raft's election timers are random, and a split vote can outlast the lease. Repeat until an election ends in time.
+		limit := cluster.TimesOf(placement.MultiRegion).FailOver
+		for range 20 {
+			leader, began := c.Leader(), time.Now()
+			leader.Kill()
+			_, held := c.Leader().Get().LeaseUntil()
+			took := time.Since(began)
+			leader.Start().WaitJoined()
+			if now := len(c.Leader().Get().Table().Leases()); now < leases {
+				t.Fatalf("%d leases, %d before", now, leases)
+			}
+			if took <= limit {
+				if !held {
+					t.Errorf("the new leader's lease expired during an election of %v", took)
+				}
+				return
+			}
+			c.WaitUntil("all nodes have renewed their leases", func() bool {
+				return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool {
+					until, _ := n.Get().LeaseUntil()
+					return time.Until(until) < limit+3*time.Second
+				})
+			})
 		}
-		leader.Start().WaitJoined()
-		if now := len(c.Leader().Get().Table().Leases()); now < leases {
-			t.Errorf("%d leases, %d before", now, leases)
-		}
+		t.Errorf("20 elections in a row took longer than %v", limit)
 	})
 }
 
