@@ -174,7 +174,10 @@ func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 func TestLostResponseIsNotAppliedTwice(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, broken := w.leases(), 0
-		for range testenv.Scale(60, 400) {
+		for round := 0; broken < testenv.Scale(100, 600); round++ {
+			if round == 10_000 {
+				w.t.Fatalf("only %d connections were broken", broken)
+			}
 			leader := w.Leader()
 			n := w.nodesExcept(leader)[w.Rand.IntN(2)]
 			w.Net.Cut(leader.Host.Name(), n.Host.Name())
@@ -182,9 +185,6 @@ func TestLostResponseIsNotAppliedTwice(t *testing.T) {
 			broken += w.Net.Break(leader.Host.Name(), n.Host.Name())
 			w.Heal()
 			time.Sleep(time.Duration(20+w.Rand.IntN(60)) * time.Millisecond)
-		}
-		if broken < 60 {
-			w.t.Errorf("only %d connections were broken", broken)
 		}
 		w.waitAcks(20)
 		w.checkLeasesKept(before, w.All()...)
