@@ -163,7 +163,7 @@ func (n *node) initEdge() (err error) {
 	cfg.BackendWait, cfg.Hold = s.BackendWait.Duration(), s.Hold.Duration()
 	cfg.Grace, cfg.LegacyGrace = s.Grace.Duration(), s.LegacyGrace.Duration()
 	cfg.TunnelStall, cfg.PlainFrom = s.TunnelStall.Duration(), plainFrom
-	cfg.LiftLoopback = n.dev != nil
+	cfg.ExemptLoopback = n.dev != nil
 	tunnels := tunnel.Default()
 	n.tunnels = &tunnel.Counters{}
 	tunnels.Log, tunnels.Counters = n.log, n.tunnels
@@ -185,7 +185,7 @@ func (n *node) initEdge() (err error) {
 	}
 	n.endpoints, err = api.New(api.Config{
 		Listed: s.Apps == "listed", PublicURL: s.PublicURL,
-		LoginsPerSecond: float64(s.LimitLoginsPerIP), LiftLoopback: n.dev != nil,
+		LoginsPerSecond: float64(s.LimitLoginsPerIP), ExemptLoopback: n.dev != nil,
 	}, public)
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (n *node) initEdge() (err error) {
 	clients.PlainHTTP, clients.PlainFrom, clients.URLTokens = s.TLS != "on", plainFrom, s.URLTokens
 	clients.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
 	clients.ProxyHTTP, clients.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
-	clients.ConnsPerIP, clients.ConnsPerApp, clients.LiftLoopback = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit()), n.dev != nil
+	clients.ConnsPerIP, clients.ConnsPerApp, clients.ExemptLoopback = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit()), n.dev != nil
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
 	n.client, err = client.New(clients, client.Deps{

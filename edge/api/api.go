@@ -33,8 +33,8 @@ type Config struct {
 	PublicURL string
 	// LoginsPerSecond limits logins per IPv4 address or IPv6 /64. The burst is twice the rate. The default is DefaultLogins.
 	LoginsPerSecond float64
-	// LiftLoopback exempts loopback addresses from LoginsPerSecond.
-	LiftLoopback bool
+	// ExemptLoopback exempts loopback addresses from LoginsPerSecond.
+	ExemptLoopback bool
 	// Secure reports whether the request arrived over TLS. The default checks r.TLS.
 	Secure func(r *http.Request) bool
 }

@@ -22,7 +22,7 @@ const (
 func (a *API) allowLogin(r *http.Request) bool {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the server has already applied the headers of trusted proxies
 	from := remote.Addr()
-	if a.cfg.LiftLoopback && from.IsLoopback() || a.loginBuckets.Allow(ratelimit.Host(from), a.deps.Clock()) {
+	if a.cfg.ExemptLoopback && from.IsLoopback() || a.loginBuckets.Allow(ratelimit.Host(from), a.deps.Clock()) {
 		return true
 	}
 	a.counters.loginsLimited.Add(1)

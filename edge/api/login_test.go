@@ -184,7 +184,7 @@ func TestLoginLimit(t *testing.T) {
 	}
 	checkResponse(t, "loopback is limited too", from("127.0.0.1:1", path), 429, "too_many_requests")
 
-	lifted := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond, c.LiftLoopback = 2, true })
+	lifted := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond, c.ExemptLoopback = 2, true })
 	r = lifted
 	for range 50 {
 		checkResponse(t, "lifted", from("127.0.0.1:1", path), 200, "")

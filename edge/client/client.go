@@ -182,8 +182,8 @@ type Config struct {
 	ConnsPerApp int
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
-	// LiftLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
-	LiftLoopback bool
+	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
+	ExemptLoopback bool
 	// Ping is the ping interval for a silent client. The server disconnects a client after two missed pings.
 	Ping time.Duration
 	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.

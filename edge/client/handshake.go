@@ -106,7 +106,7 @@ func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
 
 // admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
 func (hs *handshake) admitAddr(addr netip.Addr) bool {
-	exempt := !addr.IsValid() || hs.srv.cfg.LiftLoopback && addr.IsLoopback()
+	exempt := !addr.IsValid() || hs.srv.cfg.ExemptLoopback && addr.IsLoopback()
 	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
 		hs.srv.counters.refused.Add("per_ip", 1)
 		return false
@@ -185,7 +185,7 @@ func (hs *handshake) newClient(transportName string, buffer int) *client {
 	c.rd.Unread(hs.rd.Buffered())
 	hs.rd.Close()
 	c.w = pipe.NewWriter(hs.nc)
-	c.rateLimited = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.LiftLoopback && hs.addr.IsLoopback())
+	c.rateLimited = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.ExemptLoopback && hs.addr.IsLoopback())
 	c.readState.Store(readerBusy)
 	hs.c = c
 	return c

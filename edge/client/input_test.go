@@ -210,7 +210,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 		}
 		_ = oc.Close()
 	}
-	lifted := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP, c.LiftLoopback = 1, true })
+	lifted := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP, c.ExemptLoopback = 1, true })
 	lifted.joinD()
 	lifted.joinD()
 }

@@ -81,7 +81,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 
 	// A single host can register any number of unlisted apps, so also limit their tunnels per address.
 	entry, _ := o.env.Table.App(app)
-	if addr := ratelimit.Addr(remote); !entry.Listed && addr.IsValid() && !(cfg.LiftLoopback && addr.IsLoopback()) {
+	if addr := ratelimit.Addr(remote); !entry.Listed && addr.IsValid() && !(cfg.ExemptLoopback && addr.IsLoopback()) {
 		if !o.addrTunnels.Acquire(ratelimit.Host(addr), cfg.TunnelsPerAddr) {
 			return refusedQuota
 		}

@@ -67,7 +67,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 }
 
 func (g *Registry) allowUnknownRoom(q *client.JoinRequest) bool {
-	if g.env.Config.LiftLoopback && q.Addr.Unmap().IsLoopback() {
+	if g.env.Config.ExemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true
 	}
 	now := time.Now()

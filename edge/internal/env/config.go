@@ -30,8 +30,8 @@ type Config struct {
 	PlainFrom []netip.Prefix
 	// UnknownRate limits joins to rooms that are not in the table.
 	UnknownRate UnknownRate
-	// LiftLoopback exempts loopback addresses from UnknownRate and TunnelsPerAddr.
-	LiftLoopback bool
+	// ExemptLoopback exempts loopback addresses from UnknownRate and TunnelsPerAddr.
+	ExemptLoopback bool
 	// MaxTunnels limits the connections on the tunnel port, including unregistered ones.
 	MaxTunnels int
 	// TunnelsPerApp limits the registered tunnels of one app.
