@@ -78,7 +78,7 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.Ro
 		return 0, api.ErrBusy
 	}
 	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region)}
-	failure := api.ErrNoBackend
+	failure := errNoTunnel // makes Create wait and retry, unless an attempt reaches a backend
 	for range createAttempts {
 		placed, err := r.env.Placer.Create(ctx, request)
 		if errors.Is(err, placement.ErrTooManyRooms) {
@@ -97,6 +97,8 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.Ro
 		}
 		if errors.Is(err, api.ErrTooBig) {
 			failure = err
+		} else if errors.Is(failure, errNoTunnel) && !errors.Is(err, errNoTunnel) {
+			failure = api.ErrNoBackend
 		}
 		request.Avoid = placed.Backend
 	}

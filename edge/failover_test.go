@@ -245,6 +245,23 @@ func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 	}
 }
 
+func TestCreateWaitsWhileSeveralBackendsReconnect(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.breakTunnel(w.attachBackend(tunnel.Legacy, secret, "s1"))
+		w.breakTunnel(w.attachBackend(tunnel.Legacy, secret, "s2"))
+		result := make(chan error, 1)
+		w.r.env.Go(func(ctx context.Context) {
+			_, err := w.r.Create(ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
+			result <- err
+		})
+		time.Sleep(time.Second)
+		w.attachBackend(tunnel.Legacy, secret, "s1")
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestCreateWithoutABackendEndsInTime(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		start := time.Now()
