@@ -238,7 +238,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	s.counters.sessions.Add(c.transportName, 1)
 	hs.handedOver = true
 	hs.reportRTT(hs.request.RTT)
-	s.wheel.add(c)
+	s.registerClient(hs)
 	go c.readLoop()
 	return true
 }

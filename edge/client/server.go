@@ -129,6 +129,15 @@ func (s *Server) shutdown() {
 	}
 }
 
+// registerClient moves a connection from the handshakes to the joined clients. The move is atomic, so that shutdown sends a
+// close frame to every joined client.
+func (s *Server) registerClient(hs *handshake) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.handshakes, hs)
+	s.wheel.add(hs.c)
+}
+
 func (s *Server) isStopping() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
