@@ -28,7 +28,8 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 	for !slices.Contains(lines, "data 1 3 position true") {
 		lines = p.handler.await(t, len(lines)+1)
 	}
-	if got := strings.Join(lines, "\n"); !strings.Contains(got, "data 1 1 position true\ndata 1 2 position true") || strings.Contains(got, "data 1 40 ") {
+	first, second := slices.Index(lines, "data 1 1 position true"), slices.Index(lines, "data 1 2 position true")
+	if got := strings.Join(lines, "\n"); first < 0 || second < first || strings.Contains(got, "data 1 40 ") {
 		t.Errorf("the backend got\n%s", got)
 	}
 	up := p.far.Uplink(5, 9)

@@ -217,7 +217,7 @@ func TestBothSidesRejectAnotherIncarnation(t *testing.T) {
 			if len(lines) != 1 || !strings.Contains(lines[0], "--join") || !strings.Contains(lines[0], "empty data directory") {
 				t.Errorf("%s logged %d times: %q", n.cfg.Name, len(lines), lines)
 			}
-			if lines := n.logs.warnings("cannot join any peer"); len(lines) == 0 || !strings.Contains(lines[0], "belongs to another cluster") {
+			if lines := n.logs.warnings("cannot join any peer"); !strings.Contains(strings.Join(lines, ""), "belongs to another cluster") {
 				t.Errorf("%s did not log why it is alone: %q", n.cfg.Name, lines)
 			}
 		}

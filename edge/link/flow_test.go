@@ -212,7 +212,7 @@ func TestFlowThatIsRefused(t *testing.T) {
 	e, o := w.startFlowNode(1, nil), w.startFlowNode(2, nil)
 	in := newInbox("e")
 	f := e.Flow(2, 100, 1, in)
-	mustSend(t, f, dataFrame("unroutable"))
+	_ = f.Send(dataFrame("unroutable")) // fails if the refusal has already arrived
 	if err := in.awaitEnd(t); !errors.Is(err, ErrRefused) {
 		t.Fatal(err)
 	}
