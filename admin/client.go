@@ -136,7 +136,7 @@ func appFilter(app string) url.Values {
 	return q
 }
 
-// Status returns the node's status.
+// Status returns the response to GET /v1/status.
 func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, c.do(ctx, http.MethodGet, "/v1/status", nil, nil, &s)
 }

@@ -210,8 +210,8 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 	})
 }
 
-// The owner node is unreachable for a while, and then the backend attaches to another node. The backend cannot know which
-// messages the former owner node failed to forward, so the clients' node must report the gap.
+// A client's node must report a gap if the backend attaches to another node while the flow to its owner node is stalled. The
+// backend cannot know which messages the former owner node failed to forward.
 func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")

@@ -72,7 +72,7 @@ type NodeInfo struct {
 type ClusterInfo struct {
 	Name        string // at most MaxName bytes
 	Profile     uint8  // OneRegion or MultiRegion
-	Region      string // region of the first node, at most MaxRegion bytes
+	Region      string // region of the node that formed the cluster, at most MaxRegion bytes
 	Generation  uint32 // upper 24 bits of every epoch, or 0 before Form
 	Incarnation [16]byte
 }

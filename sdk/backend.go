@@ -46,7 +46,7 @@ type BackendConfig struct {
 	Addrs []string
 	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
-	// Secret is the app's secret.
+	// Secret is the app secret that authenticates the backend to the node.
 	Secret Secret
 	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
 	// same name as its predecessor. The default is a random name.

@@ -76,7 +76,7 @@ type ClientConfig struct {
 type Connected struct {
 	// Addr is the URL of the node that the client is connected to.
 	Addr string
-	// Room is the room's ID.
+	// Room is the ID of the room that the client joined.
 	Room wire.RoomID
 	// Resumed is true if the client was connected before.
 	Resumed bool

@@ -170,7 +170,7 @@ type Info struct {
 	Name string
 	// Data is the application data from the token. See UserToken.Data.
 	Data []byte
-	// Addr is the client's IP address.
+	// Addr is the client's IP address without a port, or empty if unknown.
 	Addr string
 	// Transport is the client's transport, such as "websocket" or "tcp".
 	Transport string
@@ -196,7 +196,7 @@ func (s *Session) Info() Info {
 // ID. The ID is not a secret.
 func (s *Session) ClientID() wire.ClientID { return s.client.id }
 
-// Room returns the session's room.
+// Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }
 
 // Send sends a copy of data to the client. It blocks while the tunnel is congested. It can return [ErrDetached], [ErrGone]

@@ -27,8 +27,8 @@ var (
 	errBatch   = errors.New("invalid login batch")
 )
 
-// Export returns up to 700 logins written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
-// another store, Export starts at the oldest login. The batch is nil if nothing has changed.
+// Export returns up to 700 identities written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
+// another store, Export starts at the oldest identity. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	storeID := s.storage.storeID()
 	var seq uint64
@@ -59,7 +59,7 @@ func appendRecord(b []byte, r *record) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(r.lastSeen))
 }
 
-// Import merges a batch of at most 4 MiB from another store, and returns the number of changed logins. It keeps the newer of
+// Import merges a batch of at most 4 MiB from another store, and returns the number of changed identities. It keeps the newer of
 // two records for a user, so batches may be repeated or reordered. A corrupt batch changes nothing. Import skips expired
 // records and records dated more than a day in the future.
 func (s *Store) Import(batch []byte) (changed int, err error) {

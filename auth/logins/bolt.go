@@ -26,7 +26,7 @@ import (
 //	changes  sequence number (8) -> app (32) | ID
 //	peers    node name -> cursor in that node's store (24)
 //
-// Each login has exactly one entry in changes. Updating a login moves its entry to the end of that bucket.
+// Each identity has exactly one entry in changes. Updating an identity moves its entry to the end of that bucket.
 var (
 	bucketMeta    = []byte("meta")
 	bucketLogins  = []byte("logins")
@@ -39,10 +39,10 @@ var (
 )
 
 const (
-	// sweepBatch is the number of logins that a sweep reads per transaction.
+	// sweepBatch is the number of identities that a sweep reads per transaction.
 	sweepBatch = 4096
 	// maxFileSize limits the file's size, excluding free pages. Nickname logins need no credentials, so without a limit any
-	// client could fill the disk. At the limit, the least recently changed logins are evicted.
+	// client could fill the disk. At the limit, the least recently changed identities are evicted.
 	maxFileSize = 4 << 30
 )
 
@@ -117,7 +117,7 @@ func (b *boltStorage) view(f func(*bbolt.Tx) error) (err error) {
 }
 
 // recoverCorrupt converts bbolt's panic on a corrupt file into an error, and renames the file. After a restart, the node
-// creates an empty store and copies the logins from its peers.
+// creates an empty store and copies the identities from its peers.
 func (b *boltStorage) recoverCorrupt(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
@@ -185,12 +185,12 @@ func (b *boltStorage) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.evictOldest(tx, 2*changed) // evicting twice as many logins as were written compensates for fragmented pages
+		return b.evictOldest(tx, 2*changed) // evicting twice as many identities as were written compensates for fragmented pages
 	})
 	return changed, err
 }
 
-// evictOldest removes up to count of the least recently changed logins if the file has reached its size limit.
+// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit.
 func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
 	free := int64(b.db.Stats().FreePageN) * int64(b.db.Info().PageSize)
 	if tx.Size()-free < b.maxSize {
@@ -301,7 +301,7 @@ func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed 
 	return removed, nil
 }
 
-// findExpired scans up to sweepBatch logins, starting at the given key. It returns the expired logins and the key at which
+// findExpired scans up to sweepBatch identities, starting at the given key. It returns the expired identities and the key at which
 // to continue. At the end of the bucket, next is nil.
 func findExpired(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()

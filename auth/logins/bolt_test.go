@@ -60,7 +60,7 @@ func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := os.Getpagesize()
-	for at := 2 * page; at < len(file); at += page { // zero the pages that contain logins
+	for at := 2 * page; at < len(file); at += page { // zero the pages that contain identities
 		if bytes.Contains(file[at:min(at+page, len(file))], []byte("user1")) {
 			clear(file[at : at+page])
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // Each store long-polls every other store for changes, and merges the responses. It keeps one cursor per peer. Cursors are
-// saved with the logins, so replication resumes after a restart. A store also serves the logins that it has imported, so a
-// login keeps spreading after its original node is gone.
+// saved with the identities, so replication resumes after a restart. A store also serves the identities that it has imported, so an
+// identity keeps spreading after its original node is gone.
 
 // Peer is the store of another node.
 type Peer struct {
@@ -28,7 +28,7 @@ const (
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
 	maxPeerName    = 128
-	// maxSavedCursors limits the number of peers with a saved cursor. After a restart, the store copies all logins again
+	// maxSavedCursors limits the number of peers with a saved cursor. After a restart, the store copies all identities again
 	// from any peer beyond this limit.
 	maxSavedCursors = 4096
 )
@@ -64,7 +64,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// nextChange returns a channel that is closed when the store next writes or imports a login.
+// nextChange returns a channel that is closed when the store next writes or imports an identity.
 func (s *Store) nextChange() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +84,7 @@ func (s *Store) notifyChange() {
 	}
 }
 
-// Follow copies logins from the stores of other nodes until ctx is done. The peers function returns the live peers, and a
+// Follow copies identities from the stores of other nodes until ctx is done. The peers function returns the live peers, and a
 // channel that is closed when that list changes. Follow runs one goroutine per peer, and waits for the goroutines before it
 // returns.
 func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{})) error {

@@ -2,7 +2,7 @@ package logins
 
 import "slices"
 
-// queue is a bounded set of logins that are not written yet.
+// queue is a bounded set of identities that are not written yet.
 type queue struct {
 	records map[key]record
 	byID    map[string][][32]byte // maps a user ID to its apps
@@ -14,7 +14,7 @@ func newQueue() queue {
 
 func (q *queue) empty() bool { return len(q.records) == 0 }
 
-// add queues r, replacing any queued login with the same key. It returns false if the queue is full.
+// add queues r, replacing any queued identity with the same key. It returns false if the queue is full.
 func (q *queue) add(r record) bool {
 	if _, ok := q.records[r.key]; !ok {
 		if len(q.records) >= maxQueue {
@@ -32,7 +32,7 @@ func (q *queue) appsWithUser(id string) [][32]byte {
 	return append([][32]byte(nil), apps[:min(2, len(apps))]...)
 }
 
-// peek returns up to n logins in unspecified order, and leaves them in the queue.
+// peek returns up to n identities in unspecified order, and leaves them in the queue.
 func (q *queue) peek(n int) []record {
 	out := make([]record, 0, min(n, len(q.records)))
 	for _, r := range q.records {

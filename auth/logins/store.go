@@ -1,7 +1,7 @@
 // Package logins stores the type, ID, name and last login time of each app's users. Anonymous users are never stored.
 //
-// Logins are queued and written in batches. Lookups also find queued logins. A login expires after [Config.Retention]. Each
-// node's store copies the logins of the other nodes, and keeps the newest record for each user.
+// Identities are queued and written in batches. Lookups also find queued identities. An identity expires after [Config.Retention]. Each
+// node's store copies the identities of the other nodes, and keeps the newest record for each user.
 //
 // The store rejects invalid IDs and corrupt batches. Its file must not be a symbolic link or be readable by other users.
 //
@@ -22,22 +22,22 @@ import (
 )
 
 const (
-	// DefaultRetention is how long a login is kept after it was last seen.
+	// DefaultRetention is how long an identity is kept after the user's last login.
 	DefaultRetention = 365 * 24 * time.Hour
 
-	maxQueue         = 1 << 16 // maximum number of logins waiting to be written
-	maxBatch         = 1 << 12 // maximum number of logins per transaction
+	maxQueue         = 1 << 16 // maximum number of identities waiting to be written
+	maxBatch         = 1 << 12 // maximum number of identities per transaction
 	flushDelay       = 50 * time.Millisecond
 	writeRetryDelay  = time.Second
 	sweepInterval    = time.Hour
-	lastSeenInterval = 24 * time.Hour // minimum interval between writes that change only a login's time
+	lastSeenInterval = 24 * time.Hour // minimum interval between writes that change only the login time
 
 	maxID, maxType, maxName = 255, 64, 1024
 )
 
 // Config configures a Store.
 type Config struct {
-	// Retention is how long a login is kept after it was last seen. The minimum is one hour, and the default is 365 days.
+	// Retention is how long an identity is kept after the user's last login. The minimum is one hour, and the default is 365 days.
 	Retention time.Duration
 	// Clock returns the current time. Required.
 	Clock func() time.Time
@@ -88,15 +88,15 @@ type storage interface {
 	close() error
 }
 
-// Store holds the logins of all apps. It is safe for concurrent use.
+// Store holds the identities of all apps. It is safe for concurrent use.
 type Store struct {
 	cfg     Config
 	storage storage
-	wake    chan struct{} // signals that logins are queued
+	wake    chan struct{} // signals that identities are queued
 
 	mu      sync.Mutex
-	queued  queue // logins that Run has yet to write
-	writing queue // logins that flush is currently writing
+	queued  queue // identities that Run has yet to write
+	writing queue // identities that flush is currently writing
 	closed  bool
 	changed chan struct{} // closed at the next change; nil without waiters
 
@@ -129,7 +129,7 @@ func Open(path string, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Put queues a login without blocking. It returns false if the login is invalid, the queue is full or the store is closed.
+// Put queues an identity without blocking. It returns false if the identity is invalid, the queue is full or the store is closed.
 func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
 	r := record{key: k, kind: id.Type, name: id.Name, lastSeen: s.cfg.Clock().UnixMilli()}
@@ -164,7 +164,7 @@ func keyOf(app, id string) (key, bool) {
 	return k, err == nil && n == len(k.app) && id != "" && len(id) <= maxID
 }
 
-// Get returns the login of an app's user.
+// Get returns the identity of an app's user.
 func (s *Store) Get(app, id string) (auth.Identity, bool) {
 	k, ok := keyOf(app, id)
 	if !ok {
@@ -190,7 +190,7 @@ func (s *Store) lookup(k key) (auth.Identity, bool) {
 	return r.identity(), true
 }
 
-// Find returns a user's login if the ID exists in exactly one app.
+// Find returns a user's identity if the ID exists in exactly one app.
 func (s *Store) Find(id string) (auth.Identity, bool) {
 	if id == "" || len(id) > maxID {
 		return auth.Identity{}, false
@@ -217,7 +217,7 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 // retentionCutoff returns the oldest last-seen time that is still retained, in Unix milliseconds.
 func (s *Store) retentionCutoff() int64 { return s.cfg.Clock().Add(-s.cfg.Retention).UnixMilli() }
 
-// Run writes queued logins and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
+// Run writes queued identities and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
 // returns early if the file is corrupt.
 func (s *Store) Run(ctx context.Context) error {
 	sweep := time.NewTicker(sweepInterval)
@@ -266,7 +266,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// flush writes the queued logins. If a write fails, the remaining logins are kept for the next flush. A login stays visible
+// flush writes the queued identities. If a write fails, the remaining identities are kept for the next flush. An identity stays visible
 // to lookups while it is being written.
 func (s *Store) flush() error {
 	for {

@@ -452,7 +452,7 @@ func TestExportImport(t *testing.T) {
 		if _, n := copyAll(from, to, next); n != 0 {
 			t.Errorf("replicated %d logins without a change", n)
 		}
-		// Export starts at the oldest login if the cursor comes from another store.
+		// Export starts at the oldest identity if the cursor comes from another store.
 		batch, _, err := from.Export(binary.BigEndian.AppendUint64(bytes.Repeat([]byte{9}, 16), 1<<40))
 		if err != nil || batch == nil {
 			t.Errorf("with another store's cursor: %d bytes, %v", len(batch), err)

@@ -41,7 +41,6 @@ type Host struct {
 	packets   map[uint16]*packetConn
 }
 
-// Name returns the host's name.
 func (h *Host) Name() string { return h.name }
 
 // Addr returns the host's IP address joined with a port.

@@ -68,7 +68,7 @@ func (k *Keys) currentKeyring() *keyring {
 	return k.ring
 }
 
-// Name returns the cluster's name.
+// Name returns the name of the cluster that the keys belong to.
 func (k *Keys) Name() string { return k.currentKeyring().name }
 
 // List describes all secrets in file order.

@@ -14,7 +14,7 @@ type echoCommand struct {
 	loadFlags
 	PerRoom positiveInt `default:"10" help:"Number of connections per room."`
 	Window  positiveInt `default:"${window}" help:"Number of messages in flight per connection. Ignored if --rate is set."`
-	Rate    float64     `placeholder:"N" help:"Messages per second per connection. Default: as many as --window allows."`
+	Rate    float64     `placeholder:"N" help:"Number of messages that each connection sends per second. Default: as many as --window allows."`
 	Peers   bool        `help:"Whether to also measure HAProxy and nginx, if they are installed."`
 	remoteFlags
 }

@@ -51,7 +51,7 @@ var defaults = kong.Vars{
 type commonFlags struct {
 	Binary  string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Against string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
-	Nodes   positiveInt `default:"${nodes}" help:"Number of nodes in the cluster to compare with a single node."`
+	Nodes   positiveInt `default:"${nodes}" help:"Cluster size to compare with the single-node baseline, or 1 to measure only the baseline."`
 	Disk    bool        `help:"Whether to store node data on disk instead of in memory."`
 	Conns   positiveInt `default:"${conns}" help:"Number of client connections."`
 	Rounds  positiveInt `default:"3" help:"Number of rounds per benchmark."`

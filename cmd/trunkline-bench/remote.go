@@ -13,10 +13,10 @@ import (
 
 // remoteFlags select a node that is already running.
 type remoteFlags struct {
-	Target string `placeholder:"URL" help:"Client URL of a running node to measure. Default: new local nodes."`
-	Admin  string `placeholder:"URL" help:"URL of the target's admin API, for reading CPU and memory usage."`
-	Tunnel string `placeholder:"HOST:PORT" help:"Address of the target's tunnel port. Default: port 7147 on the target's host."`
-	App    string `placeholder:"ID" help:"ID of an app with a running echo backend. Default: an app with a new local backend."`
+	Target string `placeholder:"URL" help:"Client URL of a running node to measure. If omitted, the benchmark starts local nodes."`
+	Admin  string `placeholder:"URL" help:"Admin API URL of the --target node, for reading CPU and memory usage."`
+	Tunnel string `placeholder:"HOST:PORT" help:"Tunnel address of the --target node. Default: port 7147 on that node's host."`
+	App    string `placeholder:"ID" help:"ID of an app that already has an echo backend on --target. If omitted, the benchmark starts a local backend."`
 	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. Default: the system's root CAs."`
 }
 

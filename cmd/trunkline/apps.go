@@ -37,8 +37,8 @@ type secretFlags struct {
 
 type appSettings struct {
 	Name       *string      `help:"Name of the app, usable in place of the app ID." placeholder:"NAME"`
-	MaxRooms   *int         `help:"Maximum number of rooms, or 0 for the node's default." placeholder:"N"`
-	MaxMessage *server.Size `help:"Maximum size of a client message, or 0 for the node's --max-message." placeholder:"SIZE"`
+	MaxRooms   *int         `help:"Maximum number of rooms in the app, or 0 for the default of 1,000,000." placeholder:"N"`
+	MaxMessage *server.Size `help:"Maximum size of a message from a client, or 0 for the node's --max-message." placeholder:"SIZE"`
 	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`
 	Login      string       `help:"JSON file that overrides the backends' login configuration, or 'none' to remove the override." placeholder:"FILE"`
 }

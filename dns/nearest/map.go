@@ -130,7 +130,7 @@ func (m *Map) record(n network, rtt time.Duration) {
 }
 
 // storeSample stores rtt in c, unless c has a recent sample that is at least as fast. It reports whether rtt was stored. If c has
-// used up its share of MaxNetworks, random networks are evicted to make room.
+// used up its share of MaxNetworks, random networks are evicted first.
 func (m *Map) storeSample(c *nodeSamples, n network, rtt uint16) bool {
 	hour := m.currentHour()
 	old, known := c.networks[n]

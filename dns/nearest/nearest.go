@@ -70,7 +70,7 @@ func (r *region) measuredRTT(n network, hour uint16) uint16 {
 }
 
 // blockMedian returns the median round trip from r to the networks in n's block, or unknownRTT if there are too few samples.
-// hasSamples reports whether the block has any samples at all.
+// hasSamples reports whether the block has any samples.
 func (r *region) blockMedian(n network, hour uint16) (rtt uint16, hasSamples bool) {
 	var buf [blockSize]uint16
 	list := buf[:0]

@@ -34,7 +34,7 @@ type Providers interface {
 	LookupAnonymous(id, separator string) (auth.Identity, bool)
 }
 
-// Logins stores user profiles. *logins.Store implements it.
+// Logins stores user identities. *logins.Store implements it.
 type Logins interface {
 	Put(app string, id auth.Identity) bool // false if the queue is full
 	Get(app, id string) (auth.Identity, bool)

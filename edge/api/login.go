@@ -104,18 +104,18 @@ func parseLoginBody(contentType string, body []byte) (loginBody, error) {
 	return in, nil
 }
 
-// profile is the public information about a user.
-type profile struct {
+// publicIdentity is the response to a user lookup.
+type publicIdentity struct {
 	Type string `json:"type"`
 	ID   string `json:"id"`
 	Name string `json:"name"`
 }
 
 func writeProfile(w http.ResponseWriter, id auth.Identity) {
-	writeJSON(w, http.StatusOK, profile{Type: id.Type, ID: id.ID, Name: id.Name})
+	writeJSON(w, http.StatusOK, publicIdentity{Type: id.Type, ID: id.ID, Name: id.Name})
 }
 
-// handleUser responds with a user's profile, and requires no token. A user ID that exists in several apps counts as not found.
+// handleUser responds with a user's identity, and requires no token. A user ID that exists in several apps counts as not found.
 func (a *API) handleUser(w http.ResponseWriter, r *http.Request) error {
 	id := r.PathValue("id")
 	if id == "" || len(id) > maxUserID {
@@ -132,7 +132,7 @@ func (a *API) handleUser(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// handleAppUser responds with the profile of one of the app's users. The request must carry the app's secret or a token for the
+// handleAppUser responds with the identity of one of the app's users. The request must carry the app's secret or a token for the
 // app.
 func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.appFromPath(r)

@@ -208,20 +208,20 @@ func TestUsers(t *testing.T) {
 	r.deps.Logins.Put(testApp.String(), auth.Identity{Type: "google", ID: "both", Name: "A", Email: "canary@example.org"})
 	r.deps.Logins.Put(otherApp.String(), auth.Identity{Type: "google", ID: "both", Name: "B"})
 
-	check := func(name, path string, want profile, header ...string) {
+	check := func(name, path string, want publicIdentity, header ...string) {
 		t.Helper()
 		w := r.do("GET", path, "", header...)
 		checkResponse(t, name, w, 200, "")
-		if got := decode[profile](t, w); got != want {
+		if got := decode[publicIdentity](t, w); got != want {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
 		if strings.Contains(w.Body.String(), "canary") {
 			t.Errorf("%s: the e-mail address is exposed", name)
 		}
 	}
-	nickProfile := profile{Type: "nickname", ID: nick.ID, Name: "Zoë"}
-	check("nickname", "/users/"+nick.ID, nickProfile)
-	check("anonymous", "/users/"+anon.ID, profile{Type: "anonymous", ID: anon.ID, Name: strings.ReplaceAll(anon.Name, ".", "-")})
+	nickIdentity := publicIdentity{Type: "nickname", ID: nick.ID, Name: "Zoë"}
+	check("nickname", "/users/"+nick.ID, nickIdentity)
+	check("anonymous", "/users/"+anon.ID, publicIdentity{Type: "anonymous", ID: anon.ID, Name: strings.ReplaceAll(anon.Name, ".", "-")})
 	for name, id := range map[string]string{
 		"two apps": "both", "unknown": "nosuch", "forged": anon.ID[:17] + "!", "odd": "%00%0a%1b", "slash": "a%2fb",
 	} {
@@ -231,11 +231,11 @@ func TestUsers(t *testing.T) {
 
 	perApp := "/" + testApp.String() + "/users/"
 	secret := []string{"Authorization", testSecret}
-	check("secret", perApp+nick.ID, nickProfile, secret...)
-	check("secret as a bearer", perApp+nick.ID, nickProfile, "Authorization", "Bearer "+testSecret)
-	check("token", perApp+nick.ID, nickProfile, "Authorization", r.token(testApp, "any"))
-	check("anonymous, the app's separator", perApp+anon.ID, profile{Type: "anonymous", ID: anon.ID, Name: anon.Name}, secret...)
-	check("known to two", perApp+"both", profile{Type: "google", ID: "both", Name: "A"}, secret...)
+	check("secret", perApp+nick.ID, nickIdentity, secret...)
+	check("secret as a bearer", perApp+nick.ID, nickIdentity, "Authorization", "Bearer "+testSecret)
+	check("token", perApp+nick.ID, nickIdentity, "Authorization", r.token(testApp, "any"))
+	check("anonymous, the app's separator", perApp+anon.ID, publicIdentity{Type: "anonymous", ID: anon.ID, Name: anon.Name}, secret...)
+	check("known to two", perApp+"both", publicIdentity{Type: "google", ID: "both", Name: "A"}, secret...)
 	checkResponse(t, "unknown", r.do("GET", perApp+"nosuch", "", secret...), 404, "user_not_found")
 	checkResponse(t, "long", r.do("GET", perApp+strings.Repeat("x", 256), "", secret...), 400, "bad_user_id")
 	checkResponse(t, "no app", r.do("GET", "/abc/users/both", "", secret...), 404, "app_not_found")

@@ -165,7 +165,7 @@ func (o *Owner) startMissingGraces() {
 	}
 }
 
-// Reconcile brings a backend's tunnel and rooms in line with the table. It returns false while a superseded tunnel is still
+// Reconcile updates a backend's tunnel and rooms to match the table. It returns false while a superseded tunnel is still
 // closing. The router calls Reconcile again when that tunnel has ended.
 func (o *Owner) Reconcile(id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)

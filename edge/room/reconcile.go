@@ -16,7 +16,7 @@ const (
 	maxBackoff = time.Second
 )
 
-// reconcile makes at most one change to bring the room in line with the table and the backend's tunnel. Callers repeat the
+// reconcile makes at most one change so that the room matches the table and the backend's tunnel. Callers repeat the
 // call until it returns false.
 //
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// A login must be replicated to the other nodes and survive their restarts.
+// A user identity must be replicated to the other nodes and survive their restarts.
 func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	w, app := startScenario(t), harness.NewApp("logins")
 	origin := w.randomNode()

@@ -129,7 +129,7 @@ func TestServerSDKFramesBeforeTheRegistration(t *testing.T) {
 	p.expectSkipping(t, "again", isChatter)
 }
 
-// Tokens, logins, rooms and backends survive a restart of the node.
+// Tokens, user identities, rooms and backends survive a restart of the node.
 func TestNodeRestartsUnderLiveClients(t *testing.T) {
 	t.Parallel()
 	t.Run("stopped", func(t *testing.T) { checkRestart(t, syscall.SIGTERM) })

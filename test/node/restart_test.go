@@ -30,7 +30,7 @@ func TestRoomsAnswerAfterADevelopmentNodeRestarts(t *testing.T) {
 	})
 }
 
-// A killed node restarts with its data directory. Apps, rooms, logins and tokens remain valid, and no room moves.
+// A killed node restarts with its data directory. Apps, rooms, user identities and tokens remain valid, and no room moves.
 func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		c, a := harness.NewServe(t, "--apps", "listed", "--grace", "3s", "--legacy-grace", "4s").Start(), harness.NewApp(kind)
@@ -45,7 +45,7 @@ func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 		token, user := a.Login(t, c, "Annabel")
 		waitLoginWritten(t, c, user)
 		_, next := a.Login(t, c, "Bob")
-		waitLoginWritten(t, c, next) // once the second login is on disk, the first must have been committed
+		waitLoginWritten(t, c, next) // once the second identity is on disk, the first must have been committed
 
 		c.Kill()
 		c.Start()

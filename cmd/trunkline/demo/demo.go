@@ -27,10 +27,10 @@ const (
 
 // Options holds the flags of `trunkline demo`.
 type Options struct {
-	Clients int           `default:"25" placeholder:"N" help:"Number of clients."`
-	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms."`
-	Rate    float64       `default:"20" placeholder:"N" help:"Number of messages per second per client."`
-	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time to run before the first failure."`
+	Clients int           `default:"25" placeholder:"N" help:"Total number of clients across all rooms."`
+	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms, from 1 to the number of clients."`
+	Rate    float64       `default:"20" placeholder:"N" help:"Number of messages that each client sends per second."`
+	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time to run before the first simulated failure."`
 	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to run after each recovery."`
 	Keep    bool          `help:"Whether to keep the cluster running after the demo ends."`
 }
