@@ -89,9 +89,11 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 			if got := <-got; !bytes.Equal(got, want) {
 				t.Errorf("the peer got %d of %d bytes, or other ones", len(got), len(want))
 			}
-			if used, _ := base.budget.Used(); used != 0 || w.backlog != nil || w.Queued() != 0 {
-				t.Errorf("%d bytes are used, %d queued", used, w.Queued())
-			}
+			// Over TLS, the peer can read the end of the stream before the last write has returned.
+			eventually(t, "the memory is free", func() bool {
+				used, _ := base.budget.Used()
+				return used == 0 && w.Queued() == 0 && w.backlog == nil
+			})
 		})
 	}
 }

@@ -32,6 +32,7 @@ func autoClient(t *testing.T, addr string) *Client {
 }
 
 func TestTheNearestRegionIsPreferred(t *testing.T) {
+	t.Parallel()
 	var hosts []string
 	list := func() string {
 		text := []string{`{"region":"gone","host":"127.0.0.1","port":1}`}
@@ -41,7 +42,7 @@ func TestTheNearestRegionIsPreferred(t *testing.T) {
 		}
 		return "[" + strings.Join(text, ",") + "]"
 	}
-	far, near := startRegion(t, 500*time.Millisecond, list), startRegion(t, 0, list)
+	far, near := startRegion(t, measureTimeout/3, list), startRegion(t, 0, list)
 	hosts = []string{far, near}
 	if got := autoClient(t, "ws://"+far).findNearest(t.Context(), "ws://"+far); got != "ws://"+near {
 		t.Errorf("a client at the far region prefers %q", got)

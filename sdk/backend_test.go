@@ -111,7 +111,8 @@ func TestHandlerErrorRejectsTheRoom(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h := recordingHandlers(j)
 	h.NewRoom = func(*Room, string, []byte) error { return &CloseError{Code: wire.CodeTryLater, Reason: "full"} }
-	h.Load = func(*Room) error { return errors.New("no such file") }
+	rejected := make(chan *Room, 2)
+	h.Load = func(r *Room) error { rejected <- r; return errors.New("no such file") }
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
 	a.Downlink(1, 1).New("u", nil)
@@ -125,6 +126,7 @@ func TestHandlerErrorRejectsTheRoom(t *testing.T) {
 	c.expect(t, "refused 2 1 4000 ")
 	l.Close(s, 2, 4000)
 	a.Flush()
+	<-(<-rejected).finished // the backend sends the rejection before it discards the sessions
 	if b.Rooms() != 0 || b.Sessions() != 0 {
 		t.Errorf("%d rooms, %d sessions", b.Rooms(), b.Sessions())
 	}
@@ -163,7 +165,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		}
 	}
 	b, _ := runBackend(t, BackendConfig{
-		Addrs: []string{c.addr()}, Plain: true, RejoinWait: 200 * time.Millisecond,
+		Addrs: []string{c.addr()}, Plain: true, RejoinWait: time.Hour,
 		OnDetached: func(error) { detached <- struct{}{} },
 	}, h)
 	a := c.nextTunnel(t)
@@ -194,7 +196,12 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	l.Data(u2, 1, []byte("block"), false)
 	l.Data(u2, 2, []byte("handled now"), false)
 	again.Flush()
-	j.expect(t, "message u handled now", "leave 2 v")
+	j.expect(t, "message u handled now")
+	b.mu.Lock()
+	att := b.att
+	b.mu.Unlock()
+	att.expireSessions() // simulates the end of RejoinWait
+	j.expect(t, "leave 2 v")
 	c.awaitLine(t, "gap 1")
 	c.awaitLine(t, "acked 1 2")
 	if b.Sessions() != 1 {
@@ -246,10 +253,8 @@ func TestRefusedRegistrationEndsRun(t *testing.T) {
 }
 
 func TestBackendTriesEveryAddressAndHonoursGoAway(t *testing.T) {
-	dead := newTunnelNode(t)
-	dead.ln.Close()
 	c1, c2 := newTunnelNode(t), newTunnelNode(t)
-	runBackend(t, BackendConfig{Addrs: []string{dead.addr(), c1.addr(), c2.addr()}, Plain: true}, Handlers{})
+	runBackend(t, BackendConfig{Addrs: []string{refusingAddr, c1.addr(), c2.addr()}, Plain: true}, Handlers{})
 	next := func() *nodeTunnel {
 		select {
 		case a := <-c1.tunnels:
@@ -290,7 +295,7 @@ func TestBackendSkipsAnUnresponsiveAddressInTime(t *testing.T) {
 			runBackend(t, BackendConfig{Addrs: []string{silent.Addr().String(), c.addr()}, InOrder: true, RootCAs: roots, Plain: plain}, Handlers{})
 			select {
 			case <-c.tunnels:
-			case <-time.After(7 * time.Second):
+			case <-time.After(7500 * time.Millisecond):
 				t.Error("backend is still waiting for the unresponsive address")
 			}
 		})

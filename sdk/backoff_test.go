@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -94,12 +93,7 @@ func TestFirstAddressIsRandomByDefault(t *testing.T) {
 
 // When an address refuses the connection, the client tries the next address immediately.
 func TestClientSkipsRefusedAddresses(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	refuses := "tcp://" + l.Addr().String()
+	refuses := "tcp://" + refusingAddr
 	a, b, j := newFakeNode(t, true), newFakeNode(t, false), newEventLog()
 	runClient(t, j, ClientConfig{Addrs: []string{a.addr(), refuses, refuses, b.addr()}, InOrder: true})
 	peer := a.nextClient(t)

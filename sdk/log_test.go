@@ -62,11 +62,6 @@ func TestBackendLogsToTheDefaultLogger(t *testing.T) {
 }
 
 func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
 	server, _ := newTestTLS(t)
 	plain, secure := newTunnelNode(t), newSecureTunnelNode(t, server)
 	for _, c := range []struct {
@@ -74,7 +69,7 @@ func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
 		plain      bool
 		want       string
 	}{
-		{"nothing listens", closed.Addr().String(), true, "connection refused"},
+		{"nothing listens", refusingAddr, true, "connection refused"},
 		{"TLS to a plain port", plain.addr(), false, "Plain: true"},
 		{"plain to a TLS port", secure.addr(), true, "Plain"},
 		{"unknown certificate", secure.addr(), false, "SSL_CERT_FILE"},

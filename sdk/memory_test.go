@@ -43,9 +43,16 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 	a.Flush()
 	j.await(t, 2)
 	r := b.findRoom(2, 1)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if n := cap(r.inbox) + cap(r.spareInbox); n > 4*backlogThreshold {
-		t.Errorf("the room has memory for %d events", n)
+	for range 2 { // the room alternates between two buffers
+		err := r.Do(func() { // only the room's worker may read spareInbox
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			if n := cap(r.inbox) + cap(r.spareInbox); n > 4*backlogThreshold {
+				t.Errorf("the room has memory for %d events", n)
+			}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }

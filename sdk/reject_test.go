@@ -35,7 +35,10 @@ func TestRefusedClientsAreForgotten(t *testing.T) {
 		a.Flush()
 		l.End()
 	}
-	a.Close("test") // the backend processes the earlier frames first
+	if err := a.Probe(t.Context()); err != nil { // waits until the backend has read all frames
+		t.Fatal(err)
+	}
+	a.Close("test")
 	<-detached
 	if n := len(att.inputs); n > 0 {
 		t.Errorf("%d of 100 clients are left", n)

@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -142,7 +143,10 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	c := newTunnelNode(t)
 	c.heartbeatInterval.Store(int64(500 * time.Millisecond))
 	rooms, detached := make(chan *Room, 4), make(chan struct{}, 4)
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, OnDetached: func(error) { detached <- struct{}{} }}, Handlers{
+	outage, endOutage := context.WithCancel(t.Context())
+	defer endOutage()
+	stayDetached := func(error) { detached <- struct{}{}; <-outage.Done() }
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, OnDetached: stayDetached}, Handlers{
 		Load: func(r *Room) error { rooms <- r; return nil },
 	})
 	a := c.nextTunnel(t)
@@ -175,6 +179,7 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 			t.Errorf("send returned %v", err)
 		}
 	}
+	endOutage()
 	open(c.nextTunnel(t))
 	for _, gap := range []string{"gap 3", "gap 4", "gap 5"} {
 		c.awaitLine(t, gap)

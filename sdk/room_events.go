@@ -305,9 +305,9 @@ func (r *Room) sendAcks() {
 	r.mu.Lock()
 	for i, s := range r.pendingAcks {
 		if s.unacked = false; s.att == r.att && r.att != nil && !s.left {
+			s.lastAcked.Store(s.lastHandled) // store first, so that a duplicate never gets an older acknowledgement
 			r.up.Ack(s.channel, s.lastHandled)
 			r.att.scheduleFlush()
-			s.lastAcked.Store(s.lastHandled)
 		}
 		r.pendingAcks[i] = nil
 	}

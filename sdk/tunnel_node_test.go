@@ -23,6 +23,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // testTimeout limits every wait for an expected event.
 const testTimeout = 20 * time.Second
 
+// refusingAddr refuses connections. The kernel never assigns this port to the listener of another test.
+const refusingAddr = "127.0.0.1:1"
+
 // eventLog records events as lines of text that tests can wait for.
 type eventLog struct {
 	mu      sync.Mutex

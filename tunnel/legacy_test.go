@@ -123,14 +123,17 @@ func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 	}
 }
 
-// fillSocket sends messages for one room until atLeast bytes are queued.
-func fillSocket(t *testing.T, tun Tunnel, l Downlink, s *Session, atLeast int) {
+// fillSocket sends messages for one room, so that atLeast bytes stay queued until the backend reads. It counts the sent bytes,
+// because Queued includes bytes that the kernel may still accept.
+func fillSocket(t *testing.T, tun Tunnel, backend *net.TCPConn, l Downlink, s *Session, atLeast int) {
 	t.Helper()
+	const socketBuffer = 256 << 10
+	const maxInKernel = 8 * socketBuffer // Linux doubles both buffers and may overfill them
+	if err := errors.Join(tun.(*legacy).tcpConn().SetWriteBuffer(socketBuffer), backend.SetReadBuffer(socketBuffer)); err != nil {
+		t.Fatal(err)
+	}
 	chunk := make([]byte, 64<<10)
-	for i := 0; tun.Queued() < atLeast; i++ {
-		if i > 1000 {
-			t.Fatal("the kernel takes everything")
-		}
+	for sent := 0; sent < atLeast+maxInKernel; sent += len(chunk) {
 		l.Data(s, 0, chunk, false)
 		tun.Flush()
 	}
@@ -143,7 +146,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	if loud.Admit(1000) != nil {
 		t.Fatal("an idle tunnel does not admit")
 	}
-	fillSocket(t, tun, loud, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
+	fillSocket(t, tun, theirs, loud, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
 	wait := loud.Admit(1000)
 	if wait == nil {
 		t.Fatal("the room that filled the queue is admitted")
@@ -151,7 +154,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	if quiet.Admit(1000) != nil {
 		t.Error("another room has to wait too")
 	}
-	fillSocket(t, tun, loud, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
+	fillSocket(t, tun, theirs, loud, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
 	all := quiet.Admit(1000)
 	if all == nil {
 		t.Fatal("a full tunnel admits")
@@ -181,7 +184,7 @@ func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
 	if l.Admit(cfg.MaxMessage) != nil {
 		t.Error("an idle tunnel does not admit it")
 	}
-	fillSocket(t, tun, l, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
+	fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
 	wait := l.Admit(cfg.MaxMessage)
 	if wait == nil {
 		t.Fatal("a full tunnel admits it")
@@ -201,7 +204,7 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, run := legacyTunnel(t, cfg)
 	l := tun.Downlink(1, 1)
-	fillSocket(t, tun, l, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
+	fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
 	wait := l.Admit(1)
 	theirs.SetLinger(0)
 	theirs.Close()
@@ -227,7 +230,7 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	fillSocket(t, tun, tun.Downlink(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
+	fillSocket(t, tun, theirs, tun.Downlink(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
 	if reason := run.awaitReason(t); reason != ReasonStalled {
 		t.Fatal(reason)
 	}

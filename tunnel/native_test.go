@@ -157,7 +157,9 @@ func (m *mux) creditOf(room wire.RoomID) int {
 // returns the channel from Admit. l must be the Downlink of room 1.
 func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 	for {
-		if wait = l.Admit(n); wait == nil || p.nearMux.creditOf(1) < cost {
+		// Read the credit first. While credit remains, the queue can shrink and close the channel from Admit.
+		exhausted := p.nearMux.creditOf(1) < cost
+		if wait = l.Admit(n); wait == nil || exhausted {
 			return wait
 		}
 		p.near.Flush()
