@@ -122,7 +122,7 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 	} {
 		for transport, connect := range transports {
 			t.Run(name+"/"+transport, func(t *testing.T) {
-				w := newFixture(t, func(cfg *Config, d *Deps, r *fakeRouter) {
+				w := newFixture(t, withLongLinger, func(cfg *Config, d *Deps, r *fakeRouter) {
 					if c.set != nil {
 						c.set(cfg, d, r)
 					}

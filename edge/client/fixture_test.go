@@ -500,6 +500,9 @@ func (w *fixture) joinD(headers ...string) (*wsConn, *fakeSession) {
 	return c, w.awaitSession()
 }
 
+// withLongLinger keeps a closing connection open until the client has closed its end.
+func withLongLinger(c *Config, _ *Deps, _ *fakeRouter) { c.Linger = testTimeout }
+
 func withTLS(cert tls.Certificate) option {
 	return func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}

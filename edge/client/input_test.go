@@ -257,7 +257,7 @@ func TestStalledClientIsCut(t *testing.T) {
 }
 
 func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
-	w := newFixture(t)
+	w := newMemoryFixture(t) // a socket buffer could grow and drain the queue
 	c, s := w.joinD()
 	n := 0
 	for ; s.out.Queued() < 2*unreliableDropThreshold; n++ {

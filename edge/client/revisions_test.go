@@ -134,7 +134,7 @@ func TestRevisionE(t *testing.T) {
 }
 
 func TestRefusedHandshakesHaveCodesAndReasons(t *testing.T) {
-	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
+	w := newFixture(t, withLongLinger, func(_ *Config, d *Deps, _ *fakeRouter) {
 		policy := d.Policy
 		d.Policy = func(app wire.AppID) (bool, int) {
 			_, limit := policy(app)

@@ -26,7 +26,8 @@ type network struct {
 	conns       []net.Conn // the dialing ends
 	partitioned bool
 
-	tlsConfig *tls.Config // if set, the nodes use TLS over a pipe.Conn
+	tlsConfig *tls.Config      // if set, the nodes use TLS over a pipe.Conn
+	now       func() time.Time // if set, the clock of the nodes
 }
 
 type node struct {
@@ -62,7 +63,7 @@ func (w *network) newNode(self wire.LeaseID, change func(*Config), deps Deps) *n
 		change(&cfg)
 	}
 	n := &node{incoming: make(chan *stream, 16)}
-	deps.Self = self
+	deps.Self, deps.Now = self, w.now
 	deps.Dial = func(ctx context.Context, to wire.LeaseID) (net.Conn, error) { return w.dial(ctx, self, to) }
 	var err error
 	if n.Links, err = New(cfg, deps); err != nil {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -146,7 +147,8 @@ func mustRead(t *testing.T, s *stream, want string) {
 
 // A stopping node sends its queued bytes and then the end of the stream.
 func TestShutdownSendsQueuedBytes(t *testing.T) {
-	_, b, out, in := connectedPair(t, newNetwork(t), nil)
+	// A delayed acknowledgement to the stopped node could fail, and drop the connection before the test has read the end.
+	_, b, out, in := connectedPair(t, newNetwork(t), func(c *Config) { c.AckDelay = time.Hour })
 	mustWrite(t, out, "hello")
 	mustRead(t, in, "hello")
 	mustWrite(t, in, "good")
@@ -374,14 +376,15 @@ func TestBadHellosAreRefused(t *testing.T) {
 // An accepted stream expires if its dialer never reconnects.
 func TestOrphanedStreamsEnd(t *testing.T) {
 	w := newNetwork(t)
-	_, _, _, in := connectedPair(t, w, func(c *Config) {
-		c.Heartbeat, c.Silence, c.Orphan = 5*time.Millisecond, time.Second, 20*time.Millisecond
-	})
+	var elapsed atomic.Int64
+	w.now = func() time.Time { return time.Unix(0, elapsed.Load()) }
+	_, b, _, in := connectedPair(t, w, func(c *Config) { c.Heartbeat = 5 * time.Millisecond })
 	w.mu.Lock()
 	w.partitioned = true
 	w.mu.Unlock()
 	c := in.currentConn()
 	in.dropConn(c, io.EOF)
+	elapsed.Add(int64(b.cfg.Orphan + time.Second))
 	if _, err := in.Read(make([]byte, 1)); !errors.Is(err, ErrLost) {
 		t.Errorf("it ended with %v", err)
 	}

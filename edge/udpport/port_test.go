@@ -23,7 +23,6 @@ func TestStreamAndDatagramsGoBothWays(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustEcho(t, s, "hello")
-		mustEcho(t, s, strings.Repeat("long ", 100_000))
 		got := make(chan []byte, 1)
 		s.OnDatagram(func(b []byte) { got <- bytes.Clone(b) })
 		sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
@@ -36,7 +35,8 @@ func TestStreamAndDatagramsGoBothWays(t *testing.T) {
 		case <-time.After(testTimeout):
 			t.Error("no datagram came back")
 		}
-
+		// The long message comes last, because its packets can fill a receive queue, which would then drop the datagram.
+		mustEcho(t, s, strings.Repeat("long ", 100_000))
 	}
 }
 
