@@ -194,7 +194,7 @@ func (n *Node) checkAddress(node, addr string) error {
 		switch {
 		case !known || silence >= 2*n.times().Renew:
 		case lease.Node != node && n.addrOf(lease.Node) == addr:
-			return fmt.Errorf("%s is already the address of node %s: give one of them another address", addr, lease.Node)
+			return fmt.Errorf("%s is already the address of node %s: give each node its own address", addr, lease.Node)
 		case lease.Node == node && lease.NodeAddr != addr && node != n.cfg.NodeID:
 			return duplicateError(node, lease.NodeAddr)
 		}

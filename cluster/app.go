@@ -92,7 +92,7 @@ func retryIfStale(compareAndSet func() error) error {
 func checkSettings(s *placement.AppSettings) error {
 	switch {
 	case len(s.Name) > placement.MaxName:
-		return fmt.Errorf("app name must have at most %d bytes, got %d", placement.MaxName, len(s.Name))
+		return fmt.Errorf("app name must be at most %d bytes, got %d", placement.MaxName, len(s.Name))
 	case s.URLTokens > placement.Off:
 		return fmt.Errorf("invalid URLTokens setting %d: want on, off or default", s.URLTokens)
 	}

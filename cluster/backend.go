@@ -51,9 +51,9 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 func checkRegistration(r *placement.RegisterRequest) error {
 	switch {
 	case r.BackendName == "" || len(r.BackendName) > placement.MaxBackendName:
-		return fmt.Errorf("backend name must have 1 to %d bytes, got %d", placement.MaxBackendName, len(r.BackendName))
+		return fmt.Errorf("backend name must be 1 to %d bytes, got %d", placement.MaxBackendName, len(r.BackendName))
 	case len(r.Region) > placement.MaxRegion:
-		return fmt.Errorf("region must have at most %d bytes, got %d", placement.MaxRegion, len(r.Region))
+		return fmt.Errorf("region must be at most %d bytes, got %d", placement.MaxRegion, len(r.Region))
 	case r.Native && r.Incarnation == [16]byte{}:
 		return errors.New("field Incarnation is required for a native backend")
 	case !r.Native && r.Incarnation != [16]byte{}:
@@ -64,7 +64,7 @@ func checkRegistration(r *placement.RegisterRequest) error {
 
 func checkLogin(login json.RawMessage) error {
 	if len(login) > placement.MaxLogin {
-		return fmt.Errorf("login configuration must have at most %d bytes, got %d", placement.MaxLogin, len(login))
+		return fmt.Errorf("login configuration must be at most %d bytes, got %d", placement.MaxLogin, len(login))
 	}
 	if login = bytes.TrimSpace(login); len(login) > 0 && (login[0] != '{' || !json.Valid(login)) {
 		return errors.New("login configuration must be a JSON object")

@@ -100,7 +100,7 @@ func oldVersionLeavesNewerDataAlone(t *testing.T, snapshotBytes int64) {
 	register(t, n, "a")
 	room := create(t, n).Room
 	c.WaitUntil("there is a snapshot", func() bool { return snapshotBytes == 0 || n.HasRaftFile("snapshots/*[0-9]/state.bin") })
-	if err := start(n, oldLevel).WaitExit(); !errors.Is(err, placement.ErrLevel) || strings.Contains(err.Error(), "checksum") {
+	if err := start(n, oldLevel).WaitExit(); !errors.Is(err, placement.ErrLevel) || strings.Contains(err.Error(), "corrupt") {
 		t.Errorf("the node ended with: %v", err)
 	}
 	if _, err := cluster.Recover(cluster.RecoverConfig{DataDir: n.Dir, Apply: true}); !errors.Is(err, placement.ErrLevel) {

@@ -168,7 +168,7 @@ func (n *Node) openReplica() error {
 	case !errors.Is(err, consensus.ErrCorrupt) && !errors.Is(err, errReplicaMissing):
 		return err
 	case s.OnlyVoter || len(s.Peers) == 0 && len(n.cfg.Join) == 0:
-		return fmt.Errorf("load %s: %w: run `trunkline snapshot restore`, recover another node that has the table, "+
+		return fmt.Errorf("load %s: %w; run `trunkline snapshot restore`, recover another node that has the table, "+
 			"or start with an empty data directory", dir, err)
 	}
 	// The replica may have forgotten a vote, so its server ID must not be used again.

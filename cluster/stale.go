@@ -45,7 +45,7 @@ func (n *Node) compareCluster(addr string, other clusterInfo) error {
 			"and start the other with an empty data directory and --join", "address", addr, "generation", own.Generation)
 		return errors.New("the peer and this node were recovered separately: start one of them with an empty data directory and --join")
 	}
-	return fmt.Errorf("peer is in the outdated generation %d: it has not rejoined since the cluster was recovered", other.Generation)
+	return fmt.Errorf("peer is still in generation %d and must rejoin the recovered cluster", other.Generation)
 }
 
 // logPosition identifies the last entry of a Raft log.

@@ -45,7 +45,7 @@ func (l *Locations) Reload() error {
 			return err
 		}
 		if readers[i], err = maxminddb.OpenBytes(b); err != nil {
-			return fmt.Errorf("parse location database %s (expected a MaxMind .mmdb file): %w", path, err)
+			return fmt.Errorf("parse location database %s: %w; use a MaxMind .mmdb file", path, err)
 		}
 		if !hasCoordinates(readers[i]) {
 			return fmt.Errorf("load %s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)

@@ -90,7 +90,7 @@ func MakePrivateDir(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is not a directory (links are not followed); use the path of a real directory", path)
+		return fmt.Errorf("%s is a file or a symbolic link; use the path of a directory", path)
 	case !IsPrivate(info.Mode()):
 		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod -R go= %s`", path, info.Mode().Perm(), path)
 	}

@@ -12,15 +12,15 @@ import (
 const MaxLevel = 1
 
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
-var ErrLevel = errors.New("this version of trunkline is too old")
+var ErrLevel = errors.New("this version of Trunkline is too old")
 
 // CheckLevel returns an error that wraps ErrLevel if level exceeds the highest level that the caller supports.
 func CheckLevel(level, known uint16) error {
 	if level <= known {
 		return nil
 	}
-	return fmt.Errorf("%w: the cluster has feature level %d, and this version supports level %d; "+
-		"install a newer version, or see docs/operations/upgrade.md", ErrLevel, level, known)
+	return fmt.Errorf("%w: cluster is at feature level %d, but this version supports at most %d; "+
+		"install a newer version (see docs/operations/upgrade.md)", ErrLevel, level, known)
 }
 
 // Level returns the table's feature level, which starts at 1 and never decreases.

@@ -12,7 +12,7 @@ import (
 
 // These errors are returned by proposals to change the table.
 var (
-	ErrNoBackend    = errors.New("no backend of the app accepts new rooms")
+	ErrNoBackend    = errors.New("the app has no backend that accepts new rooms")
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
 	ErrStale        = errors.New("proposal is stale: the room's row or backend has changed")
 	ErrHeld         = errors.New("backend is already attached")

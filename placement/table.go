@@ -234,7 +234,7 @@ const entryVersion = 2
 
 // ErrEntry is returned by Apply for an entry that this version cannot decode. The caller must stop, because skipping the
 // entry would make replicas diverge.
-var ErrEntry = errors.New("invalid log entry")
+var ErrEntry = errors.New("log entry rejected")
 
 // newCommand returns an empty command of kind k, or nil if the kind is unknown.
 func newCommand(k Kind) Command {

@@ -145,13 +145,13 @@ func (b *Backend) addConfigHint(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &code) && code.Code == wire.CodeUnknownApp:
-		return fmt.Errorf("no app has this secret (create one with 'trunkline apps create'): %w", err)
+		return fmt.Errorf("no app has this secret: %w; check BackendConfig.Secret, or create an app with 'trunkline apps create'", err)
 	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &dial) && dial.Op == "dial",
 		errors.Is(err, context.DeadlineExceeded):
 	case b.tlsConfig != nil && (errors.As(err, &record) || errors.Is(err, io.EOF)):
-		return fmt.Errorf("this port does not use TLS (set Plain: true for plain TCP): %w", err)
+		return fmt.Errorf("open tunnel with TLS: %w; check the port (default 7147), or set Plain: true to use plain TCP", err)
 	case b.tlsConfig == nil:
-		return fmt.Errorf("this port does not accept plain tunnels (the default port is 7147; for TLS, do not set Plain): %w", err)
+		return fmt.Errorf("open tunnel without TLS: %w; check the port (default 7147), or unset Plain to use TLS", err)
 	}
 	return addCertHint(err)
 }

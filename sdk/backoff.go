@@ -87,17 +87,17 @@ func (b *backoff) applyPolicy(r wire.Reconnect) {
 // addCertHint adds a hint to err if an unknown CA signed the node's certificate.
 func addCertHint(err error) error {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		return fmt.Errorf("the node's certificate is not trusted (for 'trunkline dev', set RootCAs or SSL_CERT_FILE to the CA file that it prints): %w", err)
+		return fmt.Errorf("%w; add the node's CA to RootCAs or SSL_CERT_FILE ('trunkline dev' prints the path of its CA file)", err)
 	}
 	return err
 }
 
 var portHints = map[string]string{
-	"ws":   "WebSockets without TLS on this port (the default port is 443, for 'trunkline dev' 8080; for TLS, use wss://)",
-	"wss":  "WebSockets with TLS on this port (the default port is 443, for 'trunkline dev' 8080; without TLS, use ws://)",
-	"quic": "QUIC clients on this UDP port (the default port is 443, for 'trunkline dev' 8080)",
-	"tcp":  "TCP clients without TLS on this port (the default port is 7148; for TLS, use tls://)",
-	"tls":  "TCP clients with TLS on this port (the default port is 7148; without TLS, use tcp://)",
+	"ws":   "check the port (default 443, or 8080 for 'trunkline dev'), or use wss:// for TLS",
+	"wss":  "check the port (default 443, or 8080 for 'trunkline dev'), or use ws:// for plain WebSockets",
+	"quic": "check the UDP port (default 443, or 8080 for 'trunkline dev')",
+	"tcp":  "check the port (default 7148), or use tls:// for TLS",
+	"tls":  "check the port (default 7148), or use tcp:// for plain TCP",
 }
 
 // addPortHint adds a hint to a connection error that is probably caused by a wrong port.
@@ -118,7 +118,7 @@ func addPortHint(addr string, err error) error {
 		return err
 	}
 	scheme, _, _ := strings.Cut(addr, ":")
-	return fmt.Errorf("no node accepts %s: %w", portHints[scheme], err)
+	return fmt.Errorf("%w; %s", err, portHints[scheme])
 }
 
 // failureLogInterval is the minimum time between two logged failures of one address.

@@ -124,7 +124,7 @@ func TestNoPortHintAfterAWebSocketUpgrade(t *testing.T) {
 		failed <- err
 	}()
 	node.nextClient(t).nc.Close()
-	if err := <-failed; err == nil || strings.Contains(err.Error(), "no node accepts") {
+	if err := <-failed; err == nil || strings.Contains(err.Error(), "; check the ") {
 		t.Errorf("got %v, want an error without a port hint", err)
 	}
 }

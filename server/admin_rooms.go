@@ -88,7 +88,7 @@ func parseRoomPage(query url.Values) (p roomPage, err error) {
 		p.room, err = wire.ParseRoomID(room)
 	}
 	if err != nil {
-		return p, admin.BadRequest.Errorf("invalid after parameter (use the next field of the previous page): %v", err)
+		return p, admin.BadRequest.Errorf("invalid after parameter: %v; use the next field of the previous page", err)
 	}
 	return p, nil
 }

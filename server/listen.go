@@ -102,11 +102,11 @@ func (l listenFlag) wrapBindError(host, port string, err error) error {
 	where := net.JoinHostPort(host, port)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("port %s is in use (stop the other program or change %s): %w", port, l.flag, err)
+		return fmt.Errorf("port %s is in use: %w; stop the program that uses it, or change %s", port, err, l.flag)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("port %s requires privileges (grant CAP_NET_BIND_SERVICE or set %s to a port above 1023): %w", port, l.flag, err)
+		return fmt.Errorf("port %s requires privileges: %w; grant CAP_NET_BIND_SERVICE, or set %s to a port above 1023", port, err, l.flag)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("this machine does not have the address %s (check %s and --bind-addr): %w", host, l.flag, err)
+		return fmt.Errorf("this machine does not have the address %s: %w; check %s and --bind-addr", host, err, l.flag)
 	}
 	return fmt.Errorf("listen on %s (%s): %w", where, l.flag, err)
 }

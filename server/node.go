@@ -38,7 +38,7 @@ const (
 var (
 	errStarting = errors.New("the node is starting")
 	errDraining = errors.New("the node is stopping")
-	errNoLease  = errors.New("the node has no lease because it cannot reach the leader")
+	errNoLease  = errors.New("the node has no lease; check that it can reach the leader")
 )
 
 // node holds the components of a running node, from binding its ports to shutdown. Each in-process restart creates a new

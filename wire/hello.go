@@ -30,7 +30,7 @@ type Hello struct {
 
 var (
 	// ErrMagic means that the peer uses another protocol.
-	ErrMagic = errors.New("peer does not use the native protocol: connection does not begin with TRK1")
+	ErrMagic = errors.New("invalid native protocol handshake: connection must begin with TRK1")
 	// ErrVersion means that two version ranges do not overlap.
 	ErrVersion = errors.New("no common protocol version: upgrade the SDK or the node")
 )

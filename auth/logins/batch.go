@@ -24,7 +24,7 @@ const (
 
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errBatch   = errors.New("invalid login batch")
+	errBatch   = errors.New("invalid login replication message")
 )
 
 // Export returns up to 700 identities written after cursor, oldest first, and the next cursor. If cursor is nil or comes from

@@ -40,7 +40,7 @@ var ErrPeerJoining = errors.New("peer is still joining the cluster")
 // 10 s for a change.
 func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 0 && len(request) != cursorLength {
-		return nil, fmt.Errorf("serve login poll: invalid cursor length %d: %w", len(request), errBatch)
+		return nil, fmt.Errorf("serve login poll: %w: cursor has %d bytes, want 0 or %d", errBatch, len(request), cursorLength)
 	}
 	timer := time.NewTimer(pollWait)
 	defer timer.Stop()

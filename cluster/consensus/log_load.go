@@ -33,7 +33,7 @@ func (s *logStore) load() error {
 		}
 		first, err := strconv.ParseUint(digits, 16, 64)
 		if err != nil {
-			return fmt.Errorf("invalid log segment name %q (move this file out of the data directory): %w", e.Name(), err)
+			return fmt.Errorf("invalid log segment name %q: %w; move this file out of the data directory", e.Name(), err)
 		}
 		path := filepath.Join(s.dir, e.Name())
 		f, err := s.open(path, segmentSize)
@@ -73,7 +73,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		s.indexBatch(seg, at, next.first, next.sizes)
 		at += next.size
 		if end := at - next.padding; nonzeroEnd(b[:min(at, len(b))], end) != end { // no checksum covers the padding
-			return fmt.Errorf("verify batch padding: %w at byte %d", ErrCorrupt, end)
+			return fmt.Errorf("%w: batch padding starting at byte %d is nonzero", ErrCorrupt, end)
 		}
 	}
 	seg.used = int64(at)

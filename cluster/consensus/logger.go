@@ -16,7 +16,7 @@ import (
 
 // ErrPeerJoining is returned by Config.Dial while the peer is still joining the cluster. The replica retries the dial
 // without logging a warning.
-var ErrPeerJoining = errors.New("peer is still joining")
+var ErrPeerJoining = errors.New("peer is still joining the cluster")
 
 // newRaftLogger forwards raft's log to slog. It rate-limits warnings and errors, and logs everything else at debug level.
 func newRaftLogger(log *slog.Logger) hclog.Logger {

@@ -41,7 +41,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ErrCorrupt means that synced data is damaged. The replica must discard its files and fetch the table from its peers.
-var ErrCorrupt = errors.New("checksum mismatch")
+var ErrCorrupt = errors.New("corrupt data")
 
 // File is a log segment or the vote file. Tests substitute slow or failing files.
 type File interface {

@@ -17,7 +17,7 @@ var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give
 
 // ErrInvitesUnavailable means that the dialed node cannot verify invites, because its table may be stale. The node sends
 // this error instead of ErrNoSharedSecret, even to unauthenticated dialers.
-var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common, and invites cannot be checked until the peer has rejoined its cluster")
+var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common; the peer must rejoin its cluster before it can verify invites")
 
 // ErrJoining means that the dialed node has not received its join response yet. This is routine, because members can learn
 // of a new node before that response arrives. The rejection is sent even to unauthenticated dialers, and an attacker can

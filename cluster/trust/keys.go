@@ -225,7 +225,7 @@ func (k *Keys) writeFile(old, next *keyring) error {
 	}
 	for _, s := range onDisk.secrets {
 		if old.index(s.ID()) < 0 && next.index(s.ID()) < 0 {
-			return fmt.Errorf("key file %s was changed by hand and has the unknown secret %s: restart the node to load it", k.path, s.ID())
+			return fmt.Errorf("key file %s has a new secret %s; restart the node to load it", k.path, s.ID())
 		}
 	}
 	if string(onDisk.encode()) == string(text) {

@@ -213,7 +213,7 @@ func TestKeyFileChangedByHandIsKept(t *testing.T) {
 	if err := osfile.WritePrivate(path, byHand.encode()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := k.Add(fixedSecret(101)); err == nil || !strings.Contains(err.Error(), "by hand") {
+	if _, err := k.Add(fixedSecret(101)); err == nil || !strings.Contains(err.Error(), "has a new secret") {
 		t.Errorf("written over: %v", err)
 	}
 	if len(k.List()) != 1 {

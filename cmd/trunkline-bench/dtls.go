@@ -39,7 +39,7 @@ func (t *target) dialDTLS(ctx context.Context) (net.Conn, error) {
 	}
 	if err := nc.HandshakeContext(ctx); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("DTLS handshake failed: %w", err)
+		return nil, fmt.Errorf("DTLS handshake: %w", err)
 	}
 	return &dtlsConn{Conn: nc, in: make([]byte, minBuffer)}, nil
 }

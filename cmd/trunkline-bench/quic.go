@@ -48,7 +48,7 @@ func (t *target) connectQUIC(ctx context.Context, protocol string) (*quic.Conn, 
 	cfg.NextProtos = []string{protocol}
 	conn, err := quic.DialAddr(ctx, t.clientAddr, cfg, &quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true})
 	if err != nil {
-		return nil, fmt.Errorf("QUIC handshake failed: %w", err)
+		return nil, fmt.Errorf("QUIC handshake: %w", err)
 	}
 	return conn, nil
 }

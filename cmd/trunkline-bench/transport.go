@@ -110,7 +110,7 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 	tc := tls.Client(nc, t.tls)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("TLS handshake failed: %w", err)
+		return nil, fmt.Errorf("TLS handshake: %w", err)
 	}
 	return tc, nil
 }

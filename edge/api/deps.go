@@ -16,8 +16,8 @@ import (
 
 // The API maps these errors from [Rooms.Create] to specific HTTP responses.
 var (
-	ErrNoBackend    = errors.New("no backend of the app is connected")
-	ErrTooManyRooms = errors.New("the app has reached its limit of rooms")
+	ErrNoBackend    = errors.New("the app has no backend that accepts new rooms")
+	ErrTooManyRooms = errors.New("the app has reached its room limit")
 	ErrBusy         = errors.New("the node is overloaded or stopping")
 	ErrTooBig       = errors.New("room data exceeds the message limit of the app's backends")
 )

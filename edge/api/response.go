@@ -44,7 +44,7 @@ var (
 	problemKeyReused   = &problem{422, "idempotency_key_reused", "This Idempotency-Key was used with another request.", 0}
 	problemNoBackend   = &problem{503, "no_backend", "No backend of this app is connected.", 2}
 	problemBusy        = &problem{503, "busy", "The node is overloaded. Try again.", 1}
-	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its limit of rooms.", 10}
+	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its room limit.", 10}
 	problemRoom        = &problem{400, "bad_room_id", "A room id is a 64-bit number in base 36 (0-9, a-z).", 0}
 	problemVisibility  = &problem{400, "bad_lobby", "The visibility must be private, public or local. The region must be at most 64 printable characters.", 0}
 	problemUser        = &problem{404, "user_not_found", "The user ID is unknown, or exists in more than one app.", 0}

@@ -35,7 +35,7 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	case len(secret) > maxSecretLength:
 		return fmt.Errorf("app secret must be at most %d bytes, got %d", maxSecretLength, len(secret))
 	case len(secret) < minSecretLength && !allowWeak:
-		return fmt.Errorf("secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
+		return fmt.Errorf("app secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
 	case inUse && owner != app:
 		return fmt.Errorf("secret is %w by app %s; choose another secret", ErrInUse, owner)
 	}

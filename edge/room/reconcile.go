@@ -149,7 +149,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, ref
 	case errors.Is(err, placement.ErrNoBackend) || ctx.Err() != nil:
 		return false, nil
 	case errors.Is(err, placement.ErrTooManyRooms):
-		return false, &client.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its limit of rooms"}
+		return false, &client.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its room limit"}
 	}
 	r.env.Stats.ProposalsFailed.Add(1)
 	if r.env.MayLog("place", r.App.String()) {

@@ -123,7 +123,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 		return Registration{}, ErrRegistrationTooBig
 	}
 	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
-		return Registration{}, fmt.Errorf("%w: JSON is not UTF-8", ErrRegistration)
+		return Registration{}, fmt.Errorf("%w: JSON is not valid UTF-8", ErrRegistration)
 	}
 	if exceedsMaxDepth(text) {
 		return Registration{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrRegistration, maxDepth)
