@@ -12,10 +12,11 @@ import (
 
 // finishDevStartup prints the banner. Once all dev nodes are up, it restores the log level that Dev raised during startup.
 func (n *node) finishDevStartup() {
-	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
+	// Restore the level first, because a script may start a backend as soon as the banner appears.
 	if n.dev.starting.Add(-1) == 0 {
 		n.proc.LogLevel.Set(n.cfg.logLevel())
 	}
+	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
 }
 
 // banner returns the text that `trunkline dev` prints at startup: the bound addresses, the dev app and example commands.
