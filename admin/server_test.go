@@ -74,9 +74,7 @@ func TestFailuresOfTheNodeAre500(t *testing.T) {
 }
 
 func TestUnreachableNodeErrorSuggestsFix(t *testing.T) {
-	ln := listenOn(t, "127.0.0.1:0")
-	_ = ln.Close()
-	c, err := NewClient(ln.Addr().String(), "", nil)
+	c, err := NewClient("127.0.0.1:1", "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,6 +40,9 @@ func startUnbound(t *testing.T, server string) string {
   send-client-subnet: 127.0.0.1
   client-subnet-always-forward: yes
   max-client-subnet-ipv4: 24
+  # The test counts queries, so Unbound must not repeat one after a slow answer.
+  infra-cache-min-rtt: 5000
+  unknown-server-time-limit: 5000
 remote-control:
   control-enable: no
 stub-zone:
@@ -72,7 +75,7 @@ func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 	cfg.Overrides = parseOverrides(t, "10.0.0.0/8=us", "172.16.0.0/12=eu")
 	w := startServer(t, cfg, threeRegions())
 	resolver := startUnbound(t, w.addr)
-	client := &dns.Client{Timeout: time.Second}
+	client := &dns.Client{Timeout: 10 * time.Second}
 	ask := func(network string) string {
 		q := newQuery("play.example.com.", dns.TypeA, clientSubnet(network))
 		for end := time.Now().Add(30 * time.Second); ; { // wait for Unbound to start

@@ -60,6 +60,8 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 			t.Errorf("create with backend s%d: %s", i, resp.Status)
 		}
 		_ = nc.Close()
+		// Wait until the backend has detached, so that the next create cannot use the closed tunnel.
+		a.err.await(t, fmt.Sprintf("name=s%d gen=1 reason=", i))
 	}
 
 	a.mustFail(t, "exists", "apps", "create", "--id", old, "--secret-file", otherFile)

@@ -31,8 +31,10 @@ func TestDevWarnsOfABackendOfAnotherApp(t *testing.T) {
 func TestFirstScreenOfDevHasNoLogLines(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
-	if log := a.err.String(); log != "" {
-		t.Errorf("logged before the node was up: %s", log)
+	for line := range strings.Lines(a.err.String()) {
+		if !strings.Contains(line, "this leader was paused") { // a valid warning on a busy machine
+			t.Errorf("logged before the node was up: %s", line)
+		}
 	}
 	startEcho(t, a)
 	a.err.await(t, "backend attached")

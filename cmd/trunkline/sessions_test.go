@@ -6,6 +6,7 @@ import (
 	"io"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
@@ -32,28 +33,37 @@ func TestSessionsAreCountedOverAllNodes(t *testing.T) {
 		})
 		term.err.await(t, "connected to abc")
 	}
+	// A node omits the sessions of a peer that responds late, so poll until the counts are complete.
+	want, deadline := sessionCounts{2, 2, 2, 2}, time.Now().Add(time.Minute)
 	for _, a := range []*testNode{first, second} {
-		var rooms admin.RoomList
-		var where admin.RoomLocationList
-		var backends admin.BackendList
-		for command, into := range map[string]any{"rooms": &rooms, "where": &where, "backends": &backends} {
-			args := []string{command, "--json"}
-			if command == "where" {
-				args = append(args, "abc")
-			}
-			if err := json.Unmarshal([]byte(a.mustRun(t, "", args...)), into); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if len(rooms.Rooms) != 1 || len(where.Where) != 1 || where.Where[0].Owner == nil || len(backends.Backends) != 1 {
-			t.Fatalf("listed %+v, %+v, %+v", rooms, where, backends)
-		}
-		for source, n := range map[string]int{
-			"rooms": rooms.Rooms[0].Sessions, "where": where.Where[0].Sessions, "the backend of where": where.Where[0].Owner.Sessions, "backends": backends.Backends[0].Sessions,
-		} {
-			if n != 2 {
-				t.Errorf("%s, asked at %s: %d sessions, want 2", source, a.ports.Admin[0], n)
+		for got := a.countSessions(t); got != want; got = a.countSessions(t) {
+			if time.Now().After(deadline) {
+				t.Fatalf("sessions at %s: %+v, want %+v", a.ports.Admin[0], got, want)
 			}
 		}
 	}
+}
+
+// sessionCounts holds the number of sessions that each command reports.
+type sessionCounts struct{ rooms, where, whereOwner, backends int }
+
+// countSessions returns zero counts unless the node lists exactly one room and one backend.
+func (a *testNode) countSessions(t *testing.T) sessionCounts {
+	t.Helper()
+	var rooms admin.RoomList
+	var where admin.RoomLocationList
+	var backends admin.BackendList
+	for command, into := range map[string]any{"rooms": &rooms, "where": &where, "backends": &backends} {
+		args := []string{command, "--json"}
+		if command == "where" {
+			args = append(args, "abc")
+		}
+		if err := json.Unmarshal([]byte(a.mustRun(t, "", args...)), into); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(rooms.Rooms) != 1 || len(where.Where) != 1 || where.Where[0].Owner == nil || len(backends.Backends) != 1 {
+		return sessionCounts{}
+	}
+	return sessionCounts{rooms.Rooms[0].Sessions, where.Where[0].Sessions, where.Where[0].Owner.Sessions, backends.Backends[0].Sessions}
 }
