@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
@@ -61,6 +62,7 @@ func startCopy(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) *clust
 
 func copyData(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
+	synctest.Wait() // a running node may be replacing its state file
 	dir := filepath.Join(t.TempDir(), "copy")
 	if out, err := exec.Command("cp", "-Rp", n.Dir, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

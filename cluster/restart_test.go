@@ -128,10 +128,15 @@ func TestSnapshotsShortenTheLog(t *testing.T) {
 	}
 	wg.Wait()
 	rows := rowsOf(l.Table())
-	l.mustStop()
-	if list, err := filepath.Glob(filepath.Join(dir, raftDir, "snapshots", "*", "state.bin")); err != nil || len(list) == 0 {
-		t.Fatalf("no snapshot was written: %v", err)
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) { // snapshots are written in the background
+		if list, _ := filepath.Glob(filepath.Join(dir, raftDir, "snapshots", "*[0-9]", "state.bin")); len(list) > 0 {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("no snapshot was written")
+		}
 	}
+	l.mustStop()
 	l = startNode(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})
 	if got := rowsOf(l.Table()); !maps.Equal(got, rows) {
 		t.Fatalf("%d rows after the restart, %d before", len(got), len(rows))

@@ -233,6 +233,7 @@ func TestAddressOfAServerIsItsID(t *testing.T) {
 		if err := lead.Promote(t.Context(), g.ids[late]); err != nil {
 			t.Fatal(err)
 		}
+		lead.commit(t, &placement.OpenLease{NodeID: "n"}) // a replica with this entry also has the new configuration
 		g.waitConverged()
 		for _, p := range g.peers {
 			if addr, id := p.raft.Load().LeaderWithID(); string(addr) != lead.cfg.ID || string(id) != lead.cfg.ID {

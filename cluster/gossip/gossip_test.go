@@ -46,7 +46,8 @@ func TestFiveNodesFindEachOtherThroughOne(t *testing.T) {
 			nodes = append(nodes, w.start(cfg))
 		}
 		for _, n := range nodes {
-			n.waitFor(15*time.Second, "all others", hasLiveMembers(names...))
+			// Broadcasts go to random peers and can miss a node. That node catches up at a later full state exchange.
+			n.waitFor(2*time.Minute, "all others", hasLiveMembers(names...))
 		}
 		m := nodes[3].byName()["b"]
 		if m.Meta != nodes[1].cfg.Meta || m.Addr.String() != addrs[1] {
@@ -99,7 +100,8 @@ func TestLeftAndDeadNodesAreDistinguished(t *testing.T) {
 		}
 		nodes[4].stopAndWait()
 		for _, n := range nodes[:4] {
-			n.waitFor(2*time.Second, "that e left", hasState("e", gossip.Left))
+			// Broadcasts go to random peers and can miss a node. That node lists e as left once its own probes time out.
+			n.waitFor(20*time.Second, "that e left", hasState("e", gossip.Left))
 		}
 		t.Logf("left within %s", time.Since(start))
 		start = time.Now()

@@ -154,59 +154,43 @@ func TestJoinConnectionsExpire(t *testing.T) {
 }
 
 // A node can connect even during a connection flood from its own IP address.
-func TestNodeConnectsDuringAFlood(t *testing.T) {
-	cfg := config(nodeport.OS(), "b")
+func TestNodeConnectsDuringAFlood(t *testing.T) { synctest.Test(t, nodeConnectsDuringAFlood) }
+
+func nodeConnectsDuringAFlood(t *testing.T) {
+	n := clustertest.New(1)
+	here, cfg := n.Host("a", "10.0.0.1"), config(n.Host("b", "10.0.0.2"), "b")
+	n.SetAll(clustertest.Path{Delay: time.Millisecond})
 	var log logBuffer
 	cfg.Log = log.logger()
-	b := startPort(t, cfg)
-	from := startPort(t, config(nodeport.OS(), "a"))
+	b, from := startPort(t, cfg), startPort(t, config(here, "a"))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var flood sync.WaitGroup
-	for range 2 {
+	defer flood.Wait()
+	defer cancel()
+	for range 8 { // each dial takes 2 ms, so the flood opens 4,000 connections per second
 		flood.Go(func() {
-			var open []net.Conn
 			for ctx.Err() == nil {
-				if c, err := net.Dial("tcp", b.Addr().String()); err == nil {
+				if c, err := here.Dial(ctx, b.Addr().String()); err == nil {
 					_, _ = c.Write([]byte{0x16, 3, 1})
-					open = append(open, c)
+					t.Cleanup(func() { _ = c.Close() })
 				}
-				if len(open) > 500 {
-					_ = open[0].Close()
-					open = open[1:]
-				}
-				select { // limit the flood to a few thousand connections per second
-				case <-ctx.Done():
-				case <-time.After(500 * time.Microsecond):
-				}
-			}
-			for _, c := range open {
-				_ = c.Close()
 			}
 		})
 	}
 	waitRejected(t, b, nodeport.Evicted, 200)
-	through := 0
 	for range 20 {
 		c, err := from.Dial(t.Context(), b.Addr().String(), "b", nodeport.Link)
 		if err != nil {
-			continue
+			t.Fatal(err)
 		}
-		_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
-		if n, _ := c.Read(make([]byte, 2)); n > 0 {
-			through++
-		}
+		expectRead(t, c, "a\n")
 		if n := b.Counters().Pending; n > nodeport.MaxPendingPerAddr {
 			t.Errorf("%d pending connections of one address", n)
 		}
 	}
-	cancel()
-	flood.Wait()
-	if through < 10 {
-		t.Errorf("%d of 20 attempts came through the flood", through)
-	}
-	if n := log.count("reason=evicted"); n < 1 || n > 3 {
-		t.Errorf("%d lines about the crowd", n)
+	if n := log.count("reason=evicted"); n != 1 {
+		t.Errorf("%d log lines about evictions, want 1", n)
 	}
 }
 

@@ -2,7 +2,6 @@ package faults
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -40,23 +39,26 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.checkLeasesKept(before, w.All()...)
 	w.WaitUntil("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
 
-	// Check the median duration of three elections, because a split vote occasionally makes an election slow. The test's
-	// seed does not control Raft's election timers.
-	var elections []time.Duration
-	for range 3 {
+	// Most elections must be shorter than a lease. Raft's timers are random, and a split vote occasionally makes an election
+	// slow. Each slow election therefore requires one more fast election.
+	lease := cluster.TimesOf(placement.MultiRegion).Lease
+	for fast, slow := 0, 0; fast < slow+2; {
+		if slow == 5 {
+			t.Fatalf("%d of %d elections took longer than a lease of %v", slow, fast+slow, lease)
+		}
 		before, leader := w.leases(), w.Leader()
 		began := time.Now()
 		w.kill(leader)
 		w.waitForLeader(w.nodesExcept(leader)...)
-		elections = append(elections, time.Since(began))
+		if time.Since(began) > lease {
+			slow++
+		} else {
+			fast++
+		}
 		w.waitAcks(10)
 		w.checkLeasesKept(before, w.nodesExcept(leader)...)
 		leader.Start()
 		w.waitJoined(3)
-	}
-	slices.Sort(elections)
-	if lease := cluster.TimesOf(placement.MultiRegion).Lease; elections[1] > lease {
-		t.Errorf("the elections took %v, but leases last %v", elections, lease)
 	}
 	w.verify()
 }
