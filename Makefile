@@ -119,7 +119,7 @@ browser: build ## test the JavaScript client in Chromium
 transports: build ## test every client on every transport
 	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/transports)
 
-examples: build ## test the programs in sdk/examples
+examples: build ## test the programs in examples
 	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/examples)
 
 cover: ## measure the coverage of the packages in COVERED

@@ -199,7 +199,7 @@ var importRules = []importRule{
 		"it only embeds the JavaScript files",
 	},
 	{
-		"sdk/examples",
+		"examples",
 		[]string{"sdk", "wire"},
 		"examples use only the public packages",
 	},

@@ -81,7 +81,7 @@ var bannerExamples = template.Must(template.New("").Parse(`
 {{- end}}
 
 Backend (the first line works in a clone of Trunkline):
-  go run ./sdk/examples/{{if eq .Tunnel "localhost:7147" "127.0.0.1:7147"}}chat{{else}}echo -node {{.Tunnel}}{{end}}
+  go run ./examples/{{if eq .Tunnel "localhost:7147" "127.0.0.1:7147"}}chat{{else}}echo -node {{.Tunnel}}{{end}}
 {{- if ne .TLS "off"}}
   {{with .CA}}NODE_EXTRA_CA_CERTS={{.}} {{end}}COORDINATOR_HOST={{.Host}} APP_SECRET={{.Secret}} node YOUR-BACKEND.mjs
 {{- end}}

@@ -84,9 +84,9 @@ func TestDevCertificateCoversConfiguredHosts(t *testing.T) {
 
 func TestBannerMatchesBoundAddresses(t *testing.T) {
 	for host, want := range map[string]string{
-		"127.0.0.1":  "go run ./sdk/examples/chat\n",
-		"127.55.0.1": "go run ./sdk/examples/echo -node 127.55.0.1:7147\n",
-		"::":         "go run ./sdk/examples/chat\n",
+		"127.0.0.1":  "go run ./examples/chat\n",
+		"127.55.0.1": "go run ./examples/echo -node 127.55.0.1:7147\n",
+		"::":         "go run ./examples/chat\n",
 	} {
 		addrs := map[string][]string{}
 		for name, port := range map[string]string{"client": "8080", "tunnel": "7147", "admin": "7180", "dns": "8053"} {

@@ -85,7 +85,7 @@ func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Clien
 	if backends, err := node.Backends(ctx, app); err == nil && len(backends) == 0 {
 		example := ""
 		if c.App == "dev" {
-			example = " (in a clone of Trunkline, `go run ./sdk/examples/chat` starts one)"
+			example = " (in a clone of Trunkline, `go run ./examples/chat` starts one)"
 		}
 		_, _ = fmt.Fprintf(w.stderr, "app %s has no backend, waiting for one%s\n", c.App, example)
 	}

@@ -82,7 +82,7 @@ func TestConnectReportsMissingBackend(t *testing.T) {
 	go func() {
 		ended <- runCLI(t, term, "connect", "abc", "--wait", "1m", "--timeout", "1m", "--admin", a.ports.Admin[0])
 	}()
-	term.err.await(t, "app dev has no backend, waiting for one (in a clone of Trunkline, `go run ./sdk/examples/chat`")
+	term.err.await(t, "app dev has no backend, waiting for one (in a clone of Trunkline, `go run ./examples/chat`")
 	startEcho(t, a)
 	term.out.await(t, "echo hello\n")
 	term.signal <- syscall.SIGINT

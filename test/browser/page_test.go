@@ -23,7 +23,7 @@ func TestChatPage(t *testing.T) {
 			_ = r.Broadcast([]byte(strings.Join(lines, "\n")))
 		},
 	}
-	page, err := os.ReadFile("../../sdk/examples/chat/page.html")
+	page, err := os.ReadFile("../../examples/chat/page.html")
 	harness.Check(t, err)
 	w.ServeHTML("/chat", strings.ReplaceAll(string(page), "localhost:8080", w.nodes[0].Client))
 	stop := w.startBackend(chat)

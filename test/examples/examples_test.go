@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 func startExample(t *testing.T, name string) (n *harness.Node, token string) {
 	t.Helper()
 	n = harness.NewLocalDev(t).Start()
-	harness.Start(t, name, exec.Command(harness.BuildGo(t, "sdk/examples/"+name), "-node", n.Tunnel), nil)
+	harness.Start(t, name, exec.Command(harness.BuildGo(t, "examples/"+name), "-node", n.Tunnel), nil)
 	harness.WaitFor(t, "the example to attach", func() bool { return len(n.Backends(app)) > 0 })
 	token, _ = app.Login(t, n, "")
 	return n, token
@@ -65,7 +65,7 @@ func TestClientEndsWhenItsMessagesHaveArrived(t *testing.T) {
 	for i := range count {
 		fmt.Fprintln(&input, i)
 	}
-	cmd := exec.Command(harness.BuildGo(t, "sdk/examples/client"), "-node", n.Client)
+	cmd := exec.Command(harness.BuildGo(t, "examples/client"), "-node", n.Client)
 	cmd.Stdin = &input
 	client := harness.Start(t, "client", cmd, nil)
 	for i := range count {

@@ -2,7 +2,7 @@
 // files or shares them between machines. The SDK owns all goroutines.
 //
 //	go run ./cmd/trunkline dev
-//	go run ./sdk/examples/chat
+//	go run ./examples/chat
 //
 // Then open page.html from this directory in two browser windows.
 package main

@@ -4,7 +4,7 @@
 // It does not save games across restarts. The SDK owns all goroutines.
 //
 //	go run ./cmd/trunkline dev
-//	go run ./sdk/examples/game
+//	go run ./examples/game
 //
 // Players send numbers as text, and the backend replies with text.
 package main

@@ -12,7 +12,7 @@ func TestQuickStartShowsThisClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../docs/quick-start.md")
+	page, err := os.ReadFile("../../docs/quick-start.md")
 	if err != nil {
 		t.Fatal(err)
 	}

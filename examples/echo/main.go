@@ -4,11 +4,11 @@
 // By default, echo serves the app of a local development node:
 //
 //	go run ./cmd/trunkline dev
-//	go run ./sdk/examples/echo
+//	go run ./examples/echo
 //
 // To serve your own app, pass its secret and the tunnel addresses of some nodes:
 //
-//	APP_SECRET=... go run ./sdk/examples/echo -node 10.0.0.1:7147,10.0.0.2:7147
+//	APP_SECRET=... go run ./examples/echo -node 10.0.0.1:7147,10.0.0.2:7147
 package main
 
 import (

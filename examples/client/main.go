@@ -3,8 +3,8 @@
 // It does not report missed messages. One goroutine reads the input, and the SDK owns the others.
 //
 //	go run ./cmd/trunkline dev
-//	go run ./sdk/examples/echo
-//	go run ./sdk/examples/client
+//	go run ./examples/echo
+//	go run ./examples/client
 package main
 
 import (
