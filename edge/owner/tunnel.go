@@ -173,7 +173,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	notFound := false
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 		if h := hostOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
-			notFound = h.tentative.Load()
+			notFound = h.tentative.Load() && code.Reconnect() == wire.ReconnectNever // other codes invite a retry
 			h.KickAll(code, cmp.Or(string(reason), code.Reason()))
 			h.leaveTunnel() // later sessions get a new downlink
 		}
