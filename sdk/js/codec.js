@@ -31,6 +31,10 @@
 export const DATA = 2, CLOSE = 3, ACK = 4, REPEAT = 5, HEARTBEAT = 17, HEARTBEAT_ACK = 18, GO_AWAY = 19, CONNECT = 23,
   CONNECTED = 24, GAP = 25, TOKEN = 26, LOST = 27;
 
+// Only tunnels use these types.
+export const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, ROOM_ACCEPT = 12, ROOM_REFUSE = 13, ROOM_RELEASE = 14,
+  ROOM_RELEASED = 15, NOT_OWNER = 16, REGISTER = 20, REGISTERED = 21, HOLD = 22;
+
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
 /** The preamble that the dialer sends before its first frame: version 1, no features. */
@@ -62,26 +66,32 @@ function layout(type, flags) {
   return [...letters].map((letter) => fields[letter]);
 }
 
+/** The results of `layout`, by type and flags. @type {ReturnType<typeof layout>[]} */
+const cachedLayouts = [];
+
 /**
  * Returns the bytes of a frame.
- * @param {Frame} frame
+ * @param {Frame & Record<string, any>} frame
  */
 export function encode(frame) {
-  const { type, flags = 0 } = frame;
-  const list = layout(type, flags).map(([name, kind]) => ({ kind, value: /** @type {any} */ (frame)[name] ?? (kind > 8 || kind < 1 ? [] : 0) }));
-  const out = new Uint8Array(list.reduce((sum, { value }) => sum + 8 + (value.length ?? 0), 6)), view = new DataView(out.buffer);
-  let at = 6;
-  for (const { kind, value } of list) {
-    if (kind === TEXT) view.setUint16(at, value.length), at += 2;
-    if (kind === 2) view.setUint16(at, value);
-    else if (kind === 4) view.setUint32(at, value);
-    else if (kind == 8) view.setBigUint64(at, BigInt(value));
-    else out.set(value, at);
-    at += kind > 0 ? Number(kind) : value.length;
+  const { type, flags = 0 } = frame, list = cachedLayouts[flags << 8 | type] ??= layout(type, flags);
+  let length = 6, at = 0;
+  for (const [name, kind] of list) length += kind > 0 ? Number(kind) : (frame[name]?.length ?? 0) + (kind === TEXT ? 2 : 0);
+  const out = new Uint8Array(length);
+  // Creating a DataView would take longer than encoding a small frame.
+  const put = (/** @type {number} */ size, value = 0) => {
+    for (let i = at += size; size--; value /= 256) out[--i] = value;
+  };
+  put(4, length - 4);
+  put(2, type << 8 | flags);
+  for (const [name, kind] of list) {
+    const value = frame[name] ?? (kind > 8 || kind < 1 ? [] : 0);
+    if (kind === TEXT) put(2, value.length);
+    if (kind === 8n) for (const shift of [32n, 0n]) put(4, Number(BigInt.asUintN(32, BigInt(value) >> shift)));
+    else if (typeof value === "number") put(Number(kind), value);
+    else out.set(value, at), at += kind > 0 ? Number(kind) : value.length;
   }
-  view.setUint32(0, at - 4);
-  out.set([type, flags], 4);
-  return out.subarray(0, at);
+  return out;
 }
 
 /**
@@ -90,20 +100,19 @@ export function encode(frame) {
  * @returns {Required<Frame>}
  */
 export function decode(b) {
-  const view = new DataView(b.buffer, b.byteOffset, b.length), [type, flags] = b;
+  const type = b[0], flags = b[1];
   /** @type {any} */
   const frame = { type, flags };
   let at = 2;
-  for (const [name, kind] of layout(type, flags)) {
-    let size = Number(kind);
-    if (kind === TEXT) size = view.getUint16(at), at += 2;
-    if (kind === REST) size = b.length - at;
-    frame[name] = kind === 2 ? view.getUint16(at)
-      : kind === 4 ? view.getUint32(at)
-      : kind === 8 ? Number(view.getBigUint64(at))
-      : kind === 8n ? view.getBigUint64(at)
-      : b.subarray(at, at + size);
-    at += size;
+  const get = (/** @type {number} */ size, value = 0) => {
+    while (size--) value = value * 256 + (b[at++] ?? 0);
+    return value;
+  };
+  for (const [name, kind] of cachedLayouts[flags << 8 | type] ??= layout(type, flags)) {
+    const size = kind === TEXT ? get(2) : kind === REST ? Math.max(0, b.length - at) : Number(kind);
+    frame[name] = kind === 8n ? BigInt(get(4)) << 32n | BigInt(get(4))
+      : kind > 8 || kind < 1 ? b.subarray(at, at += size)
+      : get(size);
   }
   if (at !== b.length) throw new Error(`a frame of type ${type} has the wrong length`);
   return frame;
