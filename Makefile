@@ -90,9 +90,10 @@ unit: ## run the tests of each package with the race detector
 	@skipped=$$(sed -nE 's/^--- SKIP: ([^ ]+).*/\1/p' $(BUILD)/logs/unit.log | paste -sd '|' -); [ -z "$$skipped" ] || \
 	go test -count=1 -run "^($$skipped)$$" $$(grep -rlE "^func ($$skipped)\(" --include='*_test.go' ./* | sed 's,/[^/]*$$,,' | sort -u)
 
-js: $(JS)/node_modules/.package-lock.json ## type-check, test and pack the JavaScript packages
+js: build $(JS)/node_modules/.package-lock.json ## type-check, test and pack the JavaScript packages
 	cd $(JS) && npm run --silent check && npm test --silent
 	cd $(JS)/client && npm pack --dry-run --silent
+	cd $(JS) && npm run --silent build-backend && npm pack --dry-run --silent ./backend/dist
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(call logged,$@,$(GO_TEST) -parallel 4 ./test/faults)
@@ -152,6 +153,10 @@ fi
 endef
 
 # ---------------------------------------------------------------- benchmarks and soaks
+
+bench-js: build $(JS)/node_modules/.package-lock.json $(JS)/bench/node_modules/.package-lock.json ## compare the JavaScript backend with ws and Socket.IO
+	node $(JS)/bench/echo.js 1 1
+	node $(JS)/bench/echo.js 100 8
 
 build-bench: build ## build the load generator, bin/trunkline-bench
 	go build -o $(BIN)/ ./cmd/trunkline-bench

@@ -2,6 +2,10 @@ package transports
 
 import (
 	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -29,14 +33,44 @@ type backend struct {
 }
 
 // startBackend starts a backend for a new app, and prepares a player for each client.
-func startBackend(t *testing.T, clients []clientKind, addrs ...string) *backend {
+func startBackend(t *testing.T, l layout, clients []clientKind, addrs ...string) *backend {
 	t.Helper()
 	b := &backend{app: harness.NewApp("transports"), players: map[string]*player{}}
 	for _, k := range clients {
 		b.players[k.name] = &player{clientKind: k, backend: b, user: k.name}
 	}
-	b.app.StartBackend(t, sdk.Handlers{Join: b.onJoin, Message: b.onMessage}, addrs...)
+	if l.javaScript {
+		b.startJavaScript(t, addrs)
+	} else {
+		b.app.StartBackend(t, sdk.Handlers{Join: b.onJoin, Message: b.onMessage}, addrs...)
+	}
 	return b
+}
+
+// startJavaScript runs testdata/backend.mjs and waits until it is attached. The program prints each event, and replies to the
+// client only after the test has confirmed the event.
+func (b *backend) startJavaScript(t *testing.T, addrs []string) {
+	cmd := exec.Command("node", append([]string{"testdata/backend.mjs"}, addrs...)...)
+	cmd.Env = append(os.Environ(), "APP_SECRET="+b.app.Secret)
+	confirmations, err := cmd.StdinPipe()
+	harness.Check(t, err)
+	program := harness.Start(t, "backend-"+b.app.ID[:8], cmd, func(line string) {
+		var e struct {
+			User    string
+			Join    *sdk.Info
+			Message []byte
+		}
+		switch err := json.Unmarshal([]byte(line), &e); {
+		case err != nil:
+			t.Errorf("decode event of the backend: %v", err)
+		case e.Join != nil:
+			b.players[e.User].joins.Add(*e.Join)
+		default:
+			b.players[e.User].handled.Add(string(e.Message))
+		}
+		fmt.Fprintln(confirmations)
+	})
+	harness.WaitFor(t, "the backend to attach", func() bool { return strings.Contains(program.Log(), "attached to") })
 }
 
 func (b *backend) onJoin(r *sdk.Room, s *sdk.Session) error {

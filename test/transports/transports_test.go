@@ -31,7 +31,10 @@ type fixture struct {
 }
 
 // layout lists the nodes that a backend and its clients try, in order.
-type layout struct{ backend, clients harness.Cluster }
+type layout struct {
+	backend, clients harness.Cluster
+	javaScript       bool // whether the backend uses @trunkline/backend instead of the Go SDK
+}
 
 func TestEveryClientOnEveryTransport(t *testing.T) {
 	var installed []clientKind
@@ -52,10 +55,13 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 				w.nodes = harness.NewCluster(t, 3, harness.NewLocalDev).Start()
 				w.nodes.WaitHealthy()
 			} else {
-				layouts["only one node"] = layout{alone, alone}
+				layouts["only one node"] = layout{backend: alone, clients: alone}
 			}
-			layouts["backend at the same node"] = layout{w.nodes, w.nodes}
-			layouts["backend at another node"] = layout{w.nodes[2:], w.nodes}
+			layouts["backend at the same node"] = layout{backend: w.nodes, clients: w.nodes}
+			layouts["backend at another node"] = layout{backend: w.nodes[2:], clients: w.nodes}
+			if testenv.HasTools(t, "node") {
+				layouts["JavaScript backend"] = layout{backend: w.nodes, clients: w.nodes, javaScript: true}
+			}
 			c.runAll(w, installed, layouts)
 		})
 	}
@@ -66,7 +72,7 @@ func (c *testCase) runAll(w *fixture, clients []clientKind, layouts map[string]l
 	var backends []*backend
 	players := map[string]*player{}
 	for name, l := range layouts {
-		b := c.startBackend(w.t, clients, l.backend)
+		b := c.startBackend(w.t, clients, l)
 		backends = append(backends, b)
 		for _, p := range b.players {
 			p.connect(w, l.clients, cmp.Or(c.room, "Café №7"))
@@ -93,12 +99,12 @@ func (c *testCase) runAll(w *fixture, clients []clientKind, layouts map[string]l
 	running.Wait()
 }
 
-func (c *testCase) startBackend(t *testing.T, clients []clientKind, nodes harness.Cluster) *backend {
+func (c *testCase) startBackend(t *testing.T, clients []clientKind, l layout) *backend {
 	if !c.cutsTunnel {
-		return startBackend(t, clients, nodes.TunnelAddrs()...)
+		return startBackend(t, l, clients, l.backend.TunnelAddrs()...)
 	}
-	proxy := faultnet.StartTCPProxy(t, nodes[0].Tunnel)
-	b := startBackend(t, clients, proxy.Addr)
+	proxy := faultnet.StartTCPProxy(t, l.backend[0].Tunnel)
+	b := startBackend(t, l, clients, proxy.Addr)
 	b.tunnel = proxy
 	return b
 }

@@ -300,6 +300,7 @@ test("WebTransport is avoided after two failures", async (t) => {
 });
 
 test("the error for a missing WebSocket suggests a fix", () => {
+  delete globalThis.WebSocket;
   assert.throws(() => connect({ nodes: "http://one", app: APP, room: "lobby" }), /Node 22.*--experimental-websocket.*"ws"/);
 });
 

@@ -1,0 +1,86 @@
+// The objects that handlers receive.
+
+import { CloseError } from "./checks.js";
+/** @import { Info } from "./bodies.js" */
+/** @import { Data } from "./checks.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { SessionState } from "./session.js" */
+
+/** A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend. */
+export class Room {
+  /** The application's state for the room. @type {any} */
+  data;
+  #state;
+
+  /** @param {RoomState} state */
+  constructor(state) {
+    this.#state = state;
+    /** The room's ID in base 36. Use it as the key for stored rooms. */
+    this.id = state.id.toString(36);
+    /** The name that clients use for the room, or else the ID. */
+    this.name = this.id;
+    /** Aborts when the room leaves this backend. */
+    this.signal = state.lifetime.signal;
+  }
+
+  /** The room's sessions. During `join`, the list includes the joining session. @returns {Session[]} */
+  get sessions() {
+    return [...this.#state.present.keys()];
+  }
+
+  /**
+   * Sends a copy of `data` to every session. The result and the errors are the same as for `Session.send`.
+   * @param {Data} data
+   * @param {{ except?: Session, unreliable?: boolean }} [options]
+   */
+  broadcast(data, { except, unreliable = false } = {}) {
+    if (except && !(except instanceof Session)) throw new TypeError("except must be one session, such as the argument of a handler");
+    return this.#state.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
+  }
+
+  /**
+   * Runs a function between two handlers. Use it in timers. Awaiting the result inside one of the room's handlers deadlocks.
+   * @param {() => unknown} action
+   * @returns {Promise<boolean>} false if the room has left this backend or the function threw
+   */
+  do(action) {
+    return this.#state.do(action);
+  }
+
+  /** Removes the room from this backend once the current handler has finished. Save the room's data first. */
+  release() {
+    this.#state.release();
+  }
+}
+
+/** One client's membership of a room. */
+export class Session {
+  /** The application's state for the session. @type {any} */
+  data;
+  /** The user's display name from the token. */
+  name = "";
+  #state;
+
+  /** @param {SessionState} state @param {string} user @param {Info} info */
+  constructor(state, user, info) {
+    this.#state = state;
+    /** The user's ID from the token. */
+    this.user = user;
+    this.info = info;
+  }
+
+  /**
+   * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
+   * @param {Data} data
+   * @param {{ unreliable?: boolean }} [options] an unreliable message is dropped under congestion, and has at most 32 KiB
+   * @returns {boolean} false if the message was dropped, for example while the tunnel is down
+   */
+  send(data, { unreliable = false } = {}) {
+    return this.#state.send(this.#state.room.checkSend(data, unreliable), unreliable);
+  }
+
+  /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */
+  close(code = 1000, reason = "") {
+    this.#state.room.closeSession(this.#state, new CloseError(code, reason));
+  }
+}

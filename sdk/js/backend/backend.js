@@ -1,0 +1,211 @@
+// @trunkline/backend hosts rooms in a Node process. This file checks the options and keeps the backend attached to a node.
+//
+// A frame passes Tunnel (the socket), Router (all rooms) and RoomState (one room's handlers). RoomState and SessionState survive a
+// reconnect. Their parts on the current tunnel are Uplink and Channel. docs/protocols.md describes the frames and epochs.
+
+/// <reference types="node" preserve="true" />
+
+import { randomBytes, randomInt } from "node:crypto";
+import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { GO_AWAY } from "../codec.js";
+import { Room, Session } from "./api.js";
+import { encodeRegistration } from "./bodies.js";
+import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
+import { Router } from "./router.js";
+import { Tunnel } from "./tunnel.js";
+
+export { CloseError, Room, Session };
+export { issueToken } from "./token.js";
+
+/** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
+
+/**
+ * @typedef {object} Options
+ * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn
+ * @property {string} secret the app's secret
+ * @property {boolean} [plain] whether to connect without TLS
+ * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`
+ * @property {string} [name] the backend's unique name within its app. The default is the host name with a random suffix
+ * @property {string} [region] the backend's region
+ * @property {string} [version] the version of your program
+ * @property {number} [capacity] the intended number of sessions, for placing new rooms
+ * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
+ * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default
+ * @property {number} [rejoinWait] the milliseconds that sessions have to resume after a reconnect, 10,000 by default
+ * @property {Log} [log] the logger for connection events and exceptions, `console` by default
+ */
+
+/**
+ * A backend's callbacks. All are optional and may be async. The handlers of one room run one at a time and in order.
+ * @typedef {object} Handlers
+ * @property {(room: Room, user: string, data: Buffer) => unknown} [create] initializes a room that a user has created. The default is `load`
+ * @property {(room: Room) => unknown} [load] initializes any other room, for example after a crash. The default is `create`
+ * @property {(room: Room, session: Session) => unknown} [join] admits a session, or throws a CloseError
+ * @property {(room: Room, session: Session) => unknown} [leave] runs when an admitted session ends
+ * @property {(room: Room, session: Session, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
+ * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
+ */
+
+const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "rejoinWait", "log"];
+const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "release"];
+const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
+// The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
+const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
+const FAILURE_LOG_INTERVAL_MS = 60_000;
+const DRAIN_MS = 5000, FINISH_MS = 2000;
+
+/** The close codes that reject a backend permanently, with the next step. @type {Record<number, string>} */
+const REJECTIONS = {
+  4500: "upgrade the node or this package",
+  4501: "check the options of serve",
+  4502: "check the secret, or create an app with `trunkline apps create`",
+};
+
+/**
+ * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
+ * @param {Options} options
+ * @param {Handlers} handlers
+ */
+export function serve(options, handlers) {
+  if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
+  checkKeys("option", options, OPTION_NAMES);
+  checkKeys("handler", handlers, HANDLER_NAMES);
+  return new Backend(options, handlers);
+}
+
+/** A running backend, as returned by `serve`. */
+export class Backend {
+  #router;
+  #registration;
+  #tls;
+  #rejoinWait;
+  #stop = new AbortController();
+  /** @type {Tunnel | undefined} */
+  #tunnel;
+  #onAttached = () => {};
+
+  /** @param {Options} options @param {Handlers} handlers */
+  constructor(options, handlers) {
+    const { nodes, plain, tls = {}, rejoinWait = 10_000, log = console } = options;
+    const targets = [nodes ?? []].flat().map(parseAddress);
+    if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
+    this.#registration = makeRegistration(options);
+    this.#tls = plain ? undefined : tls;
+    this.#rejoinWait = checkInteger("rejoinWait", rejoinWait, 1, 3_600_000);
+    this.#router = new Router(handlers, log, this.#registration.maxMessage);
+    /** Resolves when a node has first accepted the backend. @type {Promise<void>} */
+    this.ready = new Promise((resolve) => this.#onAttached = resolve);
+    /** Resolves after `close`, and rejects if a node rejects the backend permanently. */
+    this.closed = this.#run(targets).finally(() => waitAtMost(FINISH_MS, this.#router.evictAll()));
+  }
+
+  /** The rooms on this backend. */
+  get rooms() {
+    return [...this.#router.rooms.values()].filter((room) => room.phase === "active").map((room) => room.api);
+  }
+
+  /** Handles the waiting messages for up to five seconds, and then lets the rooms move to other backends. */
+  async close() {
+    this.#stop.abort();
+    await waitAtMost(DRAIN_MS, this.#router.flush());
+    this.#router.stopping = true;
+    await waitAtMost(FINISH_MS, this.#router.flush());
+    this.#tunnel?.send({ type: GO_AWAY, code: 1001 });
+    this.#tunnel?.close();
+    await this.closed;
+  }
+
+  /** @param {ReturnType<typeof parseAddress>[]} targets */
+  async #run(targets) {
+    const { signal } = this.#stop, { log } = this.#router;
+    /** @type {Map<string, number>} */
+    const quietUntil = new Map();
+    for (let attempt = 0, failures = 0; !signal.aborted; attempt++) {
+      const target = targets[attempt % targets.length], { address } = target;
+      const scale = 2 ** Math.floor(failures / targets.length);
+      const { attached, error } = await this.#attach(target, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
+      if (signal.aborted) return;
+      if (error instanceof CloseError && error.code in REJECTIONS) {
+        throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
+      }
+      failures = attached ? 0 : failures + 1;
+      if (attached) {
+        quietUntil.clear();
+        log.warn(`trunkline: detached from ${address}, reconnecting: ${error.message}`);
+      } else if (performance.now() >= (quietUntil.get(address) ?? 0)) {
+        quietUntil.set(address, performance.now() + FAILURE_LOG_INTERVAL_MS);
+        log.warn(`trunkline: cannot attach to ${address}, retrying: ${explain(error, Boolean(this.#tls))}`);
+      }
+      const backoff = Math.min(attached ? MIN_BACKOFF_MS : scale * MIN_BACKOFF_MS, MAX_BACKOFF_MS);
+      if (failures % targets.length === 0) await sleep(randomInt(backoff / 2, backoff), undefined, { signal }).catch(() => {});
+    }
+  }
+
+  /** Serves one tunnel until it ends. @param {ReturnType<typeof parseAddress>} target @param {number} timeout */
+  async #attach({ address, host, port }, timeout) {
+    const router = this.#router, { capacity } = this.#registration;
+    let attached = false, rejoinTimer;
+    /** @type {Tunnel} */
+    const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout }, encodeRegistration(this.#registration, [...router.rooms.values()]), {
+      attached: () => {
+        attached = true;
+        router.resume(tunnel);
+        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), this.#rejoinWait);
+        router.log.info(`trunkline: attached to ${address}`);
+        this.#onAttached();
+      },
+      frame: (frame) => router.handle(tunnel, frame),
+      heartbeat: () => {
+        router.rooms.forEach((room) => room.warnIfStuck());
+        const sessions = router.sessionCount;
+        return { sessions, permille: capacity && Math.floor(1000 * sessions / capacity) };
+      },
+    });
+    this.#tunnel = tunnel;
+    const error = await tunnel.closed;
+    clearTimeout(rejoinTimer);
+    if (attached) router.rooms.forEach((room) => room.suspend());
+    return { attached, error };
+  }
+}
+
+/** @param {number} ms @param {Promise<unknown>} work */
+async function waitAtMost(ms, work) {
+  let timer;
+  await Promise.race([work, new Promise((resolve) => timer = setTimeout(resolve, ms))]);
+  clearTimeout(timer);
+}
+
+/** @param {string} address */
+function parseAddress(address) {
+  const [, ipv6, name, port] = /^(?:\[(.+)\]|([^:/]+)):(\d+)$/.exec(address) ?? [];
+  if (!port) throw new TypeError(`invalid node address ${JSON.stringify(address)}: use HOST:PORT, such as "localhost:7147", or an array`);
+  return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
+}
+
+/** @param {Options} options */
+function makeRegistration({ secret, name, region = "", version = "", login, capacity = 0, maxMessage = MAX_MESSAGE }) {
+  const incarnation = randomBytes(16);
+  return {
+    incarnation,
+    capacity: checkInteger("capacity", capacity, 0, 2 ** 31),
+    maxMessage: checkInteger("maxMessage", maxMessage, 1, MAX_MESSAGE),
+    texts: [
+      checkText("secret", secret, 1, 1024),
+      checkText("name", name ?? `${hostname()}-${incarnation.toString("hex", 0, 4)}`, 1, 256),
+      checkText("region", region, 0, 64),
+      checkText("login as JSON", login ? JSON.stringify(login) : "", 0, 16 << 10),
+      checkText("version", version, 0, 64),
+    ],
+  };
+}
+
+/** Describes a failed connection attempt and its likely fix. @param {Error & { code?: unknown }} error @param {boolean} usesTLS */
+function explain(error, usesTLS) {
+  const code = String(error.code), cause = error.message.trim() || code;
+  if (/^E(CONNREFUSED|NOTFOUND|AI_|HOSTUNREACH|NETUNREACH)/.test(code)) return `${cause}; check the address, or start a node with \`trunkline dev\``;
+  if (/CERT|SIGNATURE/.test(code)) return `${cause}; set tls.ca to the node's CA, or use plain: true with \`trunkline dev\``;
+  if (error instanceof CloseError && error.code !== 1002) return cause;
+  return `${cause}; check that this is the tunnel port (7147 by default), and that it accepts ${usesTLS ? "TLS" : "plain TCP"}`;
+}

@@ -1,0 +1,65 @@
+// Encodes and decodes the bodies of the frames that only backends use. See `go doc ./wire` for the layouts.
+
+import { FRAGMENT, HELLO, HOLD, REGISTER, encode } from "../codec.js";
+
+/** The credit in bytes that the backend grants each room. */
+export const WINDOW = 1 << 20;
+
+/**
+ * @typedef {object} Registration
+ * @property {Buffer} incarnation 16 random bytes that identify this backend process
+ * @property {number} capacity
+ * @property {number} maxMessage
+ * @property {Buffer[]} texts the secret, name, region, login configuration and version
+ */
+
+/**
+ * Returns the first bytes of a tunnel: the hello, the Register frame, and the Hold frames for the rooms in memory.
+ * @param {Registration} registration
+ * @param {{ id: bigint, epoch: bigint }[]} rooms
+ */
+export function encodeRegistration({ incarnation, capacity, maxMessage, texts }, rooms) {
+  const numbers = Buffer.alloc(16);
+  [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
+  const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
+  const parts = [HELLO, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
+
+  const holds = Buffer.alloc(16 * rooms.length);
+  rooms.forEach(({ id, epoch }, i) => {
+    holds.writeBigUInt64BE(id, 16 * i);
+    holds.writeBigUInt64BE(epoch, 16 * i + 8);
+  });
+  for (let at = 0; at < holds.length; at += FRAGMENT) parts.push(encode({ type: HOLD, payload: holds.subarray(at, at + FRAGMENT) }));
+  return Buffer.concat(parts);
+}
+
+/** @param {Uint8Array} payload */
+export function decodeRegistered(payload) {
+  const body = Buffer.from(payload);
+  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16) };
+}
+
+/**
+ * Details of a client's most recent connection.
+ * @typedef {object} Info
+ * @property {any} data the `data` of the client's token, if any
+ * @property {string} address the client's IP address
+ * @property {string} transport such as "websocket" or "quic"
+ * @property {number} rtt the round-trip time to the client's node in milliseconds, measured at connect time, or 0
+ * @property {string} version the version of the client's program
+ */
+
+/** @param {Uint8Array} payload @returns {{ roomName: string, userName: string, info: Info }} */
+export function decodeJoin(payload) {
+  const body = Buffer.from(payload);
+  let at = 0;
+  const readText = () => {
+    const start = at + 2;
+    at = start + body.readUInt16BE(at);
+    return body.toString("utf8", start, at);
+  };
+  const [roomName, userName, data, address, transport] = Array.from({ length: 5 }, readText);
+  const rtt = body.readUInt32BE(at);
+  at += 4;
+  return { roomName, userName, info: { data: data ? JSON.parse(data) : undefined, address, transport, rtt, version: readText() } };
+}

@@ -1,0 +1,347 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "../codec.js";
+import { Room } from "./api.js";
+import { decodeJoin } from "./bodies.js";
+import { CloseError, checkMessage, encodeReason } from "./checks.js";
+import { Queue } from "./queue.js";
+import { Channel, SessionState } from "./session.js";
+import { Uplink } from "./uplink.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Session } from "./api.js" */
+/** @import { Data } from "./checks.js" */
+/** @import { Router } from "./router.js" */
+/** @import { Tunnel } from "./tunnel.js" */
+
+/** @typedef {() => unknown} Task */
+
+/** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining. */
+const BACKLOG = 1024;
+const MAX_UNRELIABLE_BYTES = 64 << 10;
+const MAX_ENDED_SESSIONS = 4096;
+/** The time after which a busy room yields to other rooms and to the tunnel. */
+const TIME_SLICE_MS = 2;
+const STUCK_HEARTBEATS = 3;
+
+/** Adds an entry for an ended session, and drops the oldest entry of a full map. @template T @param {Map<string, T>} map @param {string} key @param {T} value */
+function remember(map, key, value) {
+  map.delete(key);
+  map.set(key, value);
+  if (map.size > MAX_ENDED_SESSIONS) map.delete(map.keys().next().value ?? "");
+}
+
+/** One room in one epoch. It turns frames into tasks, and runs the tasks one at a time. */
+export class RoomState {
+  /** @type {"loading" | "active" | "releasing" | "gone"} */
+  phase = "loading";
+  lifetime = new AbortController();
+  /** The newest session of each client. @type {Map<string, SessionState>} */
+  sessions = new Map();
+  /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
+  present = new Map();
+
+  #router;
+  /** @type {Queue<Task>} */
+  #inbox = new Queue();
+  #running = false;
+  #heartbeatsInTask = 0;
+  #initialized = false;
+  #unreliableBytes = 0;
+  #lastBroadcast = 0;
+  /** @type {SessionState | undefined} */
+  #joining;
+  /** Sessions that have not resumed since the tunnel broke, with the number of their last broadcast. @type {Map<SessionState, number>} */
+  #suspended = new Map();
+  /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
+  #pendingCloses = new Map();
+  /** Past sessions, oldest first. A returning client may resend handled messages. @type {Map<string, { connection: string, lastHandled: number }>} */
+  #ended = new Map();
+
+  /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
+  constructor(router, tunnel, id, epoch) {
+    this.#router = router;
+    this.id = id;
+    this.epoch = epoch;
+    this.uplink = new Uplink(tunnel, id);
+    /** @type {Room} */
+    this.api = new Room(this);
+  }
+
+  get canSend() {
+    return this.phase === "loading" || this.phase === "active";
+  }
+
+  /** @param {Task} task */
+  enqueue(task) {
+    this.#inbox.push(task);
+    if (this.#running) return;
+    this.#running = true;
+    queueMicrotask(() => this.#runTasks());
+  }
+
+  /** Resolves when the tasks queued so far have finished. @returns {Promise<void>} */
+  idle() {
+    return new Promise((resolve) => this.enqueue(resolve));
+  }
+
+  async #runTasks() {
+    let sliceEnd = performance.now() + TIME_SLICE_MS;
+    for (let task; (task = this.#inbox.shift());) {
+      if (this.uplink.congested) await this.uplink.drained();
+      await task();
+      this.#heartbeatsInTask = 0;
+      if (performance.now() < sliceEnd) continue;
+      await nextTurn();
+      sliceEnd = performance.now() + TIME_SLICE_MS;
+    }
+    this.#running = false;
+  }
+
+  /** Logs a warning once if a handler outlasts several heartbeats. */
+  warnIfStuck() {
+    if (!this.#running || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
+    this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
+  }
+
+  /** Logs a handler's exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
+  #fail(handler, error) {
+    this.#router.log.error(`trunkline: exception in ${handler} of room ${this.api.id}:`, error);
+    this.release();
+  }
+
+  /** Runs a handler and reports whether it succeeded. @param {string} handler @param {Task} call */
+  async #call(handler, call) {
+    try {
+      await call();
+      return true;
+    } catch (error) {
+      this.#fail(handler, error);
+      return false;
+    }
+  }
+
+  /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call */
+  initialize(handler, call) {
+    this.enqueue(async () => {
+      if (this.phase !== "loading") return;
+      try {
+        await call();
+      } catch (error) {
+        if (error instanceof CloseError) return this.#refuse(error);
+        this.#refuse(new CloseError(1011));
+        return this.#fail(handler, error);
+      }
+      this.#initialized = true;
+      if (this.phase !== "loading") return;
+      this.phase = "active";
+      this.uplink.send({ type: ROOM_ACCEPT, room: this.id, epoch: this.epoch });
+    });
+  }
+
+  /** @param {CloseError} error */
+  #refuse({ code, message }) {
+    if (this.phase === "gone") return;
+    this.uplink.tunnel.send({ type: ROOM_REFUSE, room: this.id, epoch: this.epoch, code, payload: encodeReason(message) });
+    this.evict();
+  }
+
+  /** Starts or resumes a session. @param {Required<Frame>} frame */
+  open(frame) {
+    const { roomName, userName, info } = decodeJoin(frame.payload), user = String(frame.user);
+    // Client IDs are not secret, so the key includes the user. Otherwise one user could take over another user's session.
+    const key = Buffer.from(frame.client).toString("hex") + user;
+    let session = this.sessions.get(key);
+    if (!session || session.closed) this.sessions.set(key, session = new SessionState(this, key, user, info));
+    Object.assign(session.api, { name: userName, info });
+    if (roomName && this.api.name === this.api.id) this.api.name = roomName;
+
+    const channel = new Channel(this.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
+    session.addChannel(channel);
+    const missedBroadcast = this.#lastBroadcast > (this.#suspended.get(session) ?? Infinity);
+    this.#suspended.delete(session);
+    this.#pendingCloses.delete(key);
+    if (pendingClose) return this.closeSession(session, pendingClose);
+    if (!session.joined) {
+      const resumed = Boolean(frame.flags & RESUMED);
+      return this.enqueue(channel.joinTask = () => this.#join(channel, resumed));
+    }
+    if (session.mayHaveGap || missedBroadcast) channel.reportGap();
+    channel.accept();
+  }
+
+  /** Reports whether a channel's queued events should still reach the handlers. @param {Channel} channel */
+  #isCurrent({ uplink, session }) {
+    return this.phase === "active" && !uplink.ended && !session.closed && !this.#router.stopping;
+  }
+
+  /** @param {Channel} channel @param {boolean} resumed */
+  async #join(channel, resumed) {
+    const { session } = channel, previous = this.#ended.get(session.key);
+    channel.joinTask = undefined;
+    if (!this.#isCurrent(channel)) return;
+    if (session.joined) return channel.accept();
+    session.lastHandled = previous?.lastHandled ?? 0;
+    // A client that stayed connected after its previous session ended has missed the broadcasts in between.
+    const stayedConnected = previous?.connection === session.connection;
+    const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
+    if (stayedConnected || mayBeForgotten) channel.reportGap();
+    this.#joining = session;
+    this.present.set(session.api, session);
+    try {
+      await this.#router.handlers.join?.(this.api, session.api);
+    } catch (error) {
+      this.present.delete(session.api);
+      if (error instanceof CloseError) return this.closeSession(session, error);
+      this.closeSession(session, new CloseError(1011));
+      return this.#fail("join", error);
+    } finally {
+      this.#joining = undefined;
+    }
+    if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
+    session.joined = true;
+    channel.accept();
+  }
+
+  /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
+  receive(channel, frame) {
+    const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.maxMessage);
+    if (!message) return;
+    const size = message.length;
+    if (!(flags & UNRELIABLE)) {
+      if (channel.closeSent || !channel.checkSequence(seq)) return channel.uplink.consume(size);
+      return this.enqueue(() => this.#handleMessage(channel, message, seq).then(() => channel.uplink.consume(size)));
+    }
+    if (this.#inbox.length >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
+    this.#unreliableBytes += size;
+    this.enqueue(() => {
+      this.#unreliableBytes -= size;
+      return this.#handleMessage(channel, message);
+    });
+  }
+
+  /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
+  async #handleMessage(channel, message, seq) {
+    const { session } = channel;
+    if (!this.#isCurrent(channel) || !session.joined) return;
+    let closeError;
+    try {
+      if (!seq || seq > session.lastHandled) await this.#router.handlers.message?.(this.api, session.api, message);
+    } catch (error) {
+      if (error instanceof CloseError) closeError = error;
+      else this.#fail("message", error);
+    }
+    if (seq) { // the message counts as handled even after an exception, because a resend would throw again
+      session.lastHandled = Math.max(session.lastHandled, seq);
+      session.channel?.scheduleAck();
+    }
+    if (closeError) this.closeSession(session, closeError);
+  }
+
+  /** Ends a session after its queued messages, unless it has resumed on another channel by then. @param {Channel} channel */
+  channelClosed(channel) {
+    const { session, joinTask } = channel;
+    const finish = () => {
+      channel.close();
+      return session.channel === channel && this.#endSession(session);
+    };
+    if (channel.closeSent) this.#pendingCloses.delete(session.key);
+    channel.unregister();
+    session.removeChannel(channel);
+    // Skipping unused sessions bounds the room's memory while a handler hangs.
+    if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#inbox.length < BACKLOG) return this.enqueue(finish);
+    this.#inbox.remove(joinTask);
+    finish();
+  }
+
+  /** @param {SessionState} session @param {CloseError} error */
+  closeSession(session, error) {
+    if (session.closed || this.phase === "gone") return;
+    session.closed = true;
+    if (session.channels.length || this.#suspended.has(session)) remember(this.#pendingCloses, session.key, error);
+    for (const channel of session.channels) channel.close(error.code, error.message);
+    this.enqueue(() => this.#endSession(session));
+  }
+
+  /** @param {SessionState} session */
+  #endSession(session) {
+    const { key, connection, lastHandled } = session;
+    if (this.sessions.get(key) === session) this.sessions.delete(key);
+    this.#suspended.delete(session);
+    if (session.joined) remember(this.#ended, key, { connection, lastHandled });
+    session.closed = true;
+    session.joined = false;
+    return this.#leave(session);
+  }
+
+  /** @param {SessionState} session */
+  #leave(session) {
+    if (!this.present.delete(session.api) || this.phase !== "active") return;
+    return this.#call("leave", () => this.#router.handlers.leave?.(this.api, session.api));
+  }
+
+  /** Returns the bytes of a message, or throws if the room cannot send it. @param {Data} data @param {boolean} unreliable */
+  checkSend(data, unreliable) {
+    const payload = checkMessage(data, Math.min(this.#router.maxMessage, unreliable ? FRAGMENT : Infinity));
+    if (!unreliable) this.uplink.checkSpace(payload.length);
+    return payload;
+  }
+
+  /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
+  broadcast(payload, except, unreliable) {
+    const seq = unreliable ? 0 : ++this.#lastBroadcast;
+    if (!this.canSend || this.uplink.ended) return false;
+    const channel = (except && this.present.get(except)?.channel?.id) ?? 0;
+    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0);
+    // The node broadcasts only to accepted sessions, so the joining session needs its own copy.
+    if (this.#joining?.api !== except) this.#joining?.send(payload, unreliable);
+    return this.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.id, epoch: this.epoch, payload });
+  }
+
+  /** @param {Task} action @returns {Promise<boolean>} */
+  do(action) {
+    return new Promise((resolve) => this.enqueue(async () => {
+      resolve(this.phase === "active" && !this.#router.stopping && await this.#call("room.do", action));
+    }));
+  }
+
+  /** Asks the node to remove the room. The room is evicted when the node confirms. */
+  release() {
+    if (this.phase === "loading") throw new Error("release room: the room is still loading; throw a CloseError to reject it");
+    if (this.phase !== "active") return;
+    this.phase = "releasing";
+    this.lifetime.abort();
+    this.enqueue(() => {
+      if (this.uplink.ended) return this.evict();
+      for (const session of this.sessions.values()) session.channel?.acknowledge();
+      this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
+    });
+  }
+
+  /** Detaches the room from a closed tunnel. Only an active room survives. */
+  suspend() {
+    if (this.phase !== "active") return this.evict();
+    for (const session of this.sessions.values()) {
+      if (this.#suspended.has(session)) continue;
+      this.#suspended.set(session, this.#lastBroadcast);
+      session.mayHaveGap = !this.uplink.allDelivered;
+      session.channel = undefined;
+      session.channels = [];
+    }
+    this.uplink.end();
+  }
+
+  /** Ends the sessions that have not resumed on the current tunnel. */
+  expireSessions() {
+    const { uplink } = this;
+    for (const session of this.#suspended.keys()) this.enqueue(() => !uplink.ended && !session.channel && this.#endSession(session));
+  }
+
+  /** Ends the room on this backend, and queues the `release` handler. */
+  evict() {
+    if (this.phase === "gone") return;
+    this.phase = "gone";
+    this.uplink.end();
+    this.enqueue(() => this.#initialized && this.#call("release", () => this.#router.handlers.release?.(this.api)));
+    this.#router.remove(this);
+    this.lifetime.abort();
+  }
+}

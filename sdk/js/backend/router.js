@@ -1,0 +1,113 @@
+import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, ROOM_RELEASED } from "../codec.js";
+import { RoomState } from "./room.js";
+import { Uplink } from "./uplink.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Handlers, Log } from "./backend.js" */
+/** @import { Tunnel } from "./tunnel.js" */
+
+/** Holds the backend's rooms, and passes each frame to its room. */
+export class Router {
+  /** @type {Map<bigint, RoomState>} */
+  rooms = new Map();
+  /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
+  stopping = false;
+  /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
+  #finishing = new Map();
+
+  /** @param {Handlers} handlers @param {Log} log @param {number} maxMessage */
+  constructor(handlers, log, maxMessage) {
+    this.handlers = handlers;
+    this.log = log;
+    this.maxMessage = maxMessage;
+  }
+
+  get sessionCount() {
+    let count = 0;
+    for (const room of this.rooms.values()) count += room.sessions.size;
+    return count;
+  }
+
+  /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
+  handle(tunnel, frame) {
+    const channel = tunnel.channels.get(frame.channel);
+    switch (frame.type) {
+      case DATA:
+        return channel?.session.room.receive(channel, frame);
+      case OPEN:
+        return this.#open(tunnel, frame);
+      case NEW_ROOM:
+        return this.#create(tunnel, frame);
+      case CLOSE:
+        if (channel) return channel.session.room.channelClosed(channel);
+        return tunnel.send({ type: CLOSE, channel: frame.channel, code: 1000 }); // the channel's room has ended
+      case CREDIT:
+        return this.rooms.get(frame.room)?.uplink.addCredit(frame.size);
+      case ROOM_RELEASED:
+      case NOT_OWNER:
+        return this.#find(frame)?.evict();
+      case ACK: // the backend keeps no sent messages
+        return;
+      default:
+        throw new Error(`the node sent unexpected frame type ${frame.type}`);
+    }
+  }
+
+  /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
+  resume(tunnel) {
+    for (const room of this.rooms.values()) room.uplink = new Uplink(tunnel, room.id);
+  }
+
+  /** @param {RoomState} room */
+  remove(room) {
+    this.rooms.delete(room.id);
+    const finished = room.idle().then(() => {
+      if (this.#finishing.get(room.id) === finished) this.#finishing.delete(room.id);
+    });
+    this.#finishing.set(room.id, finished);
+  }
+
+  /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
+  async flush() {
+    await Promise.all([...this.rooms.values()].map((room) => {
+      room.enqueue(() => room.uplink.drained());
+      return room.idle();
+    }));
+  }
+
+  /** Evicts all rooms and waits for their handlers. */
+  async evictAll() {
+    for (const room of this.rooms.values()) room.evict();
+    await Promise.all(this.#finishing.values());
+  }
+
+  /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
+  #open(tunnel, frame) {
+    const { handlers } = this, existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
+    if (!existing) room.initialize("load", () => handlers.load ? handlers.load(room.api) : handlers.create?.(room.api, "", Buffer.alloc(0)));
+    room.open(frame);
+  }
+
+  /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
+  #create(tunnel, frame) {
+    const { handlers } = this, room = this.#find(frame) ?? this.#add(tunnel, frame);
+    const data = room.uplink.assemble(frame, this.maxMessage), user = String(frame.user);
+    if (!data) return;
+    room.uplink.consume(data.length);
+    room.initialize("create", () => handlers.create ? handlers.create(room.api, user, data) : handlers.load?.(room.api));
+  }
+
+  /** @param {Required<Frame>} frame */
+  #find(frame) {
+    const room = this.rooms.get(frame.room);
+    return room?.epoch === frame.epoch ? room : undefined;
+  }
+
+  /** Adds a room. Its handlers wait for the handlers of the room's previous epoch. @param {Tunnel} tunnel @param {Required<Frame>} frame */
+  #add(tunnel, { room: id, epoch }) {
+    this.rooms.get(id)?.evict();
+    const room = new RoomState(this, tunnel, id, epoch), previous = this.#finishing.get(id);
+    if (previous) room.enqueue(() => previous);
+    this.rooms.set(id, room);
+    return room;
+  }
+}

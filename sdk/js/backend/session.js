@@ -1,0 +1,139 @@
+import { ACCEPT, ACK, CLOSE, DATA, GAP, REPEAT, UNRELIABLE } from "../codec.js";
+import { Session } from "./api.js";
+import { encodeReason } from "./checks.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Info } from "./bodies.js" */
+/** @import { RoomState, Task } from "./room.js" */
+/** @import { Uplink } from "./uplink.js" */
+
+/** The delivery state of one session. It outlives the client's connections and the backend's tunnels. */
+export class SessionState {
+  /** The open channels, oldest first. A client has two while it switches nodes. @type {Channel[]} */
+  channels = [];
+  /** The channel for outgoing messages. It is undefined until the session resumes on a new tunnel. @type {Channel | undefined} */
+  channel;
+  /** Identifies the client's most recent connection to a node. */
+  connection = "";
+  lastSent = 0;
+  lastHandled = 0;
+  hasMessages = false;
+  joined = false;
+  closed = false;
+  mayHaveGap = false;
+
+  /** @param {RoomState} room @param {string} key @param {string} user @param {Info} info */
+  constructor(room, key, user, info) {
+    this.room = room;
+    this.key = key;
+    /** @type {Session} */
+    this.api = new Session(this, user, info);
+  }
+
+  /** @param {Channel} channel */
+  addChannel(channel) {
+    this.channels.push(channel);
+    // A lower first number marks a late Open from the client's previous node.
+    if (!this.channel || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
+  }
+
+  /** Switches to the newest remaining channel, if any. @param {Channel} channel */
+  removeChannel(channel) {
+    this.channels = this.channels.filter((other) => other !== channel);
+    const newest = this.channels.at(-1);
+    if (!newest || this.channel !== channel) return;
+    this.#useChannel(newest);
+    newest.reportGap(); // messages on the closed channel may be lost
+  }
+
+  /** @param {Uint8Array} payload @param {boolean} unreliable */
+  send(payload, unreliable) {
+    const { channel } = this;
+    if (this.closed || !this.room.canSend) return false;
+    if (!channel || channel.closeSent) {
+      this.mayHaveGap ||= !unreliable;
+      return false;
+    }
+    const seq = unreliable ? ++channel.lastUnreliable : ++this.lastSent;
+    return channel.uplink.sendMessage({ type: DATA, flags: unreliable ? UNRELIABLE : 0, channel: channel.id, seq, payload });
+  }
+
+  /** @param {Channel} channel */
+  #useChannel(channel) {
+    this.channel = channel;
+    this.connection = channel.connection;
+  }
+}
+
+/** One connection of a client, on one tunnel. */
+export class Channel {
+  lastUnreliable = 0;
+  closeSent = false;
+  /** The task that admits the session, while the task is queued. @type {Task | undefined} */
+  joinTask;
+
+  #nextSeq;
+  #repeatSent = false;
+
+  /** @param {Uplink} uplink @param {SessionState} session @param {Required<Frame>} open */
+  constructor(uplink, session, open) {
+    this.uplink = uplink;
+    this.session = session;
+    this.id = open.channel;
+    this.connection = `${open.node}/${open.conn}`;
+    this.firstSeq = this.#nextSeq = open.seq;
+    uplink.channels.add(this);
+    uplink.tunnel.channels.set(this.id, this);
+  }
+
+  /** Stops passing the tunnel's frames to this channel. */
+  unregister() {
+    this.uplink.channels.delete(this);
+    this.uplink.tunnel.channels.delete(this.id);
+  }
+
+  /** Reports whether `seq` is the next message number. Otherwise it acknowledges a duplicate or requests a resend. @param {number} seq */
+  checkSequence(seq) {
+    if (seq === this.#nextSeq) {
+      this.#nextSeq++;
+      this.session.hasMessages = true;
+      this.#repeatSent = false;
+      return true;
+    }
+    if (seq < this.#nextSeq) {
+      this.uplink.tunnel.send({ type: ACK, channel: this.id, seq: Math.min(seq, this.session.lastHandled) });
+    } else if (!this.#repeatSent) {
+      this.#repeatSent = true;
+      this.uplink.tunnel.send({ type: REPEAT, channel: this.id, seq: this.#nextSeq });
+    }
+    return false;
+  }
+
+  scheduleAck() {
+    this.uplink.tunnel.unacknowledged.add(this);
+    this.uplink.tunnel.scheduleFlush();
+  }
+
+  /** Sends the scheduled acknowledgement, if any. */
+  acknowledge() {
+    const { tunnel } = this.uplink;
+    if (tunnel.unacknowledged.delete(this) && !this.closeSent) tunnel.send({ type: ACK, channel: this.id, seq: this.session.lastHandled });
+  }
+
+  accept() {
+    this.uplink.send({ type: ACCEPT, channel: this.id });
+  }
+
+  reportGap() {
+    const next = this.session.lastSent + 1;
+    this.uplink.send({ type: GAP, channel: this.id, seq: next, index: next });
+  }
+
+  /** Closes the backend's end after the queued messages. Only the first call has an effect. */
+  close(code = 1000, reason = "") {
+    if (this.closeSent) return;
+    this.acknowledge();
+    this.closeSent = true;
+    const sender = this.uplink.ended ? this.uplink.tunnel : this.uplink;
+    sender.send({ type: CLOSE, channel: this.id, seq: this.session.lastSent + 1, code, payload: encodeReason(reason) });
+  }
+}

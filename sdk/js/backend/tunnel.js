@@ -1,0 +1,178 @@
+import net from "node:net";
+import tls from "node:tls";
+import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "../codec.js";
+import { decodeRegistered } from "./bodies.js";
+import { CloseError } from "./checks.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Channel } from "./session.js" */
+/** @import { Uplink } from "./uplink.js" */
+
+/** The number of unsent bytes at which rooms start to queue their frames. */
+export const HIGH_WATER = 128 << 10;
+
+const MAX_FRAME = FRAGMENT + 2048;
+const MAX_SILENT_HEARTBEATS = 3;
+const LINGER_MS = 2000;
+
+/**
+ * @typedef {object} TunnelEvents
+ * @property {() => void} attached
+ * @property {(frame: Required<Frame>) => void} frame
+ * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
+ */
+
+/** One connection to a node. It handles the handshake, framing, batched writes and heartbeats. */
+export class Tunnel {
+  /** @type {Map<number, Channel>} */
+  channels = new Map();
+  /** Channels with handled messages that the next write acknowledges. @type {Set<Channel>} */
+  unacknowledged = new Set();
+  /** Uplinks with queued frames, in round-robin order. @type {Set<Uplink>} */
+  waiting = new Set();
+  /** The credit that the node grants each room. It is 0 until the node has accepted the registration. */
+  window = 0;
+  /** The total size of the messages that are partly sent. */
+  unfinishedBytes = 0;
+  sentHeartbeat = 0;
+  ackedHeartbeat = 0;
+
+  #socket;
+  #events;
+  #timer;
+  /** @type {Buffer} */
+  #input = Buffer.alloc(0);
+  #helloRead = false;
+  #silentHeartbeats = 0;
+  /** @type {Uint8Array[]} */
+  #batch = [];
+  #batchBytes = 0;
+  #flushScheduled = false;
+  #error = new Error("the node closed the connection");
+
+  /**
+   * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number }} target
+   * @param {Uint8Array} registration
+   * @param {TunnelEvents} events
+   */
+  constructor({ host, port, tls: options, timeout }, registration, events) {
+    const servername = net.isIP(host) ? undefined : host;
+    const socket = options ? tls.connect({ servername, ...options, host, port }) : net.connect({ host, port });
+    this.#socket = socket.setNoDelay();
+    this.#events = events;
+    this.#timer = setTimeout(() => socket.destroy(new Error(`no response within ${timeout} ms`)), timeout);
+    socket.once(options ? "secureConnect" : "connect", () => socket.write(registration));
+    socket.on("error", (error) => this.#error = error);
+    socket.on("data", (/** @type {Buffer} */ chunk) => {
+      try {
+        this.#read(chunk);
+      } catch (error) {
+        socket.destroy(/** @type {Error} */ (error));
+      }
+    });
+    /** Resolves with the cause when the connection has ended. @type {Promise<Error>} */
+    this.closed = new Promise((resolve) => socket.on("close", () => {
+      clearTimeout(this.#timer);
+      resolve(this.#error);
+    }));
+  }
+
+  get unsentBytes() {
+    return this.#batchBytes + this.#socket.writableLength;
+  }
+
+  /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
+  send(frame) {
+    this.write(encode(frame));
+  }
+
+  /** @param {Uint8Array} bytes */
+  write(bytes) {
+    this.#batch.push(bytes);
+    this.#batchBytes += bytes.length;
+    this.scheduleFlush();
+  }
+
+  /** Schedules one write for all the output of this turn of the event loop. */
+  scheduleFlush() {
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
+    setImmediate(() => this.#flush());
+  }
+
+  /** Writes the pending output and ends the connection. */
+  close() {
+    if (!this.window) return void this.#socket.destroy();
+    this.#flush();
+    this.#socket.end();
+    setTimeout(() => this.#socket.destroy(), LINGER_MS).unref();
+  }
+
+  #flush() {
+    for (const uplink of this.waiting) {
+      if (this.unsentBytes >= HIGH_WATER) break;
+      uplink.sendQueuedFrame();
+    }
+    for (const channel of this.unacknowledged) channel.acknowledge();
+    if (this.#batchBytes && this.#socket.writable) {
+      this.#socket.write(Buffer.concat(this.#batch, this.#batchBytes), () => this.waiting.size && this.scheduleFlush());
+    }
+    this.#batch = [];
+    this.#batchBytes = 0;
+    this.#flushScheduled = false;
+  }
+
+  /** @param {Buffer} chunk */
+  #read(chunk) {
+    this.#silentHeartbeats = 0;
+    const input = this.#input.length ? Buffer.concat([this.#input, chunk]) : chunk;
+    let at = 0;
+    if (!this.#helloRead && input.length >= HELLO.length) {
+      if (input.compare(HELLO, 0, 4, 0, 4) !== 0) throw new Error("the server uses another protocol");
+      this.#helloRead = true;
+      at = HELLO.length;
+    }
+    while (this.#helloRead && at + 4 <= input.length) {
+      const size = 4 + input.readUInt32BE(at);
+      if (size > MAX_FRAME) throw new Error(`a frame of ${size} bytes exceeds the limit of ${MAX_FRAME}`);
+      if (at + size > input.length) break;
+      this.#handle(decode(input.subarray(at + 4, at + size)));
+      at += size;
+    }
+    this.#input = input.subarray(at);
+  }
+
+  /** @param {Required<Frame>} frame */
+  #handle(frame) {
+    if (frame.type === CLOSE && frame.channel === 0) throw new CloseError(frame.code, String(frame.payload));
+    if (!this.window) return this.#completeHandshake(frame);
+    switch (frame.type) {
+      case HEARTBEAT:
+        return this.send({ type: HEARTBEAT_ACK, seq: frame.seq });
+      case HEARTBEAT_ACK:
+        this.ackedHeartbeat = frame.seq;
+        return;
+      case GO_AWAY:
+        this.#error = new Error("the node is shutting down");
+        return this.close();
+      default:
+        this.#events.frame(frame);
+    }
+  }
+
+  /** @param {Required<Frame>} frame */
+  #completeHandshake(frame) {
+    if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
+    const { heartbeatMs, window } = decodeRegistered(frame.payload);
+    this.window = window;
+    clearTimeout(this.#timer);
+    this.#timer = setInterval(() => this.#sendHeartbeat(), heartbeatMs);
+    this.#events.attached();
+  }
+
+  #sendHeartbeat() {
+    // Count ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
+    if (++this.#silentHeartbeats > MAX_SILENT_HEARTBEATS) return void this.#socket.destroy(new Error("the node stopped responding"));
+    const { sessions, permille } = this.#events.heartbeat();
+    this.send({ type: HEARTBEAT, seq: ++this.sentHeartbeat, index: sessions, size: permille });
+  }
+}

@@ -1,0 +1,197 @@
+import { ACCEPT, CLOSE, CONT, CREDIT, FRAGMENT, MORE, ROOM_ACCEPT, UNRELIABLE, encode } from "../codec.js";
+import { WINDOW } from "./bodies.js";
+import { Queue } from "./queue.js";
+import { HIGH_WATER } from "./tunnel.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Channel } from "./session.js" */
+/** @import { Tunnel } from "./tunnel.js" */
+
+const TYPE_OFFSET = 4, FLAGS_OFFSET = 5;
+/** The credit that a message costs in addition to its payload. */
+const OVERHEAD = 64;
+/** The protocol's limit for the total size of a tunnel's partly sent messages. */
+const MAX_UNFINISHED = 32 << 20;
+/** The queue size above which the room's next handler waits. */
+const PAUSE_BYTES = 256 << 10;
+/** The queue size above which a send throws. */
+const MAX_QUEUED = 64 << 20;
+
+/**
+ * Returns the part of a message's credit that the backend keeps until the message is handled. The rest is returned as fragments
+ * arrive, so that a message larger than the window can complete.
+ * @param {number} size
+ */
+const withheld = (size) => Math.min(size, WINDOW / 2);
+
+/**
+ * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment.
+ * @typedef {{ bytes: Uint8Array, cost: number, messageSize: number }} Outgoing
+ */
+
+/** One room's share of one tunnel. It orders the room's frames, tracks credit in both directions, and handles fragments. */
+export class Uplink {
+  ended = false;
+  /** @type {Set<Channel>} */
+  channels = new Set();
+
+  #room;
+  #credit;
+  #uncredited = 0;
+  /** @type {Queue<Outgoing>} */
+  #queue = new Queue();
+  #queuedBytes = 0;
+  #sendingSize = 0;
+  #heartbeatAtLastSend = -Infinity;
+  /** @type {(() => void) | undefined} */
+  #onDrained;
+  /** @type {{ size: number, received: number, parts: Buffer[] } | undefined} */
+  #partial;
+
+  /** @param {Tunnel} tunnel @param {bigint} room */
+  constructor(tunnel, room) {
+    this.tunnel = tunnel;
+    this.#room = room;
+    this.#credit = tunnel.window;
+  }
+
+  /** Whether the node has acknowledged the second heartbeat after the room's last frame. The node has then forwarded all frames. */
+  get allDelivered() {
+    return this.#queue.length === 0 && this.tunnel.ackedHeartbeat >= this.#heartbeatAtLastSend + 2;
+  }
+
+  get congested() {
+    return this.#queuedBytes > PAUSE_BYTES;
+  }
+
+  /** Resolves when the queue is empty. Only one caller may wait at a time. @returns {Promise<void>} */
+  drained() {
+    return new Promise((resolve) => this.#queue.length ? this.#onDrained = resolve : resolve());
+  }
+
+  /** Throws if the queue has no space for a message. @param {number} size */
+  checkSpace(size) {
+    if (this.#queuedBytes + size <= MAX_QUEUED) return;
+    throw new DOMException("the room's send buffer of 64 MiB is full: spread the messages over several handler or room.do calls", "QuotaExceededError");
+  }
+
+  /** Sends a frame in order with the room's messages. @param {Frame} frame */
+  send(frame, cost = 0, messageSize = 0) {
+    if (this.ended) return;
+    const outgoing = { bytes: encode(frame), cost, messageSize };
+    if (this.#queue.length === 0 && this.tunnel.unsentBytes < HIGH_WATER && this.#canWrite(outgoing)) return this.#write(outgoing);
+    this.#queue.push(outgoing);
+    this.#queuedBytes += outgoing.bytes.length;
+    this.tunnel.waiting.add(this);
+  }
+
+  /** Sends a message, and returns false if it was unreliable and dropped. @param {Frame & { flags: number, payload: Uint8Array }} frame */
+  sendMessage(frame) {
+    const { flags, payload } = frame, size = payload.length;
+    if (flags & UNRELIABLE) {
+      if (this.tunnel.unsentBytes >= 2 * HIGH_WATER) return false;
+      this.tunnel.send(frame);
+    } else if (size <= FRAGMENT) {
+      this.send(frame, size + OVERHEAD);
+    } else {
+      this.send({ ...frame, flags: flags | MORE, size, payload: payload.subarray(0, FRAGMENT) }, FRAGMENT + OVERHEAD, size);
+      for (let at = FRAGMENT; at < size; at += FRAGMENT) {
+        const part = payload.subarray(at, at + FRAGMENT);
+        this.send({ ...frame, flags: flags | CONT | (at + FRAGMENT < size ? MORE : 0), payload: part }, part.length);
+      }
+    }
+    return true;
+  }
+
+  /** Writes the first queued frame if the credit allows, and moves this uplink to the end of the round robin. */
+  sendQueuedFrame() {
+    const outgoing = this.#queue.peek();
+    if (!outgoing || !this.#canWrite(outgoing)) return;
+    this.#queue.shift();
+    this.#queuedBytes -= outgoing.bytes.length;
+    this.#write(outgoing);
+    this.tunnel.waiting.delete(this);
+    if (this.#queue.length) this.tunnel.waiting.add(this);
+    else this.#onDrained?.();
+  }
+
+  /** @param {number} size */
+  addCredit(size) {
+    this.#credit = Math.min(this.#credit + size, this.tunnel.window);
+    if (this.#queue.length) this.tunnel.scheduleFlush();
+  }
+
+  /**
+   * Returns a copy of the message that a frame completes, if any. Call `consume` after handling a reliable message.
+   * @param {Required<Frame>} frame
+   * @param {number} limit
+   */
+  assemble({ flags, size, payload }, limit) {
+    if (!(flags & (MORE | CONT))) return Buffer.from(payload);
+    if (!(flags & CONT)) {
+      if (size > limit) throw new Error(`an incoming message of ${size} bytes exceeds the limit of ${limit}`);
+      if (this.#partial) this.consume(this.#partial.received); // the node has abandoned the previous message
+      this.#partial = { size, received: 0, parts: [] };
+    }
+    const partial = this.#partial;
+    if (!partial) return void this.#returnCredit(payload.length);
+    partial.received += payload.length;
+    if (flags & MORE ? partial.received >= partial.size : partial.received !== partial.size) {
+      throw new Error(`the fragments of a message total ${partial.received} bytes, want ${partial.size}`);
+    }
+    partial.parts.push(Buffer.from(payload));
+    this.#returnCredit(Math.min(payload.length, partial.received - withheld(partial.received)));
+    if (flags & MORE) return;
+    this.#partial = undefined;
+    return Buffer.concat(partial.parts);
+  }
+
+  /** Gives the node back the credit for a reliable message. @param {number} size */
+  consume(size) {
+    this.#returnCredit(withheld(size) + OVERHEAD);
+  }
+
+  /** Drops the queued frames and ignores further frames. Queued Close frames are still sent, because they free their channels. */
+  end() {
+    this.ended = true;
+    for (const channel of this.channels) channel.unregister();
+    for (let outgoing; (outgoing = this.#queue.shift());) {
+      if (outgoing.bytes[TYPE_OFFSET] === CLOSE) this.tunnel.write(outgoing.bytes);
+    }
+    this.#queuedBytes = 0;
+    this.#setSendingSize(0);
+    this.tunnel.waiting.delete(this);
+    this.tunnel.scheduleFlush(); // another room may now start a large message
+    this.#onDrained?.();
+  }
+
+  /** @param {number} size */
+  #returnCredit(size) {
+    this.#uncredited += size;
+    if (this.#uncredited < WINDOW / 8 || this.ended) return;
+    this.tunnel.send({ type: CREDIT, room: this.#room, size: this.#uncredited });
+    this.#uncredited = 0;
+  }
+
+  /** @param {Outgoing} outgoing */
+  #canWrite({ cost, messageSize }) {
+    if (!messageSize) return cost <= this.#credit;
+    const { window, unfinishedBytes } = this.tunnel;
+    return this.#credit >= Math.min(messageSize + OVERHEAD, window * 3 / 4) && unfinishedBytes + messageSize <= MAX_UNFINISHED;
+  }
+
+  /** @param {Outgoing} outgoing */
+  #write({ bytes, cost, messageSize }) {
+    const type = bytes[TYPE_OFFSET], isLastFragment = (bytes[FLAGS_OFFSET] & (MORE | CONT)) === CONT;
+    this.#credit -= cost;
+    if (messageSize || isLastFragment) this.#setSendingSize(messageSize);
+    // A lost Accept causes no gap, because the backend resends it after reconnecting.
+    if (type !== ACCEPT && type !== ROOM_ACCEPT) this.#heartbeatAtLastSend = this.tunnel.sentHeartbeat;
+    this.tunnel.write(bytes);
+  }
+
+  /** @param {number} size */
+  #setSendingSize(size) {
+    this.tunnel.unfinishedBytes += size - this.#sendingSize;
+    this.#sendingSize = size;
+  }
+}

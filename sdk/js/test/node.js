@@ -1,0 +1,94 @@
+// Starts a real node, backends and clients for the tests of the backend.
+
+import { spawn } from "node:child_process";
+import { createHash, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import net from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { format } from "node:util";
+import WebSocket from "ws";
+import { issueToken, serve } from "../backend/backend.js";
+import { connect, createRoom } from "../client/client.js";
+
+export async function until(condition) {
+  for (const deadline = Date.now() + 60_000; !condition(); await sleep(2)) {
+    if (Date.now() > deadline) throw new Error(`timed out waiting for ${condition}`);
+  }
+}
+
+/** Starts `trunkline dev` on free ports. `make build` creates the binary. */
+export async function startNode(...flags) {
+  const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
+  const addresses = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"].map((port) => `--${port}-addr=127.0.0.1:0`);
+  const binary = fileURLToPath(new URL("../../../bin/trunkline", import.meta.url));
+  const child = spawn(binary, ["dev", "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
+  child.unref();
+  process.on("exit", () => {
+    child.kill("SIGKILL");
+    rmSync(dir, { recursive: true });
+  });
+  await until(() => existsSync(file));
+  const ports = JSON.parse(readFileSync(file, "utf8"));
+  return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], ca: readFileSync(ports.caFile) };
+}
+
+/** A new app on a node. Its backends and clients stop when the test ends. */
+export class App {
+  secret = randomUUID();
+  id = createHash("sha256").update(this.secret).digest("hex");
+  log = "";
+  #backends = [];
+  #clients = [];
+
+  constructor(t, node) {
+    this.node = node;
+    t.after(async () => {
+      for (const started of [this.#clients, this.#backends]) await Promise.allSettled(started.map((one) => one.close()));
+    });
+  }
+
+  serve(handlers, options) {
+    const write = (...parts) => this.log += format(...parts) + "\n";
+    const log = { info: write, warn: write, error: write };
+    const backend = serve({ nodes: this.node.tunnel, secret: this.secret, plain: true, log, ...options }, handlers);
+    this.#backends.push(backend);
+    return backend;
+  }
+
+  /** Returns a client with the additional properties `received`, `gaps` and `why`. */
+  connect(room, claims) {
+    // The node learns the key of an unlisted app from the app's first backend.
+    const access = this.#access(claims), token = () => this.#backends[0].ready.then(() => access.token);
+    const client = Object.assign(connect({ ...access, token, room, WebSocket, keep: 64 << 20 }), { received: [], gaps: 0 });
+    client.on("message", (message) => client.received.push(String(message)));
+    client.on("gap", () => client.gaps++);
+    client.on("status", (_, why) => client.why = why ?? client.why);
+    this.#clients.push(client);
+    return client;
+  }
+
+  create(data) {
+    return createRoom({ ...this.#access(), data });
+  }
+
+  /** Returns a proxy for the tunnel port. `cut` closes its connections, and it rejects new connections while `down` is set. */
+  async proxy() {
+    const sockets = new Set(), proxy = { down: false, cut: () => sockets.forEach((socket) => socket.destroy()) };
+    const server = net.createServer((backend) => {
+      if (proxy.down) return backend.destroy();
+      const node = net.connect(Number(this.node.tunnel.split(":")[1]), "127.0.0.1");
+      for (const socket of [backend, node]) sockets.add(socket.setNoDelay().on("error", () => {}));
+      backend.pipe(node).pipe(backend);
+    });
+    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    return Object.assign(proxy, { address: `127.0.0.1:${server.address().port}` });
+  }
+
+  #access(claims) {
+    return { nodes: `http://${this.node.client}`, app: this.id, token: issueToken(this.secret, { user: "ann", ...claims }) };
+  }
+}
