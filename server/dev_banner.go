@@ -80,9 +80,12 @@ var bannerExamples = template.Must(template.New("").Parse(`
   CA       {{.}}
 {{- end}}
 
-Backend (the first line works in a clone of Trunkline):
+Backend (in a clone of Trunkline):
+  node examples/chat/backend.mjs {{.Tunnel}}
   go run ./examples/{{if eq .Tunnel "localhost:7147" "127.0.0.1:7147"}}chat{{else}}echo -node {{.Tunnel}}{{end}}
 {{- if ne .TLS "off"}}
+
+Backend on a Hathora SDK:
   {{with .CA}}NODE_EXTRA_CA_CERTS={{.}} {{end}}COORDINATOR_HOST={{.Host}} APP_SECRET={{.Secret}} node YOUR-BACKEND.mjs
 {{- end}}
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// The README quotes main.go, and the two must stay in sync.
+// The README quotes backend.mjs, and the two must stay in sync.
 func TestReadmeShowsThisBackend(t *testing.T) {
-	program, err := os.ReadFile("main.go")
+	program, err := os.ReadFile("backend.mjs")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -16,9 +16,8 @@ func TestReadmeShowsThisBackend(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, after, _ := strings.Cut(string(program), "\tbackend, err := ")
-	shown, _, found := strings.Cut(after, "\n\t})\n")
-	if !found || !strings.Contains(string(readme), strings.ReplaceAll(shown, "\n\t", "\n")+"\n})\n") {
-		t.Error("the code in README.md differs from main.go")
+	_, shown, found := strings.Cut(string(program), "\nconst file")
+	if !found || !strings.Contains(string(readme), shown) {
+		t.Error("the code in README.md differs from backend.mjs")
 	}
 }

@@ -2,53 +2,105 @@ package browser
 
 import (
 	"os"
+	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The chat page queues messages while the room has no backend, and delivers them once a new backend attaches.
-func TestChatPage(t *testing.T) {
-	w := newFixture(t, 1)
-	var mu sync.Mutex
-	var lines []string // survives a backend restart, like the history file of the real example
-	chat := sdk.Handlers{
-		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
-			mu.Lock()
-			defer mu.Unlock()
-			lines = append(lines, "ann: "+string(data))
-			_ = r.Broadcast([]byte(strings.Join(lines, "\n")))
-		},
+// openExample loads an example's page in two frames. The global variables `ann` and `bob` hold their windows.
+func (w *fixture) openExample(name string) {
+	page, err := os.ReadFile("../../examples/" + name + "/page.html")
+	harness.Check(w.t, err)
+	w.ServeHTML("/example", strings.ReplaceAll(string(page), "localhost:8080", w.nodes[0].Client))
+	w.Run(`
+		globalThis.sockets = new Set();
+		for (const name of ["ann", "bob"]) {
+			const frame = Object.assign(document.createElement("iframe"), { src: "/example", width: 600, height: 400 });
+			document.body.append(frame);
+			await new Promise((resolve) => frame.onload = resolve);
+			globalThis[name] = frame.contentWindow;
+			const { prototype } = frame.contentWindow.WebSocket, { send } = prototype;
+			prototype.send = function (data) {
+				sockets.add(this);
+				send.call(this, data);
+			};
+		}
+		globalThis.untilBoth = async (condition) => {
+			while (![ann, bob].every(condition)) await new Promise((resolve) => setTimeout(resolve, 10));
+		};`, nil)
+}
+
+func (w *fixture) checkBothStayedConnected() {
+	var states string
+	w.Run(`return [...sockets].map((socket) => socket.readyState === WebSocket.OPEN ? "open" : "closed").join()`, &states)
+	if states != "open,open" {
+		w.t.Errorf("the pages' sockets are %q, want one open socket each", states)
 	}
-	page, err := os.ReadFile("../../examples/chat/page.html")
-	harness.Check(t, err)
-	w.ServeHTML("/chat", strings.ReplaceAll(string(page), "localhost:8080", w.nodes[0].Client))
-	stop := w.startBackend(chat)
+}
+
+// startExample runs an example backend that stores its rooms in dir, and waits until the backend is attached.
+func (w *fixture) startExample(name, dir, program string, args ...string) *harness.Process {
+	cmd := exec.Command(program, append(args, w.nodes[0].Tunnel)...)
+	cmd.Dir, cmd.Env = "../../examples", append(os.Environ(), "TMPDIR="+dir)
+	backend := harness.Start(w.t, name, cmd, nil)
+	harness.WaitFor(w.t, "the backend to attach", func() bool { return strings.Contains(backend.Log(), "attached to") })
+	return backend
+}
+
+// This test follows the first steps of the README.
+func TestWordsTypedDuringACrashArriveOnceAndInOrder(t *testing.T) {
+	testenv.NeedTools(t, "node")
+	w, dir := newFixture(t, 1), t.TempDir()
+	backend := w.startExample("first", dir, "node", "chat/backend.mjs")
+	w.openExample("chat")
 	w.Run(`
-		const frame = document.createElement("iframe");
-		frame.src = "/chat";
-		document.body.append(frame);
-		await new Promise((resolve) => frame.onload = resolve);
-		const { document: page, MutationObserver } = frame.contentWindow;
-		globalThis.shows = (id, text) => new Promise((resolve) => {
-			const look = () => page.getElementById(id).textContent === text && resolve();
-			new MutationObserver(look).observe(page, { subtree: true, childList: true, characterData: true });
-			look();
-		});
-		globalThis.say = (text) => {
-			page.getElementById("line").value = text;
-			page.getElementById("form").requestSubmit();
+		globalThis.say = (page, text) => {
+			page.line.value = text;
+			page.form.requestSubmit();
 		};
-		await shows("state", "connected");
-		say("hello");
-		await shows("log", "ann: hello");`, nil)
-	stop()
+		await untilBoth((page) => page.state.textContent === "connected");
+		say(ann, "a0");
+		await untilBoth((page) => page.log.textContent.includes(": a0"));`, nil)
+	backend.Kill()
+	w.Run(`for (const i of [1, 2, 3]) say(ann, "a" + i), say(bob, "b" + i);`, nil)
+	w.startExample("second", dir, "node", "chat/backend.mjs")
+	var shown string
 	w.Run(`
-		say("are you there?");
-		await shows("log", "ann: hello" + "are you there? …\n");`, nil)
-	w.startBackend(chat)
-	w.Run(`await shows("log", "ann: hello\nann: are you there?");`, nil)
+		await untilBoth(({ log }) => /: a3/.test(log.textContent) && /: b3/.test(log.textContent));
+		await untilBoth(({ log }) => log.textContent === ann.log.textContent);
+		return [/a\d$/gm, /b\d$/gm].flatMap((words) => ann.log.textContent.match(words)).join(" ");`, &shown)
+	if want := "a0 a1 a2 a3 b1 b2 b3"; shown != want {
+		t.Errorf("the pages show %q, want %q", shown, want)
+	}
+	w.checkBothStayedConnected()
+}
+
+func TestDrawingContinuesOnTheOtherBackend(t *testing.T) {
+	testenv.NeedTools(t, "node")
+	goProgram := harness.BuildGo(t, "examples/whiteboard")
+	w, dir := newFixture(t, 1), t.TempDir()
+	first := w.startExample("first", dir, "node", "whiteboard/backend.mjs")
+	w.openExample("whiteboard")
+	w.Run(`
+		const rows = [];
+		globalThis.drawAndAwait = async (page, language) => {
+			const { left, top, width } = page.board.getBoundingClientRect(), row = 100 * (rows.length + 1);
+			rows.push(row);
+			for (const [type, clientX] of [["pointerdown", left], ["pointermove", left + width]]) {
+				page.board.dispatchEvent(new PointerEvent(type, { buttons: 1, clientX, clientY: top + row * width / page.board.width }));
+			}
+			await untilBoth(({ board, state }) => state.textContent.includes(language) &&
+				rows.every((y) => board.getContext("2d").getImageData(800, y, 1, 1).data[3] > 0));
+		};
+		await drawAndAwait(ann, "JavaScript");`, nil)
+	second := w.startExample("second", dir, goProgram, "-node")
+	first.Kill()
+	w.Run(`await drawAndAwait(bob, "Go")`, nil)
+	w.startExample("third", dir, "node", "whiteboard/backend.mjs")
+	second.Kill()
+	w.Run(`await drawAndAwait(ann, "JavaScript")`, nil)
+	w.checkBothStayedConnected()
 }

@@ -46,7 +46,8 @@ func TestAppIssuesItsOwnTokens(t *testing.T) {
 		status, _ := n.Get("/"+made.ID+"/users/unknown", token)
 		return status
 	}
-	cmd := exec.Command("node", "--input-type=module", "-e", nodeExample(t)+`console.log(issueToken(process.env.APP_SECRET, { sub: "ann" }))`)
+	cmd := exec.Command("node", "--input-type=module", "-e", nodeExample(t)+`console.log(token)`)
+	cmd.Dir = "../../sdk/js/backend" // Node resolves a package's name inside its own directory
 	cmd.Env = append(os.Environ(), "APP_SECRET="+made.Secret)
 	out, err := cmd.Output()
 	harness.Check(t, err)

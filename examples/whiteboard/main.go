@@ -1,0 +1,81 @@
+// Command whiteboard is a backend for a shared drawing. It stores each board in a file, in the same format as backend.mjs, so
+// either program can continue the other's rooms. It never deletes a board. The SDK owns all goroutines.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+const maxBoardBytes = 1_000_000 // a whole board must fit in one message
+
+var strokePattern = regexp.MustCompile(`^#[0-9a-f]{6}( \d{1,4}){4};$`)
+
+func main() {
+	node := flag.String("node", "localhost:7147", "`address` of a node's tunnel port")
+	flag.Parse()
+	backend, err := sdk.NewBackend(sdk.BackendConfig{Addrs: []string{*node}, Secret: "dev-secret", Plain: true}, sdk.Handlers{
+		NewRoom: func(room *sdk.Room, _ string, _ []byte) error { return openBoard(room) },
+		Join: func(room *sdk.Room, session *sdk.Session) error {
+			session.Send(fmt.Appendf(nil, "status Go backend, process %d", os.Getpid()))
+			return sendBoard(room, session)
+		},
+		Message: func(room *sdk.Room, from *sdk.Session, line []byte) {
+			if err := handleLine(room, from, line); err != nil {
+				log.Printf("room %v: %v", room.ID(), err)
+			}
+		},
+		Gone: func(room *sdk.Room) { room.Data.(*os.File).Close() },
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(backend.Run(context.Background()))
+}
+
+func openBoard(room *sdk.Room) (err error) {
+	dir := filepath.Join(os.TempDir(), "whiteboard")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	room.Data, err = os.OpenFile(filepath.Join(dir, room.ID().String()+".txt"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	return err
+}
+
+func sendBoard(room *sdk.Room, to *sdk.Session) error {
+	strokes, err := os.ReadFile(room.Data.(*os.File).Name())
+	if err != nil {
+		return err
+	}
+	return to.Send(append([]byte("clear"), strokes...))
+}
+
+func handleLine(room *sdk.Room, from *sdk.Session, line []byte) error {
+	file := room.Data.(*os.File)
+	info, err := file.Stat()
+	switch {
+	case err != nil:
+		return err
+	case string(line) == "reload":
+		return sendBoard(room, from)
+	case string(line) == "clear":
+		err = os.Truncate(file.Name(), 0)
+	case !strokePattern.Match(line):
+		return from.Close(4600, "Invalid stroke")
+	case info.Size() > maxBoardBytes:
+		return from.Send([]byte("status The board is full. Clear it to continue."))
+	default:
+		_, err = fmt.Fprintf(file, "\n%s", line)
+	}
+	if err != nil {
+		return err
+	}
+	return room.Broadcast(line)
+}
