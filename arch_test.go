@@ -271,7 +271,7 @@ var dependencies = []dependency{
 	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "token verification"},
 	{"go.etcd.io/bbolt", []string{"auth/logins"}, "the login store"},
 	{"github.com/prometheus/client_golang", []string{"admin", "cmd/trunkline"}, "packages keep plain counters"},
-	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parseSources at assembly; packages get plain fields"},
+	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parsed at assembly; packages get plain fields"},
 	{"github.com/agnivade/levenshtein", []string{"cmd/trunkline"}, "suggests the closest name for a misspelled setting"},
 	{"go.yaml.in/yaml/v3", []string{"cmd/trunkline"}, "configuration files are read at assembly"},
 	{"github.com/hashicorp/raft", []string{"cluster"}, "consensus"},

@@ -138,8 +138,8 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 		n.Crash()
 		n.Host.Start()
 		for want, change := range map[string]func(*cluster.Config){
-			`of node "n1"`:       func(cfg *cluster.Config) { cfg.NodeID = "other" },
-			`of cluster "test"`:  func(cfg *cluster.Config) { cfg.Keys = trust.NewKeys("games") },
+			`to node "n1"`:       func(cfg *cluster.Config) { cfg.NodeID = "other" },
+			`to cluster "test"`:  func(cfg *cluster.Config) { cfg.Keys = trust.NewKeys("games") },
 			"must be odd":        func(cfg *cluster.Config) { cfg.MaxVoters = 4 },
 			"needs its key file": func(cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, []string{"10.0.0.9"} },
 		} {

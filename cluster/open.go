@@ -109,9 +109,9 @@ func (n *Node) checkState(s *nodeState) error {
 			"start with an empty data directory, or remove the invite to keep the data", dir, n.keys.Name(), invite.Cluster)
 	case s.Node == "":
 	case s.Node != n.cfg.NodeID:
-		return fmt.Errorf("%s has the data of node %q, but this is node %q: change --node-id or use another directory", dir, s.Node, n.cfg.NodeID)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q: set --node-id=%[2]q or use another --data-dir", dir, s.Node, n.cfg.NodeID)
 	case s.Cluster.Name != n.keys.Name():
-		return fmt.Errorf("%s has the data of cluster %q, but the key file is for %q: use the original key file or an empty data directory",
+		return fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q: use the original key file or an empty data directory",
 			dir, s.Cluster.Name, n.keys.Name())
 	case s.Copy:
 		return fmt.Errorf("data directory %s is a copy of the directory that node %q uses: "+

@@ -293,7 +293,7 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 		return nil, errors.New("forward proposals: malformed response from the leader")
 	}
 	if !slices.EqualFunc(responses, batch, response.matches) {
-		return nil, fmt.Errorf("forward proposals: the leader's %d responses do not match the %d proposals", len(responses), len(batch))
+		return nil, fmt.Errorf("forward proposals: the leader's responses differ in number or content (%d responses, %d proposals)", len(responses), len(batch))
 	}
 	return responses, nil
 }

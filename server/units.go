@@ -95,7 +95,7 @@ func (s *ConnLimit) UnmarshalText(text []byte) error {
 	}
 	n, err := strconv.ParseUint(string(text), 10, 31)
 	if err != nil {
-		return fmt.Errorf("invalid connection limit %q: use a number, 0 for no limit, or half", text)
+		return fmt.Errorf("invalid connection limit %q: use a number, 0 for no limit, or 'half' for half the file descriptor limit", text)
 	}
 	*s = ConnLimit(n)
 	return nil

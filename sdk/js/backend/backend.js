@@ -29,7 +29,7 @@ export { issueToken } from "./token.js";
  * @property {string} [name] the backend's unique name within its app. The default is the host name with a random suffix
  * @property {string} [region] the backend's region
  * @property {string} [version] the version of your program
- * @property {number} [capacity] the intended number of sessions, for placing new rooms
+ * @property {number} [capacity] a soft limit on the number of sessions and of rooms, for placing new rooms
  * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
  * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default
  * @property {number} [rejoinWait] the milliseconds that sessions have to resume after a reconnect, 10,000 by default
